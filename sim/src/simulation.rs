@@ -163,7 +163,14 @@ impl symbolon_engine::World for Simulation {
     fn fault_kind<'a>(&self, plan: &Plan, title: &'a str) -> &'a str {
         let fault = plan.steps().find(|step| step.verb.is_fault() && step.verb.title() == title);
         // The title differs from the plan's if the step resolved a pattern.
-        fault.map_or_else(|| title.split(' ').next().unwrap_or(title), |step| step.verb.key())
+        match fault.map_or_else(|| title.split(' ').next().unwrap_or(title), |step| step.verb.key()) {
+            // The rows of these faults do not contain their keys.
+            "silence" => "drop packets",
+            "clog" => "delay messages",
+            "forge" => "inject a frame",
+            "boot-clock" => "restart with the clock off",
+            key => key,
+        }
     }
 
     fn draw(&self, seed: u64) -> Plan {

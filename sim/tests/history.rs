@@ -95,7 +95,7 @@ fn timeline_shows_convergence() {
     let deleted = lines.iter().find(|line| line.contains("delete client shop")).expect("the step is told");
     assert!(!all_equal(deleted), "{text}");
     assert!(states(lines[lines.len() - 1])[0] != states(lines[lines.len() - 1])[1], "n4 stays behind: {text}");
-    assert!(lines.iter().any(|line| line.contains("n3    down")), "{text}");
+    assert!(lines.iter().any(|line| line.contains("n3    kill") && states(line)[1] == "·"), "{text}");
     assert_eq!(text, timeline(&history_of(PARTITION_PLAN), DetailLevel::Usual));
 }
 
@@ -160,7 +160,9 @@ fn causes_of(history: &History, node: usize, words: &str) -> Vec<String> {
 fn causes_lead_back_to_the_steps_of_the_plan_and_no_further() {
     let history = history_of(PARTITION_PLAN);
     // The step, and the change that was made durable with it, have the same words.
-    assert_eq!(causes_of(&history, 1, "merge 3 cells from n1: client shop"), ["n1 delete client shop"; 2]);
+    let deletions = causes_of(&history, 1, "merge 3 changes from n1: client shop");
+    let is_deletion = |cause: &String| cause.starts_with("n1 delete client shop");
+    assert!(deletions.len() == 2 && deletions.iter().all(is_deletion), "{deletions:?}");
     assert_eq!(causes_of(&history, 2, "up"), ["n3 kill for 300ms", "n3 down"]);
     let index =
         history.entries.iter().rposition(|entry| matches!(entry.kind, HistoryEvent::RoundFailed { with: 3, .. }));
@@ -336,6 +338,30 @@ fn a_divergence_names_the_differing_objects() {
         expect = [{ converged = true }]"#,
     );
     assert!(report.contains("differ in the profile of client shop, the expiring entry for user alice"), "{report}");
+}
+
+#[test]
+fn the_timeline_explains_time_skips_bridges_and_excluded_nodes() {
+    let history = history_of(
+        r#"story = "s"
+        nodes = 3
+        heals = ["n1", "n2"]
+        step = [
+            { at = "3s", do = { skip-time = "18d", running = true } },
+            { at = "130s", do = { partition = [["n1", "n2"], ["n2", "n3"]], for = "1s" } },
+            { do = { wait = "2s" } },
+        ]"#,
+    );
+    let text = timeline(&history, DetailLevel::Usual);
+    for expected in ["simulated as 3 restarts", "n2 reaches both", "n3    excluded", "converged (excluding n3)"] {
+        assert!(text.contains(expected), "{expected}: {text}");
+    }
+    assert_eq!(
+        ["time skip", "  down", "  up", "n3    ready"].map(|row| text.matches(row).count()),
+        [1, 0, 0, 1],
+        "{text}"
+    );
+    assert_eq!(timeline(&history, DetailLevel::All).matches("  down").count(), 9);
 }
 
 #[test]

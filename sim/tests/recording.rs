@@ -121,7 +121,7 @@ fn lines_are_in_order_although_clocks_differ() {
     find_line(&report, &["clock of n2: +3600000 to +3600000 ms relative to n1"]);
     find_line(&report, &["n2", "clock is 60 min ahead"]);
     let places =
-        ["12:00:05.000  n1    set scope", "12:00:08.000  n2    merge 1 cell from n1"].map(|text| report.find(text));
+        ["12:00:05.000  n1    set scope", "12:00:08.000  n2    merge 1 change from n1"].map(|text| report.find(text));
     assert!(places.iter().all(Option::is_some) && places.is_sorted(), "{report}");
     find_line(&report, &["12:00:05.000  n1 | n2  diverged; converged at 12:00:08.000, after 3.0 s"]);
     let (_, report, _) = play_recording(&[&first, &second, Path::new("--last"), Path::new("2s")]);

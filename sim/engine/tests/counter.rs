@@ -62,8 +62,7 @@ fn failure_is_explained_with_the_time_it_became_inevitable() {
         plan.acts.iter().find(|act| matches!(act.deed, ScriptAction::Crash(_))).expect("only a crash loses a write");
     let history = world.run(&plan, RunMode::WithHistory).history.expect("it was asked for");
     let text = timeline(&history, DetailLevel::Usual);
-    let positions =
-        ["Add(", "crash for", "down", "heal", "FAILS end: the counter is"].map(|needle| text.find(needle));
+    let positions = ["Add(", "crash for", "heal", "FAILS end: the counter is"].map(|needle| text.find(needle));
     assert!(positions.iter().all(Option::is_some) && positions.is_sorted(), "{text}");
     let explanation = explain_failure(&history);
     assert!(explanation.iter().any(|sentence| sentence.text.contains("crash for")), "{explanation:?}");

@@ -216,6 +216,21 @@ impl Plan {
         self.heals.is_empty() || self.heals.contains(&self.nodes[index])
     }
 
+    /// Why a node does not have to converge when the faults end. `None` if it has to.
+    pub(crate) fn exclusion_reason(&self, index: usize) -> Option<&'static str> {
+        if self.is_in_healed_set(index) {
+            return (!self.is_member(index)).then_some("it was never invited");
+        }
+        let removal = self.steps().find_map(|step| match &step.verb {
+            action::StepAction::Expel(expel) if expel.node == self.nodes[index] => Some("the plan expels it"),
+            action::StepAction::Leave(_) if step.on.resolve(&self.nodes).is_ok_and(|on| on.contains(&index)) => {
+                Some("the plan makes it leave")
+            }
+            _ => None,
+        });
+        removal.or(Some("it is lost, and never reconnects"))
+    }
+
     pub fn runs_older_build(&self, index: usize) -> bool {
         self.older.contains(&self.nodes[index])
     }

@@ -1,9 +1,12 @@
 //! Tracks which injected faults are active, so that invariants can allow for them. It also applies host faults, such
 //! as a full disk, and skips simulated time.
 
+use symbolon_engine::report::describe::{TIME_SKIP_PREFIX, span};
+
 use super::nodes::Nodes;
 use super::{SimulatedCluster, serving};
 use crate::environment::conditions::HostFaults;
+use crate::history::{HistoryEvent, Severity};
 use crate::plan::FaultProfile;
 
 /// Brings the record up to date, and checks the readiness of the nodes against it.
@@ -56,6 +59,10 @@ pub fn with_fault_tracking(cluster: &mut dyn SimulatedCluster, action: impl FnOn
 pub fn skip_time(cluster: &mut dyn SimulatedCluster, span_ms: u64) {
     let (at_ms, nodes) = (cluster.at_ms(), 0..cluster.plan().nodes.len());
     let running: Vec<usize> = nodes.clone().filter(|node| cluster.faults(*node).process.is_some()).collect();
+    cluster.with_recorder(|recorder| {
+        let what = format!("{TIME_SKIP_PREFIX}all running nodes restart {} later", span(span_ms));
+        recorder.add_entry(None, HistoryEvent::Noted { what, weight: Severity::News });
+    });
     for node in nodes {
         if running.contains(&node) || cluster.runs(node) {
             cluster.kill(node);

@@ -1,13 +1,14 @@
 //! Starts a plan's steps, which inject faults and make calls, and ends all faults when the plan is complete.
 
 use symbolon_engine::faults::isolate;
+use symbolon_engine::report::describe::EXCLUDED_PREFIX;
 
 use super::responses::{PendingCall, track_call};
 use super::{SimulatedCluster, conditions, newcomers, probes, recording, scheduler};
 use crate::checks::Observation;
 use crate::client::Call;
 use crate::coverage::Situation;
-use crate::history::HistoryEvent as Entry;
+use crate::history::{HistoryEvent as Entry, Severity};
 use crate::plan::Span;
 use crate::plan::action::{ActionKind, StepAction};
 
@@ -25,15 +26,24 @@ pub fn start_step(cluster: &mut dyn SimulatedCluster, nodes: &[usize], step_acti
     for node in nodes {
         cluster.with_recorder(|recorder| recording::record_step(recorder, Some(*node), step_action));
         let run = cluster.run_mut();
+        run.script.node = Some(*node);
         run.serving.record_step(&run.plan, *node, step_action);
         match step_action.kind() {
-            _ if newcomers::is_waiting_to_join(cluster, *node) => cluster.refuse("the node has not joined yet"),
+            _ if newcomers::is_waiting_to_join(cluster, *node) => {
+                let reason = "the node has not joined yet";
+                cluster.refuse(reason);
+                // The history records refusals only for requests and commands.
+                if !step_action.can_be_refused() {
+                    cluster.with_recorder(|recorder| recorder.record_skip(reason));
+                }
+            }
             ActionKind::Request => send_call(cluster, *node, step_action),
             ActionKind::Command | ActionKind::Care | ActionKind::Fault | ActionKind::Lie => {
                 action.apply(cluster, *node)
             }
         }
     }
+    cluster.run_mut().script.node = None;
 }
 
 /// Sends a call of a client or an operator to a node.
@@ -86,6 +96,10 @@ pub fn heal(cluster: &mut dyn SimulatedCluster) {
     cluster.mend_all();
     let plan = cluster.run().plan.clone();
     let nodes = 0..plan.nodes.len();
+    for (node, reason) in nodes.clone().filter_map(|node| Some((node, plan.exclusion_reason(node)?))) {
+        let note = Entry::Noted { what: format!("{EXCLUDED_PREFIX}{reason}"), weight: Severity::News };
+        cluster.with_recorder(|recorder| recorder.add_entry(Some(node), note));
+    }
     for one in nodes.clone().filter(|node| !plan.is_in_healed_set(*node)) {
         cluster.run_mut().coverage.hit(Situation::NeverBack);
         cluster.sever(&isolate(one, plan.nodes.len()));

@@ -1,5 +1,7 @@
 //! Summarizes a plan's size and fault profile for report headers.
 
+use symbolon_engine::report::describe::EXCLUDED_PREFIX;
+
 use crate::plan::{LinkSetting, Plan};
 
 /// How many nodes a plan has, and until when faults may last.
@@ -10,8 +12,8 @@ pub fn describe_size(plan: &Plan) -> String {
     format!("{nodes} node{plural}{until}")
 }
 
-/// Describes the conditions of a plan, with one line each for network and disks, wrong clocks, nodes that stay cut off,
-/// and the replica link.
+/// Describes the conditions of a plan, with one line each for network and disks, wrong clocks, older releases, nodes
+/// that do not have to converge, and the replica link.
 pub fn describe_conditions(plan: &Plan) -> Vec<String> {
     let mut lines = vec![plan.weather.describe()];
     let clocks: Vec<String> =
@@ -19,9 +21,13 @@ pub fn describe_conditions(plan: &Plan) -> Vec<String> {
     if !clocks.is_empty() {
         lines.push(format!("clocks: {}", clocks.join(", ")));
     }
-    if !plan.heals.is_empty() {
-        lines.push(format!("nodes that recover: {}", plan.heals.join(" ")));
+    for (nodes, release) in [(&plan.previous_release, "the previous release"), (&plan.older, "an older release")] {
+        if !nodes.is_empty() {
+            lines.push(format!("running {release}, which lacks some features: {}", nodes.join(", ")));
+        }
     }
+    let exclusion = |(node, name)| Some(format!("{name} is {EXCLUDED_PREFIX}{}", plan.exclusion_reason(node)?));
+    lines.extend(plan.nodes.iter().enumerate().filter_map(exclusion));
     let secret = match plan.link {
         LinkSetting::None => return lines,
         LinkSetting::Off => "no secret",

@@ -13,7 +13,7 @@ use crate::debugger;
 use crate::history::{DeliveryOutcome, History, HistoryEvent, LossReason};
 use crate::report::exposure::describe_exposure;
 use crate::report::out;
-use crate::report::timeline::{DetailLevel, timeline};
+use crate::report::timeline::{DetailLevel, legend, timeline};
 use crate::seed_runner::{ReplayOutcome, run_one, run_plan, without_panic_output};
 use crate::world::{Plan, RunMode, Verdict, WorkCounts, World};
 
@@ -86,7 +86,8 @@ impl ReplayCommand {
         plan.weather().iter().try_for_each(|line| writeln!(out, "{line}"))?;
         writeln!(out, "{}", summarize_faults(world, &plan, history))?;
         if !self.story {
-            write!(out, "\n{}", timeline(history, self.which.detail_level()))?;
+            let table = timeline(history, self.which.detail_level());
+            write!(out, "\n{}\n{table}", legend(&table))?;
         }
         if let Some(file) = &self.html {
             writeln!(out, "\nTo step through this run in the debugger, open {} in a browser.", file.display())?;
@@ -157,11 +158,10 @@ fn print_verdict(
     history: &History,
 ) -> Result<CommandStatus> {
     let hash: String = verdict.trace.iter().take(8).map(|byte| format!("{byte:02x}")).collect();
-    let WorkCounts { calls, faults, delivered, events, .. } = verdict.counts;
-    let [calls, faults, frames, events] =
-        [(calls, "call"), (faults, "fault"), (delivered, "frame"), (events, "event")]
-            .map(|(count, noun)| format!("{count} {noun}{}", if count == 1 { "" } else { "s" }));
-    writeln!(out, "\n{calls}, {faults}, {frames} delivered, {events}\ntrace {hash}")?;
+    let WorkCounts { calls, delivered, events, .. } = verdict.counts;
+    let [calls, frames, events] = [(calls, "call"), (delivered, "frame"), (events, "event")]
+        .map(|(count, noun)| format!("{count} {noun}{}", if count == 1 { "" } else { "s" }));
+    writeln!(out, "\n{calls}, {frames} delivered, {events}\ntrace {hash}")?;
     if let Some(failure) = verdict.failure.clone() {
         writeln!(out, "FAIL {}", failure.with_plan_names(history).describe(plan.nodes()))?;
         return Ok(CommandStatus::Badly);

@@ -6,6 +6,15 @@ use std::collections::BTreeSet;
 use super::skipped;
 use crate::history::{DeliveryOutcome, Entry, History, HistoryEvent, Index, LossReason, Message};
 
+/// The text of a note that a node is ready to serve.
+pub const READY: &str = "ready";
+/// The prefix of a note that gives the reasons why a node is not ready.
+pub const NOT_READY_PREFIX: &str = "not ready: ";
+/// The prefix of a note that gives the reason why a node does not have to converge.
+pub const EXCLUDED_PREFIX: &str = "excluded from the final check: ";
+/// The prefix of a note that all running nodes are about to restart at a later date.
+pub const TIME_SKIP_PREFIX: &str = "time skip: ";
+
 /// Describes an entry in words, without its time and its node.
 pub fn entry(history: &History, entry: &Entry) -> String {
     let node = |index: usize| history.node(index);
@@ -17,7 +26,7 @@ pub fn entry(history: &History, entry: &Entry) -> String {
         HistoryEvent::Vain { what, why, .. } if why.starts_with(skipped::PREFIX) => format!("{what}: {why}"),
         HistoryEvent::Vain { what, why, .. } => format!("{what}: rejected, {why}"),
         HistoryEvent::Up { kept: true } => "up".into(),
-        HistoryEvent::Up { kept: false } => "up, with a replaced disk".into(),
+        HistoryEvent::Up { kept: false } => "up, after its disk was lost, restored or damaged".into(),
         HistoryEvent::Down => "down".into(),
         HistoryEvent::Paused => "paused".into(),
         HistoryEvent::Resumed => "resumed".into(),
@@ -34,7 +43,7 @@ pub fn entry(history: &History, entry: &Entry) -> String {
             format!("rejected by {}: {}", node(*with), underscores_to_spaces(reason))
         }
         HistoryEvent::Cut { links, .. } => partition(history, links),
-        HistoryEvent::Mended { cut: Some(_) } => "a partition heals".into(),
+        HistoryEvent::Mended { cut: Some(cut) } => healed_cut(history, *cut),
         HistoryEvent::Mended { cut: None } => "all partitions heal".into(),
         HistoryEvent::Clock { offset_ms: 0, .. } => "clock is correct".into(),
         HistoryEvent::Clock { offset_ms, .. } => {
@@ -45,18 +54,44 @@ pub fn entry(history: &History, entry: &Entry) -> String {
         HistoryEvent::Expected { title, held: false } => format!("expectation not met {title}"),
         HistoryEvent::Scene { title } => title.clone(),
         HistoryEvent::Heal => "heal all faults".into(),
-        HistoryEvent::Converged { after_ms } => format!("converged, {} after the heal", seconds(*after_ms)),
+        HistoryEvent::Converged { after_ms } => {
+            format!("converged{}, {} after the heal", excluded_nodes(history), seconds(*after_ms))
+        }
         HistoryEvent::Failed { check, what } => format!("FAILS {check}: {what}"),
     }
 }
 
-/// The names of subjects, as a suffix for a text. Empty unless there are one or two.
+fn healed_cut(history: &History, number: u64) -> String {
+    let describe = |entry: &Entry| match &entry.kind {
+        HistoryEvent::Cut { cut, links } if *cut == number => {
+            Some(format!("heal {} (began at {})", partition(history, links), timestamp(history, entry.at_ms)))
+        }
+        _ => None,
+    };
+    history.entries.iter().find_map(describe).unwrap_or_else(|| "a partition heals".into())
+}
+
+/// The reason why a node does not have to converge. `None` for any other entry.
+pub(super) fn exclusion_reason(kind: &HistoryEvent) -> Option<&str> {
+    let HistoryEvent::Noted { what, .. } = kind else { return None };
+    what.strip_prefix(EXCLUDED_PREFIX)
+}
+
+/// The nodes that do not have to converge, as a suffix for a text.
+fn excluded_nodes(history: &History) -> String {
+    let notes = history.entries.iter().filter(|entry| exclusion_reason(&entry.kind).is_some());
+    let names: Vec<&str> = notes.filter_map(|entry| Some(history.node(entry.node?))).collect();
+    if names.is_empty() { String::new() } else { format!(" (excluding {})", names.join(", ")) }
+}
+
+/// The names of the first two subjects and the number of the others, as a suffix for a text.
 pub(super) fn subject_suffix<'a>(history: &History, subjects: impl IntoIterator<Item = &'a Index>) -> String {
     let names = subjects.into_iter().filter_map(|index| Some(history.subjects.get(*index)?.as_str()));
     let names: Vec<&str> = names.collect();
     match names.len() {
+        0 => String::new(),
         1 | 2 => format!(": {}", names.join(", ")),
-        _ => String::new(),
+        count => format!(": {} and {} more", names[..2].join(", "), count - 2),
     }
 }
 

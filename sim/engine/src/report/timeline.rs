@@ -2,11 +2,13 @@
 //! convergence is visible. It prints no raw bytes or random IDs, so identical runs have identical timelines.
 
 mod replication;
+mod restarts;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-use self::replication::{MergeRole, Replication, merge_roles};
+use self::replication::{MergeRole, Replication, merge_roles, node_list};
+use self::restarts::{RowEdits, row_edits};
 use super::{describe, skipped};
 use crate::history::{Entry, History, HistoryEvent, Index, Severity};
 
@@ -15,8 +17,8 @@ use crate::history::{Entry, History, HistoryEvent, Index, Severity};
 pub enum DetailLevel {
     /// The same as `Usual`, without refused messages and steps that had no effect.
     Brief,
-    /// Everything except messages, failed gossip rounds and routine events. Routine replication, repeated
-    /// events and many skipped steps are folded into one line each.
+    /// Everything except messages, failed gossip rounds and routine events. Routine replication, restarts,
+    /// repeated events and many skipped steps are folded into one line each.
     Usual,
     /// Every entry and every message of the history, without folding.
     All,
@@ -28,9 +30,13 @@ const MAX_TEXT_WIDTH: usize = 64;
 const MIN_SHOWN_DURATION_MS: u64 = 100;
 /// Merges that are further apart than this get separate rows, so that slow replication remains visible.
 const MAX_REPLICATION_ROW_MS: u64 = 1_000;
+/// Rejections are folded across other rows for at most this long.
+const MAX_REJECTION_ROW_MS: u64 = 10_000;
 /// The reason for a rejection that its name does not explain, and the explanation that its first row gets.
 const STALE: &str = "stale";
 const STALE_EXPLANATION: &str = " (dated before the receiver's start, or outside its clock window)";
+/// The state of a node that is down.
+const DOWN: &str = "·";
 
 /// One line of the timeline. A folded line has the time and the states of its last event.
 #[derive(Default)]
@@ -50,22 +56,29 @@ struct TimelineRow {
     step: Option<Index>,
     /// Whether this line is a heading of the plan.
     heading: bool,
+    /// The nodes of the line, if it is a fault on single nodes.
+    faulty_nodes: BTreeSet<usize>,
+    /// Whether the line changes the conditions of the run, so that rejections are not folded across it.
+    is_boundary: bool,
 }
 
 /// The timeline as text.
 pub fn timeline(history: &History, detail: DetailLevel) -> String {
     let (hidden, is_all) = (history.redundant_entries(), detail == DetailLevel::All);
     let folded = skipped::history_summary(history).filter(|_| !is_all);
+    let beginning = if is_all { 0 } else { startup_entry_count(history) };
+    let edits = if is_all { RowEdits::default() } else { row_edits(history, beginning) };
     let is_wanted = |(index, entry): &(Index, &Entry)| {
         let is_minor = matches!(entry.kind, HistoryEvent::Vain { .. } | HistoryEvent::Refused { .. });
         let is_folded = folded.is_some() && skipped::reason(&entry.kind).is_some();
-        let is_omitted = is_folded || is_minor && detail == DetailLevel::Brief;
+        let is_omitted = is_folded || edits.omitted.contains(index) || is_minor && detail == DetailLevel::Brief;
         is_all || is_shown_by_default(&entry.kind) && !hidden.contains(index) && !is_omitted
     };
-    let beginning = if is_all { 0 } else { startup_entry_count(history) };
-    let mut roles = if is_all { BTreeMap::new() } else { merge_roles(history, beginning) };
+    let mut roles = if is_all { BTreeMap::new() } else { merge_roles(history, beginning, &edits.omitted) };
     let entries = history.entries.iter().enumerate().filter(is_wanted).map(|(index, entry)| {
         let mut line = entry_row(history, entry);
+        line.text += edits.suffixes.get(&index).map_or("", String::as_str);
+        edits.down.range((index, 0)..(index + 1, 0)).for_each(|(_, node)| line.states[*node] = DOWN.into());
         let is_request = matches!(entry.kind, HistoryEvent::Step { asked: true, .. }) && entry.node.is_some();
         if is_request && !hidden.contains(&index) {
             line.text += "  (no response)";
@@ -96,12 +109,29 @@ pub fn timeline(history: &History, detail: DetailLevel) -> String {
     let later = lines.split_off(lines.partition_point(|(index, _)| *index < beginning));
     let later = later.into_iter().map(|(_, line)| line);
     let rows = startup_line(lines).into_iter().chain(later);
-    let rows: Vec<TimelineRow> = if is_all { rows.collect() } else { fold_rows(rows) };
+    let rows: Vec<TimelineRow> = if is_all {
+        rows.collect()
+    } else {
+        // Equal rows can become adjacent when the rows between them are dropped or moved.
+        let is_background = |row: &TimelineRow| row.replication.as_ref().is_some_and(Replication::is_background);
+        fold_rows(gather_rejections(fold_rows(rows).into_iter().filter(|row| !is_background(row))).into_iter())
+    };
     let table = render(history, &rows);
     match folded.filter(|_| detail == DetailLevel::Usual) {
         Some(folded) => format!("{table}\n{folded}. --all lists them.\n"),
         None => table,
     }
+}
+
+/// Explains the notation that a timeline uses.
+pub(crate) fn legend(timeline: &str) -> String {
+    let mut legend = format!(
+        "Nodes with equal letters have equal replicated state; {DOWN} means down. Background changes have no row.\n"
+    );
+    if timeline.contains("#2") {
+        legend += "A name that ends in #2 is the second object that was created with that name.\n";
+    }
+    legend
 }
 
 /// Renumbers the states of a history, so that the letters begin with A when the plan begins. The many states through
@@ -182,8 +212,10 @@ pub(super) fn category(kind: &HistoryEvent) -> &'static str {
 fn entry_row(history: &History, entry: &Entry) -> TimelineRow {
     let mut line = TimelineRow { at_ms: entry.at_ms, node: entry.node, repeat_count: 1, ..TimelineRow::default() };
     line.text = describe::entry(history, entry);
-    line.states = entry.states.iter().map(|state| state.map_or("·".into(), describe::state_label)).collect();
+    line.states = entry.states.iter().map(|state| state.map_or(DOWN.into(), describe::state_label)).collect();
+    line.is_boundary = ["fault", "scene", "cut", "mended", "heal", "held", "failed"].contains(&category(&entry.kind));
     match entry.kind {
+        HistoryEvent::Step { fault: true, .. } => line.faulty_nodes.extend(entry.node),
         HistoryEvent::Refused { reason, .. } => line.rejection_reasons = Some(vec![reason]),
         HistoryEvent::Changed { step, .. } => line.step = step,
         HistoryEvent::Scene { .. } => line.heading = true,
@@ -204,12 +236,42 @@ fn fold_rows(lines: impl Iterator<Item = TimelineRow>) -> Vec<TimelineRow> {
     folded
 }
 
+/// Folds rejections that other rows separate into the last of them. A rejection that directly follows a fault stays
+/// there.
+fn gather_rejections(lines: impl Iterator<Item = TimelineRow>) -> Vec<TimelineRow> {
+    let mut rows: Vec<TimelineRow> = Vec::new();
+    let mut open: Option<usize> = None;
+    for mut line in lines {
+        if line.is_boundary {
+            open = None;
+        } else if line.rejection_reasons.is_some() {
+            if let Some(at) = open.filter(|at| rows[*at].duration_until(&line) <= MAX_REJECTION_ROW_MS) {
+                let mut earlier = rows.remove(at);
+                earlier.absorb(line);
+                line = earlier;
+            }
+            open = Some(rows.len()).filter(|_| !rows.last().is_some_and(|row| row.is_boundary));
+        }
+        rows.push(line);
+    }
+    rows
+}
+
 impl TimelineRow {
+    /// Whether the next line is the same fault at the same time, on other nodes.
+    fn shares_fault_with(&self, next: &TimelineRow) -> bool {
+        let is_elsewhere = !next.faulty_nodes.is_empty() && self.faulty_nodes.is_disjoint(&next.faulty_nodes);
+        is_elsewhere && self.repeat_count == 1 && self.at_ms == next.at_ms && self.text == next.text
+    }
+
     fn can_absorb(&self, next: &TimelineRow) -> bool {
         match (&self.replication, &next.replication) {
             (Some(_), Some(_)) => self.duration_until(next) <= MAX_REPLICATION_ROW_MS,
             (None, None) if self.rejection_reasons.is_some() => next.rejection_reasons.is_some(),
-            (None, None) => self.node == next.node && self.text == next.text,
+            (None, None) if self.shares_fault_with(next) => true,
+            (None, None) => {
+                self.node == next.node && self.faulty_nodes == next.faulty_nodes && self.text == next.text
+            }
             _ => false,
         }
     }
@@ -219,6 +281,7 @@ impl TimelineRow {
     }
 
     fn absorb(&mut self, next: TimelineRow) {
+        let is_shared_fault = self.shares_fault_with(&next);
         (self.duration_ms, self.at_ms) = (self.duration_until(&next), next.at_ms);
         self.states = next.states;
         self.node = self.node.filter(|node| Some(*node) == next.node);
@@ -226,9 +289,11 @@ impl TimelineRow {
             merges.append(later);
         } else if let (Some(reasons), Some(later)) = (&mut self.rejection_reasons, next.rejection_reasons) {
             reasons.extend(later);
-        } else {
+        } else if is_shared_fault {
+            self.faulty_nodes.extend(next.faulty_nodes);
+        } else if self.step.is_none() || self.step != next.step {
             // Several changes from one step count as a single occurrence.
-            self.repeat_count += usize::from(self.step.is_none() || self.step != next.step);
+            self.repeat_count += next.repeat_count;
         }
     }
 }
@@ -245,6 +310,10 @@ fn row_text(history: &History, line: &TimelineRow, stale_explanation: &str) -> S
         0..MIN_SHOWN_DURATION_MS => String::new(),
         ms => format!(" over {}", describe::span(ms)),
     };
+    let nodes = match line.faulty_nodes.len() {
+        0 | 1 => String::new(),
+        _ => format!("{}: ", node_list(history, &line.faulty_nodes)),
+    };
     match (&line.replication, &line.rejection_reasons, line.repeat_count) {
         (Some(merges), ..) => merges.describe(history, &duration),
         (_, Some(reasons), _) if reasons.len() > 1 => {
@@ -258,8 +327,8 @@ fn row_text(history: &History, line: &TimelineRow, stale_explanation: &str) -> S
             let texts: Vec<String> = counts.iter().map(one).collect();
             format!("reject {} messages{duration}: {}", reasons.len(), texts.join(", "))
         }
-        (.., 1) => format!("{}{stale_explanation}{duration}", line.text),
-        (.., times) => format!("{}  ×{times}{duration}", line.text),
+        (.., 1) => format!("{nodes}{}{stale_explanation}{duration}", line.text),
+        (.., times) => format!("{nodes}{}  ×{times}{duration}", line.text),
     }
 }
 
@@ -303,7 +372,7 @@ fn render(history: &History, lines: &[TimelineRow]) -> String {
         }
         let time = describe::timestamp(history, line.at_ms);
         let node = line.node.map_or("", |node| history.node(node));
-        for (at, piece) in wrap_words(description, fact).iter().enumerate() {
+        for (at, piece) in wrap_words(description, fact).iter().map(|piece| piece.trim_end()).enumerate() {
             match at {
                 0 => write_line(&format!("{time:>wide$}  {node:<names$}  {piece:<fact$}  {}", row(&line.states))),
                 _ => write_line(&format!("{:>wide$}  {:<names$}    {piece}", "", "")),

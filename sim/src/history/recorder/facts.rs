@@ -3,11 +3,12 @@
 use symbolon_core::crdt::NodeId;
 use symbolon_core::fault::Reject;
 use symbolon_core::replica::Fact;
+use symbolon_engine::report::describe::{NOT_READY_PREFIX, READY};
 
 use super::Recorder;
 use crate::history::{HistoryEvent, Index, Severity, names};
 
-/// The readiness reasons that every node reports during startup, which are omitted from the history.
+/// The readiness reasons that every node reports during startup, which the history omits until it is ready.
 const STARTUP_REASONS: &[&str] = &["starting", "no_signing_key", "no_wrapping_key", "catching_up"];
 
 /// The replication channel (`way` in [`HistoryEvent::Merged`]) of changes and node records.
@@ -27,19 +28,20 @@ impl Recorder {
             Fact::CredentialsChanged { .. } => return,
             Fact::Changed { request, .. } => return self.record_change(node, request),
             Fact::Merged { from, cells, full } => {
-                let what = format!("merge {cells} {}", plural(*cells, "cell", "cells"));
+                let what = format!("merge {cells} {}", plural(*cells, "change", "changes"));
                 return self.record_merge(node, *from, what, *full, CELL_CHANNEL);
             }
             Fact::PutOff { from } => plain(format!(
                 "defer a transfer from {} that contains changes by unknown nodes",
                 self.node_name(*from)
             )),
+            // This needs no fault: another peer may have sent the same changes first. Missing changes are sent again.
             Fact::BrokenOff { from, parts, .. } => {
                 let (from, unit) = (self.node_name(*from), plural(*parts as usize, "part", "parts"));
-                plain(format!("a transfer of changes from {from} was interrupted after {parts} {unit}"))
+                routine(format!("discard a superseded or stalled transfer from {from} after {parts} {unit}"))
             }
             Fact::Learned { from, entries } => {
-                let what = format!("receive {entries} {}", plural(*entries, "entry", "entries"));
+                let what = format!("receive {entries} {}", plural(*entries, "change", "changes"));
                 return self.record_merge(node, *from, what, false, ENTRY_CHANNEL);
             }
             Fact::Rejected { from, reason } => self.rejection_event(*from, *reason),
@@ -76,13 +78,28 @@ impl Recorder {
             Fact::Superseded { .. } => {
                 plain("a later incarnation of this node exists; starting a new incarnation".into())
             }
-            Fact::Readiness { reasons } if reasons.is_empty() => plain("ready".into()),
-            Fact::Readiness { reasons } if reasons.iter().all(|reason| STARTUP_REASONS.contains(reason)) => return,
-            Fact::Readiness { reasons } => plain(format!("not ready: {}", explain_readiness(reasons))),
+            Fact::Readiness { reasons } => return self.record_readiness(node, reasons),
             Fact::StoreFailed { reason } => alarm(format!("the disk failed: {reason}")),
             Fact::Unsound => alarm("the disk does not contain what was written to it".into()),
         };
         self.add_entry(Some(node), kind);
+    }
+
+    fn record_readiness(&mut self, node: usize, reasons: &[&str]) {
+        let mut earlier = self.writer.history.entries.iter().rev().filter(|entry| entry.node == Some(node));
+        let has_been_ready = earlier.find_map(|entry| match &entry.kind {
+            HistoryEvent::Up { .. } => Some(false),
+            HistoryEvent::Noted { what, .. } if what == READY => Some(true),
+            _ => None,
+        });
+        let what = if reasons.is_empty() {
+            READY.to_owned()
+        } else if has_been_ready == Some(true) || reasons.iter().any(|reason| !STARTUP_REASONS.contains(reason)) {
+            format!("{NOT_READY_PREFIX}{}", explain_readiness(reasons))
+        } else {
+            return;
+        };
+        self.add_entry(Some(node), HistoryEvent::Noted { what, weight: Severity::News });
     }
 
     fn describe_divergence(&self, node: usize, with: NodeId) -> String {

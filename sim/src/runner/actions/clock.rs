@@ -39,7 +39,12 @@ impl ActionDefinition for AcceptClock {
 
 impl ActionDefinition for SkipTime {
     fn action(&self) -> Action<'_> {
-        let title = format!("skip {} with the nodes {}", self.span, if self.running { "running" } else { "stopped" });
+        let method = match (self.running, self.hop_count()) {
+            (false, _) => "stopped, then restart them".into(),
+            (true, 1) => "running, simulated as one restart".into(),
+            (true, hops) => format!("running, simulated as {hops} restarts with a date jump in each"),
+        };
+        let title = format!("skip {} with the nodes {method}", self.span);
         Action::new(title).simulated_only(Some(CLOCK_FAULTS_UNSUPPORTED)).once().with_effect(move |nodes, _| {
             let hop = |nodes: &mut dyn Nodes, span_ms| {
                 nodes.stage().into_iter().for_each(|stage| conditions::skip_time(stage, span_ms));

@@ -9,9 +9,9 @@ const SIMULATED_ONLY_REASON: Option<&str> = Some("this fault requires a simulate
 impl ActionDefinition for Silence {
     fn action(&self) -> Action<'_> {
         let action = match self.what {
-            SilenceMode::Host => Action::new("drop packets while down or partitioned")
+            SilenceMode::Host => Action::new("from now on, drop packets silently whenever down or partitioned")
                 .with_effect(|nodes, node| set_host_faults(nodes, node, |host| host.is_silent = true)),
-            SilenceMode::Address => Action::new("drop packets on one of two addresses")
+            SilenceMode::Address => Action::new("from now on, drop packets on one of two addresses")
                 .with_effect(|nodes, node| set_host_faults(nodes, node, |host| host.has_silent_address = true)),
         };
         action.simulated_only(SIMULATED_ONLY_REASON)

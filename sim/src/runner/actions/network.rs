@@ -1,5 +1,7 @@
 //! Network faults: partitions, one-way cuts, delayed messages, and replayed or forged frames.
 
+use std::collections::BTreeSet;
+
 use symbolon_core::config::MAX_FRAME_BYTES;
 use symbolon_engine::faults;
 
@@ -37,7 +39,10 @@ pub fn flip_bit(frame: &mut [u8], rng: KeyedRng) {
 impl ActionDefinition for Partition {
     fn action(&self) -> Action<'_> {
         let groups: Vec<_> = self.groups.iter().map(|group| group.join(" ")).collect();
-        Action::new(format!("partition {}{}", groups.join(" | "), duration_suffix(self.lasts)))
+        let is_bridge = |node: &&String| self.groups.iter().filter(|group| group.contains(node)).count() > 1;
+        let bridges = BTreeSet::from_iter(self.groups.iter().flatten().filter(is_bridge));
+        let bridges = String::from_iter(bridges.iter().map(|node| format!("; {node} reaches both sides")));
+        Action::new(format!("partition {}{}{bridges}", groups.join(" | "), duration_suffix(self.lasts)))
             .with_names(self.groups.iter().flatten().map(|node| NameRef::Node(node)).collect())
             .once()
             .with_effect(move |nodes, _| {

@@ -25,8 +25,8 @@ pub(super) struct Replication {
     subjects: BTreeSet<Index>,
 }
 
-/// The roles of the merges from the entry `first` on, by their index.
-pub(super) fn merge_roles(history: &History, first: Index) -> BTreeMap<Index, MergeRole> {
+/// The roles of the merges from the entry `first` on, by their index. Omitted events do not count as faults.
+pub(super) fn merge_roles(history: &History, first: Index, omitted: &BTreeSet<Index>) -> BTreeMap<Index, MergeRole> {
     let mut roles = BTreeMap::new();
     // Without replicated items, a merge is a protocol step whose text matters, such as a vote. A recording of a real
     // cluster is evidence, and stays complete.
@@ -37,7 +37,8 @@ pub(super) fn merge_roles(history: &History, first: Index) -> BTreeMap<Index, Me
     // The links that were restored, and the nodes that were disturbed, since their last notable merge.
     let mut restored: BTreeSet<(usize, usize)> = BTreeSet::new();
     let mut disturbed: BTreeMap<usize, &'static str> = BTreeMap::new();
-    for (index, entry) in history.entries.iter().enumerate().skip(first) {
+    for (index, entry) in history.entries.iter().enumerate().skip(first).filter(|(index, _)| !omitted.contains(index))
+    {
         match (&entry.kind, entry.node) {
             (HistoryEvent::Up { .. }, Some(node)) => drop(disturbed.insert(node, "it started")),
             (HistoryEvent::Resumed, Some(node)) => drop(disturbed.insert(node, "it resumed")),
@@ -46,9 +47,16 @@ pub(super) fn merge_roles(history: &History, first: Index) -> BTreeMap<Index, Me
                 cuts.insert(*cut, links);
                 disturbed.extend(links.iter().map(|(_, to)| (*to, "the partition")));
             }
-            (HistoryEvent::Mended { cut: Some(cut) }, _) => restored.extend(cuts.remove(cut).unwrap_or_default()),
-            (HistoryEvent::Mended { cut: None }, _) => {
-                restored.extend(std::mem::take(&mut cuts).into_values().flatten());
+            (HistoryEvent::Mended { cut }, _) => {
+                match cut {
+                    Some(cut) => restored.extend(cuts.remove(cut).unwrap_or_default()),
+                    None => restored.extend(std::mem::take(&mut cuts).into_values().flatten()),
+                }
+                for (node, event) in &mut disturbed {
+                    if *event == "the partition" && !cuts.values().copied().flatten().any(|(_, to)| to == node) {
+                        *event = "the heal";
+                    }
+                }
             }
             (HistoryEvent::Merged { from, full, .. }, Some(node)) => {
                 let mut since = disturbed.remove(&node);
@@ -81,6 +89,11 @@ impl Replication {
         self.subjects.extend(later.subjects);
     }
 
+    /// Whether the merges brought only background changes, which have no subject.
+    pub(super) fn is_background(&self) -> bool {
+        self.subjects.is_empty()
+    }
+
     /// The sender, if there is only one.
     pub(super) fn sender(&self) -> Option<usize> {
         self.routes.first().filter(|_| self.routes.len() == 1).map(|(sender, _)| *sender)
@@ -102,7 +115,7 @@ impl Replication {
 }
 
 /// Names nodes as in `n1, n2 and n3`.
-fn node_list(history: &History, nodes: &BTreeSet<usize>) -> String {
+pub(super) fn node_list(history: &History, nodes: &BTreeSet<usize>) -> String {
     let names: Vec<&str> = nodes.iter().map(|node| history.node(*node)).collect();
     match names.split_last() {
         _ if names.len() > MAX_LISTED_NODES => format!("{} nodes", names.len()),
