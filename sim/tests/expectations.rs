@@ -114,6 +114,15 @@ api = { path = "/api/admin/users/eva" }
 }
 
 #[test]
+fn api_expectation_fails_on_a_late_response_or_a_paused_node() {
+    let api = "api = { path = \"/api/admin/users/eva\" }";
+    let late = turmoil_failure(&expecting(&format!("within = \"1ms\"; {api}")));
+    assert!(late.contains("within 1ms, but the matching response arrived after "), "{late}");
+    let plan = parse(&format!("[[step]]\ndo = {{ pause = true, for = \"2s\" }}\n[[expect]]\n{api}")).unwrap();
+    assert!(turmoil_failure(&plan).ends_with("on n1 the process is paused"));
+}
+
+#[test]
 fn long_period_detects_a_brief_violation() {
     let text = r#"story = "s"
 nodes = 2
@@ -155,12 +164,14 @@ fn late_step_or_paused_node_fails_the_run_with_its_location() {
 fn released_expectations_that_cannot_fail_pass_with_a_warning() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let expect = "[[expect]]\non = \"n1\"\nconverged = true\nscope = { id = \"zz\", is = \"gone\" }";
-    std::fs::write(&file, format!("story = \"s\"\nnodes = 2\n{expect}")).unwrap();
+    let unawaited = "[[step]]\nat = \"3s\"\non = \"n1\"\ndo = { add-user = \"eva\" }\n[[expect]]\nready = true";
+    std::fs::write(&file, format!("story = \"s\"\nnodes = 2\n{expect}\n{unawaited}")).unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon-sim"));
     let output = command.args(["run", "--world", "core"]).arg(file.path()).output().unwrap();
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{stderr}");
     assert!(stderr.contains(":3: no earlier step creates the scope `zz`") && stderr.contains(":3: `converged`"));
+    assert!(stderr.contains(":11: the step on line 7 has `at`"), "{stderr}");
 }
 
 #[test]
@@ -169,6 +180,7 @@ fn unmet_api_expectation_prints_no_secret() {
         (r#"clients/{shop}", fields = { client_secret = "hunter2" }"#, "client_secret = <redacted>,"),
         (r#"clients/{shop}", fields = { headers = { x = "hunter2" } }"#, "headers = { x = <redacted> },"),
         (r#"status", fields = { issuer = "https://a/hunter2hunter2hunter2" }"#, r#""https://a/<redacted>","#),
+        (r#"users/eva", fields = { passkeys = "0" }"#, r#"passkeys = "0","#),
         // A random value is hidden under any name, also when it is received.
         (r#"status", fields = { "nodes.0.node_id" = "x" }"#, r#"node_id is "<redacted>""#),
     ] {

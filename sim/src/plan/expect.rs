@@ -162,6 +162,23 @@ impl Expect {
         self.api.is_some() || self.alarm.as_ref().is_some_and(|alarm| !alarm.is_in_view())
     }
 
+    /// Whether a paused node fails the expectation. Released scenarios may apply the other keys to its last state.
+    pub(crate) fn needs_running_node(&self) -> bool {
+        self.user.is_some() || self.alarm.is_some() || self.api.is_some() || self.period.is_some()
+    }
+
+    /// Rejects a matching response that arrived after the deadline, because the state may have changed in between.
+    pub(crate) fn check_response_time(&self, elapsed_ms: u64) -> Result<(), String> {
+        match self.within.filter(|within| elapsed_ms > within.ms()) {
+            Some(within) => Err(format!(
+                "{UNMET_PREFIX}`{}` within {within}, but the matching response arrived after {elapsed_ms} ms; \
+                 increase `within`, which must also cover the check's own requests across the network",
+                self.title()
+            )),
+            None => Ok(()),
+        }
+    }
+
     pub fn title(&self) -> String {
         let mut parts = Vec::new();
         if let Some(client) = &self.client {

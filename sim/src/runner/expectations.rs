@@ -95,9 +95,7 @@ pub(super) fn check_view(
     node: usize,
     view: &View,
 ) -> Result<(), String> {
-    // Released scenarios may apply the other keys to the state of a paused node.
-    let must_respond = expect.user.is_some() || expect.alarm.is_some() || expect.period.is_some();
-    let outcome = match must_respond && cluster.faults(node).is_paused {
+    let outcome = match expect.needs_running_node() && cluster.faults(node).is_paused {
         true => Err(expect.unchecked("the process is paused")),
         false => node_snapshot(cluster, node, view).check(expect, cluster.run()),
     };

@@ -252,6 +252,13 @@ fn poll_expectation(
     };
     let poll_ms = if expect.needs_http() { HTTP_POLL_MS } else { POLL_MS };
     let Err(unmet) = outcome else {
+        if expect.needs_http()
+            && met_ms.is_none()
+            && let Err(late) = expect.check_response_time(now_ms - since_ms)
+        {
+            record_failure(cluster, entry.line, "expectation", late);
+            return false;
+        }
         cluster.run_mut().script.sample.passed += 1;
         // Polling alone can delay the start of a period by this much.
         let end_ms = expect.period.filter(|_| met_ms.is_none()).map(|it| (now_ms + it.ms()).saturating_sub(POLL_MS));

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use symbolon_core::state::name::normalize_name;
 
 use super::actions::NameRef;
-use crate::plan::action::StepAction;
+use crate::plan::action::{ActionKind, StepAction};
 use crate::plan::read::{self, line_of_key};
 use crate::plan::{Expect, LinkSetting, Plan, PlanEntry, PlanError, PlanItem, Presence, Span, Step, UserStatus};
 
@@ -205,12 +205,23 @@ fn require_creation(
 }
 
 impl Plan {
-    /// Describes the expectations that cannot fail. They are not errors, because released scenarios may have them.
+    /// Describes the expectations that are probably mistakes. They are not errors, because released scenarios may
+    /// have them.
     pub(crate) fn warnings(&self, file: &str) -> Vec<String> {
         let mut warnings = Vec::new();
-        for entry in &self.acts {
+        for (index, entry) in self.acts.iter().enumerate() {
             let PlanItem::Expect(expect) = &entry.what else { continue };
             let mut warn = |problem: String| warnings.push(format!("warning: {file}:{}: {problem}", entry.line));
+            if let Some(PlanEntry { line, what: PlanItem::Step(step), .. }) = self.acts[..index].last()
+                && step.at.is_some()
+                && matches!(step.verb.kind(), ActionKind::Request)
+                && expect.within.is_none()
+            {
+                warn(format!(
+                    "the step on line {line} has `at` and is not awaited, so this expectation may see the state \
+                     before it; add `within`, or remove `at`"
+                ));
+            }
             if let Some(scope) = expect.scope.as_ref().filter(|scope| scope.is == Presence::Gone) {
                 let creates = |action: &StepAction| match action {
                     StepAction::DefineScope(define) => define.scope == scope.id,

@@ -49,6 +49,11 @@ impl LiveContext {
                 Some(_) => tokio::time::sleep((begin.elapsed() / 10).clamp(POLL_INTERVAL, MAX_POLL_INTERVAL)).await,
             }
         }
+        // Released scenarios may rely on a late response for the other keys.
+        if expect.needs_running_node() {
+            let slowest = met_after.iter().flatten().max().copied().unwrap_or_default();
+            expect.check_response_time(u64::try_from(slowest.as_millis())?).map_err(anyhow::Error::msg)?;
+        }
         if let Some(period) = expect.period {
             return Ok(describe_sampling(period, self.require_throughout(expect, &nodes, period.0).await?));
         }
@@ -94,6 +99,9 @@ impl LiveContext {
 
     /// The error is a [`Mismatch`], unless a request failed.
     async fn check_node(&self, expect: &Expect, index: usize) -> Result<()> {
+        if expect.needs_running_node() && self.node(index).is_paused() {
+            return Err(expect.unchecked("the process is paused").into());
+        }
         let api = &self.node(index).api;
         if let Some(ready) = expect.ready {
             check_readiness(ready, api.unready_reason().await?)?;

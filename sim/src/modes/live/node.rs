@@ -90,6 +90,10 @@ impl LiveNode {
         self.process.try_lock().map_or(true, |process| process.is_some())
     }
 
+    pub(super) fn is_paused(&self) -> bool {
+        self.process.try_lock().is_ok_and(|process| process.as_ref().is_some_and(Process::is_paused))
+    }
+
     /// The number of times that the node was started.
     pub fn start_count(&self) -> u64 {
         self.start_count.load(Ordering::SeqCst)

@@ -5,6 +5,7 @@ use std::fs::OpenOptions;
 use std::io::{Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail};
@@ -21,6 +22,7 @@ const TAIL_LINES: usize = 15;
 pub struct Process {
     child: Child,
     pid: u32,
+    is_paused: AtomicBool,
 }
 
 impl Process {
@@ -46,7 +48,7 @@ impl Process {
             .spawn()
             .with_context(|| format!("cannot start {}", program.display()))?;
         let pid = child.id().ok_or_else(|| anyhow!("the process exited immediately"))?;
-        Ok(Process { child, pid })
+        Ok(Process { child, pid, is_paused: AtomicBool::new(false) })
     }
 
     pub fn pid(&self) -> u32 {
@@ -74,11 +76,15 @@ impl Process {
     }
 
     pub fn pause(&self) -> Result<()> {
-        self.send_signal(Signal::STOP)
+        self.send_signal(Signal::STOP).map(|()| self.is_paused.store(true, Ordering::SeqCst))
     }
 
     pub fn resume(&self) -> Result<()> {
-        self.send_signal(Signal::CONT)
+        self.send_signal(Signal::CONT).map(|()| self.is_paused.store(false, Ordering::SeqCst))
+    }
+
+    pub(super) fn is_paused(&self) -> bool {
+        self.is_paused.load(Ordering::SeqCst)
     }
 
     fn send_signal(&self, signal: Signal) -> Result<()> {

@@ -12,6 +12,8 @@ const DEFAULT_STATUS: u16 = 200;
 const MAX_LISTED: usize = 10;
 /// Shorter field names, such as `n1` and `n2`, often differ in one character intentionally.
 const MIN_MISSPELLED_CHARS: usize = 4;
+/// Shorter text, such as a count written in quotes, cannot be a secret.
+const MIN_SECRET_CHARS: usize = 4;
 const REDACTED: &str = "<redacted>";
 /// The text of a field is redacted if its name, or that of a field around it, ends in one of these words.
 const SECRET_WORDS: [&str; 13] = [
@@ -285,7 +287,7 @@ fn outline(field: &str, value: &Value) -> String {
 /// Writes a field's value in the style of TOML, without secrets.
 fn show(field: &str, value: &Value) -> String {
     match value {
-        Value::String(_) if is_secret(field) => REDACTED.into(),
+        Value::String(text) if text.len() >= MIN_SECRET_CHARS && is_secret(field) => REDACTED.into(),
         Value::String(text) => format!("{:?}", redact_random_words(text)),
         Value::Array(elements) => {
             let shown = elements.iter().take(MAX_LISTED).map(|element| show(field, element));
