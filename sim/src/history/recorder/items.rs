@@ -32,6 +32,7 @@ pub(super) fn record_write(recorder: &mut Recorder, node: usize, rows: &[Row]) {
                 recorder.cell_subjects.insert(key.clone(), about);
             }
             if !recorder.items_by_id.contains_key(&ItemId::Op(op.dot)) {
+                recorder.attribute_write(node, about);
                 let what = recorder.describe_change(|name| describe_op(name, &key, op.value.as_ref()), about);
                 recorder.add_item(node, ItemId::Op(op.dot), what, vec![about]);
                 if op.value.is_some() {
@@ -165,6 +166,15 @@ impl Recorder {
             about,
             spread: Vec::new(),
         });
+    }
+
+    /// Of the requests that overlap on a node, chooses the one that names the written object.
+    fn attribute_write(&mut self, node: usize, object: Index) {
+        let entries = &self.writer.history.entries;
+        let names_object = |step: &Index| entries.get(*step).is_some_and(|entry| entry.about.contains(&object));
+        if self.step.is_some_and(|step| !names_object(&step)) {
+            self.step = self.steps_on(node, &self.open_requests).into_iter().find(names_object).or(self.step);
+        }
     }
 
     /// Describes a change by the title of the current step. If there is no such step, `found` makes a description from

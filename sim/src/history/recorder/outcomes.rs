@@ -63,5 +63,9 @@ pub(super) fn add_outcomes(history: &mut History, requests: &BTreeMap<Index, boo
 fn other_outcome(reason: &str) -> Option<&str> {
     let is_outcome = ["stopped at ", "not sent, "].iter().any(|prefix| reason.starts_with(prefix));
     let known = || OTHER_OUTCOMES.iter().find(|(error, _)| reason.ends_with(error)).map(|(_, outcome)| *outcome);
-    is_outcome.then_some(reason).or_else(known)
+    // The HTTP client starts a transport error with the request, as in "GET /readyz on n1: …".
+    let is_transport_error =
+        matches!(reason.splitn(4, ' ').collect::<Vec<_>>()[..], [_, path, "on", _] if path.starts_with('/'));
+    let failed = is_transport_error.then_some("outcome unknown, the connection failed");
+    is_outcome.then_some(reason).or_else(known).or(failed)
 }

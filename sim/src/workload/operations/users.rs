@@ -202,6 +202,6 @@ async fn recreate_group(cx: &Client) -> Outcome {
     let admin = cx.admin().await?;
     let route = api_route("DELETE groups/staff", Value::Null).or_console_page("groups/staff/delete".into());
     let request = USERS.iter().fold(admin.request(), |request, user| request.sets(is_member(user, STAFF), false));
-    ignore_refusal(request.send(admin.send_change(DeleteGroup { name: STAFF.into() }, route)).await)?;
+    report_refusal(cx, request.send(admin.send_change(DeleteGroup { name: STAFF.into() }, route)).await)?;
     add_group(&admin, STAFF).await
 }
