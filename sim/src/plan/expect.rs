@@ -34,7 +34,7 @@ pub struct Expect {
     pub scope: Option<ScopeExpectation>,
     pub token: Option<TokenExpectation>,
     pub session: Option<SessionExpectation>,
-    pub user: Option<UserExpectation>,
+    pub user: Option<Box<UserExpectation>>,
     pub alarm: Option<AlarmExpectation>,
     pub api: Option<Box<ApiExpectation>>,
 }
