@@ -27,7 +27,7 @@ const EXPIRY_MARGIN_MS: u64 = 12_000;
 const CLOCK_DETECTION_MS: u64 = 2_500;
 
 /// All processes have started by this time.
-const STARTUP_MS: u64 = 200;
+pub(super) const STARTUP_MS: u64 = 200;
 
 /// Which credentials of a scope a request revokes.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -142,6 +142,9 @@ pub(super) struct Model {
     pub is_populated: bool,
     /// Whether all nodes are ready and run this release with an audit log, on a reliable network.
     is_uniform: bool,
+    pub has_audit_log: bool,
+    /// Whether the plan's fault profile delays or loses messages and commits throughout.
+    pub has_slow_network: bool,
     /// Whether a node has renewed a cutoff for a peer, which may have had it and purged it.
     has_renewals: bool,
 }
@@ -161,10 +164,10 @@ impl Model {
             is_leaving: !plan.is_in_healed_set(node),
             ..ModeledNode::default()
         };
-        let is_uniform = plan.sqlite
-            && plan.weather == Default::default()
-            && (0..plan.nodes.len()).all(|node| plan.runs_current_build(node));
-        Model { is_uniform, nodes: (0..plan.nodes.len()).map(node).collect(), tally, ..Model::default() }
+        let (has_audit_log, has_slow_network) = (plan.sqlite, plan.weather != Default::default());
+        let nodes = Vec::from_iter((0..plan.nodes.len()).map(node));
+        let is_uniform = has_audit_log && !has_slow_network && nodes.iter().all(|node| !node.is_older);
+        Model { is_uniform, has_audit_log, has_slow_network, nodes, tally, ..Model::default() }
     }
 
     pub fn has_older_member(&self) -> bool {
