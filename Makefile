@@ -28,8 +28,10 @@ BUILD = $(CARGO) build --locked --profile $(PROFILE) $(if $(filter dev,$(PROFILE
 # The test binaries of `make test`. AREA names one of them, or `unit` for the unit tests of all libraries.
 TESTS = $(if $(filter unit,$(AREA)),--lib,$(if $(AREA),--test $(AREA),--tests $(if $(call on,$(FULL)),--lib)))
 MUTANTS = --features mutants
-# The raft-rs example is a separate workspace.
+# The raft-rs example and the mutation tool are separate workspaces.
 RAFT = --manifest-path sim/engine/examples/raft/Cargo.toml
+MUTATION = --manifest-path sim/mutation/Cargo.toml
+MUTATION_BUILD = --locked $(MUTATION) --target-dir $(TARGET)/mutation/tool
 
 # The suites of `make e2e` and of the nightly `e2e` workflow. Each is a script in node/e2e.
 SUITES = acme alerts apps availability browser clients company debugger docker forward-auth forward-auth-apps helm kerberos keycloak keycloak-claims lab ldap ldap-server lifecycle mcp migrate notifications openapi packages porcupine proxies saml scim upgrade
@@ -83,9 +85,10 @@ e2e: tools ## run an end-to-end suite of node/e2e: make e2e SUITE=browser [ARGS=
 check: lint features ## run `make lint` and `make features`
 
 .PHONY: features
-features: tools ## run the tests of the features `kerberos` and `mutants`
+features: tools ## run the tests of the features `kerberos` and `mutants`, and of the mutation tool
 	CARGO='$(CARGO)' .ci/kerberos $(MUTANTS) --no-fail-fast --test mutants --test example
 	CARGO='$(CARGO)' .ci/kerberos $(MUTANTS) --no-fail-fast --test core --test sim mutant
+	$(CARGO) test $(MUTATION_BUILD)
 
 .PHONY: lint
 lint: tools ## check formatting, and lint Rust, scripts, workflows and dependencies; warnings are errors; FEATURES=mutants includes a feature
@@ -93,6 +96,8 @@ lint: tools ## check formatting, and lint Rust, scripts, workflows and dependenc
 	$(CARGO) clippy --locked --workspace --all-targets $(call flag,features,$(FEATURES)) -- -D warnings
 	@$(CARGO) fmt $(RAFT) --check || { echo 'the Raft example is not formatted; run `make fmt`' >&2; exit 1; }
 	$(CARGO) clippy --locked $(RAFT) --target-dir $(TARGET)/raft --config profile.dev.opt-level=0 --all-targets -- -D warnings
+	@$(CARGO) fmt $(MUTATION) --check || { echo 'the mutation tool is not formatted; run `make fmt`' >&2; exit 1; }
+	$(CARGO) clippy $(MUTATION_BUILD) --all-targets -- -D warnings
 	@.ci/lint
 	@! $(CARGO) tree -p symbolon-core -e no-dev -i getrandom 2>/dev/null | grep . || { echo 'symbolon-core must not depend on getrandom; disable the feature that adds it' >&2; exit 1; }
 
@@ -100,6 +105,7 @@ lint: tools ## check formatting, and lint Rust, scripts, workflows and dependenc
 fmt: tools ## format all code
 	$(CARGO) fmt --all
 	$(CARGO) fmt $(RAFT)
+	$(CARGO) fmt $(MUTATION)
 
 .PHONY: packages
 packages: PROFILE = dist
@@ -116,6 +122,10 @@ bench: tools ## run the benchmarks; prints a table and writes target/bench/summa
 .PHONY: mutants
 mutants: tools ## search for every mutant with fresh seeds, shrink its plan, and compare guided search on the ten slowest; ARGS='--only floor-lost --json'
 	$(CARGO) run --locked --quiet --release -p symbolon-sim --features mutants --bin symbolon-sim -- mutants $(or $(ARGS),--compare 10)
+
+.PHONY: mutation
+mutation: tools ## measure how many automatic mutations the seeds catch; takes about an hour on two cores; ARGS=--help lists the options
+	$(CARGO) run --quiet $(MUTATION_BUILD) -- --dir $(TARGET)/mutation $(ARGS)
 
 .PHONY: sim
 sim: PROFILE = release

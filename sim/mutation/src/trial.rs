@@ -1,0 +1,90 @@
+//! Tries a mutation on the cases that reach it, and summarizes the results by file.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use anyhow::Result;
+
+use crate::case::{Failure, Input, RecordedCase};
+use crate::rewrite::Mutation;
+
+const MAX_CORE_SEEDS: usize = 200;
+const MAX_TURMOIL_SEEDS: usize = 20;
+const MAX_TEST_TIME: Duration = Duration::from_secs(30);
+
+/// The result of a mutation. The order is that of the summary's columns.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Outcome {
+    Invariant,
+    Test,
+    Panicked,
+    Survived,
+    NeverReached,
+}
+
+const OUTCOMES: [&str; 5] = ["caught by an invariant", "caught by a test", "panicked", "survived", "never reached"];
+
+/// A mutation's outcome, with the case that caught it or the number of cases that did not.
+pub struct Trial<'a> {
+    pub mutation: &'a Mutation,
+    pub outcome: Outcome,
+    pub detail: String,
+}
+
+impl Trial<'_> {
+    /// One line with tab-separated fields.
+    pub fn line(&self) -> String {
+        format!("{}\t{}\t{}", OUTCOMES[self.outcome as usize], self.mutation, self.detail)
+    }
+}
+
+/// The cases to try, in order: the quickest tests, then core seeds, then turmoil seeds.
+fn choose_cases<'a>(cases: &'a [RecordedCase<'a>], number: usize) -> Vec<&'a RecordedCase<'a>> {
+    let reaching = cases.iter().filter(|case| case.reached.contains(&number));
+    let mut tests: Vec<_> = reaching.clone().filter(|it| matches!(it.case.input, Input::Test(_))).collect();
+    tests.sort_by_key(|test| test.duration);
+    let mut spent = Duration::ZERO;
+    tests.retain(|test| {
+        let has_time = spent < MAX_TEST_TIME;
+        spent += test.duration;
+        has_time
+    });
+    let seeds = |wanted: &'static str| {
+        reaching.clone().filter(move |it| matches!(it.case.input, Input::Seed { mode, .. } if mode == wanted))
+    };
+    tests.extend(seeds("core").take(MAX_CORE_SEEDS).chain(seeds("turmoil").take(MAX_TURMOIL_SEEDS)));
+    tests
+}
+
+/// Runs cases with this mutation until one fails.
+pub fn run<'a>(number: usize, mutation: &'a Mutation, cases: &[RecordedCase<'_>]) -> Result<Trial<'a>> {
+    let chosen = choose_cases(cases, number);
+    for (index, recorded) in chosen.iter().enumerate() {
+        let place = format!("{}, run {} of {}", recorded.case, index + 1, chosen.len());
+        let (outcome, detail) = match recorded.run(number)? {
+            None => continue,
+            Some(Failure::Invariant(name)) => (Outcome::Invariant, format!("{name} in {place}")),
+            Some(Failure::Test) => (Outcome::Test, place),
+            Some(Failure::Crash) => (Outcome::Panicked, place),
+        };
+        return Ok(Trial { mutation, outcome, detail });
+    }
+    let outcome = if chosen.is_empty() { Outcome::NeverReached } else { Outcome::Survived };
+    Ok(Trial { mutation, outcome, detail: format!("{} runs", chosen.len()) })
+}
+
+/// A table of the outcomes by file.
+pub fn summary(trials: &[Trial<'_>]) -> String {
+    let (mut files, mut total) = (BTreeMap::<&str, [usize; OUTCOMES.len()]>::new(), [0; OUTCOMES.len()]);
+    for trial in trials {
+        files.entry(&trial.mutation.file).or_default()[trial.outcome as usize] += 1;
+        total[trial.outcome as usize] += 1;
+    }
+    let width = files.keys().map(|file| file.len()).max().unwrap_or(0);
+    let mut table = format!("{:width$}  {}\n", "file", OUTCOMES.join("  "));
+    for (file, counts) in files.into_iter().chain([("total", total)]) {
+        let cells = counts.iter().zip(OUTCOMES).map(|(count, heading)| format!("  {count:>0$}", heading.len()));
+        table += &format!("{file:width$}{}\n", String::from_iter(cells));
+    }
+    table
+}
