@@ -7,8 +7,8 @@
 //! then attempt an administrator's change with every credential that a limited caller has obtained, and with requests
 //! that were authenticated earlier.
 //!
-//! A procedure treats an unexpected refusal as a failure only before the first fault or concurrent operation, so each
-//! mixed plan in turmoil mode begins with one. The procedures of provisioning, SCIM sources and webhooks run only in
+//! Faults and other operations can excuse a procedure's refusal, so each mixed plan in turmoil mode begins with one
+//! that has no excuse. The procedures of provisioning, SCIM sources and webhooks run only in
 //! the plans of [`generate_integrations`].
 
 use super::deprovisioning::add_obstructions;

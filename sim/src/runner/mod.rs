@@ -54,7 +54,7 @@ use crate::environment::conditions::{FaultConditions, NodeFaults};
 use crate::history::Recorder;
 use crate::model::IntrospectionResult;
 use crate::plan::{KeyedRng, Plan};
-use crate::workload::Workload;
+use crate::workload::{ObjectCheck, Workload};
 
 /// The run state that all simulated modes share.
 pub struct RunState {
@@ -207,6 +207,7 @@ impl RunState {
         if plan.has_workload() {
             run.names.workload = Workload::new(plan, run.tally.clone());
             run.checks.add("credentials", Box::new(run.names.workload.clone()));
+            run.checks.add("edits", Box::new(ObjectCheck::new(run.names.workload.clone())));
         }
         run
     }

@@ -1,8 +1,8 @@
 //! Sends administrative requests as the step's caller: the operator, a signed-in user, or a script with an API token.
 
-use symbolon_core::admin::{AuthenticateApiToken, OnBehalfOf};
-use symbolon_core::request::{Actor, Question, Refusal};
-use symbolon_core::state::TokenRole;
+use symbolon_core::admin::{AuthenticateApiToken, OnBehalfOf, Principal};
+use symbolon_core::request::{self, Actor, AuditDetails, Change, Context, Question, Refusal, UserDenial};
+use symbolon_core::state::{TokenRole, View, WriteKind};
 
 use super::api_tokens::{self, API_TOKEN};
 use super::*;
@@ -24,6 +24,39 @@ pub(super) struct Route {
 pub(super) enum Response<T> {
     Core(T),
     Http(Value),
+}
+
+/// Adds to the answer of a request whether it changes or issues anything.
+struct ReportEffect<Q>(OnBehalfOf<Q, Principal>);
+
+impl<T: Send + 'static, Q: Question<Answer = Result<T, Refusal>>> Question for ReportEffect<Q> {
+    type Answer = (Q::Answer, bool);
+
+    const NAME: &'static str = Q::NAME;
+
+    fn subject(&self) -> String {
+        self.0.subject()
+    }
+
+    fn details(&self, before: &View) -> AuditDetails {
+        self.0.details(before)
+    }
+
+    fn write_kind(&self) -> WriteKind {
+        self.0.write_kind()
+    }
+
+    fn is_worth_a_line((answer, _): &Self::Answer) -> bool {
+        Q::is_worth_a_line(answer)
+    }
+
+    fn decide(&self, on: &Context<'_>) -> request::Outcome<Self::Answer> {
+        let outcome = self.0.decide(on);
+        let is_change = |change: &Change| !matches!(change, Change::Audit);
+        let has_effect = self.0.1.answer_permission(on.state).is_some()
+            || matches!(&outcome, request::Outcome::Done { changes, .. } if changes.iter().any(is_change));
+        outcome.map(|answer| (answer, has_effect))
+    }
 }
 
 /// A method and a path below `/api/admin/`, such as `DELETE users/jan`.
@@ -103,8 +136,7 @@ impl Admin<'_> {
 
     pub fn request_requiring(&self, is_permitted: Condition) -> Request<'_> {
         let Some(credential) = &self.credential else { return self.cx.request() };
-        // The HTTP layer checks roles.
-        self.cx.request_with(credential).needs(if self.cx.is_http() { is_permitted } else { UNKNOWN })
+        self.cx.request_with(credential).needs(is_permitted)
     }
 
     /// What revokes the node invitations that this caller creates.
@@ -143,17 +175,40 @@ impl Admin<'_> {
         if self.cx.is_http() {
             return Box::pin(self.send_http(route)).await.map(Response::Http);
         }
-        let actor = self.actor().await?;
-        self.cx.try_execute(OnBehalfOf(actor.clone(), request(actor))).await.map(Response::Core)
+        let (cx, principal) = (self.cx, self.principal().await?);
+        let is_administrator = || cx.expected_value(self.is_permitted(false.into())) == Some(true);
+        let was_administrator = is_administrator();
+        let request = request(principal.actor());
+        let (answer, has_effect) = cx.execute(ReportEffect(OnBehalfOf(principal, request))).await?;
+        match answer {
+            Err(Refusal::Denied(UserDenial::Role))
+                if was_administrator && is_administrator() && !cx.has_older_member() =>
+            {
+                Err(OperationError::Malformed("an administrator is refused for lack of a role".into()))
+            }
+            Err(refusal) => Err(refusal.to_operation_error()),
+            // The core authorizes changes. Only the HTTP routes refuse a limited role's request that makes none.
+            Ok(_) if !has_effect && !was_administrator && self.may_have_role() => {
+                Err(OperationError::Inconclusive("the request changes nothing".into()))
+            }
+            Ok(answer) => Ok(Response::Core(answer)),
+        }
     }
 
-    pub async fn actor(&self) -> Outcome<Actor> {
+    fn may_have_role(&self) -> bool {
+        self.token_role().is_some()
+            || self.user().is_some_and(|user| self.cx.expected_value(has_no_role(user)) != Some(true))
+    }
+
+    /// Authenticates the caller.
+    pub async fn principal(&self) -> Outcome<Principal> {
         Ok(match &self.credential {
-            None => Actor::Operator,
-            Some(token) if self.token_role().is_some() => Actor::ApiToken(
-                self.cx.try_execute(AuthenticateApiToken { token: token.secret.clone().into() }).await?.into(),
-            ),
-            Some(session) => Actor::User(self.cx.open_session(session).await?.user),
+            None => Actor::Operator.into(),
+            Some(token) if self.token_role().is_some() => {
+                let access = self.cx.try_execute(AuthenticateApiToken { token: token.secret.clone().into() }).await?;
+                Actor::ApiToken(access.into()).into()
+            }
+            Some(session) => Principal::Session(self.cx.open_session(session).await?.into()),
         })
     }
 

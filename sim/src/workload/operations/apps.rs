@@ -130,16 +130,8 @@ async fn toggle_denial(cx: &Client) -> Outcome {
 
 async fn revoke_access(cx: &Client) -> Outcome {
     let (admin, user, app) = (cx.admin().await?, cx.user, cx.app);
-    let route = api_route(format!("DELETE users/{user}/apps/{app}"), Value::Null);
-    let send = async {
-        if cx.is_http() {
-            return admin
-                .send_http(route.or_console_button(format!("people/{user}/end"), format!("app={app}")))
-                .await
-                .map(drop);
-        }
-        admin.actor().await?;
-        cx.execute(RevokeConsent { user: user.into(), client: app.into() }).await
-    };
+    let route = api_route(format!("DELETE users/{user}/apps/{app}"), Value::Null)
+        .or_console_button(format!("people/{user}/end"), format!("app={app}"));
+    let send = admin.send_change(EndAppAccess(RevokeConsent { user: user.into(), client: app.into() }), route);
     admin.request().surely_revokes_if(exists(app)).revokes([access(user, app)]).send(send).await
 }

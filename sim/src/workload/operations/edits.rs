@@ -2,7 +2,7 @@
 //! configuration.
 
 use symbolon_core::admin::{DeleteGroup, EditClient, EditGroup, EditUser, PutItem, RemoveItem, SetPolicies};
-use symbolon_core::state::{self, ObjectKind, View};
+use symbolon_core::state::{self, CellId, ObjectKind, View};
 
 use self::EditedObject::{App, CrudItem, Group, Policies, Section, User};
 use super::admin::Admin;
@@ -40,7 +40,7 @@ const GROUP_MAPPINGS: [&str; 3] = ["all = staff", "it = admins", "support = help
 const URLS: [&str; 3] = [apps::REDIRECT_URI, "https://old.example/back", "https://test.example/back"];
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum EditedObject {
+pub(in crate::workload) enum EditedObject {
     App(&'static str),
     User(&'static str),
     Policies,
@@ -62,6 +62,27 @@ pub(super) enum FieldEdit {
 }
 
 impl EditedObject {
+    /// The objects that operations change on several nodes.
+    pub fn all() -> impl Iterator<Item = EditedObject> {
+        let sections = [Policies, PAGES_SECTION, PROVIDER, Section("accounts"), Section("lifetimes")];
+        let named = USERS.iter().copied().map(User).chain(APPS.iter().copied().map(App));
+        named.chain(sections).chain([Group, TRUSTED_ISSUER, EXCHANGE_RULE, SCOPE])
+    }
+
+    /// The cell that stores the object.
+    pub fn cell(self) -> CellId {
+        match self {
+            App(app) => CellId::of::<state::Client>(app),
+            User(user) => CellId::of::<state::Profile>(user),
+            Policies => CellId::of::<state::ClusterPolicies>(state::ClusterPolicies::ID),
+            Section(name) => CellId::of::<state::StoredSection>(name),
+            Group => CellId::of::<state::Group>(self.name()),
+            TRUSTED_ISSUER => CellId::of::<state::TrustedIssuer>(self.name()),
+            EXCHANGE_RULE => CellId::of::<state::ExchangeRule>(self.name()),
+            CrudItem(_, id) => CellId::of::<state::Scope>(id),
+        }
+    }
+
     pub fn name(self) -> &'static str {
         match self {
             App(name) | User(name) | Section(name) | CrudItem(_, name) => name,
@@ -71,12 +92,13 @@ impl EditedObject {
     }
 
     /// The object's kind and name, for titles.
-    fn label(self) -> String {
+    pub fn label(self) -> String {
         match self {
             App(name) | User(name) => name.to_owned(),
             Policies => "the policies".to_owned(),
             PAGES_SECTION => "the site settings".to_owned(),
-            Section(name) => format!("provider {}", name.trim_start_matches("upstream.")),
+            PROVIDER => format!("provider {}", self.name().trim_start_matches("upstream.")),
+            Section(name) => format!("the {name} settings"),
             Group => format!("group {}", self.name()),
             CrudItem(kind, id) => format!("{} {id}", kind.trim_end_matches('s').replace('_', " ")),
         }
@@ -115,7 +137,7 @@ impl EditedObject {
         }
     }
 
-    pub fn possible_edits(self) -> Vec<(&'static str, FieldEdit)> {
+    pub(super) fn possible_edits(self) -> Vec<(&'static str, FieldEdit)> {
         use FieldEdit::*;
         let text = |key| (key, Other(json!("Edited")));
         match self {
@@ -156,7 +178,7 @@ impl EditedObject {
     }
 
     /// Reads the object as the admin API does.
-    fn read(self, view: &View) -> Option<Value> {
+    pub fn read(self, view: &View) -> Option<Value> {
         Some(match self {
             App(app) => json!(view.get::<state::Client>(app)?),
             User(user) => json!(view.user(user)?.profile),
@@ -173,7 +195,7 @@ impl EditedObject {
     }
 
     /// The field that is true while the object has this difference.
-    pub fn field(self, key: &'static str, difference: FieldEdit) -> Field {
+    pub(super) fn field(self, key: &'static str, difference: FieldEdit) -> Field {
         let (object, title) = (self.name(), key.replace('_', " "));
         let stricter = match difference {
             FieldEdit::Other(_) => None,

@@ -31,16 +31,9 @@ static IN_FLIGHT_REQUEST: CredentialType = CredentialType::secret("authenticated
 
 async fn begin_request(cx: &Client) -> Outcome {
     let session = cx.session_of(cx.user).await?;
-    let actor = cx.request_with(&session).send(authenticate(cx, &session)).await?;
-    cx.record_issued(IN_FLIGHT_REQUEST.issued_to(cx.user, "").with_details(actor).requires(UNKNOWN));
+    let user = cx.request_with(&session).send(cx.open_session(&session)).await?.user;
+    cx.record_issued(IN_FLIGHT_REQUEST.issued_to(cx.user, "").with_details(Actor::User(user)).requires(UNKNOWN));
     Ok(())
-}
-
-/// Makes the checks of the HTTP layer.
-async fn authenticate(cx: &Client, session: &Credential) -> Outcome<Actor> {
-    let user = cx.open_session(session).await?.user;
-    refuse_unless(cx.snapshot().view.is_admin(&user), "the user is not an administrator")?;
-    Ok(Actor::User(user))
 }
 
 async fn sign_in_with_mapped_role(cx: &Client) -> Outcome {
@@ -95,14 +88,10 @@ pub(in crate::workload) async fn edit_admin_group(cx: &Client, credential: &Arc<
         credential = Arc::new(SESSION.issued_to(credential.user, cookie));
     }
     let fields = json!({ "description": format!("Edited at {} with {}", cx.now().tick.0, credential.title()) });
-    let admin = Admin { cx, credential: Some(credential.clone()) };
-    let actor = match credential.of.name {
-        name if name == IN_FLIGHT_REQUEST.name => credential.details::<Actor>().clone(),
-        _ if cx.is_http() => {
-            return admin.send_http(api_route(format!("PATCH groups/{ADMINS}"), fields)).await.map(drop);
-        }
-        name if name == SESSION.name => authenticate(cx, &credential).await?,
-        _ => admin.actor().await?,
-    };
-    cx.try_execute(OnBehalfOf(actor, EditGroup { name: ADMINS.into(), fields })).await.map(drop)
+    let edit = EditGroup { name: ADMINS.into(), fields: fields.clone() };
+    if credential.of.name == IN_FLIGHT_REQUEST.name {
+        return cx.try_execute(OnBehalfOf(credential.details::<Actor>().clone(), edit)).await.map(drop);
+    }
+    let admin = Admin { cx, credential: Some(credential) };
+    admin.send_change(edit, api_route(format!("PATCH groups/{ADMINS}"), fields)).await
 }

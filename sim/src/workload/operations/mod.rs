@@ -8,6 +8,7 @@ mod apps;
 mod cluster;
 mod console;
 mod deprovisioning;
+mod disturbances;
 mod edits;
 mod email;
 mod escalation;
@@ -39,6 +40,7 @@ use symbolon_engine::report::skipped;
 
 use self::admin::api_route;
 pub(super) use self::cluster::observe_recovery;
+pub(super) use self::edits::EditedObject;
 pub(super) use self::escalation::edit_admin_group;
 pub(super) use self::providers::provider_settings;
 use super::client::{Client, OperationError, OperationFuture, Outcome, ToOperationError};

@@ -17,9 +17,9 @@
 //! | `let NAME FUNCTION ARGUMENT` | Sets `$NAME`; see [`ProcedureRunner::evaluate`]. `$id` is unique, and `$key` is a public JWK |
 //!
 //! A line with `<<a|b>>` runs once for each alternative. Expectations follow a request, each after ` ; `: `fails STATUS`
-//! (first), `has TEXT`, `lacks TEXT`, `shows TEXT`, and `NAME BEFORE...AFTER`, which sets a variable. Faults and other
-//! operations can cause refusals, so a refusal, or a failed `shows`, fails the run only before the first of those.
-//! Afterwards it ends the procedure.
+//! (first), `has TEXT`, `lacks TEXT`, `shows TEXT`, and `NAME BEFORE...AFTER`, which sets a variable. A refusal, or a
+//! failed `shows`, fails the run. If a fault or another operation can explain it, it only ends the procedure; see
+//! [`disturbances`].
 
 use std::collections::BTreeMap;
 
@@ -28,6 +28,7 @@ use ldap3_proto::proto::*;
 use symbolon_core::login::totp;
 use symbolon_core::testkit::ISSUER;
 
+use super::disturbances::{Dependencies, saved_section};
 use super::*;
 use crate::client::LdapConnection;
 use crate::client::browser::text_between;
@@ -126,6 +127,7 @@ procedures! { INTEGRATIONS:
 struct ProcedureRunner<'a> {
     cx: &'a Client,
     text: &'static str,
+    dependencies: Dependencies,
     key: Key,
     variables: BTreeMap<String, String>,
     /// The administrator's session, while that browser is in use.
@@ -151,6 +153,7 @@ async fn run(cx: &Client, file: &str, text: &'static str) -> Outcome {
     let mut run = ProcedureRunner {
         cx,
         text,
+        dependencies: Dependencies::new(cx, text),
         key,
         variables,
         session,
@@ -171,13 +174,15 @@ async fn run(cx: &Client, file: &str, text: &'static str) -> Outcome {
             let why = match Box::pin(run.run_line(&line)).await {
                 Ok(()) => continue,
                 Err(OperationError::Malformed(why)) => why,
-                Err(OperationError::Refused(why)) if cx.workload.model().is_undisturbed() => why,
-                Err(OperationError::Refused(why)) => {
-                    let error = OperationError::Refused(format!("line {number}: {why}"));
-                    return Err(run.report_stop(&written, &why, error));
-                }
+                Err(OperationError::Refused(why)) => match run.explain_refusal(&line) {
+                    None => why,
+                    Some(cause) => {
+                        let error = OperationError::Refused(format!("line {number}: {why}"));
+                        return Err(run.report_stop(&written, &why, cause, error));
+                    }
+                },
                 Err(error @ OperationError::Unavailable(_)) => {
-                    return Err(run.report_stop(&written, &error.to_string(), error));
+                    return Err(run.report_stop(&written, &error.to_string(), "a fault can cause that", error));
                 }
                 Err(other) => return Err(other),
             };
@@ -210,8 +215,16 @@ fn require_present<T>(value: Option<T>, what: &str) -> Outcome<T> {
 }
 
 impl ProcedureRunner<'_> {
+    /// What can explain the refusal of this line, if anything.
+    fn explain_refusal(&self, line: &str) -> Option<&'static str> {
+        let is_limited = self.page.as_ref().is_some_and(|page| page.status == 429 || page.text.contains("Too many"));
+        let cause = self.dependencies.explain(self.cx, line, is_limited)?;
+        self.cx.workload.model().tally.increment("outcome", &format!("excuse-refusal because {cause}"));
+        Some(cause)
+    }
+
     /// Reports the line at which a permitted refusal ends the procedure. Returns the error.
-    fn report_stop(&self, line: &str, reason: &str, error: OperationError) -> OperationError {
+    fn report_stop(&self, line: &str, reason: &str, cause: &str, error: OperationError) -> OperationError {
         let (command, (target, _)) = (split_word(line).0, split_word(split_word(line).1));
         let target = target.split('?').next().unwrap_or(target).replace("$id", "{name}");
         let request = match command {
@@ -223,7 +236,7 @@ impl ProcedureRunner<'_> {
             _ => format!("{command} {target}"),
         };
         let reason = self.cx.title.explain(self.wrong_status.as_deref().unwrap_or(reason));
-        let text = format!("stopped at {request}: {reason} (allowed after a fault or a concurrent change)");
+        let text = format!("stopped at {request}: {reason} (allowed because {cause})");
         self.cx.title.set_explanation(error.to_string(), text);
         error
     }
@@ -233,7 +246,10 @@ impl ProcedureRunner<'_> {
         let (command, rest) = parts.next().unwrap_or_default();
         let (name, value) = split_word(rest);
         match command {
-            "as" if name == ROOT => self.session = Some(self.cx.session_of(ROOT).await?),
+            "as" if name == ROOT => {
+                self.session = Some(self.cx.session_of(ROOT).await?);
+                self.dependencies.sessions.extend(self.session.clone());
+            }
             "as" => (self.session, self.browser) = (None, name.into()),
             "wait" => self.cx.gateway().sleep(name.parse()?).await,
             "header" => self.headers.push((require_present(self.text.matches(name).next(), name)?, value.into())),
@@ -375,6 +391,7 @@ impl ProcedureRunner<'_> {
             // Procedures save no other policy.
             terms = terms.sets(staff_requires_mfa(), true).sets(admins_require_mfa(), None);
         }
+        terms = saved_section(&request).into_iter().fold(terms, |terms, fact| terms.sets(fact, true));
         if !request.path.starts_with('/') {
             request.path.insert_str(0, "/api/admin/");
             request.authorization = Some(cx.gateway().sign_with_nonce(cx.node, &request, 0, cx.next_serial()));
@@ -411,7 +428,9 @@ impl ProcedureRunner<'_> {
                 _ => refuse_unless(self.session.is_none() || !is_sent_away, "the console refuses the session"),
             }
         };
-        match terms.send(exchange).await {
+        let outcome = terms.send(exchange).await;
+        self.dependencies.events.push(cx.event.get());
+        match outcome {
             Ok(()) | Err(OperationError::Inconclusive(_)) => {}
             Err(stop) => return Err(stop),
         }

@@ -1,8 +1,9 @@
 //! Workload operations in which users sign in through a simulated upstream provider or directory. Both sometimes
 //! fail.
 
+use symbolon_core::admin::RecheckOnBehalfOf;
 use symbolon_core::config::Upstream;
-use symbolon_core::login::{LogInFromUpstream, Recheck, RecheckUser};
+use symbolon_core::login::{LogInFromUpstream, Recheck, RecheckOutcome, RecheckUser};
 use symbolon_core::oauth::{Form, StartUpstreamSignIn, UpstreamCallback};
 use symbolon_core::request::DirectoryQuery;
 
@@ -121,20 +122,16 @@ async fn recheck_directory(cx: &Client) -> Outcome {
             recheck.receive(&view, cx.now().wall, state.respond_to_scan(&subjects));
         }
         let Some(user) = recheck.finish(0).users.pop() else { return Ok(false) };
-        Ok(cx
-            .execute(RecheckUser {
-                user,
-                answer: state.respond_to_query(&DirectoryQuery::Person { subject: DIRECTORY_USER.into() }),
-            })
-            .await?
-            == symbolon_core::login::RecheckOutcome::Revoked)
+        let answer = state.respond_to_query(&DirectoryQuery::Person { subject: DIRECTORY_USER.into() });
+        let step = RecheckOnBehalfOf(admin.principal().await?, RecheckUser { user, answer });
+        Ok(cx.try_execute(step).await? == RecheckOutcome::Revoked)
     };
     if state != EmployeeLocked {
         // An account that is already known to be locked may be revoked again.
         let ended = (cx.expected_value(is_locked(DIRECTORY_USER)) != Some(false)).then(|| sessions(DIRECTORY_USER));
-        return cx.request().may_revoke(ended).send(send).await.map(drop);
+        return admin.request().may_revoke(ended).send(send).await.map(drop);
     }
-    let request = cx.request().changes(is_locked(DIRECTORY_USER), true).revokes(sign_out_scopes(DIRECTORY_USER));
+    let request = admin.request().changes(is_locked(DIRECTORY_USER), true).revokes(sign_out_scopes(DIRECTORY_USER));
     request
         .send(async { send.await?.then_some(()).ok_or(OperationError::Inconclusive("no user is signed out".into())) })
         .await

@@ -95,7 +95,7 @@ impl PlannedApply {
                 .await?["steps"][0]
                 .clone()
         } else {
-            let run = planned.run(admin.actor().await?);
+            let run = planned.run(admin.principal().await?.actor());
             let plan = admin.cx.snapshot().call_core(|on| apply::plan(on, &run, &[planned.object()]));
             let steps = plan.map_err(|refusal| refusal.to_operation_error())?.steps;
             json!(steps.first().map(|(_, step)| json!({ "action": step.action.name(), "digest": step.digest })))

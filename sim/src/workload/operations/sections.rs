@@ -5,6 +5,7 @@ use symbolon_core::admin::{RemoveSettings, SaveSettings, SectionUpdate};
 use symbolon_core::state::{SectionName, SettingValue, TokenGrant, TokenRole, View};
 
 use super::admin::Admin;
+use super::disturbances::is_saved;
 use super::*;
 
 /// Nodes deliver all mail to the simulated server. While the settings have this URL, a limited caller reads it.
@@ -75,6 +76,7 @@ async fn divert_mail(cx: &Client) -> Outcome {
     let admin = Admin { cx, credential: Some(token) };
     admin
         .request()
+        .sets(is_saved("mail"), true)
         .send(patch_section(&admin, "mail", json!({ "server": ATTACKER_MAIL_SERVER, "from": "login@example.org" })))
         .await
 }
@@ -83,10 +85,10 @@ async fn edit_mail(cx: &Client) -> Outcome {
     let (admin, mut values) =
         (cx.admin().await?, json!({ "from": format!("login{}@example.org", cx.next_serial()) }));
     if cx.one_in(3) {
-        ignore_refusal(admin.request().send(remove(&admin, "mail")).await)?;
+        ignore_refusal(admin.request().sets(is_saved("mail"), true).send(remove(&admin, "mail")).await)?;
     }
     if cx.one_in(2) || !is_mail_diverted(cx) {
         values["server"] = json!("smtps://mail.example");
     }
-    admin.request().send(patch_section(&admin, "mail", values)).await
+    admin.request().sets(is_saved("mail"), true).send(patch_section(&admin, "mail", values)).await
 }
