@@ -81,9 +81,13 @@ impl Dependencies {
         // The model learns of faults only at the next tick.
         let has_jumped = (self.began.wall.0 + (now.tick.0 - self.began.tick.0)).abs_diff(now.wall.0) > MAX_DRIFT_MS;
         let is_ready = model.nodes[node].epoch == self.epoch && model.view(node).readiness.is_ready();
-        let is_slow = model.has_slow_network || faults.changed_ms() >= STARTUP_MS;
+        let are_all_ready = model.nodes.iter().all(|it| it.view.as_ref().is_some_and(|it| it.readiness.is_ready()));
+        let may_lack_peer = model.has_slow_network || faults.changed_ms() >= STARTUP_MS || !are_all_ready;
+        let may_be_late = model.has_slow_network || faults.changed_ms() >= self.began.tick.0;
         let command = line.split(" ; ").next().unwrap_or(line);
-        let awaits_others = ["RECEIVED", "test", "readyz"].iter().any(|word| has_word(command, word));
+        let is_any = |parts: &[&str]| parts.iter().any(|part| command.contains(part));
+        let involves_peers = is_any(&["nodes=all", "/test", "action=test", "RECEIVED", "/deliveries"]);
+        let is_timed = is_any(&["MAIL", "LOGOUTS", "audit"]) || self.text.contains("\nwait ");
         first_reason([
             (model.has_older_member(), "a member runs an older release"),
             (!model.has_audit_log && has_word(self.text, "audit"), "the node has no audit log"),
@@ -91,7 +95,8 @@ impl Dependencies {
             (faults.has_disk_fault(node), "the node's disk has a fault"),
             // What was written under a wrong clock keeps its time.
             (has_jumped || faults.has_clock_fault_since(0), "a clock was wrong"),
-            (is_slow && awaits_others, "the command involves other nodes"),
+            (involves_peers && may_lack_peer, "a peer may be unreachable"),
+            (is_timed && may_be_late, "the node may be delayed"),
         ])
     }
 
