@@ -56,6 +56,44 @@ fn a_verdict_follows_what_the_node_has_received() {
     }
 }
 
+/// Runs these operations on alternating nodes, one per second. Returns the numbers of `must-reject` and `either`
+/// verdicts.
+fn count_verdicts(operations: &[&str]) -> [u64; 2] {
+    let steps = ["perform = 'populate'"].iter().chain(operations).zip(1..).map(|(action, second)| {
+        let node =
+            if action.starts_with("perform") { format!("on = 'n{}', ", 1 + second % 2) } else { String::new() };
+        format!("{{ at = '{second}s', {node}do = {{ {action} }} }}")
+    });
+    let plan = plan(&Vec::from_iter(steps).join(",")).expect("a valid plan");
+    let (verdict, mut report) = (core_mode::run(&Plan { forgiving: true, ..plan }), CoverageReport::new(false));
+    assert_eq!(verdict.failure, None, "{operations:?}");
+    report.add(&verdict);
+    ["must-reject", "either"].map(|name| report.verdicts.get(name).copied().unwrap_or(0))
+}
+
+#[test]
+fn reuse_of_a_code_or_refresh_token_certainly_revokes_the_grant() {
+    let (authorize, refresh) =
+        ("perform = 'authorize', user = 'jan', app = 'phone'", "perform = 'refresh', user = 'jan'");
+    let (reuse, present) = (format!("{refresh}, variant = 3"), "perform = 'present', user = 'jan'");
+    for operations in [&[authorize, "perform = 'redeem'", present][..], &[authorize, refresh, &reuse, present]] {
+        // The reuse itself is rejected, and then an access token.
+        let [rejected, either] = count_verdicts(operations);
+        assert!(rejected >= 2 && either == 0, "{operations:?}: {rejected}, {either}");
+    }
+}
+
+#[test]
+fn sessions_and_ldap_connections_get_definite_verdicts() {
+    let (sign_in, present) = ("perform = 'sign-in', user = 'jan'", "perform = 'present', user = 'jan'");
+    let bind = "perform = 'ldap-bind', user = 'jan', app = 'mail'";
+    assert_eq!(count_verdicts(&[bind, present])[1], 0);
+    assert_eq!(
+        count_verdicts(&["perform = 'set-lifetime'", sign_in, "skip-time = '2h'", "wait = '1s'", present])[1],
+        0
+    );
+}
+
 #[test]
 fn an_operation_reports_its_direction_and_outcome() {
     let plan = plan(

@@ -50,6 +50,7 @@ struct NodeConditions {
     /// The calendar time at which the process ended, while it is down.
     stopped_ms: Option<u64>,
     started_ms: u64,
+    highest_wall_ms: u64,
 }
 
 /// The faults of a run so far. The record is current whenever a step or a scheduled callback runs.
@@ -96,6 +97,11 @@ impl FaultConditions {
     /// The largest difference so far between a wall clock and the calendar, including the plan's offsets and drift.
     pub fn largest_clock_error_ms(&self) -> u64 {
         self.largest_clock_error_ms
+    }
+
+    /// The highest reading so far of the node's wall clock.
+    pub(crate) fn highest_wall_ms(&self, node: usize) -> u64 {
+        self.nodes.get(node).map_or(0, |node| node.highest_wall_ms)
     }
 
     /// The latest time at which a fault or a process began or ended.
@@ -148,7 +154,7 @@ impl FaultConditions {
         }
         self.longest_stop_ms = self.longest_stop_ms.max(calendar_ms - node.stopped_ms.unwrap_or(calendar_ms));
         if faults.process.is_some() {
-            node.stopped_ms = None;
+            (node.stopped_ms, node.highest_wall_ms) = (None, node.highest_wall_ms.max(wall_ms));
             self.largest_clock_error_ms = self.largest_clock_error_ms.max(wall_ms.abs_diff(calendar_ms));
         } else if node.faults.process.is_some() {
             node.stopped_ms = Some(calendar_ms);

@@ -24,6 +24,10 @@ pub(super) enum Condition {
     Fact(String),
     /// The fact was last set at most this many seconds ago. Within the range, either answer is right.
     Recent(String, Range<u64>),
+    /// At least two requests have set the fact.
+    Repeated(String),
+    /// The node accepts this credential.
+    Valid(Arc<Credential>),
     /// True if the node has the effects of this event, and unknown otherwise.
     Received(usize),
     /// Concurrent resets have invalidated every second factor that this user set up after them.
@@ -41,6 +45,8 @@ pub(super) struct CredentialType {
     pub kind: Option<CredentialKind>,
     /// Whether only probes may call `present`, because it consumes the credential or has no HTTP form.
     pub is_probe_only: bool,
+    /// Whether `present` also relies on a new ticket, challenge or session.
+    pub needs_ticket: bool,
     pub present: PresentFn,
 }
 
@@ -61,8 +67,8 @@ pub(super) struct Credential {
     pub is_from_older: bool,
     /// It is valid for at least the start of this range, and at most its end.
     pub lifetime_s: Range<u64>,
-    /// Another credential whose expiry also ends this one.
-    pub expires_with: Option<usize>,
+    /// A second lifetime, which begins with an earlier event, such as the sign-in of its session.
+    pub deadline: Option<(usize, Range<u64>)>,
     /// The indices in the model of this credential, and of the request that issued it.
     pub number: usize,
     pub event: usize,
@@ -77,11 +83,15 @@ impl CredentialType {
     }
 
     pub const fn secret(name: &'static str, present: PresentFn) -> CredentialType {
-        CredentialType { name, kind: None, is_probe_only: false, present }
+        CredentialType { name, kind: None, is_probe_only: false, needs_ticket: false, present }
     }
 
     pub const fn probe_only(self) -> CredentialType {
         CredentialType { is_probe_only: true, ..self }
+    }
+
+    pub const fn probed_with_ticket(self) -> CredentialType {
+        CredentialType { needs_ticket: true, ..self.probe_only() }
     }
 
     pub fn issued_to(&'static self, user: &'static str, secret: impl AsRef<str>) -> Credential {
@@ -95,7 +105,7 @@ impl CredentialType {
             is_limited: false,
             is_from_older: false,
             lifetime_s: UNLIMITED_S..UNLIMITED_S,
-            expires_with: None,
+            deadline: None,
             number: 0,
             event: 0,
             rank: 0,

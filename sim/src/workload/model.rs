@@ -13,6 +13,7 @@ use super::fields::Edit;
 use super::integrations::Integrations;
 use super::invariants::{Exchange, ProbeProgress};
 use super::knowledge::{DeliveryStatus, RequestEffects};
+use super::population::exists;
 use super::title::UnclaimedTitle;
 use crate::checks::{DiskContinuity, Moment, Observation};
 use crate::coverage::NamedCounters;
@@ -21,8 +22,8 @@ use crate::plan::Plan;
 
 const DAY_MS: u64 = 86_400_000;
 const CUTOFF_TTL_MS: u64 = 30 * DAY_MS;
-/// Within this time of its expiry, a credential gets either verdict. It exceeds the allowed clock drift.
-const EXPIRY_MARGIN_MS: u64 = 12_000;
+/// Some expiries are rounded to seconds. There is no other leeway: "Each node evaluates expiry by its own clock."
+const ROUNDING_MS: u64 = 1_000;
 /// An idle node notices a corrected clock within this time.
 const CLOCK_DETECTION_MS: u64 = 2_500;
 
@@ -36,6 +37,9 @@ pub(super) enum RevocationExtent {
     Concurrent,
     /// Those whose issuance its node had received. It may revoke concurrent ones too.
     Observed,
+    /// Those of the accounts with this name that its node knew of. "Of two users with one name, one remains", so it
+    /// may also revoke those of an account that was created concurrently.
+    Accounts(&'static str),
     /// Any or none.
     Uncertain,
     /// Any or none, and it may also grant again what they granted, so that revoked ones appear to be valid.
@@ -89,9 +93,10 @@ pub(super) struct ModeledNode {
 #[derive(Clone)]
 pub(super) struct NodeKnowledge {
     pub node: usize,
-    doubts_clock: bool,
-    /// Whether the node still has cutoffs that its peers may have purged.
-    has_expired_cutoffs: bool,
+    /// Whether the node's state shows that the effects of a fault are over. That ends an exception early, but only the
+    /// injected faults can begin one.
+    trusts_clock: bool,
+    has_purged_cutoffs: bool,
     pub began_ms: u64,
     pub wall_ms: Range<u64>,
     pub received: Vec<DeliveryStatus>,
@@ -147,6 +152,8 @@ pub(super) struct Model {
     pub has_slow_network: bool,
     /// Whether a node has renewed a cutoff for a peer, which may have had it and purged it.
     has_renewals: bool,
+    /// The time that connected nodes may take to synchronize.
+    recovery_ms: u64,
 }
 
 pub(super) fn delivery_status(received: &[DeliveryStatus], event: usize) -> DeliveryStatus {
@@ -167,7 +174,15 @@ impl Model {
         let (has_audit_log, has_slow_network) = (plan.sqlite, plan.weather != Default::default());
         let nodes = Vec::from_iter((0..plan.nodes.len()).map(node));
         let is_uniform = has_audit_log && !has_slow_network && nodes.iter().all(|node| !node.is_older);
-        Model { is_uniform, has_audit_log, has_slow_network, nodes, tally, ..Model::default() }
+        Model {
+            is_uniform,
+            has_audit_log,
+            has_slow_network,
+            nodes,
+            tally,
+            recovery_ms: plan.recovery_ms(),
+            ..Model::default()
+        }
     }
 
     pub fn has_older_member(&self) -> bool {
@@ -185,7 +200,8 @@ impl Model {
         Moment { node, at_ms, .. }: Moment<'_>,
         scopes: [RevocationScope; 2],
     ) {
-        let event = self.begin_request(title.to_owned(), node, Now { tick: Tick(at_ms), wall: Wall(0) });
+        let now = Now { tick: Tick(at_ms), wall: Wall(self.conditions.calendar_ms(at_ms)) };
+        let event = self.begin_request(title.to_owned(), node, now);
         scopes
             .into_iter()
             .for_each(|scope| self.revocations.entry(scope).or_default().push((event, RevocationExtent::Concurrent)));
@@ -205,13 +221,13 @@ impl Model {
 
     pub fn knowledge_at(&self, node: usize, now: Now) -> NodeKnowledge {
         let (received, has_keys) = (self.nodes[node].received.clone(), self.nodes[node].has_keys.clone());
-        let doubts_clock = self.view(node).readiness.reasons.iter().any(|(reason, _)| reason.starts_with("clock_"));
+        let view = self.view(node);
         let is_expired = |(expiry, id, _): (Wall, &EntryId, _)| id.kind == EntryKind::CUTOFF && expiry < now.wall;
-        let has_expired_cutoffs = self.view(node).entries.iter().any(is_expired);
+        let has_purged_cutoffs = !view.entries.iter().any(is_expired);
         NodeKnowledge {
             node,
-            doubts_clock,
-            has_expired_cutoffs,
+            trusts_clock: !view.readiness.reasons.iter().any(|(reason, _)| reason.starts_with("clock_")),
+            has_purged_cutoffs,
             began_ms: now.tick.0,
             wall_ms: now.wall.0..now.wall.0,
             received,
@@ -330,9 +346,9 @@ impl Model {
         self.nodes[node].has_keys[event] = has_keys;
     }
 
-    /// Whether all clocks are right, and the node has had the time to repair the effects of a wrong one.
+    /// Whether all clocks are right, and the node has had the time to notice that.
     pub fn are_clocks_correct(&self, at: &NodeKnowledge) -> bool {
-        !at.doubts_clock && !self.conditions.has_clock_fault_since(at.began_ms.saturating_sub(CLOCK_DETECTION_MS))
+        !self.conditions.has_clock_fault_since(at.began_ms.saturating_sub(CLOCK_DETECTION_MS))
     }
 
     /// Whether the node may be replacing its wrapping keys. It reports that only once the change is durable.
@@ -365,10 +381,9 @@ impl Model {
         let mut is_certain = has_right_clock
             && delivery_status(&at.received, credential.event) == DeliveryStatus::Yes
             && at.has_keys.get(credential.event) == Some(&true)
-            && !at.has_expired_cutoffs
+            && (!credential.of.needs_ticket || self.expired_until_ms(at) == at.wall_ms.end)
             && !self.nodes[issuance.node].is_leaving
-            && !self.nodes[issuance.node].is_older
-            && self.conditions.largest_clock_error_ms() <= DAY_MS;
+            && !self.nodes[issuance.node].is_older;
         let revocations = credential.scopes.iter().filter_map(|scope| self.revocations.get(scope)).flatten();
         // Only a renewal that knew of a revocation escapes it.
         let may_be_renewed = |revocation: usize| {
@@ -390,9 +405,9 @@ impl Model {
                 _ => is_certain = false,
             }
         }
-        let parent = credential.expires_with.map_or(credential, |number| &self.credentials[number]);
-        let are_current =
-            [credential, parent].map(|it| self.is_within_lifetime(&self.events[it.event], &it.lifetime_s, at));
+        let own = (credential.event, credential.lifetime_s.clone());
+        let are_current = [&own, credential.deadline.as_ref().unwrap_or(&own)]
+            .map(|(event, span_s)| self.is_within_lifetime(&self.events[*event], span_s, at));
         match (are_current, self.evaluate(&credential.condition, at)) {
             ([Some(false), _] | [_, Some(false)], _) => Verdict::MustReject(RejectionCause::Expired),
             (_, Some(false)) => Verdict::MustReject(RejectionCause::Suspended),
@@ -415,33 +430,69 @@ impl Model {
             return Some(false);
         }
         if is_earlier {
-            return (!self.has_renewals
-                || issuance.calendar_ms + EXPIRY_MARGIN_MS < revocation.calendar_ms + CUTOFF_TTL_MS)
-                .then_some(false);
+            let is_cutoff = !matches!(extent, RevocationExtent::Accounts(_));
+            return (!is_cutoff || !self.may_outlast_purge(revocation, issuance, at)).then_some(false);
         }
-        let is_observed = delivery_status(&revocation.seen, credential.event) == DeliveryStatus::Yes;
+        let is_observed = |event| delivery_status(&revocation.seen, event) == DeliveryStatus::Yes;
         // Only running nodes renew a cutoff, or make it permanent in place of an older member.
-        let has_mark = credential.expires_with.is_none()
+        let has_mark = credential.deadline.is_none()
             && credential.lifetime_s.end * 1000 > CUTOFF_TTL_MS
             && !self.nodes[revocation.node].is_older;
         let may_have_lapsed = !has_mark
-            && self.conditions.calendar_ms(at.began_ms).max(at.wall_ms.end) + EXPIRY_MARGIN_MS
+            && self.conditions.calendar_ms(at.began_ms).max(at.wall_ms.end) + ROUNDING_MS
                 > revocation.calendar_ms + CUTOFF_TTL_MS
             && self.conditions.longest_stop_ms() > 7 * DAY_MS;
-        let applies = extent == RevocationExtent::Concurrent || extent == RevocationExtent::Observed && is_observed;
+        let applies = match extent {
+            RevocationExtent::Concurrent => true,
+            RevocationExtent::Observed => is_observed(credential.event),
+            RevocationExtent::Accounts(user) => {
+                is_observed(credential.event) || self.possible_accounts(user, credential).all(is_observed)
+            }
+            RevocationExtent::Uncertain | RevocationExtent::Renewal => false,
+        };
         let is_in_force =
             revocation.status == EventStatus::Applied && is_known == DeliveryStatus::Yes && !may_have_lapsed;
         (applies && is_in_force && was_known == DeliveryStatus::No).then_some(true)
+    }
+
+    /// The events that may have created the account to which a credential was issued.
+    fn possible_accounts(&self, user: &str, credential: &Credential) -> impl Iterator<Item = usize> {
+        let writes = self.writes.get(exists(user).name()).into_iter().flatten();
+        writes.filter(|(_, value)| *value != Some(false)).map(|(event, _)| *event).filter(|event| {
+            let is_known = delivery_status(&self.events[credential.event].seen, *event) != DeliveryStatus::No;
+            self.events[*event].status != EventStatus::NoEffect && (is_known || *event == credential.event)
+        })
+    }
+
+    /// "A node that reaches no peer, or doubts its clock, can keep a cutoff after its peers have purged it. After more
+    /// than 30 days, that can revoke the user's newer sessions, tokens and links."
+    fn may_outlast_purge(&self, revocation: &RequestEvent, issuance: &RequestEvent, at: &NodeKnowledge) -> bool {
+        let faults = &self.conditions;
+        let expiry_ms = revocation.calendar_ms.min(revocation.wall_ms.start) + CUTOFF_TTL_MS;
+        if issuance.calendar_ms.max(issuance.wall_ms.end) + ROUNDING_MS < expiry_ms {
+            return false;
+        }
+        let is_issuer = at.node == issuance.node && faults.changed_ms() < issuance.began_ms;
+        let has_reached_issuer = faults.can_communicate(at.node, issuance.node)
+            && !faults.is_lossy()
+            && !faults.has_clock_fault_since(revocation.began_ms)
+            && faults.changed_ms() + self.recovery_ms < at.began_ms;
+        self.has_renewals || !(is_issuer || has_reached_issuer || at.has_purged_cutoffs)
+    }
+
+    /// Until a node recovers from a wrong clock, "it rejects credentials that had expired by the wrong time".
+    fn expired_until_ms(&self, at: &NodeKnowledge) -> u64 {
+        at.wall_ms.end.max(if at.trusts_clock { 0 } else { self.conditions.highest_wall_ms(at.node) })
     }
 
     /// Whether at most `span_s` has passed since an event.
     fn is_within_lifetime(&self, event: &RequestEvent, span_s: &Range<u64>, at: &NodeKnowledge) -> Option<bool> {
         if !event.has_right_clock || !self.are_clocks_correct(at) {
             None
-        } else if at.wall_ms.start > event.wall_ms.end + span_s.end * 1000 + EXPIRY_MARGIN_MS {
+        } else if at.wall_ms.start > event.wall_ms.end + span_s.end * 1000 + ROUNDING_MS {
             Some(false)
         } else {
-            (at.wall_ms.end + EXPIRY_MARGIN_MS < event.wall_ms.start + span_s.start * 1000).then_some(true)
+            (self.expired_until_ms(at) + ROUNDING_MS < event.wall_ms.start + span_s.start * 1000).then_some(true)
         }
     }
 
@@ -484,6 +535,17 @@ impl Model {
             Condition::Constant(value) => *value,
             Condition::Received(event) => is_certain(*event).then_some(true),
             Condition::FactorConflict(user) => self.has_factor_conflict(user, at),
+            Condition::Valid(credential) => match self.expected_verdict(credential, at) {
+                Verdict::Either => None,
+                verdict => Some(verdict == Verdict::MustAccept),
+            },
+            Condition::Repeated(fact) => {
+                let writes = self.possible_writes(fact, at).map(|(event, _)| event);
+                match writes.clone().filter(|event| is_certain(*event)).count() {
+                    2.. => Some(true),
+                    _ => (writes.count() < 2).then_some(false),
+                }
+            }
             Condition::Not(inner) => self.evaluate(inner, at).map(|value| !value),
             Condition::And(parts) => match self.evaluate(&parts[0], at) {
                 Some(false) => Some(false),
@@ -518,6 +580,10 @@ impl Model {
             Condition::FactorConflict(user) => Vec::from_iter(
                 (value == Some(true)).then(|| format!("concurrent resets left {user} without a factor")),
             ),
+            Condition::Valid(credential) => {
+                Vec::from_iter((value == Some(false)).then(|| format!("{} is invalid", credential.title())))
+            }
+            Condition::Repeated(fact) => Vec::from_iter((value == Some(true)).then(|| format!("{fact} twice"))),
             Condition::Not(inner) => self.explain(inner, at),
             Condition::And(parts) => {
                 let decisive = parts.iter().filter(|part| self.evaluate(part, at) == value);

@@ -74,6 +74,7 @@ vocabulary! { RevocationScope, RevocationScope:
     factors(user) "the factors of {user}",
     address(user) "the email address of {user}",
     app_passwords(user) "the app passwords of {user}",
+    delegations(user) "the API tokens and node invitations that depend on {user}",
     membership(user, group) "the membership of {user} in {group}",
     whole_app(app) "everything for {app}",
     access(user, app) "the access of {app} to {user}",

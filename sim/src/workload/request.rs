@@ -11,7 +11,7 @@ use super::fields::{Edit, Field};
 use super::invariants::{Exchange, ResponseRules};
 use super::knowledge::DeliveryStatus;
 use super::model::{EventStatus, NodeKnowledge, RevocationExtent};
-use super::population::is_edited;
+use super::population::{USERS, is_edited};
 
 pub(super) struct Request<'a> {
     pub client: &'a Client,
@@ -21,6 +21,8 @@ pub(super) struct Request<'a> {
     edit: Option<(Field, bool)>,
     /// The revocations are certain only if this is true, because the request may otherwise change nothing.
     is_change: Condition,
+    /// If this is true, a refusal shows that the effects apply.
+    is_replay: Condition,
 }
 
 /// A request in progress. The world drops it if the node stops.
@@ -36,7 +38,8 @@ impl Client {
     /// Begins a request without a credential.
     pub fn request(&self) -> Request<'_> {
         let (terms, revocations, writes) = Default::default();
-        Request { client: self, rules: terms, revocations, writes, edit: None, is_change: true.into() }
+        let (is_change, is_replay) = (true.into(), false.into());
+        Request { client: self, rules: terms, revocations, writes, edit: None, is_change, is_replay }
     }
 
     /// Begins a request that must fail if the credential is invalid.
@@ -80,6 +83,19 @@ impl Client {
         if let Some(revocations) = self.workload.model().revocations.get_mut(scope) {
             revocations.retain(|(event, _)| *event != self.event.get());
         }
+    }
+
+    /// What the node had received throughout the latest request.
+    pub fn knowledge_during_request(&self) -> NodeKnowledge {
+        let model = self.workload.model();
+        let latest = model.unchecked.iter().rfind(|exchange| exchange.event == self.event.get());
+        latest.expect("an operation evaluates a response before it waits again").at.clone()
+    }
+
+    /// The value that a condition had throughout the latest request, without the request's own effects.
+    pub fn value_during_request(&self, condition: Condition) -> Option<bool> {
+        let at = self.knowledge_during_request();
+        self.workload.model().evaluate(&condition, &at)
     }
 
     fn amend_response_rules(&self, change: impl FnOnce(&mut ResponseRules)) {
@@ -133,6 +149,12 @@ impl<'a> Request<'a> {
         self.add_revocations(scopes, RevocationExtent::Observed)
     }
 
+    /// Revokes the credentials of the accounts with this name that the node knows of, wherever they were issued.
+    pub fn replaces_accounts(self, user: &str, scopes: impl IntoIterator<Item = RevocationScope>) -> Self {
+        let extent = USERS.iter().find(|name| **name == user).map(|name| RevocationExtent::Accounts(name));
+        self.add_revocations(scopes, extent.unwrap_or(RevocationExtent::Observed))
+    }
+
     pub fn may_revoke(self, scopes: impl IntoIterator<Item = RevocationScope>) -> Self {
         self.add_revocations(scopes, RevocationExtent::Uncertain)
     }
@@ -154,6 +176,11 @@ impl<'a> Request<'a> {
     pub fn applies_if_refused(mut self) -> Self {
         self.rules.has_effects_if_refused = true;
         self
+    }
+
+    /// Like [`Request::applies_if_refused`], but a refusal certainly has the effects if the condition is true.
+    pub fn detected_as_replay_if(self, is_replay: Condition) -> Self {
+        Request { is_replay, ..self.applies_if_refused() }
     }
 
     /// Sets a fact. `None` makes its value unknown.
@@ -228,6 +255,10 @@ impl Drop for InFlightRequest<'_> {
                 EventStatus::Uncertain
             }
             Err(OperationError::Refused(_)) if !terms.has_effects_if_refused => EventStatus::NoEffect,
+            Err(OperationError::Refused(_)) if model.evaluate(&request.is_replay, at) == Some(true) => {
+                model.end_request(event, now.tick.0);
+                EventStatus::Applied
+            }
             _ if !model.end_request(event, now.tick.0) && outcome.is_err() => EventStatus::NoEffect,
             Ok(()) if !terms.hides_refusal => EventStatus::Applied,
             _ => EventStatus::Uncertain,

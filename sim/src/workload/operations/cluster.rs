@@ -79,7 +79,7 @@ async fn withdraw_key(cx: &Client) -> Outcome {
     let (admin, kid) = (cx.admin().await?, token_kid(&cx.pick_of_type(&ACCESS_TOKEN)?.secret));
     let route =
         api_route(format!("DELETE keys/{kid}"), Value::Null).or_console_page(format!("advanced/keys/{kid}/withdraw"));
-    let request = admin.request().revokes([signing_key(&kid)]).may_revoke([signing_key("any")]);
+    let request = admin.request().revokes([signing_key(&kid)]);
     request.send(admin.send_change(WithdrawSigningKey { kid }, route)).await
 }
 
@@ -97,9 +97,8 @@ async fn invite_node(cx: &Client) -> Outcome {
         NODE_INVITATION.issued_to("", invitation.id(&cx.snapshot().crypto)).with_details((invitation, cx.node));
     // An invitation from an older member does not depend on its creator.
     if !cx.has_older_member() {
-        cx.record_issued(
-            credential.revoked_with([database_scope()]).revoked_with(admin.invitation_scopes()).with_lifetime(HOUR_S),
-        );
+        let credential = credential.revoked_with([database_scope()]).revoked_with(admin.user().map(delegations));
+        cx.record_issued(credential.revoked_with(admin.invitation_scopes()).with_lifetime(HOUR_S));
     }
     Ok(())
 }

@@ -29,16 +29,16 @@ pub(super) static TRUSTED_BROWSER: CredentialType =
     CredentialType::new("trusted browser", CredentialKind::TrustedBrowser, |cx, it| {
         Box::pin(present_factor(cx, it.user, FactorProof::TrustedBrowser(it.secret.clone().into())))
     })
-    .probe_only();
+    .probed_with_ticket();
 
 static RECOVERY_CODE: CredentialType = CredentialType::secret("recovery code", |cx, it| {
     Box::pin(present_factor(cx, it.user, FactorProof::Code(it.secret.clone().into())))
 })
-.probe_only();
+.probed_with_ticket();
 
 static PASSKEY: CredentialType =
     CredentialType::secret("passkey", |cx, it| Box::pin(async { assert_passkey(cx, it).await.map(drop) }))
-        .probe_only();
+        .probed_with_ticket();
 
 async fn present_factor(cx: &Client, user: &str, proof: FactorProof) -> Outcome {
     let demand = DemandSecondFactor { session: cx.synthetic_session(user)?.session, is_permitted: false };
@@ -47,9 +47,10 @@ async fn present_factor(cx: &Client, user: &str, proof: FactorProof) -> Outcome 
 
 /// Completes a sign-in with a recovery code, since an authenticator app has only one code for every 30 seconds.
 pub(super) async fn second_factor(cx: &Client, user: &'static str, ticket: &str) -> Outcome<Arc<Credential>> {
-    let ticket = cx.record_issued(
-        SIGN_IN_TICKET.issued_to(user, ticket).ends_with_sessions().requires(UNKNOWN).with_lifetime(15 * MINUTE_S),
-    );
+    // A user who must enroll gets another kind of ticket, and an exposed credential limits the sign-in on some nodes.
+    let is_ordinary = cx.value_during_request(has_factor(user) & meets_policy(user, true) & !is_exposed(user));
+    let ticket = SIGN_IN_TICKET.issued_to(user, ticket).ends_with_sessions().with_lifetime(5 * MINUTE_S);
+    let ticket = cx.record_issued(ticket.requires(Condition::Constant(is_ordinary) | UNKNOWN));
     let (code, trusts) = (cx.latest_usable(&RECOVERY_CODE, user)?, !cx.one_in(3));
     let send = async {
         if cx.is_http() {

@@ -1,5 +1,7 @@
 //! Workload operations in which an LDAP app checks passwords and lists users over long-lived connections.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use ldap3_proto::proto::*;
 use symbolon_core::apps::ldap::{Bind, Binding, ConfirmBind, Dn};
 
@@ -36,16 +38,19 @@ static CONNECTION: CredentialType = CredentialType::new("LDAP connection", Crede
 
 pub(super) enum BoundConnection {
     Core(Binding),
-    /// A socket, and its node.
-    Socket(LdapConnection, usize),
+    Socket { connection: LdapConnection, node: usize, was_rejected: AtomicBool },
 }
 
 /// Sends a request, and returns the DNs in its response.
 async fn send(connection: &LdapConnection, request: LdapMsg) -> Outcome<Vec<String>> {
     let (code, dns, _) =
         send_once(connection, request).await.map_err(|error| OperationError::Inconclusive(error.to_string()))?;
+    require_success(code).map(|()| dns)
+}
+
+fn require_success(code: LdapResultCode) -> Outcome {
     match code {
-        LdapResultCode::Success => Ok(dns),
+        LdapResultCode::Success => Ok(()),
         LdapResultCode::Unavailable => Err(OperationError::Unavailable("LDAP result 52".into())),
         LdapResultCode::Busy | LdapResultCode::UnwillingToPerform => {
             Err(OperationError::Inconclusive(variant_in_words(code)))
@@ -74,7 +79,7 @@ pub(super) async fn bind(cx: &Client, credential: &Credential) -> Outcome<BoundC
         let connection = cx.gateway().connect_ldap(cx.node);
         return send(&connection, ldap::bind_request(dn, &credential.secret))
             .await
-            .map(|_| BoundConnection::Socket(connection, cx.node));
+            .map(|_| BoundConnection::Socket { connection, node: cx.node, was_rejected: false.into() });
     }
     let bind = Bind { dn: Dn::parse(&dn).expect("a valid DN"), password: credential.secret.clone().into() };
     cx.try_execute(ConfirmBind(cx.try_execute(bind).await?)).await.map(BoundConnection::Core)
@@ -85,20 +90,34 @@ async fn reuse_connection(cx: &Client, bound: &BoundConnection) -> Outcome {
         BoundConnection::Core(binding) => {
             binding.recheck(&cx.snapshot().view, cx.now().wall).map(drop).map_err(|it| it.to_operation_error())
         }
-        BoundConnection::Socket(connection, node) if cx.is_http() && *node == cx.node && cx.one_in(2) => {
-            let request =
-                LdapMsg { msgid: 2, op: LdapOp::ExtendedRequest(LdapWhoamiRequest {}.into()), ctrl: Vec::new() };
-            let replies =
-                connection.send(request).await.map_err(|error| OperationError::Inconclusive(error.to_string()))?;
-            let has_name = |op: &LdapOp| matches!(op, LdapOp::ExtendedResponse(it) if it.value.iter().any(|name| !name.is_empty()));
-            refuse_unless(replies.iter().any(|reply| has_name(&reply.op)), "the connection is anonymous")
+        BoundConnection::Socket { connection, node, was_rejected } if cx.is_http() && *node == cx.node => {
+            match use_socket(cx, connection).await {
+                // A connection that was rejected during a suspension stays anonymous.
+                Err(OperationError::Refused(why)) if was_rejected.swap(true, Ordering::Relaxed) => {
+                    Err(OperationError::Inconclusive(why))
+                }
+                outcome => outcome,
+            }
         }
-        BoundConnection::Socket(connection, node) if cx.is_http() && *node == cx.node => refuse_unless(
-            !send(connection, search_request(FILTERS[0], &[])?).await?.is_empty(),
-            "the user's entry is hidden",
-        ),
-        BoundConnection::Socket(..) => Err(OperationError::Inconclusive("the connection is to another node".into())),
+        BoundConnection::Socket { .. } => {
+            Err(OperationError::Inconclusive("the connection is to another node".into()))
+        }
     }
+}
+
+async fn use_socket(cx: &Client, connection: &LdapConnection) -> Outcome {
+    if !cx.one_in(2) {
+        let dns = send(connection, search_request(FILTERS[0], &[])?).await?;
+        return refuse_unless(!dns.is_empty(), "the user's entry is hidden");
+    }
+    let request = LdapMsg { msgid: 2, op: LdapOp::ExtendedRequest(LdapWhoamiRequest {}.into()), ctrl: Vec::new() };
+    let mut replies =
+        connection.send(request).await.map_err(|error| OperationError::Inconclusive(error.to_string()))?;
+    let Some(LdapOp::ExtendedResponse(response)) = replies.pop().map(|reply| reply.op) else {
+        return Err(OperationError::Inconclusive("the connection is closed".into()));
+    };
+    require_success(response.res.code)?;
+    refuse_unless(response.value.is_some_and(|name| !name.is_empty()), "the connection is anonymous")
 }
 
 async fn connect(cx: &Client) -> Outcome {
@@ -109,8 +128,12 @@ async fn connect(cx: &Client) -> Outcome {
     };
     why::compare_bind(cx, &credential)?;
     let bound = cx.request_with(&credential).needs(condition).send(bind(cx, &credential)).await?;
-    // A connection that was rejected during a suspension stays anonymous.
-    let connection = CONNECTION.issued_to(user, "").with_details(bound).for_app(MAIL, true).requires(UNKNOWN);
+    // "Every operation checks access again."
+    let has_access = match credential.of.name == APP_PASSWORD.name {
+        true => Condition::Valid(credential.clone()),
+        false => may_use(user, MAIL, false),
+    };
+    let connection = CONNECTION.issued_to(user, "").with_details(bound).for_app(MAIL, true).requires(has_access);
     cx.record_issued(connection.revoked_with(credential.scopes.clone()));
     Ok(())
 }

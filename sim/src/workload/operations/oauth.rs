@@ -14,6 +14,8 @@ use crate::scripts::keys::unverified_claims;
 
 pub(super) const CLIENTS: &[&str] = &[WIKI, PHONE, AGENT];
 pub(super) const ACCESS_TTL_S: u64 = 2 * HOUR_S;
+const OFFLINE_TTL_S: u64 = 29 * DAY_S;
+const IDLE_TTL_S: u64 = 15 * DAY_S;
 const VERIFIER: &str = "the-same-verifier-for-every-code-of-a-simulated-app";
 /// An MCP client that identifies itself with a metadata document, and its redirect URI.
 const MCP_CLIENT: (&str, &str) = ("https://agent.example/client.json", "https://agent.example/back");
@@ -64,7 +66,7 @@ static CONSENT: CredentialType = CredentialType::new("consent", CredentialKind::
             .map(drop)
     })
 })
-.probe_only();
+.probed_with_ticket();
 
 /// The details of a code or a refresh token.
 #[derive(Clone)]
@@ -73,6 +75,10 @@ struct Grant {
     app: &'static str,
     is_offline: bool,
     scope: RevocationScope,
+    /// The request in which the user authorized the app.
+    event: usize,
+    /// The refresh token that this one replaced in a rotation.
+    previous: Option<Arc<Credential>>,
 }
 
 impl Grant {
@@ -82,7 +88,33 @@ impl Grant {
             app: cx.app,
             is_offline: cx.one_in(2),
             scope: RevocationScope(format!("grant {}", cx.next_serial())),
+            event: 0,
+            previous: None,
         }
+    }
+
+    fn rotates(&self) -> bool {
+        [PHONE, MCP_SERVER].contains(&self.app)
+    }
+
+    fn is_redeemed(&self) -> Condition {
+        Condition::Fact(format!("the code of {} is redeemed", self.scope.0))
+    }
+
+    /// How many refresh tokens preceded this one.
+    fn rotation(&self) -> usize {
+        self.previous.as_ref().map_or(0, |token| token.details::<Grant>().rotation() + 1)
+    }
+
+    fn is_refreshed(&self, rotation: usize) -> Condition {
+        Condition::Fact(format!("refresh token {} of {} is used", rotation + 1, self.scope.0))
+    }
+
+    /// The condition that a code or a refresh token would be valid if it had not been used.
+    fn is_valid_unless_used(&self, used: &Credential) -> Condition {
+        let scopes = used.scopes.iter().filter(|scope| **scope != used.scope()).cloned().collect();
+        let condition = self.credential(used.of, &used.secret).condition;
+        Condition::Valid(Arc::new(Credential { scopes, condition, ..used.clone() }))
     }
 
     fn scopes(&self, cx: &Client) -> String {
@@ -98,6 +130,8 @@ impl Grant {
         let (user, is_mfa) = (self.session.user, self.session.is_mfa());
         let mut credential = of.issued_to(user, secret).revoked_with([self.scope.clone()]).with_details(self.clone());
         credential = credential.requires(self.session.has_known_factors() | may_use(user, self.app, false));
+        // After a second redemption, on any node, "both uses are revoked, with all their tokens".
+        credential = credential.requires(!Condition::Repeated(self.is_redeemed().name().to_owned()));
         if self.app == AGENT {
             // Without the MCP server, its URL is an ordinary audience.
             let server = !exists(MCP_SERVER) & UNKNOWN | may_use(user, MCP_SERVER, is_mfa);
@@ -121,12 +155,31 @@ impl Grant {
         cx.record_issued(access.requires(exists(INTROSPECTOR) | UNKNOWN).with_lifetime(lifetime_s));
 
         if let Some(token) = reply["refresh_token"].as_str() {
-            cx.record_issued(
-                self.credential(&REFRESH_TOKEN, token).revoked_with(key).with_lifetime_range(7 * DAY_S..29 * DAY_S),
-            );
+            cx.record_issued(self.refresh_token(token).revoked_with(key));
         }
         Ok(())
     }
+
+    fn refresh_token(&self, secret: &str) -> Credential {
+        // The manual promises "15 days without use" for offline access, and otherwise the rest of the session. Nodes
+        // count 15 days from the token's issue in both cases, although a client may use one token for 7.5 days.
+        let longest_s = match (self.is_offline, self.rotates()) {
+            (true, true) => IDLE_TTL_S,
+            (true, false) => IDLE_TTL_S * 3 / 2,
+            (false, _) => OFFLINE_TTL_S,
+        };
+        let mut token = self.credential(&REFRESH_TOKEN, secret).with_lifetime_range(IDLE_TTL_S..longest_s);
+        token.deadline.get_or_insert((self.event, OFFLINE_TTL_S..OFFLINE_TTL_S));
+        // "The most recently used token may be presented again within five minutes, on any node."
+        let is_used = self.is_refreshed(self.rotation());
+        let is_retry = Condition::Recent(is_used.name().to_owned(), 5 * MINUTE_S..5 * MINUTE_S);
+        token.requires(!self.is_refreshed(self.rotation() + 1) & (!is_used | is_retry))
+    }
+}
+
+/// The key with which the node signs now, as `symbolon key list` shows it. A code does not reveal its key.
+fn active_key(cx: &Client) -> Option<String> {
+    cx.workload.model().view(cx.node).signer.as_ref().map(|signer| signer.kid.to_string())
 }
 
 pub(super) fn token_kid(token: &str) -> String {
@@ -235,6 +288,7 @@ async fn sign_in_to_app(cx: &Client) -> Outcome {
     // A new consent replaces the stored one, even if the request fails afterwards.
     let consent = RevocationScope(format!("the consent of {user} for {app}"));
     let request = cx.request_with(&grant.session).needs(exists(app) & may_use(user, app, grant.session.is_mfa()));
+    let key = active_key(cx);
     let (url, is_asked) =
         request.renews(consent.clone()).applies_if_refused().send(authorize(cx, &grant.session, &prompted)).await?;
     if !is_asked {
@@ -242,8 +296,13 @@ async fn sign_in_to_app(cx: &Client) -> Outcome {
     } else if app == WIKI {
         cx.record_issued(CONSENT.issued_to(user, &query).for_app(app, false).revoked_with([consent]));
     }
-    let code = grant.credential(&CODE, &query_param(&url, "code").unwrap_or_default());
-    let code = cx.record_issued(code.revoked_with([signing_key("any")]).with_lifetime(50));
+    let (grant, key) =
+        (Grant { event: cx.event.get(), ..grant }, key.filter(|key| active_key(cx).as_ref() == Some(key)));
+    let code = grant.credential(&CODE, &query_param(&url, "code").unwrap_or_default()).with_lifetime(50);
+    let code = cx.record_issued(match key {
+        Some(kid) => code.revoked_with([signing_key(&kid)]),
+        None => code.requires(UNKNOWN),
+    });
     if cx.one_in(5) { Ok(()) } else { redeem(cx, &code).await }
 }
 
@@ -260,8 +319,8 @@ async fn redeem(cx: &Client, code: &Arc<Credential>) -> Outcome {
     let grant: &Grant = code.details();
     let request =
         cx.request_with(code).otherwise_succeeds().needs_peers(cx.snapshot().view.config.tokens.strict_codes);
-    // A second redemption revokes the grant.
-    let request = request.revokes([code.scope()]).may_revoke([grant.scope.clone()]).applies_if_refused();
+    let request = request.revokes([code.scope()]).sets(grant.is_redeemed(), true);
+    let request = request.detected_as_replay_if(grant.is_redeemed() & grant.is_valid_unless_used(code));
     grant.record_tokens(cx, &request.send(request_tokens(cx, code.app, &redemption_form(code))).await?)
 }
 
@@ -275,19 +334,32 @@ async fn refresh(cx: &Client) -> Outcome {
     let token = cx.latest_usable(&REFRESH_TOKEN, cx.user)?;
     cx.retitle(format!("{} refreshes USER's tokens", token.app));
     let mut request = cx.request_with(&token).otherwise_succeeds();
-    let rotates = [PHONE, MCP_SERVER].contains(&token.app);
-    if rotates {
+    let grant: &Grant = token.details();
+    if grant.rotates() {
         cx.mark_spent(&token);
-        request = request.may_revoke([token.scope()]);
+        request = request.sets(grant.is_refreshed(grant.rotation()), true);
     }
     let mut reply = request.send(request_tokens(cx, token.app, &refresh_form(&token))).await?;
     if reply["scope"].as_str().is_some_and(|scope| scope.contains("write")) {
         cx.response_implies(!is_read_only(token.app), "a refreshed token has the scope write");
     }
-    if !rotates {
+    if !grant.rotates() {
         reply["refresh_token"].take();
     }
-    token.details::<Grant>().record_tokens(cx, &reply)
+    Grant { previous: Some(token.clone()), ..grant.clone() }.record_tokens(cx, &reply)?;
+    match &grant.previous {
+        Some(previous) if cx.one_in(2) => reuse_refresh_token(cx, previous).await,
+        _ => Ok(()),
+    }
+}
+
+/// "Reusing an old one indicates theft, and revokes the grant."
+async fn reuse_refresh_token(cx: &Client, token: &Arc<Credential>) -> Outcome {
+    cx.retitle(format!("{} refreshes USER's tokens, and reuses an old one", token.app));
+    let grant: &Grant = token.details();
+    let is_replay = grant.is_refreshed(grant.rotation() + 1) & grant.is_valid_unless_used(token);
+    let request = cx.request_with(token).revokes([grant.scope.clone()]).detected_as_replay_if(is_replay);
+    report_refusal(cx, request.send(request_tokens(cx, token.app, &refresh_form(token))).await)
 }
 
 async fn revoke(cx: &Client) -> Outcome {
@@ -315,7 +387,8 @@ async fn approve_device(cx: &Client) -> Outcome {
         request_tokens(cx, cx.app, &format!("grant_type={DEVICE_GRANT}&device_code={}", codes.device_code)).await
     };
     let request = cx.request_with(&grant.session).needs(may_use(cx.user, cx.app, grant.session.is_mfa()));
-    grant.record_tokens(cx, &request.send(send).await?)
+    let reply = request.send(send).await?;
+    Grant { event: cx.event.get(), ..grant }.record_tokens(cx, &reply)
 }
 
 async fn service_token(cx: &Client) -> Outcome {

@@ -4,6 +4,7 @@ use hyper::Method;
 use symbolon_core::admin::EndSession;
 use symbolon_core::login::*;
 use symbolon_core::oauth::{IsKnownBrowser, RememberBrowser};
+use symbolon_core::state::Activity;
 
 use super::factors::{TRUSTED_BROWSER, second_factor};
 use super::*;
@@ -48,9 +49,11 @@ static KNOWN_BROWSER: CredentialType =
         Box::pin(async {
             let is_known =
                 cx.execute(IsKnownBrowser { cookie: it.secret.clone().into(), user: it.user.into() }).await?;
-            is_known
-                .then_some(())
-                .ok_or_else(|| OperationError::Inconclusive("the browser has no allowance of its own".into()))
+            // Such a node returns 503 for the sign-in that carries the cookie.
+            if !is_known && !cx.snapshot().view.may(Activity::Validate) {
+                return Err(OperationError::Unavailable("the node does not validate".into()));
+            }
+            refuse_unless(is_known, "the browser has no allowance of its own")
         })
     })
     .probe_only();
@@ -78,7 +81,8 @@ impl Credential {
 
     /// Makes the credential end with a session.
     pub(super) fn bound_to_session(self, session: &Credential) -> Credential {
-        Credential { expires_with: Some(session.number), ..self.revoked_with([session.scope()]) }
+        let deadline = Some((session.event, session.lifetime_s.clone()));
+        Credential { deadline, ..self.revoked_with([session.scope()]) }
     }
 }
 
@@ -157,12 +161,11 @@ impl Client {
             .with_details(is_mfa);
         // A node that lacks the record of an exposure rejects the session if its user has a role.
         let is_unexposed = Condition::from(self.expected_value(is_exposed(user)) == Some(false));
-        let session = session.requires(is_unexposed | has_no_role(user) | UNKNOWN);
+        let session = session.requires(is_unexposed.clone() | has_no_role(user) | UNKNOWN);
         self.response_implies(!is_disabled(user) & meets_policy(user, is_mfa), "a session is opened");
-        let session = self.record_issued(match self.expected_value(is_edited("lifetimes")) {
-            _ if browser.stays => session.with_lifetime(29 * DAY_S),
-            Some(false) => session.with_lifetime(8 * HOUR_S),
-            _ => session.with_lifetime_range(HOUR_S..29 * DAY_S),
+        let session = self.record_issued(match browser.stays {
+            true => session.with_lifetime(29 * DAY_S),
+            false => session.with_lifetime_range(general_settings::session_lifetime_s(self)),
         });
         let opened = self.snapshot().evaluate(OpenSession { cookie: cookie.to_owned().into() });
         if opened.is_ok_and(|session| session.authenticated.seconds().abs_diff(self.now().wall.seconds()) < MINUTE_S)
@@ -172,8 +175,14 @@ impl Client {
                 "auth_time is renewed without any proof from the user",
             );
         }
-        let fresh_s = if browser.is_present || is_mfa { 5 * MINUTE_S } else { 0 };
-        self.record_issued(RECENT_SIGN_IN.issued_to(user, cookie).requires(UNKNOWN).with_lifetime(fresh_s));
+        // "Changing a sign-in method requires a sign-in with all factors within five minutes." A provider reports the
+        // time of the first factor.
+        let has_all_factors = Condition::from(is_mfa) | !has_factor(user) | UNKNOWN;
+        let is_fresh = Condition::from(browser.is_present || is_mfa && user != UPSTREAM_USER)
+            | Condition::from(is_mfa) & UNKNOWN;
+        let recent = RECENT_SIGN_IN.issued_to(user, cookie).revoked_with(session.scopes.clone());
+        let condition = session.condition.clone() & is_fresh & has_all_factors & (is_unexposed | UNKNOWN);
+        self.record_issued(recent.requires(condition).with_lifetime(5 * MINUTE_S));
         session
     }
 }
@@ -226,9 +235,8 @@ pub(super) async fn sign_in(cx: &Client, user: &'static str) -> Outcome<Arc<Cred
         && cx.one_in(4)
         && let Some(cookie) = cx.request().send(cx.execute(RememberBrowser { user: user.into() })).await?
     {
-        cx.record_issued(
-            KNOWN_BROWSER.issued_to(user, cookie).revoked_with([cluster_scope(), sessions(user)]).requires(UNKNOWN),
-        );
+        let known = KNOWN_BROWSER.issued_to(user, cookie).revoked_with([cluster_scope(), sessions(user)]);
+        cx.record_issued(known.requires(is_active(user) | UNKNOWN));
     }
     Ok(session)
 }

@@ -63,8 +63,7 @@ impl Request<'_> {
     /// Declares a new account. If two nodes create it concurrently, only one of the accounts remains.
     /// It is disabled if its predecessor was disabled and deleted concurrently; see `docs/concepts/consistency.md`.
     pub(super) fn creates_user(self, user: &str, groups: &[&str]) -> Self {
-        self.may_revoke([identity(user), account(user)])
-            .may_revoke(sign_out_scopes(user))
+        self.replaces_accounts(user, [identity(user), account(user)].into_iter().chain(sign_out_scopes(user)))
             .resets_user(user, groups)
             .sets(exists(user), true)
             .chooses_password(user)
@@ -109,7 +108,7 @@ async fn delete(cx: &Client) -> Outcome {
     let route =
         api_route(format!("DELETE users/{user}"), Value::Null).or_console_page(format!("people/{user}/delete"));
     let request = admin.request().changes(exists(user), false).sets(is_disabled(user), false).resets_user(user, &[]);
-    let request = request.revokes(sign_out_scopes(user)).replaces([identity(user), account(user)]);
+    let request = request.revokes(sign_out_scopes(user)).replaces_accounts(user, [identity(user), account(user)]);
     request.send(admin.send_change(DeleteUser { name: user.into() }, route)).await
 }
 
@@ -120,10 +119,20 @@ async fn toggle_disabled(cx: &Client) -> Outcome {
     let (method, page) = if disabled { ("PUT", "disable") } else { ("DELETE", "enable") };
     let route = api_route(format!("{method} users/{user}/disabled"), Value::Null)
         .or_console_page(format!("people/{user}/{page}"));
-    let ended = sign_out_scopes(user).into_iter().chain([account(user)]).filter(|_| disabled);
-    let request = admin.request().changes(is_disabled(user), disabled).revokes(ended);
-    let request = request.may_revoke([account(user), app_passwords(user)].into_iter().filter(|_| !disabled));
-    request.send(admin.send_change(SetDisabled { name: user.into(), disabled }, route)).await
+    // "If two nodes enable a user concurrently, API tokens and app passwords that the user creates before they
+    // synchronize are revoked."
+    let unsynchronized = [delegations(user), app_passwords(user)];
+    let request = admin.request().changes(is_disabled(user), disabled);
+    let request = match disabled {
+        true => request.revokes(sign_out_scopes(user)).revokes([account(user)]),
+        false => request.revokes(unsynchronized.clone()),
+    };
+    request.send(admin.send_change(SetDisabled { name: user.into(), disabled }, route)).await?;
+    // "Writing the stored value records nothing."
+    if !disabled && cx.value_during_request(is_disabled(user)) == Some(false) {
+        unsynchronized.iter().for_each(|scope| cx.retract_revocation(scope));
+    }
+    Ok(())
 }
 
 async fn offboard(cx: &Client) -> Outcome {
