@@ -4,6 +4,7 @@
 
 mod common;
 
+mod catch_up;
 mod checks;
 mod core_mode;
 mod coverage;

@@ -34,6 +34,7 @@ mod recovery;
 mod reference_model;
 mod refreshes;
 mod removals;
+mod replication_log;
 mod resets;
 mod revocation;
 mod revoked_invitations;
@@ -62,6 +63,7 @@ pub use observation::{
     Detectability, DiskContinuity, ForgedChange, LinkSecretState, MintedToken, Moment, Observation, PeerChannel,
     RecoveryStep,
 };
+pub(crate) use replication_log::ReplicationLog;
 pub(crate) use statements::statement;
 pub(crate) use verdicts::is_missing_changes;
 

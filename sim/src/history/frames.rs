@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use symbolon_core::crdt::{Dot, NodeId};
 use symbolon_core::crypto::{Crypto, DecapsulationKey, VerifyingKey};
-use symbolon_core::envelope::{Envelope, Purpose};
+use symbolon_core::envelope::{Envelope, Packet, Purpose};
 use symbolon_core::replica::IdentityKeys;
 use symbolon_core::state::{CutoffVector, EntryId, EntryKind, EntryValue};
 use symbolon_core::wire::message::{self, Body, DeltaPart, Message};
@@ -71,6 +71,12 @@ impl FrameDecoder {
         self.keys[node] = self.keys[of].clone();
     }
 
+    /// The contents of a frame, if its receiver can verify and decrypt it.
+    pub(crate) fn open(&self, from: usize, to: usize, frame: &[u8]) -> Option<Packet> {
+        let (author, opener) = (self.keys.get(from)?.0.as_ref()?, &self.keys.get(to)?.1);
+        self.envelope.read(frame).and_then(|frame| frame.open(&**author, &self.crypto, &**opener)).ok()
+    }
+
     /// A summary of a frame, and the identities of the items in it.
     pub(super) fn decrypt_and_summarize(
         &self,
@@ -79,13 +85,7 @@ impl FrameDecoder {
         frame: &[u8],
     ) -> (MessageSummary, Vec<ItemId>) {
         let unreadable = || (summarize("unreadable", MessagePurpose::Question, [0; 3]), Vec::new());
-        let (Some((Some(author), _)), Some((_, opener))) = (self.keys.get(from), self.keys.get(to)) else {
-            return unreadable();
-        };
-        let Ok(packet) = self.envelope.read(frame).and_then(|frame| frame.open(&**author, &self.crypto, &**opener))
-        else {
-            return unreadable();
-        };
+        let Some(packet) = self.open(from, to, frame) else { return unreadable() };
         if packet.purpose == Purpose::WrappingKey {
             return (summarize("wrapping key", MessagePurpose::Keys, [0; 3]), Vec::new());
         }

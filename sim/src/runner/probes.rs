@@ -28,7 +28,8 @@ fn tick(nodes: &mut dyn Nodes) {
         })
     });
     let run = cluster.run();
-    match workload::check(&run.names.workload, cluster.plan(), &run.conditions, cluster.at_ms(), probed) {
+    let (workload, log) = (&run.names.workload, &run.serving.log);
+    match workload::check(workload, cluster.plan(), &run.conditions, log, cluster.at_ms(), probed) {
         Ok(()) => cluster.schedule(PROBE_INTERVAL, Box::new(tick)),
         Err((node, (check, what))) => {
             let failure = Failure { check, at_ms: cluster.at_ms(), node: Some(node), what };

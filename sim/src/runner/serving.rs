@@ -2,18 +2,24 @@
 //! modes. The injected faults determine whether a node must serve requests, must refuse to validate credentials, or
 //! may do either. The readiness that the node publishes must match.
 
+mod attacks;
+mod catch_up;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
-use symbolon_core::crdt::VersionVector;
 use symbolon_core::state::{Activity, View};
 use symbolon_core::time::Wall;
 
+use self::attacks::Attacks;
+use self::catch_up::CatchUp;
+pub(crate) use self::catch_up::DeliveredReply;
 use super::SimulatedCluster;
-use crate::checks::Failure;
+use crate::checks::{Failure, LinkSecretState, ReplicationLog};
 use crate::environment::conditions::{FaultConditions, NodeFaults};
+use crate::history::FrameDecoder;
 use crate::plan::action::StepAction;
 use crate::plan::{InitialMembership, Plan};
 
@@ -40,8 +46,9 @@ enum ExpectedReadiness {
 #[derive(Default)]
 pub struct ServingCheck {
     nodes: Vec<NodeHistory>,
-    /// Members may reject each other because of an attack or the link secret, so the links do not show who can sync.
-    has_rejections: bool,
+    pub(crate) log: ReplicationLog,
+    decoder: Option<FrameDecoder>,
+    attacks: Attacks,
     /// A node has lacked the keys of an older member, so it may have enabled a feature that excludes that member.
     may_overlook_older: bool,
     /// Such a feature is in use.
@@ -76,23 +83,22 @@ struct NodeHistory {
     is_restarting_alone: bool,
     /// After a restore on a new machine, the peers that cannot have responded yet.
     unanswered: Option<BTreeSet<usize>>,
-    /// The changes that each running peer had when this process started, until a fault changes.
-    missed: Vec<VersionVector>,
+    catch_up: CatchUp,
 }
 
 impl ServingCheck {
     pub(super) fn new(plan: &Plan) -> ServingCheck {
-        let has_rejections = plan.start == InitialMembership::Strangers || !plan.uninvited.is_empty();
-        ServingCheck {
-            nodes: vec![NodeHistory::default(); plan.nodes.len()],
-            has_rejections,
-            ..ServingCheck::default()
-        }
+        ServingCheck { nodes: vec![NodeHistory::default(); plan.nodes.len()], ..ServingCheck::default() }
+    }
+
+    /// Records the link secrets that a node has from now on.
+    pub(crate) fn record_secrets(&mut self, node: usize, secrets: LinkSecretState) {
+        self.attacks.record_secrets(node, secrets);
     }
 
     /// Records the lasting effects of a step that begins.
-    pub(super) fn record_step(&mut self, plan: &Plan, node: usize, action: &StepAction) {
-        self.has_rejections |= action.is_hostile() || action.needs_replica_link();
+    pub(super) fn record_step(&mut self, plan: &Plan, at_ms: u64, node: usize, action: &StepAction) {
+        self.attacks.record_step(plan, at_ms, node, action);
         let removed = match action {
             StepAction::Expel(expel) => plan.node_index(&expel.node),
             StepAction::Leave(_) => Some(node),
@@ -145,15 +151,22 @@ pub(super) fn check_serving(cluster: &mut dyn SimulatedCluster) {
     let (plan, conditions) = (cluster.plan(), &cluster.run().conditions);
     let views = nodes.clone().map(|node| cluster.shown(node)).collect();
     let walls_ms = nodes.clone().map(|node| cluster.now(node).wall.0).collect();
-    let sample = ClusterSample { at_ms, plan, conditions, views, walls_ms };
+    let round_timeout_ms = plan.gossip.config().round_timeout.as_millis() as u64;
+    let sample = ClusterSample { at_ms, plan, conditions, views, walls_ms, round_timeout_ms };
     sample.record_exclusion(&mut serving);
-    let mut running = nodes.filter(|node| conditions.faults(*node).process.is_some());
-    running.clone().for_each(|node| sample.record_faults(&mut serving.nodes[node], node));
-    let failure = running.find_map(|node| {
-        sample.record_contacts(&mut serving, node);
-        let message = format!("{} {}", plan.nodes[node], sample.check_readiness(&mut serving, node).err()?);
+    let runs = |node: &usize| conditions.faults(*node).process.is_some();
+    nodes.clone().filter(runs).for_each(|node| sample.record_faults(&mut serving.nodes[node], node));
+    sample.record_links(&mut serving);
+    let failure = nodes.into_iter().find_map(|node| {
+        let mut result = sample.check_catch_up(&mut serving, node, &cluster.run().tally);
+        if runs(&node) {
+            sample.record_contacts(&mut serving, node);
+            result = result.and_then(|()| sample.check_readiness(&mut serving, node));
+        }
+        let message = format!("{} {}", plan.nodes[node], result.err()?);
         Some(Failure { check: "serving", at_ms, node: Some(node), what: message })
     });
+    sample.discard_old_states(&mut serving);
     cluster.run_mut().serving = serving;
     failure.into_iter().for_each(|failure| cluster.run_mut().checks.record_failure(failure));
 }
@@ -165,15 +178,19 @@ struct ClusterSample<'a> {
     conditions: &'a FaultConditions,
     views: Vec<Option<Arc<View>>>,
     walls_ms: Vec<u64>,
+    round_timeout_ms: u64,
 }
 
 impl ClusterSample<'_> {
-    /// The running peers with which the node may exchange some messages.
-    fn possibly_reachable_peers(&self, node: usize) -> impl Iterator<Item = usize> {
+    /// Whether a peer runs, and may exchange some messages with the node.
+    fn may_reach(&self, node: usize, peer: usize) -> bool {
         let is_open = |from: usize, to: usize| !self.conditions.faults(from).blocked.contains(&to);
-        let runs = |peer: usize| self.conditions.faults(peer).process.is_some() || self.views[peer].is_some();
-        (0..self.views.len())
-            .filter(move |peer| *peer != node && runs(*peer) && (is_open(node, *peer) || is_open(*peer, node)))
+        let runs = self.conditions.faults(peer).process.is_some() || self.views[peer].is_some();
+        peer != node && runs && (is_open(node, peer) || is_open(peer, node))
+    }
+
+    fn possibly_reachable_peers(&self, node: usize) -> impl Iterator<Item = usize> {
+        (0..self.views.len()).filter(move |peer| self.may_reach(node, *peer))
     }
 
     /// The members that the node certainly reaches.
@@ -182,6 +199,7 @@ impl ClusterSample<'_> {
             self.conditions.can_communicate(node, *peer)
                 && !serving.nodes[*peer].may_be_removed
                 && self.are_peers(node, *peer)
+                && !serving.attacks.affects(node, *peer, self.at_ms)
         })
     }
 
@@ -238,9 +256,6 @@ impl ClusterSample<'_> {
             history.is_absent |= served_ms.is_some() && calendar_ms - history.ran_ms > MAX_ABSENCE_MS + HOUR_MS;
             history.is_restarting_alone = history.ready_since_ms.is_some()
                 && served_ms.is_some_and(|served_ms| wall_ms < served_ms + SHORT_STOP_MS);
-            history.missed = self.changes_of_peers(node).unwrap_or_default();
-        } else if self.conditions.changed_ms() == self.at_ms {
-            history.missed.retain(|_| history.clock_set_ms == self.at_ms && self.changes_of_peers(node).is_some());
         }
         if (history.faults.process, history.faults.clock_fault) != (faults.process, faults.clock_fault) {
             (history.clock_set_ms, history.is_clock_confirmed, history.ready_since_ms) = (self.at_ms, false, None);
@@ -249,25 +264,11 @@ impl ClusterSample<'_> {
         (history.faults, history.ran_ms) = (faults.clone(), calendar_ms);
     }
 
-    /// The changes of each running peer, if no fault other than a slow link keeps the node from receiving them.
-    fn changes_of_peers(&self, node: usize) -> Option<Vec<VersionVector>> {
-        let is_plain = self.plan.weather == Default::default()
-            && self.plan.start == InitialMembership::Acquainted
-            && self.plan.newcomers.is_empty()
-            && !self.conditions.has_clock_fault_since(0);
-        let changes = |peer: usize| {
-            // A peer rejects frames that seem to be from before its start.
-            let is_settled = self.at_ms > self.conditions.started_ms(peer) + self.drift_ms() / 2;
-            let is_source =
-                self.is_ready(peer) && self.conditions.can_communicate(node, peer) && self.clocks_agree(node, peer);
-            let view = self.views[peer].as_ref().filter(|_| is_plain && is_settled && is_source)?;
-            Some(view.cells.vector().clone())
-        };
-        self.possibly_reachable_peers(node).map(changes).collect()
-    }
-
     /// Ends the waits that a peer may have ended, and forgets the faults from which the node has recovered.
     fn record_contacts(&self, serving: &mut ServingCheck, node: usize) {
+        if (0..self.views.len()).any(|peer| serving.attacks.may_forge(node, peer, self.at_ms)) {
+            serving.end_wait(node);
+        }
         let contacts: Vec<usize> = self.possibly_reachable_peers(node).collect();
         let may_be_current = contacts.iter().any(|peer| !serving.nodes[*peer].is_absent);
         let agreeing = self.reachable_members(serving, node).filter(|peer| self.clocks_agree(node, *peer)).count();
@@ -325,14 +326,18 @@ impl ClusterSample<'_> {
 
     fn expected_readiness(&self, serving: &ServingCheck, node: usize, view: &View) -> ExpectedReadiness {
         let history = &serving.nodes[node];
-        if serving.has_rejections || serving.excludes_older || history.faults.is_paused {
+        // Nodes that an operator introduces one by one, or never, may reject each other whatever their links allow.
+        let may_be_stranger = self.plan.start == InitialMembership::Strangers || !self.plan.is_member(node);
+        if may_be_stranger || serving.attacks.is_cloned(node) || serving.excludes_older || history.faults.is_paused {
             return ExpectedReadiness::Either;
         }
         if let Some(cause) = self.known_stale_reason(serving, node, view) {
             return ExpectedReadiness::MustNotValidate(cause);
         }
         let is_member = !history.may_be_removed && !self.plan.is_newcomer(node);
-        let is_hindered = self.conditions.is_lossy() && self.possibly_reachable_peers(node).next().is_some();
+        let is_hindered = self
+            .possibly_reachable_peers(node)
+            .any(|peer| self.conditions.is_lossy() || serving.attacks.disrupts(node, peer, self.at_ms));
         if !is_member
             || is_hindered
             || self.conditions.has_disk_fault(node)
@@ -340,9 +345,11 @@ impl ClusterSample<'_> {
         {
             return ExpectedReadiness::Either;
         }
-        let timeout_ms = self.plan.gossip.config().round_timeout.as_millis() as u64;
-        let within_ms =
-            if history.is_restarting_alone { 2 * timeout_ms + DETECTION_DELAY_MS } else { self.plan.recovery_ms() };
+        let within_ms = if history.is_restarting_alone {
+            2 * self.round_timeout_ms + DETECTION_DELAY_MS
+        } else {
+            self.plan.recovery_ms()
+        };
         let sizes = self
             .possibly_reachable_peers(node)
             .filter_map(|peer| Some(self.views[peer].as_ref()?.cells.len().max(view.cells.len())));
@@ -361,21 +368,16 @@ impl ClusterSample<'_> {
         // With a smaller fanout, a node chooses peers at random, so no time limit applies to a vote.
         let asks_all = self.plan.gossip.config().fanout >= view.pinned.len();
         let has_voted = asks_all && stable_ms > self.plan.recovery_ms() && !self.conditions.is_lossy();
-        let is_behind = !history.missed.is_empty()
-            && !history.missed.iter().any(|changes| view.cells.vector().covers(changes))
-            && serving
-                .nodes
-                .iter()
-                .enumerate()
-                .all(|(other, it)| !it.may_be_removed && self.plan.runs_current_build(other));
         let awaits_member = history.unanswered.iter().flatten().any(|peer| !serving.nodes[*peer].may_be_removed);
         let causes = [
             (view.roster.is_removed(view.identity.node), "it has left or was expelled"),
             (history.faults.has_failed_disk && !view.pinned.is_empty() && stable_ms > 0, "its disk has failed"),
             (history.is_absent, "it was off for more than seven days, and too few members have returned"),
             (awaits_member, "it was restored on a new machine, and a member has not responded"),
-            (is_behind, "it has not received the changes that its reachable peers had when it started"),
-            (has_voted && is_outvoted(), "a majority of the members agree on another time"),
+            (
+                has_voted && is_outvoted() || self.has_lost_vote(serving, node, view),
+                "a majority of the members agree on another time",
+            ),
         ];
         causes.into_iter().find(|(applies, _)| *applies).map(|(_, cause)| cause)
     }

@@ -25,9 +25,9 @@ pub fn start_step(cluster: &mut dyn SimulatedCluster, nodes: &[usize], step_acti
     }
     for node in nodes {
         cluster.with_recorder(|recorder| recording::record_step(recorder, Some(*node), step_action));
-        let run = cluster.run_mut();
+        let (at_ms, run) = (cluster.at_ms(), cluster.run_mut());
         run.script.node = Some(*node);
-        run.serving.record_step(&run.plan, *node, step_action);
+        run.serving.record_step(&run.plan, at_ms, *node, step_action);
         match step_action.kind() {
             _ if newcomers::is_waiting_to_join(cluster, *node) => {
                 let reason = "the node has not joined yet";

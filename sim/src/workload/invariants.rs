@@ -5,6 +5,8 @@
 //! effects. Each credential is probed on a node whenever its expected validity there changes, and again at intervals.
 //! Probes also read every edited field, and try the credentials that less privileged callers know.
 
+mod retries;
+
 use std::sync::Arc;
 
 use symbolon_core::state::View;
@@ -16,7 +18,7 @@ use super::credential::{Condition, Credential};
 use super::fields::Edit;
 use super::model::{EventStatus, Model, NodeKnowledge, RejectionCause, Verdict};
 use super::operations::edit_admin_group;
-use crate::checks::is_missing_changes;
+use crate::checks::{ReplicationLog, is_missing_changes};
 use crate::environment::conditions::FaultConditions;
 use crate::plan::Plan;
 
@@ -261,6 +263,7 @@ pub(crate) fn check(
     workload: &Workload,
     plan: &Plan,
     conditions: &FaultConditions,
+    log: &ReplicationLog,
     at_ms: u64,
     mut nodes: impl Iterator<Item = ProbedNode>,
 ) -> Result<(), (usize, Violation)> {
@@ -269,11 +272,11 @@ pub(crate) fn check(
     if let Some((node, problem)) = model.malformed.take() {
         return Err((node, ("responses", problem)));
     }
-    for exchange in std::mem::take(&mut model.unchecked) {
-        check_exchange(&mut model, plan, &exchange)?;
-    }
+    let exchanges = std::mem::take(&mut model.unchecked);
+    exchanges.iter().try_for_each(|exchange| check_exchange(&mut model, plan, exchange))?;
     model.check_deliveries(plan)?;
     drop(model);
+    exchanges.iter().try_for_each(|exchange| retries::check(workload, plan, log, exchange))?;
     nodes.try_for_each(|node| probe_node(workload, plan, at_ms, node))
 }
 

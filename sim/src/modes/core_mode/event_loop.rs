@@ -50,6 +50,7 @@ pub(super) struct ReplyTo {
     pub incarnation: u64,
     pub exchange: ExchangeId,
     pub from: usize,
+    pub requested_ms: u64,
     /// The index of the request in the recorded history.
     pub message: Index,
 }
@@ -150,6 +151,7 @@ impl CoreWorld<'_> {
 
     pub(super) fn observe(&mut self, node: usize, observation: &Observation<'_>) {
         self.run.record_coverage(self.at_ms, node, observation, &self.cut);
+        self.run.serving.observe(self.at_ms, node, observation);
         let moment = Moment { at_ms: self.at_ms, node, plan: &self.run.plan };
         self.run.checks.observe(moment, observation);
         if let Some(observer) = &mut self.observer

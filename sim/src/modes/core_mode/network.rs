@@ -8,8 +8,9 @@ use symbolon_core::time::Wall;
 use super::event_loop::{CoreWorld, ReplyTo, WorldEvent, frame_hash};
 use crate::checks::Observation;
 use crate::environment::conditions::transfer_ms;
-use crate::history::{Index, LossReason, MAX_ENTRIES};
+use crate::history::{FrameDecoder, Index, LossReason, MAX_ENTRIES};
 use crate::modes::message_faults::MessageFaults;
+use crate::runner::serving::DeliveredReply;
 
 const LINK_RNG_STREAM: u64 = 300;
 /// The number of old frames that are kept for replays.
@@ -55,7 +56,8 @@ impl CoreWorld<'_> {
     pub(super) fn send(&mut self, from: usize, to: usize, exchange: ExchangeId, mut frame: Vec<u8>) {
         self.nodes[from].requests_sent += 1;
         let (message, name) = self.register_send(from, to, &frame);
-        let reply_to = ReplyTo { node: from, incarnation: self.nodes[from].incarnation, exchange, from: to, message };
+        let (incarnation, requested_ms) = (self.nodes[from].incarnation, self.at_ms);
+        let reply_to = ReplyTo { node: from, incarnation, exchange, from: to, requested_ms, message };
         let (faults, loss) = self.sample_faults(from, to, frame.len(), self.run.plan.weather.lost_requests);
         let at_ms = self.at_ms + faults.span_ms;
         if let Some(loss) = loss {
@@ -192,6 +194,12 @@ impl CoreWorld<'_> {
         match outcome {
             Ok(bytes) if !lost => {
                 self.run.counts.delivered += 1;
+                let ReplyTo { node, from: peer, requested_ms, .. } = to;
+                let (at_ms, host) = (self.at_ms, &self.nodes[node]);
+                let reply =
+                    DeliveredReply { node, peer, requested_ms, at_ms, wall: host.now(at_ms).wall, frame: &bytes };
+                let keys = self.nodes.iter().map(|node| &node.keys);
+                self.run.record_reply(reply, || FrameDecoder::new(host.envelope.clone(), &host.crypto, keys));
                 self.handle_event(to.node, Event::Returned { exchange, bytes });
             }
             Ok(_) | Err(None) => {

@@ -33,6 +33,7 @@ use crate::history::{FrameDecoder, Recorder};
 use crate::model::Batch;
 use crate::modes::simulated;
 use crate::plan::{InitialMembership, Plan};
+use crate::runner::serving::DeliveredReply;
 use crate::runner::{FaultEnd, Nodes, RunState, SimulatedCluster, conditions, scheduler};
 
 /// The maximum number of TCP segments in flight on one stream, and of connections that wait to be accepted.
@@ -154,6 +155,7 @@ impl TurmoilWorld {
             respawns: BTreeMap::new(),
             hosts,
         };
+        world.run.serving.log.has_http = true;
         if recording {
             world.record_history();
         }
@@ -165,8 +167,7 @@ impl TurmoilWorld {
         let ids = self.hosts.iter().map(|host| host.keys().node()).collect();
         let mut recorder = Recorder::new(self.run.plan.nodes.clone(), ids, None);
         recorder.set_attribution_window(CALL_ATTRIBUTION_MS);
-        let keys: Vec<_> = self.hosts.iter().map(|host| host.keys()).collect();
-        recorder.summarize_messages(FrameDecoder::new(Arc::new(Cms), &self.hosts[0].crypto, &keys));
+        recorder.summarize_messages(frame_decoder(&self.hosts));
         self.messages = MessageTracker::new(self.hosts.iter().map(|host| self.sim.lookup(host.name())).collect());
         capture::begin_capture(Some(&self.record));
         self.run.recorder = Some(Box::new(recorder));
@@ -254,6 +255,7 @@ impl TurmoilWorld {
         let keyring = &self.hosts[node].keyring;
         if keyring.has_link_port() {
             let known = keyring.secret_state();
+            self.run.serving.record_secrets(node, known);
             self.see(node, &Observation::Entrusted(known));
         }
     }
@@ -299,7 +301,10 @@ impl TurmoilWorld {
                     self.requests_sent[node] += 1;
                     Observation::Sent(frame)
                 }
-                TraceEvent::Returned(frame) => {
+                TraceEvent::Returned { frame, peer, requested_ms } => {
+                    let (peer, requested_ms, wall) = (*peer, *requested_ms, self.hosts[node].clock().now(at_ms).wall);
+                    let reply = DeliveredReply { node, peer, requested_ms, at_ms, wall, frame };
+                    self.run.record_reply(reply, || frame_decoder(&self.hosts));
                     self.run.counts.delivered += FRAMES_PER_EXCHANGE;
                     Observation::Sent(frame)
                 }
@@ -318,6 +323,7 @@ impl TurmoilWorld {
             };
             self.run.counts.events += 1;
             self.run.record_coverage(at_ms, node, &observation, &self.cut);
+            self.run.serving.observe(at_ms, node, &observation);
             self.run.checks.observe(Moment { at_ms, node, plan: &self.run.plan }, &observation);
             if let TraceEvent::Published { after, .. } = &what {
                 scheduler::check_period(self, node, after);
@@ -355,6 +361,11 @@ impl TurmoilWorld {
             }
         }
     }
+}
+
+fn frame_decoder(hosts: &[Arc<HostState>]) -> FrameDecoder {
+    let keys: Vec<_> = hosts.iter().map(|host| host.keys()).collect();
+    FrameDecoder::new(Arc::new(Cms), &hosts[0].crypto, &keys)
 }
 
 fn build_simulation(plan: &Plan) -> Sim<'static> {

@@ -118,7 +118,9 @@ impl Net for FaultyNet {
             match &outcome {
                 Ok(reply) if is_query => host.record.add(true_ms(), host.index, TraceEvent::Query(reply.clone())),
                 Ok(reply) => {
-                    host.record.add(true_ms(), host.index, TraceEvent::Returned(reply.clone()));
+                    let event =
+                        TraceEvent::Returned { frame: reply.clone(), peer: faults.link.1, requested_ms: at_ms };
+                    host.record.add(true_ms(), host.index, event);
                     if let Some(channel) = channel {
                         host.record.add(
                             true_ms(),

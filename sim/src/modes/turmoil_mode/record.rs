@@ -28,7 +28,7 @@ pub(super) enum TraceEvent {
     StorageViolation(String),
     Published { before: Arc<View>, after: Arc<View>, wall: Wall },
     Sent(Vec<u8>),
-    Returned(Vec<u8>),
+    Returned { frame: Vec<u8>, peer: usize, requested_ms: u64 },
     // A query between members or its response, which is not gossip.
     Query(Vec<u8>),
     // A frame was refused: the response to it was not a frame.
@@ -74,7 +74,7 @@ impl TraceLog {
         let mut inner = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         match &what {
             TraceEvent::Logged(fact) => inner.hash_bytes(at_ms, node, format!("{fact:?}").as_bytes()),
-            TraceEvent::Sent(frame) | TraceEvent::Returned(frame) | TraceEvent::Query(frame) => {
+            TraceEvent::Sent(frame) | TraceEvent::Returned { frame, .. } | TraceEvent::Query(frame) => {
                 inner.hash_bytes(at_ms, node, frame_tail(frame))
             }
             TraceEvent::Ended => inner.hash_bytes(at_ms, node, b"ended"),
