@@ -106,7 +106,7 @@ impl Check for ObjectCheck {
                 // `fields` checks whether the object exists.
                 (_, None) | ([], _) => {}
                 (_, Some(shown)) => {
-                    let kind = if latest.len() == 1 { "one version" } else { "concurrent versions" };
+                    let kind = if latest.len() == 1 { "single" } else { "concurrent" };
                     self.workload.model().tally.increment("outcome", &format!("compare-object {kind}"));
                     if let Some(problem) = find_problem(&history.versions, &latest, &shown) {
                         bail!("{}: {problem}", history.object.label());

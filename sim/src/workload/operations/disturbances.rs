@@ -16,6 +16,17 @@ const GLOBAL_SECTIONS: [&str; 4] = ["policies", "accounts", "lifetimes", "mail"]
 const RECENT_SIGN_IN_MS: u64 = 14 * MINUTE_S * 1000;
 /// A larger difference between a node's wall clock and its monotonic clock is a step or a skip.
 const MAX_DRIFT_MS: u64 = 1000;
+/// Parts of the commands whose results depend on other nodes.
+const COMMANDS_WITH_PEERS: [&str; 5] = ["nodes=all", "/test", "action=test", "RECEIVED", "/deliveries"];
+
+/// How a line of a procedure is refused.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Symptom {
+    RateLimit,
+    /// The status is right, but an expected text, form or link is missing.
+    MissingText,
+    Other,
+}
 
 /// What a procedure depends on, and the state in which it began.
 pub(super) struct Dependencies {
@@ -57,7 +68,7 @@ impl Dependencies {
     }
 
     /// What can explain that this line is refused. `None` if it must succeed.
-    pub fn explain(&self, cx: &Client, line: &str, is_rate_limited: bool) -> Option<&'static str> {
+    pub fn explain(&self, cx: &Client, line: &str, symptom: Symptom) -> Option<&'static str> {
         let has_mail_fault = self.has_mail_fault || cx.gateway().external_services(cx.node).mail_fault().is_some();
         let (now, model) = (cx.now(), cx.workload.model());
         if model.is_undisturbed() {
@@ -68,15 +79,17 @@ impl Dependencies {
         let reasons = [
             // `credentials` checks this sign-in.
             (line.starts_with("as "), "the administrator cannot sign in"),
-            (is_rate_limited, "all callers share one address"),
+            (symptom == Symptom::RateLimit, "all callers share one address"),
+            // A sign-in does not wait for this write, which can queue behind those of other requests.
+            (symptom == Symptom::MissingText && line.contains("/sessions"), "the list of sessions may be behind"),
             (has_mail_fault && has_word(self.text, "MAIL"), "the mail server fails"),
         ];
         first_reason(reasons)
-            .or_else(|| self.explain_by_fault(&model, now, line))
+            .or_else(|| self.explain_by_fault(&model, now, line, symptom))
             .or_else(|| self.explain_by_change(&model, &at, now))
     }
 
-    fn explain_by_fault(&self, model: &Model, now: Now, line: &str) -> Option<&'static str> {
+    fn explain_by_fault(&self, model: &Model, now: Now, line: &str, symptom: Symptom) -> Option<&'static str> {
         let (node, faults) = (self.knowledge.node, &model.conditions);
         // The model learns of faults only at the next tick.
         let has_jumped = (self.began.wall.0 + (now.tick.0 - self.began.tick.0)).abs_diff(now.wall.0) > MAX_DRIFT_MS;
@@ -85,9 +98,9 @@ impl Dependencies {
         let may_lack_peer = model.has_slow_network || faults.changed_ms() >= STARTUP_MS || !are_all_ready;
         let may_be_late = model.has_slow_network || faults.changed_ms() >= self.began.tick.0;
         let command = line.split(" ; ").next().unwrap_or(line);
-        let is_any = |parts: &[&str]| parts.iter().any(|part| command.contains(part));
-        let involves_peers = is_any(&["nodes=all", "/test", "action=test", "RECEIVED", "/deliveries"]);
-        let is_timed = is_any(&["MAIL", "LOGOUTS", "audit"]) || self.text.contains("\nwait ");
+        let involves_peers = COMMANDS_WITH_PEERS.iter().any(|part| command.contains(part));
+        // Emails, logout tokens and some writes follow the response.
+        let is_timed = symptom == Symptom::MissingText || self.text.contains("\nwait ");
         first_reason([
             (model.has_older_member(), "a member runs an older release"),
             (!model.has_audit_log && has_word(self.text, "audit"), "the node has no audit log"),

@@ -28,7 +28,7 @@ use ldap3_proto::proto::*;
 use symbolon_core::login::totp;
 use symbolon_core::testkit::ISSUER;
 
-use super::disturbances::{Dependencies, saved_section};
+use super::disturbances::{Dependencies, Symptom, saved_section};
 use super::*;
 use crate::client::LdapConnection;
 use crate::client::browser::text_between;
@@ -41,6 +41,8 @@ use crate::workload::client::TIMEOUT;
 
 /// The maximum length of a request in a failure report.
 const MAX_REQUEST_CHARS: usize = 80;
+/// Ends the refusal for a response that lacks something.
+const MISSING: &str = " is missing";
 
 macro_rules! procedures {
     ($list:ident: $($name:literal $title:literal,)*) => {
@@ -174,7 +176,7 @@ async fn run(cx: &Client, file: &str, text: &'static str) -> Outcome {
             let why = match Box::pin(run.run_line(&line)).await {
                 Ok(()) => continue,
                 Err(OperationError::Malformed(why)) => why,
-                Err(OperationError::Refused(why)) => match run.explain_refusal(&line) {
+                Err(OperationError::Refused(why)) => match run.explain_refusal(&line, &why) {
                     None => why,
                     Some(cause) => {
                         let error = OperationError::Refused(format!("line {number}: {why}"));
@@ -211,15 +213,19 @@ fn split_word(text: &str) -> (&str, &str) {
 }
 
 fn require_present<T>(value: Option<T>, what: &str) -> Outcome<T> {
-    value.ok_or_else(|| OperationError::Refused(format!("{what} is missing")))
+    value.ok_or_else(|| OperationError::Refused(format!("{what}{MISSING}")))
 }
 
 impl ProcedureRunner<'_> {
     /// What can explain the refusal of this line, if anything.
-    fn explain_refusal(&self, line: &str) -> Option<&'static str> {
-        let is_limited = self.page.as_ref().is_some_and(|page| page.status == 429 || page.text.contains("Too many"));
-        let cause = self.dependencies.explain(self.cx, line, is_limited)?;
-        self.cx.workload.model().tally.increment("outcome", &format!("excuse-refusal because {cause}"));
+    fn explain_refusal(&self, line: &str, why: &str) -> Option<&'static str> {
+        let symptom = match &self.page {
+            Some(page) if page.status == 429 || page.text.contains("Too many") => Symptom::RateLimit,
+            _ if why.ends_with(MISSING) => Symptom::MissingText,
+            _ => Symptom::Other,
+        };
+        let cause = self.dependencies.explain(self.cx, line, symptom)?;
+        self.cx.workload.model().tally.increment("outcome", &format!("excuse-refusal {}", cause.replace(' ', "-")));
         Some(cause)
     }
 
