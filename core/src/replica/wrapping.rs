@@ -4,7 +4,7 @@
 
 use sha2::{Digest as _, Sha256};
 
-use super::parts::{Freshness, KeyFetch, RejectedFrame, encryption_key_index};
+use super::parts::{Freshness, KeyFetch, RejectedFrame, encryption_key_index, is_confirmed_by_majority};
 use super::{CallId, Effect, Endpoint, ExchangeId, Fact, Replica};
 use crate::config::MAX_WRAPPING_KEYS;
 use crate::crdt::NodeId;
@@ -205,8 +205,11 @@ impl Replica {
 
     /// Removes the keys that nothing needs any more, and their names.
     fn retire_wrapping_keys(&mut self) {
-        let expired = self.wrapping.take_expired_keys(self.journal.head(), self.clock.wall());
-        expired.into_iter().for_each(|id| self.retire_wrapping_key(id));
+        // A node that boots with a fast clock does not doubt it yet, and would retire a key that is still needed.
+        if is_confirmed_by_majority(&self.gossip) {
+            let expired = self.wrapping.take_expired_keys(self.journal.head(), self.clock.wall());
+            expired.into_iter().for_each(|id| self.retire_wrapping_key(id));
+        }
         for id in self.wrapping.take_unreferenced_keys(self.journal.durable()) {
             self.journal.put_secret(row::wrapping_secret_key(&id.0), None);
         }
