@@ -27,7 +27,7 @@ struct Version {
     write: Dot,
     /// The writes of this object that the writer had received, including this one.
     seen: VersionVector,
-    /// `None` for a creation, or if the previous state was not observed. The write may then have changed any field.
+    /// `None` for a creation, after a conflict, or if it was not observed. The write may then have changed any field.
     before: Option<Fields>,
     /// `None` for a deletion.
     after: Option<Fields>,
@@ -94,8 +94,9 @@ impl Check for ObjectCheck {
             let latest = Vec::from_iter(history.versions.iter().filter(|it| writes.contains(&it.write)));
             match (&writes[..], shown) {
                 (&[write], shown) if latest.is_empty() => {
+                    // A write that ends a conflict also chooses the merged values.
                     let is_only_change = write.replica.node == after.identity.node
-                        && former.is_some_and(|former| is_only_new_write(former, cell, write))
+                        && former.is_some_and(|it| it.siblings().count() == 1 && is_only_new_write(it, cell, write))
                         && !self.workload.has_overlapping_requests(moment);
                     let before = before.filter(|_| is_only_change).and_then(|view| history.read(view));
                     let mut seen = VersionVector::new();

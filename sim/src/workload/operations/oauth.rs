@@ -161,14 +161,7 @@ impl Grant {
     }
 
     fn refresh_token(&self, secret: &str) -> Credential {
-        // The manual promises "15 days without use" for offline access, and otherwise the rest of the session. Nodes
-        // count 15 days from the token's issue in both cases, although a client may use one token for 7.5 days.
-        let longest_s = match (self.is_offline, self.rotates()) {
-            (true, true) => IDLE_TTL_S,
-            (true, false) => IDLE_TTL_S * 3 / 2,
-            (false, _) => OFFLINE_TTL_S,
-        };
-        let mut token = self.credential(&REFRESH_TOKEN, secret).with_lifetime_range(IDLE_TTL_S..longest_s);
+        let mut token = self.credential(&REFRESH_TOKEN, secret).with_lifetime(IDLE_TTL_S);
         token.deadline.get_or_insert((self.event, OFFLINE_TTL_S..OFFLINE_TTL_S));
         // "The most recently used token may be presented again within five minutes, on any node."
         let is_used = self.is_refreshed(self.rotation());
