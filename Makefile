@@ -124,7 +124,7 @@ mutants: tools ## search for every mutant with fresh seeds, shrink its plan, and
 	$(CARGO) run --locked --quiet --release -p symbolon-sim --features mutants --bin symbolon-sim -- mutants $(or $(ARGS),--compare 10)
 
 .PHONY: mutation
-mutation: tools ## measure how many automatic mutations the seeds catch; takes about an hour on two cores; ARGS=--help lists the options
+mutation: tools ## measure how many automatic mutations the seeds catch, which is slow; ARGS=--help lists the options
 	$(CARGO) run --quiet $(MUTATION_BUILD) -- --dir $(TARGET)/mutation $(ARGS)
 
 .PHONY: sim
