@@ -11,7 +11,7 @@ use crate::workload::Workload;
 use crate::workload::client::{Client, OperationError, TIMEOUT};
 use crate::workload::model::{EventStatus, Model};
 
-/// A response that took this long may have waited in vain. It allows for the rounding and the drift of a clock.
+/// A response that took this long may have timed out waiting. It allows for clock rounding and drift.
 const MAX_WAIT_MS: u64 = 198;
 
 /// Checks the peers' states at the moment when the caller received the response.
