@@ -15,8 +15,8 @@ use crate::active_mutant::ActiveMutant;
 use crate::coverage::Situation;
 use crate::generators::{
     branch_plan, generate, generate_admin_race, generate_candidate, generate_code_redemptions, generate_integrations,
-    generate_mixed, generate_race, generate_recoveries, generate_replacements, generate_scripted,
-    generate_scripted_http, generate_with_load,
+    generate_mixed, generate_promise, generate_race, generate_recoveries, generate_replacements, generate_scripted,
+    generate_scripted_http, generate_with_load, runs_promise,
 };
 use crate::guidance::{CoverageProbe, outline};
 use crate::modes::{UnsupportedPlan, core_mode, turmoil_mode};
@@ -255,7 +255,8 @@ impl Simulation {
         match self.world {
             _ if seed % 30 == 19 => ("administrators race to change the same objects", generate_admin_race),
             _ if seed % 10 == 9 => ("a few operations race across a partition", generate_race),
-            _ if matches!(seed % 10, 1 | 2 | 4 | 6 | 7) => ("mixed workload under faults", generate_mixed),
+            _ if runs_promise(seed) => ("a promise after a mixed workload", generate_promise),
+            _ if matches!(seed % 10, 1 | 4) => ("mixed workload under faults", generate_mixed),
             SimulationMode::Quick if seed % 10 == 5 => ("scripted operations", |seed, _| generate_scripted(seed)),
             _ if seed % 20 == 13 => ("codes without PKCE", |seed, _| generate_code_redemptions(seed)),
             _ if seed % 100 == 48 => ("repeated recoveries", |seed, _| generate_recoveries(seed)),

@@ -77,7 +77,7 @@ fn drop_expectations(plan: &mut Plan) {
         PlanItem::Expect(expect) => {
             let Some(within) = expect.within else { return false };
             let wait = Wait { span: Span::from_ms(within.ms().min(2_000)) }.into();
-            act.what = PlanItem::Step(Step { at: None, on: NodeSelector::default(), refused: false, verb: wait });
+            act.what = PlanItem::Step(Step::new(None, NodeSelector::default(), wait));
             true
         }
     });
@@ -113,7 +113,7 @@ fn add_fault(plan: &mut Plan, from: &Branch<'_, Plan>, rng: KeyedRng, is_written
         }
         _ => Kill { yes: TrueFlag, lasts: lasts(one_of(rng.at(4), &[20, 200, 2_000])) }.into(),
     };
-    let step = Step { at: Some(Span::from_ms(at_ms)), on: NodeSelector::One(node.clone()), refused: false, verb };
+    let step = Step::new(Some(Span::from_ms(at_ms)), NodeSelector::One(node.clone()), verb);
     insert_step(plan, step, rng.at(5));
 }
 

@@ -197,12 +197,7 @@ pub(super) fn random_clock_error(rng: KeyedRng, node: u64) -> ClockError {
 }
 
 pub(super) fn step(at_ms: u64, on: u64, action: StepAction) -> Step {
-    Step {
-        at: Some(Span::from_ms(at_ms)),
-        on: NodeSelector::One(default_node_name(on)),
-        refused: false,
-        verb: action,
-    }
+    Step::new(Some(Span::from_ms(at_ms)), NodeSelector::One(default_node_name(on)), action)
 }
 
 /// Generates faults from a random subset of the families. Unless the subset is empty, there are at least

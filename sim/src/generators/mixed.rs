@@ -25,6 +25,8 @@ const SETUP_MS: [u64; 2] = [700, 2_800];
 const FIRST_OPERATION_MS: u64 = 1_300;
 /// More than the smaller tables and quotas allow.
 const BURST_SIZE: u32 = 110;
+/// The operations whose effects could make a promise's steps fail.
+const GLOBAL_SETTINGS: &[&str] = &["set-policy", "set-lifetime", "restrict-addresses", "shorten-retention"];
 
 /// The operations of an administrative race: those that it repeats, and those that it may add. A caller can follow
 /// the name.
@@ -108,14 +110,7 @@ pub fn generate_mixed(seed: u64, is_turmoil: bool) -> Plan {
                 .filter_map(|name| Operation::find_by_name(name))
                 .filter(|_| rng.at(4).permille(600))
             {
-                let mut before = mix.generate_step(earlier, rng.at(5));
-                for (valid, own, shared) in
-                    [(earlier.users, &mut before.user, &perform.user), (earlier.apps, &mut before.app, &perform.app)]
-                {
-                    if valid.contains(&shared.as_str()) {
-                        own.clone_from(shared);
-                    }
-                }
+                let before = with_objects_of(mix.generate_step(earlier, rng.at(5)), &perform);
                 let (at_ms, other) = (at_ms - rng.at(6).below(1_000), rng.at(7).below(nodes));
                 steps.push(step(at_ms, pick(rng.at(8), &[node, other]), before.into()));
             }
@@ -251,18 +246,34 @@ pub fn generate_integrations(seed: u64) -> Plan {
     with_steps(plan, steps)
 }
 
+/// Gives a step the user and the app of another, if its operation allows them.
+fn with_objects_of(mut step: Perform, other: &Perform) -> Perform {
+    let Operation { users, apps, .. } = step.operation();
+    for (valid, own, shared) in [(users, &mut step.user, &other.user), (apps, &mut step.app, &other.app)] {
+        if valid.contains(&shared.as_str()) {
+            own.clone_from(shared);
+        }
+    }
+    step
+}
+
+fn first_current_node(plan: &Plan) -> u64 {
+    let is_eligible = |node: &usize| plan.runs_current_build(*node) && plan.starts_first(*node);
+    (0..plan.nodes.len()).find(is_eligible).unwrap_or_default() as u64
+}
+
 fn is_compatible(valid: &[&str], chosen: &[&str]) -> bool {
     valid.is_empty() || valid.iter().any(|it| chosen.contains(it))
 }
 
-fn with_steps(mut plan: Plan, steps: Vec<Step>) -> Plan {
+pub(super) fn with_steps(mut plan: Plan, steps: Vec<Step>) -> Plan {
     plan.acts.extend(steps.into_iter().map(|step| PlanEntry { line: 0, scene: None, what: PlanItem::Step(step) }));
     plan.acts.sort_by_key(|act| if let PlanItem::Step(step) = &act.what { step.at } else { None });
     plan
 }
 
 /// The choices of one seed. A list repeats its frequent items.
-struct WorkloadMix {
+pub(super) struct WorkloadMix {
     enabled: Vec<&'static Operation>,
     users: [&'static str; 3],
     apps: [&'static str; 3],
@@ -306,11 +317,33 @@ impl WorkloadMix {
         WorkloadMix { enabled, users, apps, callers, burst, stray_permille: 200, is_turmoil }
     }
 
-    fn setup_steps(&self, plan: &Plan, rng: KeyedRng) -> Vec<Step> {
-        let first =
-            (0..plan.nodes.len() as u64).find(|node| plan.runs_current_build(*node as usize)).unwrap_or_default();
+    /// A mix whose operations end quickly, and leave the settings that apply to all users alone.
+    pub(super) fn before_promise(rng: KeyedRng, is_turmoil: bool) -> WorkloadMix {
+        let mut mix = WorkloadMix { burst: None, ..WorkloadMix::new(rng, is_turmoil) };
+        mix.enabled.retain(|it| it.duration_ms == 0 && !it.is_procedure() && !GLOBAL_SETTINGS.contains(&it.name));
+        mix
+    }
+
+    pub(super) fn routine_step(&self, rng: KeyedRng) -> Option<Perform> {
+        let routine = Vec::from_iter(self.enabled.iter().copied().filter(|it| it.is_routine));
+        (!routine.is_empty()).then(|| self.generate_step(pick(rng.at(0), &routine), rng.at(1)))
+    }
+
+    /// A step that races with another one: the same request, or this operation for the same user and app.
+    pub(super) fn rival_step(&self, of: &Perform, operation: &Operation, rng: KeyedRng) -> Perform {
+        if rng.at(0).permille(500) {
+            return of.clone();
+        }
+        with_objects_of(self.generate_step(operation, rng.at(1)), of)
+    }
+
+    pub(super) fn population_steps(&self, plan: &Plan) -> Vec<Step> {
         let populate = Perform { name: "populate".into(), ..Perform::default() };
-        let mut steps = Vec::from(SETUP_MS.map(|at_ms| step(at_ms, first, populate.clone().into())));
+        Vec::from(SETUP_MS.map(|at_ms| step(at_ms, first_current_node(plan), populate.clone().into())))
+    }
+
+    fn setup_steps(&self, plan: &Plan, rng: KeyedRng) -> Vec<Step> {
+        let (first, mut steps) = (first_current_node(plan), self.population_steps(plan));
         if self.is_turmoil {
             // Nothing can excuse a refusal yet, so this procedure must complete.
             let all = Operation::procedures();
@@ -321,7 +354,7 @@ impl WorkloadMix {
     }
 
     /// The operations of one period: the routine ones, and about half of the others.
-    fn choose_operations(&self, rng: KeyedRng, is_routine_only: bool) -> Vec<&'static Operation> {
+    pub(super) fn choose_operations(&self, rng: KeyedRng, is_routine_only: bool) -> Vec<&'static Operation> {
         let times = |operation: &Operation| match operation.is_routine {
             true => operation.weight,
             false if is_routine_only => 0,
@@ -336,7 +369,7 @@ impl WorkloadMix {
         operations
     }
 
-    fn generate_step(&self, operation: &Operation, rng: KeyedRng) -> Perform {
+    pub(super) fn generate_step(&self, operation: &Operation, rng: KeyedRng) -> Perform {
         let choose = |rng: KeyedRng, valid: &[&str], preferred: &[&str]| {
             let preferred: Vec<&str> = preferred.iter().copied().filter(|name| valid.contains(name)).collect();
             let names = if preferred.is_empty() || rng.permille(self.stray_permille) { valid } else { &preferred };

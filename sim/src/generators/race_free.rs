@@ -115,11 +115,7 @@ impl PlanGenerator {
     }
 
     fn push_step(&mut self, on: NodeSelector, action: StepAction) {
-        self.entries.push(PlanEntry {
-            line: 0,
-            scene: None,
-            what: PlanItem::Step(Step { at: None, on, refused: false, verb: action }),
-        });
+        self.entries.push(PlanEntry { line: 0, scene: None, what: PlanItem::Step(Step::new(None, on, action)) });
     }
 
     fn push_on(&mut self, node: u64, action: StepAction) {

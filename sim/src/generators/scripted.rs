@@ -75,7 +75,7 @@ fn pause_steps(rng: KeyedRng, nodes: u64) -> Vec<Step> {
 }
 
 pub(super) fn step(on: u64, action: impl Into<StepAction>) -> Step {
-    Step { at: None, on: NodeSelector::One(default_node_name(on)), refused: false, verb: action.into() }
+    Step::new(None, NodeSelector::One(default_node_name(on)), action.into())
 }
 
 pub(super) fn pick<T: Copy>(rng: KeyedRng, all: &[T]) -> T {

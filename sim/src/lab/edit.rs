@@ -60,7 +60,7 @@ pub(super) fn intervene(base: &Revision, intervention: &Intervention) -> Result<
 }
 
 fn entry(at: Option<Span>, on: NodeSelector, verb: StepAction) -> PlanEntry {
-    PlanEntry { line: 0, scene: None, what: PlanItem::Step(Step { at, on, refused: false, verb }) }
+    PlanEntry { line: 0, scene: None, what: PlanItem::Step(Step::new(at, on, verb)) }
 }
 
 /// Parses a `do` table, with or without its braces.

@@ -13,7 +13,7 @@ pub(super) fn plan(nodes: usize, loss_percent: u64, changes: u64, seed: u64) -> 
     let ms = Span::from_ms;
     let name = |turn: u64| format!("n{}", turn % nodes as u64 + 1);
     let step = |at_ms: u64, on: u64, action: StepAction| {
-        let step = Step { at: Some(ms(at_ms)), on: NodeSelector::One(name(on)), refused: false, verb: action };
+        let step = Step::new(Some(ms(at_ms)), NodeSelector::One(name(on)), action);
         PlanEntry { line: 0, scene: None, what: PlanItem::Step(step) }
     };
     let client = || "probe".to_owned();

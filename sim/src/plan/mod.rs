@@ -12,6 +12,7 @@ mod fault_profile;
 mod hints;
 pub(crate) mod names;
 pub mod patterns;
+mod promise;
 pub(crate) mod read;
 mod settings;
 mod step;
@@ -29,6 +30,7 @@ pub use expect::{
 };
 pub use fault_profile::{ClockError, DurationRange, FaultProfile, SlowMessages};
 pub use names::{IntrospectingClient, NodeSelector};
+pub use promise::Promise;
 pub use read::PlanError;
 pub use settings::{CallerSettings, CodePolicy, GossipSettings, LinkSetting, TokenSettings};
 pub use step::Step;
@@ -119,6 +121,9 @@ pub struct Plan {
     /// The error of each inaccurate clock, by node name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub clocks: BTreeMap<String, ClockError>,
+    /// The statement of the manual that the plan checks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub promise: Option<Promise>,
     /// The steps and expectations, in the order of the file.
     #[serde(skip)]
     pub acts: Vec<PlanEntry>,
@@ -183,6 +188,7 @@ impl Plan {
             callers: CallerSettings::default(),
             weather: FaultProfile::default(),
             clocks: BTreeMap::new(),
+            promise: None,
             acts: Vec::new(),
         }
     }

@@ -9,10 +9,11 @@ use toml::de::{DeTable, DeValue, Error, ValueDeserializer};
 
 use super::{
     Expect, MAX_PLAN_ENTRIES, NodeSelector, Plan, PlanEntry, PlanItem, Span, Step, StepAction, VERSION, hints,
+    promise,
 };
 
 /// The keys whose text is only displayed.
-const FREE_TEXT_KEYS: [&str; 4] = ["story", "scene", "name", "description"];
+const FREE_TEXT_KEYS: [&str; 6] = ["story", "scene", "name", "description", "covers", "because"];
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{file}:{line}: {problem}")]
@@ -41,15 +42,28 @@ struct StepHead {
     on: NodeSelector,
     #[serde(default)]
     refused: bool,
+    because: Option<String>,
+    within: Option<Span>,
 }
 
 /// Reads the text of a plan. [`Plan::parse`] then checks the names in it.
 pub(crate) fn read(file: &str, text: &str) -> Result<Plan, PlanError> {
-    parse_plan(text).map_err(|error| PlanError {
-        file: file.into(),
-        line: line_at_offset(text, error.offset),
-        problem: hints::improve_message(text, error.offset, error.problem),
-    })
+    read_variation(file, text, None)
+}
+
+/// Like [`read`], with the values that a seed chooses from `[vary]`.
+pub(crate) fn read_variation(file: &str, template: &str, seed: Option<u64>) -> Result<Plan, PlanError> {
+    let error = |line, problem| PlanError { file: file.into(), line, problem };
+    let text = match template.contains("vary") {
+        true => &promise::choose_variation(template, seed.unwrap_or_default())
+            .map_err(|problem| error(line_of_key(template, "vary"), problem))?,
+        false => template,
+    };
+    let mut plan = parse_plan(text).map_err(|ParseError { offset, problem }| {
+        error(line_at_offset(text, offset), hints::improve_message(text, offset, problem))
+    })?;
+    plan.complete_promise(template);
+    Ok(plan)
 }
 
 /// The line of a key outside the acts, given as a dotted path. If a part of the path is missing, it is the line of the
@@ -76,6 +90,9 @@ fn parse_plan(text: &str) -> Result<Plan, ParseError> {
     let document_span = document.span();
     let mut table = document.into_inner();
     check_version(&table)?;
+    if table.contains_key("promise") {
+        table.remove("vary");
+    }
     check_characters(text, &table)?;
     let steps = take_tables(&mut table, "step")?;
     let expects = take_tables(&mut table, "expect")?;
@@ -201,7 +218,8 @@ fn read_step(step: Spanned<DeTable<'_>>) -> Result<(Option<String>, Step), Parse
     }
     drop(keys);
     let action = StepAction::read(key, deserializer(Spanned::new(span, action)))?;
-    Ok((head.scene, Step { at: head.at, on: head.on, refused: head.refused, verb: action }))
+    let StepHead { scene, at, on, refused, because, within } = head;
+    Ok((scene, Step { at, on, refused, because, within, verb: action }))
 }
 
 fn deserializer(table: Spanned<DeTable<'_>>) -> ValueDeserializer<'_> {

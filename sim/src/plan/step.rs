@@ -10,5 +10,16 @@ pub struct Step {
     pub on: NodeSelector,
     /// Whether the node has to refuse the step. Otherwise it must not refuse it.
     pub refused: bool,
+    /// Text that the refusal must contain. `|` separates alternatives.
+    pub because: Option<String>,
+    /// The time within which the step must end.
+    pub within: Option<Span>,
     pub verb: StepAction,
+}
+
+impl Step {
+    /// A step that the nodes must not refuse.
+    pub(crate) fn new(at: Option<Span>, on: NodeSelector, verb: StepAction) -> Step {
+        Step { at, on, refused: false, because: None, within: None, verb }
+    }
 }

@@ -35,6 +35,12 @@ fn write_entry(text: &mut String, act: &PlanEntry) -> std::fmt::Result {
             if step.refused {
                 writeln!(text, "refused = true")?;
             }
+            if let Some(because) = &step.because {
+                writeln!(text, "because = {}", inline_toml(because))?;
+            }
+            if let Some(within) = step.within {
+                writeln!(text, "within = {}", inline_toml(&within))?;
+            }
             writeln!(text, "do = {}", inline_toml(&step.verb))
         }
         PlanItem::Expect(expect) => {
@@ -45,7 +51,7 @@ fn write_entry(text: &mut String, act: &PlanEntry) -> std::fmt::Result {
 }
 
 /// A value on one line, with its keys in the order in which the type declares them.
-fn inline_toml(value: &impl Serialize) -> String {
+pub(super) fn inline_toml(value: &impl Serialize) -> String {
     let mut text = String::new();
     value.serialize(ValueSerializer::new(&mut text)).expect("plans are made of strings, numbers and tables");
     text

@@ -145,6 +145,17 @@ fn finish_entry(cluster: &mut dyn SimulatedCluster, entry: &PlanEntry) {
     let is_skipped =
         |step: &Step| step.on.resolve(&cluster.plan().nodes).is_ok_and(|nodes| nodes.len() <= skips.len());
     let skip = skips.first().filter(|_| matches!(&entry.what, PlanItem::Step(step) if is_skipped(step)));
+    let took_ms = cluster.run().script.began_ms.map_or(0, |began_ms| cluster.at_ms() - began_ms);
+    if let PlanItem::Step(Step { within: Some(within), .. }) = &entry.what
+        && took_ms > within.ms() + POLL_MS
+    {
+        return record_failure(
+            cluster,
+            entry.line,
+            "step",
+            format!("the step took {took_ms} ms, more than {within}"),
+        );
+    }
     match cluster.run_mut().script.refusal.take() {
         Some(why) if must_fail => record_result(cluster, Ok(format!("rejected as expected: {why}"))),
         None if must_fail => {
@@ -262,6 +273,7 @@ fn poll_expectation(
         cluster.run_mut().script.sample.passed += 1;
         // Polling alone can delay the start of a period by this much.
         let end_ms = expect.period.filter(|_| met_ms.is_none()).map(|it| (now_ms + it.ms()).saturating_sub(POLL_MS));
+        let end_ms = end_ms.filter(|_| !cluster.plan().is_promised(entry));
         if let Some(Err(problem)) = end_ms.map(|end_ms| cluster.plan().check_period_end(entry.line, end_ms)) {
             record_failure(cluster, entry.line, "step", problem);
             return false;
@@ -354,11 +366,18 @@ pub fn skip_step(cluster: &mut dyn SimulatedCluster, why: &str) {
 }
 
 fn handle_ineffective_step(cluster: &mut dyn SimulatedCluster, why: &str) {
-    if must_be_refused(cluster) {
-        cluster.run_mut().script.refusal = Some(why.to_owned());
-    } else if !cluster.plan().forgiving {
-        let line = cluster.plan().acts.get(cluster.run().script.next).map_or(0, |entry| entry.line);
-        record_failure(cluster, line, "step", why.to_owned());
+    let plan = cluster.run().plan.clone();
+    let entry = plan.acts.get(cluster.run().script.next);
+    let line = entry.map_or(0, |entry| entry.line);
+    match entry.map(|entry| &entry.what) {
+        Some(PlanItem::Step(Step { because: Some(text), .. })) if !text.split('|').any(|text| why.contains(text)) => {
+            record_failure(cluster, line, "step", format!("expected a rejection with `{text}`, but got: {why}"))
+        }
+        Some(PlanItem::Step(Step { refused: true, .. })) => cluster.run_mut().script.refusal = Some(why.to_owned()),
+        _ if !plan.forgiving || entry.is_some_and(|entry| plan.is_promised(entry)) => {
+            record_failure(cluster, line, "step", why.to_owned())
+        }
+        _ => {}
     }
 }
 
@@ -376,7 +395,10 @@ fn record_failure(cluster: &mut dyn SimulatedCluster, line: usize, check: &'stat
         }
         _ => String::new(),
     };
-    let failure = Failure { check, at_ms: cluster.at_ms(), node: None, what: format!("{at}{step}{message}") };
+    let promise = plan.promise.as_ref().filter(|_| line > 0);
+    let cited = promise.map(|promise| promise.citation(&plan.story));
+    let what = format!("{at}{step}{message}{}", cited.unwrap_or_default());
+    let failure = Failure { check, at_ms: cluster.at_ms(), node: None, what };
     cluster.run_mut().checks.record_failure(failure);
 }
 

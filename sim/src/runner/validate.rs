@@ -11,6 +11,8 @@ use crate::plan::action::{ActionKind, StepAction};
 use crate::plan::read::{self, line_of_key};
 use crate::plan::{Expect, LinkSetting, Plan, PlanEntry, PlanError, PlanItem, Presence, Span, Step, UserStatus};
 
+const CHECKED_VARIATIONS: u64 = 16;
+
 struct KnownNames<'p> {
     plan: &'p Plan,
     /// The latest `at` time of the steps so far.
@@ -110,6 +112,14 @@ impl<'p> KnownNames<'p> {
             return Err("`refused` is only valid for requests to a node, and not together with `at`, because \
                  the run does not wait for the response to such a step"
                 .into());
+        }
+        if step.because.is_some() && !step.refused {
+            return Err("`because` requires `refused = true`".into());
+        }
+        if step.within.is_some() && step.at.is_some() {
+            return Err(
+                "`within` is not valid together with `at`, because the run does not wait for such a step".into()
+            );
         }
         self.reject_self_link(step)?;
         step.verb.describe().problem(self.plan, &step.on).map_or(Ok(()), Err)?;
@@ -250,6 +260,10 @@ impl Plan {
         let text = symbolon_engine::text::normalize(text);
         let plan = read::read(file, &text)?;
         validate_plan(file, &text, &plan)?;
+        // Seeds must not be the first to find a mistake in a rarely chosen value.
+        for seed in (1..CHECKED_VARIATIONS).filter(|_| plan.promise.is_some() && text.contains("[vary]")) {
+            validate_plan(file, &text, &read::read_variation(file, &text, Some(seed))?)?;
+        }
         Ok(plan)
     }
 }

@@ -37,6 +37,9 @@ fn failed_entry_index(plan: &Plan, failure: &Failure) -> Option<usize> {
 
 /// Whether `smaller` still has everything on which the failure of `original` depends.
 pub(super) fn keeps_dependencies(smaller: &Plan, original: &Plan, failure: &Failure) -> bool {
+    if original.promise.is_some() && ["step", "expectation"].contains(&failure.check) {
+        return keeps_promise(smaller, original);
+    }
     let Some(index) = failed_entry_index(original, failure) else { return true };
     let (earlier, failed) = (&original.acts[..index], &original.acts[index]);
     let is_kept = |act: &PlanEntry| smaller.acts.iter().any(|kept| kept.line == act.line);
@@ -50,6 +53,13 @@ pub(super) fn keeps_dependencies(smaller: &Plan, original: &Plan, failure: &Fail
         && is_kept(failed)
         && find_dependencies(original, earlier, failed).into_iter().all(is_kept)
         && !earlier.iter().enumerate().any(is_unrepaired)
+}
+
+/// A promise applies only with its settings and with all its entries up to the one that failed.
+fn keeps_promise(smaller: &Plan, original: &Plan) -> bool {
+    let entries = |plan: &Plan| Vec::from_iter(plan.acts.iter().filter(|entry| plan.is_promised(entry)).cloned());
+    let settings = |plan: &Plan| Plan { acts: Vec::new(), seed: 0, forgiving: true, promise: None, ..plan.clone() };
+    entries(original).starts_with(&entries(smaller)) && settings(original) == settings(smaller)
 }
 
 /// The total length of the long waits during which some node runs. Without the step that kills all nodes before a wait
@@ -168,7 +178,7 @@ fn referenced_objects(verb: &StepAction) -> Objects {
 /// Two variants of the plan without faults, which end at the failed act: one with the same deadline, and one with a
 /// later deadline. Empty if the failure is not that of an act.
 pub(super) fn control_plans(plan: &Plan, failure: &Failure) -> Vec<Plan> {
-    let Some(index) = failed_entry_index(plan, failure) else { return Vec::new() };
+    let Some(index) = failed_entry_index(plan, failure).filter(|_| plan.promise.is_none()) else { return Vec::new() };
     // Acts before the first fault stay as they are. Replacing their deadlines by waits would hide a race.
     let is_fault = |act: &PlanEntry| as_step(act).is_some_and(|step| step.verb.is_fault());
     let (before, after) = plan.acts[..index].split_at(plan.acts[..index].iter().position(is_fault).unwrap_or(index));
@@ -197,6 +207,6 @@ fn without_faults(act: &PlanEntry) -> Option<PlanEntry> {
 }
 
 fn wait_step(span: Span) -> PlanEntry {
-    let step = Step { at: None, on: NodeSelector::default(), refused: false, verb: Wait { span }.into() };
+    let step = Step::new(None, NodeSelector::default(), Wait { span }.into());
     PlanEntry { line: 0, scene: None, what: PlanItem::Step(step) }
 }

@@ -7,6 +7,7 @@ use std::ops::Range;
 
 use symbolon_engine::{Failure, RunMode};
 
+use crate::generators::splice_promise;
 use crate::modes::{core_mode, turmoil_mode};
 use crate::plan::action::StepAction;
 use crate::plan::patterns::{PlanOrigin, is_pattern, unmatched_name};
@@ -56,6 +57,7 @@ impl symbolon_engine::Plan for Plan {
     /// skipped.
     fn forgive(&mut self) {
         self.resolve_patterns();
+        self.promise.iter_mut().for_each(|promise| promise.template = None);
         self.forgiving = true;
     }
 
@@ -118,7 +120,10 @@ impl symbolon_engine::Plan for Plan {
     }
 
     fn reseed(&mut self, seed: u64) {
-        self.seed = seed;
+        match splice_promise(self, seed, self.promise.as_ref().is_some_and(|promise| promise.turmoil_only)) {
+            Some(spliced) => *self = spliced,
+            None => self.seed = seed,
+        }
     }
 
     fn keeps_dependencies(&self, original: &Plan, failure: &Failure) -> bool {

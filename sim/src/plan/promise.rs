@@ -1,0 +1,94 @@
+//! A promise is a scenario that checks a statement of the manual, and that seeds splice into the mixed workload.
+//!
+//! Its file is a template: each seed chooses one value for every key of `[vary]`. In a spliced plan, the steps with
+//! `at` are the surrounding workload, and all other entries belong to the promise.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::write::inline_toml;
+use super::{KeyedRng, Plan, PlanEntry, PlanItem, Span, is_default};
+
+const VARY_RNG_KEY: u64 = 74;
+
+/// The table `[promise]` of a plan.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+pub struct Promise {
+    /// In a generated plan, the name of the promise's file, without its extension.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub id: Option<String>,
+    /// The page below `docs/` that makes the promise, with an anchor.
+    pub manual: String,
+    /// Verbatim fragments of the manual's rows and sentences that the plan checks.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub covers: Vec<String>,
+    /// The greatest number of members that a seed may add. No entry of the promise applies to them.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub spare_nodes: u8,
+    /// Whether the promise needs HTTP or the driver.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub turmoil_only: bool,
+    /// `false` keeps the mixed workload out of the plan.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub workload: Option<bool>,
+    /// The text of the file, unless the plan was already spliced.
+    #[serde(skip)]
+    pub(crate) template: Option<Arc<str>>,
+}
+
+impl Promise {
+    /// The sentences that follow the description of a failed entry.
+    pub(crate) fn citation(&self, story: &str) -> String {
+        let file = self.id.as_ref().map(|id| format!(" (scenarios/promises/{id}.toml)"));
+        format!(". Broken promise{}, from docs/{}: {story}", file.unwrap_or_default(), self.manual)
+    }
+}
+
+impl Plan {
+    /// Fills in what a promise's file may omit. The short timeouts keep the simulated time short.
+    pub(super) fn complete_promise(&mut self, text: &str) {
+        // Only spliced plans are lenient.
+        let Some(promise) = self.promise.as_mut().filter(|_| !self.forgiving) else { return };
+        promise.template = Some(text.into());
+        self.gossip.heartbeat.get_or_insert(Span::from_ms(2_000));
+        self.gossip.round_timeout.get_or_insert(Span::from_ms(1_000));
+        self.gossip.max_clock_drift.get_or_insert(Span::from_ms(10_000));
+    }
+
+    /// Whether an entry belongs to a promise, and so must succeed even in a lenient plan.
+    pub(crate) fn is_promised(&self, entry: &PlanEntry) -> bool {
+        self.promise.is_some() && !matches!(&entry.what, PlanItem::Step(step) if step.at.is_some())
+    }
+}
+
+/// Replaces each `"$key"` and `"$key.field"` by the value that the seed chooses from `[vary]`. Lines keep their numbers.
+///
+/// # Errors
+/// A key of `[vary]` is not a list of values, or is never used.
+pub(super) fn choose_variation(text: &str, seed: u64) -> Result<String, String> {
+    #[derive(Deserialize)]
+    struct Template {
+        #[serde(default)]
+        vary: toml::Table,
+    }
+    // The plan's parser reports syntax errors, with their lines.
+    let Ok(Template { vary }) = toml::from_str(text) else { return Ok(text.to_owned()) };
+    let mut choices = Vec::new();
+    for (index, (key, values)) in (0..).zip(&vary) {
+        let values = values.as_array().filter(|values| !values.is_empty());
+        let values = values.ok_or_else(|| format!("`vary.{key}` must be a list with at least one value"))?;
+        if !text.contains(&format!("\"${key}")) {
+            return Err(format!("`vary.{key}` is not used; refer to it as \"${key}\""));
+        }
+        let value = &values[KeyedRng::new(seed, VARY_RNG_KEY).at(index).below(values.len() as u64) as usize];
+        let fields = value.as_table().into_iter().flatten();
+        choices.extend(fields.map(|(field, value)| (format!("\"${key}.{field}\""), inline_toml(value))));
+        choices.push((format!("\"${key}\""), inline_toml(value)));
+    }
+    // A chosen value can refer to another key.
+    choices.sort_by_key(|(_, value)| Reverse(value.contains("\"$")));
+    Ok(choices.iter().fold(text.to_owned(), |text, (reference, value)| text.replace(reference, value)))
+}
