@@ -19,6 +19,7 @@ mod hostile;
 mod join;
 mod link;
 mod network;
+mod objects;
 mod outage;
 mod password_link;
 mod perform;
@@ -48,6 +49,7 @@ pub use hostile::*;
 pub use join::*;
 pub use link::*;
 pub use network::*;
+pub use objects::*;
 pub use outage::*;
 pub use password_link::*;
 pub use perform::*;
@@ -155,6 +157,8 @@ macro_rules! with_actions {
             "remove-scope" RemoveScope Request,
             "put" Put Request,
             "remove" Remove Request,
+            "edit" EditObjects Command,
+            "inspect" InspectObjects Command,
             "token" Token Request,
             "authorize" Authorize Request,
             "redeem" Redeem Request,

@@ -14,6 +14,7 @@ mod hostile;
 mod join;
 mod link;
 mod network;
+mod objects;
 mod outage;
 mod password_link;
 mod perform;
