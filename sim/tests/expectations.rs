@@ -48,6 +48,9 @@ fn unmet_expectation_of_each_kind_states_what_was_expected_and_found() {
         (r#"user = { id = "eva", is = "gone" }"#, "user eva to be gone, but on n1 the user is enabled"),
         (r#"user = { id = "Eva", is = "gone" }"#, "user Eva to be gone, but on n1 the user is enabled"),
         (r#"alarm = { id = "cloned", is = "raised" }"#, "alarm cloned to be raised, but on n1 no alarm is raised"),
+        ("status.fields.issues = false", "the status to have issues = false, but on n1 issues is true"),
+        (r#"status.contains.reasons = "store""#, r#"the status to have "store" in reasons, but on n1 reasons is []"#),
+        (r#"status.absent = ["jwks.n1"]"#, r#"the status to have no jwks.n1, but on n1 jwks.n1 is ["active"]"#),
     ] {
         let failure = core_mode::run(&expecting(keys)).failure.unwrap();
         assert_eq!(failure.what, format!("line 14: expected {message}"));
@@ -219,10 +222,20 @@ fn core_mode_sees_an_alarm_of_the_replica() {
 }
 
 #[test]
+fn status_has_only_the_log_events_and_audit_entries_of_the_current_scene() {
+    let logs = r#"status.fields = { log.changed = {}, audit.create_client.actor = "operator" }"#;
+    assert_eq!(core_mode::run(&expecting(logs)).failure, None);
+    let failure = core_mode::run(&expecting(&format!("scene = \"Later\"; {logs}"))).failure.unwrap();
+    assert!(failure.what.contains("is an empty object"), "{}", failure.what);
+}
+
+#[test]
 fn invalid_alarm_user_or_path_is_rejected_with_its_cause() {
     for (keys, problem) in [
         (r#"alarm = { id = "edit-conflict", is = "raised" }"#, "did you mean `edit_conflict`?"),
         (r#"alarm = { id = "xyz", is = "clear" }"#, "unknown alarm `xyz`; the alarms are changes_missing, "),
+        ("status.fields.reason = []", "unknown status field `reason`; did you mean `reasons`?"),
+        ("status = {}", "`status` is empty"),
         (r#"user = { id = "evaa", is = "gone" }"#, "no earlier step creates the user `evaa`"),
         (r#"api = { path = "/api/admin/user/eva", status = 404 }"#, "no route for /api/admin/user/eva"),
         (r#"api = { path = "/readyz" }"#, "`path` must start with /api/admin/"),

@@ -28,6 +28,7 @@ pub fn node_config(plan: &Plan, index: usize, cluster: &str, scheme: &str) -> Co
     let mut config = Config {
         gossip: plan.gossip.config(),
         tokens: plan.tokens.config(),
+        allowed_nodes: plan.allowed_nodes.iter().cloned().collect(),
         without: missing_features(plan, index),
         ..testkit::config(cluster, &plan.nodes[index], scheme)
     };

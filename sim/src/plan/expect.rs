@@ -4,6 +4,7 @@
 mod alarm;
 mod api;
 mod mismatch;
+mod status;
 
 use std::collections::BTreeSet;
 
@@ -12,6 +13,8 @@ use serde::{Deserialize, Serialize};
 pub use self::alarm::{AlarmExpectation, AlarmState};
 pub use self::api::ApiExpectation;
 pub(crate) use self::mismatch::{Mismatch, UNMET_PREFIX, check_readiness, describe_divergence};
+pub use self::status::StatusExpectation;
+pub(crate) use self::status::StatusField;
 use super::{IntrospectingClient, NodeSelector, Plan, PlanItem, Span};
 
 /// An expectation. All its conditions must become true within a time limit, which starts when the plan reaches it.
@@ -37,6 +40,7 @@ pub struct Expect {
     pub user: Option<Box<UserExpectation>>,
     pub alarm: Option<AlarmExpectation>,
     pub api: Option<Box<ApiExpectation>>,
+    pub status: Option<Box<StatusExpectation>>,
 }
 
 /// A user's status and memberships on a node.
@@ -164,7 +168,11 @@ impl Expect {
 
     /// Whether a paused node fails the expectation. Released scenarios may apply the other keys to its last state.
     pub(crate) fn needs_running_node(&self) -> bool {
-        self.user.is_some() || self.alarm.is_some() || self.api.is_some() || self.period.is_some()
+        self.user.is_some()
+            || self.alarm.is_some()
+            || self.api.is_some()
+            || self.status.is_some()
+            || self.period.is_some()
     }
 
     /// Rejects a matching response that arrived after the deadline, because the state may have changed in between.
@@ -202,6 +210,7 @@ impl Expect {
             parts.push(format!("alarm {} is {}", alarm.id, alarm.is.as_str()));
         }
         parts.extend(self.api.as_ref().map(|api| api.title()));
+        parts.extend(self.status.as_ref().map(|status| status.title()));
         if let Some(ready) = self.ready {
             parts.push(if ready { "ready" } else { "not ready" }.into());
         }

@@ -26,7 +26,8 @@ pub use symbolon_engine::{ClockShift, KeyedRng, Span};
 pub use action::StepAction;
 pub use expect::{
     AlarmExpectation, AlarmState, ApiExpectation, ClientExpectation, Expect, Presence, ScopeExpectation,
-    SessionExpectation, SessionLiveness, TokenActivity, TokenExpectation, UserExpectation, UserStatus,
+    SessionExpectation, SessionLiveness, StatusExpectation, TokenActivity, TokenExpectation, UserExpectation,
+    UserStatus,
 };
 pub use fault_profile::{ClockError, DurationRange, FaultProfile, SlowMessages};
 pub use names::{IntrospectingClient, NodeSelector};
@@ -92,6 +93,9 @@ pub struct Plan {
     /// Nodes that pin the others, but that no other node pins.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub uninvited: Vec<String>,
+    /// The option `gossip.allowed_nodes` of every node. If empty, all nodes are allowed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub allowed_nodes: Vec<String>,
     /// Nodes of an older build, which supports no rules about who may use an app, and no lists of sessions.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub older: Vec<String>,
@@ -177,6 +181,7 @@ impl Plan {
             absent: Vec::new(),
             newcomers: Vec::new(),
             uninvited: Vec::new(),
+            allowed_nodes: Vec::new(),
             older: Vec::new(),
             previous_release: Vec::new(),
             without_capabilities: Vec::new(),

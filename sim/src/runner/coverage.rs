@@ -33,6 +33,7 @@ impl RunState {
         observation: &Observation<'_>,
         cut: &LinkFaults,
     ) {
+        self.record_logs(node, observation);
         let RunState { coverage, tracker: CoverageTracker { ids, dropped_ms, written_collections: written }, .. } =
             self;
         if let Observation::Noted(fact) = observation {

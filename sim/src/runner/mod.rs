@@ -24,6 +24,7 @@ pub(crate) mod responses;
 pub(crate) mod scheduler;
 pub(crate) mod serving;
 pub mod snapshot;
+mod status;
 pub(crate) mod steps;
 pub(crate) mod targets;
 mod validate;
@@ -80,6 +81,7 @@ pub struct RunState {
     /// What the run exercised: routes, collections, credentials and so on.
     pub tally: NamedCounters,
     tracker: coverage::CoverageTracker,
+    logs: status::SceneLogs,
     /// The recorder that writes the run's history, if the run keeps one.
     pub recorder: Option<Box<Recorder>>,
     pub healed: bool,
@@ -150,6 +152,8 @@ pub trait SimulatedCluster: Nodes {
     fn audit_keys(&self, _node: usize, _since_ms: i64) -> Option<Vec<AuditKey>> {
         None
     }
+    /// Compares a node's disk with its state, after all other checks.
+    fn check_stored_state(&mut self) {}
     fn clear_up(&mut self) {}
     /// Delivers a forged frame. It travels like other frames, but awaits no reply and is exempt from the fault
     /// profile.
@@ -200,6 +204,7 @@ impl RunState {
             coverage: Coverage::default(),
             tally: NamedCounters::default(),
             tracker: coverage::CoverageTracker::default(),
+            logs: status::SceneLogs::new(plan),
             recorder: None,
             healed: false,
             trouble: None,

@@ -64,6 +64,9 @@ impl ViewSnapshot<'_> {
         if let Some(expected) = expect.alarm.as_ref().filter(|alarm| alarm.is_in_view()) {
             expected.check(&Vec::from_iter(readiness.alarms.iter().map(|(name, _)| *name)))?;
         }
+        if let Some(expected) = &expect.status {
+            expected.check(|field| run.read_status(field, self.view, self.now))?;
+        }
         if let Some(expected) = &expect.user {
             // These are the lookups of the admin API, which live mode uses.
             let name = self.view.resolve_login_name(&expected.id);

@@ -51,6 +51,7 @@ fn check_settings(plan: &Plan) -> Result<(), (String, String)> {
         ("heals", &plan.heals),
         ("absent", &plan.absent),
         ("uninvited", &plan.uninvited),
+        ("allowed-nodes", &plan.allowed_nodes),
         ("newcomers", &plan.newcomers),
         ("older", &plan.older),
         ("previous-release", &plan.previous_release),
@@ -174,13 +175,14 @@ impl<'p> KnownNames<'p> {
             return Err("`converged` must be true; `false` is not supported".into());
         }
         if expect.title().is_empty() {
-            return Err(
-                "the expectation is empty; add client, scope, token, session, user, alarm, api, ready or converged"
-                    .into(),
-            );
+            let keys = "client, scope, token, session, user, alarm, api, status, ready or converged";
+            return Err(format!("the expectation is empty; add {keys}"));
         }
         if let Some(alarm) = &expect.alarm {
             alarm.validate()?;
+        }
+        if let Some(status) = &expect.status {
+            status.validate()?;
         }
         if let Some(api) = &expect.api {
             api.validate()?;

@@ -91,6 +91,7 @@ impl symbolon_engine::Plan for Plan {
         let name = self.nodes.remove(node);
         self.clocks.remove(&name);
         self.newcomers.retain(|other| *other != name);
+        self.allowed_nodes.retain(|other| *other != name);
         for names in
             [&mut self.heals, &mut self.absent, &mut self.uninvited, &mut self.older, &mut self.previous_release]
         {

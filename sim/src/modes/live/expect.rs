@@ -102,6 +102,9 @@ impl LiveContext {
         if expect.needs_running_node() && self.node(index).is_paused() {
             return Err(expect.unchecked("the process is paused").into());
         }
+        if expect.status.is_some() {
+            return Err(expect.unchecked("`status` requires a simulated mode").into());
+        }
         let api = &self.node(index).api;
         if let Some(ready) = expect.ready {
             check_readiness(ready, api.unready_reason().await?)?;

@@ -24,6 +24,7 @@ pub fn find_unsupported(plan: &Plan) -> Option<UnsupportedPlan> {
             "`previous-release`: live nodes all run this version; use a simulated mode".into(),
         ),
         (!plan.newcomers.is_empty(), "`newcomers`: live clusters have no cluster key; use a simulated mode".into()),
+        (!plan.allowed_nodes.is_empty(), "`allowed-nodes`: use a simulated mode".into()),
         (plan.patterns, "`patterns`: live mode requires concrete names; use a simulated mode".into()),
         (!plan.clocks.is_empty(), format!("`clocks`: {CLOCK_FAULTS_UNSUPPORTED}")),
         (
@@ -38,7 +39,10 @@ pub fn find_unsupported(plan: &Plan) -> Option<UnsupportedPlan> {
         PlanItem::Step(step) => {
             unsupported_reason(&step.verb).map(|problem| UnsupportedPlan { line: act.line, problem })
         }
-        PlanItem::Expect(_) => None,
+        PlanItem::Expect(expect) => expect.status.as_ref().map(|_| UnsupportedPlan {
+            line: act.line,
+            problem: "`status` is not supported in live mode; use `api`, or a simulated mode".into(),
+        }),
     })
 }
 

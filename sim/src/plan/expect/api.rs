@@ -104,10 +104,8 @@ impl ApiExpectation {
 
     pub(super) fn title(&self) -> String {
         let status = self.status.map(|status| format!("status {status}"));
-        let fields = self.fields.iter().map(|(field, value)| format!("{} = {}", label(field), show(field, value)));
-        let lists = self.contains.iter().map(|(field, value)| format!("{} in {}", show(field, value), label(field)));
-        let absent = self.absent.iter().map(|field| format!("no {}", label(field)));
-        let parts = Vec::from_iter(status.into_iter().chain(fields).chain(lists).chain(absent));
+        let conditions = describe_conditions(&self.fields, &self.contains, &self.absent);
+        let parts = Vec::from_iter(status.into_iter().chain(conditions));
         match parts.is_empty() {
             true => format!("{} returns status {DEFAULT_STATUS}", self.request()),
             false => format!("{} returns {}", self.request(), parts.join(" and ")),
@@ -135,13 +133,30 @@ impl ApiExpectation {
             return Ok(());
         }
         let body = serde_json::from_slice(body).map_err(|_| Mismatch::new("JSON", "the body is not valid JSON"))?;
-        let root = Field { name: String::new(), value: &body };
-        root.check_fields(&self.fields)?;
-        root.check_lists(&self.contains)?;
-        self.absent.iter().try_for_each(|path| {
-            root.check_absent(path).map_err(|actual| Mismatch::new(format!("no {}", label(path)), actual))
-        })
+        check_document(&body, &self.fields, &self.contains, &self.absent)
     }
+}
+
+pub(super) fn describe_conditions(fields: &Fields, contains: &Fields, absent: &[String]) -> Vec<String> {
+    let fields = fields.iter().map(|(field, value)| format!("{} = {}", label(field), show(field, value)));
+    let lists = contains.iter().map(|(field, value)| format!("{} in {}", show(field, value), label(field)));
+    let absent = absent.iter().map(|field| format!("no {}", label(field)));
+    fields.chain(lists).chain(absent).collect()
+}
+
+/// Compares a JSON document with the conditions of an expectation.
+pub(super) fn check_document(
+    document: &Value,
+    fields: &Fields,
+    contains: &Fields,
+    absent: &[String],
+) -> Result<(), Mismatch> {
+    let root = Field { name: String::new(), value: document };
+    root.check_fields(fields)?;
+    root.check_lists(contains)?;
+    absent.iter().try_for_each(|path| {
+        root.check_absent(path).map_err(|actual| Mismatch::new(format!("no {}", label(path)), actual))
+    })
 }
 
 /// A part of a response body.

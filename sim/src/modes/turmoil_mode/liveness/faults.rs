@@ -38,7 +38,9 @@ pub(super) struct ClusterFaults {
 
 impl ClusterFaults {
     pub(super) fn new(plan: &Plan) -> ClusterFaults {
-        let membership = !plan.uninvited.is_empty() || plan.start == InitialMembership::Strangers;
+        let membership = !plan.uninvited.is_empty()
+            || !plan.allowed_nodes.is_empty()
+            || plan.start == InitialMembership::Strangers;
         ClusterFaults { membership, ..ClusterFaults::default() }
     }
 
