@@ -4,6 +4,7 @@ mod access;
 mod answers;
 mod arbiters;
 mod audit;
+mod audit_content;
 mod backchannel_logout;
 mod clock_jumps;
 mod codes;
@@ -115,11 +116,21 @@ const FRAME_SCAN_PERMILLE: u64 = 5;
 /// Disk rows are also scanned in this many per thousand of the other plans. Unlike frames, rows have their real
 /// format in every plan.
 const ROW_SCAN_PERMILLE: u64 = 125;
+const SLOW_CHECK_PERMILLE: u64 = 250;
 
 /// Whether the frames of this plan are searched for secrets. If so, they have to be encrypted as those of real nodes
 /// are.
 pub fn scans_frames(plan: &Plan) -> bool {
     !plan.forgiving || KeyedRng::new(plan.seed, SCAN_RNG_KEY).permille(FRAME_SCAN_PERMILLE)
+}
+
+/// Whether to run the checks that decode every frame or audit entry, or load a whole disk. They add about a seventh
+/// to a run, so most generated plans omit them.
+pub(crate) fn runs_slow_checks(plan: &Plan) -> bool {
+    let promise = plan.promise.as_ref().and_then(|promise| promise.id.as_deref());
+    !plan.forgiving
+        || promise.is_some_and(|id| id.starts_with("gossip-"))
+        || KeyedRng::new(plan.seed, SCAN_RNG_KEY).at(2).permille(SLOW_CHECK_PERMILLE)
 }
 
 fn scans_rows(plan: &Plan) -> bool {
@@ -180,6 +191,7 @@ impl Checks {
             ("frames", Box::new(frames::FrameCheck::default())),
             ("facts", Box::new(facts::LogEventCheck::default())),
             ("trail", Box::new(audit::AuditCheck::default())),
+            ("audit-content", Box::new(audit_content::AuditContentCheck::new(plan))),
             ("answers", Box::new(answers::ResponseCheck::default())),
             ("quiet", Box::new(idle_traffic::IdleTrafficCheck)),
             ("removals", Box::new(removals::TombstoneCheck)),

@@ -123,6 +123,7 @@ fn run_after_heal(cluster: &mut dyn SimulatedCluster) -> Option<u64> {
     logouts::await_delivery(cluster);
     super::accountability::await_audit_repair(cluster);
     super::deliveries::await_deliveries(cluster);
+    cluster.check_stored_state();
     converged_ms
 }
 

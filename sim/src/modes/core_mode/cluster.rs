@@ -352,6 +352,10 @@ impl SimulatedCluster for CoreWorld<'_> {
         self.nodes[node].disk.writes.is_idle()
     }
 
+    fn check_stored_state(&mut self) {
+        self.check_reload();
+    }
+
     fn bring(&mut self, ForgedFrame { from, to, frame, sent, lie }: ForgedFrame) {
         self.with_recorder(|recorder| recorder.record_forgery(from, lie.dot, &lie.key));
         CoreWorld::observe(self, to, &Observation::Lied { name: frame_hash(&frame), lie: &lie });

@@ -12,6 +12,7 @@ use symbolon_engine::event_queue::EventQueue;
 use symbolon_engine::faults::LinkFaults;
 
 use super::logout::LogoutTask;
+use super::monitor::{GossipMonitor, Input};
 use super::node::CoreNode;
 use super::replica_client::RunningCall;
 use super::trace::RunTrace;
@@ -66,6 +67,7 @@ pub(super) struct CoreWorld<'a> {
     pub effects: VecDeque<(usize, u64, Effect)>,
     pub is_applying: bool,
     pub observer: Option<&'a mut dyn Check>,
+    pub monitor: Option<Box<GossipMonitor>>,
     pub trace: RunTrace,
     pub cut: LinkFaults,
     /// The clogged links. Their messages wait in `delayed`.
@@ -202,8 +204,12 @@ impl CoreWorld<'_> {
             Event::Frame { bytes, .. } => Some(known_hash.unwrap_or_else(|| frame_hash(bytes))),
             _ => None,
         };
-        let effects = replica.handle(now, event);
+        let input = self.monitor.as_ref().map(|_| Input::from_event(&event));
+        let mut effects = Vec::from_iter(replica.handle(now, event));
         let (incarnation, began) = (host.incarnation, host.started_at);
+        if let Some(input) = input {
+            self.monitor_event(node, input, &mut effects);
+        }
         let from = self.effects.len();
         self.effects.extend(effects.into_iter().map(|effect| (node, incarnation, effect)));
         if let Some(name) = frame
@@ -267,7 +273,7 @@ impl CoreWorld<'_> {
                 let outcome = Some(jobs::run_job(work));
                 self.handle_event(node, Event::Worked { call, outcome });
             }
-            Effect::Report { .. } => {} // Nobody asks for one.
+            Effect::Report { .. } => {} // The monitor has checked it.
             Effect::Note(fact) => {
                 self.trace.record_fact(self.at_ms, node, &fact);
                 self.with_recorder(|recorder| recorder.record_log_event(node, &fact));

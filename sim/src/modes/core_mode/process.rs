@@ -9,6 +9,7 @@ use symbolon_core::testkit::{self, Disk, disk_with_pins};
 use symbolon_engine::faults::CommitOutcome;
 
 use super::event_loop::{CoreWorld, WorldEvent};
+use super::monitor::Input;
 use crate::active_mutant::ActiveMutant;
 use crate::checks::{DiskContinuity, Observation};
 use crate::environment;
@@ -112,6 +113,9 @@ impl CoreWorld<'_> {
         self.with_recorder(|recorder| recorder.record_start(node, &view, continuity == DiskContinuity::Kept));
         self.record_clock(node, false);
         self.observe(node, &Observation::Booted { view: &view, disk: continuity });
+        let effects = Vec::from_iter(effects);
+        self.monitor.iter_mut().for_each(|monitor| monitor.record_start(node, &view));
+        self.monitor_effects(node, Input::Other, &effects);
         self.effects.extend(effects.into_iter().map(|effect| (node, incarnation, effect)));
         self.apply_effects();
         self.schedule_tick(node, self.at_ms);

@@ -3,6 +3,7 @@
 use symbolon_engine::{Reseed, RunMode};
 
 use super::event_loop::CoreWorld;
+use super::monitor::GossipMonitor;
 use super::node::CoreNode;
 use super::trace::RunTrace;
 use crate::active_mutant::ActiveMutant;
@@ -86,6 +87,7 @@ impl<'a> CoreWorld<'a> {
             mutant,
             reseed: if let RunMode::Reseeded(reseed) = run_mode { Some(reseed) } else { None },
             at_ms: 0,
+            monitor: GossipMonitor::for_plan(plan, &nodes),
             nodes,
             agenda: Default::default(),
             effects: Default::default(),

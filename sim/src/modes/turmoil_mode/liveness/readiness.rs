@@ -12,8 +12,8 @@ use super::timeline::NodeTimeline;
 use super::{HttpExchange, json_body};
 use crate::client::http::{HttpRequest, Reply};
 use crate::plan::InitialMembership;
-use crate::runner::Nodes;
 use crate::runner::serving::DETECTION_DELAY_MS;
+use crate::runner::{Nodes, SimulatedCluster};
 
 /// A replica boots again a second after a failed write. This is the latest time that is accepted.
 const REBOOT_MS: u64 = 2_000;
@@ -111,7 +111,9 @@ pub(super) fn check_node(world: &TurmoilWorld, node: usize) -> Result<()> {
 fn is_explained_by_fault(world: &TurmoilWorld, node: usize, reason: &str) -> Option<bool> {
     let (timeline, faults, plan) = (&world.liveness.nodes[node], &world.liveness.faults, &world.run.plan);
     // Once the faults have ended, a node has as long to become ready as the cluster has to converge.
-    let recent_ms = world.at_ms.saturating_sub(plan.settle_ms());
+    let cells =
+        (0..world.hosts.len()).filter_map(|peer| Some(SimulatedCluster::view(world, peer)?.cells.len())).max();
+    let recent_ms = world.at_ms.saturating_sub(plan.settle_ms() + plan.transfer_ms(cells.unwrap_or(0)));
     let is_recovering = timeline.boot.maybe_active_since(recent_ms) || faults.may_have_blocked_gossip(recent_ms);
     let is_starting = timeline.startup.is_active() && is_recovering;
     let is_misled = faults.clock || faults.hostile;

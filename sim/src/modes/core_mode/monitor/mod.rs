@@ -1,0 +1,375 @@
+//! Follows the gossip rounds of all replicas from their events and decoded frames, for the invariants `reports`,
+//! `promptness` and `economy`. Nodes converge despite most faults in gossip, so only these reveal them.
+
+mod economy;
+mod promptness;
+mod reports;
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use symbolon_core::crdt::NodeId;
+use symbolon_core::envelope::Purpose;
+use symbolon_core::replica::{CallId, Effect, Event, ExchangeId, Fact, WriteId};
+use symbolon_core::state::View;
+use symbolon_core::time::Wall;
+use symbolon_core::wire::message::{self, Body, Message};
+
+use super::event_loop::{CoreWorld, frame_hash};
+use super::node::CoreNode;
+use crate::checks::{self, Failure};
+use crate::environment::conditions::FaultConditions;
+use crate::history::FrameDecoder;
+use crate::plan::{Plan, StepAction};
+
+/// The name of a violated invariant, and the problem.
+type Violation = (&'static str, String);
+
+/// The run at the instant when a node handles an event.
+struct Scene<'a> {
+    plan: &'a Plan,
+    conditions: &'a FaultConditions,
+    nodes: &'a [CoreNode],
+    node: usize,
+    at_ms: u64,
+}
+
+/// What the monitor needs to know about an event, which the replica consumes.
+#[derive(Clone, Copy)]
+pub(super) enum Input {
+    Request { call: CallId, hash: u64 },
+    Reply { exchange: ExchangeId, hash: u64 },
+    Failure(ExchangeId),
+    Call,
+    Written(WriteId),
+    Other,
+}
+
+struct SentFrame {
+    from: usize,
+    to: usize,
+    bytes: u64,
+    sent: Wall,
+    purpose: Purpose,
+    /// The message, unless the frame is a refusal or does not belong to a round.
+    message: Option<Box<Message>>,
+    /// The sender's state.
+    view: Arc<View>,
+}
+
+impl SentFrame {
+    /// The message, if it belongs to a round that replicates data.
+    fn data(&self) -> Option<&Message> {
+        self.message.as_deref().filter(|message| !message.is_membership_only)
+    }
+}
+
+struct Round {
+    exchange: ExchangeId,
+    sent_ms: u64,
+    request: Rc<SentFrame>,
+}
+
+/// One process's traffic with one peer.
+#[derive(Default)]
+struct Link {
+    /// The process's round whose reply has not arrived.
+    round: Option<Round>,
+    /// Whether the process's latest round succeeded.
+    is_working: bool,
+    counts: reports::LinkCounts,
+    backlog: promptness::Backlog,
+    copies: economy::Copies,
+}
+
+#[derive(Default)]
+struct Process {
+    view: Option<Arc<View>>,
+    links: Vec<Link>,
+    /// The requests that await their replies.
+    requests: BTreeMap<CallId, Rc<SentFrame>>,
+    /// The latest write, until the process learns that it is durable.
+    pending_write: Option<WriteId>,
+    commit_began_ms: u64,
+    stalled_ms: u64,
+    counts: reports::NodeCounts,
+    changes: promptness::PendingChanges,
+    bulk: economy::BulkTransfers,
+}
+
+pub(super) struct GossipMonitor {
+    decoder: FrameDecoder,
+    ids: Vec<NodeId>,
+    processes: Vec<Process>,
+    /// All frames by their hashes. A node that has restarted can accept one again.
+    frames: BTreeMap<u64, Rc<SentFrame>>,
+}
+
+impl Input {
+    pub(super) fn from_event(event: &Event) -> Input {
+        match event {
+            Event::Frame { call, bytes } => Input::Request { call: *call, hash: frame_hash(bytes) },
+            Event::Returned { exchange, bytes } => Input::Reply { exchange: *exchange, hash: frame_hash(bytes) },
+            Event::Failed { exchange, .. } => Input::Failure(*exchange),
+            Event::Ask { .. } | Event::Worked { .. } => Input::Call,
+            Event::Written(id) => Input::Written(*id),
+            _ => Input::Other,
+        }
+    }
+}
+
+impl Scene<'_> {
+    fn name(&self, node: usize) -> &str {
+        &self.plan.nodes[node]
+    }
+
+    fn wall(&self) -> Wall {
+        self.nodes[self.node].now(self.at_ms).wall
+    }
+}
+
+impl CoreWorld<'_> {
+    /// Passes the effects of an event to the monitor. Now and then, it also requests the node's statistics.
+    pub(super) fn monitor_event(&mut self, node: usize, input: Input, effects: &mut Vec<Effect>) {
+        self.monitor_effects(node, input, effects);
+        let (at_ms, host) = (self.at_ms, &mut self.nodes[node]);
+        let now = host.now(at_ms);
+        // Any event lets a replica begin the work that is due, which would change the order of the run.
+        if let (Some(monitor), Some(replica)) = (&mut self.monitor, &mut host.replica)
+            && monitor.is_report_due(node, at_ms)
+            && replica.deadline().0 > now.tick
+            && replica.view().signer.is_some()
+        {
+            let report = Vec::from_iter(replica.handle(now, Event::Report { call: CallId(0) }));
+            self.monitor_effects(node, Input::Other, &report);
+            effects.extend(report);
+        }
+    }
+
+    pub(super) fn monitor_effects(&mut self, node: usize, input: Input, effects: &[Effect]) {
+        let (plan, conditions, at_ms) = (&*self.run.plan, &self.run.conditions, self.at_ms);
+        let scene = Scene { plan, conditions, nodes: &self.nodes, node, at_ms };
+        if let Some(Err((check, what))) = self.monitor.as_mut().map(|monitor| monitor.observe(&scene, input, effects))
+        {
+            self.run.checks.record_failure(Failure { check, at_ms, node: Some(node), what });
+        }
+    }
+}
+
+impl GossipMonitor {
+    /// A hostile member's frames belong to no round, so plans with one are not monitored.
+    pub(super) fn for_plan(plan: &Plan, nodes: &[CoreNode]) -> Option<Box<GossipMonitor>> {
+        let is_hostile = plan.steps().any(|step| step.verb.is_hostile() || matches!(step.verb, StepAction::Clone(_)));
+        let first = nodes.first().filter(|_| checks::runs_slow_checks(plan) && !is_hostile)?;
+        Some(Box::new(GossipMonitor {
+            decoder: FrameDecoder::new(first.envelope.clone(), &first.crypto, nodes.iter().map(|node| &node.keys)),
+            ids: nodes.iter().map(|node| node.keys.node()).collect(),
+            processes: nodes.iter().map(|_| Process::new(nodes.len())).collect(),
+            frames: BTreeMap::new(),
+        }))
+    }
+
+    pub(super) fn record_start(&mut self, node: usize, view: &Arc<View>) {
+        self.processes[node] = Process { view: Some(view.clone()), ..Process::new(self.ids.len()) };
+        (0..self.ids.len()).for_each(|peer| self.record_disturbance(node, peer));
+    }
+
+    /// Checks a replica's reaction to one event.
+    fn observe(&mut self, scene: &Scene<'_>, input: Input, effects: &[Effect]) -> Result<(), Violation> {
+        let is_rejected = effects.iter().any(|effect| match effect {
+            Effect::Reply { call, outcome: Err(_) } => {
+                matches!(input, Input::Request { call: own, .. } if own == *call)
+            }
+            effect => matches!(effect, Effect::Note(Fact::Rejected { .. })),
+        });
+        let failed_peer = self.record_input(scene, input, is_rejected);
+        if let Input::Written(written) = input {
+            let process = &mut self.processes[scene.node];
+            (process.stalled_ms, process.commit_began_ms) = (process.last_stall_ms(scene), scene.at_ms);
+            process.pending_write.take_if(|id| *id <= written);
+            self.record_durable_changes(scene, written);
+        }
+        for effect in effects {
+            if let Effect::Note(Fact::RoundFailed { with, .. }) = effect
+                && let Some(peer) = self.index_of(*with)
+            {
+                self.check_failure(scene, peer, failed_peer)?;
+            }
+            self.record_effect(scene, input, effect)?;
+        }
+        self.check_log_events(scene, input, failed_peer, effects)
+    }
+
+    /// Returns the peer whose round the event makes fail.
+    fn record_input(&mut self, scene: &Scene<'_>, input: Input, is_rejected: bool) -> Option<usize> {
+        let links = &self.processes[scene.node].links;
+        let peer_of =
+            |exchange| links.iter().position(|link| link.round.as_ref().is_some_and(|it| it.exchange == exchange));
+        let (hash, round_peer) = match input {
+            Input::Request { hash, .. } => (hash, None),
+            Input::Reply { exchange, hash } => (hash, peer_of(exchange)),
+            Input::Failure(exchange) => return peer_of(exchange),
+            Input::Call | Input::Written(_) | Input::Other => return None,
+        };
+        let Some(frame) = self.frames.get(&hash).filter(|frame| frame.to == scene.node).cloned() else {
+            return round_peer;
+        };
+        let process = &mut self.processes[scene.node];
+        if let Input::Request { call, .. } = input {
+            process.requests.insert(call, frame.clone());
+        }
+        let is_accepted = !is_rejected && (round_peer.is_some() || matches!(input, Input::Request { .. }));
+        let link = &mut process.links[frame.from];
+        // An older release replies with data to a question about the members, and the data is ignored.
+        let is_ignored =
+            link.round.as_ref().is_some_and(|round| round_peer.is_some() && round.request.data().is_none());
+        link.counts.record_arrival(scene, &frame, is_accepted && !is_ignored);
+        link.backlog.record_arrival(scene, &frame);
+        if !is_accepted || (round_peer.is_some() && frame.message.is_none()) {
+            self.record_disturbance(scene.node, frame.from);
+            return round_peer;
+        }
+        if let Some(message) = frame.data() {
+            link.copies.is_peer_sending = message.part.is_some();
+        }
+        if let Some(round) = link.round.take_if(|_| round_peer.is_some()) {
+            link.is_working = frame.data().is_some() && round.request.data().is_some();
+            link.counts.record_success(scene, &round);
+            self.record_round_backlog(scene, &round.request, &frame);
+        }
+        None
+    }
+
+    fn record_effect(&mut self, scene: &Scene<'_>, input: Input, effect: &Effect) -> Result<(), Violation> {
+        let process = &mut self.processes[scene.node];
+        match effect {
+            Effect::Write { id, batch } => {
+                if process.pending_write.replace(*id).is_none() {
+                    process.commit_began_ms = scene.at_ms;
+                }
+                process.counts.record_write(batch);
+                process.changes.record_write(*id, batch, matches!(input, Input::Call));
+            }
+            Effect::Publish(view) => {
+                if let Some(before) = process.view.replace(view.clone()) {
+                    process.counts.record_view(&before, view);
+                    self.record_published(scene, &before, view);
+                }
+            }
+            Effect::Send { exchange, to, frame, .. } => {
+                let Some(peer) = self.index_of(to.node) else { return Ok(()) };
+                self.check_promptness(scene, peer)?;
+                let request = self.record_frame(scene, peer, frame)?;
+                // An expulsion notice goes to a former peer, and begins no round.
+                if let Some(request) =
+                    request.filter(|it| it.message.is_some() && it.view.pinned.contains_key(&to.node))
+                {
+                    let round = Round { exchange: *exchange, sent_ms: scene.at_ms, request };
+                    self.processes[scene.node].links[peer].round = Some(round);
+                }
+            }
+            Effect::Reply { call, outcome } => {
+                let (Some(request), Ok(frame)) = (process.requests.remove(call), outcome) else { return Ok(()) };
+                self.record_frame(scene, request.from, frame)?;
+                // The node presumes that its reply arrives, even if the peer has abandoned the round.
+                let awaited = self.processes[request.from].links[scene.node].round.as_ref();
+                if !awaited.is_some_and(|round| Rc::ptr_eq(&round.request, &request)) {
+                    self.record_disturbance(scene.node, request.from);
+                }
+            }
+            Effect::Note(fact) => return self.record_fact(scene, fact),
+            Effect::Report { stats, .. } => return self.check_stats(scene, stats),
+            Effect::Answer { .. } | Effect::Work { .. } => {}
+        }
+        Ok(())
+    }
+
+    fn record_frame(
+        &mut self,
+        scene: &Scene<'_>,
+        to: usize,
+        bytes: &[u8],
+    ) -> Result<Option<Rc<SentFrame>>, Violation> {
+        let (from, process) = (scene.node, &mut self.processes[scene.node]);
+        let Some((packet, view)) = self.decoder.open(from, to, bytes).zip(process.view.clone()) else {
+            return Ok(None);
+        };
+        let is_round = matches!(packet.purpose, Purpose::Sync | Purpose::SyncReply);
+        let message = match is_round.then(|| message::decode(&packet.body)) {
+            Some(Ok(Body::Message(message))) => Some(message),
+            Some(Err(reason)) => {
+                return Err((
+                    "economy",
+                    format!("{} cannot read a message from this node: {}", scene.name(to), reason.name()),
+                ));
+            }
+            Some(Ok(Body::Refusal(_))) | None => None,
+        };
+        let (sent, purpose) = (packet.sent, packet.purpose);
+        let frame = Rc::new(SentFrame { from, to, bytes: bytes.len() as u64, sent, purpose, message, view });
+        process.links[to].counts.record_departure(&frame);
+        process.links[to].backlog.record_departure(&frame);
+        self.frames.insert(frame_hash(bytes), frame.clone());
+        self.check_economy(scene, &frame)?;
+        Ok(Some(frame))
+    }
+
+    fn record_fact(&mut self, scene: &Scene<'_>, fact: &Fact) -> Result<(), Violation> {
+        let peer = match fact {
+            Fact::RoundFailed { with: peer, .. }
+            | Fact::Rejected { from: Some(peer), .. }
+            | Fact::PutOff { from: peer }
+            | Fact::Merged { from: peer, .. }
+            | Fact::PeerLost { peer, .. }
+            | Fact::PeerBack { peer, .. } => self.index_of(*peer),
+            _ => None,
+        };
+        self.processes[scene.node].counts.record_fact(fact);
+        let Some(peer) = peer else { return Ok(()) };
+        let link = &mut self.processes[scene.node].links[peer];
+        link.counts.record_fact(scene, peer, fact)?;
+        if let Fact::RoundFailed { .. } = fact {
+            (link.round, link.is_working) = (None, false);
+            link.backlog.record_failure(scene);
+        }
+        if matches!(fact, Fact::RoundFailed { .. } | Fact::Rejected { .. } | Fact::PutOff { .. }) {
+            self.record_disturbance(scene.node, peer);
+        }
+        Ok(())
+    }
+
+    /// After a failure or a restart, data may be late or be sent again.
+    fn record_disturbance(&mut self, one: usize, other: usize) {
+        for (node, peer) in [(one, other), (other, one)] {
+            let process = &mut self.processes[node];
+            process.links[peer].backlog.forgive();
+            process.links[peer].copies = economy::Copies::default();
+            process.bulk = economy::BulkTransfers::default();
+        }
+    }
+
+    /// Whether two nodes are each other's peers, and the latest round of each has succeeded.
+    fn is_working(&self, one: usize, other: usize) -> bool {
+        [(one, other), (other, one)].into_iter().all(|(node, peer)| {
+            let Process { view, links, .. } = &self.processes[node];
+            links[peer].is_working && view.as_ref().is_some_and(|view| view.pinned.contains_key(&self.ids[peer]))
+        })
+    }
+
+    fn index_of(&self, id: NodeId) -> Option<usize> {
+        self.ids.iter().position(|known| *known == id)
+    }
+}
+
+impl Process {
+    fn new(nodes: usize) -> Process {
+        Process { links: (0..nodes).map(|_| Link::default()).collect(), ..Process::default() }
+    }
+
+    /// The latest time at which a commit was overdue. A slow commit can outlast its fault.
+    fn last_stall_ms(&self, scene: &Scene<'_>) -> u64 {
+        let is_overdue = scene.at_ms > self.commit_began_ms + scene.plan.weather.commit.max.ms();
+        if is_overdue && self.pending_write.is_some() { scene.at_ms } else { self.stalled_ms }
+    }
+}

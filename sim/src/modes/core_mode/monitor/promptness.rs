@@ -1,0 +1,222 @@
+//! The invariant `promptness`: a working link is never idle while one side lacks data that the other must send it,
+//! and each peer is contacted once per heartbeat. Idle time is independent of the latency and of the amount of data.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use symbolon_core::crdt::{EPOCH_MS, VersionVector};
+use symbolon_core::gossip::{BATCHED_PUSH_DELAY, PUSH_PEERS};
+use symbolon_core::replica::{Row, Table, WriteId};
+use symbolon_core::state::{EntryId, View};
+use symbolon_core::time::Wall;
+use symbolon_core::wire::row;
+
+use super::{GossipMonitor, Scene, SentFrame, Violation};
+
+/// Allows for the delay that combines changes into one push.
+const PUSH_DELAY_MS: u64 = 20;
+
+/// Data that one node must send to another.
+#[derive(Clone)]
+enum Item {
+    Changes(VersionVector),
+    Entry(EntryId, Wall),
+    AuditEntry(Vec<u8>),
+    /// A version of the sender's record.
+    Record(u64),
+    /// All expiring entries of this state.
+    Entries(Arc<View>),
+}
+
+/// What callers have changed in writes that are not durable yet.
+#[derive(Default)]
+pub(super) struct PendingChanges(VecDeque<(WriteId, Item)>);
+
+/// What a process must send to one peer.
+#[derive(Default)]
+pub(super) struct Backlog {
+    /// Each item with the time since which it is due.
+    items: Vec<(u64, Item)>,
+    /// When a message from the peer last arrived, or a round with it failed.
+    active_ms: u64,
+    /// Whether the peer has paused the process's delta, or has completed it without learning of later changes.
+    is_excused: bool,
+}
+
+impl PendingChanges {
+    pub(super) fn record_write(&mut self, id: WriteId, batch: &[Row], is_for_caller: bool) {
+        for Row { table, key, value } in batch.iter().filter(|_| is_for_caller) {
+            let item = value.as_ref().and_then(|value| match table {
+                Table::Expiring => {
+                    let (kind, id, expiry, _) = row::read_entry(key, value).ok()?;
+                    Some(Item::Entry(EntryId::new(kind, id), expiry))
+                }
+                Table::Audit => {
+                    let is_replicated = str::from_utf8(value).ok()?.contains("\"entry_id\":");
+                    is_replicated.then(|| Item::AuditEntry(key.clone()))
+                }
+                _ => None,
+            });
+            self.0.extend(item.map(|item| (id, item)));
+        }
+    }
+}
+
+impl Backlog {
+    pub(super) fn record_arrival(&mut self, scene: &Scene<'_>, frame: &SentFrame) {
+        self.active_ms = scene.at_ms;
+        self.is_excused |= frame.data().is_some_and(|message| message.wants_pause);
+    }
+
+    pub(super) fn record_departure(&mut self, frame: &SentFrame) {
+        match frame.data().map(|message| &message.part) {
+            Some(Some(part)) if part.index > 0 => self.is_excused |= part.last,
+            Some(_) => self.is_excused = false,
+            None => {}
+        }
+    }
+
+    pub(super) fn record_failure(&mut self, scene: &Scene<'_>) {
+        self.active_ms = scene.at_ms;
+    }
+
+    pub(super) fn forgive(&mut self) {
+        self.items.clear();
+    }
+}
+
+impl Item {
+    /// How long the sender may collect further changes before it sends this one.
+    fn delay_ms(&self) -> u64 {
+        let is_batched =
+            matches!(self, Item::Record(_)) || matches!(self, Item::Entry(id, _) if id.kind.is_best_effort());
+        if is_batched { BATCHED_PUSH_DELAY.as_millis() as u64 } else { 0 }
+    }
+
+    /// Describes the item if the receiver lacks it.
+    fn find_missing(&self, scene: &Scene<'_>, (from, to): (usize, usize)) -> Option<String> {
+        let (sender, receiver) = (scene.nodes[from].view.as_ref()?, scene.nodes[to].view.as_ref()?);
+        let is_current = scene.plan.runs_current_build(from) && scene.plan.runs_current_build(to);
+        // Nodes compare only the epochs above both purge marks, and refuse what a very fast clock has written.
+        let purged = sender.entries.purge_mark().max(receiver.entries.purge_mark());
+        let lacks_entry = |id: &EntryId, expiry: Wall| {
+            expiry.0 > purged.0 + EPOCH_MS
+                && is_current
+                && !scene.conditions.has_clock_fault_since(0)
+                && !receiver.entries.contains(id)
+        };
+        match self {
+            Item::Changes(vector) => {
+                let (replica, seq) = vector.changes_since(receiver.cells.vector()).pop()?;
+                Some(format!("the change {}", replica.dot(seq)))
+            }
+            Item::Entry(id, expiry) => lacks_entry(id, *expiry).then(|| format!("the expiring entry for {id:?}")),
+            Item::Entries(view) => {
+                let (_, id, _) = view.entries.iter().find(|(expiry, id, _)| lacks_entry(id, *expiry))?;
+                Some(format!("the older expiring entry for {id:?}"))
+            }
+            Item::AuditEntry(key) => {
+                let is_stored = scene.nodes[to].disk.stored.rows.contains_key(&(Table::Audit, key.clone()));
+                (!is_stored && scene.plan.replicates_audit_log(to)).then(|| "an audit entry".into())
+            }
+            Item::Record(version) => {
+                let known = receiver.nodes.get(&sender.identity.node);
+                known.is_none_or(|known| known.version < *version).then(|| "its latest record".into())
+            }
+        }
+    }
+}
+
+impl GossipMonitor {
+    /// The entries of a write are due once it is durable.
+    pub(super) fn record_durable_changes(&mut self, scene: &Scene<'_>, written: WriteId) {
+        while let Some((_, item)) = self.processes[scene.node].changes.0.pop_front_if(|(id, _)| *id <= written) {
+            self.expect_push(scene, &item);
+        }
+    }
+
+    pub(super) fn record_published(&mut self, scene: &Scene<'_>, before: &View, after: &View) {
+        let changes = after.cells.vector().changes_since(before.cells.vector()).into_iter();
+        let own = &after.identity;
+        let changes =
+            changes.filter(|(replica, _)| (replica.node, replica.incarnation) == (own.node, own.incarnation));
+        let changes = VersionVector::from_iter(changes);
+        if !changes.is_empty() {
+            self.expect_push(scene, &Item::Changes(changes));
+        }
+        let version = |view: &View| view.nodes.get(&own.node).map(|record| record.version);
+        if let Some(version) = version(after).filter(|new| Some(*new) > version(before)) {
+            self.expect_push(scene, &Item::Record(version));
+        }
+    }
+
+    /// In a larger cluster, an author pushes to only some of its peers.
+    fn expect_push(&mut self, scene: &Scene<'_>, item: &Item) {
+        let links = self.processes[scene.node].links.iter_mut().filter(|_| scene.nodes.len() <= PUSH_PEERS + 1);
+        links.filter(|link| link.is_working).for_each(|link| link.backlog.items.push((scene.at_ms, item.clone())));
+    }
+
+    /// Manual: "The initiator starts further rounds while either side still lacks data."
+    pub(super) fn record_round_backlog(&mut self, scene: &Scene<'_>, request: &SentFrame, reply: &SentFrame) {
+        for frame in [request, reply] {
+            let Some(message) = frame.data() else { return };
+            let items = &mut self.processes[frame.from].links[frame.to].backlog.items;
+            // During a delta, messages describe the older state from which it was computed.
+            if frame.from == scene.node || message.digest == frame.view.cells.root() {
+                items.push((scene.at_ms, Item::Changes(frame.view.cells.vector().clone())));
+            }
+            if message.has_more_arrivals {
+                items.push((scene.at_ms, Item::Entries(frame.view.clone())));
+            }
+        }
+    }
+
+    /// Checks the idle time that ends because the node sends a request to this peer.
+    pub(super) fn check_promptness(&mut self, scene: &Scene<'_>, peer: usize) -> Result<(), Violation> {
+        let directions = [(scene.node, peer), (peer, scene.node)];
+        let [own, other] = directions.map(|(node, peer)| &self.processes[node].links[peer]);
+        // The last message may have waited for a commit in progress, and then for its own.
+        let margin_ms = 2 * scene.plan.weather.commit.max.ms() + PUSH_DELAY_MS;
+        let stalls = directions.map(|(node, _)| self.processes[node].last_stall_ms(scene));
+        let calm_ms = stalls.into_iter().fold(scene.conditions.changed_ms(), u64::max);
+        let is_peer =
+            self.processes[scene.node].view.as_ref().is_some_and(|view| view.pinned.contains_key(&self.ids[peer]));
+        let is_running = is_peer
+            && own.counts.requests > 0
+            && !scene.conditions.faults(scene.node).is_paused
+            && !scene.conditions.has_disk_fault(scene.node);
+        let gossip = scene.plan.gossip.config();
+        // Timers have a jitter of ten percent.
+        let longest_ms = (gossip.heartbeat + gossip.interval).as_millis() as u64 * 11 / 10 + margin_ms;
+        let silent_ms = scene.at_ms - own.backlog.active_ms;
+        if silent_ms > longest_ms
+            && own.backlog.active_ms > calm_ms
+            && is_running
+            && own.round.is_none()
+            && scene.nodes.len() <= gossip.fanout + 1
+        {
+            return Err(("promptness", format!("{} was not contacted for {silent_ms} ms", scene.name(peer))));
+        }
+        let idle_since_ms = own.backlog.active_ms.max(other.backlog.active_ms);
+        if own.round.is_some() || other.round.is_some() || scene.at_ms <= idle_since_ms + margin_ms {
+            return Ok(());
+        }
+        let is_calm = self.is_working(scene.node, peer) && scene.conditions.can_communicate(scene.node, peer);
+        for (from, to) in directions {
+            let backlog = &mut self.processes[from].links[to].backlog;
+            let is_due = is_calm && idle_since_ms > calm_ms && !backlog.is_excused;
+            let idle_ms = |since_ms: u64| scene.at_ms - since_ms.max(idle_since_ms);
+            let is_overdue = |(since_ms, item): &mut (u64, Item)| idle_ms(*since_ms) > margin_ms + item.delay_ms();
+            for (since_ms, item) in backlog.items.extract_if(.., is_overdue).filter(|_| is_due) {
+                if let Some(missing) = item.find_missing(scene, (from, to)) {
+                    let (from, to, idle_ms) = (scene.name(from), scene.name(to), idle_ms(since_ms));
+                    let problem = format!(
+                        "{from} did not send {missing} to {to}, although their link was idle for {idle_ms} ms"
+                    );
+                    return Err(("promptness", problem));
+                }
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,131 @@
+//! The invariant `reload`: a node that starts from its disk has the state that it had before, including everything
+//! derived from it, and the disk has no rows that this state does not need.
+
+use std::collections::BTreeSet;
+use std::fmt::Debug;
+
+use anyhow::{Result, bail, ensure};
+use symbolon_core::config::MAX_CLOCK_CORRECTION;
+use symbolon_core::replica::{Replica, Table};
+use symbolon_core::state::{Group, Profile, View};
+use symbolon_core::testkit::Disk;
+use symbolon_core::wire::row;
+
+use super::event_loop::CoreWorld;
+use super::node::CoreNode;
+use crate::checks::{self, Failure};
+use crate::model::names::describe_cell;
+use crate::modes::simulated;
+
+/// Manual: "A node with more than 16 incarnations closes all but the newest 8."
+const MAX_INCARNATIONS: usize = 16;
+
+impl CoreWorld<'_> {
+    /// Checks one node, at the end of a run: starting a second replica draws from the node's entropy.
+    pub(super) fn check_reload(&mut self) {
+        if !checks::runs_slow_checks(&self.run.plan) || !self.run.is_passing() {
+            return;
+        }
+        let is_idle = |host: &CoreNode| host.replica.is_some() && host.disk.writes.is_idle() && !host.disk.has_failed;
+        let idle = Vec::from_iter((0..self.nodes.len()).filter(|node| is_idle(&self.nodes[*node])));
+        let Some(node) = idle.get(self.run.plan.seed as usize % idle.len().max(1)).copied() else { return };
+        if let Err(problem) = reload(&self.nodes[node], self.at_ms) {
+            let (at_ms, what) = (self.at_ms, problem.to_string());
+            self.run.checks.record_failure(Failure { check: "reload", at_ms, node: Some(node), what });
+        }
+    }
+}
+
+fn reload(host: &CoreNode, at_ms: u64) -> Result<()> {
+    let Some(running) = &host.view else { return Ok(()) };
+    running.cells.assert_invariants();
+    check_rows(&host.disk.stored.rows, running)?;
+    let (config, rows) = (simulated::config_on_disk(&host.config, false), host.disk.stored.recovered_rows());
+    let sealing = (host.envelope.clone(), host.crypto.clone());
+    let loaded = Replica::boot_with(sealing, config, host.keys.clone(), rows, [0; 32], host.now(at_ms))?.0.view();
+    compare_stored(running, &loaded)?;
+    compare_derived(running, &loaded)
+}
+
+/// Compares one part of the running and of the loaded state, element by element.
+fn compare<'a, T: Debug + PartialEq, I: IntoIterator<Item = T>>(
+    part: &str,
+    views: [&'a View; 2],
+    read: impl Fn(&'a View) -> I,
+) -> Result<()> {
+    let [mut before, mut after] = views.map(|view| read(view).into_iter());
+    loop {
+        match (before.next(), after.next()) {
+            (None, None) => return Ok(()),
+            (before, after) => ensure!(before == after, "a restart would change {part} from {before:?} to {after:?}"),
+        }
+    }
+}
+
+fn compare_stored(running: &View, loaded: &View) -> Result<()> {
+    let views = [running, loaded];
+    compare("a cell", views, |view| view.cells.iter())?;
+    compare("the version vector", views, |view| view.cells.vector().iter())?;
+    ensure!(
+        loaded.cells.floor().covers(running.cells.floor()),
+        "a restart would forget that tombstones were dropped"
+    );
+    compare("an expiring entry", views, |view| view.entries.iter())?;
+    compare("the purge mark", views, |view| [view.entries.purge_mark()])?;
+    compare("the digest of an epoch", views, |view| view.entries.epoch_digests(|_| true))?;
+    compare("a record", views, |view| {
+        view.nodes.values().chain(view.former.values()).map(|record| (&record.name, record.version))
+    })?;
+    compare("a pinned peer", views, |view| view.pinned.values().map(|peer| (peer.node, &peer.address)))
+}
+
+fn compare_derived(running: &View, loaded: &View) -> Result<()> {
+    let views = [running, loaded];
+    for (key, _) in running.cells.iter().filter(|(_, cell)| cell.siblings().nth(1).is_some()) {
+        let [before, after] = views.map(|view| view.value(key.collection, &key.id));
+        ensure!(before == after, "a restart would change the merged value of {}", describe_cell(key));
+    }
+    // The fields of these indexes are private.
+    compare("the index of merges", views, |view| [format!("{:?}", view.merges)])?;
+    compare("the index of settings", views, |view| [format!("{:?}", view.settings)])?;
+    compare("a membership", views, |view| {
+        running.nodes.keys().map(|node| (node, view.roster.is_member(*node), view.roster.is_removed(*node)))
+    })?;
+    compare("a signing key", views, |view| {
+        view.token_keys.values().map(|key| (&key.published.kid, key.published.stage))
+    })?;
+    compare("a wrapping key", views, |view| view.wrapping.keys.iter().map(|key| key.id))?;
+    for (user, profile) in running.all::<Profile>("") {
+        let names = [running.user_name(user).to_uppercase()].into_iter().chain(profile.email.clone());
+        compare("a lookup by name", views, |view| names.clone().map(|name| (view.find_user(&name), name)))?;
+    }
+    for (group, _) in running.all::<Group>("") {
+        compare("a member of a group", views, |view| view.members_after(group, ""))?;
+    }
+    Ok(())
+}
+
+fn check_rows(disk: &Disk, view: &View) -> Result<()> {
+    let vector = view.cells.vector();
+    let incarnations = vector.incarnations(view.identity.node).count();
+    ensure!(incarnations <= MAX_INCARNATIONS + 1, "the version vector has {incarnations} incarnations of this node");
+    let marks = BTreeSet::from_iter(vector.iter().map(|(replica, _)| row::mark_key(replica)));
+    let kids = view.nodes.get(&view.identity.node).into_iter().flat_map(|own| &own.token_keys).map(|key| &key.kid);
+    let signing = kids.flat_map(|kid| [row::token_secret_key(kid), row::jws_secret_key(kid)]);
+    let secrets =
+        BTreeSet::from_iter(signing.chain(view.wrapping.keys.iter().map(|key| row::wrapping_secret_key(&key.id.0))));
+    // A purged entry stays on disk while a correction of the clock could revive it.
+    let deleted_until = view.entries.purge_mark().before(MAX_CLOCK_CORRECTION);
+    for ((table, key), value) in disk {
+        let is_needed = match table {
+            Table::Marks => marks.contains(key),
+            Table::Secrets => secrets.contains(key),
+            Table::Expiring => row::read_entry(key, value).is_ok_and(|(_, _, expiry, _)| expiry > deleted_until),
+            _ => true,
+        };
+        if !is_needed {
+            bail!("the table `{}` keeps an obsolete row: {}", table.name(), key.escape_ascii());
+        }
+    }
+    Ok(())
+}
