@@ -47,6 +47,8 @@ pub struct Peer {
     pub last_exchange: Option<Tick>,
     /// No round starts before this time. It is set after a failure.
     pub(super) not_before: Tick,
+    /// The end of the shortest pause after the latest failed round.
+    pub(super) earliest_retry: Tick,
     /// Start a round as soon as none is open and `not_before` has passed.
     pub urgent: bool,
     /// True if something changed during the open round, so that another round must follow it.
@@ -59,6 +61,8 @@ pub struct Peer {
     pub(super) pending_replies: u32,
     /// True if the peer has held the same expiring entries as this replica at some time since this incarnation of ours began.
     pub(super) has_matched_entries: bool,
+    /// Deltas up to this number may be older than this node's wait, so their vectors cannot show that it has caught up.
+    pub(super) old_delta_number: Option<u64>,
     /// When this replica last had all the data of the peer, at a time when the peer's database was not marked as unconfirmed.
     pub(super) confirmed_at: Option<Tick>,
     /// Like `confirmed_at`, but also set by a peer that waits after a long absence.
@@ -157,6 +161,7 @@ impl Peer {
             open_round: None,
             last_exchange: None,
             not_before: now,
+            earliest_retry: now,
             urgent: true,
             push_again: false,
             rounds_without_progress: 0,
@@ -165,6 +170,7 @@ impl Peer {
             has_matched_entries: false,
             confirmed_at: None,
             has_synchronized: false,
+            old_delta_number: None,
             is_absent: false,
             is_confirmation_due: false,
             can_confirm_database: false,
@@ -209,7 +215,7 @@ impl Peer {
     /// Forgets that the peer held the same expiring entries. Needed when entries were purged too early, because the peer may still
     /// hold them.
     pub fn forget_agreement(&mut self) {
-        self.has_matched_entries = false;
+        (self.has_matched_entries, self.old_delta_number) = (false, Some(u64::MAX));
         (self.confirmed_at, self.has_synchronized, self.urgent) = (None, false, true);
     }
 

@@ -47,6 +47,8 @@ pub struct PeerDigests {
     has_part: bool,
     /// True if that delta was cut for a former incarnation of this node, so that `root` may be older than this boot.
     is_outdated: bool,
+    /// The number of the message, or of that delta.
+    number: u64,
     /// The sender's root digest, and the vector that it belongs to.
     root: Option<(VersionVector, Digest)>,
     /// The sender's digests by bucket, if it sent them.
@@ -100,21 +102,12 @@ impl Peer {
             (message.your_record, message.audit_stored) = (0, 0);
         }
         let audit_entries = self.receive_audit_entries(&message);
+        self.receive_summaries(&message);
         let vector = self.receive_vector(&message);
         let carries_part = message.part.is_some();
         self.known.needs_full_vector = vector.is_none();
         self.receive_acknowledgement(&message, now);
-        self.known.our_record_version = self.known.our_record_version.max(message.your_record);
-        // If the peer's records have changed, its last list of versions is no longer complete.
-        self.known.records_listed &= self.known.record_digest == Some(message.record_digest);
-        self.known.record_digest = Some(message.record_digest);
-        self.stats.state = Some(joint(message.digest, message.record_digest, message.expiring));
-        if !message.record_versions.is_empty() {
-            self.known.records = message.record_versions.iter().copied().collect();
-            self.known.records_listed = true;
-        }
         self.known.purge_mark = vector.as_ref().map(|_| message.purge_mark);
-        self.known.has_more_arrivals = message.has_more_arrivals || message.arrivals.len() >= MAX_ARRIVALS_AT_ONCE;
         let root = vector.clone().map(|vector| (vector, message.digest));
         let complete = match (message.part, vector) {
             (Some(part), Some(vector)) => self.stage_delta_part(message.number, &vector, part, now)?,
@@ -131,6 +124,7 @@ impl Peer {
             records: message.record_digest,
             has_part: carries_part || is_outdated,
             is_outdated,
+            number: message.number,
             root,
             buckets: message.buckets,
             expiring: message.expiring,
@@ -141,6 +135,24 @@ impl Peer {
             epochs: message.epochs,
         };
         Ok(ReceivedData { complete, records: message.records, arrivals: message.arrivals, audit_entries, after })
+    }
+
+    /// Stores what a message reports about the peer's records and its backlog of expiring entries.
+    fn receive_summaries(&mut self, message: &Message) {
+        self.known.our_record_version = self.known.our_record_version.max(message.your_record);
+        // If the peer's records have changed, its last list of versions is no longer complete.
+        self.known.records_listed &= self.known.record_digest == Some(message.record_digest);
+        self.known.record_digest = Some(message.record_digest);
+        self.stats.state = Some(joint(message.digest, message.record_digest, message.expiring));
+        if !message.record_versions.is_empty() {
+            self.known.records = message.record_versions.iter().copied().collect();
+            self.known.records_listed = true;
+        }
+        // An overtaken message does not show that the backlog has ended. All messages of a delta share one number.
+        let may_be_overtaken =
+            self.known.received_vectors.back().is_some_and(|(number, _)| *number >= message.number);
+        self.known.has_more_arrivals &= may_be_overtaken;
+        self.known.has_more_arrivals |= message.has_more_arrivals || message.arrivals.len() >= MAX_ARRIVALS_AT_ONCE;
     }
 
     /// Compares the digests after a merge. Returns true if the peer holds different cells under an equal version vector.
@@ -158,11 +170,15 @@ impl Peer {
         }
         let had_agreed = self.has_matched_entries;
         let has_entries = enforce(Mutant::ConfirmedWithoutRevocations, self.compare_expiring(local, comparison));
-        // A vector from before this boot cannot show that this node has caught up.
-        self.has_matched_entries &= had_agreed || !comparison.is_outdated;
+        // A vector from before this wait cannot show that this node has caught up.
+        // The peer may have been repeating its first delta since long before, but computes any other one later.
+        let is_old_delta = comparison.has_part && self.old_delta_number.is_some_and(|old| comparison.number <= old);
+        self.old_delta_number = is_old_delta.then_some(comparison.number);
+        self.has_matched_entries &= had_agreed || !(comparison.is_outdated || is_old_delta);
         // Equal record digests prove that the peer's record in our view is the one it had when it sent this message.
         let has_records = comparison.records == local.record_digest;
         let has_cells = comparison.root.as_ref().is_some_and(|(vector, _)| view.cells.vector().covers(vector));
+        self.urgent |= is_old_delta && has_cells;
         let is_unmarked = enforce(Mutant::MarkedPeerConfirms, view.recovery_mark_of(self.node).is_none());
         // Entries are compared only above both purge marks, and a fast clock may have left the peer's in the future.
         let wall = view.read.wall.after(local.now.since(view.read.tick));

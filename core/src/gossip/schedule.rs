@@ -228,7 +228,7 @@ impl Gossip {
             // The lost message may have carried the list of record versions.
             peer.known.record_list_sent = false;
             peer.stats.failures = failures.saturating_add(1);
-            peer.not_before = now.after(backoff);
+            (peer.not_before, peer.earliest_retry) = (now.after(backoff), now.after(config.interval));
             peer.rewind_outgoing(now);
         }
     }
@@ -273,6 +273,13 @@ impl Gossip {
     pub(crate) fn retry_returned_peers(&mut self, now: Tick) {
         let returned = self.peers.values_mut().filter(|peer| peer.may_be_serving() && peer.not_before > now);
         returned.for_each(|peer| peer.schedule_urgent_round(false, now));
+    }
+
+    /// Shortens every backoff, because a caller may need a peer whose link has healed since its last round.
+    pub(crate) fn retry_failed_peers(&mut self, now: Tick) {
+        for peer in self.peers.values_mut().filter(|peer| peer.not_before > now) {
+            (peer.urgent, peer.not_before) = (true, peer.not_before.min(peer.earliest_retry));
+        }
     }
 
     /// Contacts all peers at once, because only they can confirm a clock that is in doubt.

@@ -115,6 +115,9 @@ impl Replica {
             _ => Vec::new(),
         };
         self.gossip.retry_returned_peers(self.clock.tick());
+        if !matches!(concern.holders, RequiredAcks::Reachable) {
+            self.gossip.retry_failed_peers(self.clock.tick());
+        }
         self.questions.defer_response(WaitingCaller {
             call,
             answer,
