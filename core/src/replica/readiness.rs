@@ -7,7 +7,7 @@ use crate::crdt::NodeId;
 use crate::crypto::JwsAlgorithm;
 use crate::fault::Message;
 use crate::mutants::{Mutant, trigger};
-use crate::state::{Readiness, RoleGroupConflict};
+use crate::state::{Readiness, RoleGroupConflict, View};
 
 /// The description of the `unconfirmed` reason and alarm, with the remedy.
 const UNCONFIRMED_MESSAGE: &str = "this node's database was lost, damaged or restored and may lack revocations: start a peer with an intact database, \
@@ -110,6 +110,26 @@ pub(super) struct HealthFlags {
     awaited_peers: String,
     /// The names of the peers that became unreachable before they sent the changes that they had announced.
     peers_with_lost_changes: String,
+}
+
+/// The flags that depend only on the durable view. Readiness is updated far more often than that changes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct DataFlags {
+    rolled_back: bool,
+    role_groups: Option<RoleGroupConflict>,
+    lacks_administrator: bool,
+    without_offboarding: String,
+}
+
+impl DataFlags {
+    fn of(view: &View) -> DataFlags {
+        DataFlags {
+            rolled_back: view.is_rolled_back(),
+            role_groups: view.role_group_conflict(),
+            lacks_administrator: view.is_caught_up && view.lacks_administrator(),
+            without_offboarding: view.members_ignoring_offboardings().join(", "),
+        }
+    }
 }
 
 impl HealthFlags {
@@ -239,7 +259,8 @@ impl Replica {
     pub(super) fn update_readiness(&mut self) {
         self.update_clock_trust();
         self.check_downtime();
-        let flags = self.health_flags();
+        let data = self.upkeep.data_flags(self.journal.durable(), DataFlags::of);
+        let flags = self.health_flags(data);
         if !self.upkeep.update_health_flags(&flags) {
             return; // The obstacles to serving are unchanged, and so are their descriptions.
         }
@@ -255,7 +276,7 @@ impl Replica {
         }
     }
 
-    fn health_flags(&self) -> HealthFlags {
+    fn health_flags(&self, data: DataFlags) -> HealthFlags {
         let (view, now) = (self.journal.durable(), self.clock.tick());
         let undelivered = self.gossip.peers.values().filter(|peer| peer.has_unreachable_changes(view, now));
         HealthFlags {
@@ -278,14 +299,14 @@ impl Replica {
                 && !self.clock.is_doubtful()
                 && !self.recovery.is_verifying_members(),
             cloned: self.recovery.is_cloned(),
-            rolled_back: view.is_rolled_back(),
+            rolled_back: data.rolled_back,
             impersonated: self.gossip.stats.impersonations > 0,
             invitation_reused: self.journal.head().roster.duplicate_invitees().is_some(),
-            role_groups: view.role_group_conflict(),
+            role_groups: data.role_groups,
             // A node that is missing changes may have the group without its members.
-            no_administrator: view.is_caught_up && !self.is_recovering() && view.lacks_administrator(),
+            no_administrator: data.lacks_administrator && !self.is_recovering(),
             outdated_peers: self.peer_names(self.journal.head().outdated_peers().map(|record| record.node)),
-            without_offboarding: view.members_ignoring_offboardings().join(", "),
+            without_offboarding: data.without_offboarding,
             awaited_peers: self.peer_names(self.peers_pending_verification()),
             peers_with_lost_changes: self.peer_names(undelivered.map(|peer| peer.node)),
         }

@@ -10,7 +10,7 @@ use super::{Collection, CollectionValue};
 use crate::crdt::Fingerprint;
 
 /// The name of one cell.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub struct CellId {
     /// Which collection.
     pub collection: Collection,
@@ -42,7 +42,22 @@ impl Equivalent<CellId> for CellName<'_> {
 impl Comparable<CellId> for CellName<'_> {
     #[inline]
     fn compare(&self, key: &CellId) -> Ordering {
-        self.0.cmp(&key.collection).then_with(|| self.1.cmp(&key.id))
+        // Most IDs differ in their first byte, which saves a call of `memcmp`.
+        let head = |collection, id: &str| (collection, id.as_bytes().first().copied());
+        head(self.0, self.1).cmp(&head(key.collection, &key.id)).then_with(|| self.1.cmp(&key.id))
+    }
+}
+
+impl Ord for CellId {
+    #[inline]
+    fn cmp(&self, other: &CellId) -> Ordering {
+        CellName(self.collection, &self.id).compare(other)
+    }
+}
+
+impl PartialOrd for CellId {
+    fn partial_cmp(&self, other: &CellId) -> Option<Ordering> {
+        Some(self.cmp(other))
     }
 }
 

@@ -358,9 +358,11 @@ impl Sub {
 
 impl fmt::Display for Sub {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let digits = to_hex(&self.0);
-        let part = |from: usize, to: usize| std::str::from_utf8(&digits[from..to]).expect("hex digits are text");
-        write!(f, "{}-{}-{}-{}-{}", part(0, 8), part(8, 12), part(12, 16), part(16, 20), part(20, 32))
+        let (digits, mut text) = (to_hex(&self.0), [b'-'; 36]);
+        for (hyphens, part) in [0..8, 8..12, 12..16, 16..20, 20..32].into_iter().enumerate() {
+            text[part.start + hyphens..part.end + hyphens].copy_from_slice(&digits[part]);
+        }
+        f.write_str(std::str::from_utf8(&text).expect("hex digits are text"))
     }
 }
 

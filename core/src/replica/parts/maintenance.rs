@@ -1,8 +1,11 @@
 //! Schedules periodic maintenance, such as purging tombstones, and remembers what the last run checked so that
 //! unchanged data is skipped.
 
+use std::sync::{Arc, Weak};
+
 use crate::crdt::VersionVector;
-use crate::replica::readiness::HealthFlags;
+use crate::replica::readiness::{DataFlags, HealthFlags};
+use crate::state::View;
 use crate::time::{Tick, Wall};
 
 const HOUR_MS: u64 = 3600 * 1000;
@@ -12,6 +15,8 @@ pub struct MaintenanceSchedule {
     next_run_at: Tick,
     /// The obstacles to serving that the last check found.
     last_health_flags: Option<HealthFlags>,
+    /// The view that the last check read, and its flags. The weak reference keeps any other view from that address.
+    last_data_flags: Option<(Weak<View>, DataFlags)>,
     /// The ops that this node and all peers were known to have when empty cells were last checked.
     last_purge_vector: Option<VersionVector>,
     /// True if an empty cell was merged since empty cells were last checked.
@@ -34,6 +39,7 @@ impl MaintenanceSchedule {
         MaintenanceSchedule {
             next_run_at: at,
             last_health_flags: None,
+            last_data_flags: None,
             last_purge_vector: None,
             has_new_tombstones: false,
             swept_hour: None,
@@ -52,6 +58,12 @@ impl MaintenanceSchedule {
     /// Schedules the next maintenance run at this time.
     pub fn schedule(&mut self, at: Tick) {
         self.next_run_at = at;
+    }
+
+    /// The flags of a view, which are computed only once.
+    pub fn data_flags(&mut self, view: &Arc<View>, compute: fn(&View) -> DataFlags) -> DataFlags {
+        self.last_data_flags.take_if(|(checked, _)| checked.as_ptr() != Arc::as_ptr(view));
+        self.last_data_flags.get_or_insert_with(|| (Arc::downgrade(view), compute(view))).1.clone()
     }
 
     /// Stores the health flags. Returns false if they have not changed since the last check.
