@@ -21,6 +21,7 @@ mod mutant_catalog;
 mod nightly;
 mod page;
 mod plan_language;
+mod promises;
 mod readable_timelines;
 mod recording;
 mod recording_live;

@@ -69,9 +69,14 @@ impl Check for AuditCheck {
     }
 }
 
+/// Parsing every entry would take a noticeable share of a run.
+fn parse_if(line: &[u8], is_relevant: fn(&str) -> bool) -> Option<AuditEntry> {
+    serde_json::from_str(str::from_utf8(line).ok().filter(|text| is_relevant(text))?).ok()
+}
+
 /// Whether an entry stays on its node, although the manual lists its change as replicated.
 fn is_wrongly_local(line: &[u8]) -> bool {
-    let Ok(entry) = serde_json::from_slice::<AuditEntry>(line) else { return false };
+    let Some(entry) = parse_if(line, |text| !text.contains("\"entry_id\":")) else { return false };
     let is_open_registration = matches!(&*entry.action, "register" | "manage_registration");
     let is_administrative =
         |object: &String| object.split_once('/').is_some_and(|(it, _)| ADMIN_COLLECTIONS.contains(&it));
@@ -82,7 +87,7 @@ fn is_wrongly_local(line: &[u8]) -> bool {
 fn action_without_user(rows: &[Row]) -> Option<String> {
     let lines = rows.iter().filter(|row| row.table == Table::Audit).filter_map(|row| row.value.as_deref());
     let entries = lines.filter(|line| !line.starts_with(b"{\"actor\":\"node "));
-    let mut entries = entries.filter_map(|line| serde_json::from_slice::<AuditEntry>(line).ok());
+    let mut entries = entries.filter_map(|line| parse_if(line, |text| text.contains("\"users/")));
     let omits_user = |entry: &AuditEntry| {
         // The first of several parts lists cells whose changes can be in later ones.
         let cells = entry.entries.iter().filter(|_| entry.parts.is_none());

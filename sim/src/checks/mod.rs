@@ -127,9 +127,8 @@ pub fn scans_frames(plan: &Plan) -> bool {
 /// Whether to run the checks that decode every frame or audit entry, or load a whole disk. They add about a seventh
 /// to a run, so most generated plans omit them.
 pub(crate) fn runs_slow_checks(plan: &Plan) -> bool {
-    let promise = plan.promise.as_ref().and_then(|promise| promise.id.as_deref());
     !plan.forgiving
-        || promise.is_some_and(|id| id.starts_with("gossip-"))
+        || plan.promise.is_some()
         || KeyedRng::new(plan.seed, SCAN_RNG_KEY).at(2).permille(SLOW_CHECK_PERMILLE)
 }
 

@@ -68,10 +68,10 @@ fn entry_time_ms(act: &PlanEntry) -> Option<u64> {
 
 /// Makes a scenario lenient. Its expectations describe its own faults, so only the invariants judge a branch.
 fn drop_expectations(plan: &mut Plan) {
-    plan.forgiving = true;
+    (plan.forgiving, plan.promise) = (true, None);
     plan.acts.retain_mut(|act| match &mut act.what {
         PlanItem::Step(step) => {
-            step.refused = false;
+            (step.refused, step.because, step.within) = (false, None, None);
             true
         }
         PlanItem::Expect(expect) => {

@@ -10,6 +10,7 @@ use super::mixed::{WorkloadMix, with_steps};
 use super::scripted::pick;
 use crate::plan::action::{Heal, Kill, StepAction, TrueFlag, Wait};
 use crate::plan::names::default_node_name;
+use crate::plan::promise::Variation;
 use crate::plan::{
     DurationRange, Expect, FaultProfile, InitialMembership, KeyedRng, NodeSelector, Plan, PlanEntry, PlanItem,
     Promise, Span, Step, read,
@@ -59,8 +60,8 @@ pub(crate) fn generate_promise(seed: u64, is_turmoil: bool) -> Plan {
 /// A seed's plan for the template of a promise. `None` for any other plan, or if the seed's variation is invalid.
 pub(crate) fn splice_promise(template: &Plan, seed: u64, is_turmoil: bool) -> Option<Plan> {
     let (promise, rng) = (template.promise.as_ref()?, KeyedRng::new(seed, RNG_KEY));
-    let mut plan = read::read_variation("", promise.template.as_ref()?, Some(seed)).ok()?;
-    plan.promise = Some(Promise { template: None, ..promise.clone() });
+    let mut plan = read::read_variation("", promise.template.as_ref()?, Variation::Seed(seed)).ok()?;
+    plan.promise = Some(Promise { spliced: true, template: None, ..promise.clone() });
     (plan.seed, plan.forgiving, plan.origin) = (seed, true, template.origin);
     let spare = add_spare_nodes(&mut plan, rng.at(0), promise.spare_nodes.into());
     vary_settings(&mut plan, rng.at(1));

@@ -12,7 +12,7 @@ mod fault_profile;
 mod hints;
 pub(crate) mod names;
 pub mod patterns;
-mod promise;
+pub(crate) mod promise;
 pub(crate) mod read;
 mod settings;
 mod step;

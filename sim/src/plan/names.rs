@@ -52,7 +52,7 @@ impl NodeSelector {
 }
 
 /// The names `n1`, `n2` and so on.
-pub(super) fn numbered_names(count: usize) -> Vec<String> {
+pub(crate) fn numbered_names(count: usize) -> Vec<String> {
     (0..count as u64).map(default_node_name).collect()
 }
 

@@ -34,6 +34,9 @@ pub struct Promise {
     /// `false` keeps the mixed workload out of the plan.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub workload: Option<bool>,
+    /// Whether a seed has already added the workload. Only the simulator sets this.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub spliced: bool,
     /// The text of the file, unless the plan was already spliced.
     #[serde(skip)]
     pub(crate) template: Option<Arc<str>>,
@@ -50,8 +53,7 @@ impl Promise {
 impl Plan {
     /// Fills in what a promise's file may omit. The short timeouts keep the simulated time short.
     pub(super) fn complete_promise(&mut self, text: &str) {
-        // Only spliced plans are lenient.
-        let Some(promise) = self.promise.as_mut().filter(|_| !self.forgiving) else { return };
+        let Some(promise) = self.promise.as_mut().filter(|promise| !promise.spliced) else { return };
         promise.template = Some(text.into());
         self.gossip.heartbeat.get_or_insert(Span::from_ms(2_000));
         self.gossip.round_timeout.get_or_insert(Span::from_ms(1_000));
@@ -64,26 +66,45 @@ impl Plan {
     }
 }
 
-/// Replaces each `"$key"` and `"$key.field"` by the value that the seed chooses from `[vary]`. Lines keep their numbers.
+/// Selects a value from each list of `[vary]`.
+#[derive(Clone, Copy)]
+pub(crate) enum Variation {
+    /// The value at this position, or the last one.
+    Position(usize),
+    Seed(u64),
+}
+
+/// The length of the longest list of `[vary]`.
+pub(crate) fn longest_variation(text: &str) -> usize {
+    variations(text).values().filter_map(|values| Some(values.as_array()?.len())).max().unwrap_or(0)
+}
+
+/// The table `[vary]`. It is empty after a syntax error, which the plan's parser reports with its line.
+fn variations(text: &str) -> toml::Table {
+    #[derive(Deserialize)]
+    struct Template {
+        vary: toml::Table,
+    }
+    let template = text.contains("vary").then(|| toml::from_str::<Template>(text).ok());
+    template.flatten().map(|template| template.vary).unwrap_or_default()
+}
+
+/// Replaces each `"$key"` and `"$key.field"` by the selected value of `[vary]`. Lines keep their numbers.
 ///
 /// # Errors
 /// A key of `[vary]` is not a list of values, or is never used.
-pub(super) fn choose_variation(text: &str, seed: u64) -> Result<String, String> {
-    #[derive(Deserialize)]
-    struct Template {
-        #[serde(default)]
-        vary: toml::Table,
-    }
-    // The plan's parser reports syntax errors, with their lines.
-    let Ok(Template { vary }) = toml::from_str(text) else { return Ok(text.to_owned()) };
+pub(super) fn choose_variation(text: &str, variation: Variation) -> Result<String, String> {
     let mut choices = Vec::new();
-    for (index, (key, values)) in (0..).zip(&vary) {
+    for (index, (key, values)) in (0..).zip(&variations(text)) {
         let values = values.as_array().filter(|values| !values.is_empty());
         let values = values.ok_or_else(|| format!("`vary.{key}` must be a list with at least one value"))?;
         if !text.contains(&format!("\"${key}")) {
             return Err(format!("`vary.{key}` is not used; refer to it as \"${key}\""));
         }
-        let value = &values[KeyedRng::new(seed, VARY_RNG_KEY).at(index).below(values.len() as u64) as usize];
+        let value = &values[match variation {
+            Variation::Position(position) => position.min(values.len() - 1),
+            Variation::Seed(seed) => KeyedRng::new(seed, VARY_RNG_KEY).at(index).below(values.len() as u64) as usize,
+        }];
         let fields = value.as_table().into_iter().flatten();
         choices.extend(fields.map(|(field, value)| (format!("\"${key}.{field}\""), inline_toml(value))));
         choices.push((format!("\"${key}\""), inline_toml(value)));

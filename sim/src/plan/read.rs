@@ -7,9 +7,9 @@ use symbolon_core::characters::SuspiciousChar;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue, Error, ValueDeserializer};
 
+use super::promise::{self, Variation};
 use super::{
     Expect, MAX_PLAN_ENTRIES, NodeSelector, Plan, PlanEntry, PlanItem, Span, Step, StepAction, VERSION, hints,
-    promise,
 };
 
 /// The keys whose text is only displayed.
@@ -48,17 +48,14 @@ struct StepHead {
 
 /// Reads the text of a plan. [`Plan::parse`] then checks the names in it.
 pub(crate) fn read(file: &str, text: &str) -> Result<Plan, PlanError> {
-    read_variation(file, text, None)
+    read_variation(file, text, Variation::Position(0))
 }
 
-/// Like [`read`], with the values that a seed chooses from `[vary]`.
-pub(crate) fn read_variation(file: &str, template: &str, seed: Option<u64>) -> Result<Plan, PlanError> {
+/// Like [`read`], with other values of `[vary]`.
+pub(crate) fn read_variation(file: &str, template: &str, variation: Variation) -> Result<Plan, PlanError> {
     let error = |line, problem| PlanError { file: file.into(), line, problem };
-    let text = match template.contains("vary") {
-        true => &promise::choose_variation(template, seed.unwrap_or_default())
-            .map_err(|problem| error(line_of_key(template, "vary"), problem))?,
-        false => template,
-    };
+    let text = &promise::choose_variation(template, variation)
+        .map_err(|problem| error(line_of_key(template, "vary"), problem))?;
     let mut plan = parse_plan(text).map_err(|ParseError { offset, problem }| {
         error(line_at_offset(text, offset), hints::improve_message(text, offset, problem))
     })?;

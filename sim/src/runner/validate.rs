@@ -8,10 +8,10 @@ use symbolon_core::state::name::normalize_name;
 
 use super::actions::NameRef;
 use crate::plan::action::{ActionKind, StepAction};
+use crate::plan::names::numbered_names;
+use crate::plan::promise::{Variation, longest_variation};
 use crate::plan::read::{self, line_of_key};
 use crate::plan::{Expect, LinkSetting, Plan, PlanEntry, PlanError, PlanItem, Presence, Span, Step, UserStatus};
-
-const CHECKED_VARIATIONS: u64 = 16;
 
 struct KnownNames<'p> {
     plan: &'p Plan,
@@ -42,6 +42,14 @@ fn check_settings(plan: &Plan) -> Result<(), (String, String)> {
     if plan.patterns && !plan.forgiving {
         let problem = "`patterns = true` requires `lenient = true`, because a pattern may match nothing";
         return Err(("patterns".to_owned(), problem.into()));
+    }
+    if plan.promise.as_ref().is_some_and(|promise| !promise.spliced) {
+        if plan.nodes != numbered_names(plan.nodes.len()) {
+            return Err(("nodes".into(), "a promise cannot name its nodes; give their number".into()));
+        } else if plan.forgiving || plan.steps().any(|step| step.at.is_some()) {
+            let problem = "every step of a promise must be awaited and succeed; remove `lenient` and `at`";
+            return Err(("promise".into(), problem.into()));
+        }
     }
     if plan.real_cryptography && plan.has_scripts() {
         let problem = "`operation` steps require simulated cryptography; remove `real-cryptography`";
@@ -263,8 +271,8 @@ impl Plan {
         let plan = read::read(file, &text)?;
         validate_plan(file, &text, &plan)?;
         // Seeds must not be the first to find a mistake in a rarely chosen value.
-        for seed in (1..CHECKED_VARIATIONS).filter(|_| plan.promise.is_some() && text.contains("[vary]")) {
-            validate_plan(file, &text, &read::read_variation(file, &text, Some(seed))?)?;
+        for variation in (1..longest_variation(&text)).map(Variation::Position) {
+            validate_plan(file, &text, &read::read_variation(file, &text, variation)?)?;
         }
         Ok(plan)
     }

@@ -57,7 +57,7 @@ impl symbolon_engine::Plan for Plan {
     /// skipped.
     fn forgive(&mut self) {
         self.resolve_patterns();
-        self.promise.iter_mut().for_each(|promise| promise.template = None);
+        self.promise.iter_mut().for_each(|promise| (promise.spliced, promise.template) = (true, None));
         self.forgiving = true;
     }
 

@@ -1,0 +1,153 @@
+//! Tests that the promises in `scenarios/promises/` cover the manual, run in the fixed seeds, and explain their failures.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use symbolon_engine::shrink::{ShrinkLimits, shrink};
+use symbolon_engine::{Plan as _, World};
+use symbolon_sim::modes::core_mode;
+use symbolon_sim::plan::{Plan, Promise};
+use symbolon_sim::simulation::SimulationMode;
+
+/// The pages in which every table row and every bold statement needs a promise.
+const PAGES: [&str; 2] = ["concepts/guarantees.md", "concepts/consistency.md"];
+/// The ends of the ranges that `.ci/run` requires to pass.
+const FIXED_SEEDS: [(SimulationMode, u64); 2] = [(SimulationMode::Quick, 200), (SimulationMode::Whole, 17)];
+
+const BROKEN: &str = r#"story = "A partition delays nothing."
+nodes = 2
+[promise]
+manual = "concepts/consistency.md#during-a-partition"
+[vary]
+app = [{ name = "shop" }, { name = "store" }]
+[[step]]
+do = { partition = [["n1"], ["n2"]] }
+[[step]]
+on = "n1"
+do = { create-client = "$app.name" }
+[[expect]]
+within = "100ms"
+client = { id = "$app.name", is = "visible" }
+"#;
+
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
+}
+
+fn page(name: &str) -> String {
+    std::fs::read_to_string(root().join("docs").join(name)).unwrap_or_else(|error| panic!("docs/{name}: {error}"))
+}
+
+fn promises() -> Vec<(String, Promise)> {
+    let files = std::fs::read_dir(root().join("scenarios/promises")).expect("the folder exists");
+    let read = |file: PathBuf| {
+        let id = file.file_stem().expect("a file has a name").to_string_lossy().into_owned();
+        let text = std::fs::read_to_string(&file).expect("it can be read");
+        let plan = Plan::parse(&id, &text).unwrap_or_else(|error| panic!("{error}"));
+        (id, plan.promise.expect("a promise has the table [promise]"))
+    };
+    files.map(|entry| read(entry.expect("it can be read").path())).collect()
+}
+
+fn spliced(text: &str, seed: u64) -> Plan {
+    let mut plan = Plan::parse("promise.toml", text).expect("the plan is valid");
+    plan.reseed(seed);
+    plan
+}
+
+#[test]
+fn promises_cover_the_manual_and_run_in_the_fixed_seeds() {
+    let (promises, mut problems) = (promises(), Vec::new());
+    let folders = ["concepts", "operate", "admin", "integrate", "reference", "internals"];
+    let files = folders.iter().flat_map(|folder| std::fs::read_dir(root().join("docs").join(folder)).unwrap());
+    let manual: String = files.filter_map(|entry| std::fs::read_to_string(entry.unwrap().path()).ok()).collect();
+    for (id, promise) in &promises {
+        let (name, anchor) = promise.manual.split_once('#').unwrap_or((&promise.manual, ""));
+        let is_target = |line: &str| {
+            let heading = line.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
+            line.starts_with('#')
+                && heading.replace(|it: char| !it.is_alphanumeric() && !"-_".contains(it), "") == anchor
+        };
+        if !anchor.is_empty() && !page(name).lines().any(is_target) {
+            problems.push(format!("{id}: docs/{name} has no heading #{anchor}"));
+        }
+        let outdated = promise.covers.iter().filter(|fragment| !manual.contains(*fragment));
+        problems.extend(outdated.map(|fragment| format!("{id}: the manual does not contain: {fragment}")));
+    }
+    for text in PAGES.map(page) {
+        let lines = Vec::from_iter(text.lines().chain([""]));
+        for pair in lines.windows(2) {
+            let is_row = pair[0].starts_with("| ") && !pair[1].starts_with("|-");
+            let is_covered =
+                promises.iter().flat_map(|(_, it)| &it.covers).any(|fragment| pair[0].contains(fragment));
+            if (is_row || pair[0].starts_with("**")) && !is_covered {
+                problems.push(format!("no promise covers: {}", pair[0]));
+            }
+        }
+    }
+    let plans = FIXED_SEEDS.iter().flat_map(|(mode, end)| (0..*end).map(|seed| mode.with_mutant(None).draw(seed)));
+    let drawn: BTreeSet<String> = plans.filter_map(|plan| plan.promise?.id).collect();
+    let undrawn = promises.iter().filter(|(id, _)| !drawn.contains(id));
+    problems
+        .extend(undrawn.map(|(id, _)| format!("{id}: no fixed seed runs it; extend the ranges here and in .ci/run")));
+    assert!(problems.is_empty(), "{}", problems.join("\n"));
+}
+
+#[test]
+fn a_broken_promise_cites_the_manual_and_shrinks_to_its_own_entries() {
+    let plan = spliced(BROKEN, 3);
+    assert!(plan.steps().count() > 50, "the mixed workload precedes the promise");
+    let failure = core_mode::run(&Plan::parse("saved.toml", &plan.to_toml()).unwrap()).failure.unwrap();
+    assert!(failure.what.ends_with("docs/concepts/consistency.md#during-a-partition: A partition delays nothing."));
+    let shrunk = shrink(&SimulationMode::Quick.with_mutant(None), &plan, ShrinkLimits::QUICK).unwrap();
+    assert_eq!(
+        Vec::from_iter(shrunk.plan.steps().map(|step| step.verb.key())),
+        ["wait", "partition", "create-client"]
+    );
+}
+
+#[test]
+fn the_manual_shows_a_real_promise() {
+    assert!(
+        page("internals/extending.md")
+            .contains(include_str!("../../scenarios/promises/deleted-app-stays-deleted.toml"))
+    );
+}
+
+#[test]
+fn seeds_choose_every_value_of_a_variation() {
+    let plans = Vec::from_iter((0..8).map(|seed| spliced(BROKEN, seed).to_toml()));
+    for name in ["shop", "store"] {
+        assert!(plans.iter().any(|plan| plan.contains(&format!("create-client = \"{name}\""))), "{name}");
+    }
+}
+
+#[test]
+fn a_mistake_in_a_promise_is_refused_with_its_cause() {
+    for (right, wrong, cause) in [
+        ("$app", "$client", "`vary.app` is not used"),
+        ("name = \"store\"", "name = 7", "expected a string"),
+        ("nodes = 2", "nodes = ['n2', 'n1']", "cannot name its nodes"),
+        ("nodes = 2", "nodes = 2\nlenient = true", "remove `lenient`"),
+        ("on = \"n1\"", "at = '1s'", "and `at`"),
+    ] {
+        let error = Plan::parse("promise.toml", &BROKEN.replace(right, wrong)).unwrap_err();
+        assert!(error.problem.contains(cause), "{wrong}: {error}");
+    }
+}
+
+#[test]
+fn a_step_fails_if_it_is_late_or_refused_for_another_reason() {
+    for (step, problem) in [
+        ("within = '10ms', do = { wait = '1s' }", Some("more than 10ms")),
+        ("within = '2s', do = { wait = '1s' }", None),
+        ("refused = true, because = 'full', do = { disable-user = 'eva' }", Some("a rejection with `full`")),
+        ("refused = true, because = 'full|eva', do = { disable-user = 'eva' }", None),
+    ] {
+        let text =
+            format!("story = 's'\nnodes = 1\nlenient = true\nstep = [{{ do = {{ wait = '1s' }} }}, {{ {step} }}]");
+        let failure = core_mode::run(&Plan::parse("plan.toml", &text).unwrap()).failure.map(|failure| failure.what);
+        assert_eq!(failure.is_some(), problem.is_some(), "{step}: {failure:?}");
+        assert!(failure.iter().zip(problem).all(|(what, problem)| what.contains(problem)), "{step}: {failure:?}");
+    }
+}
