@@ -126,7 +126,7 @@ fn seeds_choose_every_value_of_a_variation() {
 fn a_mistake_in_a_promise_is_refused_with_its_cause() {
     for (right, wrong, cause) in [
         ("$app", "$client", "`vary.app` is not used"),
-        ("name = \"store\"", "name = 7", "expected a string"),
+        ("name = \"store\"", "name = 7", "must be a string"),
         ("nodes = 2", "nodes = ['n2', 'n1']", "cannot name its nodes"),
         ("nodes = 2", "nodes = 2\nlenient = true", "remove `lenient`"),
         ("on = \"n1\"", "at = '1s'", "and `at`"),
