@@ -7,7 +7,7 @@ use std::fmt::Debug;
 use anyhow::{Result, bail, ensure};
 use symbolon_core::config::MAX_CLOCK_CORRECTION;
 use symbolon_core::replica::{Replica, Table};
-use symbolon_core::state::{Group, Profile, View};
+use symbolon_core::state::{EntryId, Group, Profile, View};
 use symbolon_core::testkit::Disk;
 use symbolon_core::wire::row;
 
@@ -70,9 +70,17 @@ fn compare_stored(running: &View, loaded: &View) -> Result<()> {
         loaded.cells.floor().covers(running.cells.floor()),
         "a restart would forget that tombstones were dropped"
     );
-    compare("an expiring entry", views, |view| view.entries.iter())?;
+    // An imitated older release can write an entry of a kind that it does not know, unlike a real one. A restart
+    // gives that entry the ID of a received value.
+    let unknown = running.entries.iter().filter(|(_, id, _)| running.config.without.entries.contains(&id.kind.0));
+    let imitated = Vec::from_iter(unknown.map(|(_, id, _)| *id).filter(|id| *id == EntryId::new(id.kind, id.id)));
+    compare("an expiring entry", views, |view| {
+        view.entries.iter().filter(|(_, id, _)| !imitated.contains(&EntryId::new(id.kind, id.id)))
+    })?;
     compare("the purge mark", views, |view| [view.entries.purge_mark()])?;
-    compare("the digest of an epoch", views, |view| view.entries.epoch_digests(|_| true))?;
+    compare("the digest of an epoch", views, |view| {
+        view.entries.epoch_digests(|kind| imitated.iter().all(|id| id.kind.0 != kind))
+    })?;
     compare("a record", views, |view| {
         view.nodes.values().chain(view.former.values()).map(|record| (&record.name, record.version))
     })?;

@@ -21,7 +21,8 @@ const PUSH_DELAY_MS: u64 = 20;
 enum Item {
     Changes(VersionVector),
     Entry(EntryId, Wall),
-    AuditEntry(Vec<u8>),
+    /// The key and the value of its row.
+    AuditEntry(Arc<(Vec<u8>, Vec<u8>)>),
     /// A version of the sender's record.
     Record(u64),
     /// All expiring entries of this state.
@@ -41,6 +42,9 @@ pub(super) struct Backlog {
     active_ms: u64,
     /// Whether the peer has paused the process's delta, or has completed it without learning of later changes.
     is_excused: bool,
+    /// Whether the process's last message was a reply with only the older part of its audit entries. The peer cannot
+    /// know that more remain. Manual: "An entry can arrive later than its change: ... behind a backlog".
+    has_audit_backlog: bool,
 }
 
 impl PendingChanges {
@@ -53,7 +57,7 @@ impl PendingChanges {
                 }
                 Table::Audit => {
                     let is_replicated = str::from_utf8(value).ok()?.contains("\"entry_id\":");
-                    is_replicated.then(|| Item::AuditEntry(key.clone()))
+                    is_replicated.then(|| Item::AuditEntry(Arc::new((key.clone(), value.clone()))))
                 }
                 _ => None,
             });
@@ -69,11 +73,17 @@ impl Backlog {
     }
 
     pub(super) fn record_departure(&mut self, frame: &SentFrame) {
-        match frame.data().map(|message| &message.part) {
-            Some(Some(part)) if part.index > 0 => self.is_excused |= part.last,
-            Some(_) => self.is_excused = false,
-            None => {}
+        let Some(message) = frame.data() else { return };
+        match &message.part {
+            Some(part) if part.index > 0 => self.is_excused |= part.last,
+            _ => self.is_excused = false,
         }
+        let sent = &message.audit_entries;
+        let omits_latest = || {
+            let latest = self.items.iter().rev().find_map(|(_, item)| item.audit_line());
+            latest.is_some_and(|latest| sent.iter().all(|(_, (_, line))| **line != *latest))
+        };
+        self.has_audit_backlog = message.answers.is_some() && !sent.is_empty() && omits_latest();
     }
 
     pub(super) fn record_failure(&mut self, scene: &Scene<'_>) {
@@ -86,6 +96,10 @@ impl Backlog {
 }
 
 impl Item {
+    fn audit_line(&self) -> Option<&[u8]> {
+        if let Item::AuditEntry(row) = self { Some(&row.1) } else { None }
+    }
+
     /// How long the sender may collect further changes before it sends this one.
     fn delay_ms(&self) -> u64 {
         let is_batched =
@@ -115,8 +129,8 @@ impl Item {
                 let (_, id, _) = view.entries.iter().find(|(expiry, id, _)| lacks_entry(id, *expiry))?;
                 Some(format!("the older expiring entry for {id:?}"))
             }
-            Item::AuditEntry(key) => {
-                let is_stored = scene.nodes[to].disk.stored.rows.contains_key(&(Table::Audit, key.clone()));
+            Item::AuditEntry(row) => {
+                let is_stored = scene.nodes[to].disk.stored.rows.contains_key(&(Table::Audit, row.0.clone()));
                 (!is_stored && scene.plan.replicates_audit_log(to)).then(|| "an audit entry".into())
             }
             Item::Record(version) => {
@@ -208,7 +222,8 @@ impl GossipMonitor {
             let idle_ms = |since_ms: u64| scene.at_ms - since_ms.max(idle_since_ms);
             let is_overdue = |(since_ms, item): &mut (u64, Item)| idle_ms(*since_ms) > margin_ms + item.delay_ms();
             for (since_ms, item) in backlog.items.extract_if(.., is_overdue).filter(|_| is_due) {
-                if let Some(missing) = item.find_missing(scene, (from, to)) {
+                let may_be_late = backlog.has_audit_backlog && item.audit_line().is_some();
+                if let Some(missing) = item.find_missing(scene, (from, to)).filter(|_| !may_be_late) {
                     let (from, to, idle_ms) = (scene.name(from), scene.name(to), idle_ms(since_ms));
                     let problem = format!(
                         "{from} did not send {missing} to {to}, although their link was idle for {idle_ms} ms"
