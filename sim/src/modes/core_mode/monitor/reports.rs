@@ -134,7 +134,9 @@ impl LinkCounts {
         (self.failures_since_contact.least, self.contact_ms.most) = (0, scene.at_ms);
         let vector = frame.view.cells.vector();
         self.announced.join(vector);
-        let is_current = message.is_some_and(|message| message.part.is_none());
+        // An expulsion notice has no vector, and one from a restarted sender voids its earlier acknowledgments.
+        let is_notice = !frame.view.pinned.contains_key(&scene.nodes[frame.to].keys.node());
+        let is_current = !is_notice && message.is_some_and(|message| message.part.is_none());
         let earlier = if self.repeated.0 == *vector { self.repeated.1 } else { 0 };
         self.repeated =
             (vector.clone(), if is_current { earlier + u32::from(frame.purpose == Purpose::SyncReply) } else { 0 });
