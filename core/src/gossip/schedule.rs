@@ -298,12 +298,13 @@ impl Gossip {
         }
     }
 
-    /// Selects random peers to ask now. Peers that answered last time come first.
+    /// Selects random peers to ask now. Peers that have answered or sent a message since their last failure come first.
     pub fn select_peers_to_query(&mut self, count: usize) -> Vec<NodeId> {
-        let mut candidates: Vec<(u32, NodeId)> = self.peers.values().map(|p| (p.stats.failures, p.node)).collect();
+        let rank = |peer: &Peer| (!peer.may_be_serving(), peer.stats.failures);
+        let mut candidates = Vec::from_iter(self.peers.values().map(|peer| (rank(peer), peer.node)));
         self.shuffle(&mut candidates);
-        // The sort is stable, so peers with equal failure counts stay in random order.
-        candidates.compact_sort_by_key(|(failures, _)| *failures);
+        // The sort is stable, so peers of equal rank stay in random order.
+        candidates.compact_sort_by_key(|(rank, _)| *rank);
         candidates.into_iter().take(count).map(|(_, node)| node).collect()
     }
 

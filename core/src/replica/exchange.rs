@@ -191,7 +191,13 @@ impl Replica {
         self.note(Fact::RoundFailed { with: peer, reason });
         self.record_round_failure(peer, reason);
         self.presentations.record_failure(peer, reason);
-        self.questions.note_round_failed(peer, self.awaits_changes_of(peer));
+        if reason == Some(Reject::Replayed) && self.questions.has_lookup_awaiting(peer) {
+            // A copy of the request arrived first. The peer is running, so it is asked again.
+            let now = self.clock.tick();
+            self.gossip.peers.entry(peer).and_modify(|peer| peer.schedule_urgent_round(true, now));
+        } else {
+            self.questions.note_round_failed(peer, self.awaits_changes_of(peer));
+        }
     }
 
     /// Processes one half of a round. All of it is checked before any of it is merged. The next message to the peer waits

@@ -193,6 +193,11 @@ impl PendingRequests {
         self.pulls.may_progress = true;
     }
 
+    /// Returns true if a lookup waits for this peer's response.
+    pub fn has_lookup_awaiting(&self, node: NodeId) -> bool {
+        self.pulls.pending.iter().any(|pull| pull.awaited_peers.contains(&node))
+    }
+
     /// Records that a round with this peer failed. `was_ahead` is true if the peer had data that is still missing
     /// here.
     pub fn note_round_failed(&mut self, node: NodeId, was_ahead: bool) {
