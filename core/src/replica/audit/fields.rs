@@ -133,13 +133,18 @@ pub(super) fn is_directory_revocation(cell: &CellId) -> bool {
 }
 
 fn user_fields(view: &View, cell: &CellId, value: &Value) -> Option<AuditFields> {
-    let user = AuditFields::new(Profile::NAME, owning_user(view, cell)?);
+    let name = owning_user(view, cell)?;
+    let user = AuditFields::new(Profile::NAME, name);
     let second_part = cell.id.split_once(CELL_ID_SEPARATOR).map(|(_, part)| part);
     Some(match cell.collection {
         Credential::COLLECTION if value.read::<Credential>()?.is_in_directory() => user,
         Credential::COLLECTION => user.with_secret("password", value.raw()),
         Authenticator::COLLECTION => user.with_secret("authenticator", value.raw()),
         RecoveryCodes::COLLECTION => user.with_secret("recovery_codes", value.raw()),
+        // A write that was concurrent with a user's deletion leaves a value that does not apply to a new user.
+        Membership::COLLECTION if view.of_user::<Membership>(name, &cell.id).is_none() => user,
+        Consent::COLLECTION if view.of_user::<Consent>(name, &cell.id).is_none() => user,
+        EmailChange::COLLECTION if view.of_user::<EmailChange>(name, &cell.id).is_none() => user,
         Membership::COLLECTION => user.with_public("group", json!(second_part)),
         Consent::COLLECTION => user.with_public("consent", json!(second_part)),
         AppDenial::COLLECTION => user.with_public("blocked_app", json!(second_part)),
