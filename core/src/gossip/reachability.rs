@@ -122,7 +122,7 @@ impl Peer {
 
     /// Returns true if this node's rounds keep failing although the peer sends messages. Only a successful round can
     /// show that the link works again.
-    pub(super) fn is_behind_one_way_link(&self) -> bool {
+    pub(crate) fn is_behind_one_way_link(&self) -> bool {
         self.reachability.failures_despite_contact >= ONE_WAY_AFTER_FAILURES
     }
 

@@ -72,7 +72,8 @@ impl Replica {
 
     /// Ends the absence once peers have brought this node up to date.
     pub(super) fn check_downtime(&mut self) {
-        if !self.clock.is_doubtful() && !self.is_recovering() && Downtime::has_caught_up(&self.gossip) {
+        let has_caught_up = Downtime::has_caught_up(&self.gossip, self.journal.durable(), self.clock.tick());
+        if !self.clock.is_doubtful() && !self.is_recovering() && has_caught_up {
             self.end_downtime();
         }
     }
