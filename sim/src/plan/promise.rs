@@ -46,7 +46,12 @@ impl Promise {
     /// The sentences that follow the description of a failed entry.
     pub(crate) fn citation(&self, story: &str) -> String {
         let file = self.id.as_ref().map(|id| format!(" (scenarios/promises/{id}.toml)"));
-        format!(". Broken promise{}, from docs/{}: {story}", file.unwrap_or_default(), self.manual)
+        format!(
+            ". Broken promise{}, from docs/{}: {}",
+            file.unwrap_or_default(),
+            self.manual,
+            story.replace('\n', " ")
+        )
     }
 }
 
