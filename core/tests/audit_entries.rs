@@ -60,7 +60,8 @@ fn sign_out_stays_local_but_revocation_is_replicated() {
 fn large_change_is_split_and_names_each_user_beside_their_change() {
     let mut cluster = Cluster::with_nodes(1);
     let members = (0..2000).map(|n| put(&Membership::id(&format!("user{n}"), "crew"), &Membership::default()));
-    cluster.ask(0, Write(members.chain([put("crew", &Group::default())]).collect()));
+    let users = (0..2000_u128).map(|n| put(&format!("user{n}"), &Sub(n.to_be_bytes())));
+    cluster.ask(0, Write(users.chain(members).chain([put("crew", &Group::default())]).collect()));
     let entries = entries_of(&mut cluster, DeleteGroup { name: "crew".into() });
     let mut removed = 0;
     for entry in &entries {
