@@ -1,15 +1,15 @@
-//! The invariant `economy`: unless a round fails, a node sends nothing to a peer more than a few times, and a large
-//! delta is transferred only once.
+//! The invariant `economy`: unless a round fails, a node sends nothing to a peer more than a few times, a large
+//! delta is transferred only once, and rounds that make no progress are not repeated without a pause.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, Hash};
 
 use foldhash::fast::FixedState;
-use symbolon_core::crdt::Cell;
+use symbolon_core::crdt::{Cell, Digest};
 use symbolon_core::state::{Activity, Value, View};
 use symbolon_core::wire::message::{DeltaPart, Message};
 
-use super::{GossipMonitor, Scene, SentFrame, Violation};
+use super::{GossipMonitor, Input, Scene, SentFrame, Violation};
 
 /// The rounds of two nodes cross, so each may repeat what the other has not acknowledged yet.
 const MAX_COPIES: u8 = 10;
@@ -19,6 +19,8 @@ const LARGE_DELTA_CELLS: usize = 256;
 const MAX_REPEATED_PARTS: usize = 2;
 /// A peer continues a paused delta after this time.
 const MAX_PAUSE_MS: u64 = 60_000;
+/// Each scheduled round may be followed by a few more, which find that the exchange makes no progress.
+const MAX_FUTILE_ROUNDS_PER_INTERVAL: u64 = 5;
 
 /// What a process has sent to one peer.
 #[derive(Default)]
@@ -28,7 +30,19 @@ pub(super) struct Copies {
     /// The number of the latest delta, and the number of cells in each of its parts.
     delta: (u64, Vec<usize>),
     /// Whether the peer's last message had a part. Until its delta is complete, it acknowledges no cells.
-    pub is_peer_sending: bool,
+    is_peer_sending: bool,
+    /// The digests of the records and of the expiring entries in the peer's last message.
+    peer_digests: Option<(Digest, Digest)>,
+    /// For each of the [`repair_fields`], the number of consecutive messages that had it.
+    repairs: [u8; 6],
+    futile: Option<FutileRounds>,
+}
+
+/// Consecutive rounds of a process whose messages show the same progress.
+struct FutileRounds {
+    progress: u64,
+    began_ms: u64,
+    count: u64,
 }
 
 /// The parts of large deltas that were sent to a process, without the first [`LARGE_DELTA_CELLS`] cells of each.
@@ -61,7 +75,45 @@ fn items(message: &Message, sender: &View) -> impl Iterator<Item = (&'static str
     cells.chain(entries).chain(records).chain(audit)
 }
 
+/// The fields that only repair a difference or a loss, each with whether a message has it without an evident need.
+fn repair_fields(message: &Message, sender: &View, peer: Option<(Digest, Digest)>) -> [(&'static str, bool); 6] {
+    let (records, entries) = peer.unzip();
+    [
+        ("the whole version vector", message.base == 0),
+        ("a request for the whole version vector", message.resync),
+        (
+            "the list of record versions",
+            !message.record_versions.is_empty() && records == Some(message.record_digest),
+        ),
+        ("the digests of all epochs", message.epochs.is_some() && entries == Some(message.expiring)),
+        ("the digests of all buckets", !message.buckets.is_empty()),
+        ("a request to pause", message.wants_pause && sender.may(Activity::Validate)),
+    ]
+}
+
+/// A hash of the sender's state, and of its position in each transfer.
+fn progress(message: &Message) -> u64 {
+    let state = (message.number, message.digest.0, message.expiring.0, message.record_digest.0);
+    let delta = (message.part.as_ref().map(|part| part.index), message.want);
+    let last_entry = message.arrivals.last().map(|entry| entry.id);
+    hash((state, delta, last_entry, message.audit_stored))
+}
+
 impl Copies {
+    pub(super) fn record_arrival(&mut self, message: &Message) {
+        self.is_peer_sending = message.part.is_some();
+        self.peer_digests = Some((message.record_digest, message.expiring));
+    }
+
+    /// Returns the name of a field that too many consecutive messages have had.
+    fn record_repairs(&mut self, message: &Message, sender: &View) -> Option<&'static str> {
+        let fields = repair_fields(message, sender, self.peer_digests);
+        self.repairs.iter_mut().zip(fields).fold(None, |excessive, (count, (name, is_present))| {
+            *count = if is_present { count.saturating_add(1) } else { 0 };
+            excessive.or((*count > MAX_COPIES).then_some(name))
+        })
+    }
+
     /// Records a part, and returns the number of cells that precede it in its delta.
     fn record_part(&mut self, number: u64, part: &DeltaPart) -> usize {
         if self.delta.0 != number {
@@ -76,8 +128,48 @@ impl Copies {
 }
 
 impl GossipMonitor {
+    /// A caller, a write or another node's request can each justify a round that repeats the previous one.
+    pub(super) fn record_cause_of_rounds(&mut self, scene: &Scene<'_>, input: Input) {
+        let sender = match input {
+            Input::Request { hash, .. } => self.frames.get(&hash).map(|frame| frame.from),
+            Input::Call | Input::Written(_) => None,
+            Input::Reply { .. } | Input::Failure(_) | Input::Other => return,
+        };
+        for (peer, link) in self.processes[scene.node].links.iter_mut().enumerate() {
+            link.copies.futile.take_if(|_| sender != Some(peer));
+            if matches!(input, Input::Call) {
+                link.copies.repairs = Default::default();
+            }
+        }
+    }
+
+    pub(super) fn record_round_progress(&mut self, scene: &Scene<'_>, request: &SentFrame, reply: &SentFrame) {
+        let progress = hash([request, reply].map(|frame| frame.data().map(progress)));
+        let futile = &mut self.processes[scene.node].links[request.to].copies.futile;
+        futile.take_if(|futile| futile.progress != progress);
+        futile.get_or_insert(FutileRounds { progress, began_ms: scene.at_ms, count: 0 }).count += 1;
+    }
+
+    /// Checks the messages that add nothing to those before them.
+    fn check_repetition(&mut self, scene: &Scene<'_>, frame: &SentFrame, message: &Message) -> Result<(), Violation> {
+        let is_working = self.is_working(frame.from, frame.to);
+        let (peer, copies) = (scene.name(frame.to), &mut self.processes[frame.from].links[frame.to].copies);
+        if let Some(FutileRounds { began_ms, count, .. }) = copies.futile {
+            let elapsed_ms = scene.at_ms - began_ms;
+            let intervals = elapsed_ms / (scene.plan.gossip.config().interval.as_millis() as u64).max(1);
+            if count > u64::from(MAX_COPIES) + (1 + intervals) * MAX_FUTILE_ROUNDS_PER_INTERVAL {
+                return Err(("economy", format!("{count} rounds with {peer} in {elapsed_ms} ms made no progress")));
+            }
+        }
+        match is_working.then(|| copies.record_repairs(message, &frame.view)).flatten() {
+            Some(field) => Err(("economy", format!("every message to {peer} has {field}, although no round failed"))),
+            None => Ok(()),
+        }
+    }
+
     pub(super) fn check_economy(&mut self, scene: &Scene<'_>, frame: &SentFrame) -> Result<(), Violation> {
         let Some(message) = frame.data() else { return Ok(()) };
+        self.check_repetition(scene, frame, message)?;
         // Anti-entropy sends all entries of each epoch that differs.
         for (node, peer) in
             [(frame.from, frame.to), (frame.to, frame.from)].into_iter().filter(|_| message.epochs.is_some())

@@ -89,6 +89,8 @@ struct Process {
     links: Vec<Link>,
     /// The requests that await their replies.
     requests: BTreeMap<CallId, Rc<SentFrame>>,
+    /// All frames that await a reply, including those that the monitor cannot decode.
+    open_calls: Vec<CallId>,
     /// The latest write, until the process learns that it is durable.
     pending_write: Option<WriteId>,
     commit_began_ms: u64,
@@ -104,6 +106,8 @@ pub(super) struct GossipMonitor {
     processes: Vec<Process>,
     /// All frames by their hashes. A node that has restarted can accept one again.
     frames: BTreeMap<u64, Rc<SentFrame>>,
+    /// A hostile member's frames belong to no round, so only the divergence alarms are checked.
+    is_attacked: bool,
 }
 
 impl Input {
@@ -158,15 +162,18 @@ impl CoreWorld<'_> {
 }
 
 impl GossipMonitor {
-    /// A hostile member's frames belong to no round, so plans with one are not monitored.
     pub(super) fn for_plan(plan: &Plan, nodes: &[CoreNode]) -> Option<Box<GossipMonitor>> {
-        let is_hostile = plan.steps().any(|step| step.verb.is_hostile() || matches!(step.verb, StepAction::Clone(_)));
-        let first = nodes.first().filter(|_| checks::runs_slow_checks(plan) && !is_hostile)?;
+        let is_attacked = plan.steps().any(|step| step.verb.is_hostile());
+        let has_divergence = plan.steps().any(|step| matches!(step.verb, StepAction::Equivocate(_)));
+        let is_monitored =
+            if is_attacked { has_divergence && plan.promise.is_some() } else { checks::runs_slow_checks(plan) };
+        let first = nodes.first().filter(|_| is_monitored)?;
         Some(Box::new(GossipMonitor {
             decoder: FrameDecoder::new(first.envelope.clone(), &first.crypto, nodes.iter().map(|node| &node.keys)),
             ids: nodes.iter().map(|node| node.keys.node()).collect(),
             processes: nodes.iter().map(|_| Process::new(nodes.len())).collect(),
             frames: BTreeMap::new(),
+            is_attacked,
         }))
     }
 
@@ -177,6 +184,10 @@ impl GossipMonitor {
 
     /// Checks a replica's reaction to one event.
     fn observe(&mut self, scene: &Scene<'_>, input: Input, effects: &[Effect]) -> Result<(), Violation> {
+        if self.is_attacked {
+            return self.check_alarms(scene, effects);
+        }
+        self.record_cause_of_rounds(scene, input);
         let is_rejected = effects.iter().any(|effect| match effect {
             Effect::Reply { call, outcome: Err(_) } => {
                 matches!(input, Input::Request { call: own, .. } if own == *call)
@@ -198,6 +209,7 @@ impl GossipMonitor {
             }
             self.record_effect(scene, input, effect)?;
         }
+        self.check_replies(scene, input, effects)?;
         self.check_log_events(scene, input, failed_peer, effects)
     }
 
@@ -231,12 +243,13 @@ impl GossipMonitor {
             return round_peer;
         }
         if let Some(message) = frame.data() {
-            link.copies.is_peer_sending = message.part.is_some();
+            link.copies.record_arrival(message);
         }
         if let Some(round) = link.round.take_if(|_| round_peer.is_some()) {
             link.is_working = frame.data().is_some() && round.request.data().is_some();
             link.counts.record_success(scene, &round);
             self.record_round_backlog(scene, &round.request, &frame);
+            self.record_round_progress(scene, &round.request, &frame);
         }
         None
     }
@@ -266,7 +279,10 @@ impl GossipMonitor {
                     request.filter(|it| it.message.is_some() && it.view.pinned.contains_key(&to.node))
                 {
                     let round = Round { exchange: *exchange, sent_ms: scene.at_ms, request };
-                    self.processes[scene.node].links[peer].round = Some(round);
+                    let process = &mut self.processes[scene.node];
+                    if process.links[peer].round.replace(round).is_some() && !process.counts.has_removed_peer {
+                        return Err(("economy", format!("two rounds with {} are open at once", scene.name(peer))));
+                    }
                 }
             }
             Effect::Reply { call, outcome } => {

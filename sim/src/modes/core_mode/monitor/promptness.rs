@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use symbolon_core::crdt::{EPOCH_MS, VersionVector};
 use symbolon_core::gossip::{BATCHED_PUSH_DELAY, PUSH_PEERS};
-use symbolon_core::replica::{Row, Table, WriteId};
+use symbolon_core::replica::{CallId, Effect, Fact, Row, Table, WriteId};
 use symbolon_core::state::{EntryId, View};
 use symbolon_core::time::Wall;
 use symbolon_core::wire::row;
 
-use super::{GossipMonitor, Scene, SentFrame, Violation};
+use super::{GossipMonitor, Input, Scene, SentFrame, Violation};
 
 /// Allows for the delay that combines changes into one push.
 const PUSH_DELAY_MS: u64 = 20;
@@ -183,6 +183,27 @@ impl GossipMonitor {
                 items.push((scene.at_ms, Item::Entries(frame.view.clone())));
             }
         }
+    }
+
+    /// Checks that a peer's request waits for nothing but a commit that can still succeed.
+    pub(super) fn check_replies(
+        &mut self,
+        scene: &Scene<'_>,
+        input: Input,
+        effects: &[Effect],
+    ) -> Result<(), Violation> {
+        let process = &mut self.processes[scene.node];
+        if let Input::Request { call, .. } = input {
+            process.open_calls.push(call);
+        }
+        let is_answered =
+            |open: &CallId| effects.iter().any(|it| matches!(it, Effect::Reply { call, .. } if call == open));
+        process.open_calls.retain(|open| !is_answered(open));
+        let has_failed = effects.iter().any(|it| matches!(it, Effect::Note(Fact::StoreFailed { .. })));
+        if process.open_calls.is_empty() || (process.pending_write.is_some() && !has_failed) {
+            return Ok(());
+        }
+        Err(("promptness", "a peer's request has no reply, although no commit is in progress".into()))
     }
 
     /// Checks the idle time that ends because the node sends a request to this peer.

@@ -1,11 +1,11 @@
 //! The invariant `reports`: a node's gossip statistics and log events agree with the messages that it sent and
 //! received.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::ops::RangeInclusive;
 
-use symbolon_core::crdt::{ReplicaId, VersionVector};
+use symbolon_core::crdt::{NodeId, ReplicaId, VersionVector};
 use symbolon_core::envelope::Purpose;
 use symbolon_core::fault::Reject;
 use symbolon_core::gossip::{PeerStats, Stats};
@@ -38,9 +38,11 @@ pub(super) struct NodeCounts {
     failed_rounds: u64,
     restored_ops: u64,
     /// Removing a peer also removes its counters.
-    has_removed_peer: bool,
+    pub has_removed_peer: bool,
     /// Whether the current event has published another node's changes.
     has_merged: bool,
+    /// The peer of each logged divergence.
+    divergences: BTreeSet<NodeId>,
 }
 
 #[derive(Default)]
@@ -274,6 +276,29 @@ impl GossipMonitor {
         ensure(is_late || failed_peer == Some(peer) || process.counts.has_removed_peer, || {
             format!("a round with {} is reported as failed without a cause", scene.name(peer))
         })
+    }
+
+    /// Checks that each divergence is logged and counted once, and that its alarm stays raised.
+    pub(super) fn check_alarms(&mut self, scene: &Scene<'_>, effects: &[Effect]) -> Result<(), Violation> {
+        let counts = &mut self.processes[scene.node].counts;
+        for effect in effects {
+            match effect {
+                Effect::Note(Fact::Diverged { with }) => {
+                    ensure(counts.divergences.insert(*with), || "a lasting divergence was logged twice".into())?;
+                }
+                Effect::Report { stats, .. } => {
+                    counts.next_report_ms = scene.at_ms + REPORT_INTERVAL_MS;
+                    expect("divergences", stats.divergences, counts.divergences.len() as u64)?;
+                    expect("alarms", &stats.alarms, &counts.divergences)?;
+                    // A few cells differ, so most of the 256 buckets are equal.
+                    for buckets in stats.peers.values().filter_map(|peer| peer.diverging_buckets) {
+                        expect_within("diverging_buckets", buckets as u64, 1..=128)?;
+                    }
+                }
+                _ => {}
+            }
+        }
+        Ok(())
     }
 
     /// Whether to request the node's statistics now. While a write is pending, they lag behind the messages.
