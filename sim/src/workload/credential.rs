@@ -142,6 +142,17 @@ impl Credential {
         self.details.downcast_ref().expect("all credentials of one type have the same type of details")
     }
 
+    /// Whether nodes check it against a replicated record, so that it depends on no signing or wrapping key.
+    pub fn is_stored(&self) -> bool {
+        match self.of.kind {
+            Some(kind) => {
+                matches!(kind, CredentialKind::ApiToken | CredentialKind::AppPassword | CredentialKind::Consent)
+            }
+            // Passwords and factors do not expire, unlike the permissions of a session.
+            None => self.lifetime_s.start == UNLIMITED_S,
+        }
+    }
+
     /// The scope of this credential, and of those that end with it.
     pub fn scope(&self) -> RevocationScope {
         RevocationScope(format!("credential {}", self.number))

@@ -268,7 +268,7 @@ pub(crate) fn check(
     mut nodes: impl Iterator<Item = ProbedNode>,
 ) -> Result<(), (usize, Violation)> {
     let mut model = workload.model();
-    model.conditions = conditions.clone();
+    model.record_conditions(conditions);
     if let Some((node, problem)) = model.malformed.take() {
         return Err((node, ("responses", problem)));
     }
@@ -299,7 +299,7 @@ fn check_exchange(model: &mut Model, plan: &Plan, exchange: &Exchange) -> Result
     }
     .check()?;
     model.version += 1;
-    model.events[*event].has_right_clock = model.are_clocks_correct(at);
+    model.events[*event].has_right_clock = model.has_right_clock(at);
     let event = &mut model.events[*event];
     if outcome.is_ok() && terms.hides_refusal {
         event.status = match verdict {

@@ -26,6 +26,8 @@ const CUTOFF_TTL_MS: u64 = 30 * DAY_MS;
 const ROUNDING_MS: u64 = 1_000;
 /// An idle node notices a corrected clock within this time.
 const CLOCK_DETECTION_MS: u64 = 2_500;
+/// A clock that is this far ahead of the calendar is fast because of a fault, and not because of its offset or drift.
+const FAST_CLOCK_MS: u64 = 60_000;
 
 /// All processes have started by this time.
 pub(super) const STARTUP_MS: u64 = 200;
@@ -64,6 +66,7 @@ pub(super) struct RequestEvent {
     pub wall_ms: Range<u64>,
     /// The true time at the beginning.
     calendar_ms: u64,
+    /// Whether the node's own clock was right, whatever those of its peers showed.
     pub has_right_clock: bool,
     /// When the caller stopped waiting, while the node may still process the request.
     pub abandoned_ms: Option<u64>,
@@ -152,6 +155,8 @@ pub(super) struct Model {
     pub has_slow_network: bool,
     /// Whether a node has renewed a cutoff for a peer, which may have had it and purged it.
     has_renewals: bool,
+    /// Whether a fault may have kept two nodes apart since the calendar first skipped.
+    was_separated: bool,
     /// The time that connected nodes may take to synchronize.
     recovery_ms: u64,
 }
@@ -183,6 +188,16 @@ impl Model {
             recovery_ms: plan.recovery_ms(),
             ..Model::default()
         }
+    }
+
+    /// Updates the record of the injected faults.
+    pub fn record_conditions(&mut self, conditions: &FaultConditions) {
+        self.conditions = conditions.clone();
+        let is_apart = |(node, modeled): (usize, &ModeledNode)| {
+            modeled.is_leaving || (0..self.nodes.len()).any(|peer| !conditions.can_communicate(node, peer))
+        };
+        self.was_separated |= !conditions.time_skips.is_empty()
+            && (conditions.is_lossy() || self.nodes.iter().enumerate().any(is_apart));
     }
 
     pub fn has_older_member(&self) -> bool {
@@ -351,6 +366,17 @@ impl Model {
         !self.conditions.has_clock_fault_since(at.began_ms.saturating_sub(CLOCK_DETECTION_MS))
     }
 
+    /// Whether no clock was set during a request, or so shortly before it that the node may not have noticed.
+    fn are_clocks_steady(&self, at: &NodeKnowledge) -> bool {
+        self.are_clocks_correct(at) || self.conditions.changed_ms() + CLOCK_DETECTION_MS < at.began_ms
+    }
+
+    /// Whether the node's own clock is right throughout a request.
+    pub fn has_right_clock(&self, at: &NodeKnowledge) -> bool {
+        self.are_clocks_correct(at)
+            || self.are_clocks_steady(at) && self.conditions.faults(at.node).clock_fault.is_none()
+    }
+
     /// Whether the node may be replacing its wrapping keys. It reports that only once the change is durable.
     pub fn may_replace_keys(&self, at: &NodeKnowledge) -> bool {
         let mut pending = self
@@ -377,10 +403,8 @@ impl Model {
             return Verdict::Either;
         }
         let issuance = &self.events[credential.event];
-        let has_right_clock = issuance.has_right_clock && self.are_clocks_correct(at);
-        let mut is_certain = has_right_clock
-            && delivery_status(&at.received, credential.event) == DeliveryStatus::Yes
-            && at.has_keys.get(credential.event) == Some(&true)
+        let mut is_certain = delivery_status(&at.received, credential.event) == DeliveryStatus::Yes
+            && (credential.is_stored() || at.has_keys.get(credential.event) == Some(&true))
             && (!credential.of.needs_ticket || self.expired_until_ms(at) == at.wall_ms.end)
             && !self.nodes[issuance.node].is_leaving
             && !self.nodes[issuance.node].is_older;
@@ -477,7 +501,9 @@ impl Model {
             && !faults.is_lossy()
             && !faults.has_clock_fault_since(revocation.began_ms)
             && faults.changed_ms() + self.recovery_ms < at.began_ms;
-        self.has_renewals || !(is_issuer || has_reached_issuer || at.has_purged_cutoffs)
+        // A renewal reaches a connected issuer before it purges the cutoff.
+        let may_miss_renewal = self.has_renewals && (self.was_separated || faults.has_clock_fault_since(0));
+        may_miss_renewal || !(is_issuer || has_reached_issuer || at.has_purged_cutoffs)
     }
 
     /// Until a node recovers from a wrong clock, "it rejects credentials that had expired by the wrong time".
@@ -485,12 +511,17 @@ impl Model {
         at.wall_ms.end.max(if at.trusts_clock { 0 } else { self.conditions.highest_wall_ms(at.node) })
     }
 
-    /// Whether at most `span_s` has passed since an event.
+    /// Whether at most `span_s` has passed since an event, by the node's clock.
     fn is_within_lifetime(&self, event: &RequestEvent, span_s: &Range<u64>, at: &NodeKnowledge) -> Option<bool> {
-        if !event.has_right_clock || !self.are_clocks_correct(at) {
+        let earliest_ms = at.wall_ms.start.min(at.wall_ms.end);
+        if !event.has_right_clock || !self.are_clocks_steady(at) {
             None
-        } else if at.wall_ms.start > event.wall_ms.end + span_s.end * 1000 + ROUNDING_MS {
+        } else if earliest_ms > event.wall_ms.end + span_s.end * 1000 + ROUNDING_MS {
             Some(false)
+        } else if !self.has_right_clock(at) && earliest_ms < self.conditions.calendar_ms(at.began_ms) + FAST_CLOCK_MS
+        {
+            // Under a slow clock, credentials and changes seem to come from the future.
+            None
         } else {
             (self.expired_until_ms(at) + ROUNDING_MS < event.wall_ms.start + span_s.start * 1000).then_some(true)
         }

@@ -53,6 +53,11 @@ pub(super) fn cluster_scope() -> RevocationScope {
     RevocationScope("the cluster".to_owned())
 }
 
+/// The tokens of procedures, whose signing keys the model does not record.
+pub(super) fn procedure_tokens() -> RevocationScope {
+    RevocationScope("the tokens of procedures".to_owned())
+}
+
 pub(super) fn suspends_app_passwords() -> Condition {
     Condition::Fact("the suspension of app passwords is on".to_owned())
 }

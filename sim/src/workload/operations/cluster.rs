@@ -79,7 +79,7 @@ async fn withdraw_key(cx: &Client) -> Outcome {
     let (admin, kid) = (cx.admin().await?, token_kid(&cx.pick_of_type(&ACCESS_TOKEN)?.secret));
     let route =
         api_route(format!("DELETE keys/{kid}"), Value::Null).or_console_page(format!("advanced/keys/{kid}/withdraw"));
-    let request = admin.request().revokes([signing_key(&kid)]);
+    let request = admin.request().revokes([signing_key(&kid)]).may_revoke([procedure_tokens()]);
     request.send(admin.send_change(WithdrawSigningKey { kid }, route)).await
 }
 

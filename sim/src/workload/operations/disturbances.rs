@@ -138,7 +138,7 @@ impl Dependencies {
         let has_lost_access = has_word(self.text, ROOT) && !is_certain(is_administrator);
 
         // These also end the credentials that the procedure has obtained so far.
-        let scopes = [cluster_scope(), signing_key("any"), account(ROOT), created_links(ROOT)];
+        let scopes = [cluster_scope(), procedure_tokens(), account(ROOT), created_links(ROOT)];
         let is_revoked =
             scopes.iter().filter_map(|scope| model.revocations.get(scope)).flatten().any(|(event, _)| {
                 model.events[*event].status != EventStatus::NoEffect
