@@ -68,6 +68,12 @@ fn check_form(parts: &[AuditEntry], view: &View) -> Result<()> {
             "the audit entry `{action}` has a wrong position"
         );
         ensure!(entry.to_bytes().len() <= MAX_ENTRY_BYTES, "the audit entry `{action}` is larger than 16 KiB");
+        let has_repetition = (1..entry.subs.len()).any(|at| entry.subs[..at].contains(&entry.subs[at]));
+        ensure!(!has_repetition, "the audit entry `{action}` lists a user twice");
+        ensure!(
+            !action.starts_with("login") || entry.changes.is_empty(),
+            "the changes of a sign-in have the audit action `{action}` instead of `sync_user`"
+        );
         for change in &entry.changes {
             let (object, field) = (&change.object, &change.field);
             let is_shortened = change.new.as_str().is_some_and(|text| text == "[redacted]" || text.ends_with('…'));
@@ -117,6 +123,24 @@ fn check_values(entry: &AuditEntry, views: [&Arc<View>; 2]) -> Result<()> {
     Ok(())
 }
 
+/// Manual: "`sync_user` records that a sign-in, even an unfinished one, created or updated a user". Its details list
+/// "the user's changed memberships".
+fn check_user_sync(entry: &AuditEntry) -> Result<()> {
+    let user = &entry.subject;
+    for change in entry.changes.iter().filter(|change| matches!(&*change.field, "group" | "sub")) {
+        ensure!(entry.users.contains(user), "`sync_user` names `{user}` instead of the changed user");
+        if change.field == "sub" {
+            ensure!(entry.new || !change.old.is_null(), "`sync_user` does not report that it created {user}");
+            continue;
+        }
+        let (key, group) =
+            if change.new.is_null() { ("groups_removed", &change.old) } else { ("groups_added", &change.new) };
+        let is_listed = entry.details.get(key).and_then(Value::as_array).is_some_and(|all| all.contains(group));
+        ensure!(is_listed, "`sync_user` omits {group} from `{key}`");
+    }
+    Ok(())
+}
+
 impl Check for AuditContentCheck {
     fn watches(&self) -> KindSet {
         if self.is_enabled { KindSet::LANDED | KindSet::PUBLISHED | KindSet::ENDED } else { KindSet::NONE }
@@ -140,6 +164,9 @@ impl Check for AuditContentCheck {
                     check_form(&entries, after)?;
                     if let [entry] = &entries[..] {
                         check_values(entry, [before, after])?;
+                        if entry.action == "sync_user" {
+                            check_user_sync(entry)?;
+                        }
                     }
                 }
             }

@@ -20,6 +20,8 @@ use serde_json::{Map, Value};
 /// | `configuration/NAME` | The objects to apply by path, and the flags `adopt`, `delete` and `overwrite` |
 /// | `import/SOURCE` | The `sub` of each user, by name |
 /// | `conflicts/PATH` | The node whose version to use, or `merged` |
+///
+/// A configuration's `notes` lists, for some codes, all notes that its plan must have, each as `NAME.FIELD`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct EditObjects {
@@ -38,6 +40,9 @@ pub struct EditObjects {
 /// | `names/NAME` | The user who signs in with this name |
 /// | `sites/HOST`, `mcp/HOST` | The forward auth app or the MCP server for `https://HOST` |
 /// | `providers/NAME` | Whether the provider is offered |
+/// | `users/NAME/grace-days` | The days that remain to enroll without a link, rounded up |
+/// | `webhooks/NAME/signatures` | The number of secrets that sign a delivery |
+/// | `conflicts/COLLECTION` | The IDs of its objects that have a conflict |
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct InspectObjects {

@@ -3,12 +3,14 @@
 use anyhow::{Result, bail};
 use serde_json::{Value, json};
 use symbolon_core::state::{
-    ApiToken, Client, CollectionInfo, EditConflict, Group, Namespace, ScimLookup, ScimResource, SectionName,
-    SettingValue, SiteOrigin, TokenStatus, View,
+    ApiToken, Client, CollectionInfo, EditConflict, Enrolment, Group, Namespace, ScimLookup, ScimResource,
+    SectionName, SettingValue, SiteOrigin, TokenStatus, View,
 };
 use symbolon_core::time::Wall;
 
 use super::Fields;
+
+const DAY_MS: u64 = 24 * 3_600_000;
 
 /// The value at a path, or null if there is none.
 pub(super) fn read(view: &View, now: Wall, path: &str) -> Result<Value> {
@@ -19,6 +21,10 @@ pub(super) fn read(view: &View, now: Wall, path: &str) -> Result<Value> {
         }),
         ["clients", id, "admits", user] => Some(json!(view.may_use(user, id).is_ok())),
         ["users", name] => read_user(view, name),
+        ["users", name, "grace-days"] => view.enrolment(name, now).map(|enrollment| match enrollment {
+            Enrolment::OpenUntil(end) => json!(end.0.saturating_sub(now.0).div_ceil(DAY_MS)),
+            Enrolment::GraceEnded | Enrolment::AfterReset => json!(0),
+        }),
         ["names", name] => view.find_user(name).map(|key| json!(*key)),
         ["groups", name] => view.get::<Group>(name).map(|it| without_defaults(json!(it), &json!(Group::default()))),
         ["settings", "policies"] => {
@@ -26,6 +32,11 @@ pub(super) fn read(view: &View, now: Wall, path: &str) -> Result<Value> {
         }
         ["settings", name] => read_section(view, name),
         ["providers", name] => Some(json!(view.upstreams().any(|provider| provider.name == name))),
+        ["webhooks", name, "signatures"] => view.webhook(name).map(|webhook| json!(webhook.signing_keys(now).len())),
+        ["conflicts", collection] => {
+            let cells = view.conflicts().map(|conflict| conflict.cell);
+            Some(cells.filter(|cell| cell.collection.name() == collection).map(|cell| &*cell.id).collect())
+        }
         ["role-groups"] => Some(json!({ "admin_group": view.admin_group(), "helper_group": view.helper_group() })),
         ["tokens", name] => {
             find_token(view, name).map(|id| json!(view.token_status(id, now) == Some(TokenStatus::Active)))

@@ -1,7 +1,7 @@
 //! Builds the requests of `edit`, each as a core request and as its HTTP equivalent. Like a script that reads before
 //! it writes, this looks up IDs and current values on the node.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
@@ -112,8 +112,8 @@ impl Writer<'_> {
             (&["users", name, "offboarding"], Value::Null) => delete(CancelOffboarding { name: name.into() }, path),
             (&["users", name, "offboarding"], delay_s) => {
                 let at_s = self.now.wall.seconds() + 1 + from_value::<u64>(delay_s)?;
-                let question =
-                    ScheduleOffboarding { name: name.into(), at: Wall::from_seconds(at_s), by: Actor::Operator };
+                let by = Actor::User(USER.into());
+                let question = ScheduleOffboarding { name: name.into(), at: Wall::from_seconds(at_s), by };
                 change(question, Method::PUT, path, json!({ "at": at_s }))
             }
             (&["groups", name], Value::Null) => delete(DeleteGroup { name: name.into() }, path),
@@ -129,7 +129,7 @@ impl Writer<'_> {
             (&["tokens", name], owner) => self.put_token(name, owner.as_str())?,
             (&["scim", source, "token"], Value::String(owner)) => create_scim_token(source, &owner),
             (&["scim", source, kind, id], attributes) => self.put_resource(source, kind, id, attributes)?,
-            (&["configuration", name], Value::Object(files)) => self.apply_configuration(name, &files)?,
+            (&["configuration", name], Value::Object(files)) => self.apply_configuration(name, files)?,
             (&["import", source], Value::Object(users)) => import_users(source, &users),
             (&["conflicts", collection, id], Value::String(choice)) => {
                 self.resolve_conflict(&format!("{collection}/{id}"), &choice)?
@@ -288,9 +288,9 @@ impl Writer<'_> {
         Ok((object, body))
     }
 
-    fn apply_configuration(&self, name: &str, files: &Fields) -> Result<StepRequest> {
-        let (options, listed): (Fields, Fields) =
-            files.clone().into_iter().partition(|(_, value)| value.is_boolean());
+    fn apply_configuration(&self, name: &str, mut files: Fields) -> Result<StepRequest> {
+        let notes = files.remove("notes").map(from_value).transpose()?.unwrap_or_default();
+        let (options, listed): (Fields, Fields) = files.into_iter().partition(|(_, value)| value.is_boolean());
         let [adopt, delete, overwrite] =
             ["adopt", "delete", "overwrite"].map(|it| options.get(it) == Some(&json!(true)));
         let configuration = name.to_owned();
@@ -303,6 +303,7 @@ impl Writer<'_> {
         if let Some(problem) = plan.problems.first() {
             bail!("{}: {}", problem.name, problem.refusal);
         }
+        check_notes(&plan, notes)?;
         let (mut objects, mut steps, mut sent) = (Vec::from_iter(objects.into_iter().map(Some)), vec![], vec![]);
         for (index, step) in plan.steps {
             let removed = json!({ "kind": step.kind.name(), "name": step.name });
@@ -334,6 +335,20 @@ impl Writer<'_> {
         };
         Ok(other_change(ResolveConflict { object, id, version }, http))
     }
+}
+
+/// Requires that the plan has exactly the listed notes for each of these codes.
+fn check_notes(plan: &apply::Plan, notes: BTreeMap<String, BTreeSet<String>>) -> Result<()> {
+    for (code, expected) in notes {
+        let actual = BTreeSet::from_iter(plan.steps.iter().flat_map(|(_, step)| {
+            let notes = step.notes.iter().filter(|(own, _)| *own == code);
+            notes.map(|(_, field)| format!("{}.{field}", step.name))
+        }));
+        if actual != expected {
+            bail!("the plan reports `{code}` for {actual:?}, but should report it for {expected:?}");
+        }
+    }
+    Ok(())
 }
 
 fn create_scim_token(source: &str, owner: &str) -> StepRequest {
