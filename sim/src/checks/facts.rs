@@ -1,8 +1,10 @@
-//! Checks that no node reports a log event (`Fact`) that indicates a defect, unless a step of the plan caused it.
+//! Checks that no node reports a log event (`Fact`) that indicates a defect, unless a step of the plan caused it, or
+//! one that reports no change.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use symbolon_core::crdt::NodeId;
 use symbolon_core::fault::Reject;
 use symbolon_core::replica::Fact;
 use symbolon_core::state::View;
@@ -14,6 +16,30 @@ use crate::plan::{Step, StepAction};
 #[derive(Default)]
 pub(super) struct LogEventCheck {
     views: BTreeMap<usize, Arc<View>>,
+    logged: BTreeMap<usize, LoggedState>,
+}
+
+/// What a node has logged since it started.
+#[derive(Default)]
+struct LoggedState {
+    joined: BTreeSet<NodeId>,
+    isolation: Option<Fact>,
+}
+
+impl LoggedState {
+    /// Records a log event. Returns false if it reports no change.
+    fn record(&mut self, fact: &Fact) -> bool {
+        match fact {
+            Fact::Dropped { cells } => *cells > 0,
+            Fact::Joined { node } => self.joined.insert(*node),
+            Fact::Parted { node } => {
+                self.joined.remove(node);
+                true
+            }
+            Fact::Apart { .. } => self.isolation.replace(fact.clone()).as_ref() != Some(fact),
+            _ => true,
+        }
+    }
 }
 
 impl LogEventCheck {
@@ -27,14 +53,19 @@ impl LogEventCheck {
 
 impl Check for LogEventCheck {
     fn watches(&self) -> KindSet {
-        KindSet::NOTED | KindSet::PUBLISHED
+        KindSet::BOOTED | KindSet::NOTED | KindSet::PUBLISHED
     }
 
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         if let Observation::Published { after, .. } = observation {
             self.views.insert(moment.node, Arc::clone(after));
         }
+        if let Observation::Booted { .. } = observation {
+            self.logged.remove(&moment.node);
+        }
         let Observation::Noted(fact) = observation else { return Ok(()) };
+        let is_new = self.logged.entry(moment.node).or_default().record(fact);
+        ensure!(is_new, "the node logs an event although nothing has changed: {fact:?}");
         let planned = |wanted: fn(&StepAction) -> bool| moment.plan.steps().any(|step| wanted(&step.verb));
         let is_expected = match fact {
             Fact::Unsound => false,

@@ -5,7 +5,7 @@
 //!   lost nothing, unless the operator accepts its database.
 //! * The same applies after a rollback that the position file reveals. No other event is reported as a rollback.
 //! * A peer confirms a database only once that database has the peer's revocations.
-//! * Accepting a database revokes all keys that it contained.
+//! * Accepting a database revokes all keys that it contained, and keeps other nodes from importing its users again.
 //!
 //! Nodes of the previous release make none of these guarantees.
 
@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use symbolon_core::crdt::{Entry, Incarnation, NodeId, ReplicaId, VersionVector};
 use symbolon_core::replica::Fact;
-use symbolon_core::state::{CellId, Credential, EntryKind, View};
+use symbolon_core::state::{CellId, Credential, EntryKind, UsersFileMarker, View};
 use symbolon_core::time::Wall;
 
 use super::{Check, DiskContinuity, KindSet, Moment, Observation, RecoveryStep, Result, bail, ensure};
@@ -172,7 +172,7 @@ impl NodeHistory {
         Ok(())
     }
 
-    fn check_keys_are_revoked(&self) -> Result<()> {
+    fn check_acceptance(&self) -> Result<()> {
         let Some((booted, published)) = self.booted.as_ref().zip(self.published.as_ref()) else { return Ok(()) };
         let mut restored = booted.nodes.values().flat_map(|record| &record.token_keys);
         if let Some(key) = restored.find(|key| published.token_keys.contains_key(&key.kid)) {
@@ -180,6 +180,11 @@ impl NodeHistory {
         }
         let is_kept = booted.wrapping_keys().any(|(id, _)| published.wrapping.get(id).is_some());
         ensure!(!is_kept, "the database was accepted, but one of its wrapping keys still decrypts sessions");
+        if let Some(user) =
+            published.config.users.iter().find(|it| published.get::<UsersFileMarker>(&it.name).is_none())
+        {
+            bail!("the database was accepted, but does not record the import of {}", user.name);
+        }
         Ok(())
     }
 }
@@ -221,7 +226,7 @@ impl Check for RecoveryCheck {
             Observation::Noted(
                 Fact::Changed { request: "accept_database", .. } | Fact::PutBack { is_alone: true, .. },
             ) if moment.plan.runs_current_build(moment.node) => {
-                node.check_keys_are_revoked()?;
+                node.check_acceptance()?;
             }
             _ => {}
         }

@@ -1,12 +1,16 @@
 //! Checks that a node's state never regresses, even across a crash, as long as the node keeps its disk.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use symbolon_core::crdt::{NodeId, VersionVector};
 use symbolon_core::state::{CutoffSubject, EntryId, EntryKind, EntryValue};
 use symbolon_core::time::Wall;
 
 use super::{Check, DiskContinuity, KindSet, Moment, Observation, Result, bail, ensure};
+
+/// Manual: "An entry that expires more than 400 days ahead is rejected; if it is already stored, it is dropped".
+const MAX_ENTRY_LIFETIME: Duration = Duration::from_secs(400 * 24 * 3600);
 
 #[derive(Default)]
 pub(super) struct MonotonicityCheck {
@@ -62,7 +66,11 @@ impl Check for MonotonicityCheck {
         }
         // Purged entries are forgotten at once: a new entry may replace one, which leaves the number unchanged.
         for (expiry, id) in previous.revoked.extract_if(.., |(_, id)| !view.entries.contains(id)) {
-            ensure!(view.entries.is_permanently_expired(expiry), "the revocation of {id:?} was lost");
+            let is_too_far_ahead = expiry > view.read.wall.after(MAX_ENTRY_LIFETIME);
+            ensure!(
+                view.entries.is_permanently_expired(expiry) || is_too_far_ahead,
+                "the revocation of {id:?} was lost"
+            );
         }
         if previous.revoked.len() != view.entries.len() {
             // A build may drop entries of kinds that it does not support, so only supported kinds have to stay.

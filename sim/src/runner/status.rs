@@ -6,9 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Map, Value, json};
 use symbolon_core::admission::{self, Standing};
 use symbolon_core::crdt::NodeId;
+use symbolon_core::crypto::JwsAlgorithm;
 use symbolon_core::oauth;
 use symbolon_core::replica::Table;
-use symbolon_core::state::{Activity, DataLoss, KeyStage, View, WriteKind};
+use symbolon_core::state::{Activity, DataLoss, EntryKind, KeyStage, View, WriteKind};
 use symbolon_core::time::Now;
 
 use super::RunState;
@@ -28,6 +29,7 @@ pub(super) struct SceneLogs {
 struct NodeLogs {
     events: Map<String, Value>,
     audit: Map<String, Value>,
+    writes: u64,
 }
 
 impl SceneLogs {
@@ -35,7 +37,7 @@ impl SceneLogs {
         let reads_logs = |entry: &PlanEntry| match &entry.what {
             PlanItem::Expect(expect) => {
                 let mut fields = expect.status.iter().flat_map(|status| status.used_fields());
-                fields.any(|(_, field)| matches!(field, StatusField::Log | StatusField::Audit))
+                fields.any(|(_, field)| matches!(field, StatusField::Log | StatusField::Audit | StatusField::Writes))
             }
             PlanItem::Step(_) => false,
         };
@@ -64,6 +66,7 @@ impl RunState {
                 }
             }
             Observation::Landed(rows) => {
+                logs.writes += 1;
                 let lines = rows.iter().filter(|row| row.table == Table::Audit).filter_map(|row| row.value.as_ref());
                 let entries = lines.filter_map(|line| serde_json::from_slice::<Value>(line).ok());
                 logs.audit.extend(entries.filter_map(|entry| Some((entry["action"].as_str()?.to_owned(), entry))));
@@ -103,8 +106,30 @@ impl RunState {
             },
             StatusField::Log => logs().map(|logs| logs.events.clone()).unwrap_or_default().into(),
             StatusField::Audit => logs().map(|logs| logs.audit.clone()).unwrap_or_default().into(),
+            StatusField::Writes => logs().map_or(0, |logs| logs.writes).into(),
+            StatusField::Retained => retained_data(view, now),
         }
     }
+}
+
+/// The data that a node keeps only for a limited time.
+fn retained_data(view: &View, now: Now) -> Value {
+    const DAY_MS: u64 = 24 * 3600 * 1000;
+    let cutoffs = view.entries.iter().filter(|(_, id, _)| id.kind == EntryKind::CUTOFF);
+    let days = cutoffs.map(|(expiry, _, _)| (expiry.0.saturating_sub(now.wall.0) + DAY_MS / 2) / DAY_MS);
+    let markers =
+        view.cells.iter().filter(|(key, cell)| cell.is_live() && view.value(key.collection, &key.id).is_none());
+    let keys = view.nodes.values().flat_map(|record| &record.token_keys);
+    let keys = keys.filter(|key| key.algorithm() == JwsAlgorithm::Es256);
+    json!({
+        "tombstones": view.cells.iter().filter(|(_, cell)| !cell.is_live()).count(),
+        "deletion_markers": markers.count(),
+        "revoked_tokens": view.entries.count(EntryKind::TOKEN.0),
+        "retired_keys": view.entries.count(EntryKind::RETIRED_KEY.0),
+        "retiring_keys": keys.filter(|key| matches!(key.stage, KeyStage::Retiring(_))).count(),
+        "former_records": view.former.len(),
+        "cutoff_days": BTreeSet::from_iter(days),
+    })
 }
 
 fn accepted_changes(view: &View) -> &'static str {

@@ -3,6 +3,7 @@
 //! same plan always produces the same run.
 
 mod cluster;
+mod disk_copy;
 mod envelope;
 mod event_loop;
 mod forged_tokens;
@@ -16,6 +17,7 @@ mod reload;
 mod replica_client;
 mod run;
 mod trace;
+mod trials;
 
 pub(in crate::modes) use event_loop::frame_hash;
 pub use run::{

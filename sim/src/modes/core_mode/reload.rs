@@ -6,45 +6,66 @@ use std::fmt::Debug;
 
 use anyhow::{Result, bail, ensure};
 use symbolon_core::config::MAX_CLOCK_CORRECTION;
-use symbolon_core::replica::{Replica, Table};
+use symbolon_core::crdt::MAX_SEQ;
+use symbolon_core::replica::Table;
 use symbolon_core::state::{EntryId, Group, Profile, View};
 use symbolon_core::testkit::Disk;
 use symbolon_core::wire::row;
 
+use super::disk_copy::{ReplicaCopy, StoppedNode};
 use super::event_loop::CoreWorld;
 use super::node::CoreNode;
+use super::trials;
 use crate::checks::{self, Failure};
 use crate::model::names::describe_cell;
 use crate::modes::simulated;
+use crate::plan::KeyedRng;
 
 /// Manual: "A node with more than 16 incarnations closes all but the newest 8."
 const MAX_INCARNATIONS: usize = 16;
+const TRIAL_RNG_KEY: u64 = 61;
 
 impl CoreWorld<'_> {
-    /// Checks one node, at the end of a run: starting a second replica draws from the node's entropy.
+    /// Checks one node, at the end of a run.
     pub(super) fn check_reload(&mut self) {
-        if !checks::runs_slow_checks(&self.run.plan) || !self.run.is_passing() {
-            return;
-        }
         let is_idle = |host: &CoreNode| host.replica.is_some() && host.disk.writes.is_idle() && !host.disk.has_failed;
         let idle = Vec::from_iter((0..self.nodes.len()).filter(|node| is_idle(&self.nodes[*node])));
         let Some(node) = idle.get(self.run.plan.seed as usize % idle.len().max(1)).copied() else { return };
-        if let Err(problem) = reload(&self.nodes[node], self.at_ms) {
-            let (at_ms, what) = (self.at_ms, problem.to_string());
+        if self.run.is_passing()
+            && let Err(problem) = self.reload(node)
+        {
+            let (at_ms, what) = (self.at_ms, format!("{problem:#}"));
             self.run.checks.record_failure(Failure { check: "reload", at_ms, node: Some(node), what });
         }
     }
-}
 
-fn reload(host: &CoreNode, at_ms: u64) -> Result<()> {
-    let Some(running) = &host.view else { return Ok(()) };
-    running.cells.assert_invariants();
-    check_rows(&host.disk.stored.rows, running)?;
-    let (config, rows) = (simulated::config_on_disk(&host.config, false), host.disk.stored.recovered_rows());
-    let sealing = (host.envelope.clone(), host.crypto.clone());
-    let loaded = Replica::boot_with(sealing, config, host.keys.clone(), rows, [0; 32], host.now(at_ms))?.0.view();
-    compare_stored(running, &loaded)?;
-    compare_derived(running, &loaded)
+    fn reload(&self, index: usize) -> Result<()> {
+        let (plan, host) = (&self.run.plan, &self.nodes[index]);
+        let Some(running) = host.view.as_deref() else { return Ok(()) };
+        let config = simulated::config_on_disk(&host.config, false);
+        let node = StoppedNode { host, view: running, config, now: host.now(self.at_ms) };
+        let runs_trials =
+            plan.runs_current_build(index) && plan.without_capabilities.is_empty() && !running.is_cloned();
+        let (is_slow, rng) = (checks::runs_slow_checks(plan), KeyedRng::new(plan.seed, TRIAL_RNG_KEY));
+        // Few plans have invited members, whose admissions must survive.
+        if runs_trials && (is_slow || !plan.newcomers.is_empty()) {
+            trials::lose_database(&node, rng.at(0))?;
+        }
+        if !is_slow {
+            return Ok(());
+        }
+        running.cells.assert_invariants();
+        check_rows(node.disk(), running)?;
+        check_published_keys(running)?;
+        let booted = node.boot(&node.config, host.disk.stored.recovered_rows())?;
+        let loaded = booted.0.view();
+        compare_stored(running, &loaded)?;
+        compare_derived(running, &loaded)?;
+        if runs_trials {
+            trials::run_random_trial(&node, ReplicaCopy::new(booted, node.now), rng.at(1))?;
+        }
+        Ok(())
+    }
 }
 
 /// Compares one part of the running and of the loaded state, element by element.
@@ -117,8 +138,10 @@ fn compare_derived(running: &View, loaded: &View) -> Result<()> {
 
 fn check_rows(disk: &Disk, view: &View) -> Result<()> {
     let vector = view.cells.vector();
-    let incarnations = vector.incarnations(view.identity.node).count();
-    ensure!(incarnations <= MAX_INCARNATIONS + 1, "the version vector has {incarnations} incarnations of this node");
+    for entries in Vec::from_iter(vector.iter()).chunk_by(|one, other| one.0.node == other.0.node) {
+        let is_short = entries.len() <= MAX_INCARNATIONS + 1 && entries.iter().skip(1).all(|(_, seq)| *seq < MAX_SEQ);
+        ensure!(is_short, "the version vector keeps obsolete incarnations: {entries:?}");
+    }
     let marks = BTreeSet::from_iter(vector.iter().map(|(replica, _)| row::mark_key(replica)));
     let kids = view.nodes.get(&view.identity.node).into_iter().flat_map(|own| &own.token_keys).map(|key| &key.kid);
     let signing = kids.flat_map(|kid| [row::token_secret_key(kid), row::jws_secret_key(kid)]);
@@ -136,6 +159,15 @@ fn check_rows(disk: &Disk, view: &View) -> Result<()> {
         if !is_needed {
             bail!("the table `{}` keeps an obsolete row: {}", table.name(), key.escape_ascii());
         }
+    }
+    Ok(())
+}
+
+fn check_published_keys(view: &View) -> Result<()> {
+    let mut kids = BTreeSet::new();
+    for key in view.nodes.get(&view.identity.node).into_iter().flat_map(|own| &own.token_keys) {
+        ensure!(kids.insert(&key.kid), "the node's record lists {} twice", key.kid);
+        ensure!(view.config.tokens.signs_with(key.algorithm()), "the algorithm of {} is not configured", key.kid);
     }
     Ok(())
 }

@@ -35,9 +35,14 @@ pub(crate) enum StatusField {
     Log,
     /// The latest stored audit entry of each action since the scene began.
     Audit,
+    /// The number of database writes since the scene began.
+    Writes,
+    /// The numbers of `tombstones`, `deletion_markers`, `revoked_tokens`, `retiring_keys`, `retired_keys` and
+    /// `former_records`, and in `cutoff_days` each distinct number of days for which a cutoff is still kept, rounded.
+    Retained,
 }
 
-const FIELDS: [(&str, StatusField); 13] = [
+const FIELDS: [(&str, StatusField); 15] = [
     ("reasons", StatusField::Reasons),
     ("alarms", StatusField::Alarms),
     ("validates", StatusField::Validates),
@@ -51,6 +56,8 @@ const FIELDS: [(&str, StatusField); 13] = [
     ("review", StatusField::Review),
     ("log", StatusField::Log),
     ("audit", StatusField::Audit),
+    ("writes", StatusField::Writes),
+    ("retained", StatusField::Retained),
 ];
 
 /// Conditions on a node's status. They have the same meaning as in an [`ApiExpectation`](super::ApiExpectation).
