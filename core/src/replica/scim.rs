@@ -19,9 +19,7 @@ impl Replica {
         self.commit_scim_repair("scim_withdraw", withdrawals);
         let state = self.journal.head();
         let on = Context { state, known: &WorkResults::default(), now: self.clock.now(), crypto: &self.crypto };
-        // The rest of a transfer may protect a copy, schedule its offboarding or add it to a group.
-        let is_receiving = self.gossip.peers.keys().any(|node| self.awaits_changes_of(*node));
-        let mut changes = if is_receiving { Vec::new() } else { merge_next_copies(&on) };
+        let mut changes = merge_next_copies(&on);
         follow_group_mappings(state, &mut changes);
         self.commit_scim_repair("scim_merge", changes);
     }

@@ -137,8 +137,14 @@ impl CollectionValue for OffboardingRecord {
 impl View {
     /// A user's pending offboarding.
     pub fn offboarding_schedule(&self, user: &str) -> Option<&OffboardingSchedule> {
-        let cell = self.cell(OffboardingSchedule::COLLECTION, user)?;
-        let sub = self.user(user).filter(|_| self.supports(Capability::OFFBOARDING))?.sub;
+        self.cell(OffboardingSchedule::COLLECTION, user)?;
+        self.offboarding_schedule_of(self.user(user)?.sub, user)
+    }
+
+    /// The earliest offboarding of this person that is stored under a login name, even if the user was deleted.
+    pub(crate) fn offboarding_schedule_of(&self, sub: Sub, user: &str) -> Option<&OffboardingSchedule> {
+        let cell =
+            self.cell(OffboardingSchedule::COLLECTION, user).filter(|_| self.supports(Capability::OFFBOARDING))?;
         let all = cell.siblings().filter_map(|sibling| sibling.value.read::<OffboardingSchedule>());
         all.filter(|schedule| schedule.sub == sub).min_by_key(|schedule| schedule.at)
     }

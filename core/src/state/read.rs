@@ -101,7 +101,7 @@ impl View {
         self.of_person(*self.get::<Sub>(user)?, id)
     }
 
-    fn of_person<T: CollectionValue>(&self, sub: Sub, id: &str) -> Option<&T> {
+    pub(crate) fn of_person<T: CollectionValue>(&self, sub: Sub, id: &str) -> Option<&T> {
         latest(self.all_of_person::<T>(sub, id), self.latest_stamp())?.value.read()
     }
 

@@ -7,7 +7,8 @@ use super::{StepResult, Transaction, deletion_mark, not_found};
 use crate::admin::{EditGroup, EditUser, SetDisabled};
 use crate::request::{Change, Context};
 use crate::state::{
-    CellId, Group, Membership, Namespace, ScimFact, ScimLookup, ScimRecord, Sub, SubjectOwner, status,
+    CellId, CollectionValue, Group, Membership, Namespace, OffboardingSchedule, Profile, ScimFact, ScimLookup,
+    ScimRecord, Sub, SubjectOwner, status,
 };
 
 /// The changes that merge the copies of one resource; none if no resource needs that.
@@ -29,16 +30,7 @@ impl<'a> Transaction<'a> {
         let copies = before.scim_matches(&self.source.name, self.kind, ScimLookup::Id, id);
         let &(key, record) = copies.iter().min_by_key(|it| it.0).ok_or_else(|| not_found(before, self.kind, id))?;
         for &(copy, _) in copies.iter().filter(|it| it.0 != key) {
-            let memberships: Vec<(&str, &str)> = match self.kind {
-                Namespace::Users => before.groups_of(copy).map(|group| (key, group)).collect(),
-                Namespace::Groups => before.members_after(copy, "").map(|user| (user, key)).collect(),
-            };
-            for (user, group) in memberships {
-                if self.owns(Namespace::Users, user) && self.owns(Namespace::Groups, group) {
-                    let sub = before.get::<Sub>(user).copied();
-                    self.write(vec![Change::put(Membership::id(user, group), &Membership { sub })?]);
-                }
-            }
+            self.inherit_memberships(key, copy)?;
             self.inherit_disabling(key, copy)?;
             self.inherit_offboarding(key, copy)?;
             if self.is_protected(copy) {
@@ -63,20 +55,62 @@ impl<'a> Transaction<'a> {
         Ok((key, record))
     }
 
-    /// Also applies the deletion or disabling of a copy by a node that had not received the merge.
+    /// Also applies the deletion, restrictions and new groups of a copy on a node that had not received the merge.
     fn settle(&mut self, id: &str) -> StepResult {
         let (before, (key, record)) = (self.on.state, self.open(id)?);
+        // Groups have no subject, so what remains under a group's name may belong to a later group.
+        let is_deleted = |copy: &&str| self.kind == Namespace::Users && before.get::<Sub>(copy).is_none();
+        let keys = before.scim_marks(ScimFact::Attribute(self.kind, ScimLookup::Id), &record.source, id);
+        for copy in Vec::from_iter(keys.into_iter().filter(is_deleted)) {
+            self.inherit_memberships(key, copy)?;
+            self.inherit_offboarding(key, copy)?;
+            if self.inherit_disabling(key, copy)? {
+                self.write(vec![Change::reinstate(status::USERS, copy)]);
+            }
+            let profile = self.subject_of(key, copy).and_then(|sub| before.of_person::<Profile>(sub, copy));
+            if profile.is_some_and(|profile| profile.protected == Some(true)) {
+                self.set_protected(key, true)?;
+                self.write(vec![Change::remove::<Profile>(copy)]);
+            }
+        }
         if before.has_scim_mark(&ScimFact::Retired.id(&record.source, id, "")) {
             if !self.is_protected(key) {
                 self.write(self.deletion(key)?);
             } else if self.kind == Namespace::Users && !self.state.is_disabled_locally(key) {
                 self.run(&SetDisabled { name: key.to_owned(), disabled: true })?;
             }
-            return Ok(());
         }
-        for copy in before.scim_marks(ScimFact::Attribute(self.kind, ScimLookup::Id), &record.source, id) {
-            if before.user(copy).is_none() && self.inherit_disabling(key, copy)? {
-                self.write(vec![Change::reinstate(status::USERS, copy)]);
+        Ok(())
+    }
+
+    /// The subject in the values of a user's copy. A deleted copy had that of the remaining user.
+    fn subject_of(&self, key: &str, copy: &str) -> Option<Sub> {
+        let sub = self.state.get::<Sub>(copy).or_else(|| self.state.get::<Sub>(key));
+        sub.copied().filter(|_| self.kind == Namespace::Users)
+    }
+
+    /// Moves the copy's memberships, if the source manages both the user and the group.
+    fn inherit_memberships(&mut self, key: &str, copy: &str) -> StepResult {
+        let (before, prefix, groups) = (self.on.state, Membership::id_prefix(copy), [copy]);
+        let ids: Vec<&str> = match self.kind {
+            Namespace::Users => {
+                let ids = before.ids(Membership::COLLECTION, &prefix);
+                ids.take_while(|id| id.starts_with(&prefix)).map(|id| &**id).collect()
+            }
+            Namespace::Groups => before.memberships_in(&groups).collect(),
+        };
+        for (id, (member, group)) in ids.into_iter().filter_map(|id| Some((id, Membership::parse(id)?))) {
+            let (user, group) = if self.kind == Namespace::Users { (key, group) } else { (member, key) };
+            let sub = before.get::<Sub>(user).copied();
+            let is_member =
+                self.subject_of(key, copy).or(sub).and_then(|sub| before.of_person::<Membership>(sub, id));
+            if is_member.is_some() && self.owns(Namespace::Users, user) && self.owns(Namespace::Groups, group) {
+                let moved = Membership::id(user, group);
+                // A concurrent removal wins.
+                if !before.had_deletion_marker(&CellId::of::<Membership>(moved.as_str())) {
+                    self.write(vec![Change::put(moved, &Membership { sub })?]);
+                }
+                self.write(vec![Change::remove::<Membership>(id)]);
             }
         }
         Ok(())
@@ -97,15 +131,16 @@ impl<'a> Transaction<'a> {
         }
     }
 
-    /// Gives a user the copy's scheduled offboarding, unless their own is earlier.
+    /// Moves the copy's scheduled offboarding to the user, unless their own is earlier.
     fn inherit_offboarding(&mut self, key: &str, copy: &str) -> StepResult {
-        if self.kind == Namespace::Users
-            && let Some(mut schedule) = self.state.offboarding_schedule(copy).cloned()
+        let schedule = self.subject_of(key, copy).and_then(|sub| self.state.offboarding_schedule_of(sub, copy));
+        if let Some(schedule) = schedule.cloned()
             && let Some(sub) = self.state.get::<Sub>(key).copied()
-            && self.state.offboarding_schedule(key).is_none_or(|own| own.at > schedule.at)
         {
-            schedule.sub = sub;
-            self.write(vec![Change::put(key, &schedule)?]);
+            if self.state.offboarding_schedule(key).is_none_or(|own| own.at > schedule.at) {
+                self.write(vec![Change::put(key, &OffboardingSchedule { sub, ..schedule })?]);
+            }
+            self.write(vec![Change::remove::<OffboardingSchedule>(copy)]);
         }
         Ok(())
     }
