@@ -205,6 +205,8 @@ impl Peer {
             self.known.outgoing = None;
             self.part_cells = cells / 2;
         }
+        // After a partition, the peer would otherwise act on an old state before it receives the current one.
+        self.known.outgoing.take_if(|outgoing| outgoing.is_outdated(local.view.cells.vector()));
         // Avoid sending the cells of our last reply twice. The peer's next message shows whether they arrived.
         let presumed =
             self.known.presumed_vector.as_ref().is_some_and(|presumed| presumed.covers(local.view.cells.vector()));

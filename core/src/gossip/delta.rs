@@ -225,6 +225,12 @@ impl OutgoingDelta {
         if self.is_next_part_lost { cells().filter(|cells| *cells > SMALL_PART_CELLS) } else { None }
     }
 
+    /// Whether the first part was lost and the sender has more changes by now, so that a new delta costs no progress.
+    /// Computing a large one again for every failed round would cost too much.
+    pub(super) fn is_outdated(&self, ours: &VersionVector) -> bool {
+        self.is_next_part_lost && self.acked_parts == 0 && !self.is_large && !self.vector().covers(ours)
+    }
+
     /// Returns true if the delta has made no progress for `DELTA_STALL_TIMEOUT`.
     pub fn is_stuck(&self, now: Tick) -> bool {
         now.since(self.last_progress) >= DELTA_STALL_TIMEOUT

@@ -8,6 +8,7 @@ use super::window::SendWindow;
 use crate::crdt::{ArrivalCursor, Digest, NodeId, Span, VersionVector};
 use crate::state::EntryId;
 use crate::time::Wall;
+use crate::wire::message::Nonce;
 
 /// The gossip state for one incarnation of a peer.
 #[derive(Default)]
@@ -63,6 +64,8 @@ pub(super) struct PeerKnowledge {
     pub reconciled_digests: Option<(Digest, Digest)>,
     /// True if the peer's last message was full of entries of the expiring sets, so that more may follow.
     pub has_more_arrivals: bool,
+    /// The round that was open when the peer last reported that backlog. Its reply may be older than the report.
+    pub backlog_round: Option<Nonce>,
     /// The redemptions in the peer's last message for which this node has another value.
     pub conflicting_redemptions: BTreeSet<EntryId>,
     /// Epochs whose expiring entries the peer still needs, each with the last entry that was sent.

@@ -148,11 +148,15 @@ impl Peer {
             self.known.records = message.record_versions.iter().copied().collect();
             self.known.records_listed = true;
         }
-        // An overtaken message does not show that the backlog has ended. All messages of a delta share one number.
-        let may_be_overtaken =
-            self.known.received_vectors.back().is_some_and(|(number, _)| *number >= message.number);
-        self.known.has_more_arrivals &= may_be_overtaken;
-        self.known.has_more_arrivals |= message.has_more_arrivals || message.arrivals.len() >= MAX_ARRIVALS_AT_ONCE;
+        // An overtaken message does not show that the backlog has ended. An idle peer's messages share one number.
+        let round = self.open_round.as_ref().map(|round| round.nonce);
+        let has_later_number = self.known.received_vectors.back().is_none_or(|(number, _)| *number < message.number);
+        let answers_later_round = round.is_some() && message.answers == round && round != self.known.backlog_round;
+        if message.has_more_arrivals || message.arrivals.len() >= MAX_ARRIVALS_AT_ONCE {
+            (self.known.has_more_arrivals, self.known.backlog_round) = (true, round);
+        } else if has_later_number || answers_later_round {
+            self.known.has_more_arrivals = false;
+        }
     }
 
     /// Compares the digests after a merge. Returns true if the peer holds different cells under an equal version vector.
