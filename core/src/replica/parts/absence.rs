@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use crate::gossip::{Gossip, Peer};
-use crate::state::View;
 use crate::time::{Now, Tick, Wall};
 
 /// The time that passed on the wall clock but not on the monotonic clock. A correction of the wall clock therefore
@@ -36,12 +35,9 @@ impl Downtime {
 
     /// Returns true if this node has all the data of a peer that was not absent, or of a majority of the members.
     /// Peers with an unconfirmed database count for neither.
-    pub fn has_caught_up(gossip: &Gossip, view: &View, now: Tick) -> bool {
+    pub fn has_caught_up(gossip: &Gossip) -> bool {
         let peers = || gossip.peers.values();
         let synchronized = 1 + peers().filter(|peer| Peer::has_synchronized(peer)).count();
-        // The majority may consist of absent nodes, and the peer that is still sending may have their revocations.
-        let is_receiving =
-            || peers().any(|peer| peer.has_pending_changes(view, now) && !peer.is_behind_one_way_link());
-        peers().any(|peer| peer.has_confirmed(Tick(0))) || (synchronized * 2 > peers().len() + 1 && !is_receiving())
+        peers().any(|peer| peer.has_confirmed(Tick(0))) || synchronized * 2 > peers().len() + 1
     }
 }
