@@ -1,6 +1,6 @@
 //! Measures how many automatic mutations of Symbolon its seeds and tests catch. `make mutation` runs it.
 //!
-//! One build contains every mutation of an area. Each seed and test runs once to record the mutations that it
+//! One build contains the mutations of all areas. Each seed and test runs once to record the mutations that it
 //! reaches. Each mutation of a random sample is then tried on those cases, until one fails.
 
 mod case;
@@ -54,6 +54,10 @@ impl Area {
         }
     }
 
+    fn contains(self, mutation: &Mutation) -> bool {
+        self.paths().iter().any(|path| mutation.file.starts_with(path))
+    }
+
     /// The test programs that run before the seeds.
     fn tests(self) -> &'static [&'static str] {
         match self {
@@ -103,7 +107,9 @@ impl Options {
         for (number, mutation) in mutations.iter().enumerate() {
             let key = (mutation.function_key(), &mutation.change);
             let occurrence = *occurrences.entry(key.clone()).and_modify(|count| *count += 1).or_insert(0_u64);
-            if self.only.is_empty() || self.only.iter().any(|text| mutation.to_string().contains(text)) {
+            let is_selected =
+                self.only.is_empty() || self.only.iter().any(|text| mutation.to_string().contains(text));
+            if is_selected && self.area.contains(mutation) {
                 ranked.push((
                     BuildHasherDefault::<DefaultHasher>::new().hash_one((self.draw, key, occurrence)),
                     number,
@@ -167,7 +173,7 @@ fn main() -> Result<()> {
     let scratch = Scratch {
         checkout: std::env::current_dir()?,
         dir: std::path::absolute(&options.dir)?,
-        paths: options.area.paths(),
+        paths: Area::value_variants().iter().flat_map(|area| area.paths()).copied().collect(),
     };
     let mutations = scratch.update()?;
     // A mistake in the options is reported before the build.
@@ -189,7 +195,8 @@ fn main() -> Result<()> {
         Ok(trial)
     })?;
     print!("\n{}", trial::summary(&trials));
-    println!("\nTried {} of {} mutations. {} lists them.", trials.len(), mutations.len(), path.display());
+    let total = mutations.iter().filter(|mutation| options.area.contains(mutation)).count();
+    println!("\nTried {} of {total} mutations. {} lists them.", trials.len(), path.display());
     scratch.skipped_functions().iter().for_each(|function| println!("Not mutated: {function}"));
     Ok(())
 }

@@ -34,7 +34,7 @@ pub struct Scratch {
     pub checkout: PathBuf,
     pub dir: PathBuf,
     /// The files and directories to mutate.
-    pub paths: &'static [&'static str],
+    pub paths: Vec<&'static str>,
 }
 
 /// An unchanged file keeps its modification time, so that Cargo does not build it again.
@@ -68,7 +68,7 @@ impl Scratch {
         ensure!(listing.status.success(), "{} is not a Git checkout", self.checkout.display());
         let listing = String::from_utf8(listing.stdout)?;
         let files: BTreeSet<&str> = listing.split('\0').filter(|file| self.checkout.join(file).is_file()).collect();
-        for path in self.paths {
+        for path in &self.paths {
             ensure!(files.iter().any(|file| file.starts_with(path)), "{path} does not exist; update `Area::paths`");
         }
         let (skipped, mut mutations) = (self.skipped_functions(), Vec::new());
