@@ -254,8 +254,8 @@ impl Simulation {
     fn family(&self, seed: u64) -> (&'static str, Generator) {
         match self.world {
             _ if seed % 30 == 19 => ("administrators race to change the same objects", generate_admin_race),
-            _ if seed % 10 == 9 => ("a few operations race across a partition", generate_race),
             _ if runs_promise(seed) => ("a promise after a mixed workload", generate_promise),
+            _ if seed % 10 == 9 => ("a few operations race across a partition", generate_race),
             _ if matches!(seed % 10, 1 | 4) => ("mixed workload under faults", generate_mixed),
             SimulationMode::Quick if seed % 10 == 5 => ("scripted operations", |seed, _| generate_scripted(seed)),
             _ if seed % 20 == 13 => ("codes without PKCE", |seed, _| generate_code_redemptions(seed)),

@@ -19,8 +19,8 @@ use crate::plan::{
 const RNG_KEY: u64 = 75;
 /// The ID and text of each file in `scenarios/promises/`.
 const FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/promises.rs"));
-/// The last digits of the seeds that run a promise.
-const SEED_DIGITS: [u64; 3] = [2, 6, 7];
+/// The pattern of the seeds that run a promise repeats after this many.
+const SEED_PERIOD: u64 = 60;
 /// The families of [`random_fault`] after which the cluster is as it was.
 const HARMLESS_FAULTS: [u64; 10] = [0, 3, 4, 5, 6, 6, 7, 9, 10, 13];
 const FIRST_OPERATION_MS: u64 = 1_300;
@@ -45,13 +45,13 @@ fn needs_turmoil(plan: &Plan) -> bool {
 }
 
 pub(crate) fn runs_promise(seed: u64) -> bool {
-    SEED_DIGITS.contains(&(seed % 10))
+    matches!(seed % 10, 2 | 6 | 7) || matches!(seed % SEED_PERIOD, 9 | 29)
 }
 
 /// The plan of a seed that runs a promise. Consecutive seeds of this kind run the promises in turn.
 pub(crate) fn generate_promise(seed: u64, is_turmoil: bool) -> Plan {
-    let earlier = SEED_DIGITS.iter().filter(|digit| **digit < seed % 10).count() as u64;
-    let turn = seed / 10 * SEED_DIGITS.len() as u64 + earlier;
+    let count_below = |end: u64| (0..end).filter(|seed| runs_promise(*seed)).count() as u64;
+    let turn = seed / SEED_PERIOD * count_below(SEED_PERIOD) + count_below(seed % SEED_PERIOD);
     let promises = &PROMISES[if is_turmoil { 0 } else { PROMISES.partition_point(needs_turmoil) }..];
     let template = &promises[(turn % promises.len() as u64) as usize];
     splice_promise(template, seed, is_turmoil).expect("a test reads the variations of every promise")
