@@ -25,6 +25,8 @@ pub(super) enum Symptom {
     RateLimit,
     /// The status is right, but an expected text, form or link is missing.
     MissingText,
+    /// LDAP's equivalent of 503, which a refusal becomes if a lookup at peers times out.
+    LdapUnavailable,
     Other,
 }
 
@@ -98,7 +100,8 @@ impl Dependencies {
         let may_lack_peer = model.has_slow_network || faults.changed_ms() >= STARTUP_MS || !are_all_ready;
         let may_be_late = model.has_slow_network || faults.changed_ms() >= self.began.tick.0;
         let command = line.split(" ; ").next().unwrap_or(line);
-        let involves_peers = COMMANDS_WITH_PEERS.iter().any(|part| command.contains(part));
+        let involves_peers =
+            symptom == Symptom::LdapUnavailable || COMMANDS_WITH_PEERS.iter().any(|part| command.contains(part));
         // Emails, logout tokens and some writes follow the response.
         let is_timed = symptom == Symptom::MissingText || self.text.contains("\nwait ");
         first_reason([

@@ -222,6 +222,7 @@ impl ProcedureRunner<'_> {
         let symptom = match &self.page {
             Some(page) if page.status == 429 || page.text.contains("Too many") => Symptom::RateLimit,
             _ if why.ends_with(MISSING) => Symptom::MissingText,
+            _ if why == "status Unavailable" => Symptom::LdapUnavailable,
             _ => Symptom::Other,
         };
         let cause = self.dependencies.explain(self.cx, line, symptom)?;
