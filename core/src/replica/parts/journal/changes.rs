@@ -80,7 +80,7 @@ impl Journal {
             self.pending.vector.insert(replica);
             let closed = before.incarnations(replica.node).filter(|known| seq == MAX_SEQ && *known < replica);
             for known in closed.collect::<Vec<_>>() {
-                self.marks.remove(&known);
+                // The mark stays in memory: a delta from the durable view, or from an earlier one, still needs it.
                 self.put_row(Table::Marks, row::mark_key(known), None);
             }
         }
