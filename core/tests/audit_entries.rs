@@ -90,12 +90,17 @@ fn long_list_is_reduced_to_its_differences() {
 }
 
 #[test]
-fn name_that_looks_like_an_image_is_recorded() {
+fn image_is_redacted_in_a_claim_but_recorded_in_a_name() {
     let name = "data:image/png;base64,AAAA";
-    let eva =
-        AddUser { name: "eva".into(), profile: json!({ "name": name }), groups: BTreeSet::new(), password: None };
+    let eva = AddUser {
+        name: "eva".into(),
+        profile: json!({ "name": name, "claims": { "badge": name } }),
+        groups: BTreeSet::new(),
+        password: None,
+    };
     let entry = entries_of(&mut Cluster::with_nodes(1), eva).remove(0);
     assert!(entry.changes.iter().any(|change| change.field == "name" && change.new == name), "{entry:?}");
+    assert!(entry.changes.iter().any(|change| change.field == "claims.badge" && change.new == "[redacted]"));
 }
 
 fn secret_values() -> Vec<Change> {

@@ -35,7 +35,7 @@ impl AuditFields {
         match value {
             Json::Null => self,
             // Administrators can put keys and images into otherwise public objects.
-            value if name == "jwks" || value.as_str().is_some_and(|text| is_image(name, text)) => {
+            value if name == "jwks" || has_image(name, &value) => {
                 self.with_secret(name, value.to_string().as_bytes())
             }
             Json::Object(members) => members.into_iter().fold(self, |fields, (key, value)| {
@@ -57,6 +57,14 @@ impl AuditFields {
     pub(super) fn with_secret(mut self, name: &str, value: &[u8]) -> AuditFields {
         self.values.insert(name.to_owned(), FieldValue::Secret(blake3::hash(value)));
         self
+    }
+}
+
+/// Whether a value, or an item of a list such as a custom claim, is an embedded image.
+fn has_image(field: &str, value: &Json) -> bool {
+    match value {
+        Json::Array(items) => items.iter().any(|item| has_image(field, item)),
+        other => other.as_str().is_some_and(|text| is_image(field, text)),
     }
 }
 
