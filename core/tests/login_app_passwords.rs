@@ -339,3 +339,13 @@ fn invalid_requests_name_their_field() {
     cluster.run_ms(10_000);
     assert_eq!(refused_field(&mut cluster, named("a")), "nodes");
 }
+
+#[test]
+fn user_with_an_app_password_is_inactive_only_after_it_expires() {
+    let mut cluster = cluster(1);
+    let session = sign_in(&mut cluster, 0);
+    cluster.ask(0, CreateAppPassword { lifetime: Some(DAY * 60), ..request(&session, "phone") }).unwrap();
+    let (view, now) = (&cluster.nodes[0].view, cluster.now(0).wall);
+    let is_inactive = |days| UserStatus::Inactive(30).matches(view, "eva", now.after(DAY * days));
+    assert_eq!([is_inactive(59), is_inactive(61)], [false, true]);
+}

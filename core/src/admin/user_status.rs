@@ -82,7 +82,10 @@ impl UserStatus {
                 let latest = view.last_recorded_sign_in(name).max(view.written(Sub::COLLECTION, name));
                 latest < Some(days_before(now, days))
                     && !view.has_unexpired_listing(name, now)
-                    && view.app_passwords(name).is_empty()
+                    && view
+                        .app_passwords(name)
+                        .iter()
+                        .all(|(_, password)| view.has_app_password_expired(password, now))
             }
         };
         applies && view.user(name).is_some_and(|user| user.is_disabled == (self == UserStatus::Disabled))
