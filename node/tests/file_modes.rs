@@ -54,13 +54,15 @@ fn serve(dir: &TempDir, environment: &[(&str, &str)]) -> ChildGuard {
 fn serve_tightens_and_logs_every_private_file_that_was_widened() {
     let dir = stopped_node();
     let node = dir.path().join("node");
-    for name in ["link.secret", "identity.key.before-restore", "data/symbolon.db.before-restore"] {
+    for name in ["link.secret", "mail.token", "identity.key.before-restore", "data/symbolon.db.before-restore"] {
         fs::write(node.join(name), SECRET).expect("our directory");
     }
     let private = [
         "identity.key",
         "identity.key.before-restore",
         "identity.imports",
+        "identity.position",
+        "mail.token",
         "users.toml",
         "link.secret",
         "tls/server.key",
@@ -71,7 +73,16 @@ fn serve_tightens_and_logs_every_private_file_that_was_widened() {
         "data/symbolon.db.before-restore",
         "data/symbolon.lock",
     ];
-    let environment = [("SYMBOLON_LINK__SECRET_FILE", "link.secret"), ("SYMBOLON_LINK__MODE", "permissive")];
+    let environment = [
+        ("SYMBOLON_LINK__SECRET_FILE", "link.secret"),
+        ("SYMBOLON_LINK__MODE", "permissive"),
+        ("SYMBOLON_MAIL__SERVER", "smtp://localhost"),
+        ("SYMBOLON_MAIL__FROM", "sso@example.com"),
+        ("SYMBOLON_MAIL__USER", "sso@example.com"),
+        ("SYMBOLON_MAIL__OAUTH_TOKEN_URL", "https://localhost/token"),
+        ("SYMBOLON_MAIL__OAUTH_CLIENT_ID", "symbolon"),
+        ("SYMBOLON_MAIL__OAUTH_REFRESH_TOKEN_FILE", "mail.token"),
+    ];
     for widened in [0o660, 0o666] {
         private.iter().for_each(|name| set_mode(node.join(name), widened));
         ["", "data", "tls"].iter().for_each(|name| set_mode(node.join(name), 0o2775));

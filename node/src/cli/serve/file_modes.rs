@@ -15,7 +15,7 @@ use symbolon_server::storage::permissions::{
 /// What follows a file's name in the names of its journals and copies, which are equally private.
 const SIDECAR_SUFFIXES: [&str; 6] = ["-wal", "-shm", ".snapshot", ".before-restore", ".version-1", ".unsound-"];
 /// The endings of the options that name a file with a secret.
-const SECRET_OPTIONS: [&str; 2] = ["secret_file", "password_file"];
+const SECRET_OPTIONS: [&str; 3] = ["secret_file", "password_file", "refresh_token_file"];
 
 /// Restricts the private files of the node that is configured in `config`, and logs each change.
 pub(super) fn tighten_permissions(config: &Path, settings: &Settings) {
@@ -37,6 +37,7 @@ pub(super) fn tighten_permissions(config: &Path, settings: &Settings) {
     }
     let state = [
         settings.peers_file(),
+        settings.identity_file.with_extension("position"),
         settings.imports_file(),
         settings.invitation_file(),
         settings.acme_account_file(),
