@@ -26,6 +26,9 @@ use crate::case::{Case, Input, RecordedCase};
 use crate::rewrite::Mutation;
 use crate::scratch::{Program, Scratch};
 
+/// These are built for every area, because their dependencies enable features, which would otherwise cause a rebuild.
+const TEST_PROGRAMS: [&str; 2] = ["core", "node"];
+
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Area {
     /// Replication, membership, keys, validity, merging and the driver; only seeds run
@@ -56,14 +59,6 @@ impl Area {
 
     fn contains(self, mutation: &Mutation) -> bool {
         self.paths().iter().any(|path| mutation.file.starts_with(path))
-    }
-
-    /// The test programs that run before the seeds.
-    fn tests(self) -> &'static [&'static str] {
-        match self {
-            Area::Distributed => &[],
-            Area::Authorization => &["core", "node"],
-        }
     }
 }
 
@@ -125,7 +120,7 @@ impl Options {
         let program = programs.iter().find(|it| it.name == "symbolon-sim").context("the simulator was not built")?;
         let seeds = |mode, count| (0..count).map(move |seed| Case { program, input: Input::Seed { mode, seed } });
         let mut cases = Vec::from_iter(seeds("core", self.core_seeds).chain(seeds("turmoil", self.turmoil_seeds)));
-        for program in programs.iter().filter(|program| program.is_test) {
+        for program in programs.iter().filter(|program| program.is_test && self.area == Area::Authorization) {
             cases.extend(case::list_tests(program)?);
         }
         Ok(cases)
@@ -181,7 +176,7 @@ fn main() -> Result<()> {
     if options.list {
         return Ok(sample.iter().try_for_each(|number| writeln!(std::io::stdout(), "{}", mutations[*number]))?);
     }
-    let (mutations, programs) = scratch.build(options.area.tests())?;
+    let (mutations, programs) = scratch.build(&TEST_PROGRAMS)?;
     let (sample, cases) = (options.draw_sample(&mutations)?, options.cases(&programs)?);
     let recorded = options.record(&cases, &scratch.dir.join("reached"))?;
 
