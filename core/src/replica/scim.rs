@@ -15,13 +15,15 @@ const MAX_CHECKED_USERS: usize = 250;
 
 impl Replica {
     pub(super) fn repair_provisioned_users(&mut self) {
-        let withdrawals = self.check_mapped_memberships();
-        self.commit_scim_repair("scim_withdraw", withdrawals);
         let state = self.journal.head();
         let on = Context { state, known: &WorkResults::default(), now: self.clock.now(), crypto: &self.crypto };
-        let mut changes = merge_next_copies(&on);
+        // The rest of a transfer may protect a copy or change its memberships.
+        let is_receiving = self.gossip.peers.keys().any(|node| self.awaits_changes_of(*node));
+        let mut changes = if is_receiving { Vec::new() } else { merge_next_copies(&on) };
         follow_group_mappings(state, &mut changes);
         self.commit_scim_repair("scim_merge", changes);
+        let withdrawals = self.check_mapped_memberships();
+        self.commit_scim_repair("scim_withdraw", withdrawals);
     }
 
     /// Checks the users with a role and the next batch of the others, and returns the necessary removals.

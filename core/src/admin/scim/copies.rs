@@ -30,9 +30,9 @@ impl<'a> Transaction<'a> {
         let copies = before.scim_matches(&self.source.name, self.kind, ScimLookup::Id, id);
         let &(key, record) = copies.iter().min_by_key(|it| it.0).ok_or_else(|| not_found(before, self.kind, id))?;
         for &(copy, _) in copies.iter().filter(|it| it.0 != key) {
-            self.inherit_memberships(key, copy)?;
+            self.inherit_memberships(id, key, copy)?;
             self.inherit_disabling(key, copy)?;
-            self.inherit_offboarding(key, copy)?;
+            self.inherit_offboarding(id, key, copy)?;
             if self.is_protected(copy) {
                 self.set_protected(key, true)?;
                 self.set_protected(copy, false)?;
@@ -62,12 +62,12 @@ impl<'a> Transaction<'a> {
         let is_deleted = |copy: &&str| self.kind == Namespace::Users && before.get::<Sub>(copy).is_none();
         let keys = before.scim_marks(ScimFact::Attribute(self.kind, ScimLookup::Id), &record.source, id);
         for copy in Vec::from_iter(keys.into_iter().filter(is_deleted)) {
-            self.inherit_memberships(key, copy)?;
-            self.inherit_offboarding(key, copy)?;
+            self.inherit_memberships(id, key, copy)?;
+            self.inherit_offboarding(id, key, copy)?;
             if self.inherit_disabling(key, copy)? {
                 self.write(vec![Change::reinstate(status::USERS, copy)]);
             }
-            let profile = self.subject_of(key, copy).and_then(|sub| before.of_person::<Profile>(sub, copy));
+            let profile = self.subject_of(id, copy).and_then(|sub| before.of_person::<Profile>(sub, copy));
             if profile.is_some_and(|profile| profile.protected == Some(true)) {
                 self.set_protected(key, true)?;
                 self.write(vec![Change::remove::<Profile>(copy)]);
@@ -83,14 +83,13 @@ impl<'a> Transaction<'a> {
         Ok(())
     }
 
-    /// The subject in the values of a user's copy. A deleted copy had that of the remaining user.
-    fn subject_of(&self, key: &str, copy: &str) -> Option<Sub> {
-        let sub = self.state.get::<Sub>(copy).or_else(|| self.state.get::<Sub>(key));
-        sub.copied().filter(|_| self.kind == Namespace::Users)
+    /// The subject in the values of a user's copy. That of a deleted copy was the resource's ID.
+    fn subject_of(&self, id: &str, copy: &str) -> Option<Sub> {
+        self.state.get::<Sub>(copy).copied().or_else(|| Sub::parse(id)).filter(|_| self.kind == Namespace::Users)
     }
 
     /// Moves the copy's memberships, if the source manages both the user and the group.
-    fn inherit_memberships(&mut self, key: &str, copy: &str) -> StepResult {
+    fn inherit_memberships(&mut self, id: &str, key: &str, copy: &str) -> StepResult {
         let (before, prefix, groups) = (self.on.state, Membership::id_prefix(copy), [copy]);
         let ids: Vec<&str> = match self.kind {
             Namespace::Users => {
@@ -99,18 +98,19 @@ impl<'a> Transaction<'a> {
             }
             Namespace::Groups => before.memberships_in(&groups).collect(),
         };
-        for (id, (member, group)) in ids.into_iter().filter_map(|id| Some((id, Membership::parse(id)?))) {
+        for (cell, (member, group)) in ids.into_iter().filter_map(|cell| Some((cell, Membership::parse(cell)?))) {
             let (user, group) = if self.kind == Namespace::Users { (key, group) } else { (member, key) };
             let sub = before.get::<Sub>(user).copied();
             let is_member =
-                self.subject_of(key, copy).or(sub).and_then(|sub| before.of_person::<Membership>(sub, id));
+                self.subject_of(id, copy).or(sub).and_then(|sub| before.of_person::<Membership>(sub, cell));
             if is_member.is_some() && self.owns(Namespace::Users, user) && self.owns(Namespace::Groups, group) {
                 let moved = Membership::id(user, group);
-                // A concurrent removal wins.
-                if !before.had_deletion_marker(&CellId::of::<Membership>(moved.as_str())) {
+                // A removal after the merge wins over an addition to the deleted copy.
+                let is_late = before.get::<Sub>(member).is_none();
+                if !(is_late && before.had_deletion_marker(&CellId::of::<Membership>(moved.as_str()))) {
                     self.write(vec![Change::put(moved, &Membership { sub })?]);
                 }
-                self.write(vec![Change::remove::<Membership>(id)]);
+                self.write(vec![Change::remove::<Membership>(cell)]);
             }
         }
         Ok(())
@@ -132,8 +132,8 @@ impl<'a> Transaction<'a> {
     }
 
     /// Moves the copy's scheduled offboarding to the user, unless their own is earlier.
-    fn inherit_offboarding(&mut self, key: &str, copy: &str) -> StepResult {
-        let schedule = self.subject_of(key, copy).and_then(|sub| self.state.offboarding_schedule_of(sub, copy));
+    fn inherit_offboarding(&mut self, id: &str, key: &str, copy: &str) -> StepResult {
+        let schedule = self.subject_of(id, copy).and_then(|sub| self.state.offboarding_schedule_of(sub, copy));
         if let Some(schedule) = schedule.cloned()
             && let Some(sub) = self.state.get::<Sub>(key).copied()
         {
