@@ -74,7 +74,9 @@ impl Replica {
     pub(super) fn check_downtime(&mut self) {
         let (view, now) = (self.journal.durable(), self.clock.tick());
         // The other peers may have been absent too, and the one that is still sending may have their revocations.
-        let is_sending = |peer: &Peer| peer.has_pending_changes(view, now) && !peer.is_behind_one_way_link();
+        let is_sending = |peer: &Peer| {
+            peer.has_pending_changes(view, now) && !peer.has_synchronized() && !peer.is_behind_one_way_link()
+        };
         let must_wait = self.is_stale_after_downtime() && self.gossip.peers.values().any(is_sending);
         let has_caught_up = !must_wait && Downtime::has_caught_up(&self.gossip);
         if !self.clock.is_doubtful() && !self.is_recovering() && has_caught_up {
