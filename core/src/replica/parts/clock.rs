@@ -88,8 +88,10 @@ impl ClockTally {
             };
             votes().map(group).max().unwrap_or(0)
         };
+        // A peer's own rounds show its agreement too, even if this node's last round with it failed.
+        let agrees = |peer: &&Peer| peer.failures_since_contact() == 0 && !peer.refuses_clock();
         ClockTally {
-            agreeing: 1 + gossip.peers.values().filter(|peer| peer.is_reachable() && !peer.refuses_clock()).count(),
+            agreeing: 1 + gossip.peers.values().filter(agrees).count(),
             opposing: largest_group(|_| true),
             proven_opposing: largest_group(|vote| vote.is_proven),
         }
