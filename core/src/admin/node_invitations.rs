@@ -5,7 +5,7 @@ use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use super::Invitation;
 use super::members::{Join, invitation_id};
 use crate::compact::CompactSort;
-use crate::config::INVITATION_TTL;
+use crate::config::{INVITATION_TTL, MAX_CLOCK_CORRECTION};
 use crate::crdt::NodeId;
 use crate::crypto::Crypto;
 use crate::mutants::mutate;
@@ -108,6 +108,10 @@ impl Decision for RevokeNodeInvitation {
         };
         if stored.is_revoked {
             return Ok(((), Vec::new()));
+        }
+        // The entry is about to be purged for good. If the clock is wrong, a peer would then restore it unrevoked.
+        if stored.expiry.after(MAX_CLOCK_CORRECTION) < on.now.wall {
+            return Err(unknown().into());
         }
         if let Some(node) = state.roster.invited_node(entry.id) {
             let name = state.nodes.get(&node).map_or_else(|| node.to_string(), |record| record.name.to_string());
