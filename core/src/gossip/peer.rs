@@ -59,7 +59,7 @@ pub struct Peer {
     pub(super) reachability: Reachability,
     /// The number of the peer's frames that were accepted and whose replies still wait for the disk.
     pub(super) pending_replies: u32,
-    /// True if the peer has held the same expiring entries as this replica at some time since this incarnation of ours began.
+    /// True if the peer's current incarnation has had the same expiring entries as this replica since our start.
     pub(super) has_matched_entries: bool,
     /// Deltas up to this number may be older than this node's wait, so their vectors cannot show that it has caught up.
     pub(super) old_delta_number: Option<u64>,
@@ -405,6 +405,8 @@ impl Peer {
     pub(super) fn begin_incarnation(&mut self, incarnation: Incarnation) {
         self.incarnation = Some(incarnation);
         self.reachability.failures_despite_contact = 0;
+        // An earlier match of the entries must not combine with the vector of a database that was lost since.
+        self.has_matched_entries = false;
         // A restarted peer may have lost data, for example by restoring a backup, so its earlier acknowledgements no
         // longer count.
         perform!(FormerIncarnationAcknowledges, {
