@@ -77,7 +77,7 @@ fn a_failure_states_its_invariant_and_counts_the_faults() {
 
 #[test]
 fn a_passing_run_names_its_kind_and_the_invariants_of_its_mode() {
-    let report = replay(&["9"]);
+    let report = replay(&["39"]);
     assert!(report.contains("Kind of plan: a few operations race"), "{report}");
     assert!(report.contains("\n  credentials ") && !report.contains("\n  readiness "), "{report}");
     assert!(report.lines().last().is_some_and(|line| line.starts_with("PASS")), "{report}");
