@@ -57,6 +57,46 @@ fn sign_out_stays_local_but_revocation_is_replicated() {
 }
 
 #[test]
+fn passkey_is_recorded_only_for_the_cell_that_lists_it() {
+    let mut cluster = cluster_with_eva();
+    let view = cluster.nodes[0].view.clone();
+    let passkey = Passkey {
+        owner: "eva".into(),
+        sub: view.user("eva").unwrap().sub,
+        credential: vec![1; 16],
+        key: view.token_keys.values().next().unwrap().published.public.clone(),
+        name: "Phone".into(),
+        added: Wall(0),
+        is_synced: false,
+        resets: None,
+        rp_id: None,
+        transports: None,
+    };
+    let (lookup, listing) = (Passkey::lookup_id(&passkey.credential), Passkey::id("eva", &passkey.credential));
+    for (id, expected) in [(lookup, json!([])), (listing, json!(["Phone"]))] {
+        let entry = entries_of(&mut cluster, Write(vec![put(&id, &passkey)])).remove(0);
+        let names = entry.changes.into_iter().filter(|change| change.field == "passkey").map(|change| change.new);
+        assert_eq!(Json::from_iter(names), expected);
+    }
+}
+
+#[test]
+fn peer_records_a_deletion_but_not_the_purge_of_its_marker() {
+    let mut cluster = Cluster::with_nodes(2);
+    cluster.ask(0, Write(vec![put("crew", &Group::default())]));
+    cluster.run_ms(2_000);
+    cluster.ask(0, DeleteGroup { name: "crew".into() }).expect("the group exists");
+    for (span_ms, has_marker) in [(2_000, true), (3_800_000, false)] {
+        cluster.run_ms(span_ms);
+        let cell = cluster.nodes[1].view.cells.get(&CellId::of::<Group>("crew"));
+        assert_eq!(cell.is_some_and(|cell| cell.is_live()), has_marker);
+        let rows = cluster.nodes.iter().flat_map(|node| &node.disk).filter(|(key, _)| key.0 == Table::Audit);
+        let entries = rows.map(|(_, row)| serde_json::from_slice::<AuditEntry>(row).expect("an audit entry"));
+        assert_eq!(entries.filter(|entry| entry.action == "removed" && entry.subject == "groups/crew").count(), 1);
+    }
+}
+
+#[test]
 fn large_change_is_split_and_names_each_user_beside_their_change() {
     let mut cluster = Cluster::with_nodes(1);
     let members = (0..2000).map(|n| put(&Membership::id(&format!("user{n}"), "crew"), &Membership::default()));

@@ -14,6 +14,7 @@ use symbolon_core::state::{Exposure, ObjectKind, SectionName, SettingValue, Toke
 use symbolon_core::testkit::{ADMINS, USER};
 
 use crate::common::cluster::Cluster;
+use crate::login_app_passwords;
 
 const PASSWORD: &str = "quiet maple harbor lantern";
 
@@ -147,6 +148,23 @@ fn mapping_removes_a_help_desk_password_and_its_sessions_even_after_a_partition(
         assert!(is_admin(&cluster) && cluster.nodes[0].view.credential("eva").is_none());
         assert!(cluster.ask(0, OpenSession { cookie: own.cookie }).is_ok());
         assert!(cluster.ask(0, OpenSession { cookie: taken.cookie }).is_err());
+    }
+}
+
+#[test]
+fn mapping_revokes_app_passwords_only_together_with_an_exposed_password() {
+    for (maker, is_exposed) in [(hal(), true), (Actor::Operator, false)] {
+        let mut cluster = cluster();
+        login_app_passwords::add_ldap_app(&mut cluster, "mail");
+        let session = reset_password(&mut cluster, maker, None).session;
+        let created = cluster.ask(0, login_app_passwords::request(&session, "phone")).expect("a valid request");
+        let is_accepted = |cluster: &Cluster| {
+            cluster.nodes[0].view.check_app_password("mail", "eva", &created.password, cluster.now(0).wall).is_ok()
+        };
+        assert!(is_accepted(&cluster));
+        sign_in_upstream(&mut cluster, 0, "eva", "it");
+        assert!(is_admin(&cluster));
+        assert_eq!(is_accepted(&cluster), !is_exposed);
     }
 }
 

@@ -139,6 +139,16 @@ fn membership_with_two_grantors_ends_with_the_last_mapping() {
 }
 
 #[test]
+fn sign_in_without_the_providers_group_keeps_only_what_the_source_grants() {
+    let mut f = Fixture::new(1);
+    f.map(provider(), &["ops = admins", "ops = staff"]);
+    f.map(source(), &["IT = admins"]);
+    assert!(f.sign_in(0, &["ops"]) && f.view().is_member("eva", "staff"));
+    assert!(f.sign_in(0, &[]), "the source still grants the role");
+    assert!(!f.view().is_member("eva", "staff"));
+}
+
+#[test]
 fn removal_by_hand_lasts_until_the_grantor_or_an_administrator_grants_again() {
     for section in [provider(), source()] {
         let mut f = Fixture::new(1);

@@ -428,6 +428,23 @@ fn merge_never_lifts_the_scope_limit_of_an_mcp_server() {
 }
 
 #[test]
+fn app_whose_merge_is_invalid_stays_readable_as_its_latest_version_without_grants() {
+    let mut cluster = Cluster::with_nodes(3);
+    let id = cluster.create_client(0);
+    // Each node adds one entry, so only the union exceeds the limit of 128.
+    let audience =
+        |added: &[usize]| Vec::from_iter((100..227).chain(added.iter().copied()).map(|it| format!("api{it}")));
+    edit_client(&mut cluster, 0, &id, json!({ "audience": audience(&[]) }));
+    isolate(&mut cluster, true);
+    (0..2).for_each(|node| edit_client(&mut cluster, node, &id, json!({ "audience": audience(&[300 + node]) })));
+    assert!(!view(&cluster, 1).get::<Client>(&id).unwrap().grants.is_empty());
+    isolate(&mut cluster, false);
+    assert!(view(&cluster, 2).conflicts().any(|it| it.is_suspended));
+    let app = view(&cluster, 2).get::<Client>(&id).unwrap();
+    assert_eq!(json!([app.audience, app.grants]), json!([audience(&[301]), []]));
+}
+
+#[test]
 fn resolving_an_unsafe_merge_keeps_the_other_restrictions() {
     let mut cluster = Cluster::with_nodes(3);
     let id = cluster.create_client(0);

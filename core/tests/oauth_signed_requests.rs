@@ -131,6 +131,29 @@ fn each_defect_in_a_signed_request_has_its_own_error() {
 }
 
 #[test]
+fn request_object_algorithm_is_limited_by_the_clients_setting_and_by_fapi2() {
+    for (only, fapi2, algorithm, expected) in [
+        (Some("ES256"), None, "ES256", None),
+        (Some("PS256"), None, "ES256", Some("algorithm is not allowed")),
+        (None, Some(true), "RS256", Some("algorithm is not allowed")),
+        // The client has only an ES256 key, so other allowed algorithms fail at the signature.
+        (None, Some(true), "PS256", Some("not signed with one of the client's keys")),
+        (None, None, "RS256", Some("not signed with one of the client's keys")),
+    ] {
+        let bank =
+            FapiClient::new(|bank| (bank.request_object_signing_alg, bank.fapi2) = (only.map(str::to_owned), fapi2));
+        let request = bank.key.sign(&json!({ "alg": algorithm }), &bank.claims(&json!({})));
+        match (bank.push(&format!("request={request}"), None), expected) {
+            (Ok(_), None) => {}
+            (Err(error), Some(words)) if error.description.contains(words) => {
+                assert_eq!(error.error, "invalid_request_object");
+            }
+            (result, _) => panic!("{only:?}, {fapi2:?}, {algorithm}: {result:?}"),
+        }
+    }
+}
+
+#[test]
 fn a_proof_binds_the_code_of_signed_and_plain_requests_alike() {
     let mut bank = FapiClient::new(|_| {});
     let (own, thief) = (ForeignSigner::new(50), ForeignSigner::new(51));

@@ -221,6 +221,28 @@ fn dpop_targets_are_normalized() {
 }
 
 #[test]
+fn assertion_audience_is_compared_with_endpoints_only_without_fapi2() {
+    let (mut world, key) = (World::new(), ForeignSigner::new(40));
+    for (fapi2, audience, difference) in [
+        (None, "https://id.example/token/", Some("trailing slash")),
+        (None, "https://id.example/other/", None),
+        (Some(true), "https://id.example/token/", None),
+        (Some(true), "https://id.example/", Some("trailing slash")),
+    ] {
+        let bank = Client { jwks: Some(key.jwks()), fapi2, ..client(ClientAuthMethod::PrivateKeyJwt, &["read"]) };
+        world.register("bank", bank);
+        let form = format!(
+            "grant_type=client_credentials&client_assertion={}\
+             &client_assertion_type=urn:ietf:params:oauth:client-assertion-type:jwt-bearer",
+            key.assertion(&world, "bank", json!({ "aud": audience }))
+        );
+        let (code, description) = token(&world, &IssueToken(client_request("", &form))).err().unwrap_or_default();
+        assert_eq!(code, "invalid_client", "{audience}");
+        assert_names_difference(&description, difference, audience);
+    }
+}
+
+#[test]
 fn sector_lists_must_contain_identical_redirect_uris() {
     let mut world = World::new();
     Arc::make_mut(&mut world.view.config).registration = Registration::Open;

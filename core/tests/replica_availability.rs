@@ -3,11 +3,13 @@
 
 use symbolon_core::admin::{AcceptDatabase, OnBehalfOf, PutItem, ResumeWithoutPeers, SetDisabled, SetMembership};
 use symbolon_core::config::{Config, MAX_SHORT_STOP};
+use symbolon_core::fault::Reject;
 use symbolon_core::login::{FirstFactorResult, LogIn, LoginFault, OpenSession, SessionFault};
 use symbolon_core::replica::{Event, Row, Table};
 use symbolon_core::request::{Actor, Unavailable};
-use symbolon_core::state::{Activity, DataKey, EntryId, Scope, StatementKind};
+use symbolon_core::state::{Activity, DataKey, EntryId, EntryValue, Scope, StatementKind};
 use symbolon_core::testkit::{self, PASSWORD, USER};
+use symbolon_core::wire::message::WireEntry;
 use symbolon_core::wire::row::{self, MetaRow};
 
 use crate::common::cluster::{Cluster, Disk, ForceLookup, RevokeAll, config, scope};
@@ -382,4 +384,22 @@ fn availability_mutants_are_caught() {
         expelled_node_exchanges_no_data_with_a_node_that_was_restored_from_before_the_expulsion,
     );
     assert_catches(UnconfirmedNodeWrites, unconfirmed_node_accepts_only_restrictions);
+}
+
+#[test]
+fn restored_member_merges_no_revocation_before_it_has_verified_its_members() {
+    let cluster = &mut three_members().cluster;
+    let backup = cluster.nodes[0].disk.clone();
+    drop_traffic(cluster, 0);
+    restore_on_new_machine(cluster, 0, backup);
+    cluster.run_ms(1_000);
+    let id = EntryId::session([1; 16]);
+    let expiry = cluster.now(1).wall.after(std::time::Duration::from_secs(600));
+    for (receiver, expected) in [(0, Err(Reject::Unavailable)), (2, Ok(()))] {
+        let mut message = cluster.message(1, receiver);
+        message.arrivals = vec![WireEntry { kind: id.kind, id: id.id, expiry, value: EntryValue::default() }];
+        assert_eq!(cluster.send_as(1, receiver, message), expected);
+        cluster.run_ms(10);
+        assert_eq!(cluster.nodes[receiver].view.entries.get(&id).is_some(), expected.is_ok());
+    }
 }

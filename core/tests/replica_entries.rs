@@ -7,7 +7,7 @@ use symbolon_core::config::{CUTOFF_TTL, MAX_ARRIVALS_PER_FRAME, MAX_REDEEMED, MA
 use symbolon_core::crdt::{EPOCH_MS, MAX_ARRIVALS_AT_ONCE};
 use symbolon_core::login::{LogIn, OpenSession};
 use symbolon_core::request::{Change, Context, Outcome, Question, RequiredAcks, WriteConcern, try_from_view};
-use symbolon_core::state::{CutoffSubject, EntryId, EntryValue, GrantId};
+use symbolon_core::state::{CutoffSubject, EntryId, EntryValue, GrantId, Scope};
 use symbolon_core::time::Wall;
 
 use crate::common::cluster::{Cluster, RevokeAll};
@@ -68,6 +68,30 @@ fn revocation_in_a_lost_reply_is_not_reported_as_replicated() {
     cluster.run_ms(2_000);
     let (_, receipt) = cluster.answers.remove(&call).expect("its time is over");
     assert!(!receipt.concern_met && receipt.held_by.is_empty(), "{receipt:?}");
+}
+
+#[test]
+fn change_does_not_overtake_a_revocation_whose_reply_was_lost() {
+    let mut cluster = Cluster::with_nodes(2);
+    cluster.run_ms(5_000);
+    // Pushes are delayed by 5 ms, so the revocation first leaves in the reply to the second node's push.
+    cluster.silent.insert((0, 1));
+    cluster.define_scope(1, "earlier");
+    cluster.run_ms(3);
+    revoke(&mut cluster, 0, 0..1, Duration::from_secs(600));
+    cluster.run_ms(3);
+    assert!(cluster.nodes[0].view.get::<Scope>("earlier").is_some());
+    assert_eq!(entry_counts(&cluster), [1, 0]);
+    cluster.silent.clear();
+    // With latency, the state between two messages is visible.
+    cluster.bandwidth = Some(100);
+    cluster.define_scope(0, "later");
+    let has_arrived = (0..500).any(|_| {
+        cluster.run_ms(1);
+        cluster.nodes[1].view.get::<Scope>("later").is_some()
+    });
+    assert!(has_arrived);
+    assert_eq!(entry_counts(&cluster), [1, 1]);
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use symbolon_core::admin::{AcceptDatabase, ClearClone, CompleteReview, MarkRolledBack};
 use symbolon_core::crdt::Incarnation;
 use symbolon_core::replica::{Fact, Table};
-use symbolon_core::state::{Activity, DataLoss, Scope};
+use symbolon_core::state::{Activity, DataLoss, RecoveryMark, Scope};
 use symbolon_core::testkit;
 use symbolon_core::wire::position::WritePosition;
 use symbolon_core::wire::row::{self, META_KEY, MetaRow};
@@ -95,6 +95,8 @@ fn operator_can_mark_a_running_member_as_rolled_back() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.set_partitioned(0, 1, true);
     assert_eq!(cluster.ask(0, MarkRolledBack), Ok(false));
+    assert_eq!(cluster.nodes[0].view.own_recovery_mark(), Some(RecoveryMark::Restored));
+    assert_eq!(cluster.nodes[1].view.own_recovery_mark(), None);
     cluster.run_ms(30_000);
     assert!(!cluster.nodes[0].view.may(Activity::Validate) && cluster.ask(0, MarkRolledBack).is_err());
     cluster.set_partitioned(0, 1, false);
