@@ -396,6 +396,20 @@ fn concurrent_creations_yield_one_user_and_edits_merge() {
 }
 
 #[test]
+fn many_copies_are_merged_without_a_backlog() {
+    let mut f = Fixture::new(2);
+    let create = |f: &mut Fixture| {
+        for number in 0..40 {
+            let user = json!({ "userName": format!("p{number}-{}", f.node), "externalId": format!("e{number}") });
+            f.create(Users, user).unwrap();
+        }
+    };
+    f.concurrently([&create, &create]);
+    let remaining = |node| (0..40).filter(|number| f.view().user(&format!("p{number}-{node}")).is_some()).count();
+    assert_eq!((remaining(0), remaining(1)), (40, 0));
+}
+
+#[test]
 fn merged_copy_passes_on_its_disabling() {
     for by_source in [true, false] {
         let mut f = Fixture::new(2);

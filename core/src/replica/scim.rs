@@ -12,16 +12,24 @@ use crate::wire::audit::MAX_ENTRIES;
 
 /// The maximum number of users without a role whose mapped memberships one round of maintenance checks.
 const MAX_CHECKED_USERS: usize = 250;
+/// The maximum number of resources whose copies one round of maintenance merges.
+const MAX_MERGED_RESOURCES: usize = 100;
 
 impl Replica {
     pub(super) fn repair_provisioned_users(&mut self) {
-        let state = self.journal.head();
-        let on = Context { state, known: &WorkResults::default(), now: self.clock.now(), crypto: &self.crypto };
         // The rest of a transfer may protect a copy or change its memberships.
         let is_receiving = self.gossip.peers.keys().any(|node| self.awaits_changes_of(*node));
-        let mut changes = if is_receiving { Vec::new() } else { merge_next_copies(&on) };
-        follow_group_mappings(state, &mut changes);
-        self.commit_scim_repair("scim_merge", changes);
+        for _ in 0..MAX_MERGED_RESOURCES {
+            let state = self.journal.head();
+            let on = Context { state, known: &WorkResults::default(), now: self.clock.now(), crypto: &self.crypto };
+            let mut changes = if is_receiving { Vec::new() } else { merge_next_copies(&on) };
+            let is_done = changes.is_empty();
+            follow_group_mappings(state, &mut changes);
+            self.commit_scim_repair("scim_merge", changes);
+            if is_done {
+                break;
+            }
+        }
         let withdrawals = self.check_mapped_memberships();
         self.commit_scim_repair("scim_withdraw", withdrawals);
     }

@@ -8,7 +8,7 @@ use crate::admin::{EditGroup, EditUser, SetDisabled};
 use crate::request::{Change, Context};
 use crate::state::{
     CellId, CollectionValue, Group, Membership, Namespace, OffboardingSchedule, Profile, ScimFact, ScimLookup,
-    ScimRecord, Sub, SubjectOwner, status,
+    ScimMark, ScimRecord, Sub, SubjectOwner, status,
 };
 
 /// The changes that merge the copies of one resource; none if no resource needs that.
@@ -59,8 +59,17 @@ impl<'a> Transaction<'a> {
     fn settle(&mut self, id: &str) -> StepResult {
         let (before, (key, record)) = (self.on.state, self.open(id)?);
         // Groups have no subject, so what remains under a group's name may belong to a later group.
-        let is_deleted = |copy: &&str| self.kind == Namespace::Users && before.get::<Sub>(copy).is_none();
-        let keys = before.scim_marks(ScimFact::Attribute(self.kind, ScimLookup::Id), &record.source, id);
+        let is_user = self.kind == Namespace::Users;
+        let is_deleted = |copy: &&str| is_user && before.get::<Sub>(copy).is_none();
+        let fact = ScimFact::Attribute(self.kind, ScimLookup::Id);
+        let keys = before.scim_marks(fact, &record.source, id);
+        // A status names no subject. Once another person has had the name, it no longer describes the copy.
+        for &copy in &keys {
+            let is_taken = is_user && before.get::<Sub>(copy).is_some();
+            if is_taken && before.scim_record(self.kind, copy).is_none_or(|other| other.id != id) {
+                self.write(vec![Change::remove::<ScimMark>(&fact.id(&record.source, id, copy))]);
+            }
+        }
         for copy in Vec::from_iter(keys.into_iter().filter(is_deleted)) {
             self.inherit_memberships(id, key, copy)?;
             self.inherit_offboarding(id, key, copy)?;
