@@ -348,6 +348,8 @@ impl Gossip {
         let needs_round = |peer: &Peer| {
             quiet(peer)
                 || peer.is_confirmation_due
+                // Only a reply can show that an idle peer's backlog has ended.
+                || peer.has_more_arrivals()
                 || !peer.has_contact_since_doubt()
                 || peer.is_behind_one_way_link()
         };
