@@ -250,6 +250,7 @@ fn rows_match_golden_files() {
         has_restored_members: true,
         write_sequence: 9,
         is_cloned: true,
+        announced: vec![(replica(2), 10)],
         ..meta
     };
     assert_eq!(row::read_meta(&row::encode_meta(&meta)), Ok(meta));

@@ -99,11 +99,6 @@ impl Peer {
         self.has_recent_contact(view, now) && !self.has_sent_all(view)
     }
 
-    /// Returns true if the peer has announced changes that this view lacks, and has long been unreachable.
-    pub(crate) fn has_unreachable_changes(&self, view: &View, now: Tick) -> bool {
-        !self.is_reachable() && !self.has_recent_contact(view, now) && self.is_ahead(view)
-    }
-
     /// Records how long a round took to fail.
     pub(super) fn record_failure_duration(&mut self, waited: Duration, now: Tick) {
         let reach = &mut self.reachability;

@@ -116,6 +116,7 @@ impl Replica {
             members: LocalMembership::new(incarnation, statements),
             recovery,
             absence: Downtime::at_boot(meta.active_at, now.tick),
+            announced_at_boot: meta.announced.clone(),
             upkeep: MaintenanceSchedule::new(now.tick),
             crypto,
             keys,

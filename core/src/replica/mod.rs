@@ -3,6 +3,7 @@
 //! The replica performs no IO. It returns effects, and their results come back as events. A change is pending until the disk
 //! has it. The published view, every answer and every frame contain durable state only.
 
+mod announced;
 mod arbiter;
 mod audit;
 mod boot;
@@ -59,6 +60,7 @@ pub use readiness::condition_message;
 pub use recovered::{DecodedRow, RecoveredRows, StoreCheck, StoreVerifier};
 pub use roster::{ClusterKeyError, resolve_cluster_key};
 
+use crate::crdt::ReplicaId;
 use crate::crypto::Crypto;
 use crate::gossip::Gossip;
 use crate::state::View;
@@ -93,6 +95,8 @@ pub struct Replica {
     /// The `unconfirmed` mark, and the import of the users file.
     recovery: RecoveryState,
     absence: Downtime,
+    /// The changes that peers had announced to the previous process, but not sent.
+    announced_at_boot: Vec<(ReplicaId, u64)>,
     /// The schedule of maintenance.
     upkeep: MaintenanceSchedule,
     /// The effects of this event so far.

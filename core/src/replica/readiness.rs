@@ -264,6 +264,9 @@ impl Replica {
         if !self.upkeep.update_health_flags(&flags) {
             return; // The obstacles to serving are unchanged, and so are their descriptions.
         }
+        if !flags.peers_with_lost_changes.is_empty() {
+            self.journal.mark_meta_dirty();
+        }
         let reasons = flags.not_ready_reasons(self.journal.failure().map_or("", |reason| &**reason));
         let readiness = Readiness { reasons, apart: flags.isolation_reason(), alarms: flags.alarms() };
         let Some(former) = self.journal.set_readiness(&readiness, self.clock.now()) else { return };
@@ -277,8 +280,7 @@ impl Replica {
     }
 
     fn health_flags(&self, data: DataFlags) -> HealthFlags {
-        let (view, now) = (self.journal.durable(), self.clock.tick());
-        let undelivered = self.gossip.peers.values().filter(|peer| peer.has_unreachable_changes(view, now));
+        let view = self.journal.durable();
         HealthFlags {
             store_failed: self.journal.has_failed(),
             starting: self.journal.view_number() == 0,
@@ -308,7 +310,7 @@ impl Replica {
             outdated_peers: self.peer_names(self.journal.head().outdated_peers().map(|record| record.node)),
             without_offboarding: data.without_offboarding,
             awaited_peers: self.peer_names(self.peers_pending_verification()),
-            peers_with_lost_changes: self.peer_names(undelivered.map(|peer| peer.node)),
+            peers_with_lost_changes: self.peer_names(self.peers_with_lost_changes()),
         }
     }
 

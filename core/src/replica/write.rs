@@ -105,6 +105,7 @@ impl Replica {
             is_clock_unverified: self.clock.is_unverified(&self.gossip),
             has_restored_members: self.recovery.is_verifying_members(),
             is_cloned: self.recovery.is_cloned(),
+            announced: self.announced_changes(),
             ..MetaRow::default()
         };
         let draft = match self.journal.finish_batch(local) {

@@ -6,8 +6,8 @@ use minicbor::Decoder;
 use super::cell::{ReplicaTable, read_cell, read_replica, read_seq, write_cell, write_replica};
 use super::record;
 use crate::codec::{
-    WireFault, decode_with, encode_into, encode_with, expect_array_len, read_byte_array, read_fields, read_list,
-    read_text,
+    EncodeResult, VecEncoder, WireFault, decode_with, encode_into, encode_with, expect_array_len, read_byte_array,
+    read_fields, read_list, read_text,
 };
 use crate::config::MAX_ADDRESS_BYTES;
 use crate::crdt::{Cell, Digest, Hlc, Incarnation, NodeId, ReplicaId};
@@ -49,6 +49,8 @@ pub struct MetaRow {
     pub write_sequence: u64,
     /// True from the detection of another process with this node's identity until the operator clears the conflict.
     pub is_cloned: bool,
+    /// The last change of each author that unreachable peers have announced, and that this node lacks.
+    pub announced: Vec<(ReplicaId, u64)>,
 }
 
 /// The key of the meta row.
@@ -246,22 +248,30 @@ pub fn encode_meta(meta: &MetaRow) -> Vec<u8> {
     let flags = [(8, meta.is_clock_unverified), (9, meta.has_restored_members), (11, meta.is_cloned)];
     let flags = || flags.into_iter().filter(|(_, is_set)| *is_set);
     let sequence = Some(meta.write_sequence).filter(|sequence| *sequence > 0);
+    let announced = Some(&meta.announced).filter(|announced| !announced.is_empty());
+    let optional = times().count() + sequence.iter().count() + flags().count() + announced.iter().count();
     encode_with(|e| {
-        e.array(2)?.u32(VERSION)?.map(5 + (times().count() + sequence.iter().count() + flags().count()) as u64)?;
+        e.array(2)?.u32(VERSION)?.map(5 + optional as u64)?;
         e.u8(0)?.u64(incarnation.0)?;
         e.u8(1)?.u64(clock.0)?;
-        e.u8(2)?.array(floor.len() as u64)?;
-        for (replica, seq) in floor {
-            e.array(2)?;
-            write_replica(e, *replica)?;
-            e.u64(*seq)?;
-        }
+        write_vector(e.u8(2)?, floor)?;
         e.u8(3)?.bytes(&digest.0)?;
         e.u8(4)?.u64(purge_mark.0)?;
         times().try_for_each(|(key, time)| e.u8(key)?.u64(time.0)?.ok())?;
         sequence.into_iter().try_for_each(|sequence| e.u8(10)?.u64(sequence)?.ok())?;
-        flags().try_for_each(|(key, is_set)| e.u8(key)?.bool(is_set)?.ok())
+        flags().try_for_each(|(key, is_set)| e.u8(key)?.bool(is_set)?.ok())?;
+        announced.into_iter().try_for_each(|announced| write_vector(e.u8(12)?, announced))
     })
+}
+
+fn write_vector(e: &mut VecEncoder<'_>, entries: &[(ReplicaId, u64)]) -> EncodeResult {
+    e.array(entries.len() as u64)?;
+    for (replica, seq) in entries {
+        e.array(2)?;
+        write_replica(e, *replica)?;
+        e.u64(*seq)?;
+    }
+    Ok(())
 }
 
 /// Reads [`encode_meta`].
@@ -285,6 +295,7 @@ pub fn read_meta(bytes: &[u8]) -> Result<MetaRow, WireFault> {
                 9 => meta.has_restored_members = d.bool()?,
                 10 => meta.write_sequence = d.u64()?,
                 11 => meta.is_cloned = d.bool()?,
+                12 => meta.announced = read_list(d, usize::MAX, read_floor_entry)?,
                 _ => return Ok(false),
             }
             Ok(true)
