@@ -244,7 +244,8 @@ impl Peer {
             .sent_vectors
             .iter()
             .find(|(sent_number, _)| *sent_number == self.known.acked_vector_number && *sent_number <= number);
-        match base {
+        // After a failed round, the peer may have restarted and forgotten the base.
+        match base.filter(|_| self.is_reachable()) {
             Some((base, known)) => (*base, vector.changes_since(known)),
             // Base 0 stands for the empty vector, so the peer can decode this without any shared state.
             None => (0, vector.iter().collect()),

@@ -67,8 +67,8 @@ pub struct Peer {
     pub(super) confirmed_at: Option<Tick>,
     /// Like `confirmed_at`, but also set by a peer that waits after a long absence.
     pub(super) has_synchronized: bool,
-    /// True if the peer waited after a long absence when it sent its last message.
-    pub(super) is_absent: bool,
+    /// True if the peer has sent a message during this replica's catch-up while it was unconfirmed or long absent.
+    pub(crate) was_stale: bool,
     /// True if this replica waits for a confirmation that the peer could give, but its last message did not.
     pub(super) is_confirmation_due: bool,
     /// True if that confirmation would clear this node's `unconfirmed` mark.
@@ -171,7 +171,7 @@ impl Peer {
             confirmed_at: None,
             has_synchronized: false,
             old_delta_number: None,
-            is_absent: false,
+            was_stale: false,
             is_confirmation_due: false,
             can_confirm_database: false,
         }
@@ -215,7 +215,7 @@ impl Peer {
     /// Forgets that the peer held the same expiring entries. Needed when entries were purged too early, because the peer may still
     /// hold them.
     pub fn forget_agreement(&mut self) {
-        (self.has_matched_entries, self.old_delta_number) = (false, Some(u64::MAX));
+        (self.has_matched_entries, self.was_stale, self.old_delta_number) = (false, false, Some(u64::MAX));
         (self.confirmed_at, self.has_synchronized, self.urgent) = (None, false, true);
     }
 
@@ -223,11 +223,6 @@ impl Peer {
     /// marked as unconfirmed.
     pub(crate) fn has_synchronized(&self) -> bool {
         self.has_synchronized
-    }
-
-    /// Returns true if the peer waits after a long absence.
-    pub(crate) fn waits_after_absence(&self) -> bool {
-        self.is_absent
     }
 
     /// The purge mark in the peer's last message.

@@ -87,7 +87,6 @@ impl Peer {
             self.begin_incarnation(incarnation);
         }
         self.record_contact(now);
-        self.is_absent = message.is_absent;
         self.last_exchange = Some(now);
         // The message reports the peer's actual vector, which replaces our assumption about it.
         self.known.presumed_vector = None;
@@ -172,13 +171,17 @@ impl Peer {
         {
             self.known.audit_stored = self.known.audit_stored.max(number);
         }
+        self.was_stale |= comparison.is_absent
+            || (view.recovery_mark_of(self.node).is_some() && view.supports(Capability::RECOVERY_MARK));
         let had_agreed = self.has_matched_entries;
         let has_entries = enforce(Mutant::ConfirmedWithoutRevocations, self.compare_expiring(local, comparison));
         // A vector from before this wait cannot show that this node has caught up.
         // The peer may have been repeating its first delta since long before, but computes any other one later.
         let is_old_delta = comparison.has_part && self.old_delta_number.is_some_and(|old| comparison.number <= old);
         self.old_delta_number = is_old_delta.then_some(comparison.number);
-        self.has_matched_entries &= had_agreed || !(comparison.is_outdated || is_old_delta);
+        // Neither can a message without a readable vector, which hides the cells that this node lacks.
+        let has_current_vector = comparison.root.is_some() && !comparison.is_outdated && !is_old_delta;
+        self.has_matched_entries &= had_agreed || has_current_vector;
         // Equal record digests prove that the peer's record in our view is the one it had when it sent this message.
         let has_records = comparison.records == local.record_digest;
         let has_cells = comparison.root.as_ref().is_some_and(|(vector, _)| view.cells.vector().covers(vector));

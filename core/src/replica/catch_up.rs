@@ -24,8 +24,8 @@ impl Replica {
             return;
         }
         let (view, is_supported) = (self.journal.durable(), self.supports_recovery());
-        let is_stale =
-            |peer: &Peer| (is_supported && view.recovery_mark_of(peer.node).is_some()) || peer.waits_after_absence();
+        // A peer that has recovered has more data than when it agreed, so it is a source only through a confirmation.
+        let is_stale = |peer: &Peer| peer.was_stale || (is_supported && view.recovery_mark_of(peer.node).is_some());
         let agrees = |peer: &Peer| (peer.has_agreed() || peer.has_synchronized()) && !peer.is_ahead(view);
         let is_source = |peer: &Peer| match self.recovery.awaiting_confirmation_since() {
             Some(_) if is_supported => false,
@@ -42,7 +42,7 @@ impl Replica {
         // The peers that did not know a presenter are as outdated as this node.
         let is_pending =
             |peer: &Peer| self.presentations.is_pinned_presenter(peer.node) && !agrees(peer) && !is_exhausted(peer);
-        if peers().any(is_pending) {
+        if peers().any(is_pending) || self.is_removing_peer() {
             return;
         }
         if peers().any(is_source) || (peers().all(is_exhausted) && !self.awaits_initial_sync()) {
@@ -51,6 +51,11 @@ impl Replica {
             self.advance_recovery();
             self.update_readiness();
         }
+    }
+
+    /// Returns true while the removal of a peer is not durable. A crash would undo it, so it cannot end a wait yet.
+    fn is_removing_peer(&self) -> bool {
+        self.journal.durable().pinned.keys().any(|node| !self.journal.head().pinned.contains_key(node))
     }
 
     /// Returns true if this node was invited into a cluster, and has none of its data yet.
@@ -67,7 +72,7 @@ impl Replica {
         let limit = self.journal.head().config.gossip.max_absence;
         let is_long = self.absence.duration(self.clock.now()).is_some_and(|length| length > limit);
         // A single node cannot have missed any changes.
-        trigger(Mutant::AbsenceIgnored, is_long && !self.gossip.peers.is_empty())
+        trigger(Mutant::AbsenceIgnored, is_long && (!self.gossip.peers.is_empty() || self.is_removing_peer()))
     }
 
     /// Ends the absence once peers have brought this node up to date.
@@ -75,11 +80,13 @@ impl Replica {
         let (view, now) = (self.journal.durable(), self.clock.tick());
         // The other peers may have been absent too, and the one that is still sending may have their revocations.
         let is_sending = |peer: &Peer| {
-            peer.has_pending_changes(view, now) && !peer.has_synchronized() && !peer.is_behind_one_way_link()
+            // A peer that was itself absent when it synchronized may have caught up since.
+            let has_confirmed = peer.has_confirmed(self.clock.started_at());
+            peer.has_pending_changes(view, now) && !has_confirmed && !peer.is_behind_one_way_link()
         };
         let must_wait = self.is_stale_after_downtime() && self.gossip.peers.values().any(is_sending);
         let has_caught_up = !must_wait && Downtime::has_caught_up(&self.gossip);
-        if !self.clock.is_doubtful() && !self.is_recovering() && has_caught_up {
+        if !self.clock.is_doubtful() && !self.is_recovering() && has_caught_up && !self.is_removing_peer() {
             self.end_downtime();
         }
     }

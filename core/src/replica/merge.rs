@@ -52,9 +52,11 @@ impl Replica {
 
     /// Stores received records that have passed the checks.
     pub(super) fn merge_records(&mut self, from: NodeId, records: Vec<Arc<NodeRecord>>) {
-        let before = self.journal.head().nodes.clone();
+        let (before, supports_recovery) = (self.journal.head().nodes.clone(), self.supports_recovery());
         for record in records {
             if let Some(peer) = self.gossip.peers.get_mut(&from) {
+                // A later record without the mark may have overtaken this message.
+                peer.was_stale |= supports_recovery && record.node == from && record.unconfirmed.is_some();
                 // The sender evidently has this record, so it need not be sent back.
                 peer.assume_records_delivered([(record.node, record.version)]);
             }
