@@ -337,6 +337,18 @@ fn revoked_node_invitation_is_refused_on_every_member_and_is_no_statement_for_ol
 }
 
 #[test]
+fn node_invitation_of_an_unreachable_inviter_is_not_reported_as_unknown() {
+    let mut world = World::of(2);
+    world.cluster.set_partitioned(0, 1, true);
+    let id = world.invite(0).expect("a member invites").id(&world.cluster.nodes[0].crypto);
+    world.cluster.run_ms(120_000);
+    assert!(world.cluster.try_ask(1, RevokeNodeInvitation { id: id.clone() }).is_err());
+    world.cluster.set_partitioned(0, 1, false);
+    world.cluster.run_ms(120_000);
+    assert!(matches!(world.cluster.try_ask(1, RevokeNodeInvitation { id }), Ok(Ok(()))));
+}
+
+#[test]
 fn node_that_joins_concurrently_with_a_revocation_stays_a_member_and_is_listed() {
     let mut world = World::of(2);
     let (invitation, newcomer) = (world.invite(0).expect("a member invites"), world.add_unjoined());

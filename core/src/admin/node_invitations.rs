@@ -11,7 +11,8 @@ use crate::crypto::Crypto;
 use crate::mutants::mutate;
 use crate::request::{Actor, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation};
 use crate::state::{
-    DataKey, EntryId, EntryKind, InvitationStatus, NodeInvitation, NodeInviter, Statement, View, WriteKind,
+    DataKey, EntryId, EntryKind, InvitationStatus, MissingData, NodeInvitation, NodeInviter, Statement, View,
+    WriteKind,
 };
 use crate::time::Wall;
 
@@ -103,8 +104,9 @@ impl Decision for RevokeNodeInvitation {
         let name = HEXLOWER_PERMISSIVE.decode(self.id.as_bytes()).ok().and_then(|bytes| bytes.try_into().ok());
         let entry = EntryId::new(EntryKind::INVITATION, name.ok_or_else(unknown)?);
         let Some(stored) = state.node_invitation(entry.id) else {
-            // The invitation may have been created on another node a moment ago.
-            return Err(EarlyExit::Missing(state.newer_lookup(DataKey::Entry(entry)), unknown()));
+            // It may be usable on an unreachable inviter, so every peer must respond before it counts as unknown.
+            let missing = MissingData { of_all: true, ..state.newer_lookup(DataKey::Entry(entry)) };
+            return Err(EarlyExit::Missing(missing, unknown()));
         };
         if stored.is_revoked {
             return Ok(((), Vec::new()));
