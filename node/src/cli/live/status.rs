@@ -237,12 +237,15 @@ async fn fetch_status(
         let answer = if is_asked { fetch_statistics(&one.address).await } else { None };
         let other = answer.as_ref().map(|answer| answer.node_id.clone()).filter(|id| *id != one.node_id);
         let mut lag = peer.map(|peer| peer.lag_ops).filter(|_| !one.is_self);
-        if let Some(answer) = answer.as_ref().filter(|_| other.is_none() && lag.is_some_and(|lag| lag > 0))
-            && node.get::<Statistics>(STATISTICS_PATH).await.is_ok_and(|ours| ours.digest == answer.digest)
+        // A peer that the node cannot reach may have written changes since its last message.
+        let has_failed = peer.is_some_and(|peer| peer.counters.get("failures").is_some_and(|count| count != 0));
+        let mut is_behind = lag.is_some_and(|lag| lag > 0);
+        if let Some(answer) = answer.as_ref().filter(|_| other.is_none() && (is_behind || has_failed))
+            && let Ok(ours) = node.get::<Statistics>(STATISTICS_PATH).await
         {
-            lag = Some(0); // The peer has caught up since its last message.
+            is_behind = ours.digest != answer.digest;
+            lag = lag.map(|lag| if is_behind { lag } else { 0 });
         }
-        let is_behind = lag.is_some_and(|lag| lag > 0);
         let mut report = match (&one.ready, former, &other) {
             (Some(ready), Some(former), _) => {
                 ReadinessSummary { health: former.health, ..summarize_readiness(ready, false) }
