@@ -3,7 +3,8 @@
 
 use std::sync::{Arc, OnceLock};
 
-use symbolon_core::state::View;
+use symbolon_core::state::{UsersFileMarker, View};
+use symbolon_core::testkit::USER;
 
 use super::{SimulatedCluster, node_snapshot, phases};
 use crate::checks::describe_differences;
@@ -119,6 +120,12 @@ pub(super) fn check_views(cluster: &dyn SimulatedCluster, expect: &Expect, nodes
         let parts = parts.unwrap_or_else(|| "signing keys".into());
         let (one, other) = (&names[nodes[at]], &names[nodes[at + 1]]);
         return Err(describe_divergence(&format!("{one} and {other} differ in {parts}")));
+    }
+    // New nodes import the users file only after synchronizing, so their states can be equal before that.
+    let awaits_import =
+        |view: &Arc<View>| view.own_recovery_mark().is_none() && view.get::<UsersFileMarker>(USER).is_none();
+    if expect.converged == Some(true) && views.len() > 1 && views.iter().all(awaits_import) {
+        return Err(describe_divergence("none has imported the users file"));
     }
     Ok(())
 }
