@@ -86,7 +86,8 @@ pub(super) fn await_clear_reports(cluster: &mut dyn SimulatedCluster, first: usi
     let mut watch_ms =
         if cluster.run().chance.at(WATCH_RNG_KEY).permille(WATCH_PERMILLE) { ALARM_TIMEOUT_MS } else { 0 };
     while let Some(nodes) = read_reports(cluster) {
-        let problem = nodes.into_iter().find_map(|it| Some((it, workload.find_false_alarm(it, cluster.now(it))?)));
+        let find = |node: &usize| Some((*node, workload.find_false_alarm(*node, cluster.now(*node), nodes.len())?));
+        let problem = nodes.iter().find_map(find);
         let wait_ms = match problem {
             Some((node, what)) if cluster.at_ms() >= deadline_ms => return fail(cluster, node, what),
             Some(_) => POLL_MS,

@@ -3,7 +3,8 @@
 //!
 //! While an app keeps an account or a membership that it should have lost, no node reports the app as `in_sync` or the
 //! account as `deactivated`, and every node raises the alarm. A removal that is reported as unverified is exempt only
-//! if the app really refuses reads. A healthy app has no pending removal and causes no alarm.
+//! if the app really refuses reads. A healthy app has no pending removal, and causes no alarm if a majority of the
+//! members can compare it.
 
 use serde_json::Value;
 use symbolon_core::state::{Profile, ProvisioningTarget};
@@ -126,7 +127,8 @@ impl Workload {
     }
 
     /// What a node's latest report wrongly shows as unconfirmed, given that all apps are healthy and up to date.
-    pub(crate) fn find_false_alarm(&self, node: usize, now: Now) -> Option<String> {
+    /// `senders` is the number of ready members whose release supports provisioning.
+    pub(crate) fn find_false_alarm(&self, node: usize, now: Now, senders: usize) -> Option<String> {
         let model = self.model();
         let (report, view) = (model.integrations.reports.get(&node)?, model.view(node));
         let is_running = |it: ProvisioningTarget| !it.is_paused && model.expected_access(&it, node, now).is_some();
@@ -137,6 +139,8 @@ impl Workload {
         let pending = items(&report.provisioning["apps"]).find(is_pending).map(|app| {
             format!("{} is healthy, but a removal stays pending: {}", host_of(text(&app["url"])), app["items"])
         });
-        pending.or_else(|| report.has_alarm().then(|| format!("all apps are healthy, but the node raises {ALARM}")))
+        // Removals count as unconfirmed until an app's first comparison, which requires a majority.
+        let is_false = report.has_alarm() && 2 * senders > view.pinned.len() + 1;
+        pending.or_else(|| is_false.then(|| format!("all apps are healthy, but the node raises {ALARM}")))
     }
 }
