@@ -345,10 +345,9 @@ impl Model {
             let now = Wall(self.conditions.calendar_ms(at_ms));
             expiry < now && self.nodes.iter().flat_map(|it| &it.view).all(|it| it.entries.expiry(id) < Some(now))
         };
-        // After 30 days, a member may have retired a key that a disconnected peer had continued to use.
-        let may_retire = self.nodes.len() > 1
-            && self.conditions.calendar_ms(at_ms).max(view.read.wall.0)
-                > self.conditions.calendar_ms(0) + CUTOFF_TTL_MS;
+        // After 30 days, a rotated key is dropped, and so is one that a disconnected peer had continued to use.
+        let may_retire =
+            self.conditions.calendar_ms(at_ms).max(view.read.wall.0) > self.conditions.calendar_ms(0) + CUTOFF_TTL_MS;
         // Otherwise a wrapping key must not disappear, but a signing key can before its withdrawal arrives.
         let can_decrypt =
             has_keys[event] && !may_retire || sent.encryption_keys.iter().all(|id| view.wrapping.get(*id).is_some());
