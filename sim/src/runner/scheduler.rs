@@ -7,6 +7,7 @@ use symbolon_core::state::View;
 use symbolon_engine::report::skipped;
 
 use super::expectations::{self, HttpSample};
+use super::operations::plain_reason;
 use super::{SimulatedCluster, conditions, steps, targets};
 use crate::checks::Failure;
 use crate::history::HistoryEvent;
@@ -371,6 +372,7 @@ fn handle_ineffective_step(cluster: &mut dyn SimulatedCluster, why: &str) {
     let line = entry.map_or(0, |entry| entry.line);
     match entry.map(|entry| &entry.what) {
         Some(PlanItem::Step(Step { because: Some(text), .. })) if !text.split('|').any(|text| why.contains(text)) => {
+            let why = if why.contains("<!doctype html>") { plain_reason(why) } else { why.to_owned() };
             record_failure(cluster, line, "step", format!("expected a rejection with `{text}`, but got: {why}"))
         }
         Some(PlanItem::Step(Step { refused: true, .. })) => cluster.run_mut().script.refusal = Some(why.to_owned()),
