@@ -12,7 +12,7 @@
 //! The guarantees let a running node validate after a pause, after a jump of its clock, and while changes that a peer
 //! has announced are in transit, so those begin no wait.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use anyhow::{Result, bail};
@@ -31,6 +31,8 @@ use crate::runner::RunState;
 const HANDLING_MS: u64 = 50;
 /// States are kept for longer than any caller waits for a response.
 const RETENTION_MS: u64 = 20_000;
+/// The number of frames that are kept for each node. The refusal of an older request is not counted as a vote.
+const MAX_SENT_FRAMES: usize = 64;
 
 /// A reply that has arrived at the node that sent the request.
 pub(crate) struct DeliveredReply<'a> {
@@ -111,6 +113,8 @@ pub(super) struct CatchUp {
     /// When each peer last completed a round of this process.
     replied_ms: BTreeMap<usize, u64>,
     votes: BTreeMap<usize, ClockVote>,
+    /// The latest frames, with the time at which each was sent.
+    sent: VecDeque<(u64, Arc<[u8]>)>,
     /// An operator's `--accept-clock` discards the votes that arrive until this time.
     ignores_votes_until_ms: u64,
 }
@@ -129,6 +133,10 @@ impl ServingCheck {
                 state.wait = Some(Wait { cause: WaitCause::Start, since_ms: at_ms, before: Arc::clone(view) });
             }
             Observation::Ended => state.wait = None,
+            Observation::Sent(frame) => {
+                state.sent.truncate(MAX_SENT_FRAMES - 1);
+                return state.sent.push_front((at_ms, Arc::from(*frame)));
+            }
             Observation::Recovery(RecoveryStep::AcceptingClock) => {
                 return state.ignores_votes_until_ms = at_ms + DETECTION_DELAY_MS;
             }
@@ -169,11 +177,19 @@ impl RunState {
         let gossip = self.plan.gossip.config();
         let is_awaited = at_ms + HANDLING_MS < requested_ms + gossip.round_timeout.as_millis() as u64
             && state.booted.as_ref().is_some_and(|(booted_ms, _)| *booted_ms <= requested_ms);
-        let packet = serving.decoder.get_or_insert_with(decoder).open(peer, node, frame);
+        let decoder = &*serving.decoder.get_or_insert_with(decoder);
+        let packet = decoder.open(peer, node, frame);
         let Some(packet) = packet.filter(|packet| is_awaited && packet.purpose == Purpose::SyncReply) else { return };
         let (offset_ms, drift_ms) = (packet.sent.0 as i64 - wall.0 as i64, gossip.max_clock_drift.as_millis() as u64);
         state.votes.remove(&peer);
-        if offset_ms.unsigned_abs() > 2 * drift_ms && requested_ms > state.ignores_votes_until_ms {
+        // Refusals of key requests, code claims and presentations have the same purpose, but only rounds carry votes.
+        let answers_round = || {
+            let Ok(Body::Refusal(refusal)) = message::decode(&packet.body) else { return true };
+            let frames = state.sent.iter().filter(|(sent_ms, _)| *sent_ms == requested_ms);
+            let mut requests = frames.filter_map(|(_, request)| decoder.open(node, peer, request));
+            requests.any(|request| request.purpose == Purpose::Sync && request.nonce == refusal.answers)
+        };
+        if offset_ms.unsigned_abs() > 2 * drift_ms && requested_ms > state.ignores_votes_until_ms && answers_round() {
             state.votes.insert(peer, ClockVote { requested_ms, at_ms, offset_ms });
         } else if offset_ms.unsigned_abs() < drift_ms / 2
             && matches!(message::decode(&packet.body), Ok(Body::Message(message)) if !message.is_membership_only)
