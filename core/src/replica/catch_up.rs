@@ -75,6 +75,13 @@ impl Replica {
         trigger(Mutant::AbsenceIgnored, is_long && (!self.gossip.peers.is_empty() || self.is_removing_peer()))
     }
 
+    /// Returns true if a message from this node must not confirm the peer. This cannot deadlock, because catching up
+    /// never waits for a peer's mark to clear.
+    pub(super) fn withholds_confirmation(&self, peer: NodeId) -> bool {
+        let is_marked = self.supports_recovery() && self.journal.durable().recovery_mark_of(peer).is_some();
+        self.is_stale_after_downtime() || (is_marked && !self.journal.head().is_caught_up)
+    }
+
     /// Ends the absence once peers have brought this node up to date.
     pub(super) fn check_downtime(&mut self) {
         let (view, now) = (self.journal.durable(), self.clock.tick());

@@ -292,7 +292,7 @@ impl Replica {
             Some(Message {
                 answers: Some(nonce),
                 wants_pause,
-                is_absent: replica.is_stale_after_downtime(),
+                is_absent: replica.withholds_confirmation(node),
                 ..message
             })
         });
@@ -377,7 +377,7 @@ impl Replica {
         };
         let durable = self.journal.durable().clone();
         let wants_pause = self.gossip.should_pause_delta(node, &durable, self.clock.tick());
-        let message = Message { wants_pause, is_absent: self.is_stale_after_downtime(), ..message };
+        let message = Message { wants_pause, is_absent: self.withholds_confirmation(node), ..message };
         let sealed = self.encrypt_message(node, Purpose::Sync, &message);
         let Some(((frame, nonce), to)) = sealed.zip(self.destination(node)) else {
             return self.on_round_failed(node, None);

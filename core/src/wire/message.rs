@@ -86,7 +86,8 @@ pub struct Message {
     pub answers: Option<Nonce>,
     /// True if further expiring entries did not fit into this message.
     pub has_more_arrivals: bool,
-    /// True if the sender waits after a long absence, so that its data confirms no other node's.
+    /// True if the sender's data confirms nothing: it waits after a long absence, or the receiver is unconfirmed and the
+    /// sender is catching up.
     pub is_absent: bool,
     /// True if the message only lists the sender's membership statements.
     pub is_membership_only: bool,
