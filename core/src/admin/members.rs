@@ -168,7 +168,7 @@ pub fn open_invitations(state: &View, now: Wall) -> Vec<(NodeId, Wall)> {
     let open = state.entries.range(all).filter(|(id, _)| state.roster.invited_node(id.id).is_none());
     let created = open.filter_map(|(id, _)| {
         let statement = Statement::from_bytes(state.entries.get(id)?.bytes())?;
-        let is_ended = state.last_acceptance().is_some_and(|accepted| statement.made <= accepted);
+        let is_ended = state.is_revoked_by_acceptance(&statement);
         (!is_ended).then_some((statement.author(key)?, statement.made.after(INVITATION_TTL)))
     });
     created.filter(|(_, until)| *until > now).collect()
@@ -213,7 +213,6 @@ impl Join {
     ) -> bool {
         let roster: &Roster = &state.roster;
         let Some(key) = roster.key() else { return false };
-        let accepted = state.last_acceptance().unwrap_or_default();
         Statement::from_bytes(created).is_some_and(|statement| {
             let is_invitation = statement.word == StatementKind::Invites
                 && statement.subject == name
@@ -222,7 +221,8 @@ impl Join {
             let is_expired = state.has_expired(statement.made.after(INVITATION_TTL), now);
             // A statement dated in the future would extend its own lifetime and escape the cutoff below.
             let is_in_future = statement.made > now.after(state.config.gossip.max_clock_drift);
-            let is_after_cutoff = statement.made > roster.last_expulsion().max(roster.last_reset()).max(accepted);
+            let is_after_cutoff = statement.made > roster.last_expulsion().max(roster.last_reset())
+                && !state.is_revoked_by_acceptance(&statement);
             is_invitation && is_by_member && is_after_cutoff && !is_expired && !is_in_future
         })
     }

@@ -155,7 +155,8 @@ impl Replica {
     pub(super) fn sign_invitation(&mut self, id: [u8; 16]) -> bool {
         let Some(key) = self.journal.head().roster.key() else { return false };
         let content = (StatementKind::Invites, NodeId(id));
-        let statement = Statement::sign(self.keys.signer(), key, content, None, self.clock.wall());
+        let acceptances = Some(self.journal.head().acceptance_digest());
+        let statement = Statement::sign(self.keys.signer(), key, content, acceptances, self.clock.wall());
         let (_, value) = statement.entry();
         self.journal.add_entry(
             self.clock.wall().after(INVITATION_TTL),

@@ -5,7 +5,7 @@
 use minicbor::{Decode, Encode};
 use serde::{Deserialize, Serialize};
 
-use super::{Collection, CollectionValue, CutoffSubject, View};
+use super::{Collection, CollectionValue, CutoffSubject, Statement, View};
 use crate::crdt::{Hlc, NodeId};
 use crate::fault::Invalid;
 use crate::time::Wall;
@@ -107,5 +107,23 @@ impl View {
         let cutoffs = self.cutoffs(&[CutoffSubject::Acceptance]);
         let stamps = cutoffs.0.iter().flat_map(|names| names.0.iter()).map(|(_, stamp)| Hlc(stamp).wall());
         stamps.filter(|at| *at <= self.latest_stamp()).max()
+    }
+
+    /// A hash of the known acceptances, which a new node invitation records.
+    pub(crate) fn acceptance_digest(&self) -> [u8; 16] {
+        let hash = blake3::hash(&self.cutoff_names(CutoffSubject::Acceptance).to_bytes());
+        std::array::from_fn(|at| hash.as_bytes()[at])
+    }
+
+    /// Whether a database was accepted without the knowledge of the member that signed this node invitation.
+    pub(crate) fn is_revoked_by_acceptance(&self, statement: &Statement) -> bool {
+        match statement.invitation {
+            // The acceptances that the inviter knew may have expired since.
+            Some(known) => {
+                self.entries.contains(&CutoffSubject::Acceptance.entry()) && known != self.acceptance_digest()
+            }
+            // An older build records none, so timestamps are compared, although the two clocks may differ.
+            None => self.last_acceptance().is_some_and(|accepted| statement.made <= accepted),
+        }
     }
 }

@@ -75,7 +75,8 @@ pub struct Statement {
     #[n(2)]
     #[cbor(with = "minicbor::bytes")]
     pub author: PublicPoint,
-    /// The invitation through which the subject joined.
+    /// The invitation through which the subject joined. For [`StatementKind::Invites`], a hash of the database
+    /// acceptances that the author knew.
     #[n(3)]
     #[cbor(with = "minicbor::bytes")]
     pub invitation: Option<[u8; 16]>,
