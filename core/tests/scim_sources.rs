@@ -10,7 +10,9 @@ use symbolon_core::config::Upstream;
 use symbolon_core::login::{ExternalIdentity, LinkUpstream, LogIn, LogInFromUpstream, UpstreamFault};
 use symbolon_core::request::{Actor, Context, Question, Refusal, WorkResults};
 use symbolon_core::state::Namespace::{self, Groups, Users};
-use symbolon_core::state::{ObjectKind, SectionName, SectionSettings, SettingValue, TokenDenial, TokenRole, View};
+use symbolon_core::state::{
+    CollectionValue, ObjectKind, ScimMark, SectionName, SectionSettings, SettingValue, TokenDenial, TokenRole, View,
+};
 use symbolon_core::testkit::{ADMINS, PASSWORD, USER};
 
 use crate::common::cluster::Cluster;
@@ -423,6 +425,19 @@ fn merged_copy_passes_on_its_disabling() {
         assert!(f.view().user("eve").is_none() && f.view().user("eva").unwrap().is_disabled);
         assert_eq!(f.view().is_disabled_by_scim("eva"), by_source);
     }
+}
+
+#[test]
+fn disabled_mark_ends_with_an_enabling_or_a_deletion() {
+    let mut f = Fixture::new(2);
+    let id = f.hire().id;
+    let is_marked = |f: &Fixture| f.view().ids(ScimMark::COLLECTION, "").any(|it| it.contains("/user-disabled/"));
+    f.set_active(&id, false).unwrap();
+    assert!(is_marked(&f));
+    f.ask(SetDisabled { name: "eva".into(), disabled: false }).unwrap();
+    assert!(!is_marked(&f));
+    f.concurrently([&|f| f.delete(Users, &id), &|f| _ = f.set_active(&id, false).unwrap()]);
+    assert!(!is_marked(&f));
 }
 
 #[test]

@@ -184,7 +184,7 @@ fn regression_plans_pass() {
 }
 
 /// Plans that fail today, each with the check that it fails; the best list is an empty one.
-const KNOWN_FAILURES: [(&str, &str); 1] = [("scim-deactivation-of-reused-name", "expectation")];
+const KNOWN_FAILURES: [(&str, &str); 0] = [];
 
 /// Plans of open bugs must still fail. A plan that passes was fixed, and belongs with the regressions.
 #[test]

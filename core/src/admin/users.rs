@@ -15,7 +15,7 @@ use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Ea
 use crate::state::text::check_name;
 use crate::state::{
     AppPassword, CellId, CollectionValue, Credential, EmailChange, Enrolments, FactorResets, FormerSubjects, Group,
-    ImportedPassword, Membership, NameClaimant, Namespace, OffboardingRecord, OffboardingSchedule, Profile,
+    ImportedPassword, Membership, NameClaimant, Namespace, OffboardingRecord, OffboardingSchedule, Profile, ScimMark,
     SentInvitation, Sub, UpstreamIdentity, UsersFileMarker, View, WriteKind, name, status,
 };
 use crate::time::Wall;
@@ -231,6 +231,14 @@ impl Decision for SetDisabled {
             }
             (true, false) => vec![Change::reinstate(status::USERS, &self.name)],
         };
+        if !changes.is_empty()
+            && let Some(mark) = on.state.scim_disabled_mark(&self.name)
+        {
+            changes.extend(match self.disabled {
+                true => Some(Change::scim_mark(mark)),
+                false => Change::remove_if_present::<ScimMark>(on.state, &mark),
+            });
+        }
         // An older build leaves the record behind when it enables a user.
         if is_disabled != self.disabled {
             changes.extend(Change::remove_if_present::<OffboardingRecord>(on.state, &self.name));

@@ -81,6 +81,9 @@ pub(crate) enum ScimFact {
     Attribute(Namespace, ScimLookup),
     /// The resource with this `id` was deleted, so the `id` is not used again.
     Retired,
+    /// The user with this `id` is disabled under the mark's key. A status names no subject, so only this mark
+    /// identifies the user once the key belongs to another person.
+    Disabled,
     /// The user with this `externalId` was deleted, so a sign-in must not create them again.
     Deleted,
     /// The source deleted the user with this [identity](ScimRecord::identity), whom an administrator had disabled or
@@ -138,6 +141,7 @@ impl ScimFact {
             ScimFact::Attribute(kind, ScimLookup::ExternalId) => (kind.noun(), "-external"),
             ScimFact::Attribute(kind, ScimLookup::Email) => (kind.noun(), "-email"),
             ScimFact::Retired => ("", "retired"),
+            ScimFact::Disabled => (Namespace::Users.noun(), "-disabled"),
             ScimFact::Deleted => ("", "deleted"),
             ScimFact::Blocked => ("", "blocked"),
             ScimFact::Granted => ("", "granted"),
@@ -153,7 +157,9 @@ impl ScimFact {
     pub fn id(self, source: &str, value: &str, key: &str) -> String {
         let hash = |value: &str| Sub::derive_uuid("symbolon 2026 SCIM index", &[value]).to_string();
         let value = match self {
-            ScimFact::Attribute(_, ScimLookup::Id) if value.len() == UUID_CHARS => value.to_owned(),
+            ScimFact::Attribute(_, ScimLookup::Id) | ScimFact::Disabled if value.len() == UUID_CHARS => {
+                value.to_owned()
+            }
             ScimFact::Attribute(_, ScimLookup::Name | ScimLookup::Email) | ScimFact::Approved => {
                 hash(&normalize_name(value))
             }
@@ -236,11 +242,13 @@ impl ScimRecord {
     }
 }
 
-/// The source, type and `id` in an entry of the index by `id`.
+/// The source, type and `id` in an entry of the index by `id`, or in a [`ScimFact::Disabled`] mark.
 fn parse_id_entry(entry: &str) -> Option<(&str, Namespace, &str)> {
     let (source, rest) = entry.split_once('/')?;
     [Namespace::Users, Namespace::Groups].into_iter().find_map(|kind| {
-        Some((source, kind, rest.strip_prefix(kind.noun())?.strip_prefix("-id/")?.get(..UUID_CHARS)?))
+        let rest = rest.strip_prefix(kind.noun())?;
+        let value = rest.strip_prefix("-id/").or_else(|| rest.strip_prefix("-disabled/"))?;
+        Some((source, kind, value.get(..UUID_CHARS)?))
     })
 }
 
@@ -306,7 +314,7 @@ impl View {
         found
     }
 
-    /// Notes whether the resource of a changed index entry has several keys.
+    /// Notes whether the resource of a changed mark has several keys, or was disabled under a former one.
     pub(super) fn index_scim_copies(&mut self, cell: &CellId) {
         if cell.collection == ScimMark::COLLECTION
             && let Some((source, kind, id)) = parse_id_entry(&cell.id)
@@ -314,13 +322,15 @@ impl View {
             let fact = ScimFact::Attribute(kind, ScimLookup::Id);
             // A deleted copy leaves only its retired ID.
             let is_retired = self.has_scim_mark(&ScimFact::Retired.id(source, id, ""));
-            if self.scim_marks(fact, source, id).len() + usize::from(is_retired) > 1 {
+            let (keys, disabled) =
+                (self.scim_marks(fact, source, id), self.scim_marks(ScimFact::Disabled, source, id));
+            if keys.len() + usize::from(is_retired) > 1 || disabled.iter().any(|key| !keys.contains(key)) {
                 self.merges.scim_copies.insert(fact.id(source, id, "").into());
             }
         }
     }
 
-    /// The source, type and `id` of each resource that was created under several keys.
+    /// The source, type and `id` of each resource that may need a merge.
     pub(crate) fn copied_scim_resources(&self) -> impl Iterator<Item = (&str, Namespace, &str)> {
         self.merges.scim_copies.iter().filter_map(|entry| parse_id_entry(entry))
     }
@@ -382,6 +392,12 @@ impl View {
 
     fn scim_reference(&self, source: &str, kind: Namespace, key: &str) -> Option<(String, String)> {
         self.scim_record(kind, key).filter(|it| it.source == source).map(|it| (it.id.clone(), it.name(kind)))
+    }
+
+    /// The ID of a user's [`ScimFact::Disabled`] mark. `None` if the user was not provisioned.
+    pub(crate) fn scim_disabled_mark(&self, user: &str) -> Option<String> {
+        let record = self.scim_record(Namespace::Users, user)?;
+        Some(ScimFact::Disabled.id(&record.source, &record.id, user))
     }
 
     /// Whether a user is disabled, and only a source has disabled them.

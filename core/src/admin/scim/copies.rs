@@ -57,7 +57,17 @@ impl<'a> Transaction<'a> {
 
     /// Also applies the deletion, restrictions and new groups of a copy on a node that had not received the merge.
     fn settle(&mut self, id: &str) -> StepResult {
-        let (before, (key, record)) = (self.on.state, self.open(id)?);
+        let before = self.on.state;
+        let is_retired = before.has_scim_mark(&ScimFact::Retired.id(&self.source.name, id, ""));
+        let disabled = before.scim_marks(ScimFact::Disabled, &self.source.name, id);
+        if is_retired && before.scim_matches(&self.source.name, self.kind, ScimLookup::Id, id).is_empty() {
+            // A disabling that was concurrent with the deletion leaves its mark behind.
+            for copy in disabled {
+                self.remove_disabled_mark(id, copy);
+            }
+            return Ok(());
+        }
+        let (key, record) = self.open(id)?;
         // Groups have no subject, so what remains under a group's name may belong to a later group.
         let is_user = self.kind == Namespace::Users;
         let is_deleted = |copy: &&str| is_user && before.get::<Sub>(copy).is_none();
@@ -70,7 +80,8 @@ impl<'a> Transaction<'a> {
                 self.write(vec![Change::remove::<ScimMark>(&fact.id(&record.source, id, copy))]);
             }
         }
-        for copy in Vec::from_iter(keys.into_iter().filter(is_deleted)) {
+        let deleted = Vec::from_iter(keys.into_iter().filter(is_deleted));
+        for &copy in &deleted {
             self.inherit_memberships(id, key, copy)?;
             self.inherit_offboarding(id, key, copy)?;
             if self.inherit_disabling(key, copy)? {
@@ -82,7 +93,13 @@ impl<'a> Transaction<'a> {
                 self.write(vec![Change::remove::<Profile>(copy)]);
             }
         }
-        if before.has_scim_mark(&ScimFact::Retired.id(&record.source, id, "")) {
+        for copy in disabled.into_iter().filter(|copy| *copy != key) {
+            // Until the name is reused, its status decides, because an older build leaves the mark when it enables.
+            if self.remove_disabled_mark(id, copy) && !deleted.contains(&copy) {
+                self.disable_like(key, copy)?;
+            }
+        }
+        if is_retired {
             if !self.is_protected(key) {
                 self.write(self.deletion(key)?);
             } else if self.kind == Namespace::Users && !self.state.is_disabled_locally(key) {
@@ -90,6 +107,16 @@ impl<'a> Transaction<'a> {
             }
         }
         Ok(())
+    }
+
+    /// Removes a copy's [`ScimFact::Disabled`] mark, and returns whether it still existed.
+    fn remove_disabled_mark(&mut self, id: &str, copy: &str) -> bool {
+        let mark = ScimFact::Disabled.id(&self.source.name, id, copy);
+        let exists = self.state.has_scim_mark(&mark);
+        if exists {
+            self.write(vec![Change::remove::<ScimMark>(&mark)]);
+        }
+        exists
     }
 
     /// The subject in the values of a user's copy. That of a deleted copy was the resource's ID.
@@ -157,11 +184,17 @@ impl<'a> Transaction<'a> {
     /// Disables a user if the copy is disabled, and returns whether it is.
     fn inherit_disabling(&mut self, key: &str, copy: &str) -> StepResult<bool> {
         let is_disabled = self.kind == Namespace::Users && self.state.is_denied(status::USERS, copy);
-        if is_disabled && self.state.is_disabled_by_scim(copy) {
-            self.set_status(key, false)?;
-        } else if is_disabled {
-            self.run(&SetDisabled { name: key.to_owned(), disabled: true })?;
+        if is_disabled {
+            self.disable_like(key, copy)?;
         }
         Ok(is_disabled)
+    }
+
+    /// Disables a user. The source can enable them again only if it alone disabled the copy.
+    fn disable_like(&mut self, key: &str, copy: &str) -> StepResult {
+        match self.state.is_disabled_by_scim(copy) {
+            true => self.set_status(key, false),
+            false => self.run(&SetDisabled { name: key.to_owned(), disabled: true }),
+        }
     }
 }

@@ -278,6 +278,7 @@ pub(super) fn forget_resource(state: &View, kind: Namespace, key: &str) -> Vec<C
         marks.extend(granted.map(|group| ScimFact::Granted.id(source, id, group)));
         if kind == Namespace::Users {
             marks.insert(ScimMark::disabling_id(key));
+            marks.extend(state.scim_disabled_mark(key).filter(|mark| state.has_scim_mark(mark)));
             // A sign-in would otherwise create a new user, whom the source could not deactivate.
             changes.extend(deletion_mark(record).map(Change::scim_mark));
             changes.extend(orphan_mark(state, record).map(Change::scim_mark));
