@@ -59,7 +59,8 @@ pub struct Peer {
     pub(super) reachability: Reachability,
     /// The number of the peer's frames that were accepted and whose replies still wait for the disk.
     pub(super) pending_replies: u32,
-    /// True if the peer's current incarnation has had the same expiring entries as this replica since our start.
+    /// True if the peer's current incarnation has had the same expiring entries as this replica since our start. For a
+    /// stale peer, entries that either side has purged are ignored.
     pub(super) has_matched_entries: bool,
     /// Deltas up to this number may be older than this node's wait, so their vectors cannot show that it has caught up.
     pub(super) old_delta_number: Option<u64>,
@@ -217,6 +218,8 @@ impl Peer {
     pub fn forget_agreement(&mut self) {
         (self.has_matched_entries, self.was_stale, self.old_delta_number) = (false, false, Some(u64::MAX));
         (self.confirmed_at, self.has_synchronized, self.urgent) = (None, false, true);
+        // The comparison ignored entries below a purge mark that may have been lowered since.
+        self.known.reconciled_digests = None;
     }
 
     /// Returns true if this replica had all the data of the peer since its own clock last jumped, while the peer was not

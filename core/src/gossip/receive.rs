@@ -175,6 +175,9 @@ impl Peer {
             || (view.recovery_mark_of(self.node).is_some() && view.supports(Capability::RECOVERY_MARK));
         let had_agreed = self.has_matched_entries;
         let has_entries = enforce(Mutant::ConfirmedWithoutRevocations, self.compare_expiring(local, comparison));
+        // Digests stay different while one side cannot purge. An unconfirmed peer waits for this node to catch up, so
+        // having all of its entries must be enough.
+        self.has_matched_entries |= has_entries && self.was_stale;
         // A vector from before this wait cannot show that this node has caught up.
         // The peer may have been repeating its first delta since long before, but computes any other one later.
         let is_old_delta = comparison.has_part && self.old_delta_number.is_some_and(|old| comparison.number <= old);
