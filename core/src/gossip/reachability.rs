@@ -39,6 +39,8 @@ pub(super) struct Reachability {
     /// Rounds that failed although the peer had sent a message since the previous failure. A successful round or a
     /// restart of the peer resets the count.
     pub(super) failures_despite_contact: u32,
+    /// The time of the first of those failures.
+    failing_since: Tick,
     /// The time of the peer's last message, set while the peer counts as lost.
     lost_since: Option<Tick>,
     /// True if the peer was able to answer the last round, even if the round failed.
@@ -67,6 +69,7 @@ impl Reachability {
             first_seen,
             failures_since_contact: 0,
             failures_despite_contact: 0,
+            failing_since: first_seen,
             lost_since: None,
             did_respond: false,
             refused_since: None,
@@ -119,6 +122,13 @@ impl Peer {
     /// show that the link works again.
     pub(crate) fn is_behind_one_way_link(&self) -> bool {
         self.reachability.failures_despite_contact >= ONE_WAY_AFTER_FAILURES
+    }
+
+    /// Returns true if the link has been one-way for two heartbeats. A lossy link also fails several rounds in a row,
+    /// but its transfers complete.
+    pub(crate) fn has_persistent_one_way_link(&self, view: &View, now: Tick) -> bool {
+        self.is_behind_one_way_link()
+            && now.since(self.reachability.failing_since) >= view.config.gossip.heartbeat * 2
     }
 
     /// Returns true if the peer is known to be unreachable, and asking it again would delay a caller. A host that
@@ -197,6 +207,9 @@ impl Peer {
         reach.has_link_secret_mismatch = reason == Some(Reject::LinkSecret);
         // Keep the time of the first refusal, from which `INTRODUCTION_GRACE` is measured.
         reach.refused_since = is_refusal.then(|| reach.refused_since.unwrap_or(now));
+        if reach.failures_despite_contact == 0 {
+            reach.failing_since = now;
+        }
         if reach.failures_since_contact == 0 {
             reach.failures_despite_contact = reach.failures_despite_contact.saturating_add(1);
         }

@@ -89,7 +89,7 @@ impl Replica {
         let is_sending = |peer: &Peer| {
             // A peer that was itself absent when it synchronized may have caught up since.
             let has_confirmed = peer.has_confirmed(self.clock.started_at());
-            peer.has_pending_changes(view, now) && !has_confirmed && !peer.is_behind_one_way_link()
+            peer.has_pending_changes(view, now) && !has_confirmed && !peer.has_persistent_one_way_link(view, now)
         };
         let must_wait = self.is_stale_after_downtime() && self.gossip.peers.values().any(is_sending);
         let has_caught_up = !must_wait && Downtime::has_caught_up(&self.gossip);
