@@ -153,7 +153,8 @@ pub(super) struct Model {
     pub has_audit_log: bool,
     /// Whether the plan's fault profile delays or loses messages and commits throughout.
     pub has_slow_network: bool,
-    /// Whether a node has renewed a cutoff for a peer, which may have had it and purged it.
+    /// Whether a node has extended a cutoff that a peer may have purged: by renewing it, or by merging it with a later
+    /// cutoff of the same subject after it had expired.
     has_renewals: bool,
     /// Whether a fault may have kept two nodes apart since the calendar first skipped.
     was_separated: bool,
@@ -313,10 +314,12 @@ impl Model {
                 view
             }
             Observation::Published { before, after, .. } => {
+                let now = Wall(self.conditions.calendar_ms(at_ms)).max(after.read.wall);
                 let is_renewed = |(expiry, id, value): (Wall, &EntryId, _)| {
                     id.kind == EntryKind::CUTOFF
-                        && before.entries.get(id) == Some(value)
-                        && before.entries.expiry(id).is_some_and(|former| former.0 + DAY_MS < expiry.0)
+                        && before.entries.expiry(id).is_some_and(|former| {
+                            former.0 + DAY_MS < expiry.0 && (former < now || before.entries.get(id) == Some(value))
+                        })
                 };
                 self.has_renewals |= after.entries.iter().any(is_renewed);
                 let state =

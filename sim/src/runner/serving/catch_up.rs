@@ -253,8 +253,11 @@ impl ClusterSample<'_> {
         let is_settled = self.at_ms > booted_ms + self.walls_ms[node].abs_diff(self.walls_ms[peer]) + HANDLING_MS;
         // A round may have to open a connection first.
         let round_ms = 4 * self.plan.weather.latency.max.ms() + 2 * self.plan.weather.commit.max.ms() + HANDLING_MS;
+        // Manual: a node that verifies a restored list of members "rejects all other requests".
+        let may_verify_members = serving.is_on_new_machine(peer) && !self.is_ready(peer);
         self.conditions.faults(peer).process.is_some()
             && is_settled
+            && !may_verify_members
             && !reports(view, &["starting"])
             && view.pinned.contains_key(&own.identity.node)
             && is_ordinary(node)

@@ -18,6 +18,8 @@ const RECENT_SIGN_IN_MS: u64 = 14 * MINUTE_S * 1000;
 const MAX_DRIFT_MS: u64 = 1000;
 /// Parts of the commands whose results depend on other nodes.
 const COMMANDS_WITH_PEERS: [&str; 5] = ["nodes=all", "/test", "action=test", "RECEIVED", "/deliveries"];
+/// Parts of the commands whose results depend on a SCIM app or a webhook receiver.
+const COMMANDS_WITH_RECEIVERS: [&str; 5] = ["/test", "RECEIVED", "/deliveries", "provisioning", "/offboarding"];
 
 /// How a line of a procedure is refused.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -47,6 +49,13 @@ fn has_word(text: &str, word: &str) -> bool {
     text.split(|letter: char| !letter.is_ascii_alphanumeric()).any(|it| it == word)
 }
 
+/// Whether the line depends on a scratch receiver that has had an outage. Retries can back off beyond its end.
+fn needs_failed_receiver(cx: &Client, line: &str) -> bool {
+    let is_named = |host: &str| host.split_once('.').is_some_and(|(name, _)| has_word(line, name));
+    COMMANDS_WITH_RECEIVERS.iter().any(|part| line.contains(part))
+        && cx.workload.receivers().state().outages.iter().any(|outage| is_named(&outage.host))
+}
+
 /// The fact that a request sets if it saves a shared section of the settings.
 pub(super) fn saved_section(request: &HttpRequest) -> Option<Condition> {
     let rest = request.path.trim_start_matches("/ui/").strip_prefix("settings")?;
@@ -72,6 +81,7 @@ impl Dependencies {
     /// What can explain that this line is refused. `None` if it must succeed.
     pub fn explain(&self, cx: &Client, line: &str, symptom: Symptom) -> Option<&'static str> {
         let has_mail_fault = self.has_mail_fault || cx.gateway().external_services(cx.node).mail_fault().is_some();
+        let has_receiver_fault = needs_failed_receiver(cx, line);
         let (now, model) = (cx.now(), cx.workload.model());
         if model.is_undisturbed() {
             return None;
@@ -85,6 +95,7 @@ impl Dependencies {
             // A sign-in does not wait for this write, which can queue behind those of other requests.
             (symptom == Symptom::MissingText && line.contains("/sessions"), "the list of sessions may be behind"),
             (has_mail_fault && has_word(self.text, "MAIL"), "the mail server fails"),
+            (has_receiver_fault, "the receiver has failed"),
         ];
         first_reason(reasons)
             .or_else(|| self.explain_by_fault(&model, now, line, symptom))
@@ -126,6 +137,9 @@ impl Dependencies {
 
         let mut population = LOCAL_USERS.iter().chain(APPS).chain(&[INTROSPECTOR]).filter(names);
         let is_populated = is_certain(suspends_app_passwords()) && population.all(|name| is_certain(exists(name)));
+        // The group comes from the users file, which a new node imports only after synchronizing. Creating root
+        // requires the group.
+        let may_lack_admins = has_word(self.text, ADMINS) && !is_certain(exists(ROOT));
         let mut shared = ["jan", HELP_DESK, DIRECTORY_USER, WIKI, STAFF].iter().filter(names);
         let is_changed = shared.any(|name| model.writes.keys().any(|fact| has_word(fact, name) && is_written(fact)));
 
@@ -151,6 +165,7 @@ impl Dependencies {
             (has_lost_access || !self.sessions.iter().all(is_usable), "the administrator may have lost access"),
             (is_revoked, "credentials were revoked meanwhile"),
             (!is_populated, "the node may lack a shared user or app"),
+            (may_lack_admins, "the node may lack the administrator group"),
             (is_changed, "a shared user, group or app has changed"),
             (has_new_settings, "a shared setting has changed"),
         ])

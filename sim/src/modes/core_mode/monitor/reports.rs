@@ -162,7 +162,8 @@ impl LinkCounts {
             Fact::RoundFailed { .. } => {
                 self.failures += 1;
                 self.failures_since_contact.add(1, true);
-                if self.contact_ms.most == 0 {
+                // A frame that arrived before its sender became a peer does not begin the silence.
+                if self.contact_ms.least == 0 && self.failures == 1 {
                     self.contact_ms.most = scene.at_ms;
                 }
                 self.is_loss_due =

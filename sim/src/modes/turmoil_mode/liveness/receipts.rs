@@ -29,6 +29,8 @@ const TIMEOUTS_MS: [u64; 4] = [20, 300, 1000, 2400];
 const LOOKUPS_MS: u64 = 1200;
 /// The time that one request to leave may spend on handing over the audit log, before its timeout begins.
 const HANDOVER_MS: u64 = 9000;
+/// Manual: "During its first two seconds, a node delays HTTP requests until it is ready".
+const STARTUP_HOLD_MS: u64 = 2000;
 /// The time that a revocation without a write concern waits for reachable peers.
 const DEFAULT_WAIT_MS: u64 = 200;
 /// The final path segments below `/api/admin/users/` at which a `DELETE` or `PUT` always revokes.
@@ -254,6 +256,8 @@ fn check_response_time(
     // A message arrives only at the beginning of a step.
     let latest_ms = timeout_ms + LOOKUPS_MS + 6 * (weather.latency.max.ms() + STEP_MS + weather.commit.max.ms());
     let handover_ms = if receipt.audit_log.is_some() { HANDOVER_MS } else { 0 };
-    ensure!(took_ms <= latest_ms + handover_ms || is_delayed, "after {took_ms} ms, long after the timeout");
+    let is_starting = timeline.boot.maybe_active_since(asked_ms.saturating_sub(STARTUP_HOLD_MS));
+    let hold_ms = if is_starting { STARTUP_HOLD_MS } else { 0 };
+    ensure!(took_ms <= hold_ms + latest_ms + handover_ms || is_delayed, "after {took_ms} ms, long after the timeout");
     Ok(())
 }
