@@ -77,13 +77,13 @@ const GENERAL_MUTANTS: &[CatalogueEntry] = &[
     mutant("incarnation-kept", Core(IncarnationKept), BySeeds(1))
         .effect("A restarted node reuses the incarnation stored on its disk.")
         .violates("model: every restart begins a new incarnation"),
-    mutant("users-file-reimported", Core(UsersFileReimported), BySeeds(2))
+    mutant("users-file-reimported", Core(UsersFileReimported), BySeeds(10))
         .effect("A node that lost its database imports the users file again when it reaches no peer.")
         .violates("guarantee: the users file never undoes a deletion or password change"),
     mutant("lost-database-unmarked", Core(LostDatabaseUnmarked), BySeeds(2))
         .effect("A node treats a lost or damaged database as new and serves requests from it.")
         .violates("guarantee: a lost database is unconfirmed"),
-    mutant("restored-database-unmarked", Core(RestoredDatabaseUnmarked), BySeeds(7))
+    mutant("restored-database-unmarked", Core(RestoredDatabaseUnmarked), BySeeds(71))
         .effect("A restored node serves the state of its backup while its peers are down.")
         .violates("guarantee: a restored database is unconfirmed"),
     mutant(
@@ -93,13 +93,13 @@ const GENERAL_MUTANTS: &[CatalogueEntry] = &[
     )
     .effect("The old version vector of a delta for a former incarnation confirms a lost database.")
     .violates("guarantee: only a peer whose own database is confirmed can confirm another"),
-    mutant("marked-peer-confirms", Core(MarkedPeerConfirms), BySeeds(38))
+    mutant("marked-peer-confirms", Core(MarkedPeerConfirms), BySeeds(88))
         .effect("Two nodes with unconfirmed databases confirm each other.")
         .violates("guarantee: only a peer whose own database is confirmed can confirm another"),
     mutant("accept-keeps-keys", Core(AcceptKeepsKeys), BySeeds(2))
         .effect("Accepting a database leaves its signing keys and wrapping keys valid.")
         .violates("guarantee: a restore never reinstates a revoked key"),
-    mutant("former-incarnation-acknowledges", Core(FormerIncarnationAcknowledges), BySeeds(7))
+    mutant("former-incarnation-acknowledges", Core(FormerIncarnationAcknowledges), BySeeds(10))
         .effect("Acknowledgements from a peer's previous incarnation count for its current one.")
         .violates("model: an acknowledgement applies only to the incarnation that sent it"),
     mutant("tombstones-dropped-early", Core(TombstonesDroppedEarly), BySeeds(0))
@@ -111,10 +111,10 @@ const GENERAL_MUTANTS: &[CatalogueEntry] = &[
     mutant("sender-vector-ignored", Core(SenderVectorIgnored), BySeeds(45))
         .effect("A merge uses only the sender's cell, not its version vector, to determine what the sender had seen.")
         .violates("model: a merge takes the sender's version vector into account"),
-    mutant("moving-view", Core(MovingView), BySeeds(0))
+    mutant("moving-view", Core(MovingView), BySeeds(1))
         .effect("The parts of a delta are read from a store that changes between reads.")
         .violates("model: all parts of a delta come from one snapshot"),
-    mutant("vector-read-late", Core(VectorReadLate), BySeeds(0))
+    mutant("vector-read-late", Core(VectorReadLate), BySeeds(54))
         .effect("A delta's version vector is read when a part is sent, instead of together with the delta's cells.")
         .violates("model: a delta's version vector and parts come from one snapshot"),
     mutant("full-sync-deletes-by-absence", Core(FullSyncDeletesByAbsence), BySeeds(0))
@@ -141,7 +141,7 @@ const GENERAL_MUTANTS: &[CatalogueEntry] = &[
     mutant("boot-time-uncorrected", Core(BootTimeUncorrected), ByPlan(plan!("regressions/booted-with-a-fast-clock")))
         .effect("A node that booted with a fast clock rejects requests as stale after the clock is corrected.")
         .violates("design: time"),
-    mutant("clock-not-hybrid", Core(ClockNotHybrid), BySeeds(6))
+    mutant("clock-not-hybrid", Core(ClockNotHybrid), BySeeds(10))
         .effect("Timestamps of other nodes do not advance the hybrid clock.")
         .violates("design: time"),
     mutant("digest-keeps-the-dead", Core(DigestKeepsTheDead), BySeeds(0))
@@ -517,7 +517,7 @@ const GENERAL_MUTANTS: &[CatalogueEntry] = &[
     mutant("lose-writes", ActiveMutant::LoseWrites, BySeeds(0))
         .effect("The disk acknowledges some writes and loses them.")
         .violates("design: the store"),
-    mutant("rewind-entropy", ActiveMutant::RewindEntropy, BySeeds(131))
+    mutant("rewind-entropy", ActiveMutant::RewindEntropy, BySeeds(156))
         .effect("A node whose disk was replaced generates the same random numbers again.")
         .violates("design: randomness"),
     mutant("pin-strangers", ActiveMutant::PinStrangers, BySeeds(0))
