@@ -81,8 +81,13 @@ impl WrappingState {
         let expects_key =
             || gossip.peers.values().any(|peer| peer.is_reachable() && (may_hold(peer) || goes_first(peer)));
         // All keys were replaced a moment ago, and the new one is on its way.
-        let is_new = |(created, _): &(Wall, WrappingKeyId)| created.after(KEY_CREATION_DELAY) > now.wall;
-        let is_coming = !self.in_flight.is_empty() && self.listed_keys.last().is_some_and(is_new);
+        let is_coming = self.listed_keys.last().is_some_and(|(created, id)| {
+            let is_fetching = !self.in_flight.is_empty() && created.after(KEY_CREATION_DELAY) > now.wall;
+            // A relay can deliver the ID before the record that shows which node to request the key from.
+            let awaits_record = created.distance(now.wall) < KEY_CREATION_DELAY
+                && !head.nodes.values().any(|record| record.wrapping.contains(id));
+            is_fetching || awaits_record
+        });
         head.wrapping.keys.is_empty() && !is_coming && !(may_wait && expects_key())
     }
 
