@@ -188,7 +188,10 @@ impl Peer {
         // Equal record digests prove that the peer's record in our view is the one it had when it sent this message.
         let has_records = comparison.records == local.record_digest;
         let has_cells = comparison.root.as_ref().is_some_and(|(vector, _)| view.cells.vector().covers(vector));
-        self.urgent |= is_old_delta && has_cells;
+        // While the peer fetches a large delta, our messages carry that delta's vector and cannot acknowledge the peer's
+        // cells. Another round would only make it repeat them.
+        let is_round_useful = !self.is_pulling_the_rest(view, local.now);
+        self.urgent |= is_old_delta && has_cells && is_round_useful;
         let is_unmarked = enforce(Mutant::MarkedPeerConfirms, view.recovery_mark_of(self.node).is_none());
         // Entries are compared only above both purge marks, and a fast clock may have left the peer's in the future.
         let wall = view.read.wall.after(local.now.since(view.read.tick));
@@ -197,7 +200,7 @@ impl Peer {
             match comparison.has_part {
                 // The vector in such a message belongs to the delta's snapshot, which may be old. Confirmation needs
                 // another round.
-                true => self.urgent |= local.awaits_confirmation,
+                true => self.urgent |= local.awaits_confirmation && is_round_useful,
                 false if comparison.is_absent => self.has_synchronized = true,
                 false => (self.confirmed_at, self.has_synchronized) = (Some(local.now), true),
             }
