@@ -369,6 +369,7 @@ impl Comparison {
                 let Ok(groups) = scim::resources(&list) else { return };
                 let ids = Vec::from_iter(groups.iter().filter_map(|group| scim::remote_id(group, "id").ok()));
                 if !ids.is_empty() && std::mem::take(&mut self.hides_members) {
+                    self.changes.extend(TargetMark::MembersSearched.note(planner.target()));
                     self.changes.extend(TargetMark::MembersShown.note(planner.target()));
                 }
                 let is_complete = !self.hides_members

@@ -186,7 +186,7 @@ impl MemberAdditions {
         if let Some((mut check, members)) = self.check.take() {
             match check.receive(result) {
                 Ok(None) => self.check = Some((check, members)),
-                Ok(Some(evidence)) => self.conclude(planner, accounts, &check.group, &members, evidence),
+                Ok(Some(evidence)) => self.conclude(planner, accounts, &check, &members, evidence),
                 Err(_) => {}
             }
             return;
@@ -233,17 +233,22 @@ impl MemberAdditions {
         &mut self,
         planner: &Planner,
         accounts: &mut [AccountSync],
-        group: &str,
+        check: &MembershipCheck,
         members: &[usize],
         evidence: Evidence,
     ) {
         match (evidence, self.shows_members) {
-            (Evidence::Member, _) => self.lost_groups.extend(TargetMark::MembersShown.note(planner.target())),
+            (Evidence::Member, _) => {
+                self.lost_groups.extend(TargetMark::MembersShown.note(planner.target()));
+                if check.is_found_by_search() {
+                    self.lost_groups.extend(TargetMark::MembersSearched.note(planner.target()));
+                }
+            }
             (Evidence::NotMember, _) | (Evidence::NotFound | Evidence::NotShown, Some(true)) => {
                 for at in members {
                     let sync = &mut accounts[*at];
                     let presence = if sync.lane == Lane::Restore { Presence::Lost } else { Presence::InDoubt };
-                    sync.account.record.set_membership(group, presence);
+                    sync.account.record.set_membership(&check.group, presence);
                     sync.problem =
                         Some("the app accepted the addition to a group, but did not add the member".into());
                 }

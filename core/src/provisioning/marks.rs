@@ -41,6 +41,8 @@ pub enum TargetMark {
     RemovalUnchecked,
     /// The end of a comparison that server errors left incomplete. A complete one removes it.
     ComparisonFailed,
+    /// The app has revealed a member only to a search, so a group that shows none proves nothing without one.
+    MembersSearched,
 }
 
 impl TargetMark {
@@ -59,6 +61,7 @@ impl TargetMark {
             TargetMark::SeriesHeld => "series-held",
             TargetMark::RemovalUnchecked => "unchecked",
             TargetMark::ComparisonFailed => "comparison-failed",
+            TargetMark::MembersSearched => "members-searched",
         }
     }
 

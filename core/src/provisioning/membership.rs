@@ -64,6 +64,11 @@ impl MembershipCheck {
         MembershipCheck { group: group.to_owned(), member: member.to_owned(), ..MembershipCheck::default() }
     }
 
+    /// Whether the search has returned the group, which did not show the member itself.
+    pub fn is_found_by_search(&self) -> bool {
+        self.query == Query::FilterTest
+    }
+
     pub fn request(&self) -> ScimRequest {
         let member = match self.query {
             Query::Group => return ScimRequest::read(GROUPS, &self.group),
@@ -267,7 +272,8 @@ impl MemberRemoval {
             && (self.prefers_list
                 || self.rejection.as_ref().is_some_and(|it| it.suggests_alternative() && is_list_safe(it)));
         let is_gone = match (evidence, shows_members(view, planner.target())) {
-            (Evidence::NotMember, _) | (Evidence::NotFound | Evidence::NotShown, Some(true)) => true,
+            (Evidence::NotMember, _) | (Evidence::NotFound, Some(true)) => true,
+            (Evidence::NotShown, Some(true)) => TargetMark::MembersSearched.get(view, planner.target()).is_none(),
             (Evidence::NotFound, None) => !is_list_next && self.rejection.as_ref().is_none_or(|it| it.status == 400),
             _ => false,
         };
