@@ -411,20 +411,24 @@ impl Model {
             && !self.nodes[issuance.node].is_leaving
             && !self.nodes[issuance.node].is_older;
         let revocations = credential.scopes.iter().filter_map(|scope| self.revocations.get(scope)).flatten();
-        // Only a renewal that knew of a revocation escapes it.
-        let may_be_renewed = |revocation: usize| {
+        // A renewal escapes a revocation that it knew of, or that may concern only another account with the same name.
+        let may_be_renewed = |revocation: usize, revoked: RevocationExtent| {
             revocations.clone().any(|(event, extent)| {
                 let RequestEvent { seen, status, .. } = &self.events[*event];
                 let may_have_known =
                     *status != EventStatus::Applied || delivery_status(seen, revocation) != DeliveryStatus::No;
+                let may_be_other_account = || {
+                    matches!(revoked, RevocationExtent::Accounts(_))
+                        && !self.extends_to(&self.events[revocation], revoked, *event)
+                };
                 *extent == RevocationExtent::Renewal
-                    && may_have_known
+                    && (may_have_known || may_be_other_account())
                     && self.revokes(*event, *extent, credential, at).is_none()
             })
         };
         for (event, extent) in revocations.clone() {
             match self.revokes(*event, *extent, credential, at) {
-                Some(true) if !may_be_renewed(*event) => {
+                Some(true) if !may_be_renewed(*event, *extent) => {
                     return Verdict::MustReject(RejectionCause::RevokedBy(*event));
                 }
                 Some(false) => {}
@@ -459,7 +463,6 @@ impl Model {
             let is_cutoff = !matches!(extent, RevocationExtent::Accounts(_));
             return (!is_cutoff || !self.may_outlast_purge(revocation, issuance, at)).then_some(false);
         }
-        let is_observed = |event| delivery_status(&revocation.seen, event) == DeliveryStatus::Yes;
         // Only running nodes renew a cutoff, or make it permanent in place of an older member.
         let has_mark = credential.deadline.is_none()
             && credential.lifetime_s.end * 1000 > CUTOFF_TTL_MS
@@ -468,25 +471,31 @@ impl Model {
             && self.conditions.calendar_ms(at.began_ms).max(at.wall_ms.end) + ROUNDING_MS
                 > revocation.calendar_ms + CUTOFF_TTL_MS
             && self.conditions.longest_stop_ms() > 7 * DAY_MS;
-        let applies = match extent {
-            RevocationExtent::Concurrent => true,
-            RevocationExtent::Observed => is_observed(credential.event),
-            RevocationExtent::Accounts(user) => {
-                is_observed(credential.event) || self.possible_accounts(user, credential).all(is_observed)
-            }
-            RevocationExtent::Uncertain | RevocationExtent::Renewal => false,
-        };
+        let applies = self.extends_to(revocation, extent, credential.event);
         let is_in_force =
             revocation.status == EventStatus::Applied && is_known == DeliveryStatus::Yes && !may_have_lapsed;
         (applies && is_in_force && was_known == DeliveryStatus::No).then_some(true)
     }
 
-    /// The events that may have created the account to which a credential was issued.
-    fn possible_accounts(&self, user: &str, credential: &Credential) -> impl Iterator<Item = usize> {
+    /// Whether a revocation certainly applies to what an event issued without knowledge of it.
+    fn extends_to(&self, revocation: &RequestEvent, extent: RevocationExtent, issuance: usize) -> bool {
+        let is_observed = |event| delivery_status(&revocation.seen, event) == DeliveryStatus::Yes;
+        match extent {
+            RevocationExtent::Concurrent => true,
+            RevocationExtent::Observed => is_observed(issuance),
+            RevocationExtent::Accounts(user) => {
+                is_observed(issuance) || self.possible_accounts(user, issuance).all(is_observed)
+            }
+            RevocationExtent::Uncertain | RevocationExtent::Renewal => false,
+        }
+    }
+
+    /// The events that may have created the account to which an event issued a credential.
+    fn possible_accounts(&self, user: &str, issuance: usize) -> impl Iterator<Item = usize> {
         let writes = self.writes.get(exists(user).name()).into_iter().flatten();
-        writes.filter(|(_, value)| *value != Some(false)).map(|(event, _)| *event).filter(|event| {
-            let is_known = delivery_status(&self.events[credential.event].seen, *event) != DeliveryStatus::No;
-            self.events[*event].status != EventStatus::NoEffect && (is_known || *event == credential.event)
+        writes.filter(|(_, value)| *value != Some(false)).map(|(event, _)| *event).filter(move |event| {
+            let is_known = delivery_status(&self.events[issuance].seen, *event) != DeliveryStatus::No;
+            self.events[*event].status != EventStatus::NoEffect && (is_known || *event == issuance)
         })
     }
 
