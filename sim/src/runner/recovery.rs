@@ -41,6 +41,11 @@ pub fn run_resume_command(cluster: &mut dyn SimulatedCluster, node: usize, from:
     let peer = from
         .and_then(|name| cluster.plan().node_index(name))
         .map(|peer| cluster.member(peer).keys.node().to_string());
+    // With `--from`, the node still waits for the named peer.
+    if peer.is_none() {
+        let at_ms = cluster.at_ms();
+        cluster.run_mut().serving.record_resume(at_ms, node);
+    }
     cluster.run_mut().serving.end_wait(node);
     cluster.resume_node(node, peer);
 }

@@ -7,7 +7,7 @@
 //! * It has the changes that some peer had when the wait began. A peer that is `unconfirmed` or in `long_absence` does
 //!   not count, because it may lack revocations itself.
 //! * It has the changes of every peer that it certainly reached. A peer that has replied counts as reached for two
-//!   heartbeats. After a start, so does a peer whose link has had no fault.
+//!   heartbeats, or until `symbolon node resume`. After a start, so does a peer whose link has had no fault.
 //!
 //! The guarantees let a running node validate after a pause, after a jump of its clock, and while changes that a peer
 //! has announced are in transit, so those begin no wait.
@@ -117,6 +117,8 @@ pub(super) struct CatchUp {
     sent: VecDeque<(u64, Arc<[u8]>)>,
     /// An operator's `--accept-clock` discards the votes that arrive until this time.
     ignores_votes_until_ms: u64,
+    /// After an operator's `symbolon node resume`, a reply that arrives before this time creates no obligation.
+    ignores_replies_until_ms: u64,
 }
 
 fn reports(view: &View, reasons: &[&str]) -> bool {
@@ -124,6 +126,13 @@ fn reports(view: &View, reasons: &[&str]) -> bool {
 }
 
 impl ServingCheck {
+    /// Manual: a node can lack a revocation if it "has not reached a peer [...] since you ran `symbolon node resume`".
+    pub(crate) fn record_resume(&mut self, at_ms: u64, node: usize) {
+        let state = &mut self.nodes[node].catch_up;
+        state.replied_ms.clear();
+        state.ignores_replies_until_ms = at_ms + HANDLING_MS;
+    }
+
     /// Records the states of a node, and the beginning and the end of its waits.
     pub(crate) fn observe(&mut self, at_ms: u64, node: usize, observation: &Observation<'_>) {
         let state = &mut self.nodes[node].catch_up;
@@ -194,7 +203,9 @@ impl RunState {
         } else if offset_ms.unsigned_abs() < drift_ms / 2
             && matches!(message::decode(&packet.body), Ok(Body::Message(message)) if !message.is_membership_only)
         {
-            state.replied_ms.insert(peer, at_ms);
+            if at_ms >= state.ignores_replies_until_ms {
+                state.replied_ms.insert(peer, at_ms);
+            }
             if connects {
                 serving.log.connected_ms.insert((node, peer), at_ms);
             }
