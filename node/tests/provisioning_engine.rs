@@ -533,6 +533,21 @@ async fn app_that_reveals_no_members_loses_none() {
 }
 
 #[tokio::test]
+async fn app_that_stops_supporting_the_member_search_loses_no_member_and_confirms_no_removal() {
+    let it = Fixture::start(&["eva"]).await;
+    it.request("approve").await;
+    assert_eq!(it.synchronized_accounts().await, ["eva+"]);
+
+    it.app().quirk = Some(|_, request| request.target.contains("members.value").then(|| Reply::status(400)));
+    it.request("sync").await;
+    assert_eq!(it.synchronized_accounts().await, ["eva+"]);
+    assert_eq!(it.server.requests().iter().filter(|request| request.body.contains(r#""add""#)).count(), 1);
+    it.api("DELETE", "users/eva", Value::Null).await;
+    it.wait_for(|status| status["state"] == "in_sync" && status["unverified_removals"] == 1).await;
+    assert!(it.app().members.is_empty());
+}
+
+#[tokio::test]
 async fn group_is_found_beyond_the_first_page_if_the_filter_is_ignored() {
     let it = Fixture::start(&["eva"]).await;
     for name in ["other", "sales"] {

@@ -17,7 +17,7 @@ use serde_json::Value as Json;
 use super::attributes::has_drifted;
 use super::desired::{SCAN_STEP, record_ids};
 use super::listing::{Pager, Paging};
-use super::membership::shows_members;
+use super::membership::{requires_search, shows_members};
 use super::scim::{self, GROUPS, NO_SUCH_ID, ScimError, ScimRequest, ScimResult, USERS};
 use super::{Planner, Preset, RecordUpdate, TargetMark, digest};
 use crate::apps::subject_for_app;
@@ -151,8 +151,10 @@ pub struct Comparison {
     /// The managed accounts in the pages, by the hash of their remote ID and ledger ID.
     listed: BTreeMap<u64, Observation>,
     pager: Pager,
-    /// Whether the app has never revealed a member, so that a missing one is not lost.
+    /// Whether the app does not reveal members, so that a missing one is not lost.
     hides_members: bool,
+    /// Whether the app is known to reveal members only to a search.
+    requires_search: bool,
     blind_searches: usize,
     /// The remote IDs of the second accounts that stayed active, by external ID.
     active_duplicates: BTreeMap<String, String>,
@@ -186,6 +188,7 @@ impl Comparison {
             queries: [Query::Page, Query::FilterTest].into_iter().chain(groups).collect(),
             queries_memberships: true,
             hides_members: shows_members(view, target) == Some(false),
+            requires_search: requires_search(view, target),
             ..Comparison::default()
         }
     }
@@ -281,7 +284,10 @@ impl Comparison {
             matches!(status, 500 | 502..) && !matches!(query, Query::Duplicate(..) | Query::FilterTest);
         match (query, result) {
             (Query::Group(id, remote_id), result) => self.receive_group(planner, view, &id, remote_id, result),
-            (Query::FilterTest, Ok(list)) => self.queries_memberships = scim::items(&list, "Resources").is_empty(),
+            (Query::FilterTest, Ok(list)) if !scim::items(&list, "Resources").is_empty() => {
+                self.queries_memberships = false;
+                self.hides_members |= self.requires_search;
+            }
             (Query::Page, Ok(page)) => self.receive_page(planner, view, &page),
             (Query::Duplicate(id, external_id), result) => {
                 if !result.is_ok_and(|user| scim::is_active(&user) == Some(false)) {
@@ -369,8 +375,11 @@ impl Comparison {
                 let Ok(groups) = scim::resources(&list) else { return };
                 let ids = Vec::from_iter(groups.iter().filter_map(|group| scim::remote_id(group, "id").ok()));
                 if !ids.is_empty() && std::mem::take(&mut self.hides_members) {
-                    self.changes.extend(TargetMark::MembersSearched.note(planner.target()));
                     self.changes.extend(TargetMark::MembersShown.note(planner.target()));
+                }
+                if !self.requires_search && ids.iter().any(|id| self.members.contains_key(id)) {
+                    self.requires_search = true;
+                    self.changes.extend(TargetMark::MembersSearched.note(planner.target()));
                 }
                 let is_complete = !self.hides_members
                     && scim::total_results(&list).is_none_or(|total| total <= ids.len())
@@ -379,9 +388,10 @@ impl Comparison {
                     correct_membership(record, group, ids.contains(group));
                 }
             }
-            // Without this filter, the groups count as empty. Adding a member again is harmless.
+            // Without this filter, the groups count as empty, unless they are known to omit their members.
             (Query::GroupsOf(_), Err(ScimError { status: 400 | 501, .. })) => {
                 self.queries_memberships = false;
+                self.hides_members |= self.requires_search;
                 for group in self.members.keys().filter(|_| !self.hides_members) {
                     correct_membership(record, group, false);
                 }

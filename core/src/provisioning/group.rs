@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::adoption::CONFLICT;
 use super::desired::{Lane, PendingAction, SentGroup};
 use super::listing::{Pager, Paging};
-use super::membership::{Evidence, MembershipCheck, shows_members};
+use super::membership::{Evidence, MembershipCheck, requires_search, shows_members};
 use super::scim::{self, GROUPS, ScimError, ScimRequest, ScimResult};
 use super::{AccountSync, Planner, TargetMark};
 use crate::request::Change;
@@ -135,6 +135,7 @@ pub struct MemberAdditions {
     check: Option<(MembershipCheck, Vec<usize>)>,
     /// Whether the app reveals the members of its groups, if that is known.
     shows_members: Option<bool>,
+    requires_search: bool,
     /// The changes that cause deleted groups to be created again, and that record whether the app reveals members.
     pub lost_groups: Vec<Change>,
 }
@@ -155,6 +156,7 @@ impl MemberAdditions {
             rejection: None,
             check: None,
             shows_members: None,
+            requires_search: false,
             lost_groups: Vec::new(),
         }
     }
@@ -162,6 +164,7 @@ impl MemberAdditions {
     /// The next request, without the users who have changed in the newest view.
     pub fn request(&mut self, planner: &Planner, view: &View, accounts: &mut [AccountSync]) -> Option<ScimRequest> {
         self.shows_members = shows_members(view, planner.target());
+        self.requires_search = requires_search(view, planner.target());
         if let Some((check, _)) = &self.check {
             return Some(check.request());
         }
@@ -244,6 +247,7 @@ impl MemberAdditions {
                     self.lost_groups.extend(TargetMark::MembersSearched.note(planner.target()));
                 }
             }
+            (Evidence::NotShown, _) if self.requires_search => {}
             (Evidence::NotMember, _) | (Evidence::NotFound | Evidence::NotShown, Some(true)) => {
                 for at in members {
                     let sync = &mut accounts[*at];

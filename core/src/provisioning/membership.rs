@@ -23,6 +23,11 @@ pub(super) fn shows_members(view: &View, target: &ProvisioningTarget) -> Option<
     if has(TargetMark::MembersShown) { Some(true) } else { has(TargetMark::MembersHidden).then_some(false) }
 }
 
+/// Whether the app reveals members only to a search, so that an empty group proves nothing without one.
+pub(super) fn requires_search(view: &View, target: &ProvisioningTarget) -> bool {
+    TargetMark::MembersSearched.get(view, target).is_some()
+}
+
 /// What an app has returned about a membership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Evidence {
@@ -64,9 +69,9 @@ impl MembershipCheck {
         MembershipCheck { group: group.to_owned(), member: member.to_owned(), ..MembershipCheck::default() }
     }
 
-    /// Whether the search has returned the group, which did not show the member itself.
+    /// Whether the search has returned the group, which was read without members.
     pub fn is_found_by_search(&self) -> bool {
-        self.query == Query::FilterTest
+        self.query == Query::FilterTest && self.listed.is_some()
     }
 
     pub fn request(&self) -> ScimRequest {
@@ -273,7 +278,7 @@ impl MemberRemoval {
                 || self.rejection.as_ref().is_some_and(|it| it.suggests_alternative() && is_list_safe(it)));
         let is_gone = match (evidence, shows_members(view, planner.target())) {
             (Evidence::NotMember, _) | (Evidence::NotFound, Some(true)) => true,
-            (Evidence::NotShown, Some(true)) => TargetMark::MembersSearched.get(view, planner.target()).is_none(),
+            (Evidence::NotShown, Some(true)) => !requires_search(view, planner.target()),
             (Evidence::NotFound, None) => !is_list_next && self.rejection.as_ref().is_none_or(|it| it.status == 400),
             _ => false,
         };
