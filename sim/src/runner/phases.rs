@@ -129,12 +129,8 @@ fn run_after_heal(cluster: &mut dyn SimulatedCluster) -> Option<u64> {
 
 /// Whether only newcomers survive, and none has received any data. They must not serve, so they cannot converge.
 fn has_lost_all_data(cluster: &dyn SimulatedCluster) -> bool {
-    let is_empty = |view: &View| view.cells.vector().iter().all(|(replica, _)| replica.node == view.identity.node);
-    converging_members(cluster).all(|node| {
-        cluster.plan().is_newcomer(node)
-            && cluster.view(node).is_some_and(|view| is_empty(&view))
-            && recovery::has_unready_reason(cluster, node, "catching_up")
-    }) && converging_members(cluster).next().is_some()
+    converging_members(cluster).all(|node| recovery::awaits_initial_sync(cluster, node))
+        && converging_members(cluster).next().is_some()
 }
 
 /// Lets time pass until the nodes agree, or the plan's time to settle is over. Returns `None` if a check failed

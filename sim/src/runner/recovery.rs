@@ -2,8 +2,9 @@
 //! that `docs/concepts/guarantees.md` lists under "Faults that require an operator", and for the `outdated_node`
 //! alarm.
 //!
-//! If every remaining database is unconfirmed, the operator accepts one. The operator also accepts a node's clock if
-//! too few of its peers are running to confirm it, and introduces surviving members of which neither knows the other.
+//! If no remaining member can confirm a database, the operator accepts one. The operator also accepts a node's clock
+//! if too few of its peers are running to confirm it, and introduces surviving members of which neither knows the
+//! other.
 
 use symbolon_core::state::View;
 
@@ -55,6 +56,27 @@ pub(super) fn has_unready_reason(cluster: &dyn SimulatedCluster, node: usize, re
     cluster.view(node).is_some_and(|view| view.readiness.reasons.iter().any(|(name, _)| name.starts_with(reason)))
 }
 
+/// Whether the node is a newcomer that still waits for its first data from another node.
+pub(super) fn awaits_initial_sync(cluster: &dyn SimulatedCluster, node: usize) -> bool {
+    let is_empty = |view: &View| view.cells.vector().iter().all(|(replica, _)| replica.node == view.identity.node);
+    cluster.plan().is_newcomer(node)
+        && cluster.view(node).is_some_and(|view| is_empty(&view))
+        && has_unready_reason(cluster, node, "catching_up")
+}
+
+/// Whether the node is a newcomer without data that has no link to any remaining member. It cannot catch up, and so
+/// cannot confirm a database, until it is introduced to a ready member.
+fn is_isolated_newcomer(cluster: &dyn SimulatedCluster, node: usize) -> bool {
+    let Some(view) = cluster.view(node) else { return false };
+    let mut peers = phases::converging_members(cluster).filter(|it| *it != node).filter_map(|it| cluster.view(it));
+    awaits_initial_sync(cluster, node) && !peers.any(|peer| are_linked(&view, &peer))
+}
+
+/// Whether either node knows the other's address. One direction is enough for a link.
+fn are_linked(one: &View, other: &View) -> bool {
+    one.pinned.contains_key(&other.identity.node) || other.pinned.contains_key(&one.identity.node)
+}
+
 /// Runs one command, if the cluster cannot recover without it.
 pub(super) fn run_needed_command(cluster: &mut dyn SimulatedCluster) {
     let is_outdated = |node: &usize| {
@@ -95,7 +117,7 @@ pub(super) fn run_needed_command(cluster: &mut dyn SimulatedCluster) {
     }
 }
 
-/// A ready member, and a member that no chain of known addresses connects with it. One direction is enough for a link.
+/// A ready member, and a member that no chain of known addresses connects with it.
 fn find_unacquainted(cluster: &dyn SimulatedCluster) -> Option<(usize, usize)> {
     if cluster.plan().newcomers.is_empty() {
         return None;
@@ -103,10 +125,7 @@ fn find_unacquainted(cluster: &dyn SimulatedCluster) -> Option<(usize, usize)> {
     let members = phases::converging_members(cluster).map(|node| Some((node, cluster.view(node)?)));
     let mut others: Vec<_> = members.collect::<Option<_>>()?;
     let mut group = vec![others.remove(others.iter().position(|(_, view)| view.readiness.is_ready())?)];
-    let knows = |one: &View, other: &View| one.pinned.contains_key(&other.identity.node);
-    while let Some(index) =
-        others.iter().position(|(_, other)| group.iter().any(|(_, one)| knows(one, other) || knows(other, one)))
-    {
+    while let Some(index) = others.iter().position(|(_, other)| group.iter().any(|(_, one)| are_linked(one, other))) {
         group.push(others.remove(index));
     }
     Some((group[0].0, others.first()?.0))
@@ -115,18 +134,16 @@ fn find_unacquainted(cluster: &dyn SimulatedCluster) -> Option<(usize, usize)> {
 fn needed_command(cluster: &dyn SimulatedCluster, node: usize) -> Option<StepAction> {
     let (serving, size) = (&cluster.run().serving, cluster.view(node)?.pinned.len() + 1);
     let members: Vec<usize> = phases::converging_members(cluster).collect();
+    let is_unconfirmed = |it: usize| has_unready_reason(cluster, it, "unconfirmed");
     let intact: Vec<usize> =
-        members.iter().copied().filter(|it| !has_unready_reason(cluster, *it, "unconfirmed")).collect();
+        members.iter().copied().filter(|it| !is_unconfirmed(*it) && !is_isolated_newcomer(cluster, *it)).collect();
     let is_damaged = |it: usize| serving.was_far_ahead(it) && has_unready_reason(cluster, it, "clock_behind");
     if is_damaged(node) && (members.len() * 2 <= size || intact.iter().all(|it| is_damaged(*it))) {
         return Some(AcceptClock { yes: TrueFlag }.into());
     }
     let Some(source) = intact.first() else {
-        return cluster
-            .plan()
-            .steps()
-            .any(|step| step.verb.loses_data())
-            .then(|| AcceptDatabase { yes: TrueFlag }.into());
+        let has_lost_data = cluster.plan().steps().any(|step| step.verb.loses_data());
+        return (has_lost_data && is_unconfirmed(node)).then(|| AcceptDatabase { yes: TrueFlag }.into());
     };
     if !intact.contains(&node) {
         let from = Some(cluster.plan().nodes[*source].clone());
