@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
-use symbolon_core::state::{EntryId, EntryKind, View, WrappingKeyId};
+use symbolon_core::state::{CredentialKind, EntryId, EntryKind, View, WrappingKeyId};
 use symbolon_core::time::{Now, Tick, Wall};
 
 use super::credential::{Condition, Credential, RevocationScope};
@@ -408,6 +408,7 @@ impl Model {
         let mut is_certain = delivery_status(&at.received, credential.event) == DeliveryStatus::Yes
             && (credential.is_stored() || at.has_keys.get(credential.event) == Some(&true))
             && (!credential.of.needs_ticket || self.expired_until_ms(at) == at.wall_ms.end)
+            && !self.may_be_lost_to_fast_clock(credential, at)
             && !self.nodes[issuance.node].is_leaving
             && !self.nodes[issuance.node].is_older;
         let revocations = credential.scopes.iter().filter_map(|scope| self.revocations.get(scope)).flatten();
@@ -515,6 +516,18 @@ impl Model {
         // A renewal reaches a connected issuer before it purges the cutoff.
         let may_miss_renewal = self.has_renewals && (self.was_separated || faults.has_clock_fault_since(0));
         may_miss_renewal || !(is_issuer || has_reached_issuer || at.has_purged_cutoffs)
+    }
+
+    /// "A clock that was more than a day fast may have deleted revocations and node invitations." The node fetches
+    /// them from one peer, and "any that this peer lacks are lost".
+    fn may_be_lost_to_fast_clock(&self, credential: &Credential, at: &NodeKnowledge) -> bool {
+        let expiry_ms = self.events[credential.event].wall_ms.start + credential.lifetime_s.start * 1000;
+        let may_lack = |node: &ModeledNode| {
+            node.view.is_some() && delivery_status(&node.received, credential.event) != DeliveryStatus::Yes
+        };
+        matches!(credential.of.kind, Some(CredentialKind::NodeInvitation))
+            && self.conditions.highest_wall_ms(at.node) > expiry_ms + DAY_MS
+            && self.nodes.iter().any(may_lack)
     }
 
     /// Until a node recovers from a wrong clock, "it rejects credentials that had expired by the wrong time".
