@@ -120,9 +120,10 @@ impl OutgoingDelta {
         self.is_large
     }
 
-    /// Whether this is a full sync of which the peer has received some parts, the last one within `max_pause`.
-    pub(super) fn is_full_sync_under_way(&self, max_pause: Duration, now: Tick) -> bool {
-        self.cut.is_full() && self.acked_parts > 0 && now.since(self.last_progress) < max_pause
+    /// Whether this is a full sync or a large delta of which the peer has received some parts, the last one within
+    /// `max_pause`.
+    pub(super) fn is_bulk_transfer_under_way(&self, max_pause: Duration, now: Tick) -> bool {
+        (self.cut.is_full() || self.is_large) && self.acked_parts > 0 && now.since(self.last_progress) < max_pause
     }
 
     /// Whether the parts travel only in replies. Both nodes open rounds, and each part would otherwise be sent in both.

@@ -374,13 +374,13 @@ impl Peer {
         written.map(|(replica, seq)| seq.saturating_sub(known.get(replica))).sum()
     }
 
-    /// Returns true while the peer is receiving a full sync from this node. A peer that has stopped responding, or has
-    /// obtained the data elsewhere, is not, although its transfer is kept for a while.
-    pub(crate) fn is_receiving_full_sync(&self, round_timeout: Duration, now: Tick) -> bool {
+    /// Returns true while the peer is receiving a full sync or a large delta from this node. A peer that has stopped
+    /// responding, or has obtained the data elsewhere, is not, although its transfer is kept for a while.
+    pub(crate) fn is_receiving_bulk_transfer(&self, round_timeout: Duration, now: Tick) -> bool {
         let is_needed = |outgoing: &&OutgoingDelta| !self.vector().is_some_and(|has| has.covers(outgoing.vector()));
         let outgoing = self.known.outgoing.as_ref().filter(is_needed);
         self.failures_since_contact() <= 1
-            && outgoing.is_some_and(|outgoing| outgoing.is_full_sync_under_way(round_timeout * 2, now))
+            && outgoing.is_some_and(|outgoing| outgoing.is_bulk_transfer_under_way(round_timeout * 2, now))
     }
 
     /// Gives up deltas that make no progress or are no longer needed.

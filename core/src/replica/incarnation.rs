@@ -337,10 +337,10 @@ impl Replica {
         if !trigger(Mutant::TombstonesKept, has_empty) {
             return;
         }
-        // Dropping a tombstone that is newer than a full sync in progress would force the peer into another full sync,
-        // so a transfer that takes longer than the horizon could repeat indefinitely.
+        // Dropping a tombstone that is newer than a transfer in progress would force the peer into a full sync
+        // afterward. A large delta would be sent twice, and a slow full sync could repeat indefinitely.
         let (timeout, now) = (self.journal.head().config.gossip.round_timeout, self.clock.tick());
-        let horizon = match self.gossip.peers.values().any(|peer| peer.is_receiving_full_sync(timeout, now)) {
+        let horizon = match self.gossip.peers.values().any(|peer| peer.is_receiving_bulk_transfer(timeout, now)) {
             true => Wall(0),
             false => self.clock.wall().before(self.journal.head().config.gossip.remove_horizon),
         };

@@ -535,7 +535,7 @@ const OPTIONS: &[ConfigOption] = &[
         kind: number("seconds", 60, 3650 * DAY_S),
         default: Some("2592000"),
         meaning: "Time after which a tombstone is dropped even if some peers have not acknowledged it, except \
-                  during a full sync. This never causes deleted entries to reappear.",
+                  during a full sync or large transfer. Deleted entries never reappear.",
         set: |s, v| {
             s.gossip.remove_horizon = v.into_seconds();
             Ok(())
