@@ -69,7 +69,20 @@ impl Peer {
         }
         self.refresh_outgoing(local);
         let is_pulled = self.known.outgoing.as_ref().is_some_and(|outgoing| outgoing.is_pulled(local.now));
-        self.compose_message(local, is_pulled)
+        let (mut message, sent) = self.compose_message(local, is_pulled);
+        // Only one request sets it, because repeating it would restart a backlog of entries in every round.
+        message.resync |= std::mem::take(&mut self.known.is_resync_due);
+        (message, sent)
+    }
+
+    /// Makes the next request ask for the expiring entries whose delivery the peer only presumes.
+    pub(crate) fn request_unacknowledged_entries(&mut self) {
+        self.known.is_resync_due = true;
+    }
+
+    /// Whether a lookup waits for the next request, which sets `resync`.
+    pub(crate) fn is_resync_due(&self) -> bool {
+        self.known.is_resync_due
     }
 
     /// Builds the next reply to this peer, with a summary of its contents.

@@ -25,6 +25,8 @@ pub(super) struct PeerKnowledge {
     /// True if the peer's last message was relative to a vector that we do not remember. The peer must then send its
     /// whole vector.
     pub needs_full_vector: bool,
+    /// True if a lookup waits for an expiring entry, so that our next request must set `resync`.
+    pub is_resync_due: bool,
     /// The number of the peer's last audit entry that is durable here.
     pub audit_stored: u64,
     /// How much data fits into one message.

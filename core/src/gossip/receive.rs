@@ -59,6 +59,8 @@ pub struct PeerDigests {
     kinds: u64,
     /// True if the message contained no expiring entries.
     has_no_arrivals: bool,
+    /// True if the message was a request that set `resync`.
+    requests_resync: bool,
     /// True if it waits after a long absence.
     is_absent: bool,
     /// Its purge mark.
@@ -129,6 +131,7 @@ impl Peer {
             expiring: message.expiring,
             kinds: message.kinds,
             has_no_arrivals: message.arrivals.is_empty(),
+            requests_resync: message.resync && message.answers.is_none(),
             is_absent: message.is_absent,
             purge_mark: message.purge_mark,
             epochs: message.epochs,
@@ -161,6 +164,10 @@ impl Peer {
     /// Compares the digests after a merge. Returns true if the peer holds different cells under an equal version vector.
     pub fn compare_digests(&mut self, local: &LocalState<'_>, comparison: &PeerDigests) -> bool {
         let view = local.view;
+        if comparison.requests_resync {
+            // While this request waited for the disk, the reply to a duplicate may have advanced the cursor again.
+            self.known.arrivals = self.known.arrivals_acked;
+        }
         self.known.records_differ = self.known.record_digest.is_some_and(|theirs| theirs != local.record_digest);
         let redemptions = comparison.redemptions.iter().map(|it| (EntryId::new(it.kind, it.id), &it.value));
         let contested = redemptions.filter(|(id, value)| view.entries.get(id) != Some(*value));

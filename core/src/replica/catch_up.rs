@@ -36,7 +36,7 @@ impl Replica {
             |peer: &Peer| trigger(Mutant::SlowTransferCountsAsDone, peer.has_recent_contact(view, self.clock.tick()));
         let is_exhausted = |peer: &Peer| match agrees(peer) {
             true => is_stale(peer) || !peer.is_reachable(),
-            false => !peer.is_reachable() && !is_sending(peer),
+            false => !peer.is_reachable() && !is_sending(peer) && !peer.was_request_duplicated(),
         };
         let peers = || self.gossip.peers.values();
         // The peers that did not know a presenter are as outdated as this node.

@@ -191,6 +191,12 @@ impl Replica {
         self.note(Fact::RoundFailed { with: peer, reason });
         self.record_round_failure(peer, reason);
         self.presentations.record_failure(peer, reason);
+        if !self.journal.head().is_caught_up
+            && let Some(peer) = self.gossip.peers.get_mut(&peer).filter(|peer| peer.was_request_duplicated())
+        {
+            // The node validates nothing while it waits for this peer, so the retry skips the backoff.
+            peer.schedule_urgent_round(false, self.clock.tick());
+        }
         if reason == Some(Reject::Replayed) && self.questions.has_lookup_awaiting(peer) {
             // A copy of the request arrived first. The peer is running, so it is asked again.
             let now = self.clock.tick();
@@ -328,7 +334,9 @@ impl Replica {
         });
         self.on_digests_compared(node);
         if is_complete == Some(true) {
-            self.questions.record_peer_synced(node, flight.sent);
+            // A round that was opened just before an entry lookup, in the same millisecond, did not set `resync`.
+            let precedes_lookup = self.gossip.peers.get(&node).is_some_and(Peer::is_resync_due);
+            self.questions.record_peer_synced(node, Tick(flight.sent.0.saturating_sub(u64::from(precedes_lookup))));
         }
         self.update_readiness();
     }

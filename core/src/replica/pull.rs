@@ -41,6 +41,11 @@ impl Replica {
         for node in awaited.iter().filter(|_| is_gossiped) {
             if let Some(peer) = self.gossip.peers.get_mut(node) {
                 peer.schedule_urgent_round(matches!(wanted.thing, DataKey::TokenKey(_)), now);
+                // The peer may presume that it has delivered the entry, such as in its reply to a duplicated request.
+                // Unlike a missing cell, a missing entry does not show in this node's version vector.
+                if matches!(wanted.thing, DataKey::Entry(_)) {
+                    peer.request_unacknowledged_entries();
+                }
             }
         }
         let is_dead = |node: &NodeId| {

@@ -103,6 +103,9 @@ impl Copies {
     pub(super) fn record_arrival(&mut self, message: &Message) {
         self.is_peer_sending = message.part.is_some();
         self.peer_digests = Some((message.record_digest, message.expiring));
+        if message.resync {
+            self.repairs[0] = 0; // The peer requested the whole vector, and its requests are counted separately.
+        }
     }
 
     /// Returns the name of a field that too many consecutive messages have had.
