@@ -70,19 +70,20 @@ impl Peer {
         self.refresh_outgoing(local);
         let is_pulled = self.known.outgoing.as_ref().is_some_and(|outgoing| outgoing.is_pulled(local.now));
         let (mut message, sent) = self.compose_message(local, is_pulled);
-        // Only one request sets it, because repeating it would restart a backlog of entries in every round.
-        message.resync |= std::mem::take(&mut self.known.is_resync_due);
+        // Lookups must not restart a transfer in progress, or a stream of them could keep it from finishing.
+        let is_receiving = self.is_staging() || self.known.has_more_arrivals;
+        message.resync |= self.known.resync_due_since.take().is_some() && !is_receiving;
         (message, sent)
     }
 
     /// Makes the next request ask for the expiring entries whose delivery the peer only presumes.
-    pub(crate) fn request_unacknowledged_entries(&mut self) {
-        self.known.is_resync_due = true;
+    pub(crate) fn request_unacknowledged_entries(&mut self, now: Tick) {
+        self.known.resync_due_since.get_or_insert(now);
     }
 
-    /// Whether a lookup waits for the next request, which sets `resync`.
-    pub(crate) fn is_resync_due(&self) -> bool {
-        self.known.is_resync_due
+    /// The start of the oldest entry lookup that waits for the next request.
+    pub(crate) fn resync_due_since(&self) -> Option<Tick> {
+        self.known.resync_due_since
     }
 
     /// Builds the next reply to this peer, with a summary of its contents.

@@ -7,6 +7,7 @@ use super::delta::{IncomingDelta, OutgoingDelta};
 use super::window::SendWindow;
 use crate::crdt::{ArrivalCursor, Digest, NodeId, Span, VersionVector};
 use crate::state::EntryId;
+use crate::time::Tick;
 use crate::time::Wall;
 use crate::wire::message::Nonce;
 
@@ -25,8 +26,8 @@ pub(super) struct PeerKnowledge {
     /// True if the peer's last message was relative to a vector that we do not remember. The peer must then send its
     /// whole vector.
     pub needs_full_vector: bool,
-    /// True if a lookup waits for an expiring entry, so that our next request must set `resync`.
-    pub is_resync_due: bool,
+    /// Since when a lookup has waited for an expiring entry, so that our next request sets `resync`.
+    pub resync_due_since: Option<Tick>,
     /// The number of the peer's last audit entry that is durable here.
     pub audit_stored: u64,
     /// How much data fits into one message.

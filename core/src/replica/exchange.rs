@@ -335,8 +335,9 @@ impl Replica {
         self.on_digests_compared(node);
         if is_complete == Some(true) {
             // A round that was opened just before an entry lookup, in the same millisecond, did not set `resync`.
-            let precedes_lookup = self.gossip.peers.get(&node).is_some_and(Peer::is_resync_due);
-            self.questions.record_peer_synced(node, Tick(flight.sent.0.saturating_sub(u64::from(precedes_lookup))));
+            let lookup = self.gossip.peers.get(&node).and_then(Peer::resync_due_since);
+            let sent = lookup.map_or(flight.sent, |since| flight.sent.min(Tick(since.0.saturating_sub(1))));
+            self.questions.record_peer_synced(node, sent);
         }
         self.update_readiness();
     }

@@ -44,7 +44,7 @@ impl Replica {
                 // The peer may presume that it has delivered the entry, such as in its reply to a duplicated request.
                 // Unlike a missing cell, a missing entry does not show in this node's version vector.
                 if matches!(wanted.thing, DataKey::Entry(_)) {
-                    peer.request_unacknowledged_entries();
+                    peer.request_unacknowledged_entries(now);
                 }
             }
         }
