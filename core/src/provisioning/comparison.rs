@@ -374,10 +374,11 @@ impl Comparison {
             (Query::GroupsOf(_), Ok(list)) => {
                 let Ok(groups) = scim::resources(&list) else { return };
                 let ids = Vec::from_iter(groups.iter().filter_map(|group| scim::remote_id(group, "id").ok()));
-                if !ids.is_empty() && std::mem::take(&mut self.hides_members) {
+                let is_first_member = !ids.is_empty() && std::mem::take(&mut self.hides_members);
+                if is_first_member {
                     self.changes.extend(TargetMark::MembersShown.note(planner.target()));
                 }
-                if !self.requires_search && ids.iter().any(|id| self.members.contains_key(id)) {
+                if !self.requires_search && (is_first_member || ids.iter().any(|id| self.members.contains_key(id))) {
                     self.requires_search = true;
                     self.changes.extend(TargetMark::MembersSearched.note(planner.target()));
                 }

@@ -69,9 +69,10 @@ impl MembershipCheck {
         MembershipCheck { group: group.to_owned(), member: member.to_owned(), ..MembershipCheck::default() }
     }
 
-    /// Whether the search has returned the group, which was read without members.
+    /// Whether the search has returned the group, which did not show the member itself. A group that could not be read
+    /// counts, because assuming otherwise could confirm a removal that never happened.
     pub fn is_found_by_search(&self) -> bool {
-        self.query == Query::FilterTest && self.listed.is_some()
+        self.query == Query::FilterTest
     }
 
     pub fn request(&self) -> ScimRequest {
