@@ -24,42 +24,52 @@ const MESSAGE_SOURCES: &[&str] = &[
     "core/src/state/",
     "node/api/src/presets.rs",
     "node/base/src/directory/probe.rs",
-    "node/web/src/http/",
+    "node/web/src/",
+    "node/web/console/src/",
     "node/base/src/mail/smtp/probe.rs",
     "node/base/src/cluster/kubernetes.rs",
-    "node/web/src/recipes/roles.rs",
-    "node/web/src/recipes/values.rs",
-    "node/web/src/recipes/connect.rs",
-    "node/web/src/saml/",
-    "node/web/src/setup/branding/upload.rs",
+    "node/web/http/src/recipes/roles.rs",
+    "node/web/http/src/recipes/values.rs",
+    "node/web/http/src/recipes/connect.rs",
+    "node/web/http/src/saml/",
+    "node/web/http/src/setup/branding/upload.rs",
 ];
+/// The crate with the routes. All of it is a source of messages, except [`NON_ROUTE_MODULES`].
+const ROUTES_CRATE: &str = "node/web/http/src/";
+const NON_ROUTE_MODULES: &[&str] = &["compat.rs", "i18n/", "recipes/", "settings/", "setup/"];
 /// Sources whose sentences may have translations: the console shows those that validate settings and CSV files.
 const PARTLY_TRANSLATED_SOURCES: &[&str] = &[
     "node/import/src/",
     "node/base/src/config/",
     "node/base/src/formats/mail_message.rs",
     "node/base/src/pki/pem.rs",
-    "node/web/src/recipes/protocols/",
-    "node/web/src/settings/",
+    "node/web/http/src/recipes/protocols/",
+    "node/web/http/src/settings/",
     "node/server/src/node/backups.rs",
     "node/base/src/backup/destination.rs",
     "node/base/src/backup/marker.rs",
 ];
 /// The source paths whose messages only programs read.
 const MACHINE_ONLY_SOURCES: &[&str] = &[
-    "node/web/src/http/apps/forward_auth/response.rs",
+    "node/web/http/src/apps/forward_auth/response.rs",
     "core/src/apps/ldap/",
     "core/src/state/merge/history.rs",
-    "node/web/src/http/login/browsers.rs",
-    "node/web/src/http/peer/gossip.rs",
-    "node/web/src/http/peer/join.rs",
-    "node/web/src/http/openapi/",
-    "node/web/src/http/scim/",
-    "node/web/src/http/admin/ca_key.rs",
-    "node/web/src/http/admin/operator.rs",
-    "node/web/src/http/peer/query/",
-    "node/web/src/http/peer/secret.rs",
-    "node/web/src/http/peer/uploads.rs",
+    "node/web/http/src/login/browsers.rs",
+    "node/web/http/src/peer/gossip.rs",
+    "node/web/http/src/peer/join.rs",
+    "node/web/http/src/api_schema/",
+    "node/web/http/src/audit/audit_search.rs",
+    "node/web/http/src/audit/repair_query.rs",
+    "node/web/http/src/delivery/version_vector.rs",
+    "node/web/http/src/openapi/",
+    "node/web/http/src/ops/readiness_query.rs",
+    "node/web/http/src/ops/scim_health.rs",
+    "node/web/http/src/scim/",
+    "node/web/http/src/admin/ca_key.rs",
+    "node/web/http/src/admin/operator.rs",
+    "node/web/http/src/peer/query/",
+    "node/web/http/src/peer/secret.rs",
+    "node/web/http/src/peer/uploads.rs",
 ];
 /// String literals after these tokens are log messages, notes for developers, or keys.
 const IGNORED_CONTEXTS: &[&str] = &[
@@ -139,10 +149,16 @@ const IGNORED_PREFIXES: &[&str] = &[
     "{scheme} error=",
 ];
 
+fn is_message_source(path: &str) -> bool {
+    let is_route_module = |module: &str| !NON_ROUTE_MODULES.iter().any(|prefix| module.starts_with(prefix));
+    MESSAGE_SOURCES.iter().any(|prefix| path.starts_with(prefix))
+        || path.strip_prefix(ROUTES_CRATE).is_some_and(is_route_module)
+}
+
 fn untranslated_messages(sources: &[Source], is_known: impl Fn(&str) -> bool) -> Vec<String> {
     let is_checked_path = |path: &str| {
         let begins = |all: &[&str]| all.iter().any(|prefix| path.starts_with(prefix));
-        begins(MESSAGE_SOURCES) && !begins(MACHINE_ONLY_SOURCES)
+        is_message_source(&source.path) && !begins(MACHINE_ONLY_SOURCES)
     };
     let mut findings = Vec::new();
     for source in sources.iter().filter(|source| source.is_rust() && is_checked_path(&source.path)) {
@@ -266,7 +282,8 @@ const RETIRED_MESSAGES: &[&str] = &[
 #[test]
 fn no_translation_outlives_its_sentence() {
     let places = |source: &&Source| {
-        MESSAGE_SOURCES.iter().chain(PARTLY_TRANSLATED_SOURCES).any(|prefix| source.path.starts_with(prefix))
+        is_message_source(&source.path)
+            || PARTLY_TRANSLATED_SOURCES.iter().any(|prefix| source.path.starts_with(prefix))
     };
     let code = source::project().iter().filter(places).flat_map(|source| source::literals(&source.text));
     let mut sentence: Vec<String> = code.map(|literal| literal.text).collect();
@@ -327,7 +344,7 @@ const UNAUDITED_REQUESTS: &[&str] = &[
 fn each_action_has_an_audit_log_message() {
     let (mut missing, mut seen) = (Vec::new(), 0);
     let project = source::project();
-    let lines = project.iter().filter(|source| source.path.starts_with("node/web/src/http/console/audit_format/"));
+    let lines = project.iter().filter(|source| source.path.starts_with("node/web/console/src/audit_format/"));
     let teller: String = lines.map(|source| source.text.as_str()).collect();
     for source in project.iter().filter(|source| source.path.starts_with("core/src/")) {
         let questions = source
@@ -346,7 +363,7 @@ fn each_action_has_an_audit_log_message() {
     assert!(seen > 60, "{seen} questions");
     assert!(
         missing.is_empty(),
-        "the audit log has no sentence for these: give them one in node/web/src/http/console/audit_format/: {missing:?}"
+        "the audit log has no sentence for these: give them one in node/web/console/src/audit_format/: {missing:?}"
     );
 }
 

@@ -20,7 +20,10 @@ fn belongs_in_openapi(path: &str) -> bool {
 /// The paths that the sources of the HTTP interface route, and those of the admin API.
 fn routed_paths() -> BTreeSet<String> {
     let mut paths = BTreeSet::new();
-    let mut directories = vec![Path::new(env!("CARGO_MANIFEST_DIR")).join("web/src/http")];
+    let mut directories = Vec::from(
+        ["web/src", "web/http/src", "web/console/src"]
+            .map(|crate_sources| Path::new(env!("CARGO_MANIFEST_DIR")).join(crate_sources)),
+    );
     while let Some(directory) = directories.pop() {
         for entry in std::fs::read_dir(directory).expect("our sources") {
             let path = entry.expect("an entry").path();
@@ -49,7 +52,7 @@ async fn every_route_is_described_with_its_methods_and_nothing_else_is() {
     assert_eq!(
         documented_paths(&document),
         paths,
-        "a route has a line in node/web/src/http/openapi, and a line has a route"
+        "a route has a line in node/web/http/src/openapi, and a line has a route"
     );
     for path in paths {
         let request = Request::builder().method("BREW").uri(path.replace(['{', '}'], ""));

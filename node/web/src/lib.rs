@@ -1,13 +1,9 @@
-//! The web layer of a node: HTTP routes and pages, with their translations, branding and app recipes.
+//! The web layer of a node. It assembles the routes of `symbolon-server-http` and the pages of
+//! `symbolon-server-console`, and exports their released paths.
 
 // Only `symbolon-server` uses this crate.
 #![allow(missing_docs)]
 
-#[rustfmt::skip]
-mod compat;
 pub mod http;
-pub mod i18n;
-pub mod recipes;
-pub mod saml;
-pub mod settings;
-pub mod setup;
+
+pub use symbolon_server_http::{i18n, recipes, saml, settings, setup};

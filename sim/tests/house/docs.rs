@@ -11,8 +11,16 @@ use crate::{Finding, lines, uphold};
 /// The page with the code map.
 const MAP: &str = "ARCHITECTURE.md";
 /// Directories whose subdirectories must be on the map.
-const ROOM_PARENTS: &[&str] =
-    &["core/src/", "node/src/", "node/base/src/", "node/server/src/", "node/web/src/", "sim/src/", "sim/engine/src/"];
+const ROOM_PARENTS: &[&str] = &[
+    "core/src/",
+    "node/src/",
+    "node/base/src/",
+    "node/server/src/",
+    "node/web/http/src/",
+    "node/web/src/",
+    "sim/src/",
+    "sim/engine/src/",
+];
 /// Marks of unfinished work. They are written in halves, so that this file does not contain them.
 const MARKS: &[&str] = &[
     concat!("TO", "DO"),

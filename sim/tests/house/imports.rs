@@ -109,6 +109,7 @@ type Layers = &'static [&'static [&'static str]];
 const LAYERED: &[(&str, Layers)] = &[
     ("node/server/src/", SERVER),
     ("node/web/src/", WEB),
+    ("node/web/http/src/", HTTP),
     ("node/base/src/", BASE),
     ("sim/src/", TESTBED),
     ("sim/engine/src/", ENGINE_LAYERS),
@@ -148,7 +149,36 @@ const ENGINE_LAYERS: Layers = &[
 const SERVER: Layers =
     &[&["compat"], &["join", "node"], &["blocking_pool", "driver", "failure_delay", "storage", "systemd"]];
 
-const WEB: Layers = &[&["compat", "http"], &["settings"], &["setup"], &["recipes"], &["i18n", "saml"]];
+const WEB: Layers = &[
+    &["http"],
+    &["http::router", "http::setup"],
+    &["http::assets", "http::protocol", "http::request_log", "http::startup_hold"],
+];
+
+const HTTP: Layers = &[
+    &["compat", "openapi"],
+    // Routes.
+    &["account", "admin"],
+    &["apps", "oauth", "peer", "scim"],
+    &["login", "well_known"],
+    // Status and background tasks.
+    &["ops"],
+    &["recheck"],
+    &["delivery"],
+    &["audit"],
+    // What the routes share.
+    &["api_schema", "edit_form"],
+    &["commit"],
+    &["session"],
+    &["pages"],
+    &["middleware"],
+    &["app"],
+    // These do not depend on a running node's `App`.
+    &["settings"],
+    &["setup"],
+    &["recipes"],
+    &["i18n", "limit", "node_name", "saml"],
+];
 
 const BASE: Layers = &[
     &["compat"],

@@ -1,0 +1,158 @@
+//! The page about the public address (`cluster.issuer`): what depends on it, where each node configures it, and how to
+//! change it. A change means editing a file on each node and restarting all nodes, so the page only prints the
+//! commands.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use askama::Template;
+use axum::extract::RawQuery;
+use axum::response::Response;
+use symbolon_core::crdt::NodeId;
+use symbolon_core::state::Client;
+use symbolon_core::uri;
+use symbolon_server_base::config::IssuerLocation;
+use symbolon_server_http::admin::issuer_url;
+use symbolon_server_http::app::App;
+use symbolon_server_http::i18n::sentence::SafeHtml;
+use symbolon_server_http::pages::launch_url::is_loopback;
+use symbolon_server_http::pages::response::render;
+use symbolon_server_http::peer::query::issuer::{IssuerResponse, KIND};
+use symbolon_server_http::recipes::quote::{QuoteContext, Syntax};
+use symbolon_server_http::setup::first_start::state::{SetupError, parse_issuer};
+use tokio::task::JoinSet;
+
+use super::frame::{Frame, MenuItem};
+use super::{Console, query_param};
+use crate::routing::{Requirement, Routes, get};
+
+pub(crate) const PAGE: &str = "/ui/advanced/address";
+/// How long the page waits for each node's issuer setting. Slower nodes are shown without it.
+const NODE_TIMEOUT: Duration = Duration::from_secs(3);
+
+pub(crate) fn routes() -> Routes {
+    Routes::new().route(PAGE, get(show, Requirement::VIEW))
+}
+
+#[derive(Template)]
+#[template(path = "console/address.html")]
+struct AddressPage<'a> {
+    frame: Frame,
+    issuer: &'a str,
+    host: &'a str,
+    /// The only node to which the issuer URL leads.
+    issuer_node: Option<Arc<str>>,
+    /// The number of apps that have the issuer URL in their settings.
+    apps: usize,
+    /// The upstream providers that redirect users back to the issuer URL.
+    providers: String,
+    nodes: Vec<NodeIssuer>,
+    /// The address of this node, if other machines cannot reach that address.
+    only_here: Option<&'a str>,
+    /// The new issuer URL as it was entered.
+    typed: String,
+    problem: Option<SafeHtml<'a>>,
+    /// The new issuer URL, if the input is valid.
+    new: Option<String>,
+}
+
+struct NodeIssuer {
+    name: String,
+    /// The HTML id of the node's section on the page.
+    mark: String,
+    /// The node's issuer setting; `None` if the node did not report it.
+    named: Option<IssuerResponse>,
+}
+
+impl AddressPage<'_> {
+    /// Whether some nodes have a different issuer than this node.
+    fn issuers_differ(&self) -> bool {
+        self.nodes.iter().filter_map(|node| node.named.as_ref()).any(|setting| setting.issuer != self.issuer)
+    }
+}
+
+impl NodeIssuer {
+    /// The environment variable that sets the issuer on the node.
+    fn env_variable(&self) -> Option<&str> {
+        self.named.as_ref()?.place.variable.as_deref()
+    }
+
+    /// The commands to run on the node's machine, or the line to put where its environment is set.
+    fn commands(&self, new: &str) -> Option<String> {
+        let location = &self.named.as_ref()?.place;
+        Some(match &location.variable {
+            Some(variable) => format!("{variable}={new}"),
+            None => edit_commands(location, new),
+        })
+    }
+}
+
+/// Commands that write an address into a configuration file. The address contains no characters that need escaping.
+fn edit_commands(IssuerLocation { file, is_in_file, has_section, .. }: &IssuerLocation, new: &str) -> String {
+    let file = Syntax::Sh.quote(file, QuoteContext::Nothing);
+    let line = format!("issuer = \"{new}\"");
+    let write = match (is_in_file, has_section) {
+        (true, _) => format!(r"sed -i '/^\[cluster\]/,/^\[/ s|^ *issuer *=.*|{line}|' {file}"),
+        (false, true) => format!(r"sed -i '/^\[cluster\]/a {line}' {file}"),
+        (false, false) => format!(r"printf '\n[cluster]\n{line}\n' >> {file}"),
+    };
+    format!("{write}\nsymbolon config check --config {file}")
+}
+
+async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
+    let query = query.unwrap_or_default();
+    let (view, text) = (console.view(), &console.app.text);
+    let typed = query_param(&query, "new").unwrap_or_default().trim().to_owned();
+    // The URL is inserted into shell commands without escaping.
+    let is_plain =
+        |address: &String| address.bytes().all(|byte| byte.is_ascii_alphanumeric() || b":/.-_[]".contains(&byte));
+    let (new, problem) = match parse_issuer(&typed, console.app.over_tls) {
+        _ if typed.is_empty() => (None, None),
+        Ok(new) if is_plain(&new) => (Some(new), None),
+        Err(SetupError::Insecure) => (None, Some(text.setup.insecure())),
+        Ok(_) | Err(_) => (None, Some(text.setup.wrong_address())),
+    };
+    let providers =
+        view.upstreams().map(|provider| if provider.title.is_empty() { &provider.name } else { &provider.title });
+    let issuer = view.config.issuer.as_str();
+    render(&AddressPage {
+        frame: console.frame(MenuItem::Advanced, &query),
+        issuer,
+        host: uri::host(issuer),
+        issuer_node: issuer_url::single_point_of_failure(&view),
+        apps: view.all::<Client>("").count(),
+        providers: providers.map(String::as_str).collect::<Vec<_>>().join(", "),
+        nodes: node_issuers(&console.app).await,
+        only_here: Some(view.config.address.as_str()).filter(|address| is_loopback(address)),
+        typed,
+        problem,
+        new,
+    })
+}
+
+/// All nodes by name, each with the issuer setting that it reports.
+async fn node_issuers(app: &Arc<App>) -> Vec<NodeIssuer> {
+    let mut tasks = JoinSet::new();
+    for node in app.members.other_members() {
+        let app = app.clone();
+        tasks.spawn(async move {
+            let responses = tokio::time::timeout(NODE_TIMEOUT, app.members.send_query(node, KIND, &[])).await;
+            (node, responses.ok().and_then(Result::ok).and_then(|answer| serde_json::from_slice(&answer).ok()))
+        });
+    }
+    let view = app.handle.view();
+    let mut responses: BTreeMap<NodeId, Option<IssuerResponse>> =
+        BTreeMap::from([(view.identity.node, Some(IssuerResponse::for_this_node(app)))]);
+    // The tasks do not panic, so all answers arrive here.
+    while let Some(answer) = tasks.join_next().await {
+        responses.extend(answer);
+    }
+    let name = |id: NodeId| view.nodes.get(&id).map_or_else(|| id.to_string(), |node| node.name.to_string());
+    let mut nodes: Vec<NodeIssuer> = responses
+        .into_iter()
+        .map(|(id, setting)| NodeIssuer { name: name(id), mark: format!("node-{id}"), named: setting })
+        .collect();
+    nodes.sort_by(|provider, other| provider.name.cmp(&other.name));
+    nodes
+}

@@ -1,0 +1,493 @@
+//! The console pages that register an app, either from a recipe (built-in setup instructions for a known app) or as
+//! one of a few generic kinds. They register the same clients as `symbolon app add`.
+
+use std::collections::BTreeMap;
+
+use askama::Template;
+use axum::extract::{RawQuery, Request};
+use axum::response::Response;
+use serde_json::{Map, Value, json};
+use symbolon_core::admin::{
+    ClientOptions, CreateClientWithOptions, EditGroup, NewClientCredentials, leftovers, new_client,
+};
+use symbolon_core::request::{Receipt, Refusal};
+use symbolon_core::state::{Client, Group, NameClaimant, Namespace};
+use symbolon_server_http::i18n::Texts;
+use symbolon_server_http::i18n::sentence::SafeHtml;
+use symbolon_server_http::middleware::error::ApiError;
+use symbolon_server_http::middleware::read::{self, FormFields, WaitParams};
+use symbolon_server_http::pages::app_logos;
+use symbolon_server_http::pages::response::{reject_form, render};
+use symbolon_server_http::recipes::connect::{
+    ConnectRequest, RecipeValues, id_and_prefix, normalize_origin, slugify, with_defaults,
+};
+use symbolon_server_http::recipes::{AddressCount, Recipe, built_in_recipe, built_in_recipes};
+use zeroize::Zeroizing;
+
+use super::access::{AccessSummary, split_group_names};
+use super::protocol_new::ProtocolChoice;
+use super::settings::{DisplayReason, SettingsSource, common_values, replication_query, show};
+use super::verification::RecipeVerification;
+use super::{AppIcon, AppKind};
+use crate::frame::{Frame, MenuItem};
+use crate::routing::{Requirement, Routes, get};
+use crate::users::{SAVED_FORM_PARAM, require_recent_login_keeping_form};
+use crate::{Console, query_param};
+
+/// The recipe name in the URL for an app without a recipe.
+const NO_RECIPE: &str = "none";
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route("/ui/apps/new", get(show_recipes, Requirement::VIEW).post(submit_new_app, Requirement::CHANGE))
+}
+
+/// The page that lists the apps for which a recipe exists.
+#[derive(Template)]
+#[template(path = "console/app-new.html")]
+struct RecipeListPage<'a> {
+    frame: Frame,
+    typed: &'a str,
+    recipes: Vec<(&'a str, Recipe)>,
+    /// The matching recipes of other protocols.
+    others: Vec<ProtocolChoice>,
+}
+
+impl RecipeListPage<'_> {
+    fn icon(&self, name: &str, recipe: &Recipe) -> AppIcon {
+        AppIcon::new(app_logos::recipe_logo_url(&self.frame.root, name), &recipe.title)
+    }
+
+    fn verification(&self, recipe: &Recipe) -> RecipeVerification {
+        RecipeVerification::for_recipe(&self.frame.text, recipe)
+    }
+}
+
+#[derive(Template)]
+#[template(path = "console/app-connect.html")]
+struct RecipePage<'a> {
+    frame: Frame,
+    recipe: &'a Recipe,
+    /// The name of the recipe.
+    known_as: &'a str,
+    /// The recipe's additional inputs.
+    asked: Vec<RecipeInput<'a>>,
+    typed: NewAppForm<'a>,
+}
+
+impl RecipePage<'_> {
+    fn verification(&self) -> RecipeVerification {
+        RecipeVerification::for_recipe(&self.frame.text, self.recipe)
+    }
+}
+
+/// An input of a recipe: one of its parameters, or the group for a role.
+struct RecipeInput<'a> {
+    field: String,
+    label: SafeHtml<'a>,
+    first: &'a str,
+    help: SafeHtml<'a>,
+}
+
+#[derive(Template)]
+#[template(path = "console/app-other.html")]
+struct GenericAppPage<'a> {
+    frame: Frame,
+    typed: NewAppForm<'a>,
+}
+
+/// The form for a new app, with the submitted values and their errors.
+pub(super) struct NewAppForm<'a> {
+    pub(super) form: &'a FormFields,
+    pub(super) problems: FieldErrors,
+}
+
+/// Error messages by form field. An error that belongs to no field has the empty name.
+#[derive(Default)]
+pub(super) struct FieldErrors(BTreeMap<String, String>);
+
+impl FieldErrors {
+    /// A field with its problem.
+    pub(super) fn single(field: &str, problem: impl ToString) -> FieldErrors {
+        FieldErrors(BTreeMap::from([(field.to_owned(), problem.to_string())]))
+    }
+
+    pub(super) fn for_field(&self, field: &str) -> &str {
+        self.0.get(field).map_or("", String::as_str)
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Translates the messages that are still in English.
+    pub(super) fn translated(self, text: &Texts) -> FieldErrors {
+        FieldErrors(
+            self.0.into_iter().map(|(field, problem)| (field, text.localize_text(&problem).into_owned())).collect(),
+        )
+    }
+
+    fn add(&mut self, field: impl Into<String>, problem: impl ToString) {
+        self.0.insert(field.into(), problem.to_string());
+    }
+
+    /// Assigns an error to a form field. `fields` pairs the request's fields with those of the form.
+    pub(super) fn from_error(error: &ApiError, fields: &[(&str, &str)]) -> FieldErrors {
+        FieldErrors::from_nested_error(error, "", fields)
+    }
+
+    /// Like [`FieldErrors::from_error`], for a form that edits the fields whose paths begin with `parent`.
+    pub(super) fn from_nested_error(error: &ApiError, parent: &str, fields: &[(&str, &str)]) -> FieldErrors {
+        let name = error.field().and_then(|path| path.strip_prefix(parent).unwrap_or(path).split(['[', '.']).next());
+        match fields.iter().find(|(known, _)| Some(*known) == name) {
+            Some((_, field)) => FieldErrors::single(field, error.problem()),
+            None => FieldErrors::single("", error.message.strip_prefix(parent).unwrap_or(&error.message)),
+        }
+    }
+}
+
+impl NewAppForm<'_> {
+    /// Whether the form holds unsaved input from before the administrator signed in again.
+    pub(super) fn is_unsaved(&self) -> bool {
+        self.problems.is_empty() && !self.form.is_empty()
+    }
+
+    /// The submitted value of a field, or its initial value if none was submitted.
+    pub(super) fn value<'a>(&'a self, field: &str, initial: &'a str) -> &'a str {
+        self.form.get(field).unwrap_or(initial)
+    }
+}
+
+/// Shows the recipes, or the form for the one that was chosen. The next page shows a secret, so this requires a fresh
+/// sign-in.
+async fn show_recipes(console: Console, RawQuery(query): RawQuery) -> Response {
+    let query = query.unwrap_or_default();
+    let typed = query_param(&query, "q").unwrap_or_default();
+    let Some(chosen) = query_param(&query, "recipe") else {
+        let frame = console.frame(MenuItem::Apps, &query);
+        let text = &console.app.text;
+        let mut others = ProtocolChoice::recipes();
+        others.retain(|choice| {
+            matches_search(
+                &typed,
+                choice.title(),
+                [&choice.description(text), &choice.kind().label(text).to_plain_text()],
+            )
+        });
+        return render(&RecipeListPage { frame, typed: &typed, recipes: search_recipes(text, &typed), others });
+    };
+    if let Err(sign_in) = console.require_recent_sign_in() {
+        return sign_in;
+    }
+    // Restore the input from before the administrator signed in again.
+    let restored = query_param(&query, SAVED_FORM_PARAM)
+        .and_then(|form| FormFields::parse(form.as_bytes()).ok())
+        .unwrap_or_default();
+    render_form(&console, &chosen, NewAppForm { form: &restored, problems: FieldErrors::default() })
+}
+
+/// The recipes with a word in their title, name or purpose that starts with `typed`, sorted by title.
+fn search_recipes(text: &Texts, typed: &str) -> Vec<(&'static str, Recipe)> {
+    let matches = |name: &str, recipe: &Recipe| matches_search(typed, &recipe.title, [name, &recipe.about]);
+    let all = built_in_recipes().iter().map(|(name, recipe)| (*name, recipe.localized(text)));
+    let mut found: Vec<_> = all.filter(|(name, recipe)| matches(name, recipe)).collect();
+    found.sort_by_cached_key(|(_, recipe)| recipe.title.to_lowercase());
+    found
+}
+
+/// Whether the title, or a word in it or in the other texts, starts with `typed`.
+fn matches_search(typed: &str, title: &str, others: [&str; 2]) -> bool {
+    let typed = typed.trim().to_lowercase();
+    let begins = |text: &str| text.to_lowercase().split(' ').any(|word| word.starts_with(&typed));
+    title.to_lowercase().starts_with(&typed) || begins(title) || others.into_iter().any(begins)
+}
+
+fn render_form(console: &Console, chosen: &str, typed: NewAppForm<'_>) -> Response {
+    let (frame, has_errors) = (console.frame(MenuItem::Apps, ""), !typed.problems.is_empty());
+    match built_in_recipe(chosen) {
+        Some(recipe) => {
+            let recipe = &recipe.localized(&console.app.text);
+            let inputs = recipe_inputs(&console.app.text, recipe);
+            form_response(&RecipePage { frame, recipe, known_as: chosen, asked: inputs, typed }, has_errors)
+        }
+        None => form_response(&GenericAppPage { frame, typed }, has_errors),
+    }
+}
+
+/// The inputs of the recipe's form. Group names that are fixed by the app are omitted.
+fn recipe_inputs<'a>(text: &'a Texts, recipe: &'a Recipe) -> Vec<RecipeInput<'a>> {
+    let questions = recipe.ask.iter().map(|(name, ask)| RecipeInput {
+        field: format!("chosen-{name}"),
+        label: SafeHtml::escape(name),
+        first: ask.default.as_deref().unwrap_or_default(),
+        help: SafeHtml::with_code(&ask.about),
+    });
+    let roles = recipe.role.iter().filter(|role| !role.fixed).map(|role| RecipeInput {
+        field: format!("chosen-{}", role.name),
+        label: text.new_app.group_of(&role.name),
+        first: &role.group,
+        help: text.new_app.group_help(&role.about),
+    });
+    questions.chain(roles).collect()
+}
+
+pub(super) fn form_response(page: &impl Template, has_errors: bool) -> Response {
+    if has_errors { reject_form(page) } else { render(page) }
+}
+
+async fn submit_new_app(console: Console, request: Request) -> Result<Response, ApiError> {
+    let body = read::body(request.into_body(), read::MAX_FORM_BYTES).await?;
+    let submitted = FormFields::parse(&body)?;
+    let chosen =
+        submitted.get("recipe").filter(|name| built_in_recipe(name).is_some()).unwrap_or(NO_RECIPE).to_owned();
+    if let Err(sign_in) = require_recent_login_keeping_form(&console, &format!("/ui/apps/new?recipe={chosen}"), &body)
+    {
+        return Ok(sign_in);
+    }
+    let connected = match built_in_recipe(&chosen) {
+        Some(recipe) => register_from_recipe(&console, &chosen, recipe, &submitted).await,
+        None => register_generic(&console, &submitted).await,
+    };
+    Ok(connected.unwrap_or_else(|problems| render_form(&console, &chosen, NewAppForm { form: &submitted, problems })))
+}
+
+/// Registers an app from its recipe, and creates the groups for its roles.
+async fn register_from_recipe(
+    console: &Console,
+    name: &str,
+    recipe: &'static Recipe,
+    form: &FormFields,
+) -> Result<Response, FieldErrors> {
+    let (addresses, chosen) = (parse_app_urls(console, recipe, form)?, parse_choices(console, recipe, form)?);
+    let chosen = with_existing_groups(console, recipe, chosen)?;
+    let title = form.get("name").unwrap_or(&recipe.title);
+    let id = if title == recipe.title { name.to_owned() } else { slugify(title) };
+    let typed =
+        default_rule(console, recipe, &id, &chosen).into_iter().chain(access_rule_fields(console, form)).collect();
+    let wanted = ConnectRequest { recipe, name: name.to_owned(), id, title, addresses, chosen, typed };
+    let mut values = common_values(&console.app, &wanted.addresses);
+    values.extend(wanted.chosen.clone());
+    let profiles = wanted.profiles(&values).map_err(|problem| FieldErrors::single("", problem))?;
+    let ids: Vec<String> = profiles.iter().map(|(suffix, _)| id_and_prefix(&wanted.id, suffix).0).collect();
+    // Check all IDs first, so that a taken ID does not leave the recipe partly registered.
+    check_ids_unused(console, &ids)?;
+    let wait = WaitParams::from_form(form.get("wait"));
+    let mut last = Receipt::default();
+    for (suffix, profile) in profiles {
+        let (id, prefix) = id_and_prefix(&wanted.id, &suffix);
+        let (secret, receipt) = register_client(console, &id, profile, &wait).await?;
+        values.insert(format!("{prefix}id"), id);
+        values.extend(secret.map(|secret| (format!("{prefix}secret"), secret.to_string())));
+        last = receipt;
+    }
+    for (group, fields) in wanted.role_groups() {
+        last = upsert_group(console, group, fields, &wait).await?.unwrap_or(last);
+    }
+    last = create_missing_groups(console, form, &wait).await?.unwrap_or(last);
+    Ok(connected_page(console, &wanted.id, form, values, &last))
+}
+
+/// Spells the groups of a recipe's roles as the app will receive them, and checks that the missing ones can be created.
+fn with_existing_groups(
+    console: &Console,
+    recipe: &Recipe,
+    mut chosen: RecipeValues,
+) -> Result<RecipeValues, FieldErrors> {
+    let view = console.view();
+    for role in &recipe.role {
+        let Some(group) = chosen.get_mut(&role.name) else { continue };
+        if !role.fixed {
+            *group = view.resolve_group(group).to_owned();
+        }
+        if view.get::<Group>(group).is_none() {
+            let by = if role.fixed { NameClaimant::Automation } else { NameClaimant::Administrator };
+            let claimed = view.claim_name(Namespace::Groups, group, by);
+            claimed.map_err(|fault| FieldErrors::single("", Refusal::from(fault)))?;
+        }
+    }
+    Ok(chosen)
+}
+
+/// Who may use the app, as fields of its profile. Without a group the field is omitted, so that a rule that a deleted app of this id left
+/// stays in force.
+pub(super) fn access_rule_fields(console: &Console, form: &FormFields) -> Map<String, Value> {
+    let (view, typed) = (console.view(), split_group_names(form.get("for").unwrap_or_default()));
+    let groups = Vec::from_iter(typed.into_iter().map(|group| view.resolve_group(group)));
+    Map::from_iter((!groups.is_empty()).then(|| ("for".to_owned(), json!(groups))))
+}
+
+/// The recipe's default access rule, as a field of the app's profile. It never replaces the groups of a deleted app
+/// with this id, and is left out while an older node would make the registration fail.
+fn default_rule(console: &Console, recipe: &Recipe, id: &str, chosen: &RecipeValues) -> Option<(String, Value)> {
+    let view = console.view();
+    let applies = AccessSummary::for_app(&view, id).allowed_groups().is_none()
+        && view.members_ignoring_restrictions().is_empty();
+    recipe.admitted_groups(chosen).filter(|_| applies).map(|groups| ("for".to_owned(), json!(groups)))
+}
+
+/// Creates the groups with access to the app that do not exist yet. Returns the last receipt.
+pub(super) async fn create_missing_groups(
+    console: &Console,
+    form: &FormFields,
+    wait: &WaitParams,
+) -> Result<Option<Receipt>, FieldErrors> {
+    let mut last = None;
+    for group in split_group_names(form.get("for").unwrap_or_default()) {
+        let view = console.view();
+        // The app is already registered, so an ambiguous name stays undefined, which its access page shows.
+        let claimed = view.claim_name(Namespace::Groups, group, NameClaimant::Administrator);
+        if claimed.is_ok() {
+            last = upsert_group(console, group, json!({}), wait).await?.or(last);
+        }
+    }
+    Ok(last)
+}
+
+/// Creates a group, or updates its fields. Returns the receipt if the group is new.
+async fn upsert_group(
+    console: &Console,
+    group: &str,
+    fields: Value,
+    wait: &WaitParams,
+) -> Result<Option<Receipt>, FieldErrors> {
+    let exists = console.view().get::<Group>(group).is_some();
+    let result = console.apply_change(EditGroup { name: group.to_owned(), fields }, wait).await;
+    let (_, receipt) = result.map_err(|error| FieldErrors::single("", error.message))?;
+    Ok((!exists).then_some(receipt))
+}
+
+/// Registers an app without a recipe, with the usual settings for its kind.
+async fn register_generic(console: &Console, form: &FormFields) -> Result<Response, FieldErrors> {
+    let text = &console.app.text.new_app;
+    let kind = form
+        .get("kind")
+        .and_then(AppKind::parse)
+        .filter(|kind| AppKind::OAUTH.contains(kind))
+        .unwrap_or(AppKind::Web);
+    let mut problems = FieldErrors::default();
+    let name = form.get("name").unwrap_or_default();
+    if slugify(name).is_empty() {
+        problems.add("name", text.no_name().to_plain_text());
+    }
+    let uris: Vec<&str> = form.get("redirect_uris").unwrap_or_default().split_whitespace().collect();
+    let redirects = matches!(kind, AppKind::Web | AppKind::Public);
+    if redirects && uris.is_empty() {
+        problems.add("redirect_uris", text.no_way_back().to_plain_text());
+    }
+    if !problems.is_empty() {
+        return Err(problems);
+    }
+    let mut profile = Map::from_iter([("client_name".to_owned(), json!(name))]);
+    if redirects {
+        profile.insert("redirect_uris".into(), json!(uris));
+    }
+    if matches!(kind, AppKind::Public | AppKind::Device) {
+        profile.insert("token_endpoint_auth_method".into(), json!("none"));
+    }
+    match kind {
+        AppKind::Service => drop(profile.insert("grant_types".into(), json!(["client_credentials"]))),
+        AppKind::Device => drop(profile.insert("grant_types".into(), json!([super::DEVICE_CODE, "refresh_token"]))),
+        AppKind::Web | AppKind::Public | AppKind::Protocol(_) => {}
+    }
+    profile.extend(access_rule_fields(console, form));
+    let (id, wait) = (slugify(name), WaitParams::from_form(form.get("wait")));
+    let mut values = common_values(&console.app, &[]);
+    with_defaults(&mut profile, &values);
+    check_ids_unused(console, std::slice::from_ref(&id))?;
+    let (secret, receipt) = register_client(console, &id, profile, &wait).await?;
+    let receipt = create_missing_groups(console, form, &wait).await?.unwrap_or(receipt);
+    values.insert("id".into(), id.clone());
+    values.extend(secret.map(|secret| ("secret".to_owned(), secret.to_string())));
+    Ok(connected_page(console, &id, form, values, &receipt))
+}
+
+/// The page with the settings of an app that was just registered.
+pub(super) fn connected_page(
+    console: &Console,
+    id: &str,
+    form: &FormFields,
+    values: RecipeValues,
+    receipt: &Receipt,
+) -> Response {
+    let view = console.view();
+    let Some(client) = view.get::<Client>(id) else { return super::settings::app_not_found(console) };
+    let has_inherited_rule = access_rule_fields(console, form).is_empty()
+        && !view.app_rules(id).is_empty()
+        && !AccessSummary::for_app(&view, id).is_recipe_default();
+    let denials = leftovers::inherited_denials(view.denied_users(id).into_iter().map(|user| view.user_name(user)));
+    let shown = SettingsSource {
+        id,
+        client,
+        values,
+        reason: DisplayReason::JustRegistered,
+        notes: Vec::from_iter(denials.map(|it| SafeHtml::with_code(&console.app.text.localize(&it)))),
+        has_inherited_rule,
+    };
+    show(console, &view, shown, &replication_query(&view, receipt))
+}
+
+/// Reads from the form the URLs at which users open the app.
+fn parse_app_urls(console: &Console, recipe: &Recipe, form: &FormFields) -> Result<Vec<String>, FieldErrors> {
+    let mut problems = FieldErrors::default();
+    let typed = form.get("address").unwrap_or_default().split_whitespace();
+    let addresses: Result<Vec<String>, String> = typed.map(normalize_origin).collect();
+    match addresses {
+        Ok(addresses) if recipe.addresses.allows_count(addresses.len()) => return Ok(addresses),
+        Ok(_) if recipe.addresses == AddressCount::None => return Ok(Vec::new()),
+        Ok(_) => problems.add("address", console.app.text.new_app.no_address(&recipe.title).to_plain_text()),
+        Err(problem) => problems.add("address", problem),
+    }
+    Err(problems)
+}
+
+/// Reads the values chosen for a recipe's roles and questions from the form.
+fn parse_choices(console: &Console, recipe: &Recipe, form: &FormFields) -> Result<RecipeValues, FieldErrors> {
+    let (mut chosen, mut problems) = (recipe.default_values(), FieldErrors::default());
+    let roles = recipe.role.iter().filter(|role| !role.fixed).map(|role| &role.name);
+    for name in roles.chain(recipe.ask.keys()) {
+        let typed = form.get(&format!("chosen-{name}")).map(str::trim).filter(|typed| !typed.is_empty());
+        chosen.extend(typed.map(|typed| (name.clone(), typed.to_owned())));
+        if !chosen.contains_key(name) {
+            problems.add(format!("chosen-{name}"), console.app.text.new_app.needed().to_plain_text());
+        }
+    }
+    if problems.is_empty() { Ok(chosen) } else { Err(problems) }
+}
+
+pub(super) fn check_ids_unused(console: &Console, ids: &[String]) -> Result<(), FieldErrors> {
+    let view = console.view();
+    let Some(taken) = ids.iter().find(|id| view.get::<Client>(id).is_some()) else { return Ok(()) };
+    let mut problems = FieldErrors::default();
+    problems.add("name", console.app.text.new_app.exists(taken).to_plain_text());
+    Err(problems)
+}
+
+/// Registers an OAuth client, and assigns an error to its form field.
+async fn register_client(
+    console: &Console,
+    id: &str,
+    profile: Map<String, Value>,
+    wait: &WaitParams,
+) -> Result<(Option<Zeroizing<String>>, Receipt), FieldErrors> {
+    let fields = [("client_name", "name"), ("client_id", "name"), ("redirect_uris", "redirect_uris"), ("for", "for")];
+    create_client(console, id, profile, wait).await.map_err(|error| FieldErrors::from_error(&error, &fields))
+}
+
+/// Registers a client in the same way as `POST /api/admin/clients`.
+pub(super) async fn create_client(
+    console: &Console,
+    id: &str,
+    mut profile: Map<String, Value>,
+    wait: &WaitParams,
+) -> Result<(Option<Zeroizing<String>>, Receipt), ApiError> {
+    profile.insert("client_id".into(), json!(id));
+    let mut profile = Value::Object(profile);
+    let question = ClientOptions::take(&mut profile)
+        .and_then(|options| Ok(CreateClientWithOptions(new_client(&profile)?, options)));
+    let result = match question.map_err(|invalid| ApiError::from(Refusal::from(invalid))) {
+        Ok(question) => console.apply_change(question, wait).await,
+        Err(error) => Err(error),
+    };
+    let (NewClientCredentials { secret, .. }, receipt) = result?;
+    Ok((secret, receipt))
+}

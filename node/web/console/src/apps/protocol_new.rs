@@ -1,0 +1,207 @@
+//! Adds a forward auth, LDAP, SAML or MCP app. It registers what `symbolon app add` registers.
+
+use askama::Template;
+use axum::body::Bytes;
+use axum::extract::{RawQuery, Request};
+use axum::response::Response;
+use serde_json::{Map, Value};
+use symbolon_core::fault::Message;
+use symbolon_core::state::AppProtocol;
+use symbolon_server_http::i18n::Texts;
+use symbolon_server_http::i18n::sentence::SafeHtml;
+use symbolon_server_http::middleware::error::ApiError;
+use symbolon_server_http::middleware::read::{self, FormFields, WaitParams};
+use symbolon_server_http::pages::response::see_other;
+use symbolon_server_http::recipes::connect::slugify;
+use symbolon_server_http::recipes::protocols::request::{AppRequest, all_recipes, find_recipe};
+use symbolon_server_http::recipes::protocols::saml_recipes;
+use symbolon_server_http::recipes::protocols::{NewApp, ProtocolRecipe};
+
+use super::new::{
+    FieldErrors, NewAppForm, access_rule_fields, check_ids_unused, connected_page, create_client,
+    create_missing_groups, form_response,
+};
+use super::protocol_form::ProtocolForm;
+use super::settings::common_values;
+use super::{AppIcon, AppKind};
+use crate::frame::{Frame, MenuItem};
+use crate::routing::{Requirement, Routes, get};
+use crate::users::{SAVED_FORM_PARAM, require_recent_login_keeping_form};
+use crate::{Console, query_param};
+
+const PATH: &str = "/ui/apps/new/protocol";
+
+pub(super) fn routes() -> Routes {
+    Routes::new().route(PATH, get(show, Requirement::VIEW).post(submit, Requirement::CHANGE))
+}
+
+/// A protocol, and optionally one of its recipes.
+pub(super) struct ProtocolChoice {
+    protocol: AppProtocol,
+    recipe: Option<ProtocolRecipe>,
+}
+
+impl ProtocolChoice {
+    /// The recipes of all protocols, sorted by title.
+    pub(super) fn recipes() -> Vec<ProtocolChoice> {
+        let choice = |(protocol, recipe)| ProtocolChoice { protocol, recipe: Some(recipe) };
+        let mut all: Vec<ProtocolChoice> = all_recipes().map(choice).collect();
+        all.sort_by_cached_key(|choice| choice.title().to_lowercase());
+        all
+    }
+
+    /// Each protocol without a recipe.
+    pub(super) fn protocols() -> Vec<ProtocolChoice> {
+        let others = AppProtocol::ALL.into_iter().filter(|protocol| *protocol != AppProtocol::OpenId);
+        others.map(|protocol| ProtocolChoice { protocol, recipe: None }).collect()
+    }
+
+    fn parse(query: &str) -> Option<ProtocolChoice> {
+        let protocol = AppProtocol::parse(&query_param(query, "kind")?).filter(|one| *one != AppProtocol::OpenId)?;
+        let recipe = match query_param(query, "app") {
+            Some(name) => Some(find_recipe(Some(protocol), &name)?.1),
+            None => None,
+        };
+        Some(ProtocolChoice { protocol, recipe })
+    }
+
+    fn form(&self, text: &Texts) -> ProtocolForm {
+        let recipe = self.recipe.as_ref().filter(|_| self.protocol == AppProtocol::Saml);
+        match recipe.and_then(|recipe| saml_recipes().get(recipe.name)) {
+            Some(recipe) => ProtocolForm::for_recipe(text, recipe),
+            None => ProtocolForm::for_new(text, self.protocol),
+        }
+    }
+
+    /// The path and query of the form.
+    pub(super) fn path(&self) -> String {
+        let recipe = self.recipe.as_ref().map(|recipe| format!("&app={}", recipe.name)).unwrap_or_default();
+        format!("{PATH}?kind={}{recipe}", self.protocol.name())
+    }
+
+    pub(super) fn kind(&self) -> AppKind {
+        AppKind::Protocol(self.protocol)
+    }
+
+    /// Whether the recipe is known not to have been tested with the real app, as no forward auth or SAML recipe was.
+    pub(super) fn is_untested(&self) -> bool {
+        matches!(self.protocol, AppProtocol::ForwardAuth | AppProtocol::Saml)
+    }
+
+    /// The title of the recipe; empty without one.
+    pub(super) fn title(&self) -> &'static str {
+        self.recipe.as_ref().map_or("", |recipe| recipe.title)
+    }
+
+    pub(super) fn description(&self, text: &Texts) -> String {
+        text.localize_text(self.recipe.as_ref().map_or("", |recipe| recipe.about)).into_owned()
+    }
+
+    pub(super) fn icon(&self) -> AppIcon {
+        AppIcon::new(None, self.title())
+    }
+}
+
+#[derive(Template)]
+#[template(path = "console/app-protocol.html")]
+struct ProtocolPage<'a> {
+    frame: Frame,
+    choice: &'a ProtocolChoice,
+    fields: &'a ProtocolForm,
+    typed: NewAppForm<'a>,
+}
+
+impl ProtocolPage<'_> {
+    fn title(&self) -> SafeHtml<'_> {
+        match &self.choice.recipe {
+            Some(recipe) => self.frame.text.new_app.connect(recipe.title),
+            None => self.choice.kind().label(&self.frame.text),
+        }
+    }
+}
+
+/// Shows the form. The next page may show a secret, so this requires a fresh sign-in.
+async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
+    let query = query.unwrap_or_default();
+    let Some(choice) = ProtocolChoice::parse(&query) else {
+        return see_other(&console.app.site().url_for("/ui/apps/new"));
+    };
+    if let Err(sign_in) = console.require_recent_sign_in() {
+        return sign_in;
+    }
+    // Restore the input from before the administrator signed in again. Its errors appear when it is submitted.
+    let form = query_param(&query, SAVED_FORM_PARAM)
+        .and_then(|form| FormFields::parse(form.as_bytes()).ok())
+        .unwrap_or_default();
+    let mut fields = choice.form(&console.app.text);
+    fields.apply_submission(&form, None).ok();
+    render_page(&console, &choice, &fields, NewAppForm { form: &form, problems: FieldErrors::default() })
+}
+
+fn render_page(console: &Console, choice: &ProtocolChoice, fields: &ProtocolForm, typed: NewAppForm<'_>) -> Response {
+    let has_errors = !typed.problems.is_empty();
+    form_response(&ProtocolPage { frame: console.frame(MenuItem::Apps, ""), choice, fields, typed }, has_errors)
+}
+
+async fn submit(console: Console, RawQuery(query): RawQuery, request: Request) -> Result<Response, ApiError> {
+    let Some(choice) = ProtocolChoice::parse(&query.unwrap_or_default()) else {
+        return Ok(see_other(&console.app.site().url_for("/ui/apps/new")));
+    };
+    let (form, file) = read::upload(request).await?;
+    let mut fields = choice.form(&console.app.text);
+    // Metadata is too long for a URL, so it is not kept across a sign-in.
+    let saved_form = fields.field_names().chain(["name", "for"]).filter_map(|name| Some((name, form.get(name)?)));
+    let saved_form = serde_urlencoded::to_string(Vec::from_iter(saved_form)).unwrap_or_default();
+    if let Err(sign_in) = require_recent_login_keeping_form(&console, &choice.path(), saved_form.as_bytes()) {
+        return Ok(sign_in);
+    }
+    Ok(match add_app(&console, &choice, &mut fields, (&form, file.as_ref())).await {
+        Ok(connected) => connected,
+        Err(problems) => {
+            let problems = problems.translated(&console.app.text);
+            render_page(&console, &choice, &fields, NewAppForm { form: &form, problems })
+        }
+    })
+}
+
+async fn add_app(
+    console: &Console,
+    choice: &ProtocolChoice,
+    fields: &mut ProtocolForm,
+    (form, file): (&FormFields, Option<&Bytes>),
+) -> Result<Response, FieldErrors> {
+    let typed = fields.apply_submission(form, file)?;
+    let title = form.get("name").unwrap_or(choice.title()).trim();
+    let id = match &choice.recipe {
+        Some(recipe) if recipe.title == title => recipe.name.to_owned(),
+        Some(_) | None => slugify(title),
+    };
+    if id.is_empty() {
+        return Err(FieldErrors::single("name", console.app.text.new_app.no_name().to_plain_text()));
+    }
+    if choice.protocol == AppProtocol::ForwardAuth && !typed.contains_key("origins") {
+        return Err(FieldErrors::single("origins", console.app.text.new_app.needed().to_plain_text()));
+    }
+    let profile =
+        build_profile(choice, (&id, title), typed.into_iter().chain(access_rule_fields(console, form)).collect());
+    let profile = profile.map_err(|message| fields.field_errors(&ApiError::with_message(400, "invalid", message)))?;
+    check_ids_unused(console, std::slice::from_ref(&id))?;
+    let wait = WaitParams::from_form(form.get("wait"));
+    let (secret, receipt) =
+        create_client(console, &id, profile, &wait).await.map_err(|error| fields.field_errors(&error))?;
+    let receipt = create_missing_groups(console, form, &wait).await?.unwrap_or(receipt);
+    let mut values = common_values(&console.app, &[]);
+    values.extend(secret.map(|secret| ("secret".to_owned(), secret.to_string())));
+    Ok(connected_page(console, &id, form, values, &receipt))
+}
+
+/// The profile for these fields. The origins are passed as addresses, as they are on the command line.
+fn build_profile(
+    choice: &ProtocolChoice,
+    (id, title): (&str, &str),
+    mut fields: Map<String, Value>,
+) -> Result<Map<String, Value>, Message> {
+    let addresses = fields.remove("origins").and_then(|all| serde_json::from_value(all).ok()).unwrap_or_default();
+    let app = NewApp { id, recipe: choice.recipe.as_ref().map(|recipe| recipe.name), addresses, fields };
+    AppRequest { protocol: choice.protocol, title, app }.build_profile()
+}

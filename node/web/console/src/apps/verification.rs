@@ -1,0 +1,52 @@
+//! Describes whether an app's setup instructions (its recipe) were tested against the real app, or only written from
+//! its documentation.
+
+use symbolon_core::time::Wall;
+use symbolon_server_base::formats::date::parse_midnight_s;
+use symbolon_server_http::i18n::Texts;
+use symbolon_server_http::i18n::sentence::SafeHtml;
+use symbolon_server_http::pages::dates::format_date;
+use symbolon_server_http::recipes::Recipe;
+
+/// The app version and the day of the recipe's last successful test, from its field `tried`.
+fn last_test(recipe: &Recipe) -> Option<(&str, Wall)> {
+    let (version, date) = recipe.tried.rsplit_once(", ")?;
+    let midnight_s = u64::try_from(parse_midnight_s(date).ok()?).ok()?;
+    Some((version, Wall(midnight_s * 1000)))
+}
+
+/// How a recipe was verified, in words.
+pub(super) struct RecipeVerification {
+    pub(super) is_tested: bool,
+    /// A short label for the catalog.
+    pub(super) label: SafeHtml<'static>,
+    /// A sentence for the pages of the app. Its link opens another tab, because a secret may be on the page.
+    pub(super) sentence: SafeHtml<'static>,
+}
+
+impl RecipeVerification {
+    pub(super) fn for_recipe(texts: &Texts, recipe: &Recipe) -> RecipeVerification {
+        let (text, test) = (&texts.recipe_test, last_test(recipe));
+        let guide = recipe.guide.first().map_or("", String::as_str);
+        let (label, sentence) = match test.map(|(version, at)| (version, format_date(texts, at))) {
+            Some((version, date)) => (text.tested(version, &date), text.tested_lead(&recipe.title, version, &date)),
+            None => (text.untested(), text.untested_lead(&recipe.title, guide)),
+        };
+        RecipeVerification { is_tested: test.is_some(), label: label.into_owned(), sentence: sentence.in_new_tab() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use symbolon_server_http::recipes::built_in_recipes;
+
+    #[test]
+    fn every_built_in_recipe_has_a_readable_test_or_a_guide_to_link_to() {
+        for (name, recipe) in built_in_recipes() {
+            match recipe.tried.as_str() {
+                "" => assert!(recipe.guide.first().is_some_and(|url| url.starts_with("https://")), "{name}"),
+                tried => assert!(super::last_test(recipe).is_some(), "{name}: {tried:?} is not `VERSION, DATE`"),
+            }
+        }
+    }
+}

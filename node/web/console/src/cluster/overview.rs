@@ -1,0 +1,144 @@
+//! The console's overview page: the cluster's health, the latest changes, and what expires soon. On a single node it
+//! suggests next steps.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use askama::Template;
+use axum::extract::RawQuery;
+use axum::response::Response;
+use symbolon_core::crypto::JwsAlgorithm;
+use symbolon_core::state::{Client, CollectionValue, KeyStage, NodeRecord, Profile, PublishedKey, View};
+use symbolon_core::time::Wall;
+use symbolon_server_http::admin::issuer_url;
+use symbolon_server_http::app::App;
+use symbolon_server_http::i18n::Texts;
+use symbolon_server_http::i18n::sentence::SafeHtml;
+use symbolon_server_http::node_name::name_or_id;
+use symbolon_server_http::ops;
+use symbolon_server_http::pages::response::render;
+
+use super::restore_notice::RestoreNotice;
+use super::{RenderedSample, lock, probes, recent_changes};
+use crate::Console;
+use crate::cluster::ClusterMonitor;
+use crate::frame::{Frame, MenuItem};
+use crate::routing::{Requirement, Routes, get};
+
+/// An expiry that is handled automatically is announced this long before.
+const AUTOMATIC_EXPIRY_NOTICE: Duration = Duration::from_secs(7 * 24 * 3600);
+/// An expiry that needs an operator's action is announced this long before.
+const MANUAL_EXPIRY_NOTICE: Duration = Duration::from_secs(45 * 24 * 3600);
+/// The maximum number of upcoming expiries that are listed.
+const MAX_EXPIRIES: usize = 5;
+/// Apps and people are counted only up to this number, so that large installations do not slow the page down.
+const MAX_COUNT: usize = 1000;
+
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/ui/overview", get(show, Requirement::VIEW))
+}
+
+#[derive(Template)]
+#[template(path = "console/overview.html")]
+struct OverviewPage<'a> {
+    frame: Frame,
+    drawn: &'a RenderedSample,
+    /// The only node to which the issuer URL leads.
+    issuer_node: Option<Arc<str>>,
+    has_conflicts: bool,
+    restore: Option<RestoreNotice>,
+    /// The age and the node of the latest backup.
+    last_backup: Option<SafeHtml<'a>>,
+    has_backup_schedule: bool,
+    /// Why the backups cannot rebuild this node.
+    backup_warning: Option<SafeHtml<'a>>,
+    coming: Vec<UpcomingExpiry<'a>>,
+    /// The numbers of apps and people, up to the counting limit.
+    apps: usize,
+    people: usize,
+}
+
+impl OverviewPage<'_> {
+    /// Formats a count of apps or people for display.
+    fn format_count(&self, number: &usize) -> String {
+        if *number > MAX_COUNT { format!("{MAX_COUNT}+") } else { number.to_string() }
+    }
+}
+
+/// A key or certificate that expires soon.
+struct UpcomingExpiry<'a> {
+    at: Wall,
+    what: SafeHtml<'a>,
+    /// What to do about the expiry; `None` if it is handled automatically.
+    advice: Option<SafeHtml<'a>>,
+}
+
+async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
+    tokio::join!(recent_changes::refresh_and_wait(&console.app), probes::refresh_and_wait(&console.app));
+    let (view, app) = (console.view(), &console.app);
+    let rendered = app.component::<ClusterMonitor>().render_latest(app, &app.text);
+    // Only a lone node shows the numbers of apps and people.
+    let limit = if view.pinned.is_empty() { MAX_COUNT + 1 } else { 0 };
+    let count = |collection| view.ids(collection, "").take(limit).count();
+    render(&OverviewPage {
+        frame: console.frame(MenuItem::Overview, &query.unwrap_or_default()),
+        drawn: &rendered,
+        issuer_node: issuer_url::single_point_of_failure(&view),
+        restore: RestoreNotice::from_view(&view),
+        has_conflicts: view.conflicts().next().is_some(),
+        last_backup: last_backup(app, &view, &app.text),
+        has_backup_schedule: view.backup_schedule().is_some(),
+        backup_warning: backup_warning(app, &view, &app.text),
+        coming: upcoming_expiries(app, &view, &app.text),
+        apps: count(Client::COLLECTION),
+        people: count(Profile::COLLECTION),
+    })
+}
+
+/// Describes the latest backup of any reachable node. Each contains all replicated data.
+fn last_backup<'a>(app: &App, view: &View, text: &'a Texts) -> Option<SafeHtml<'a>> {
+    let own = ops::backups::last_backup_time(app).map(|created| (created, view.identity.node));
+    let (created, node) = lock(&app.component::<ClusterMonitor>().probes).backups().chain(own).max()?;
+    Some(text.backup_status.last(super::render::time_ago(text, created, app.now()), name_or_id(view, node)))
+}
+
+/// A node without any backups gets the advice to schedule them instead.
+fn backup_warning(app: &App, view: &View, text: &Texts) -> Option<SafeHtml<'static>> {
+    let has_backups = view.backup_schedule().is_some() || ops::backups::last_backup_time(app).is_some();
+    let warning = ops::backups::rebuild_warning(app)
+        .filter(|_| has_backups)
+        .or_else(|| ops::backups::directory_warning(app))?;
+    Some(ops::backups::localize_line(text, &warning))
+}
+
+/// The keys and certificates that expire next, the earliest first.
+fn upcoming_expiries<'a>(app: &App, view: &'a View, text: &'a Texts) -> Vec<UpcomingExpiry<'a>> {
+    let (text, now) = (&text.cluster, app.now());
+    let own = name_or_id(view, view.identity.node);
+    let certificate = ops::served_certificate(app).map(|certificate| UpcomingExpiry {
+        at: certificate.expires_at(),
+        what: text.certificate_ends(own),
+        advice: certificate.ca_key_id().is_none().then(|| text.renew_certificate()),
+    });
+    let signing = |node: &'a Arc<NodeRecord>| {
+        node.token_keys.iter().find(|key| is_signing_key(view, key)).map(|key| (node, key))
+    };
+    let keys = view.nodes.values().filter_map(signing).map(|(node, key)| UpcomingExpiry {
+        at: key.published.after(view.config.tokens.key_lifetime),
+        what: text.key_ends(name_or_id(view, node.node)),
+        advice: None,
+    });
+    let is_near = |upcoming: &UpcomingExpiry<'_>| {
+        upcoming.at
+            < now.after(if upcoming.advice.is_some() { MANUAL_EXPIRY_NOTICE } else { AUTOMATIC_EXPIRY_NOTICE })
+    };
+    let mut upcoming: Vec<UpcomingExpiry<'_>> = keys.chain(certificate).filter(is_near).collect();
+    upcoming.sort_by_key(|upcoming| upcoming.at);
+    upcoming.truncate(MAX_EXPIRIES);
+    upcoming
+}
+
+/// Whether access tokens are signed with this key now.
+fn is_signing_key(view: &View, key: &PublishedKey) -> bool {
+    key.stage == KeyStage::Active && key.algorithm() == JwsAlgorithm::Es256 && !view.key_is_withdrawn(&key.kid)
+}

@@ -1,0 +1,261 @@
+//! Renders a settings form.
+
+use askama::Template;
+use axum::response::Response;
+use serde_json::Value;
+use symbolon_api::settings::{NodeTestResult, PendingDeletion, SettingsSection, SettingsTestResult};
+use symbolon_server_http::edit_form::{FieldKind, Snapshot};
+use symbolon_server_http::i18n::Texts;
+use symbolon_server_http::i18n::sentence::SafeHtml;
+use symbolon_server_http::ops::backups::localize_line;
+use symbolon_server_http::pages::response;
+
+use super::draft::{SettingsDraft, TEST_INPUT};
+use super::form::{Control, FieldSpec, Integration, SettingsArea, SettingsForm};
+use super::presets::{self, PresetCard};
+use super::{labels, providers};
+use crate::Console;
+use crate::frame::{Frame, MenuItem};
+
+/// Why a form is shown again.
+pub(super) enum SubmitOutcome {
+    None,
+    Refused,
+    SignInAgain,
+    /// Saving would delete backups or audit entries.
+    Unconfirmed(PendingDeletion),
+    /// A new provider or directory would take over linked accounts.
+    Inherits(SafeHtml<'static>),
+    Tested(SettingsTestResult),
+}
+
+#[derive(Template)]
+#[template(path = "console/settings/form.html")]
+struct FormPage<'a> {
+    frame: Frame,
+    form: &'a SettingsForm,
+    draft: &'a SettingsDraft,
+    outcome: SubmitOutcome,
+    title: SafeHtml<'a>,
+    lead: SafeHtml<'a>,
+    warnings: Vec<SafeHtml<'a>>,
+    /// Whether this node's file overrides the section.
+    is_read_only: bool,
+    can_remove: bool,
+    presets: Vec<PresetCard<'a>>,
+    hints: Vec<SafeHtml<'a>>,
+    /// The names of the webhooks that receive alarms.
+    alarm_webhooks: Vec<String>,
+    /// A provider's redirect URI, up to its name.
+    redirect_base: String,
+    common: Vec<FormInput<'a>>,
+    advanced: Vec<FormInput<'a>>,
+    same_users: Option<FormInput<'a>>,
+    test_input: Option<FormInput<'a>>,
+}
+
+/// A control with its label, and with its help or error.
+#[derive(Template)]
+#[template(path = "console/settings/input.html")]
+struct FormInput<'a> {
+    text: &'a Texts,
+    key: &'a str,
+    control: Control,
+    label: SafeHtml<'a>,
+    help: SafeHtml<'a>,
+    value: String,
+    problem: Option<&'a String>,
+    /// For a secret or an image: whether one is stored, is to be removed, or is carried from an earlier request.
+    is_stored: bool,
+    is_removed: bool,
+    carried: Option<&'a String>,
+}
+
+impl<'a> FormInput<'a> {
+    fn new(
+        text: &'a Texts,
+        draft: &'a SettingsDraft,
+        key: &'a str,
+        [label, help]: [SafeHtml<'a>; 2],
+        value: String,
+    ) -> FormInput<'a> {
+        let (problem, carried) = (draft.problems.get(key), draft.hidden_fields.get(key));
+        let is_removed = draft.values.get(key).is_some_and(Value::is_null);
+        FormInput {
+            text,
+            key,
+            control: Control::Text,
+            label,
+            help,
+            value,
+            problem,
+            is_stored: false,
+            is_removed,
+            carried,
+        }
+    }
+
+    /// The attributes that all controls have. Keys are constants that need no escaping.
+    fn attributes(&self) -> String {
+        let key = self.key;
+        let mut all =
+            vec![format!("id=\"{key}\""), format!("name=\"{key}\""), format!("aria-describedby=\"{key}-help\"")];
+        if self.problem.is_some() {
+            all.extend(["aria-invalid=\"true\"".to_owned(), "autofocus".to_owned()]);
+        }
+        all.join(" ")
+    }
+
+    fn options(&self) -> Vec<(&'static str, SafeHtml<'a>, bool)> {
+        let Control::Select(choices) = self.control else { return Vec::new() };
+        choices
+            .iter()
+            .map(|choice| (*choice, labels::option_label(self.text, self.key, choice), *choice == self.value))
+            .collect()
+    }
+}
+
+impl FormPage<'_> {
+    fn is_advanced_open(&self) -> bool {
+        self.is_read_only || self.advanced.iter().any(|input| input.problem.is_some())
+    }
+
+    fn has_status_page(&self) -> bool {
+        matches!(self.form.area, SettingsArea::Integration(_)) && !self.form.is_new
+    }
+
+    fn test_label(&self) -> SafeHtml<'_> {
+        match self.form.area {
+            SettingsArea::Notifications | SettingsArea::Integration(Integration::Webhook) => {
+                self.frame.text.settings_notifications.send_test()
+            }
+            _ => self.frame.text.settings.test(),
+        }
+    }
+
+    fn general_problem(&self) -> &str {
+        self.draft.problems.get("").map_or("", String::as_str)
+    }
+
+    /// The badge's class and label for one node.
+    fn status(&self, node: &NodeTestResult) -> (&'static str, SafeHtml<'_>) {
+        let text = &self.frame.text.settings;
+        match node.status.as_str() {
+            "passed" => ("ok", text.passed()),
+            "unreachable" => ("warn", text.unreachable()),
+            "unsupported" => ("off", text.unsupported()),
+            _ => ("bad", text.failed()),
+        }
+    }
+
+    fn details(&self, node: &NodeTestResult) -> Vec<SafeHtml<'static>> {
+        node.detail.lines().map(|line| localize_line(&self.frame.text, line)).collect()
+    }
+}
+
+/// A value as it appears in a control. A checked checkbox has a value that is not empty.
+fn display_value(value: &Value) -> String {
+    match value {
+        Value::Null | Value::Bool(false) => String::new(),
+        Value::String(text) => text.clone(),
+        Value::Array(items) => items.iter().map(display_value).collect::<Vec<_>>().join("\n"),
+        other => other.to_string(),
+    }
+}
+
+/// The stored values of a form's fields. Secrets and images are sent only when they are changed.
+pub(super) fn snapshot(text: &Texts, form: &SettingsForm, section: &SettingsSection) -> Snapshot {
+    form.field_specs().iter().fold(Snapshot::default().with_filter_lists(["allowed_groups"]), |all, spec| {
+        let kind = match spec.control {
+            Control::Secret | Control::Image => return all,
+            Control::Checkbox => FieldKind::Checkbox,
+            Control::Lines => FieldKind::Lines,
+            Control::Text | Control::Number | Control::Select(_) | Control::Pem => FieldKind::Text,
+        };
+        let [label, _] = labels::field_texts(text, form.area, spec.key);
+        all.field(spec.key, kind, &display_value(section.values.get(spec.key).unwrap_or(&spec.default)))
+            .with_label(label)
+    })
+}
+
+/// The warnings about the stored section, and about the values that were just tested or submitted.
+fn warnings(text: &Texts, section: &SettingsSection, outcome: &SubmitOutcome) -> Vec<SafeHtml<'static>> {
+    let (tested, deletion) = match outcome {
+        SubmitOutcome::Tested(result) => (&result.warnings[..], result.deletion.as_ref()),
+        SubmitOutcome::Unconfirmed(deletion) => (&[][..], Some(deletion)),
+        _ => (&[][..], None),
+    };
+    let tested = tested.iter().filter(|warning| !section.warnings.contains(warning));
+    let deletion = deletion.map(|it| SafeHtml::with_code(&text.localize_reason(it.reason.as_ref(), &it.message)));
+    deletion.into_iter().chain(section.warnings.iter().chain(tested).map(|line| localize_line(text, line))).collect()
+}
+
+pub(super) fn render(
+    console: &Console,
+    form: &SettingsForm,
+    section: &SettingsSection,
+    draft: &SettingsDraft,
+    outcome: SubmitOutcome,
+    query: &str,
+) -> Response {
+    let (text, frame) = (&*console.app.text, console.frame(MenuItem::Settings, query));
+    let input = |spec: &FieldSpec| {
+        let value = match spec.control {
+            Control::Secret | Control::Image => String::new(),
+            _ => display_value(draft.values.get(spec.key).unwrap_or(&spec.default)),
+        };
+        let is_stored = section.secrets.contains(spec.key)
+            || spec.control == Control::Image && section.values.contains_key(spec.key);
+        let captions = labels::field_texts(text, form.area, spec.key);
+        FormInput { control: spec.control, is_stored, ..FormInput::new(text, draft, spec.key, captions, value) }
+    };
+    let (specs, settings_text) = (form.field_specs(), &text.settings);
+    let name = labels::name_texts(text, form.area);
+    let name = form.is_new.then(|| FormInput::new(text, draft, "name", name, form.name.clone()));
+    let same_users = draft.same_users.map(|is_checked| FormInput {
+        control: Control::Checkbox,
+        ..FormInput::new(
+            text,
+            draft,
+            "same_users",
+            [settings_text.same_users(), settings_text.same_users_help()],
+            display_value(&is_checked.into()),
+        )
+    });
+    let test_input = match form.area {
+        SettingsArea::Mail => Some([text.settings_mail.test_to(), text.settings_mail.test_to_help()]),
+        SettingsArea::Directory => {
+            Some([text.settings_directory.test_user(), text.settings_directory.test_user_help()])
+        }
+        _ => None,
+    };
+    let offers_presets = form.area == SettingsArea::Directory && section.source == "default";
+    let presets = if offers_presets { presets::preset_cards(text, "directory", query) } else { Vec::new() };
+    let is_preset_applied = form.preset.is_some() && presets.iter().all(|card| card.problem.is_empty());
+    let hints = form.preset.filter(|_| is_preset_applied).map_or(&[][..], |preset| preset.hints);
+    let [title, lead] = labels::heading(text, form);
+    response::render(&FormPage {
+        presets: if is_preset_applied || !matches!(outcome, SubmitOutcome::None) { Vec::new() } else { presets },
+        hints: hints.iter().map(|hint| SafeHtml::with_code(&text.localize_text(hint))).collect(),
+        warnings: warnings(text, section, &outcome),
+        is_read_only: section.source == "file",
+        can_remove: section.source == "cluster"
+            && matches!(
+                form.area,
+                SettingsArea::Mail | SettingsArea::Directory | SettingsArea::Provider | SettingsArea::Integration(_)
+            ),
+        alarm_webhooks: console.view().webhooks().filter(|it| it.options.sends_alarms).map(|it| it.name).collect(),
+        redirect_base: providers::redirect_base(console),
+        common: name.into_iter().chain(specs.iter().filter(|spec| !spec.is_advanced).map(input)).collect(),
+        advanced: specs.iter().filter(|spec| spec.is_advanced).map(input).collect(),
+        test_input: test_input
+            .map(|captions| FormInput::new(text, draft, TEST_INPUT, captions, draft.test_input.clone())),
+        same_users,
+        frame,
+        form,
+        draft,
+        outcome,
+        title,
+        lead,
+    })
+}

@@ -1,0 +1,148 @@
+//! The preview and the result of a CSV import. Neither page contains a password or a hash.
+
+use askama::Template;
+use serde_json::Value;
+use symbolon_api::bulk::BulkRequest;
+use symbolon_api::import::{ImportReport, ImportedUser, Note};
+use symbolon_import::ParsedExport;
+use symbolon_import::csv::{self, Column};
+use symbolon_server_http::i18n::sentence::SafeHtml;
+
+use super::super::frame::Frame;
+use super::bulk_pages::InvitationOffer;
+
+/// The number of users in the preview, and of names before a notice.
+const MAX_PREVIEW_USERS: usize = 10;
+/// The maximum number of a user's groups, and of columns in the preview.
+const MAX_PREVIEW_NAMES: usize = 50;
+/// The IDs of the errors whose remedy is an option of `symbolon import`.
+const ERRORS_WITH_OPTIONS: [&str; 8] = [
+    "csv_other_format",
+    "import_duplicate_subject",
+    "import_group_exists",
+    "import_mapping_differs",
+    "import_name_taken",
+    "import_namesake",
+    "import_role_name_reserved",
+    "import_username_is_address",
+];
+
+#[derive(Template)]
+#[template(path = "console/users/import-preview.html")]
+pub(super) struct PreviewPage {
+    frame: Frame,
+    /// The header and the field name of each imported column.
+    columns: Vec<(String, String)>,
+    first_users: Vec<UserRow>,
+    notes: Vec<Note>,
+    pub(super) report: ImportReport,
+    /// The groups of the file that exist already, and that the users would join.
+    pub(super) existing_groups: Vec<String>,
+    /// The encrypted file, if there is something to confirm.
+    pub(super) sealed: Option<String>,
+    /// The encrypted comparison with the existing users, if they are to be updated.
+    pub(super) sealed_plan: Option<String>,
+    pub(super) updates: Vec<BulkRequest>,
+}
+
+struct UserRow {
+    username: String,
+    /// The display name and the email address.
+    details: Vec<String>,
+    groups: Vec<String>,
+    is_disabled: bool,
+    has_password: bool,
+}
+
+impl UserRow {
+    fn from_user(user: &ImportedUser) -> UserRow {
+        let claims = ["name", "email"].into_iter().filter_map(|claim| user.profile.get(claim));
+        UserRow {
+            username: user.name.clone(),
+            details: claims.filter_map(Value::as_str).map(str::to_owned).collect(),
+            groups: user.groups.iter().take(MAX_PREVIEW_NAMES).cloned().collect(),
+            is_disabled: user.disabled,
+            has_password: user.password.is_some() || user.password_hash.is_some(),
+        }
+    }
+}
+
+impl PreviewPage {
+    pub(super) fn new(frame: Frame, columns: Vec<Column>) -> PreviewPage {
+        let imported = columns.into_iter().filter_map(|column| Some((column.header, column.field?.to_string())));
+        PreviewPage {
+            frame,
+            columns: imported.take(MAX_PREVIEW_NAMES).collect(),
+            first_users: Vec::new(),
+            notes: Vec::new(),
+            report: ImportReport::default(),
+            existing_groups: Vec::new(),
+            sealed: None,
+            sealed_plan: None,
+            updates: Vec::new(),
+        }
+    }
+
+    pub(super) fn fill_from_source(&mut self, source: &ParsedExport) {
+        self.first_users = source.records.users.iter().take(MAX_PREVIEW_USERS).map(UserRow::from_user).collect();
+        self.notes.clone_from(&source.notes);
+        self.notes.extend(source.email_warning());
+    }
+
+    /// A note in the reader's language, after its row number.
+    fn format_note(&self, note: &Note) -> SafeHtml<'_> {
+        let message = SafeHtml::with_code(&self.frame.text.localize_reason(note.reason.as_deref(), &note.message));
+        match csv::row_number(&note.location) {
+            Some(row) => self.frame.text.import.in_row(row, message),
+            None => message,
+        }
+    }
+
+    fn all_notes(&self) -> Vec<SafeHtml<'_>> {
+        let mut notes: Vec<SafeHtml<'_>> = self.notes.iter().map(|note| self.format_note(note)).collect();
+        notes.extend(notices(&self.frame, &self.report));
+        notes
+    }
+
+    /// Whether an error recommends an option that only the command has.
+    fn mentions_cli_options(&self) -> bool {
+        let mut ids = self.report.errors.iter().filter_map(|error| error.reason.as_ref()?.id.as_deref());
+        ids.any(|id| ERRORS_WITH_OPTIONS.contains(&id))
+    }
+
+    fn join_groups_label(&self) -> SafeHtml<'_> {
+        self.frame.text.import.join(self.existing_groups.join(", "))
+    }
+}
+
+#[derive(Template)]
+#[template(path = "console/users/import-result.html")]
+pub(super) struct ResultPage {
+    pub(super) frame: Frame,
+    pub(super) report: ImportReport,
+    pub(super) offer: Option<InvitationOffer>,
+}
+
+impl ResultPage {
+    fn all_notes(&self) -> Vec<SafeHtml<'_>> {
+        notices(&self.frame, &self.report)
+    }
+}
+
+/// Each distinct notice, after the first names that it applies to. Users without a password get invitations instead.
+fn notices<'a>(frame: &'a Frame, report: &ImportReport) -> Vec<SafeHtml<'a>> {
+    let line = |(message, names): (&str, Vec<&str>)| {
+        let shown = SafeHtml::escape(&names[..names.len().min(MAX_PREVIEW_USERS)].join(", "));
+        let more =
+            (names.len() > MAX_PREVIEW_USERS).then(|| frame.text.people.more_groups(names.len() - MAX_PREVIEW_USERS));
+        frame.text.import.about(
+            SafeHtml::join([shown].into_iter().chain(more), " "),
+            SafeHtml::with_code(&frame.text.localize_text(message)),
+        )
+    };
+    let mut notices = report.grouped_notices();
+    if let Some(notice) = report.notices.iter().find(|notice| notice.code == "no_password") {
+        notices.remove(notice.message.as_str());
+    }
+    notices.into_iter().map(line).collect()
+}

@@ -1,0 +1,160 @@
+//! The form that creates a user, who then receives an invitation [link](super::link).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use askama::Template;
+use axum::extract::{RawQuery, Request};
+use axum::response::{IntoResponse, Response};
+use serde_json::json;
+use symbolon_core::admin::AddUser;
+use symbolon_core::state::name::{email_address, new_login_name};
+use symbolon_core::state::{Client, Group, NameClaimant, Namespace, View};
+use symbolon_server_http::login::sign_in_pages::MAX_APP_REQUEST_BYTES;
+use symbolon_server_http::middleware::error::ApiError;
+use symbolon_server_http::middleware::read::{self, FormFields, WaitParams};
+use symbolon_server_http::pages::launch_url::is_loopback;
+use symbolon_server_http::pages::response::{reject_form, render};
+
+use super::super::frame::{Frame, MenuItem};
+use super::super::{Console, address, query_param};
+use super::list::MAX_GROUP_SUGGESTIONS;
+use super::{FormProblem, SAVED_FORM_PARAM, link, require_recent_login_keeping_form};
+
+/// The page with the form.
+const PAGE_PATH: &str = "/ui/people/new";
+/// The maximum number of apps that are named beside a group.
+const MAX_APPS_PER_GROUP: usize = 3;
+
+#[derive(Template)]
+#[template(path = "console/users/new.html")]
+struct NewUserPage<'a> {
+    frame: Frame,
+    typed: InvitationForm,
+    groups: Vec<GroupChoice<'a>>,
+    /// Whether the link goes out by mail.
+    has_mail: bool,
+    /// The page for changing the public address, if links would point to a loopback address.
+    address_page: Option<String>,
+    problem: FormProblem,
+}
+
+/// A checkbox for a group.
+pub(super) struct GroupChoice<'a> {
+    pub(super) name: &'a str,
+    pub(super) is_chosen: bool,
+    /// What the group gives its members, in a few words; empty if nothing is known.
+    pub(super) gives: String,
+}
+
+/// The submitted values.
+#[derive(Default)]
+struct InvitationForm {
+    name: String,
+    email: String,
+    username: String,
+    groups: BTreeSet<String>,
+}
+
+impl InvitationForm {
+    fn from_form(form: &FormFields) -> InvitationForm {
+        let field = |name: &str| form.get(name).unwrap_or_default().trim().to_owned();
+        let groups = form.all("group").map(|group| group.trim().to_owned()).collect();
+        InvitationForm { name: field("name"), email: field("email"), username: field("username"), groups }
+    }
+
+    /// The login name. It defaults to the local part of the e-mail address, or to the name with dots for spaces.
+    fn login_name(&self, view: &View) -> Option<String> {
+        if !self.username.is_empty() {
+            return Some(self.username.clone());
+        }
+        let from_email = email_address(&self.email).ok();
+        let local_part = from_email.as_deref().and_then(|address| address.split('@').next()).map(str::to_owned);
+        let from_name = self.name.split_whitespace().collect::<Vec<_>>().join(".");
+        let mut proposed = [local_part, from_email.clone(), Some(from_name)].into_iter().flatten();
+        proposed.find_map(|name| view.claim_name(Namespace::Users, &name, NameClaimant::Administrator).ok())
+    }
+}
+
+/// Shows the form, with any input preserved from before the administrator signed in again.
+pub(super) async fn show_form(console: Console, RawQuery(query): RawQuery) -> Result<Response, Response> {
+    let query = query.unwrap_or_default();
+    let typed = query_param(&query, SAVED_FORM_PARAM).and_then(|form| FormFields::parse(form.as_bytes()).ok());
+    let mut typed = typed.map(|form| InvitationForm::from_form(&form)).unwrap_or_default();
+    // An attacker may have crafted the URL, so it must not preselect a group that grants a role.
+    let view = console.view();
+    typed.groups.retain(|group| !view.confers_role(group));
+    Ok(render(&build_page(&console, &view, typed, FormProblem::default())))
+}
+
+fn build_page<'a>(console: &Console, view: &'a View, typed: InvitationForm, problem: FormProblem) -> NewUserPage<'a> {
+    let groups = group_choices(console, view, &typed.groups);
+    let has_mail = console.app.mailer.is_configured();
+    let frame = console.frame(MenuItem::People, "");
+    let address_page = is_loopback(&view.config.issuer).then(|| frame.url_for(address::PAGE));
+    NewUserPage { frame, typed, groups, has_mail, address_page, problem }
+}
+
+/// The groups that a form offers for new users.
+pub(super) fn group_choices<'a>(
+    console: &Console,
+    view: &'a View,
+    chosen: &BTreeSet<String>,
+) -> Vec<GroupChoice<'a>> {
+    let group_apps = apps_by_group(view);
+    let choice = |name: &'a str| GroupChoice {
+        name,
+        is_chosen: chosen.contains(name),
+        gives: describe_group(console, view, name, &group_apps),
+    };
+    view.all::<Group>("").take(MAX_GROUP_SUGGESTIONS).map(|(name, _)| choice(name)).collect()
+}
+
+/// The names of the first few apps to which each group grants access.
+fn apps_by_group(view: &View) -> BTreeMap<&str, Vec<&str>> {
+    let mut group_apps: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for (id, client) in view.all::<Client>("") {
+        for group in view.app_rules(id).into_iter().flatten().flat_map(|rule| rule.groups.iter().flatten()) {
+            let apps = group_apps.entry(group).or_default();
+            if apps.len() <= MAX_APPS_PER_GROUP {
+                apps.push(if apps.len() < MAX_APPS_PER_GROUP { &client.name } else { "…" });
+            }
+        }
+    }
+    group_apps
+}
+
+fn describe_group(console: &Console, view: &View, group: &str, group_apps: &BTreeMap<&str, Vec<&str>>) -> String {
+    let text = &console.app.text;
+    match group_apps.get(group) {
+        _ if group == view.admin_group() => text.group.administrators().to_plain_text(),
+        Some(apps) => text.invite.opens(apps.join(", ")).to_plain_text(),
+        None => view.get::<Group>(group).and_then(|group| group.description.clone()).unwrap_or_default(),
+    }
+}
+
+pub(super) async fn invite(console: Console, request: Request) -> Result<Response, Response> {
+    let body = read::body(request.into_body(), MAX_APP_REQUEST_BYTES)
+        .await
+        .map_err(|unread| ApiError::from(unread).into_response())?;
+    let form = FormFields::parse(&body).map_err(IntoResponse::into_response)?;
+    require_recent_login_keeping_form(&console, PAGE_PATH, &body)?;
+    let typed = InvitationForm::from_form(&form);
+    let refuse = |typed, problem| Ok(reject_form(&build_page(&console, &console.view(), typed, problem)));
+    let Some(name) = typed.login_name(&console.view()) else {
+        return refuse(typed, FormProblem::new("username", console.app.text.invite.no_user_name().to_plain_text()));
+    };
+    let non_empty = |text: &str| Some(text.to_owned()).filter(|text| !text.is_empty());
+    let profile = json!({ "name": non_empty(&typed.name), "email": non_empty(&typed.email) });
+    let question = AddUser { name: name.clone(), profile, groups: typed.groups.clone(), password: None };
+    match console.apply_change(question, &WaitParams::from_form(form.get("wait"))).await {
+        Ok((_, receipt)) => {
+            let name = new_login_name(&name).unwrap_or(name);
+            Ok(link::invite_new_user(&console, &name, &receipt).await)
+        }
+        Err(error) if error.error == "exists" => refuse(typed, FormProblem::new("username", error.message)),
+        Err(error) => match error.field_message(&["user"]) {
+            Some(problem) => refuse(typed, FormProblem::new("username", problem.to_owned())),
+            None => refuse(typed, FormProblem::from_error(&error, &["name", "email"])),
+        },
+    }
+}

@@ -1,0 +1,119 @@
+//! Offboards users, now or at a scheduled time.
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::response::{IntoResponse, Response};
+use serde_json::json;
+use symbolon_api::offboarding::{
+    CompletedOffboarding, OffboardingApp, OffboardingRequest, OffboardingStatus, ScheduledOffboarding,
+};
+use symbolon_api::provisioning::ProvisionedAccount;
+use symbolon_core::admin::{CancelOffboarding, OffboardUser, ScheduleOffboarding};
+use symbolon_core::provisioning::user_accounts;
+use symbolon_core::request::Receipt;
+use symbolon_core::state::{AppSessionEnd, CleanupApp, UserRange};
+use symbolon_core::time::Wall;
+
+use super::routing::{Routes, describe_action};
+use super::{not_found, receipt_response};
+use crate::app::App;
+use crate::commit::requirement::Requirement;
+use crate::commit::target::resolve_user;
+use crate::commit::{Admin, commit_change};
+use crate::middleware::error::ApiError;
+use crate::middleware::read::{Json, Params, PathParams, WaitParams};
+use crate::middleware::reply::to_json;
+
+const LAST_ADMIN_WARNING: &str = "no administrator remains after the offboarding: appoint another one, if necessary with a command on a node's host";
+const UNREPLICATED_WARNING: &str =
+    "some nodes have not confirmed this change, and follow the previous schedule until they receive it";
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .at("/api/admin/users/{name}/offboarding")
+        .get(show, Requirement::VIEW, |op| {
+            op.summary("Returns a user's pending or completed offboarding, and the apps to clean up.")
+                .errors(&[404])
+                .returns::<OffboardingStatus>(200)
+        })
+        .put(offboard, Requirement::CHANGE, |op| {
+            op.summary("Disables a user now or at a scheduled time, and records what ended.")
+                .body::<OffboardingRequest>(json!({ "at": 1_932_735_600 }))
+                .errors(&[404])
+                .empty_or_receipt()
+        })
+        .delete(cancel, Requirement::CHANGE, describe_action("Cancels a user's scheduled offboarding."))
+}
+
+async fn show(State(app): State<Arc<App>>, _: Admin, PathParams(name): PathParams) -> Result<Response, ApiError> {
+    let (name, view) = (resolve_user(&app, name), app.handle.view());
+    view.user(&name).ok_or_else(|| not_found("user", &name))?;
+    let scheduled = view.offboarding_schedule(&name);
+    let scheduled =
+        scheduled.map(|pending| ScheduledOffboarding { at: pending.at.seconds(), by: pending.by.clone() });
+    let completed = view.offboarding_record(&name).map(|record| CompletedOffboarding {
+        at: record.at.seconds(),
+        by: record.by.clone(),
+        sessions: record.sessions,
+        authorizations: record.authorizations,
+        app_passwords: record.app_passwords,
+        api_tokens: record.api_tokens,
+    });
+    let (mut apps, accounts) = (view.apps_to_clean_up(&name), user_accounts(&view, &name));
+    // An account can outlast the user's access, if the app has not confirmed its deactivation.
+    for account in &accounts {
+        let unlisted = view.get(&account.app).filter(|_| apps.iter().all(|app| app.id != account.app));
+        apps.extend(unlisted.map(|client| CleanupApp { id: &account.app, client, was_used: false }));
+    }
+    let apps = Vec::from_iter(apps.into_iter().map(|app| OffboardingApp {
+        client_id: app.id.to_owned(),
+        name: app.client.name.clone(),
+        protocol: app.client.protocol().name().to_owned(),
+        known_use: app.was_used,
+        session_end: AppSessionEnd::for_client(app.client).name().to_owned(),
+        provisioning: accounts.iter().find(|account| account.app == app.id).map(|account| ProvisionedAccount {
+            state: account.state.name().to_owned(),
+            confirmed_at: account.confirmed_at.map(Wall::seconds),
+            unverified: account.is_unverified,
+            paused: view.provisioning_target(app.id).is_some_and(|target| target.is_paused),
+            error: account.error.clone(),
+        }),
+    }));
+    Ok(to_json(OffboardingStatus { scheduled, completed, apps }).into_response())
+}
+
+async fn offboard(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    PathParams(name): PathParams,
+    Params(wait): Params<WaitParams>,
+    Json(body): Json<OffboardingRequest>,
+) -> Result<Response, ApiError> {
+    let (name, by, wait) = (resolve_user(&app, name), admin.0.clone(), wait.or_brief_wait());
+    let ((), receipt) = match body.at.map(Wall::from_seconds) {
+        Some(at) => commit_change(&app, admin, ScheduleOffboarding { name: name.clone(), at, by }, &wait).await?,
+        None => commit_change(&app, admin, OffboardUser { name: name.clone(), by: by.to_string() }, &wait).await?,
+    };
+    let view = app.handle.view();
+    let is_last = view.is_last_administrator(&name, view.members_of(view.admin_group(), &UserRange::after("")));
+    let warnings =
+        is_last.then(|| LAST_ADMIN_WARNING.to_owned()).into_iter().chain(body.at.and(replication_warning(&receipt)));
+    Ok(receipt_response(&receipt, &wait, warnings.reduce(|first, second| format!("{first}; {second}"))))
+}
+
+async fn cancel(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    PathParams(name): PathParams,
+    Params(wait): Params<WaitParams>,
+) -> Result<Response, ApiError> {
+    let wait = wait.or_brief_wait();
+    let ((), receipt) =
+        commit_change(&app, admin, CancelOffboarding { name: resolve_user(&app, name) }, &wait).await?;
+    Ok(receipt_response(&receipt, &wait, replication_warning(&receipt)))
+}
+
+fn replication_warning(receipt: &Receipt) -> Option<String> {
+    (receipt.changed && receipt.held_by.len() < receipt.peers).then(|| UNREPLICATED_WARNING.to_owned())
+}

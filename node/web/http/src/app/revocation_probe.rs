@@ -1,0 +1,83 @@
+//! Wraps a request to the replica to detect whether its changes are a revocation, which the replication receipt needs
+//! to know. The wrapper also attaches the request's details for the audit log, and reports whether it
+//! has started slow work.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use symbolon_core::request::{self, AnyQuestion, AnyResponse, AuditDetails, Context, Outcome};
+use symbolon_core::state::{View, WriteKind};
+use symbolon_server_base::runtime::task;
+use symbolon_server_base::telemetry::RequestId;
+
+/// Reports whether the latest decision on the wrapped request was a revocation.
+#[derive(Clone, Default)]
+pub(crate) struct RevocationProbe(Arc<AtomicBool>);
+
+impl RevocationProbe {
+    pub(crate) fn is_revocation(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
+}
+
+pub(crate) fn wrap_request(
+    question: Box<dyn AnyQuestion>,
+    probe: Option<RevocationProbe>,
+    client: Option<IpAddr>,
+    is_routine: bool,
+    has_slow_work: Arc<AtomicBool>,
+) -> Box<dyn AnyQuestion> {
+    let request_id = task::request_id();
+    Box::new(ProbedQuestion { question, probe, client, request_id, is_routine, has_slow_work })
+}
+
+struct ProbedQuestion {
+    question: Box<dyn AnyQuestion>,
+    probe: Option<RevocationProbe>,
+    client: Option<IpAddr>,
+    request_id: Option<RequestId>,
+    is_routine: bool,
+    has_slow_work: Arc<AtomicBool>,
+}
+
+// A method with a default must be forwarded too.
+#[deny(clippy::missing_trait_methods)]
+impl AnyQuestion for ProbedQuestion {
+    fn name(&self) -> &'static str {
+        self.question.name()
+    }
+
+    fn subject(&self) -> String {
+        self.question.subject()
+    }
+
+    fn details(&self, before: &View) -> AuditDetails {
+        self.question.details(before)
+    }
+
+    fn write_kind(&self) -> WriteKind {
+        self.question.write_kind()
+    }
+
+    fn client_address(&self) -> Option<String> {
+        self.client.map(|address| address.to_string())
+    }
+
+    fn request_id(&self) -> Option<String> {
+        self.request_id.map(|id| id.as_str().to_owned())
+    }
+
+    fn is_routine(&self) -> bool {
+        self.is_routine
+    }
+
+    fn decide_any(&self, on: &Context<'_>) -> Outcome<AnyResponse> {
+        let outcome = self.question.decide_any(on);
+        self.has_slow_work.fetch_or(matches!(outcome, Outcome::Work(_)), Ordering::Relaxed);
+        if let (Outcome::Done { changes, .. }, Some(probe)) = (&outcome, &self.probe) {
+            probe.0.store(request::is_revocation(changes, on.state), Ordering::Relaxed);
+        }
+        outcome
+    }
+}

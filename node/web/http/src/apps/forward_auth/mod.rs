@@ -1,0 +1,27 @@
+//! The HTTP interface for forward auth apps.
+
+mod check;
+mod response;
+mod site;
+
+use symbolon_core::state::{Client, View};
+
+pub use self::check::handle_check;
+pub use self::check::is_check_path;
+use crate::app::App;
+use crate::middleware::routing::{Routes, get};
+use crate::recipes::connect::RecipeValues;
+
+/// The check endpoints are not routed: see [`check`].
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route("/.symbolon/sign-in", get(site::sign_in))
+        .route("/.symbolon/callback", get(site::callback))
+        .route("/.symbolon/logout", get(site::logout).post(site::logout))
+        .route("/ui/sign-in/expired", get(site::expired_page))
+}
+
+/// The values for an app's settings that only a node knows. See [`super::node_recipe_values`].
+pub(super) fn node_recipe_values(_app: &App, _view: &View, _id: &str, _client: &Client) -> RecipeValues {
+    RecipeValues::new()
+}

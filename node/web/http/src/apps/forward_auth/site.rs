@@ -1,0 +1,117 @@
+//! The paths under `/.symbolon/` that a proxy forwards from a protected site, and the page for a failed sign-in.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use axum::extract::{ConnectInfo, RawQuery, State};
+use axum::response::Response;
+use hyper::{HeaderMap, StatusCode};
+use symbolon_core::admin::EndSession;
+use symbolon_core::apps::forward_auth::{
+    Callback, CallbackResult, CheckResult, RecordSiteSignIn, SignOutAtSite, SiteSignOut, start_sign_in,
+};
+use symbolon_core::oauth::Form;
+use symbolon_core::request::{Actor, Context, Question, WorkResults};
+use symbolon_core::state::{Client, SiteOrigin};
+use symbolon_core::uri;
+use symbolon_server_base::runtime::task;
+
+use super::response::{check_response, deny_response, redirect};
+use crate::app::App;
+use crate::apps::forward_auth::check::CheckState;
+use crate::pages::PageContext;
+use crate::pages::problem::problem_page;
+
+pub(super) async fn sign_in(State(app): State<Arc<App>>, RawQuery(query): RawQuery, headers: HeaderMap) -> Response {
+    let (view, known) = (app.handle.view(), WorkResults::default());
+    let on = Context { state: &view, known: &known, now: app.clock.now(), crypto: &app.crypto };
+    let started = start_sign_in(&on, &query.unwrap_or_default(), &headers.iter().collect());
+    started.map_or_else(deny_response, |verdict| check_response(verdict, true, &headers))
+}
+
+pub(super) async fn callback(
+    State(app): State<Arc<App>>,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Response {
+    let question = Callback { query: query.unwrap_or_default().into(), headers: headers.iter().collect() };
+    let answer = app.execute(Actor::Anonymous(peer.ip().to_string()), question, None).await;
+    let count = |outcome| {
+        app.metrics.labeled_counter("symbolon_forward_auth_sign_ins_total", [("outcome", outcome)]).increment(1)
+    };
+    match answer.map_or(Err(CheckResult::Unavailable), |(answer, _)| answer) {
+        Ok(CallbackResult::Continue { location, cookies, listing }) => {
+            if let Some(listing) = listing {
+                count(symbolon_server_base::telemetry::OK);
+                audit_sign_in(&app, &listing);
+                record_connected_site(&app, *listing);
+            }
+            redirect(&location, cookies)
+        }
+        Ok(CallbackResult::Failed(site)) => {
+            count("expired");
+            redirect(&issuer_url(&app, &format!("/ui/sign-in/expired?site={}", uri::encode(site.as_str()))), [])
+        }
+        Err(result) => deny_response(result),
+    }
+}
+
+/// A client can repeat a callback while its code is valid, so a session's entries for an app are rate-limited.
+fn audit_sign_in(app: &App, listing: &RecordSiteSignIn) {
+    let (id, session) = (listing.subject(), format!("{:032x}", u128::from_be_bytes(listing.sid())));
+    if app.component::<CheckState>().may_log_entry(RecordSiteSignIn::NAME, &id, &session, app.clock.now().tick) {
+        app.audit_event(&Actor::User(listing.user().to_owned()), RecordSiteSignIn::NAME, id);
+    }
+}
+
+/// The sign-in does not wait for the listing, so it also works while the disk is slow.
+fn record_connected_site(app: &App, listing: RecordSiteSignIn) {
+    let (handle, actor) = (app.handle.clone(), Actor::User(listing.user().to_owned()));
+    task::spawn(async move {
+        if let Err(unavailable) = handle.request(actor, listing, None).await {
+            tracing::debug!(%unavailable, "could not add an app to the user's session list");
+        }
+    });
+}
+
+/// Both outcomes lead to the issuer's sign-out page, which deletes the session cookie or asks for confirmation.
+pub(super) async fn logout(
+    State(app): State<Arc<App>>,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    headers: HeaderMap,
+) -> Response {
+    let question = SignOutAtSite { headers: headers.iter().collect() };
+    let answer = app.execute(Actor::Anonymous(peer.ip().to_string()), question, None).await;
+    let deletion = match answer.map_or(Err(CheckResult::Unavailable), |(answer, _)| answer) {
+        Ok(SiteSignOut::End(session, deletion)) => {
+            let question = EndSession { sid: session.sid, expires: Some(session.expires) };
+            let ended = app.execute(Actor::User(session.user.clone()), question, app.sign_out_write_concern()).await;
+            if !matches!(ended, Ok((Ok(()), _))) {
+                return deny_response(CheckResult::Unavailable);
+            }
+            app.notify_logout(session.sid);
+            Some(deletion)
+        }
+        Ok(SiteSignOut::Confirm) => None,
+        Err(result) => return deny_response(result),
+    };
+    redirect(&issuer_url(&app, "/ui/sign-out"), deletion)
+}
+
+fn issuer_url(app: &App, path: &str) -> String {
+    format!("{}{path}", app.handle.view().config.issuer.trim_end_matches('/'))
+}
+
+/// The page links only to sites that an app protects.
+pub(super) async fn expired_page(app: PageContext, RawQuery(query): RawQuery) -> Response {
+    let (view, text) = (app.handle.view(), &app.text.problem);
+    let form = Form::parse(query.unwrap_or_default().as_bytes()).unwrap_or_default();
+    let site = form.get("site").and_then(SiteOrigin::parse);
+    let client = site.as_ref().and_then(|site| view.get::<Client>(view.app_at_site(site).ok()?));
+    let lead = match site.zip(client) {
+        Some((site, client)) => text.site_expired_lead(format!("{site}/"), &client.name),
+        None => text.failed_lead(app.site().url_for("/ui/account")),
+    };
+    problem_page(&app, StatusCode::BAD_REQUEST, text.site_expired(), lead)
+}

@@ -1,0 +1,59 @@
+//! Routes for apps that do not use OpenID Connect, with one folder per protocol.
+
+pub mod forward_auth;
+pub mod ldap;
+pub(crate) mod mcp;
+pub(crate) mod saml;
+
+use symbolon_api::clients::AppConnection;
+use symbolon_core::state::{AppProtocol, Client, View};
+
+use crate::app::App;
+use crate::middleware::routing::Routes;
+use crate::ops;
+use crate::recipes::connect::RecipeValues;
+use crate::recipes::values;
+
+pub fn routes() -> Routes {
+    forward_auth::routes().merge(ldap::routes()).merge(saml::routes()).merge(mcp::routes())
+}
+
+/// The details of the cluster that an app's settings contain.
+pub fn connection(app: &App, view: &View, id: &str, client: &Client) -> AppConnection {
+    let peers = view.pinned.values().map(|peer| match view.nodes.get(&peer.node) {
+        Some(record) => (&*record.name, &*record.address),
+        None => ("", &*peer.address),
+    });
+    let mut members: Vec<(&str, &str)> = peers.chain([(&*view.identity.name, &*view.config.address)]).collect();
+    members.sort_unstable();
+    AppConnection {
+        issuer: view.config.issuer.trim_end_matches('/').to_owned(),
+        nodes: members.into_iter().map(|(_, address)| address.to_owned()).collect(),
+        ca: private_ca(app, client.protocol()),
+        facts: node_recipe_values(app, view, id, client),
+    }
+}
+
+/// The CA certificate that an app must trust, if it is private.
+pub fn private_ca(app: &App, protocol: AppProtocol) -> Option<String> {
+    // Forward auth and LDAP connect to the nodes themselves. Other apps see the certificate of a proxy, if there is one.
+    let sees_node =
+        matches!(protocol, AppProtocol::ForwardAuth | AppProtocol::Ldap) || app.trusted_proxies.proxies.is_empty();
+    // LDAP clients connect by each node's own name, which the ACME certificate may lack.
+    let has_acme =
+        protocol != AppProtocol::Ldap && ops::acme_state(app).is_some_and(|acme| acme.settings.has_acme_issuer());
+    values::read_private_ca(&app.ca_files.as_ref().filter(|_| sees_node && !has_acme)?.ca_path()?)
+}
+
+/// The values for an app's settings that only a node knows, such as a listener's port or a signing certificate. They
+/// become `ConnectedApp::facts` in the CLI and the console, and must not
+/// contain secrets.
+fn node_recipe_values(app: &App, view: &View, id: &str, client: &Client) -> RecipeValues {
+    match client.protocol() {
+        AppProtocol::OpenId => RecipeValues::new(),
+        AppProtocol::ForwardAuth => forward_auth::node_recipe_values(app, view, id, client),
+        AppProtocol::Ldap => ldap::node_recipe_values(app, view, id, client),
+        AppProtocol::Saml => saml::node_recipe_values(app, view, id, client),
+        AppProtocol::Mcp => mcp::node_recipe_values(app, view, id, client),
+    }
+}

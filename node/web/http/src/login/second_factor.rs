@@ -1,0 +1,247 @@
+//! The sign-in pages for the second factor: a TOTP code, a recovery code or a passkey. A passkey can also be the
+//! first and only factor.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use askama::Template;
+use axum::extract::{ConnectInfo, RawQuery, Request, State};
+use axum::response::{IntoResponse, Response};
+use hyper::header::{CACHE_CONTROL, HeaderMap, HeaderValue, SET_COOKIE};
+use serde::Deserialize;
+use serde_json::json;
+use symbolon_core::login::webauthn::PublicKeyCredential;
+use symbolon_core::login::{BeginPasskeyLogin, LoginFault, SecondFactorOptions};
+use symbolon_core::state::{Client, TotpKey};
+use zeroize::Zeroizing;
+
+use super::pending::client_id_from_query;
+use super::shown_user;
+use super::sign_in::{SignInContext, SignInStep, TICKET_COOKIE, TICKET_MAX_AGE_S};
+use super::sign_in_pages::{avatar_initial, first_step_url, next_url, restart_sign_in, signed_in_page};
+use crate::app::App;
+use crate::i18n::sentence::SafeHtml;
+use crate::login::enrolment;
+use crate::middleware::error::ApiError;
+use crate::middleware::origin::SameOrigin;
+use crate::middleware::read::{self, Json};
+use crate::middleware::routing::{Routes, get, post};
+use crate::pages::problem::unavailable_page;
+use crate::pages::response::{reject_form, render, see_other};
+use crate::pages::{PageContext, Site};
+
+pub fn routes() -> Routes {
+    Routes::new()
+        .route("/ui/sign-in/second", get(show_code_form).post(submit_code))
+        .route("/ui/sign-in/recovery", get(show_recovery_code_form))
+        .route("/ui/sign-in/passkey", post(passkey_options))
+        .route("/ui/sign-in/passkey/answer", post(submit_passkey))
+}
+
+#[derive(Template)]
+#[template(path = "second-factor.html")]
+struct SecondFactorPage<'a> {
+    site: Site,
+    /// The initials of the app that sent the user, and of the user.
+    letters: Option<[String; 2]>,
+    awaited: SecondFactorOptions,
+    request: &'a str,
+    /// Whether a recovery code is asked for.
+    recovers: bool,
+    /// Whether recovery codes are all that the user has left, because their passkeys are for another host name.
+    has_only_codes: bool,
+    /// Whether the user has unused recovery codes. Imported users begin with none.
+    has_codes: bool,
+    /// The number of digits in a code of the user's authenticator app.
+    digits: usize,
+    /// How often that code changes, in seconds.
+    period_s: usize,
+    problem: Option<SafeHtml<'a>>,
+}
+
+/// Redirects to the second factor page, with the ticket from the first factor.
+pub(crate) fn begin(app: &PageContext, query: &str, ticket: &str, stay_signed_in: bool) -> Response {
+    let mut response = see_other(&format!("{}/ui/sign-in/second?{query}", app.site().root));
+    let cookie = app.set_cookie(&app.cookie_name(TICKET_COOKIE), ticket, "Strict", TICKET_MAX_AGE_S);
+    response.headers_mut().append(SET_COOKIE, cookie);
+    if stay_signed_in {
+        response.headers_mut().append(SET_COOKIE, app.stay_signed_in_cookie(ticket));
+    }
+    response
+}
+
+async fn show_code_form(
+    app: PageContext,
+    peer: ConnectInfo<SocketAddr>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Response {
+    let visitor = SignInContext::in_browser(&app, peer.ip(), &headers);
+    render_page(&app, visitor, &query.unwrap_or_default(), false, None).await
+}
+
+async fn show_recovery_code_form(
+    app: PageContext,
+    peer: ConnectInfo<SocketAddr>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Response {
+    let visitor = SignInContext::in_browser(&app, peer.ip(), &headers);
+    render_page(&app, visitor, &query.unwrap_or_default(), true, None).await
+}
+
+/// The second factor page. Without a valid ticket, users are redirected to the sign-in page.
+async fn render_page(
+    app: &PageContext,
+    visitor: SignInContext<'_>,
+    query: &str,
+    is_recovery: bool,
+    problem: Option<SafeHtml<'_>>,
+) -> Response {
+    let ticket = visitor.read_cookie(TICKET_COOKIE).unwrap_or_default();
+    match visitor.read_ticket(ticket).await {
+        Ok(Ok(factors)) => {
+            let initials =
+                requesting_app(app, query).map(|app| [avatar_initial(&app), avatar_initial(&factors.user)]);
+            let has_only_codes = !factors.has_app && !factors.has_passkey;
+            let (site, is_recovery) = (app.site(), is_recovery || has_only_codes);
+            let view = app.handle.view();
+            let has_codes = view.recovery_codes(&factors.user).is_some_and(|codes| !codes.is_empty());
+            let key = view.totp_key(&factors.user).unwrap_or_else(|| TotpKey::native(&[]));
+            let (digits, period_s) = (usize::from(key.digits), key.period_s as usize);
+            let page = SecondFactorPage {
+                site,
+                letters: initials,
+                awaited: factors,
+                request: query,
+                recovers: is_recovery,
+                has_only_codes,
+                has_codes,
+                digits,
+                period_s,
+                problem,
+            };
+            if page.problem.is_some() { reject_form(&page) } else { render(&page) }
+        }
+        Ok(Err(LoginFault::NotReady)) => unavailable_page(app, &LoginFault::NotReady.to_string()),
+        Ok(Err(_)) => {
+            // The ticket may be for enrolling a second factor instead of presenting one.
+            let enrolment = enrolment::enrol_after_first_factor(app, visitor, query).await;
+            enrolment.unwrap_or_else(|| see_other(&first_step_url(app, query)))
+        }
+        Err(error) => unavailable_page(app, &error.message),
+    }
+}
+
+/// The name of the app that requested the sign-in.
+fn requesting_app(app: &PageContext, query: &str) -> Option<String> {
+    Some(app.handle.view().get::<Client>(&client_id_from_query(query)?)?.name.clone())
+}
+
+/// The user whose first factor this browser presented last. `None` without a valid ticket.
+async fn ticket_user(visitor: SignInContext<'_>) -> Option<String> {
+    Some(visitor.read_ticket(visitor.read_cookie(TICKET_COOKIE)?).await.ok()?.ok()?.user)
+}
+
+async fn submit_code(
+    app: PageContext,
+    peer: ConnectInfo<SocketAddr>,
+    _: SameOrigin,
+    headers: HeaderMap,
+    request: Request,
+) -> Result<Response, ApiError> {
+    let form = read::form(request.into_body()).await?;
+    let field = |name: &str| form.get(name).unwrap_or_default();
+    let (query, is_recovery) = (field("request"), form.get("recovers").is_some());
+    let app = app.for_request(query);
+    let visitor = SignInContext::in_browser(&app, peer.ip(), &headers);
+    if let Some(user) = ticket_user(visitor).await
+        && let Some(refusal) = shown_user::mismatch_page(&app, form.get(shown_user::SHOWN_USER_FIELD), &user)
+    {
+        return Ok(refusal);
+    }
+    let ticket = visitor.read_cookie(TICKET_COOKIE).unwrap_or_default();
+    let text = &app.text.second_step;
+    let wrong_code = if is_recovery { text.wrong_recovery_code() } else { text.wrong_code() };
+    Ok(
+        match visitor
+            .with_stay_signed_in(visitor.chose_stay_signed_in())
+            .verify_code(ticket, Zeroizing::new(field("code").to_owned()))
+            .await
+        {
+            Ok(Ok(SignInStep::Complete(session, mut cookies))) => {
+                if form.get("trust").is_some() && !session.is_only_for_link() {
+                    cookies.trust_browser(&app, &session.user).await?;
+                }
+                signed_in_page(&app, query, session, cookies).await
+            }
+            Ok(Ok(SignInStep::NeedsSecondFactor(_)) | Err(LoginFault::TooLate)) => {
+                restart_sign_in(&app, peer, query).await
+            }
+            Ok(Err(LoginFault::NotReady)) => unavailable_page(&app, &LoginFault::NotReady.to_string()),
+            Ok(Err(_)) => render_page(&app, visitor, query, is_recovery, Some(wrong_code)).await,
+            Err(error) if error.status == 429 => {
+                render_page(&app, visitor, query, is_recovery, Some(app.text.sign_in.too_many())).await
+            }
+            Err(error) => unavailable_page(&app, &error.message),
+        },
+    )
+}
+
+/// Options for `navigator.credentials.get()`. They are bound to the browser by a cookie: the ticket, or one that is made here.
+async fn passkey_options(
+    State(app): State<Arc<App>>,
+    peer: ConnectInfo<SocketAddr>,
+    _: SameOrigin,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Result<Response, ApiError> {
+    let visitor = SignInContext::in_browser(&app, peer.ip(), &headers);
+    if let Some(user) = ticket_user(visitor).await {
+        shown_user::check_query(query.as_deref(), &user)?;
+    }
+    let existing = visitor.read_cookie(TICKET_COOKIE).filter(|cookie| !cookie.is_empty());
+    let browser =
+        existing.unwrap_or_else(|| Zeroizing::new(format!("{:032x}", u128::from_ne_bytes(*app.crypto.bytes()))));
+    let question = BeginPasskeyLogin { browser: browser.clone() };
+    let options = app.execute(visitor.actor(), question, None).await?.0?;
+    let mut response = axum::Json(options).into_response();
+    let cookie = app.set_cookie(&app.cookie_name(TICKET_COOKIE), &browser, "Strict", TICKET_MAX_AGE_S);
+    response.headers_mut().append(SET_COOKIE, cookie);
+    response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    Ok(response)
+}
+
+/// A passkey's response, and the request for which the user signs in.
+#[derive(Deserialize)]
+struct PasskeySignInBody {
+    request: String,
+    credential: PublicKeyCredential,
+    /// Whether the box to stay signed in is ticked on the page.
+    #[serde(default)]
+    stay: bool,
+}
+
+async fn submit_passkey(
+    app: PageContext,
+    peer: ConnectInfo<SocketAddr>,
+    _: SameOrigin,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+    Json(PasskeySignInBody { request, credential, stay }): Json<PasskeySignInBody>,
+) -> Result<Response, ApiError> {
+    let visitor = SignInContext::in_browser(&app, peer.ip(), &headers);
+    // Once the ticket has expired, a passkey signs its owner in by itself.
+    let owner = || app.handle.view().passkey(&credential.id).map(|passkey| passkey.owner.clone());
+    let user = ticket_user(visitor).await.or_else(owner).unwrap_or_default();
+    shown_user::check_query(query.as_deref(), &user)?;
+    let visitor = visitor.with_stay_signed_in(stay || visitor.chose_stay_signed_in());
+    let SignInStep::Complete(session, cookies) = visitor.log_in_with_passkey(credential).await?? else {
+        return Err(LoginFault::TooLate.into());
+    };
+    let next = next_url(&app, &request, session).await;
+    let mut response = axum::Json(json!({ "next": next })).into_response();
+    cookies.append_to(response.headers_mut());
+    response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    Ok(response)
+}

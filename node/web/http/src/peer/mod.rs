@@ -1,0 +1,9 @@
+//! The endpoints that other nodes call.
+
+pub mod gossip;
+pub mod join;
+pub mod kerberos;
+pub mod pod;
+pub mod query;
+pub mod secret;
+pub(crate) mod uploads;

@@ -1,0 +1,39 @@
+//! Issues a new certificate to a member. The query names the key and the CA. The subject comes from this node's
+//! record of the member. Also reports this node's CA, and receives a copy of its key.
+
+use std::sync::Arc;
+
+use symbolon_core::query::Query;
+pub(super) use symbolon_server_base::certificate::{CA_KEY_QUERY, CA_QUERY, QUERY_KIND as KIND};
+use symbolon_server_base::certificate::{CertificateFiles, CertificateOwner, CertificateRequest};
+
+use crate::app::App;
+
+/// Signs the certificate, if this node has the CA key.
+pub(super) fn handle_query(app: &Arc<App>, query: &Query) -> Result<Vec<u8>, String> {
+    let request: CertificateRequest =
+        serde_json::from_slice(&query.question).map_err(|e| format!("invalid request: {e}"))?;
+    let view = app.handle.view();
+    let record = view.nodes.get(&query.from).ok_or("this node has not received the requesting node's record yet")?;
+    let owner = CertificateOwner { name: &record.name, address: &record.address, issuer: &view.config.issuer };
+    let ca_files = app.ca_files.as_ref().ok_or("TLS is not enabled on this node")?;
+    let issued = ca_files.issue(&request, &owner, &[], app.now())?;
+    tracing::info!(
+        node = %query.from,
+        name = %record.name,
+        address = %record.address,
+        "issued a certificate to a member"
+    );
+    serde_json::to_vec(&issued).map_err(|e| e.to_string())
+}
+
+pub(super) fn report_ca(app: &App) -> Result<Vec<u8>, String> {
+    let report = app.ca_files.as_ref().map(CertificateFiles::ca_report).unwrap_or_default();
+    serde_json::to_vec(&report).map_err(|e| e.to_string())
+}
+
+pub(super) fn receive_ca_key(app: &App, query: &Query) -> Result<Vec<u8>, String> {
+    app.ca_files.as_ref().ok_or("TLS is not enabled on that node")?.receive_ca_key(&query.question)?;
+    tracing::info!(node = %query.from, "received the cluster CA's key from a member");
+    Ok(Vec::new())
+}

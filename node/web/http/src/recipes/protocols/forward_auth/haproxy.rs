@@ -1,0 +1,106 @@
+//! The configuration for HAProxy 2.6 or later, which has no forward auth of its own and needs a Lua action.
+
+use symbolon_core::state::ProxyOrigin;
+
+use super::deployment::{
+    AMBIGUOUS_PATH_PATTERN, ProxyDeployment, RESERVED_HEADERS, SITE_COOKIE_PATTERN, SYSTEM_CA_FILE, file_setting,
+    fill_template, host_and_port, host_pattern, join_lines,
+};
+use crate::recipes::FilledSetting;
+use crate::recipes::quote::Syntax;
+
+const LUA_ACTION: &str = include_str!("../../../../../recipes/proxies/haproxy.lua");
+const SHARED_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/haproxy-shared.cfg");
+const APP_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/haproxy.cfg");
+const MIDDLEWARE_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/haproxy-middleware.cfg");
+const RULES_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/haproxy-rules.cfg");
+const MAIN_FILE: &str = "/etc/haproxy/haproxy.cfg";
+
+const FRONTEND_TEMPLATE: &str = "\
+frontend port_<<port>>
+    mode http
+    bind :<<port>><<tls>>
+    timeout client 1m
+    <<hosts>>
+    use_backend symbolon_nodes if <<name>> { path_beg /.symbolon/ }
+    use_backend <<name>>_app if <<name>>";
+
+const PUBLIC_PATHS_TEMPLATE: &str = "\
+acl is_public path_reg '^<<paths>>$'
+acl is_ambiguous path_reg -i '<<ambiguous>>'
+http-request set-var(txn.symbolon_allowed) bool(true) if is_public !is_ambiguous";
+
+pub(super) fn config_files(app: &ProxyDeployment) -> Vec<FilledSetting> {
+    let public = app.public_pattern().map(|paths| {
+        fill_template(PUBLIC_PATHS_TEMPLATE, &[("paths", &paths), ("ambiguous", &AMBIGUOUS_PATH_PATTERN)])
+    });
+    let upstream_tls = if app.upstream.is_tls { tls_options(&app.upstream, SYSTEM_CA_FILE) } else { String::new() };
+    let own = fill_template(
+        APP_TEMPLATE,
+        &[
+            ("frontends", &join_lines(app.sites_by_listener().iter().map(|sites| render_frontend(app, sites)))),
+            ("name", &app.name),
+            ("reserved", RESERVED_HEADERS),
+            ("rules", &render_rules(app, "check", public.as_deref().unwrap_or_default())),
+            ("cookie", SITE_COOKIE_PATTERN),
+            ("upstream", &host_and_port(&app.upstream)),
+            ("upstream_tls", &upstream_tls),
+        ],
+    );
+    with_shared_files(app, own)
+}
+
+pub(super) fn middleware_files(app: &ProxyDeployment) -> Vec<FilledSetting> {
+    let hosts = join_lines(app.sites.iter().map(|site| host_acl(app, site)));
+    let own = fill_template(
+        MIDDLEWARE_TEMPLATE,
+        &[("hosts", &hosts), ("name", &app.name), ("rules", &render_rules(app, "check-all", ""))],
+    );
+    with_shared_files(app, own)
+}
+
+fn render_rules(app: &ProxyDeployment, check: &str, public: &str) -> String {
+    let x_scheme = app.x_scheme_directive("http-request set-header X-Scheme %[ssl_fc,iif(https,http)]");
+    fill_template(
+        RULES_TEMPLATE,
+        &[("x_scheme", x_scheme), ("public", public), ("endpoint", &app.endpoint), ("check", check)],
+    )
+}
+
+fn host_acl(app: &ProxyDeployment, site: &ProxyOrigin) -> String {
+    format!("acl {} req.fhdr(host) -m reg -i '^{}(:[0-9]+)?$'", app.name, host_pattern(site))
+}
+
+fn with_shared_files(app: &ProxyDeployment, own: String) -> Vec<FilledSetting> {
+    let nodes =
+        app.nodes.iter().zip(1..).map(|(node, number)| format!("server node{number} {}", host_and_port(node)));
+    let node_tls = if app.nodes_use_tls() { tls_options(&app.issuer, app.ca_file()) } else { String::new() };
+    let shared = fill_template(
+        SHARED_TEMPLATE,
+        &[("attempts", &app.max_attempts()), ("node_tls", &node_tls), ("nodes", &join_lines(nodes))],
+    );
+    vec![
+        file_setting("/etc/haproxy/symbolon.lua", Syntax::Lua, LUA_ACTION.to_owned()),
+        file_setting(MAIN_FILE, Syntax::Conf, shared),
+        file_setting(MAIN_FILE, Syntax::Conf, own),
+    ]
+}
+
+fn render_frontend(app: &ProxyDeployment, sites: &[&ProxyOrigin]) -> String {
+    let hosts = sites.iter().map(|site| host_acl(app, site));
+    fill_template(
+        FRONTEND_TEMPLATE,
+        &[
+            ("port", &sites[0].port.to_string()),
+            ("tls", if sites[0].is_tls { " ssl crt /etc/haproxy/certs/ alpn h2,http/1.1" } else { "" }),
+            ("hosts", &join_lines(hosts)),
+            ("name", &app.name),
+        ],
+    )
+}
+
+/// The options that verify a server. HAProxy compares only DNS names, so for an IP address it verifies only the chain.
+fn tls_options(server: &ProxyOrigin, ca_file: &str) -> String {
+    let name = server.ip().is_none().then(|| format!(" sni str({0}) check-sni {0} verifyhost {0}", server.host));
+    format!(" ssl verify required ca-file {ca_file}{}", name.unwrap_or_default())
+}

@@ -1,0 +1,74 @@
+//! The annotations and resources for the Kubernetes controller ingress-nginx. They need no snippet annotations, which
+//! the controller disables by default.
+
+use std::collections::BTreeSet;
+
+use symbolon_core::state::ProxyOrigin;
+
+use super::deployment::{ProxyDeployment, file_setting, fill_template, scheme, url};
+use crate::recipes::FilledSetting;
+use crate::recipes::quote::Syntax;
+
+const PATCH_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/ingress-nginx-patch.yaml");
+const RESOURCES_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/ingress-nginx.yaml");
+
+/// The default `service.port` of the Helm chart.
+const CHART_PORT: u16 = 443;
+
+const RULE_TEMPLATE: &str = r#"- host: "<<host>>"
+  http:
+    paths:
+      - path: /.symbolon/
+        pathType: ImplementationSpecific
+        backend:
+          service: {name: <<name>>-nodes, port: {number: <<port>>}}"#;
+
+pub(super) fn config_files(app: &ProxyDeployment) -> Result<Vec<FilledSetting>, String> {
+    let nodes = address_of_nodes(app);
+    // The controller rejects a percent sign in an annotation.
+    if app.endpoint.contains('%') || app.sites.iter().any(|origin| origin.ip().is_some()) {
+        return Err("ingress-nginx requires DNS names in the app's origins, and an app ID that has \
+                    only letters, digits and -._~"
+            .to_owned());
+    }
+    let (name, port) = (app.name.replace('_', "--"), nodes.port.to_string());
+    let hosts = BTreeSet::from_iter(app.sites.iter().map(|site| site.host.as_str()));
+    let rules = hosts
+        .into_iter()
+        .map(|host| fill_template(RULE_TEMPLATE, &[("host", host), ("name", &name), ("port", &port)]));
+    let resources = fill_template(
+        RESOURCES_TEMPLATE,
+        &[
+            ("name", &name),
+            ("host", &nodes.host),
+            ("port", &port),
+            ("protocol", &scheme(&nodes).to_uppercase()),
+            ("rules", &rules.collect::<String>()),
+        ],
+    );
+    let patch = fill_template(
+        PATCH_TEMPLATE,
+        &[
+            ("name", &name),
+            ("nodes", &url(&nodes)),
+            ("endpoint", &app.endpoint),
+            ("scheme", scheme(app.require_single_scheme()?)),
+        ],
+    );
+    Ok(vec![
+        file_setting(format!("{name}.yaml"), Syntax::Yaml, resources),
+        file_setting(format!("{name}-patch.yaml"), Syntax::Yaml, patch),
+    ])
+}
+
+/// The controller accepts one address: the Helm chart's Service if the nodes are its pods, or else the issuer's.
+pub(super) fn address_of_nodes(app: &ProxyDeployment) -> ProxyOrigin {
+    let service = app.nodes.iter().find_map(|node| {
+        let (_pod, headless) = node.host.split_once('.')?;
+        let (release, namespace) = headless.strip_suffix(".svc")?.split_once("-nodes.")?;
+        // nginx's resolver has no search domains.
+        let host = format!("{release}.{namespace}.svc.cluster.local");
+        Some(ProxyOrigin { is_tls: node.is_tls, host, port: CHART_PORT })
+    });
+    service.unwrap_or_else(|| app.issuer.clone())
+}

@@ -1,0 +1,16 @@
+//! The replicated settings on a running node: validates changes, and builds the mail relay, the directory client and
+//! the branding that the current view describes.
+
+pub mod candidate;
+mod connector;
+pub(crate) mod live;
+pub(crate) mod report;
+
+pub use self::candidate::{SectionCandidate, UpdateMode};
+pub use self::connector::NetworkConnector;
+pub use self::live::LiveSettings;
+pub use symbolon_server_base::config::fields::{SectionField, UploadKind, fields};
+
+// Released names.
+#[doc(hidden)]
+pub use self::{SectionCandidate as Candidate, SectionField as Field, UpdateMode as Mode, UploadKind as Upload};

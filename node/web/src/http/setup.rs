@@ -1,0 +1,290 @@
+//! Serves a node that is not set up yet. The setup link opens a single form; requests for other pages and endpoints
+//! get status 503.
+
+use std::sync::Arc;
+
+use askama::Template;
+use axum::Router;
+use axum::body::Body;
+use axum::extract::{ConnectInfo, Request, State};
+use axum::response::{IntoResponse, Response};
+use axum::routing::get;
+use hyper::body::Incoming;
+use hyper::header::{ACCEPT_LANGUAGE, CONNECTION, DATE, HOST, HeaderValue, RETRY_AFTER};
+use hyper::{HeaderMap, StatusCode, Uri};
+use serde_json::json;
+use symbolon_api::readiness::{Condition, Readiness};
+use symbolon_core::login::MIN_PASSWORD_CHARS;
+use symbolon_server_base::config::acme::{self, ChallengeKind};
+use symbolon_server_base::crypto::password::MAX_PASSWORD_BYTES;
+use symbolon_server_base::formats::urls::{origin_of, with_default_scheme};
+use symbolon_server_base::net::server;
+use symbolon_server_base::ports::BoxFuture;
+use symbolon_server_http::i18n::Texts;
+use symbolon_server_http::i18n::sentence::SafeHtml;
+use symbolon_server_http::login::new_password::weakness_message;
+use symbolon_server_http::login::sign_in::AFTER_SETUP_QUERY;
+use symbolon_server_http::middleware::error::{self, ApiError};
+use symbolon_server_http::middleware::read;
+use symbolon_server_http::middleware::reply::to_json;
+use symbolon_server_http::pages::Site;
+use symbolon_server_http::pages::problem::message_page;
+use symbolon_server_http::pages::response::{reject_form, render, see_other};
+use symbolon_server_http::setup::first_start::link;
+use symbolon_server_http::setup::first_start::state::{SetupError, SetupForm, SetupState};
+use zeroize::Zeroizing;
+
+use crate::http::assets::serve_asset;
+use crate::http::protocol::{catch_panic, date_header, has_valid_host_count};
+
+/// The site name if the operator configured none.
+const DEFAULT_SITE_NAME: &str = "Symbolon";
+/// The username that the form suggests for the first administrator.
+const DEFAULT_ADMIN_NAME: &str = "admin";
+/// The error message for clients other than browsers.
+const NOT_SET_UP_MESSAGE: &str = "this server is not set up yet: open the setup link that it printed at startup, or run \
+     `symbolon setup` to get the link";
+
+#[derive(Template)]
+#[template(path = "setup.html")]
+struct SetupPage<'a> {
+    site: Site,
+    token: &'a str,
+    address: &'a str,
+    /// Whether the configuration already sets the public address.
+    is_chosen: bool,
+    name: &'a str,
+    min_password_chars: usize,
+    acme: Option<AcmeOffer<'a>>,
+    problem: Option<SafeHtml<'a>>,
+}
+
+/// The checkbox that enables ACME.
+struct AcmeOffer<'a> {
+    ca: String,
+    terms_url: &'a str,
+    /// The port to which the CA connects; `None` for DNS-01.
+    port: Option<u16>,
+    /// Whether the address has a public host name. The page's script updates this while the user types.
+    is_shown: bool,
+    is_checked: bool,
+}
+
+/// Handles the requests to a server that is not set up yet.
+pub struct SetupResponder {
+    router: Router,
+    state: Arc<SetupState>,
+}
+
+impl SetupResponder {
+    pub fn new(state: Arc<SetupState>) -> SetupResponder {
+        let page = Router::new()
+            .route(link::PATH, get(show_form).post(submit_form))
+            .route("/ui/assets/{name}", get(serve_asset));
+        let router = page.merge(for_health_checks()).fallback(not_set_up_response).with_state(state.clone());
+        SetupResponder { router, state }
+    }
+
+    /// A responder for the monitoring port, which serves only `/livez` and `/readyz`. The setup page requires TLS and
+    /// is not served there.
+    pub fn for_health_checks(state: Arc<SetupState>) -> SetupResponder {
+        SetupResponder { router: for_health_checks().fallback(not_set_up_response).with_state(state.clone()), state }
+    }
+}
+
+fn for_health_checks() -> Router<Arc<SetupState>> {
+    Router::new()
+        .route("/livez", get(|| async { axum::Json(json!({ "alive": true })) }))
+        .route("/readyz", get(serve_not_ready))
+}
+
+impl server::Respond for SetupResponder {
+    fn answer(self: Arc<Self>, request: hyper::Request<Incoming>) -> BoxFuture<Response<Body>> {
+        Box::pin(async move {
+            let mut response = match has_valid_host_count(&request) {
+                true => catch_panic(Box::pin(server::call_router(self.router.clone(), request))).await,
+                false => {
+                    ApiError::new(400, "invalid", "the request must have exactly one Host header").into_response()
+                }
+            };
+            response.headers_mut().insert(DATE, date_header(self.state.now()));
+            response
+        })
+    }
+}
+
+/// A request, and the texts in the language of its sender.
+struct SetupRequest<'a> {
+    state: &'a SetupState,
+    headers: &'a HeaderMap,
+    text: Arc<Texts>,
+    path: &'a str,
+}
+
+impl<'a> SetupRequest<'a> {
+    fn new(state: &'a SetupState, headers: &'a HeaderMap, address: &'a Uri) -> SetupRequest<'a> {
+        let accepted = headers.get(ACCEPT_LANGUAGE).and_then(|value| value.to_str().ok()).unwrap_or_default();
+        SetupRequest { state, headers, text: state.languages.negotiate("", accepted), path: address.path() }
+    }
+
+    fn site(&self) -> Site {
+        // A proxy may have stripped a path prefix, so all URLs are relative to the page.
+        let root = match self.path.matches('/').count() {
+            0 | 1 => ".".to_owned(),
+            depth => vec![".."; depth - 1].join("/"),
+        };
+        let name = Some(self.state.name()).filter(|name| !name.is_empty()).unwrap_or(DEFAULT_SITE_NAME).to_owned();
+        let (text, host) = (self.text.clone(), name.clone());
+        Site {
+            text,
+            host,
+            name,
+            has_logo: false,
+            logo_style: Default::default(),
+            has_accent: false,
+            root,
+            has_passkeys: false,
+            help: SafeHtml::escape(""),
+            names: Default::default(),
+        }
+    }
+
+    /// The origin that the browser used, according to the request headers. It only prefills a form field.
+    fn address(&self) -> String {
+        let header = |name: &str| self.headers.get(name).and_then(|value| value.to_str().ok());
+        // Each proxy on the way may have added a value of its own. The first value is that of the proxy that the browser reached.
+        let forwarded = |name: &str| header(name).and_then(|value| value.split(',').next()).map(str::trim);
+        let scheme = match (self.state.uses_tls(), forwarded("x-forwarded-proto")) {
+            (_, Some("https")) | (true, _) => "https",
+            (false, _) => "http",
+        };
+        let host = forwarded("x-forwarded-host").or(header(HOST.as_str())).unwrap_or_default();
+        origin_of(&format!("{scheme}://{host}"))
+    }
+
+    fn page<'b>(
+        &'b self,
+        token: &'b str,
+        address: &'b str,
+        name: &'b str,
+        problem: Option<SafeHtml<'b>>,
+    ) -> SetupPage<'b> {
+        let configured = self.state.chosen_address();
+        let host = acme::url_host(&with_default_scheme(configured.unwrap_or(address).trim()));
+        let acme = self.state.acme_offer().map(|settings| AcmeOffer {
+            ca: settings.ca_name(),
+            terms_url: settings.terms_url(),
+            port: match settings.challenge {
+                ChallengeKind::TlsAlpn => Some(443),
+                ChallengeKind::Http => Some(80),
+                ChallengeKind::Dns => None,
+            },
+            is_shown: acme::is_public_name(&host),
+            is_checked: false,
+        });
+        SetupPage {
+            site: self.site(),
+            acme,
+            token,
+            address: configured.unwrap_or(address),
+            is_chosen: configured.is_some(),
+            name,
+            min_password_chars: MIN_PASSWORD_CHARS,
+            problem,
+        }
+    }
+
+    fn invalid_link_page(&self) -> Response {
+        let text = &self.text.setup;
+        message_page(self.site(), StatusCode::FORBIDDEN, (text.over(), text.over_lead()))
+    }
+}
+
+/// The value of the `token` query parameter, or an empty string.
+fn query_token(address: &Uri) -> &str {
+    let query = address.query().unwrap_or_default();
+    query.split('&').find_map(|pair| pair.strip_prefix("token=")).unwrap_or_default()
+}
+
+async fn show_form(State(state): State<Arc<SetupState>>, headers: HeaderMap, address: Uri) -> Response {
+    let (caller, token) = (SetupRequest::new(&state, &headers, &address), query_token(&address));
+    match state.is_valid_token(token) {
+        true => render(&caller.page(token, &caller.address(), DEFAULT_ADMIN_NAME, None)),
+        false => caller.invalid_link_page(),
+    }
+}
+
+async fn submit_form(
+    State(state): State<Arc<SetupState>>,
+    ConnectInfo(peer): ConnectInfo<std::net::SocketAddr>,
+    headers: HeaderMap,
+    address: Uri,
+    request: Request,
+) -> Result<Response, ApiError> {
+    let (caller, token) = (SetupRequest::new(&state, &headers, &address), query_token(&address));
+    if !state.is_valid_token(token) {
+        return Ok(caller.invalid_link_page());
+    }
+    let form = read::form(request.into_body()).await?;
+    let field = |name: &str| form.get(name).unwrap_or_default();
+    let (issuer, name) = (field("address"), field("name"));
+    let text = &caller.text.setup;
+    let uses_acme = form.get("acme").is_some();
+    let show_error = |problem: SafeHtml<'_>| {
+        let mut page = caller.page(token, issuer, name, Some(problem));
+        page.acme.iter_mut().for_each(|offer| offer.is_checked = uses_acme && offer.is_shown);
+        Ok(reject_form(&page))
+    };
+    let password = Zeroizing::new(field("password").to_owned());
+    // Without JavaScript, the form asks for the password twice. With it, the user can reveal the password instead.
+    if form.get("again").is_some_and(|again| again != *password) {
+        return show_error(text.differ());
+    }
+    let submission = SetupForm { address: issuer.to_owned(), name: name.to_owned(), password, uses_acme };
+    match state.create_node(submission).await {
+        Ok(()) => {
+            tracing::info!(by = %peer.ip(), "setup form submitted and node created");
+            // The new node answers only on new connections, so this connection is closed.
+            let mut response = see_other(&format!("sign-in?{AFTER_SETUP_QUERY}"));
+            response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+            Ok(response)
+        }
+        Err(SetupError::InvalidAddress) => show_error(text.wrong_address()),
+        Err(SetupError::Insecure) => show_error(text.insecure()),
+        Err(SetupError::Acme) => show_error(text.acme_unavailable()),
+        Err(SetupError::Name(reason)) => show_error(text.wrong_name(&*caller.text.localize_text(&reason))),
+        Err(SetupError::Password(weakness)) => {
+            let limits = || text.wrong_password(MIN_PASSWORD_CHARS, MAX_PASSWORD_BYTES);
+            show_error(weakness.and_then(|weakness| weakness_message(&caller.text, weakness)).unwrap_or_else(limits))
+        }
+        Err(SetupError::AlreadySetUp) => {
+            Ok(message_page(caller.site(), StatusCode::GONE, (text.done(), text.done_lead("sign-in"))))
+        }
+        Err(SetupError::Failed(problem)) => {
+            tracing::error!(problem, "could not create the node");
+            show_error(text.failed(&*caller.text.localize_text(&problem)))
+        }
+    }
+}
+
+async fn serve_not_ready() -> Response {
+    let reasons = vec![Condition { name: "not_set_up".to_owned(), detail: NOT_SET_UP_MESSAGE.to_owned() }];
+    let body = Readiness { ready: false, reasons, alarms: Vec::new(), version: env!("CARGO_PKG_VERSION").to_owned() };
+    (StatusCode::SERVICE_UNAVAILABLE, to_json(body)).into_response()
+}
+
+/// Handles all other paths. Status 503 lets a load balancer try another node.
+async fn not_set_up_response(State(state): State<Arc<SetupState>>, headers: HeaderMap, address: Uri) -> Response {
+    let refusal = ApiError::new(503, "not_set_up", NOT_SET_UP_MESSAGE).retryable().into_response();
+    if !error::accepts_html(&headers) {
+        return refusal;
+    }
+    let caller = SetupRequest::new(&state, &headers, &address);
+    let text = &caller.text.setup;
+    let mut page =
+        message_page(caller.site(), StatusCode::SERVICE_UNAVAILABLE, (text.not_yet(), text.not_yet_lead()));
+    if let Some(seconds) = refusal.headers().get(RETRY_AFTER) {
+        page.headers_mut().insert(RETRY_AFTER, seconds.clone());
+    }
+    page
+}
