@@ -30,7 +30,7 @@ impl RecipeVerification {
         let guide = recipe.guide.first().map_or("", String::as_str);
         let (label, sentence) = match test.map(|(version, at)| (version, format_date(texts, at))) {
             Some((version, date)) => (text.tested(version, &date), text.tested_lead(&recipe.title, version, &date)),
-            None => (text.untested(), text.untested_lead(&recipe.title, guide)),
+            None => (text.untested(), text.untested_lead(guide, &recipe.title)),
         };
         RecipeVerification { is_tested: test.is_some(), label: label.into_owned(), sentence: sentence.in_new_tab() }
     }

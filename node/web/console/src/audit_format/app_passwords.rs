@@ -20,9 +20,9 @@ impl AuditFormatter<'_> {
         let done = match (event.action, collection, named) {
             ("create_app_password", _, Some((name, id))) => text.created_named(who(), name, app(id)),
             ("create_app_password", ..) | ("changed", "app_passwords", _) => text.created(who()),
-            ("revoke_app_passwords", _, Some((name, id))) => text.revoked_named(who(), name, app(id)),
+            ("revoke_app_passwords", _, Some((name, id))) => text.revoked_named(name, who(), app(id)),
             ("removed", "app_passwords", _) => text.removed(who()),
-            ("changed", "app_password_statuses", _) if !rest.is_empty() => text.revoked_at(who(), app(rest)),
+            ("changed", "app_password_statuses", _) if !rest.is_empty() => text.revoked_at(app(rest), who()),
             ("revoke_app_passwords", ..) | ("changed", "app_password_statuses", _) => text.all_revoked(who()),
             _ => return None,
         };

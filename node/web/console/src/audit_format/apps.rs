@@ -43,7 +43,7 @@ impl AuditFormatter<'_> {
             "ldap_bind" => [done.ldap_bind(self.render_user(event, ""), app), refused.ldap_bind(app)],
             "authorize" | "push_request" | "confirm_sign_in" => [done.app_opened(app), refused.app_opened(app)],
             "token" | "userinfo" => match event.details["user"].as_str() {
-                Some(user) => [done.token_for(app, self.render_user(event, user)), refused.token_issued(app)],
+                Some(user) => [done.token_for(self.render_user(event, user), app), refused.token_issued(app)],
                 None => [done.token_issued(app), refused.token_issued(app)],
             },
             "introspect" => [done.token_judged(app), refused.token_judged(app)],

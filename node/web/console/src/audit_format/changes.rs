@@ -84,7 +84,7 @@ impl AuditFormatter<'_> {
             ("users", "blocked_app", false) => done.kept_out(name, item("clients")?),
             ("users", "blocked_app", true) => done.let_in(name, item("clients")?),
             ("users", "consent", false) => done.app_allowed(name, item("clients")?),
-            ("users", "consent", true) => done.access_removed(name, item("clients")?),
+            ("users", "consent", true) => done.access_removed(item("clients")?, name),
             ("users", "disabled", false) if new == true => done.disabled(name),
             ("users", "disabled", false) => done.enabled(name),
             ("groups", "name", false) => done.group_added(name),

@@ -296,7 +296,7 @@ impl AuditFormatter<'_> {
             "take_back_access" => {
                 let (id, name) = subject.rsplit_once(" of ")?;
                 let (who, app) = (user(name), app(id));
-                [done.access_removed(&who, &app), refused.access_removed(who, app)]
+                [done.access_removed(&app, &who), refused.access_removed(app, who)]
             }
             "allow_app" => {
                 let consent = event.entry.strip_prefix("consents/").and_then(|both| both.split_once(" in "));
