@@ -33,3 +33,6 @@ pub mod session;
 pub mod settings;
 pub mod setup;
 pub mod well_known;
+
+// Templates call these as `crate::icon`, so that the macros of `kit.html` work in every crate.
+pub use self::pages::icons::{avatar, glyph, icon};

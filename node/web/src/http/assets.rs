@@ -6,9 +6,22 @@ use axum::response::{IntoResponse, Response};
 use hyper::header::{CACHE_CONTROL, CONTENT_TYPE};
 use symbolon_server_http::middleware::error::ApiError;
 
+/// The parts of the style sheet. Later ones override earlier ones.
+const STYLE_SHEET: &str = concat!(
+    include_str!("../../templates/assets/base.css"),
+    include_str!("../../templates/assets/components.css"),
+    include_str!("../../templates/assets/sign-in.css"),
+    include_str!("../../templates/assets/console.css"),
+    include_str!("../../templates/assets/search.css"),
+    include_str!("../../templates/assets/cluster.css"),
+    include_str!("../../templates/assets/apps.css"),
+    include_str!("../../templates/assets/users.css"),
+    include_str!("../../templates/assets/settings.css"),
+);
+
 pub(super) async fn serve_asset(Path(name): Path<String>) -> Response {
     let (content_type, bytes) = match name.as_str() {
-        "symbolon.css" => ("text/css", &include_bytes!("../../templates/assets/symbolon.css")[..]),
+        "symbolon.css" => ("text/css", STYLE_SHEET.as_bytes()),
         "go.js" => ("text/javascript", &include_bytes!("../../templates/assets/go.js")[..]),
         "app.js" => ("text/javascript", &include_bytes!("../../templates/assets/app.js")[..]),
         "passkeys.js" => ("text/javascript", &include_bytes!("../../templates/assets/passkeys.js")[..]),

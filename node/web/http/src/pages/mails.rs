@@ -25,7 +25,7 @@ const LINKS_BURST: u64 = 10;
 const LINK_REFILL_MS: u64 = 5 * 60 * 1000;
 /// The maximum number of characters of a name that an email includes.
 const MAX_NAME_CHARS: usize = 100;
-/// The default button colour: `--accent` in `symbolon.css`, which is legible on white and on black.
+/// The default button colour: `--accent` in `base.css`, which is legible on white and on black.
 const DEFAULT_ACCENT: &str = "#0b6a5c";
 
 /// Limits the links that help desk members have mailed to one user.

@@ -3,6 +3,7 @@
 pub mod app_logos;
 pub mod branding;
 pub mod dates;
+pub mod icons;
 pub mod launch_url;
 pub(crate) mod mails;
 mod names;
@@ -26,6 +27,8 @@ use symbolon_server_base::formats::mail_message::is_email_address;
 use symbolon_server_base::formats::urls;
 use symbolon_server_base::runtime::task;
 use symbolon_server_base::telemetry::RequestId;
+
+pub use icondata_core::IconData;
 
 use self::branding::LogoStyle;
 use self::names::NameLookup;
@@ -102,6 +105,8 @@ pub struct Site {
     /// Whether the operator gave a logo.
     pub has_logo: bool,
     pub logo_style: LogoStyle,
+    /// Whether the sign-in pages have a background image.
+    pub has_background: bool,
     /// Whether the operator gave a colour.
     pub has_accent: bool,
     /// The path prefix of the issuer URL, which a proxy may strip from requests.
@@ -136,6 +141,7 @@ impl Site {
             name,
             has_logo,
             logo_style,
+            has_background: branding.background.is_some(),
             has_accent,
             root,
             has_passkeys,
