@@ -7,8 +7,7 @@ use super::delta::{IncomingDelta, OutgoingDelta};
 use super::window::SendWindow;
 use crate::crdt::{ArrivalCursor, Digest, NodeId, Span, VersionVector};
 use crate::state::EntryId;
-use crate::time::Tick;
-use crate::time::Wall;
+use crate::time::{Tick, Wall};
 use crate::wire::message::Nonce;
 
 /// The gossip state for one incarnation of a peer.
