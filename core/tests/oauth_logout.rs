@@ -2,7 +2,7 @@
 
 use symbolon_core::oauth::{Authorize, FindLogoutRedirect, LogoutOutcome, SendLogoutTokens, SignOut, TokenReply};
 use symbolon_core::request::{Change, Outcome, Work};
-use symbolon_core::state::{Client, CutoffSubject, CutoffVector, EntryId, status};
+use symbolon_core::state::{AppRule, Client, CutoffSubject, CutoffVector, EntryId, status};
 
 use crate::oauth_fixture::flow::{Flow, now_plus_s};
 use crate::oauth_fixture::*;
@@ -174,8 +174,45 @@ fn logout_without_matching_hint_can_return_to_the_app() {
         (vec![("client_id", "phone"), to], None),
         (vec![("client_id", "nobody"), to], None),
         (vec![("client_id", "web")], None),
-        (vec![to], None),
+        (vec![to], Some(POST_LOGOUT_URI.to_owned())),
+        (vec![("id_token_hint", "invalid"), to], None),
     ] {
         assert_eq!(back(&flow, &parameters), expected, "{parameters:?}");
     }
+}
+
+#[test]
+fn logout_that_names_no_app_links_to_the_only_app_with_the_uri() {
+    let mut flow = with_logout_redirect();
+    let link = |flow: &Flow, uri: &str| {
+        let parameters = [("post_logout_redirect_uri", uri), ("state", "s")];
+        assert_eq!(sign_out(flow, &parameters, false), LogoutOutcome::AtOnce(None, None), "never a redirect");
+        let query = serde_urlencoded::to_string(parameters).expect("pairs");
+        let Outcome::Done { answer, .. } = flow.world.decide(&FindLogoutRedirect { query }) else {
+            panic!("an anonymous request must not start a lookup")
+        };
+        answer.inspect(|link| assert_eq!(link.address, format!("{uri}?state=s"))).map(|link| link.app)
+    };
+    let web = flow.world.view.get::<Client>("web").expect("it is registered").clone();
+    let other = Client { name: "Other".into(), ..web.clone() };
+    assert_eq!(link(&flow, "https://app.example/unknown"), None);
+    assert_eq!(link(&flow, POST_LOGOUT_URI), Some(web.name.clone()));
+
+    flow.world.register("dynamic", Client { is_self_registered: Some(true), ..other.clone() });
+    assert_eq!(link(&flow, POST_LOGOUT_URI), Some(web.name.clone()), "a self-registered app hides no link");
+    flow.world.register("other", other.clone());
+    assert_eq!(link(&flow, POST_LOGOUT_URI), None, "two apps");
+    flow.world.put("web", &AppRule { groups: Some(Default::default()), ..AppRule::default() });
+    assert_eq!(link(&flow, POST_LOGOUT_URI).as_deref(), Some("Other"), "an app that admits no users is ignored");
+    flow.world.delete_client("other");
+    assert_eq!(link(&flow, POST_LOGOUT_URI), None, "only closed, deleted and self-registered apps remain");
+
+    let wildcard = Client { post_logout_redirect_uris: vec!["https://app.example/*".into()], ..other.clone() };
+    flow.world.register("wildcard", wildcard.clone());
+    assert_eq!(link(&flow, POST_LOGOUT_URI), None, "only apps from Keycloak have wildcards");
+    flow.world.register("wildcard", Client { keycloak_realm: Some("main".into()), ..wildcard });
+    assert_eq!(link(&flow, POST_LOGOUT_URI).as_deref(), Some("Other"));
+    assert_eq!(link(&flow, "https://app.example.evil.example/bye"), None);
+    flow.world.register("exact", other);
+    assert_eq!(link(&flow, POST_LOGOUT_URI), None, "a wildcard counts like an exact match");
 }

@@ -14,7 +14,7 @@ use super::verify::TokenError;
 use super::{Form, pairwise};
 use crate::login::{OpenSession, Session, SessionFault, session};
 use crate::request::{Context, Outcome, Question};
-use crate::state::{Client, DataKey, MissingData};
+use crate::state::{AppRule, Client, DataKey, MissingData, View};
 use crate::uri;
 
 /// The maximum number of characters of a rejected URI that are recorded.
@@ -29,7 +29,8 @@ pub struct SignOut {
 }
 
 /// Finds the URL for a link back to the app after the user has confirmed a logout. The browser is not redirected,
-/// because the request had no ID token from the session.
+/// because the request had no ID token from the session. A request that names no app gets a link only if its URI
+/// identifies one.
 pub struct FindLogoutRedirect {
     /// The query of the request.
     pub query: String,
@@ -139,7 +140,9 @@ impl Question for FindLogoutRedirect {
             Ok(None) => {}
             Err(lookup) => return Outcome::Missing(lookup, None),
         }
-        let Some(id) = form.get("client_id") else { return Outcome::answer(None) };
+        let Some(id) = form.get("client_id") else {
+            return Outcome::answer(LogoutRedirect::from_uri_alone(on.state, &form));
+        };
         let found = on.state.get::<Client>(id).and_then(|client| LogoutRedirect::from_request(client, &form));
         match found {
             Some(redirect) => Outcome::answer(Some(redirect)),
@@ -180,6 +183,21 @@ impl Question for CheckLogoutRedirect {
 }
 
 impl LogoutRedirect {
+    /// The `post_logout_redirect_uri` of a request without a hint, if exactly one app in use has it. Self-registered
+    /// apps do not count: they could otherwise put any link on the page, or suppress the link of another app.
+    fn from_uri_alone(state: &View, form: &Form) -> Option<LogoutRedirect> {
+        if form.get("id_token_hint").is_some() || form.get("post_logout_redirect_uri").is_none() {
+            return None;
+        }
+        let admits_users = |rule: &AppRule| rule.groups.as_ref().is_none_or(|groups| !groups.is_empty());
+        let is_in_use = |id: &str| state.app_rules(id).into_iter().all(|rule| rule.is_some_and(admits_users));
+        let mut found = state
+            .all::<Client>("")
+            .filter(|(_, client)| client.is_self_registered != Some(true))
+            .filter_map(|(id, client)| LogoutRedirect::from_request(client, form).filter(|_| is_in_use(id)));
+        found.next().filter(|_| found.next().is_none())
+    }
+
     /// The `post_logout_redirect_uri` of a request, if it matches a registered one by the rules for redirect URIs.
     fn from_request(client: &Client, form: &Form) -> Option<LogoutRedirect> {
         let requested = form.get("post_logout_redirect_uri")?;
