@@ -53,7 +53,7 @@ def by_keyboard(stage, person):
     # The focus is where the error is.
     expect(person.page.get_by_label("App URL", exact=True)).to_be_focused()
     person.page.keyboard.type("https://grafana.example.org")
-    write(person, "Who can use this app", f"crew of {person.name}")
+    write(person, "Add groups by name", f"crew of {person.name}")
     follow(person, "Connect")
     person.see(f"{person.name} is connected")
 

@@ -30,6 +30,7 @@ mod rename;
 mod replication_status;
 mod routing;
 mod scim_source;
+mod search;
 mod settings;
 mod users;
 mod webhooks;
@@ -59,6 +60,7 @@ use symbolon_server_http::pages::PageContext;
 use symbolon_server_http::pages::problem::{problem_page, unavailable_page};
 use symbolon_server_http::pages::response::see_other;
 use symbolon_server_http::session::{from_cookie, sign_in_and_return};
+use symbolon_server_http::{avatar, glyph, icon};
 
 use self::frame::{Frame, MenuItem};
 pub use self::users::users_csv;
@@ -83,6 +85,7 @@ pub fn routes() -> Routes {
         .merge(apps::routes())
         .merge(access_review::routes())
         .merge(my_apps::routes())
+        .merge(search::routes())
         .into_inner()
 }
 

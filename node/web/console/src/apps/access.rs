@@ -1,7 +1,7 @@
 //! The console page for an app's access rule: which groups may use the app, whether it requires a second factor, and
 //! which users are denied access.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use askama::Template;
@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use symbolon_core::admin::{EditClient, EditTarget, Precondition, SetDenial};
 use symbolon_core::mutants::mutate;
 use symbolon_core::request::{Actor, Receipt};
-use symbolon_core::state::{Client, CollectionValue, DenialReason, Group, View};
+use symbolon_core::state::{Client, CollectionValue, DenialReason, View};
 use symbolon_server_http::admin::effective_rule;
 use symbolon_server_http::commit::Admin;
 use symbolon_server_http::edit_form::{self, FieldKind, FormBaseline, SaveAttempt, ShownValues, Snapshot};
@@ -31,11 +31,10 @@ use super::settings::app_not_found;
 use crate::audit_format::encode_path_segment;
 use crate::frame::{Frame, MenuItem};
 use crate::routing::{Requirement, Routes, get, post};
+use crate::search::GroupPicker;
 use crate::users::{UserMatch, match_user};
 use crate::{Console, query_param};
 
-/// The maximum number of groups offered for autocompletion.
-const MAX_SUGGESTIONS: usize = 200;
 /// The maximum number of denied users that the page lists.
 const MAX_DENIED_LISTED: usize = 50;
 /// Maps the fields of an access rule and of a denial to the fields of the form.
@@ -62,8 +61,7 @@ struct AccessPage<'a> {
     reader: Result<(), DenialReason>,
     /// The groups that grant a role in the app but have no access to it, and the groups that have access.
     closed_roles: Option<(String, String)>,
-    /// Existing groups, for autocompletion.
-    offered: Vec<&'a str>,
+    view: &'a View,
     denied: DeniedUsers<'a>,
     /// The name that was entered to deny a user access.
     user: String,
@@ -102,7 +100,7 @@ pub(super) struct AccessSummary {
     who: &'static str,
     /// The group names, one per line.
     groups: String,
-    needs_second_factor: bool,
+    pub(super) needs_second_factor: bool,
     /// Groups that the rule names but that do not exist.
     unknown: Vec<String>,
     /// The group lists of concurrently set rules. A user must satisfy each of them.
@@ -114,6 +112,10 @@ pub(super) struct AccessSummary {
 }
 
 impl AccessPage<'_> {
+    fn group_picker(&self) -> GroupPicker {
+        GroupPicker::new(self.view, "groups", self.said.group_names().into_iter().map(|it| self.view.group_key(it)))
+    }
+
     /// Whether the signed-in administrator is in none of the groups that have access to the app.
     fn denies_current_user(&self) -> bool {
         matches!(&self.reader, Err(DenialReason::InNoGroup(groups)) if !groups.is_empty())
@@ -193,6 +195,13 @@ impl AccessSummary {
         !self.admitted.is_empty() && self.group_names() == self.admitted && !self.needs_second_factor
     }
 
+    /// Whether the list of allowed groups describes the rule completely.
+    pub(super) fn is_group_list(&self) -> bool {
+        let has_role =
+            |group: &&str| self.admitted.is_empty() || self.admitted.iter().any(|admitted| admitted == group);
+        self.who == "groups" && self.each_of.is_empty() && self.group_names().iter().all(has_role)
+    }
+
     /// The groups that may use the app; `None` if everybody may.
     pub(super) fn allowed_groups(&self) -> Option<Vec<&str>> {
         (self.who != "all").then(|| self.group_names())
@@ -226,11 +235,6 @@ impl AccessSummary {
     fn join_group_names(&self, keys: &[impl AsRef<str>], separator: &str) -> String {
         let names = keys.iter().map(AsRef::as_ref).map(|key| self.current_names.get(key).map_or(key, String::as_str));
         names.collect::<Vec<_>>().join(separator)
-    }
-
-    /// The content of the form's field.
-    fn field_text(&self) -> String {
-        self.join_group_names(&self.group_names(), "\n")
     }
 
     fn group_names(&self) -> Vec<&str> {
@@ -282,7 +286,7 @@ fn build_page<'a>(
         basis: AccessSummary::for_app(view, id).snapshot(client).baseline(),
         reader: view.may_use(&console.session.user, id),
         closed_roles: roles_without_access(view, id, client),
-        offered: view.all::<Group>("").take(MAX_SUGGESTIONS).map(|(name, _)| view.group_name(name)).collect(),
+        view,
         denied: DeniedUsers::find(view, id, query_param(query, "q").unwrap_or_default().trim().to_owned()),
         user: String::new(),
         problems: FieldErrors::default(),
@@ -291,6 +295,8 @@ fn build_page<'a>(
 
 async fn edit(console: Console, PathParams(id): PathParams, request: Request) -> Result<Response, ApiError> {
     let mut form = read::form(request.into_body()).await?;
+    let groups = GroupPicker::submitted_names(&console.view(), &form, "groups").join("\n");
+    form.set("groups", [groups]);
     let edits_groups =
         ShownValues::from_form(&form)?.is_some_and(|shown| normalize_form(&mut form, &shown, &console.view(), &id));
     // An edit of the groups must not enable an app that has been disabled since the page was loaded.
@@ -313,7 +319,8 @@ fn normalize_form(form: &mut FormFields, shown: &ShownValues, view: &View, id: &
     let key = |group| {
         if stored.iter().any(|name| name == group) { view.group_key(group) } else { view.resolve_group(group) }
     };
-    let keys: Vec<String> = typed.into_iter().map(key).map(str::to_owned).collect();
+    let mut seen = BTreeSet::new();
+    let keys: Vec<String> = typed.into_iter().map(key).filter(|key| seen.insert(*key)).map(str::to_owned).collect();
     form.set("who", [who]);
     form.set("groups", [keys.join("\n")]);
     who == "groups" && !shown.had_items("groups", &keys)

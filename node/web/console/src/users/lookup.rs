@@ -64,3 +64,11 @@ pub(crate) fn match_user(console: &Console, view: &View, typed: &str) -> UserMat
     }
     if found.is_empty() { UserMatch::NotFound } else { UserMatch::Ambiguous(found) }
 }
+
+impl Console {
+    /// The first users that the list of users shows for a search text.
+    pub(crate) fn matching_users<'a>(&self, view: &'a View, typed: &str, limit: usize) -> Vec<&'a str> {
+        let ranges = self.app.component::<UserSearchIndex>().candidate_ranges(&self.app, view, typed, "");
+        ranges.iter().flat_map(|range| view.users_matching(typed, range)).take(limit).collect()
+    }
+}
