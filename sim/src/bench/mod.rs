@@ -18,11 +18,12 @@ mod pages;
 mod population;
 mod provisioning;
 mod replication;
+mod search;
 mod tokens;
 mod users;
 
 use std::io::Write as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Result, bail};
@@ -49,7 +50,8 @@ pub struct BenchOptions {
     /// Measures only these parts.
     #[arg(long, value_enum, value_delimiter = ',')]
     only: Vec<BenchSuite>,
-    /// The number of users for `provisioning`, and for `pages` and `audit`, which also create one app per 100 users.
+    /// The number of users for `provisioning`, and for `pages`, `search` and `audit`, which also create one app per
+    /// 100 users.
     #[arg(long)]
     people: Option<u64>,
     /// Writes the figures to this file, as JSON.
@@ -80,6 +82,8 @@ enum BenchSuite {
     Provisioning,
     /// Response times of console pages with 100,000 users and 1,000 apps, while users are continuously updated.
     Pages,
+    /// Response times of the console's search and pickers with 100,000 users and 5,000 groups, after each change.
+    Search,
     /// Response times of audit searches and reports, and memory usage, with 100,000 users and 1,000,000 audit entries.
     Audit,
     /// Resource usage of a node with 64,000 active grants that have single-use refresh tokens.
@@ -193,6 +197,9 @@ pub fn bench(arguments: &BenchOptions) -> Result<CommandStatus> {
     if is_selected(BenchSuite::Pages) {
         figures.extend(runtime.block_on(pages::measure(&config))?);
     }
+    if is_selected(BenchSuite::Search) {
+        figures.extend(runtime.block_on(search::measure(&config))?);
+    }
     if is_selected(BenchSuite::Audit) {
         figures.extend(runtime.block_on(audit::measure(&config))?);
     }
@@ -210,14 +217,19 @@ pub fn bench(arguments: &BenchOptions) -> Result<CommandStatus> {
     if is_selected(BenchSuite::Criterion) {
         figures.extend(criterion::collect(&arguments.criterion)?);
     }
-    if let Some(dir) = arguments.out.parent() {
+    report_figures(&figures, &arguments.out)?;
+    Ok(CommandStatus::Well)
+}
+
+/// Writes the figures to a JSON file, and prints them as a table.
+fn report_figures(figures: &[Figure], file: &Path) -> Result<()> {
+    if let Some(dir) = file.parent() {
         std::fs::create_dir_all(dir)?;
     }
-    std::fs::write(&arguments.out, serde_json::to_string_pretty(&figures)?)?;
+    std::fs::write(file, serde_json::to_string_pretty(figures)?)?;
     writeln!(out(), "{}", machine::headline()?)?;
-    figure::print(&figures)?;
-    writeln!(out(), "\n{}", arguments.out.display())?;
-    Ok(CommandStatus::Well)
+    figure::print(figures)?;
+    Ok(writeln!(out(), "\n{}", file.display())?)
 }
 
 /// Runs a task for each item, at most `limit` at a time, and collects the results in order of completion.

@@ -58,7 +58,7 @@ pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
     let pid = cluster.nodes().first().context("the cluster has no nodes")?.pid().await?;
     let watched = watch_overviews(&api, &admin, pid).await?;
     cluster.stop_all().await?;
-    Ok(pages.iter_mut().flat_map(MeasuredPage::figures).chain([watched]).collect())
+    Ok(pages.iter_mut().flat_map(|page| page.figures("page", GOAL_MS)).chain([watched]).collect())
 }
 
 /// Measures the share of a core that a node uses while many overviews are open, and something changes ten times a second.
@@ -86,18 +86,18 @@ async fn watch_overviews(api: &Api, admin: &Session, pid: u32) -> Result<Figure>
     Ok(Figure::new("page.overviews.cpu", 100.0 * share, "% of a core").with_goal(Goal::AtMost(10.0)))
 }
 
-struct MeasuredPage {
-    name: &'static str,
-    path: String,
-    times_us: Vec<u32>,
+pub(super) struct MeasuredPage {
+    pub(super) name: &'static str,
+    pub(super) path: String,
+    pub(super) times_us: Vec<u32>,
 }
 
 impl MeasuredPage {
-    fn figures(&mut self) -> [Figure; 2] {
+    pub(super) fn figures(&mut self, suite: &str, goal_ms: f64) -> [Figure; 2] {
         self.times_us.sort_unstable();
         let ms = |share| f64::from(quantile(&self.times_us, share).unwrap_or_default()) / 1000.0;
-        let figure = |name: &str, value| Figure::new(format!("page.{}.{name}", self.name), value, "ms");
-        [figure("p50", ms(0.5)), figure("p99", ms(0.99)).with_goal(Goal::AtMost(GOAL_MS))]
+        let figure = |name: &str, value| Figure::new(format!("{suite}.{}.{name}", self.name), value, "ms");
+        [figure("p50", ms(0.5)), figure("p99", ms(0.99)).with_goal(Goal::AtMost(goal_ms))]
     }
 }
 
