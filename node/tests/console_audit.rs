@@ -251,3 +251,43 @@ async fn export_is_complete_and_escapes_text() {
     bob.password("bob").await;
     assert_eq!(bob.get("/ui/audit/export").await.status, 403);
 }
+
+/// The actions in the history that a page links to, oldest first.
+async fn history(browser: &mut Browser<'_>, query: &str) -> Vec<String> {
+    let export = html(&browser.get(&format!("/ui/audit/export?format=jsonl&{query}")).await.expect(200));
+    let entries = export.lines().rev().map(|line| serde_json::from_str::<serde_json::Value>(line).expect("JSON"));
+    let actions: Vec<String> = entries.filter_map(|entry| entry["action"].as_str().map(str::to_owned)).collect();
+    let page = html(&browser.get(&format!("/ui/audit?{query}")).await.expect(200));
+    assert_eq!(page.matches("<td class=\"who\">").count(), actions.len(), "{page}");
+    actions
+}
+
+#[tokio::test]
+async fn history_has_only_the_entries_of_its_object_also_after_a_rename() {
+    let world = start_node().await;
+    let mut alice = admin_browser(&world).await;
+    world.login("alice", "alice123").await.expect(200);
+    // A deleted user had the same name, and each kind has an object with the same name and one with a longer name.
+    world.json("POST", "/api/admin/users", Some(json!({ "username": "dev" }))).await.expect(201);
+    world.json("DELETE", "/api/admin/users/dev", None).await.expect(204);
+    for name in ["dev", "devops"] {
+        world.json("POST", "/api/admin/users", Some(json!({ "username": name }))).await.expect(201);
+        world.json("PUT", &format!("/api/admin/groups/{name}"), Some(json!({}))).await.expect(200);
+        let app = json!({ "client_id": name, "client_name": "Wiki", "redirect_uris": ["https://app.example/back"] });
+        world.json("POST", "/api/admin/clients", Some(app)).await.expect(201);
+        world.json("PUT", &format!("/api/admin/users/bob/groups/{name}"), None).await.expect(204);
+        world.json("PUT", &format!("/api/admin/clients/{name}/denied/bob"), None).await.expect(204);
+    }
+    alice.post("/ui/people/dev/rename", &[("name", "devi")]).await.expect(303);
+    alice.post("/ui/groups/dev/rename", &[("name", "builders")]).await.expect(303);
+    for (page, query) in [("people/devi", "user=dev"), ("groups/builders", "group=dev")] {
+        assert!(html(&alice.get(&format!("/ui/{page}")).await.expect(200)).contains(&format!("/ui/audit?{query}\"")));
+    }
+    assert_eq!(history(&mut alice, "user=dev").await, ["add_user", "rename_user"]);
+    assert_eq!(history(&mut alice, "group=dev").await, ["edit_group", "set_membership", "rename_group"]);
+    assert_eq!(history(&mut alice, "app=dev").await, ["create_client", "set_denial"]);
+    assert_eq!(history(&mut alice, "group=builders&q=bob").await, ["set_membership"]);
+    // The page is filled although the latest search results are about other objects.
+    let page = html(&alice.get("/ui/audit?app=dev&lines=1").await.expect(200));
+    assert!(page.contains("<td class=\"who\">") && page.contains("rel=\"next\" href=\"/ui/audit?app=dev&"), "{page}");
+}

@@ -98,7 +98,7 @@ async fn help_desk_sees_profiles_but_not_activity() {
     ] {
         assert!(eva.contains(told), "{told}: {eva}");
     }
-    assert!(!eva.contains("<form") && !eva.contains("/ui/people/eva/edit"), "{eva}");
+    assert!(!eva.contains("method=\"post\"") && !eva.contains("/ui/people/eva/edit"), "{eva}");
     let alice = get_html(&mut bob, "/ui/people/alice").await;
     assert!(alice.contains("Only administrators can create a link") && !alice.contains("alice/link"), "{alice}");
     bob.get("/ui/people/nobody").await.expect(404);

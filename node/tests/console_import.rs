@@ -22,6 +22,10 @@ async fn signed_in<'a>(world: &'a TestNode, user: &str) -> Browser<'a> {
     browser
 }
 
+fn names_command(page: &str) -> bool {
+    page.contains(" --") || page.contains("symbolon ")
+}
+
 /// Uploads files that must not be offered for confirmation.
 async fn check_refused_files(alice: &mut Browser<'_>) {
     let passwords: String = (0..1001).map(|number| format!("user{number},{PASSWORD}\n")).collect();
@@ -29,14 +33,15 @@ async fn check_refused_files(alice: &mut Browser<'_>) {
         (format!("username,status\n\neva,active\nivo,{PASSWORD}\n"), 400, "Row 4:"),
         ("username\neva\nbob\n".to_owned(), 400, "Row 3:"),
         ("username,groups\neva,admins\n".to_owned(), 400, "Row 2:"),
+        ("dn: uid=eva,dc=example\nobjectClass: person\n".to_owned(), 400, "only CSV files"),
         (String::new(), 400, "aria-invalid"),
-        ("x".repeat((1 << 20) + 1), 413, "symbolon import csv"),
-        (format!("username,password\n{passwords}"), 413, "symbolon import csv"),
-        (format!("username\n{}", "a\n".repeat(10_001)), 413, "symbolon import csv"),
+        ("x".repeat((1 << 20) + 1), 413, "exceeds the limit"),
+        (format!("username,password\n{passwords}"), 413, "exceeds the limit"),
+        (format!("username\n{}", "a\n".repeat(10_001)), 413, "exceeds the limit"),
     ] {
         let page = html(&alice.upload(PAGE, &[], &file).await.expect(status));
         assert!(page.contains(expected) && !page.contains("name=\"upload\"") && !page.contains(PASSWORD), "{page}");
-        assert_eq!(page.contains("</ul>\n<p class=\"help\">"), page.contains("--map-"), "{page}");
+        assert!(!names_command(&page), "{page}");
     }
 }
 
@@ -86,6 +91,37 @@ async fn file_is_imported_only_after_its_uploader_confirms_the_preview() {
     clock.1.store(20, Ordering::SeqCst);
     for stale in [alice.get(PAGE).await, alice.upload(PAGE, &[], &file).await, alice.post(PAGE, &form).await] {
         assert!(stale.expect(303).header("location").starts_with("/ui/sign-in?to=/ui/import"));
+    }
+}
+
+#[tokio::test]
+async fn addresses_without_a_status_are_verified_only_if_the_checkbox_is_checked() {
+    let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
+    let world = TestNode::start_in(init_node_dir(), &options).await;
+    let mut alice = signed_in(&world, "alice").await;
+    // The user, their row's status, whether the box is offered, whether it is submitted, and the result.
+    for (user, status, is_offered, is_checked, is_verified) in
+        [("eva", None, true, true, true), ("ivo", None, true, false, false), ("uma", Some("no"), false, true, false)]
+    {
+        let (column, cell) = status.map_or(("", String::new()), |status| (",email_verified", format!(",{status}")));
+        let file = format!("username,email{column}\n{user},{user}@example.org{cell}\n");
+        let preview = html(&alice.upload(PAGE, &[], &file).await.expect(200));
+        assert_eq!(preview.contains("name=\"trust_email\""), is_offered, "{preview}");
+        assert!(!names_command(&preview), "{preview}");
+        let upload = form_value(&preview, "upload");
+        let form = [("upload", upload.as_str()), ("trust_email", "yes")];
+        alice.post(PAGE, &form[..1 + usize::from(is_checked)]).await.expect(200);
+        let stored = alice.get(&format!("/api/admin/users/{user}")).await.expect(200).json();
+        assert_eq!(stored["email_verified"] == true, is_verified, "{stored}");
+    }
+    // An update must not verify the address of an existing user.
+    let file = "username,email,name\nivo,ivo@example.org,Ivo\nzoe,zoe@example.org,Zoe\n";
+    let preview = html(&alice.upload(PAGE, &[("update", "yes")], file).await.expect(200));
+    let [upload, plan] = ["upload", "plan"].map(|name| form_value(&preview, name));
+    alice.post(PAGE, &[("upload", &upload), ("plan", &plan), ("trust_email", "yes")]).await.expect(200);
+    for (user, is_verified) in [("ivo", false), ("zoe", true)] {
+        let stored = alice.get(&format!("/api/admin/users/{user}")).await.expect(200).json();
+        assert!(stored["name"].is_string() && (stored["email_verified"] == true) == is_verified, "{stored}");
     }
 }
 

@@ -642,7 +642,7 @@ async fn a_group_shows_the_apps_that_it_opens() {
         apps.split("</section>").next().expect("it ends").to_owned()
     };
     let staff = apps(&mut alice, "staff").await;
-    assert!(staff.contains("<th scope=\"row\"><a href=\"/ui/apps/grafana\">Grafana</a></th>"), "{staff}");
+    assert!(staff.contains("<a href=\"/ui/apps/grafana\">Grafana</a></li>"), "{staff}");
     let (_, for_all) = staff.split_once("Available to all users:").expect("the wiki is for everybody");
     assert!(for_all.contains("&#60;i&#62;Wiki</a>") && !for_all.contains("Grafana"), "{staff}");
     let editors = apps(&mut alice, "grafana-editors").await;

@@ -35,8 +35,7 @@ def set_up_cluster(company: Company, admin: Employee) -> None:
     admin.fill("Your user name", admin.name)
     admin.fill("Password", PASSWORD)
     admin.press("Complete setup")
-    admin.see("Sign in")
-    admin.give_password()
+    admin.press("Continue without a passkey")
     admin.see("is running")
     for name in ("acme-2", "acme-3"):
         invitation = company.first.run("node", "invite")["invitation"]
@@ -72,7 +71,7 @@ def use_phone_menu(company: Company, admin: Employee) -> None:
         admin.press("Users")
         admin.see("Users")
         admin.open("/ui/settings")
-        assert admin.page.locator("nav.tabs").evaluate("tabs => tabs.offsetHeight") < 72, "the tabs must fit in one row"
+        assert admin.page.locator("nav.subnav").evaluate("tabs => tabs.offsetHeight") < 72, "the tabs must fit in one row"
         admin.press("All settings")
         admin.look("settings-menu")
         admin.press("Backups")
@@ -168,8 +167,7 @@ def connect_apps(company: Company, admin: Employee) -> None:
     admin.visit("apps/new")
     admin.press("Grafana")
     admin.fill("App URL", stage.app.origin)
-    # The group is called Engineering.
-    admin.fill("Who can use this app", "engineering")
+    admin.page.get_by_role("checkbox", name="Engineering", exact=True).check()
     connect(admin, "Grafana")
     stage.secrets["grafana"] = re.findall(r"client_secret = (\S+)", admin.page.locator("pre").first.inner_text())[0]
     open_form(admin, "SAML app", "CRM")
@@ -248,6 +246,7 @@ def use_all_protocols(company: Company, admin: Employee) -> None:
 
 def change_many_users(company: Company, admin: Employee) -> None:
     admin.visit("groups")
+    admin.press("New group")
     admin.fill("Name", "vpn")
     admin.press("Create group")
     admin.see("vpn")

@@ -66,9 +66,10 @@ def look_after(stage, person):
     person.press("Add")
     person.read("Saved.")
     person.look("person")
-    person.fill("Add to a group", "nowhere")
+    person.fill("Add to a group", "dispach")
     person.press("Add")
-    person.page.locator("#no-group").wait_for()
+    person.read("Add to dispatch")
+    person.look("person-group-mistyped")
     person.fill("New claim, such as department", "department")
     person.fill("Value", "Night shift")
     person.press("Add claim")
@@ -130,6 +131,10 @@ def look_after(stage, person):
     person.read("Saved.")
     stage.node.run("user", "delete", f"{name}-1")
     stage.node.run("user", "delete", f"{name}-2")
+    person.press("History")
+    person.see("History of dispatch")
+    person.read("was added to the group dispatch")
+    person.look("group-history")
     person.open("/ui/people?q=Dispatch")
     person.look("people-group")
     person.press("View its members")
@@ -271,11 +276,13 @@ def import_csv(stage: Stage, person: Person) -> None:
     assert PASSWORD not in person.page.content(), "the preview shows a password"
     person.look("import-preview")
     person.page.locator("[name=join]").check()
+    person.page.get_by_label("Mark the email addresses as verified").check()
     person.press("Start the import")
     person.see("Import complete")
     expect(person.page.locator("#invitations button")).to_be_visible()
     person.look("import-result")
-    assert person.node.run("user", "show", user)["groups"] == [group]
+    imported = person.node.run("user", "show", user)
+    assert imported["groups"] == [group] and imported["email_verified"]
 
 
 @scene("an import is previewed on one node and confirmed on another", plain=False)

@@ -1,6 +1,8 @@
 //! The console page that shows the audit log of all nodes, as `symbolon audit` prints it. The filter is in the query
 //! string.
 
+mod history;
+
 use std::ops::RangeInclusive;
 
 use askama::Template;
@@ -9,6 +11,7 @@ use axum::response::{IntoResponse, Response};
 use hyper::{HeaderMap, StatusCode};
 use serde_json::Value;
 use symbolon_api::audit::{AuditGap, GapKind};
+use symbolon_core::state::View;
 use symbolon_core::time::Wall;
 use symbolon_server_base::formats::date::{DateError, Zone, iso_date, time_of_day};
 use symbolon_server_http::audit::MAX_RESPONSE_ENTRIES;
@@ -19,9 +22,11 @@ use symbolon_server_http::pages::dates::format_date;
 use symbolon_server_http::pages::response::render;
 use symbolon_server_http::pages::zone::browser_zone;
 
+use self::history::HistoryTarget;
 use super::audit_format::{AuditFormatter, AuditRow};
 use super::frame::{Frame, MenuItem};
 use super::users::access_check::find_app;
+use super::users::pager::query_string;
 use super::users::{UserMatch, match_user};
 use super::{Console, query_param};
 use crate::routing::{Requirement, Routes, get};
@@ -30,6 +35,8 @@ use crate::routing::{Requirement, Routes, get};
 const DEFAULT_PAGE_SIZE: usize = 100;
 /// The maximum number of entries on a page. More would not fit into one node's response.
 const MAX_PAGE_SIZE: usize = 200;
+/// The maximum number of searches for one page of a history. The next page continues where they ended.
+const MAX_HISTORY_SEARCHES: usize = 10;
 
 pub(crate) fn routes() -> Routes {
     Routes::new().route("/ui/audit", get(list, Requirement::VIEW))
@@ -41,6 +48,8 @@ struct AuditPage {
     frame: Frame,
     /// The search filter, as it was typed.
     sought: AuditFilter,
+    /// The name of the object whose history is shown, and the path of its page.
+    object: Option<(String, Option<String>)>,
     days: Vec<AuditDay>,
     /// A sentence for each gap in the results.
     gaps: Vec<String>,
@@ -52,6 +61,11 @@ struct AuditPage {
 }
 
 impl AuditPage {
+    fn title(&self) -> SafeHtml<'_> {
+        let text = &self.frame.text.trail;
+        self.object.as_ref().map_or_else(|| text.title(), |(name, _)| text.history_of(name))
+    }
+
     fn local_time(&self, entry: &AuditRow) -> String {
         time_of_day(self.zone.to_local(entry.at))
     }
@@ -72,6 +86,7 @@ struct AuditDay {
 /// The search criteria of the audit page.
 #[derive(Clone)]
 pub(crate) struct AuditFilter {
+    target: Option<HistoryTarget>,
     /// A text that the subject of a line must contain.
     subject: String,
     /// The login name of the actor to search for.
@@ -132,7 +147,7 @@ impl AuditCursor {
 
 impl AuditFilter {
     /// Parses a query string. The filter must not be applied if it has a [`problem`](AuditFilter::date_error).
-    pub(super) fn from_query(query: &str, zone: &Zone) -> AuditFilter {
+    pub(super) fn from_query(view: &View, query: &str, zone: &Zone) -> AuditFilter {
         let param = |name: &str| query_param(query, name).unwrap_or_default().trim().to_owned();
         let limit = param("lines").parse().unwrap_or(DEFAULT_PAGE_SIZE).clamp(1, MAX_PAGE_SIZE);
         let before = AuditCursor::parse(&param("before"));
@@ -143,6 +158,7 @@ impl AuditFilter {
         }
         let failures = !matches!(param("failures").as_str(), "" | "false");
         AuditFilter {
+            target: HistoryTarget::from_query(view, query),
             subject: param("q"),
             who: param("who"),
             since,
@@ -167,7 +183,10 @@ impl AuditFilter {
     /// Fetches the audit lines that match the filter; `None` if the filter names an unknown node.
     pub(super) async fn fetch_entries(&self, console: &Console) -> Option<MergedAuditLog> {
         let (app, request) = (&console.app, self.to_request(console));
-        let request = request.with_users(app, None).await;
+        let mut request = request.with_users(app, None).await;
+        if let Some(target) = &self.target {
+            target.narrow(&console.view(), &mut request);
+        }
         match self.node.as_str() {
             "" => Some(cluster_audit::search_all(app, request).await),
             node => cluster_audit::search_one(app, node, request).await,
@@ -213,8 +232,8 @@ impl AuditFilter {
         (self.limit + self.before.map_or(0, |before| before.skip_count)).min(MAX_RESPONSE_ENTRIES)
     }
 
-    /// Drops the entries that earlier pages showed. Returns the cursor of the next page, if this page is full or the
-    /// search was [interrupted](MergedAuditLog::searched_since_ms).
+    /// Drops the entries that earlier pages showed, and those outside the history. Returns the cursor of the next page,
+    /// if the response was full or the search was [interrupted](MergedAuditLog::searched_since_ms).
     pub(super) fn paginate(&self, lines: &mut Vec<Value>, searched_since_ms: Option<i64>) -> Option<AuditCursor> {
         let is_full = lines.len() >= self.request_limit();
         let last = lines.last().and_then(|entry| entry["at_ms"].as_i64()).filter(|_| is_full);
@@ -224,8 +243,28 @@ impl AuditFilter {
             .before
             .map_or(0, |before| lines.iter().take(before.skip_count).take_while(|entry| at(entry, before)).count());
         lines.drain(..seen);
+        lines.retain(|entry| self.target.as_ref().is_none_or(|target| target.includes(entry)));
         let unsearched = searched_since_ms.map(|since_ms| AuditCursor { at_ms: since_ms - 1, skip_count: 0 });
         last.map(|at_ms| AuditCursor { at_ms, skip_count: tied_count }).or(unsearched)
+    }
+
+    /// The entries of one page, the gaps among them, and the cursor of the next page. A history needs several searches
+    /// if they also return the entries of objects with similar names.
+    async fn fetch_page(&self, console: &Console) -> (Vec<Value>, Vec<AuditGap>, Option<AuditCursor>) {
+        let (mut filter, mut entries, mut gaps) = (self.clone(), Vec::new(), Vec::new());
+        for _ in 0..MAX_HISTORY_SEARCHES {
+            let mut found = filter.fetch_entries(console).await.unwrap_or_default();
+            let (start, next) = (filter.before, filter.paginate(&mut found.lines, found.searched_since_ms));
+            entries.append(&mut found.lines);
+            AuditGap::merge(&mut gaps, found.gaps);
+            filter.before = next;
+            // An interrupted search has used up its time.
+            let is_done = next.is_none() || next == start || found.searched_since_ms.is_some();
+            if is_done || self.target.is_none() || entries.len() >= self.limit {
+                break;
+            }
+        }
+        (entries, gaps, filter.before)
     }
 
     /// The query string for this filter, from a cursor on.
@@ -244,8 +283,8 @@ impl AuditFilter {
             ("lines", &lines),
             ("before", &before),
         ];
-        let pairs: Vec<_> = pairs.into_iter().filter(|(_, value)| !value.is_empty()).collect();
-        serde_urlencoded::to_string(pairs).unwrap_or_default()
+        let pairs = pairs.map(|(name, value)| (name, value.as_str()));
+        query_string(self.target.iter().map(HistoryTarget::parameter).chain(pairs))
     }
 
     /// The query string of the first page; `None` on the first page itself.
@@ -298,17 +337,18 @@ fn end_date_error(date: &str, error: DateError) -> String {
 
 async fn list(console: Console, RawQuery(query): RawQuery, headers: HeaderMap) -> Response {
     let (app, view, zone) = (&console.app, console.view(), browser_zone(&headers));
-    let filter = AuditFilter::from_query(&query.unwrap_or_default(), &zone);
-    let (status, merged) = match filter.date_error() {
-        Some(_) => (StatusCode::BAD_REQUEST, None),
-        None => (StatusCode::OK, filter.fetch_entries(&console).await),
+    let filter = AuditFilter::from_query(&view, &query.unwrap_or_default(), &zone);
+    let (status, (entries, gaps, older)) = match filter.date_error() {
+        Some(_) => (StatusCode::BAD_REQUEST, Default::default()),
+        None => (StatusCode::OK, filter.fetch_page(&console).await),
     };
-    let MergedAuditLog { lines: mut entries, gaps, searched_since_ms, .. } = merged.unwrap_or_default();
-    let older = filter.paginate(&mut entries, searched_since_ms).map(|cursor| filter.page_query(Some(cursor)));
+    let older = older.map(|cursor| filter.page_query(Some(cursor)));
+    let object = filter.target.as_ref().map(|target| target.link(&view));
+    let term = filter.target.as_ref().map_or(&*filter.subject, |target| target.parameter().1);
     let frame = console.frame(MenuItem::Audit, "");
     let formatter = AuditFormatter { view: &view, text: &app.text, root: &frame.root };
     let mut days: Vec<AuditDay> = Vec::new();
-    for entry in entries.iter().map(|entry| formatter.format_for_search(entry, &filter.subject)) {
+    for entry in entries.iter().map(|entry| formatter.format_for_search(entry, term)) {
         let local = zone.to_local(entry.at);
         let date = iso_date(local);
         match days.last_mut() {
@@ -320,5 +360,5 @@ async fn list(console: Console, RawQuery(query): RawQuery, headers: HeaderMap) -
     }
     let gaps = gaps.iter().map(|gap| describe_gap(&app.text, &zone, gap)).collect();
     let today = iso_date(zone.to_local(app.now()));
-    (status, render(&AuditPage { frame, sought: filter, days, gaps, older, zone, today })).into_response()
+    (status, render(&AuditPage { frame, sought: filter, object, days, gaps, older, zone, today })).into_response()
 }

@@ -64,7 +64,7 @@ async fn export(console: Console, RawQuery(query): RawQuery, headers: HeaderMap)
         Format::JsonLines => ("application/jsonl", "jsonl"),
     };
     let name = format!("attachment; filename=\"audit-{}.{extension}\"", iso_date(zone.to_local(console.app.now())));
-    let filter = AuditFilter::from_query(&query, &zone);
+    let filter = AuditFilter::from_query(&console.view(), &query, &zone);
     if let Some(problem) = filter.date_error() {
         return ApiError::new(400, "invalid", problem.to_owned()).into_response();
     }

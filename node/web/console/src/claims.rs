@@ -69,6 +69,11 @@ impl ClaimList {
         self
     }
 
+    /// Whether there is a claim or an error to show.
+    pub(super) fn has_content(&self) -> bool {
+        !self.lines.is_empty() || !self.new.problem.is_empty()
+    }
+
     /// The stored value of the claim that this form changes.
     pub(super) fn snapshot(&self, form: &FormFields) -> Snapshot {
         let (name, _) = submitted_claim(form);

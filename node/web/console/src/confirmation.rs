@@ -26,3 +26,33 @@ pub(crate) struct ConfirmActionPage<'a> {
     pub(super) problem: String,
     pub(super) basis: FormBaseline,
 }
+
+/// The headline, the consequences, the sentence on whether they can be undone, and the button's label.
+pub(crate) type ConfirmationTexts<'a> = (SafeHtml<'a>, Vec<SafeHtml<'a>>, SafeHtml<'a>, SafeHtml<'a>);
+
+impl<'a> ConfirmActionPage<'a> {
+    /// The page for an irreversible action. Both paths are relative to the site's root.
+    pub(crate) fn new(
+        frame: Frame,
+        (headline, points, last, button): ConfirmationTexts<'a>,
+        action_path: &str,
+        cancel_path: &str,
+        problem: String,
+    ) -> ConfirmActionPage<'a> {
+        let (address, back, basis) =
+            (frame.url_for(action_path), frame.url_for(cancel_path), FormBaseline::default());
+        ConfirmActionPage {
+            frame,
+            headline,
+            warning: None,
+            points,
+            last,
+            button,
+            is_final: true,
+            address,
+            back,
+            problem,
+            basis,
+        }
+    }
+}

@@ -11,6 +11,7 @@ use symbolon_core::state::{CustomClaims, Group, View};
 use symbolon_server_http::admin::delete_group;
 use symbolon_server_http::commit::Admin;
 use symbolon_server_http::edit_form::{self, FormBaseline, SaveAttempt, Snapshot};
+use symbolon_server_http::i18n::sentence::SafeHtml;
 use symbolon_server_http::middleware::error::ApiError;
 use symbolon_server_http::middleware::read::{self, PathParams, WaitParams};
 use symbolon_server_http::pages::response::{reject_form, render, see_other};
@@ -19,12 +20,10 @@ use super::apps::{GroupAppRow, GroupApps};
 use super::claims::{self, ClaimList};
 use super::confirmation::ConfirmActionPage;
 use super::frame::{Frame, MenuItem};
-use super::users::{UserMatch, confirmation_url, display_name, match_user, url_encode, user_page_path};
+use super::users::pager::{Pager, take_page};
+use super::users::{UserLabel, UserMatch, confirmation_url, group_path, match_user, similar_users};
 use super::{Console, query_param};
 use crate::routing::{Requirement, Routes, get};
-
-/// The number of members per page.
-const PAGE_SIZE: usize = 50;
 
 pub(crate) fn routes() -> Routes {
     Routes::new()
@@ -48,9 +47,8 @@ struct GroupPage<'a> {
     is_protected: bool,
     /// Whether the group's members administer the cluster.
     is_of_administrators: bool,
-    people: Vec<GroupMemberRow<'a>>,
-    is_first: bool,
-    next: Option<String>,
+    people: Vec<UserLabel<'a>>,
+    pager: Pager,
     /// The apps to which the group gives access, and the roles that it grants.
     apps: GroupApps<'a>,
     /// The claims that all members of the group have.
@@ -58,7 +56,7 @@ struct GroupPage<'a> {
     /// The name entered to add a member, the reason for its rejection, and the suggested users.
     typed: &'a str,
     problem: String,
-    offered: Vec<GroupMemberRow<'a>>,
+    offered: Vec<UserLabel<'a>>,
     wrong_description: String,
 }
 
@@ -67,29 +65,6 @@ impl GroupPage<'_> {
     fn access_url(&self, app: &GroupAppRow<'_>) -> String {
         self.frame.url_for(&format!("{}/access", app.page))
     }
-}
-
-struct GroupMemberRow<'a> {
-    page: String,
-    name: &'a str,
-    login_name: &'a str,
-    is_disabled: bool,
-}
-
-impl<'a> GroupMemberRow<'a> {
-    fn for_user(view: &'a View, login_name: &'a str) -> GroupMemberRow<'a> {
-        let is_disabled = view.user(login_name).is_some_and(|user| user.is_disabled);
-        GroupMemberRow {
-            page: user_page_path(login_name),
-            name: display_name(view, login_name),
-            login_name,
-            is_disabled,
-        }
-    }
-}
-
-fn group_path(name: &str) -> String {
-    format!("/ui/groups/{}", url_encode(name))
 }
 
 fn group_not_found(name: &str) -> Response {
@@ -109,10 +84,7 @@ fn build_page<'a>(console: &Console, view: &'a View, name: &'a str, query: &str)
     let group = view.get::<Group>(name).ok_or_else(|| group_not_found(name))?;
     let (frame, after) = (console.frame(MenuItem::Groups, query), query_param(query, "after").unwrap_or_default());
     let base = frame.url_for(&group_path(name));
-    let mut users: Vec<&str> = view.members_after(name, &after).take(PAGE_SIZE + 1).collect();
-    let has_more = users.len() > PAGE_SIZE;
-    users.truncate(PAGE_SIZE);
-    let next = users.last().filter(|_| has_more).map(|last| format!("{base}?after={}", url_encode(last)));
+    let (members, last) = take_page(view.members_after(name, &after));
     Ok(GroupPage {
         frame,
         name: view.group_name(name),
@@ -122,9 +94,8 @@ fn build_page<'a>(console: &Console, view: &'a View, name: &'a str, query: &str)
         basis: snapshot(group).baseline(),
         is_protected: group.protected == Some(true),
         is_of_administrators: name == view.admin_group(),
-        people: users.into_iter().map(|login_name| GroupMemberRow::for_user(view, login_name)).collect(),
-        is_first: after.is_empty(),
-        next,
+        people: members.into_iter().map(|user| UserLabel::new(view, user)).collect(),
+        pager: Pager::new(&group_path(name), &[], &after, last),
         apps: GroupApps::find(view, &console.app.text, name),
         claims: claims_of(group),
         typed: "",
@@ -208,19 +179,16 @@ async fn change_members(
         None => (form.get("add").unwrap_or_default(), true),
     };
     let view = console.view();
+    let reject = |problem: SafeHtml<'_>, users: &[String]| -> Result<Response, Response> {
+        let (problem, offered) =
+            (problem.to_plain_text(), users.iter().map(|it| UserLabel::new(&view, it)).collect());
+        Ok(reject_form(&GroupPage { typed, problem, offered, ..build_page(&console, &view, &name, "")? }))
+    };
+    let text = &console.app.text.group;
     let user = match if belongs { match_user(&console, &view, typed) } else { UserMatch::One(typed.to_owned()) } {
         UserMatch::One(user) => user,
-        UserMatch::Ambiguous(users) => {
-            let (page, problem) =
-                (build_page(&console, &view, &name, "")?, console.app.text.group.which(typed).to_plain_text());
-            let offered = users.iter().map(|user| GroupMemberRow::for_user(&view, user)).collect();
-            return Ok(reject_form(&GroupPage { typed, problem, offered, ..page }));
-        }
-        UserMatch::NotFound => {
-            let (page, problem) =
-                (build_page(&console, &view, &name, "")?, console.app.text.group.unknown(typed).to_plain_text());
-            return Ok(reject_form(&GroupPage { typed, problem, ..page }));
-        }
+        UserMatch::Ambiguous(users) => return reject(text.which(typed), &users),
+        UserMatch::NotFound => return reject(text.unknown(typed), &similar_users(&console, &view, typed)),
     };
     if let Some(question) = view.user(&user).and_then(|_| confirmation_url(&view, &user, &name, belongs)) {
         return Ok(see_other(&console.app.site().url_for(&question)));
@@ -241,21 +209,10 @@ async fn change_members(
 
 fn deletion_page<'a>(console: &'a Console, name: &str, problem: String) -> Result<ConfirmActionPage<'a>, Response> {
     console.view().get::<Group>(name).ok_or_else(|| group_not_found(name))?;
-    let (text, site) = (&console.app.text.group, console.app.site());
-    let base = site.url_for(&group_path(name));
-    Ok(ConfirmActionPage {
-        warning: None,
-        basis: FormBaseline::default(),
-        frame: console.frame(MenuItem::Groups, ""),
-        headline: text.delete(console.view().group_name(name)),
-        points: vec![text.delete_lead(), text.delete_people()],
-        last: text.delete_end(),
-        button: text.delete_now(),
-        is_final: true,
-        address: format!("{base}/delete"),
-        back: base,
-        problem,
-    })
+    let (text, path) = (&console.app.text.group, group_path(name));
+    let points = vec![text.delete_lead(), text.delete_people()];
+    let texts = (text.delete(console.view().group_name(name)), points, text.delete_end(), text.delete_now());
+    Ok(ConfirmActionPage::new(console.frame(MenuItem::Groups, ""), texts, &format!("{path}/delete"), &path, problem))
 }
 
 async fn confirm_delete(console: Console, PathParams(name): PathParams) -> Result<Response, Response> {

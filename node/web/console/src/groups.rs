@@ -1,4 +1,4 @@
-//! The list of groups, with the number of members of each.
+//! The searchable list of groups, and the form that creates one.
 
 use std::sync::Arc;
 
@@ -15,14 +15,12 @@ use symbolon_server_http::middleware::error::ApiError;
 use symbolon_server_http::middleware::read;
 use symbolon_server_http::pages::response::{reject_form, render};
 
-use super::audit_format::encode_path_segment;
 use super::frame::{Frame, MenuItem};
+use super::users::group_path;
+use super::users::pager::{Pager, take_page};
 use super::{Console, query_param};
 use crate::message_html;
 use crate::routing::{Requirement, Routes, get};
-
-/// Groups on one page.
-const PAGE_SIZE: usize = 50;
 
 pub(crate) fn routes() -> Routes {
     Routes::new().route("/ui/groups", get(list, Requirement::VIEW).post(create, Requirement::CHANGE))
@@ -33,8 +31,8 @@ pub(crate) fn routes() -> Routes {
 struct GroupsPage<'a> {
     frame: Frame,
     groups: Vec<GroupRow<'a>>,
-    /// The last group on this page, if another page follows.
-    next: Option<&'a str>,
+    search: String,
+    pager: Pager,
     /// The submitted values of the form for a new group, and their error.
     name: &'a str,
     description: &'a str,
@@ -68,25 +66,24 @@ fn inherited_access(console: &Console, view: &View, name: &str) -> Option<SafeHt
 }
 
 fn build_page<'a>(console: &Console, view: &'a View, query: &str) -> GroupsPage<'a> {
-    let after = query_param(query, "after").unwrap_or_default();
-    let mut groups: Vec<GroupRow<'_>> = view
-        .all::<Group>(&after)
-        .take(PAGE_SIZE + 1)
-        .map(|(name, group)| GroupRow {
-            name,
-            description: group.description.as_deref().unwrap_or_default(),
-            is_of_administrators: &**name == view.admin_group(),
-            members: view.membership_count(name),
-        })
-        .collect();
-    let has_more = groups.len() > PAGE_SIZE;
-    groups.truncate(PAGE_SIZE);
-    let next = groups.last().map(|last| last.name).filter(|_| has_more);
-    let frame = console.frame(MenuItem::Groups, query);
+    let [after, search] = ["after", "q"].map(|name| query_param(query, name).unwrap_or_default());
+    let description = |key: &str| view.get::<Group>(key).and_then(|it| it.description.as_deref()).unwrap_or_default();
+    let wanted = search.trim().to_lowercase();
+    let is_match = |key: &&str| {
+        [*key, view.group_name(key), description(key)].iter().any(|text| text.to_lowercase().contains(&wanted))
+    };
+    let (keys, last) = take_page(view.all::<Group>(&after).map(|(key, _)| &**key).filter(is_match));
+    let row = |name: &'a str| GroupRow {
+        name,
+        description: description(name),
+        is_of_administrators: name == view.admin_group(),
+        members: view.membership_count(name),
+    };
     GroupsPage {
-        frame,
-        groups,
-        next,
+        frame: console.frame(MenuItem::Groups, query),
+        groups: keys.into_iter().map(row).collect(),
+        pager: Pager::new("/ui/groups", &[("q", &search)], &after, last),
+        search,
         name: "",
         description: "",
         name_error: "",
@@ -117,9 +114,7 @@ async fn save_new(console: &Console, edit: Arc<SaveAttempt>) -> Response {
         false => console.save(&edit, AddGroup(EditGroup { name: name.to_owned(), fields })).await,
     };
     match result {
-        Ok((_, receipt)) => {
-            console.redirect_with_notice(&format!("/ui/groups/{}", encode_path_segment(name)), "saved", &receipt)
-        }
+        Ok((_, receipt)) => console.redirect_with_notice(&group_path(name), "saved", &receipt),
         Err(error) => {
             let view = console.view();
             let (name_error, description_error) = match error.field_message(&["description"]) {

@@ -15,7 +15,7 @@ use symbolon_server_http::pages::response::{reject_form, render};
 
 use super::Console;
 use super::frame::{Frame, MenuItem};
-use super::users::{url_encode, user_page_path};
+use super::users::{group_path, user_page_path};
 use crate::routing::{Requirement, Routes, get};
 
 pub(crate) fn routes() -> Routes {
@@ -49,7 +49,7 @@ struct RenamePage<'a> {
 fn owner_path(namespace: Namespace, key: &str) -> String {
     match namespace {
         Namespace::Users => user_page_path(key),
-        Namespace::Groups => format!("/ui/groups/{}", url_encode(key)),
+        Namespace::Groups => group_path(key),
     }
 }
 

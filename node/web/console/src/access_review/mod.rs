@@ -15,13 +15,13 @@ use symbolon_server_http::pages::dates::time_element;
 use symbolon_server_http::pages::response::render;
 
 use super::api_tokens::{grant_texts, role_texts};
-use super::apps::{SearchResults, describe_rule};
+use super::apps::{AppIcon, SearchResults, describe_rule};
 use super::frame::{Frame, MenuItem};
 use super::routing::{Requirement, Routes, get};
+use super::users::pager::{PAGE_SIZE, Pager};
 use super::users::{actor_name, display_name, url_encode, user_page_path};
 use super::{Console, query_param};
 
-const PAGE_SIZE: usize = 50;
 /// The most users that one page examines. If it excludes most of them, it is shorter, and links to the next page.
 const MAX_SCANNED_USERS: usize = 5000;
 
@@ -41,6 +41,8 @@ type Badge<'a> = (&'static str, SafeHtml<'a>);
 
 /// An app, a user or an API token, with the lines that describe its access.
 struct Row<'a> {
+    /// The HTML of a logo or an avatar.
+    icon: String,
     path: String,
     name: &'a str,
     caption: Option<&'a str>,
@@ -62,9 +64,7 @@ struct ReviewPage<'a> {
     has_export: bool,
     /// Only tables with rows.
     tables: Vec<Table<'a>>,
-    is_first: bool,
-    /// The query string of the next page.
-    next: Option<String>,
+    pager: Pager,
 }
 
 impl<'a> ReviewPage<'a> {
@@ -77,8 +77,7 @@ impl<'a> ReviewPage<'a> {
             lead,
             has_export: true,
             tables: Vec::new(),
-            is_first: true,
-            next: None,
+            pager: Pager::default(),
         }
     }
 
@@ -106,11 +105,11 @@ impl<'a> ReviewPage<'a> {
         row: impl Fn(&'a str) -> Option<Row<'a>>,
     ) -> Vec<Row<'a>> {
         let (mut rows, mut last) = (Vec::new(), "");
-        self.is_first = after.is_empty();
+        self.pager = Pager::new(&self.path, &[], after, None);
         for (examined, user) in users.enumerate() {
             let row = row(user);
             if examined == MAX_SCANNED_USERS || rows.len() == PAGE_SIZE && row.is_some() {
-                self.next = Some(format!("after={}", url_encode(last)));
+                self.pager = Pager::new(&self.path, &[], after, Some(last));
                 break;
             }
             rows.extend(row);
@@ -132,6 +131,7 @@ fn user_row<'a>(
         (text.access_review.ends(time, actor_name(console, view, &pending.by)), None)
     }));
     Row {
+        icon: crate::avatar(name).0,
         path: user_page_path(user),
         name,
         caption: Some(view.user_name(user)).filter(|username| *username != name),
@@ -169,6 +169,7 @@ async fn show_apps(console: Console, RawQuery(query): RawQuery) -> Response {
     all.sort_by_cached_key(|(_, client)| client.name.to_lowercase());
     let found = SearchResults::new(all, String::new(), number, PAGE_SIZE);
     let rows = found.shown.iter().map(|&(id, client)| Row {
+        icon: AppIcon::for_app(&view, id).to_string(),
         path: path_of_app(id),
         name: &client.name,
         caption: Some(&**id).filter(|id| *id != client.name),
@@ -176,7 +177,9 @@ async fn show_apps(console: Console, RawQuery(query): RawQuery) -> Response {
     });
     let mut page = ReviewPage::new(&console, "/ui/access", text.access_review.apps_lead());
     page.add_table([text.app_list.app(), text.access_review.rule()], rows.collect());
-    render(&ReviewPage { is_first: found.number == 1, next: found.next_query(), ..page })
+    page.pager.first = (found.number > 1).then(|| page.path.clone());
+    page.pager.next = found.next_query().map(|query| format!("{}?{query}", page.path));
+    render(&page)
 }
 
 async fn show_app(
@@ -223,7 +226,8 @@ fn token_row<'a>(text: &'a Texts, view: &View, id: &str, token: &'a ApiToken) ->
         (text.api_tokens.owned_by(view.user_name(&token.owner.user)), None),
         (text.access_review.expires(time_element(text, token.expires)), None),
     ];
-    Row { path: "/ui/settings/tokens".to_owned(), name: &token.name, caption: None, lines }
+    let icon = crate::glyph(icons::LuKeyRound).0;
+    Row { icon, path: "/ui/settings/tokens".to_owned(), name: &token.name, caption: None, lines }
 }
 
 async fn show_roles(console: Console, RawQuery(query): RawQuery) -> Response {

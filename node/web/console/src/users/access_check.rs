@@ -24,8 +24,6 @@ use super::super::frame::{Frame, MenuItem};
 use super::super::{Console, query_param};
 use super::{display_name, is_in_directory, sign_in_methods, url_encode, user_not_found, user_path};
 
-/// The maximum number of apps offered for autocompletion.
-const MAX_APP_SUGGESTIONS: usize = 200;
 /// The maximum number of denied apps that are listed for a user.
 const MAX_DENIED_APPS_SHOWN: usize = 10;
 /// The maximum number of groups that are proposed, each with a button that adds the user.
@@ -43,7 +41,6 @@ struct AccessCheckPage<'a> {
     unknown_app: Option<SafeHtml<'a>>,
     reasons: Vec<SafeHtml<'a>>,
     remedies: Vec<AccessRemedy<'a>>,
-    apps: Vec<(&'a str, &'a str)>,
 }
 
 /// Whether a user has access, the reasons, and the remedies.
@@ -105,11 +102,6 @@ fn recovery_codes_left(view: &View, name: &str) -> usize {
     view.recovery_codes(name).map_or(0, |codes| codes.len())
 }
 
-/// Ids and names of the first apps.
-pub(super) fn app_choices(view: &View) -> Vec<(&str, &str)> {
-    view.all::<Client>("").take(MAX_APP_SUGGESTIONS).map(|(id, client)| (&**id, client.name.as_str())).collect()
-}
-
 /// Finds an app by its id, or by its name if that is unique.
 pub(crate) fn find_app<'a>(view: &'a View, typed: &str) -> Option<(&'a str, &'a str)> {
     let all = || view.all::<Client>("").map(|(id, client)| (&**id, client.name.as_str()));
@@ -149,7 +141,6 @@ pub(super) async fn show(
         unknown_app,
         reasons,
         remedies,
-        apps: if console.is_admin() { app_choices(&view) } else { Vec::new() },
     }))
 }
 

@@ -16,7 +16,7 @@ use symbolon_server_http::middleware::read::{self, PathParams, WaitParams};
 use symbolon_server_http::pages::response::{reject_form, render};
 
 use super::super::Console;
-use super::super::confirmation::ConfirmActionPage;
+use super::super::confirmation::{ConfirmActionPage, ConfirmationTexts};
 use super::super::frame::MenuItem;
 use super::{display_name, exposure_warning, offboarding, user_not_found, user_page_path, user_path};
 
@@ -75,13 +75,7 @@ impl UserAction {
         }
     }
 
-    /// The texts of the confirmation: headline, consequences, whether they can be undone, and the button.
-    fn confirmation_texts<'a>(
-        self,
-        console: &'a Console,
-        view: &View,
-        user: &str,
-    ) -> (SafeHtml<'a>, Vec<SafeHtml<'a>>, SafeHtml<'a>, SafeHtml<'a>) {
+    fn confirmation_texts<'a>(self, console: &'a Console, view: &View, user: &str) -> ConfirmationTexts<'a> {
         let (text, name) = (&console.app.text.person_questions, display_name(view, user));
         let signed_out_and =
             |more: Vec<SafeHtml<'a>>| Vec::from_iter(sign_out_effects(console, view, user).into_iter().chain(more));
@@ -181,9 +175,6 @@ fn confirmation_page(
     problem: String,
 ) -> Result<impl Template, Response> {
     let view = console.view();
-    if view.user(user).is_none() {
-        return Err(user_not_found(user));
-    }
     let (headline, mut points, last, button) = action.confirmation_texts(console, &view, user);
     if matches!(action, UserAction::Disable | UserAction::Delete) {
         points.extend(super::super::api_tokens::owner_warning(console, &view, user));
@@ -194,20 +185,27 @@ fn confirmation_page(
         points.insert(0, warning);
     }
     let name = ACTIONS.iter().find(|(_, known)| *known == action).map_or("", |(name, _)| name);
-    let site = console.app.site();
     Ok(ConfirmActionPage {
         basis: action.snapshot(&view, user).baseline(),
-        frame: console.frame(MenuItem::People, ""),
-        headline,
         warning: action.grants_role_to_exposed_user(&view, user).then(|| exposure_warning(console, &view, user)),
-        points,
-        last,
-        button,
         is_final: matches!(action, UserAction::Delete | UserAction::EndSessions | UserAction::ResetFactors),
-        address: site.url_for(&format!("{}/{name}", user_path(user))),
-        back: site.url_for(&user_page_path(user)),
-        problem,
+        ..user_confirmation(console, &view, user, name, (headline, points, last, button), problem)?
     })
+}
+
+/// The confirmation of a reversible action, which is submitted to the path segment `action` below the user's page.
+pub(super) fn user_confirmation<'a>(
+    console: &Console,
+    view: &View,
+    user: &str,
+    action: &str,
+    texts: ConfirmationTexts<'a>,
+    problem: String,
+) -> Result<ConfirmActionPage<'a>, Response> {
+    view.user(user).ok_or_else(|| user_not_found(user))?;
+    let (frame, path) = (console.frame(MenuItem::People, ""), format!("{}/{action}", user_path(user)));
+    let page = ConfirmActionPage::new(frame, texts, &path, &user_page_path(user), problem);
+    Ok(ConfirmActionPage { basis: Snapshot::for_user(view, user).baseline(), is_final: false, ..page })
 }
 
 pub(super) async fn show_confirmation(

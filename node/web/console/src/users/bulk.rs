@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use symbolon_api::bulk::{BulkAction, BulkRequest, BulkResult};
 use symbolon_core::admin::UserStatus;
 use symbolon_core::login::PendingInvitation;
-use symbolon_core::state::{Group, View};
+use symbolon_core::state::View;
 use symbolon_server_http::admin::bulk::{apply_action, strip_error_prefix, user_summary};
 use symbolon_server_http::commit::Admin;
 use symbolon_server_http::middleware::error::{ApiError, to_api_reason};
@@ -25,6 +25,7 @@ use super::super::Console;
 use super::export::{self, download_response, users_csv};
 use super::filter::UserListFilter;
 use super::import::{decrypt_form_state, encrypt_form_state};
+use super::suggestions::unknown_group_error;
 use super::{bulk_pages, list};
 use crate::routing::{Requirement, Routes, get};
 
@@ -178,8 +179,10 @@ async fn prepare_job(console: &Console, form: &FormFields) -> Result<Response, A
     let users =
         users.filter(|users| !users.is_empty()).ok_or_else(|| invalid(text.none_selected().to_plain_text()))?;
     let (action, group) = (form.get("action").unwrap_or_default(), form.get("target").unwrap_or_default().trim());
-    if action.ends_with("-group") && view.get::<Group>(view.group_key(group)).is_none() {
-        return Err(invalid(text.no_group().to_plain_text()));
+    if action.ends_with("-group")
+        && let Some(problem) = unknown_group_error(console, &view, view.group_key(group))
+    {
+        return Err(invalid(if group.is_empty() { text.no_group().to_plain_text() } else { problem }));
     }
     if action == "export" {
         let users = Vec::from_iter(users.iter().filter_map(|(_, name)| user_summary(&view, name, now)));

@@ -14,10 +14,10 @@ use symbolon_server_http::middleware::error::ApiError;
 use symbolon_server_http::middleware::read::{self, FormFields, PathParams};
 use symbolon_server_http::pages::response::{reject_form, render};
 
+use super::super::Console;
 use super::super::frame::{Frame, MenuItem};
-use super::super::{Console, query_param};
 use super::{
-    FormProblem, SAVED_FORM_PARAM, display_name, require_recent_login_keeping_form, user_not_found, user_page_path,
+    FormProblem, display_name, require_recent_login_keeping_form, saved_form, user_not_found, user_page_path,
     user_path,
 };
 
@@ -76,6 +76,10 @@ impl ProfileForm {
         found.map_or("", |(_, text)| text)
     }
 
+    fn checkbox_value(&self) -> &'static str {
+        if self.is_prefilled { PREFILLED_CHECKBOX } else { "yes" }
+    }
+
     fn changes_email(&self, before: &ProfileForm) -> bool {
         self.is_confirmed != before.is_confirmed || self.get("email") != before.get("email")
     }
@@ -101,8 +105,7 @@ pub(super) async fn show(
 ) -> Result<Response, Response> {
     let view = console.view();
     let account = view.user(&name).ok_or_else(|| user_not_found(&name))?;
-    let typed = query_param(&query.unwrap_or_default(), SAVED_FORM_PARAM)
-        .and_then(|form| FormFields::parse(form.as_bytes()).ok());
+    let typed = saved_form(query);
     let (is_unsaved, mut form, stored) =
         (typed.is_some(), typed.unwrap_or_default(), ProfileForm::from_profile(account.profile));
     let basis = stored

@@ -11,6 +11,7 @@ use symbolon_server_http::middleware::error::ApiError;
 
 use super::super::{Console, query_param};
 use super::display_name;
+use super::pager::query_string;
 use crate::apps::AppUsageIndex;
 use crate::users::index::UserSearchIndex;
 
@@ -137,16 +138,14 @@ impl UserListFilter {
         Some(MatchingUsers { users, stopped_at: None })
     }
 
-    /// The query string of the page after this user.
-    pub(super) fn query(&self, after: &str) -> String {
-        let UserListFilter { typed, group, state, sort, .. } = self;
-        let all = [("q", &**typed), ("group", &**group), ("state", &**state), ("sort", &**sort), ("after", after)];
-        let non_empty: Vec<(&str, &str)> = all.into_iter().filter(|(_, value)| !value.is_empty()).collect();
-        serde_urlencoded::to_string(non_empty).unwrap_or_default()
+    /// The query parameters that all pages of the list share.
+    pub(super) fn parameters(&self) -> [(&str, &str); 4] {
+        [("q", &self.typed), ("group", &self.group), ("state", &self.state), ("sort", &self.sort)]
     }
 
-    pub(super) fn next_page_url(&self, last: &str) -> String {
-        format!("/ui/people?{}", self.query(last))
+    /// The query string of the page after this user.
+    pub(super) fn query(&self, after: &str) -> String {
+        query_string(self.parameters().into_iter().chain([("after", after)]))
     }
 }
 

@@ -102,10 +102,20 @@ async fn handle_upload(console: &Console, request: Request) -> Result<Response, 
     let (form, file) = read::upload(request).await?;
     let file =
         file.ok_or_else(|| ApiError::new(400, "invalid", console.app.text.import.no_file().to_plain_text()))?;
-    show_preview(console, &file, form.get("update").is_some()).await
+    show_preview(console, &file, ImportChoices { updates_users: form.get("update").is_some(), trusts_email: false })
+        .await
 }
 
-async fn show_preview(console: &Console, file: &[u8], updates_users: bool) -> Result<Response, ApiError> {
+/// The checkboxes that change what a file imports.
+#[derive(Clone, Copy)]
+struct ImportChoices {
+    updates_users: bool,
+    /// Whether the addresses of new users are verified unless the file states otherwise.
+    trusts_email: bool,
+}
+
+async fn show_preview(console: &Console, file: &[u8], choices: ImportChoices) -> Result<Response, ApiError> {
+    let ImportChoices { updates_users, trusts_email } = choices;
     let (parsed, columns) = parse(console, file, updates_users).await?;
     let mut page = PreviewPage::new(console.frame(MenuItem::People, ""), columns.clone());
     match parsed {
@@ -129,7 +139,8 @@ async fn show_preview(console: &Console, file: &[u8], updates_users: bool) -> Re
                     Err(refused) => errors = refused,
                 }
             }
-            page.fill_from_source(&source);
+            page.fill_from_source(&source, trusts_email);
+            let source = source.with_email_trust(trusts_email);
             let admin = Admin::authorize(&console.app, &console.session, PAGE_PATH)?;
             let groups = Records { groups: source.records.groups.clone(), ..Records::default() };
             page.existing_groups =
@@ -155,8 +166,9 @@ async fn confirm_import(console: &Console, request: Request) -> Result<Response,
     let file = with_context(console, |on| console.session.open_form_file(on, PAGE_PATH, encrypted));
     let expired = || ApiError::new(400, "invalid", console.app.text.import.expired().to_plain_text());
     let (file, plan) = (file.ok_or_else(expired)?, form.get("plan"));
+    let choices = ImportChoices { updates_users: plan.is_some(), trusts_email: form.get("trust_email").is_some() };
     let Ok(mut source) = parse(console, &file, plan.is_some()).await?.0 else {
-        return show_preview(console, &file, plan.is_some()).await;
+        return show_preview(console, &file, choices).await;
     };
     // The previewed differences are applied, and not those to the current state.
     let mut updates = Vec::new();
@@ -166,6 +178,8 @@ async fn confirm_import(console: &Console, request: Request) -> Result<Response,
         updates = csv::take_updates(&mut source.records, plan.ok_or_else(expired)?, &import_options([]))
             .map_err(|_| expired())?;
     }
+    // Only new users are left, so an update never verifies an address.
+    let source = source.with_email_trust(choices.trusts_email);
     let names = Vec::from_iter(source.records.users.iter().map(|user| user.name.clone()));
 
     // Users join only the existing groups that the administrator saw and accepted.
@@ -174,7 +188,7 @@ async fn confirm_import(console: &Console, request: Request) -> Result<Response,
     let admin = Admin::authorize(&console.app, &console.session, PAGE_PATH)?;
     let report = import::run(&console.app, &admin, source.records, &import_options(accepted)).await?;
     if !report.errors.is_empty() {
-        let mut page = show_preview(console, &file, plan.is_some()).await?;
+        let mut page = show_preview(console, &file, choices).await?;
         *page.status_mut() = StatusCode::BAD_REQUEST;
         return Ok(page);
     }

@@ -10,22 +10,12 @@ use symbolon_server_http::i18n::sentence::SafeHtml;
 
 use super::super::frame::Frame;
 use super::bulk_pages::InvitationOffer;
+use super::wording::{console_message, console_note};
 
 /// The number of users in the preview, and of names before a notice.
 const MAX_PREVIEW_USERS: usize = 10;
 /// The maximum number of a user's groups, and of columns in the preview.
 const MAX_PREVIEW_NAMES: usize = 50;
-/// The IDs of the errors whose remedy is an option of `symbolon import`.
-const ERRORS_WITH_OPTIONS: [&str; 8] = [
-    "csv_other_format",
-    "import_duplicate_subject",
-    "import_group_exists",
-    "import_mapping_differs",
-    "import_name_taken",
-    "import_namesake",
-    "import_role_name_reserved",
-    "import_username_is_address",
-];
 
 #[derive(Template)]
 #[template(path = "console/users/import-preview.html")]
@@ -35,6 +25,8 @@ pub(super) struct PreviewPage {
     columns: Vec<(String, String)>,
     first_users: Vec<UserRow>,
     notes: Vec<Note>,
+    /// The state of the checkbox that verifies addresses; `None` if the file leaves no address undecided.
+    trusts_email: Option<bool>,
     pub(super) report: ImportReport,
     /// The groups of the file that exist already, and that the users would join.
     pub(super) existing_groups: Vec<String>,
@@ -75,6 +67,7 @@ impl PreviewPage {
             columns: imported.take(MAX_PREVIEW_NAMES).collect(),
             first_users: Vec::new(),
             notes: Vec::new(),
+            trusts_email: None,
             report: ImportReport::default(),
             existing_groups: Vec::new(),
             sealed: None,
@@ -83,15 +76,15 @@ impl PreviewPage {
         }
     }
 
-    pub(super) fn fill_from_source(&mut self, source: &ParsedExport) {
+    pub(super) fn fill_from_source(&mut self, source: &ParsedExport, trusts_email: bool) {
         self.first_users = source.records.users.iter().take(MAX_PREVIEW_USERS).map(UserRow::from_user).collect();
         self.notes.clone_from(&source.notes);
-        self.notes.extend(source.email_warning());
+        self.trusts_email = source.email_warning().map(|_| trusts_email);
     }
 
     /// A note in the reader's language, after its row number.
     fn format_note(&self, note: &Note) -> SafeHtml<'_> {
-        let message = SafeHtml::with_code(&self.frame.text.localize_reason(note.reason.as_deref(), &note.message));
+        let message = console_note(&self.frame.text, note);
         match csv::row_number(&note.location) {
             Some(row) => self.frame.text.import.in_row(row, message),
             None => message,
@@ -102,12 +95,6 @@ impl PreviewPage {
         let mut notes: Vec<SafeHtml<'_>> = self.notes.iter().map(|note| self.format_note(note)).collect();
         notes.extend(notices(&self.frame, &self.report));
         notes
-    }
-
-    /// Whether an error recommends an option that only the command has.
-    fn mentions_cli_options(&self) -> bool {
-        let mut ids = self.report.errors.iter().filter_map(|error| error.reason.as_ref()?.id.as_deref());
-        ids.any(|id| ERRORS_WITH_OPTIONS.contains(&id))
     }
 
     fn join_groups_label(&self) -> SafeHtml<'_> {
@@ -135,10 +122,10 @@ fn notices<'a>(frame: &'a Frame, report: &ImportReport) -> Vec<SafeHtml<'a>> {
         let shown = SafeHtml::escape(&names[..names.len().min(MAX_PREVIEW_USERS)].join(", "));
         let more =
             (names.len() > MAX_PREVIEW_USERS).then(|| frame.text.people.more_groups(names.len() - MAX_PREVIEW_USERS));
-        frame.text.import.about(
-            SafeHtml::join([shown].into_iter().chain(more), " "),
-            SafeHtml::with_code(&frame.text.localize_text(message)),
-        )
+        frame
+            .text
+            .import
+            .about(SafeHtml::join([shown].into_iter().chain(more), " "), console_message(&frame.text, message))
     };
     let mut notices = report.grouped_notices();
     if let Some(notice) = report.notices.iter().find(|notice| notice.code == "no_password") {

@@ -14,21 +14,20 @@ use symbolon_core::request::{Actor, Refusal};
 use symbolon_core::state::{InvitationStatus, UserInvitation, View};
 use symbolon_core::time::Wall;
 use symbolon_server_http::admin::invitations::describe_invitation;
-use symbolon_server_http::edit_form::FormBaseline;
 use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::login::sign_in_pages::MAX_APP_REQUEST_BYTES;
 use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::middleware::read::{self, FormFields, PathParams, WaitParams};
+use symbolon_server_http::middleware::read::{FormFields, PathParams, WaitParams};
 use symbolon_server_http::pages::launch_url::is_loopback;
 use symbolon_server_http::pages::response::{reject_form, render};
 
 use super::super::confirmation::ConfirmActionPage;
 use super::super::frame::{Frame, MenuItem};
 use super::super::replication_status::{self, ReplicationStatus};
-use super::super::{Console, address, query_param};
-use super::invite::{GroupChoice, group_choices};
-use super::{FormProblem, SAVED_FORM_PARAM, require_recent_login_keeping_form, user_page_path};
+use super::super::{Console, address};
+use super::invite::{group_picker, group_problem};
+use super::{FormProblem, read_form_after_recent_sign_in, saved_form, user_page_path};
 use crate::routing::{Requirement, Routes, get};
+use crate::search::GroupPicker;
 
 const LIST_PATH: &str = "/ui/invitations";
 const NEW_PATH: &str = "/ui/invitations/new";
@@ -107,10 +106,10 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
 
 #[derive(Template)]
 #[template(path = "console/users/invitation-new.html")]
-struct NewInvitationPage<'a> {
+struct NewInvitationPage {
     frame: Frame,
     typed: InvitationForm,
-    groups: Vec<GroupChoice<'a>>,
+    groups: GroupPicker,
     most_uses: usize,
     most_days: usize,
     /// The page for changing the issuer URL, if the link would point to a loopback address.
@@ -127,9 +126,9 @@ struct InvitationForm {
 }
 
 impl InvitationForm {
-    fn from_form(form: &FormFields) -> InvitationForm {
+    fn from_form(view: &View, form: &FormFields) -> InvitationForm {
         let field = |name: &str| form.get(name).unwrap_or_default().trim().to_owned();
-        let groups = form.all("group").map(str::to_owned).collect();
+        let groups = GroupPicker::submitted(view, form, "group").into_iter().collect();
         InvitationForm { description: field("description"), uses: field("uses"), days: field("days"), groups }
     }
 }
@@ -152,14 +151,9 @@ struct LinkPage<'a> {
     held: Option<ReplicationStatus>,
 }
 
-fn form_page<'a>(
-    console: &Console,
-    view: &'a View,
-    typed: InvitationForm,
-    problem: FormProblem,
-) -> NewInvitationPage<'a> {
-    let mut groups = group_choices(console, view, &typed.groups);
-    groups.retain(|group| view.may_invite_to_group(group.name));
+fn form_page(console: &Console, view: &View, typed: InvitationForm, problem: FormProblem) -> NewInvitationPage {
+    let mut groups = group_picker(console, view, &typed.groups);
+    groups.tiles.retain(|tile| view.may_invite_to_group(&tile.key));
     let frame = console.frame(MenuItem::People, "");
     let address_page = is_loopback(&view.config.issuer).then(|| frame.url_for(address::PAGE));
     let (uses_limit, days_limit) =
@@ -169,19 +163,13 @@ fn form_page<'a>(
 
 /// The form, with the entries from before a repeated sign-in if there are any.
 async fn show_form(console: Console, RawQuery(query): RawQuery) -> Result<Response, Response> {
-    let typed = query_param(&query.unwrap_or_default(), SAVED_FORM_PARAM)
-        .and_then(|form| FormFields::parse(form.as_bytes()).ok());
-    let typed = typed.map(|form| InvitationForm::from_form(&form)).unwrap_or_default();
+    let typed = saved_form(query).map(|form| InvitationForm::from_form(&console.view(), &form)).unwrap_or_default();
     Ok(render(&form_page(&console, &console.view(), typed, FormProblem::default())))
 }
 
 async fn create(console: Console, request: Request) -> Result<Response, Response> {
-    let body = read::body(request.into_body(), MAX_APP_REQUEST_BYTES)
-        .await
-        .map_err(|unread| ApiError::from(unread).into_response())?;
-    let form = FormFields::parse(&body).map_err(IntoResponse::into_response)?;
-    require_recent_login_keeping_form(&console, NEW_PATH, &body)?;
-    let typed = InvitationForm::from_form(&form);
+    let form = read_form_after_recent_sign_in(&console, NEW_PATH, request).await?;
+    let typed = InvitationForm::from_form(&console.view(), &form);
     // The core refuses zero with the allowed range, which is also the right message for text that is not a number.
     let [max_uses, days] = [&typed.uses, &typed.days].map(|number| number.parse::<u32>().unwrap_or(0));
     let question = CreateInvitation {
@@ -207,7 +195,8 @@ async fn create(console: Console, request: Request) -> Result<Response, Response
             })
         }
         Err(error) => {
-            let problem = FormProblem::from_error(&error, &["description", "max_uses", "expires_in_s"]);
+            let problem = group_problem(&console, &typed.groups)
+                .unwrap_or_else(|| FormProblem::from_error(&error, &["description", "max_uses", "expires_in_s"]));
             reject_form(&form_page(&console, &console.view(), typed, problem))
         }
     })
@@ -218,19 +207,9 @@ fn confirmation_page<'a>(console: &'a Console, id: &str, problem: String) -> Res
     let unknown = || ApiError::from(Refusal::not_found("invitation", id)).into_response();
     let description = &view.get::<UserInvitation>(id).ok_or_else(unknown)?.description;
     let (frame, text) = (console.frame(MenuItem::People, ""), &console.app.text.invitations);
-    Ok(ConfirmActionPage {
-        warning: None,
-        basis: FormBaseline::default(),
-        headline: text.revoke_title(if description.is_empty() { id } else { description }),
-        points: vec![text.revoke_lead()],
-        last: text.revoke_final(),
-        button: text.revoke_button(),
-        is_final: true,
-        address: frame.url_for(&format!("{LIST_PATH}/{id}/revoke")),
-        back: frame.url_for(LIST_PATH),
-        problem,
-        frame,
-    })
+    let headline = text.revoke_title(if description.is_empty() { id } else { description });
+    let texts = (headline, vec![text.revoke_lead()], text.revoke_final(), text.revoke_button());
+    Ok(ConfirmActionPage::new(frame, texts, &format!("{LIST_PATH}/{id}/revoke"), LIST_PATH, problem))
 }
 
 async fn show_confirmation(console: Console, PathParams(id): PathParams) -> Result<Response, Response> {

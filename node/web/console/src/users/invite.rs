@@ -4,21 +4,20 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use askama::Template;
 use axum::extract::{RawQuery, Request};
-use axum::response::{IntoResponse, Response};
+use axum::response::Response;
 use serde_json::json;
 use symbolon_core::admin::AddUser;
 use symbolon_core::state::name::{email_address, new_login_name};
 use symbolon_core::state::{Client, Group, NameClaimant, Namespace, View};
-use symbolon_server_http::login::sign_in_pages::MAX_APP_REQUEST_BYTES;
-use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::middleware::read::{self, FormFields, WaitParams};
+use symbolon_server_http::middleware::read::{FormFields, WaitParams};
 use symbolon_server_http::pages::launch_url::is_loopback;
 use symbolon_server_http::pages::response::{reject_form, render};
 
 use super::super::frame::{Frame, MenuItem};
-use super::super::{Console, address, query_param};
-use super::list::MAX_GROUP_SUGGESTIONS;
-use super::{FormProblem, SAVED_FORM_PARAM, link, require_recent_login_keeping_form};
+use super::super::{Console, address};
+use super::suggestions::unknown_group_error;
+use super::{FormProblem, link, read_form_after_recent_sign_in, saved_form};
+use crate::search::GroupPicker;
 
 /// The page with the form.
 const PAGE_PATH: &str = "/ui/people/new";
@@ -27,23 +26,15 @@ const MAX_APPS_PER_GROUP: usize = 3;
 
 #[derive(Template)]
 #[template(path = "console/users/new.html")]
-struct NewUserPage<'a> {
+struct NewUserPage {
     frame: Frame,
     typed: InvitationForm,
-    groups: Vec<GroupChoice<'a>>,
+    groups: GroupPicker,
     /// Whether the link goes out by mail.
     has_mail: bool,
     /// The page for changing the public address, if links would point to a loopback address.
     address_page: Option<String>,
     problem: FormProblem,
-}
-
-/// A checkbox for a group.
-pub(super) struct GroupChoice<'a> {
-    pub(super) name: &'a str,
-    pub(super) is_chosen: bool,
-    /// What the group gives its members, in a few words; empty if nothing is known.
-    pub(super) gives: String,
 }
 
 /// The submitted values.
@@ -56,9 +47,9 @@ struct InvitationForm {
 }
 
 impl InvitationForm {
-    fn from_form(form: &FormFields) -> InvitationForm {
+    fn from_form(view: &View, form: &FormFields) -> InvitationForm {
         let field = |name: &str| form.get(name).unwrap_or_default().trim().to_owned();
-        let groups = form.all("group").map(|group| group.trim().to_owned()).collect();
+        let groups = GroupPicker::submitted(view, form, "group").into_iter().collect();
         InvitationForm { name: field("name"), email: field("email"), username: field("username"), groups }
     }
 
@@ -77,36 +68,35 @@ impl InvitationForm {
 
 /// Shows the form, with any input preserved from before the administrator signed in again.
 pub(super) async fn show_form(console: Console, RawQuery(query): RawQuery) -> Result<Response, Response> {
-    let query = query.unwrap_or_default();
-    let typed = query_param(&query, SAVED_FORM_PARAM).and_then(|form| FormFields::parse(form.as_bytes()).ok());
-    let mut typed = typed.map(|form| InvitationForm::from_form(&form)).unwrap_or_default();
-    // An attacker may have crafted the URL, so it must not preselect a group that grants a role.
     let view = console.view();
+    let mut typed = saved_form(query).map(|form| InvitationForm::from_form(&view, &form)).unwrap_or_default();
+    // An attacker may have crafted the URL, so it must not preselect a group that grants a role.
     typed.groups.retain(|group| !view.confers_role(group));
     Ok(render(&build_page(&console, &view, typed, FormProblem::default())))
 }
 
-fn build_page<'a>(console: &Console, view: &'a View, typed: InvitationForm, problem: FormProblem) -> NewUserPage<'a> {
-    let groups = group_choices(console, view, &typed.groups);
+fn build_page(console: &Console, view: &View, typed: InvitationForm, problem: FormProblem) -> NewUserPage {
+    let groups = group_picker(console, view, &typed.groups);
     let has_mail = console.app.mailer.is_configured();
     let frame = console.frame(MenuItem::People, "");
     let address_page = is_loopback(&view.config.issuer).then(|| frame.url_for(address::PAGE));
     NewUserPage { frame, typed, groups, has_mail, address_page, problem }
 }
 
-/// The groups that a form offers for new users.
-pub(super) fn group_choices<'a>(
-    console: &Console,
-    view: &'a View,
-    chosen: &BTreeSet<String>,
-) -> Vec<GroupChoice<'a>> {
-    let group_apps = apps_by_group(view);
-    let choice = |name: &'a str| GroupChoice {
-        name,
-        is_chosen: chosen.contains(name),
-        gives: describe_group(console, view, name, &group_apps),
-    };
-    view.all::<Group>("").take(MAX_GROUP_SUGGESTIONS).map(|(name, _)| choice(name)).collect()
+/// The groups that a form offers for new users, each with what it grants.
+pub(super) fn group_picker(console: &Console, view: &View, chosen: &BTreeSet<String>) -> GroupPicker {
+    let existing = chosen.iter().filter(|key| view.get::<Group>(key).is_some());
+    let (mut picker, group_apps) = (GroupPicker::new(view, "group", existing), apps_by_group(view));
+    for tile in &mut picker.tiles {
+        tile.note = describe_group(console, view, &tile.key, &group_apps);
+    }
+    picker
+}
+
+/// The error for the first of the chosen groups that does not exist.
+pub(super) fn group_problem(console: &Console, chosen: &BTreeSet<String>) -> Option<FormProblem> {
+    let problem = chosen.iter().find_map(|group| unknown_group_error(console, &console.view(), group))?;
+    Some(FormProblem::new("group", problem))
 }
 
 /// The names of the first few apps to which each group grants access.
@@ -133,12 +123,8 @@ fn describe_group(console: &Console, view: &View, group: &str, group_apps: &BTre
 }
 
 pub(super) async fn invite(console: Console, request: Request) -> Result<Response, Response> {
-    let body = read::body(request.into_body(), MAX_APP_REQUEST_BYTES)
-        .await
-        .map_err(|unread| ApiError::from(unread).into_response())?;
-    let form = FormFields::parse(&body).map_err(IntoResponse::into_response)?;
-    require_recent_login_keeping_form(&console, PAGE_PATH, &body)?;
-    let typed = InvitationForm::from_form(&form);
+    let form = read_form_after_recent_sign_in(&console, PAGE_PATH, request).await?;
+    let typed = InvitationForm::from_form(&console.view(), &form);
     let refuse = |typed, problem| Ok(reject_form(&build_page(&console, &console.view(), typed, problem)));
     let Some(name) = typed.login_name(&console.view()) else {
         return refuse(typed, FormProblem::new("username", console.app.text.invite.no_user_name().to_plain_text()));
@@ -154,7 +140,10 @@ pub(super) async fn invite(console: Console, request: Request) -> Result<Respons
         Err(error) if error.error == "exists" => refuse(typed, FormProblem::new("username", error.message)),
         Err(error) => match error.field_message(&["user"]) {
             Some(problem) => refuse(typed, FormProblem::new("username", problem.to_owned())),
-            None => refuse(typed, FormProblem::from_error(&error, &["name", "email"])),
+            None => {
+                let problem = group_problem(&console, &typed.groups);
+                refuse(typed, problem.unwrap_or_else(|| FormProblem::from_error(&error, &["name", "email"])))
+            }
         },
     }
 }

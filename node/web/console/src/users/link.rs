@@ -1,5 +1,5 @@
-//! The console pages for invitation and reset links: the confirmation before a link is created, and the page that
-//! shows it once. The help desk can also create links.
+//! The console pages for invitation, reset and enrollment links: the confirmation before a link is created, and the
+//! page that shows it once. The help desk can create the first two kinds.
 
 use std::sync::Arc;
 
@@ -10,6 +10,7 @@ use hyper::StatusCode;
 use symbolon_core::admin::EditTarget;
 use symbolon_core::login::LinkPurpose;
 use symbolon_core::request::Receipt;
+use symbolon_server_http::admin::enrolment::enrolment_link_for;
 use symbolon_server_http::admin::{IssuedLink, create_password_link};
 use symbolon_server_http::commit::Admin;
 use symbolon_server_http::edit_form::{self, SaveAttempt, Snapshot};
@@ -23,7 +24,17 @@ use super::super::confirmation::ConfirmActionPage;
 use super::super::frame::{Frame, MenuItem};
 use super::super::replication_status::{self, ReplicationStatus};
 use super::super::{Console, address};
-use super::{display_name, sign_in_methods, user_not_found, user_page_path, user_path};
+use super::actions::user_confirmation;
+use super::wording::console_message;
+use super::{display_name, sign_in_methods, user_page_path};
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum LinkKind {
+    /// An invitation or, if the user has a sign-in method, a password reset.
+    Password,
+    /// Lets the user set up the second factor that a policy requires.
+    Enrollment,
+}
 
 /// The page that shows a new invitation or reset link, which is a secret.
 #[derive(Template)]
@@ -44,32 +55,45 @@ struct NewLinkPage<'a> {
 }
 
 pub(super) async fn show_confirmation(console: Console, PathParams(name): PathParams) -> Result<Response, Response> {
-    authorize(&console, &name)?;
-    Ok(render(&confirmation_page(&console, &name, String::new())?))
+    Ok(render(&confirmation_page(&console, &name, LinkKind::Password, String::new())?))
+}
+
+pub(super) async fn confirm_enrollment(console: Console, PathParams(name): PathParams) -> Result<Response, Response> {
+    Ok(render(&confirmation_page(&console, &name, LinkKind::Enrollment, String::new())?))
 }
 
 pub(super) async fn submit(console: Console, PathParams(name): PathParams, request: Request) -> Response {
-    // The request needs no body.
-    let form = read::form(request.into_body()).await.unwrap_or_default();
-    let (object, save) = (EditTarget::User(name.clone()), |edit| create(&console, &name, edit));
-    edit_form::submit(&console.app, &form, object, |view| Some(Snapshot::for_user(view, &name)), save).await
+    submit_form(&console, &name, LinkKind::Password, request).await
 }
 
-async fn create(console: &Console, name: &str, edit: Arc<SaveAttempt>) -> Result<Response, Response> {
+pub(super) async fn submit_enrollment(console: Console, PathParams(name): PathParams, request: Request) -> Response {
+    submit_form(&console, &name, LinkKind::Enrollment, request).await
+}
+
+async fn submit_form(console: &Console, name: &str, kind: LinkKind, request: Request) -> Response {
+    // The request needs no body.
+    let form = read::form(request.into_body()).await.unwrap_or_default();
+    let (object, save) = (EditTarget::User(name.to_owned()), |edit| create(console, name, kind, edit));
+    edit_form::submit(&console.app, &form, object, |view| Some(Snapshot::for_user(view, name)), save).await
+}
+
+async fn create(console: &Console, name: &str, kind: LinkKind, edit: Arc<SaveAttempt>) -> Result<Response, Response> {
+    let (app, admin) = (&console.app, Admin::from_session(&console.session));
     let is_new = sign_in_methods(console, &console.view(), name).is_empty();
     let purpose = if is_new { LinkPurpose::Invitation } else { LinkPurpose::Reset };
-    let admin = Admin::from_session(&console.session);
-    match edit
-        .commit(|unchanged| {
-            create_password_link(&console.app, admin.with_precondition(unchanged), name, purpose, true)
-        })
-        .await
-    {
+    let issued = match kind {
+        LinkKind::Password => {
+            edit.commit(|basis| create_password_link(app, admin.with_precondition(basis), name, purpose, true)).await
+        }
+        LinkKind::Enrollment => {
+            edit.commit(|basis| enrolment_link_for(app, admin.with_precondition(basis), name)).await
+        }
+    };
+    match issued {
         Ok(issued) => Ok(show_link(console, name, &issued, None)),
         Err(error) if error.status == 400 || error.error == "conflict" => {
-            authorize(console, name)?;
-            let problem = error.field_message(&["link"]).unwrap_or(&error.message);
-            Ok(reject_form(&confirmation_page(console, name, console.app.text.localize_text(problem).into_owned())?))
+            let problem = console_message(&app.text, error.field_message(&["link"]).unwrap_or(&error.message));
+            Ok(reject_form(&confirmation_page(console, name, kind, problem.to_plain_text())?))
         }
         Err(error) => Err(error.into_response()),
     }
@@ -116,33 +140,30 @@ fn authorize(console: &Console, name: &str) -> Result<(), Response> {
 fn confirmation_page<'a>(
     console: &'a Console,
     user: &str,
+    kind: LinkKind,
     problem: String,
 ) -> Result<ConfirmActionPage<'a>, Response> {
-    let (view, site, text) = (console.view(), console.app.site(), &console.app.text.person_questions);
-    if view.user(user).is_none() {
-        return Err(user_not_found(user));
+    if kind == LinkKind::Password {
+        authorize(console, user)?;
     }
+    let (view, text, enrollment) = (console.view(), &console.app.text.person_questions, &console.app.text.enrolment);
     let name = display_name(&view, user);
-    let (headline, lead) = match sign_in_methods(console, &view, user).is_empty() {
-        true => (text.invite(name), text.invite_lead()),
-        false => (text.link(name), text.link_lead()),
+    let (action, headline, lead, last) = match kind {
+        LinkKind::Enrollment => (
+            "enrollment-link",
+            enrollment.create_link_for(name),
+            enrollment.create_link_lead(),
+            enrollment.create_link_end(),
+        ),
+        LinkKind::Password if sign_in_methods(console, &view, user).is_empty() => {
+            ("link", text.invite(name), text.invite_lead(), text.link_end())
+        }
+        LinkKind::Password => ("link", text.link(name), text.link_lead(), text.link_end()),
     };
-    Ok(ConfirmActionPage {
-        warning: None,
-        basis: Snapshot::for_user(&view, user).baseline(),
-        frame: console.frame(MenuItem::People, ""),
-        headline,
-        points: vec![lead],
-        last: text.link_end(),
-        button: text.make_link(),
-        is_final: false,
-        address: site.url_for(&format!("{}/link", user_path(user))),
-        back: site.url_for(&user_page_path(user)),
-        problem,
-    })
+    user_confirmation(console, &view, user, action, (headline, vec![lead], last, text.make_link()), problem)
 }
 
-pub(super) fn show_link(
+fn show_link(
     console: &Console,
     user: &str,
     IssuedLink { address, expires, mailed_to }: &IssuedLink,

@@ -7,7 +7,6 @@ use hyper::StatusCode;
 use symbolon_api::bulk::SORT_ORDERS;
 use symbolon_core::admin::UserStatus;
 use symbolon_core::login::PendingInvitation;
-use symbolon_core::state::name::normalize_name;
 use symbolon_core::state::{Group, View};
 use symbolon_server_http::i18n::sentence::SafeHtml;
 use symbolon_server_http::middleware::read::FormFields;
@@ -19,15 +18,12 @@ use super::super::{Console, query_param};
 use super::bulk::checkbox_value;
 use super::bulk_pages::{ACTIONS, action_label, outcome_label};
 use super::filter::{MAX_USERS_EXAMINED, MatchingUsers, SIGNED_IN_STATUS, UserListFilter};
-use super::{access_check, display_name, sign_in_methods, url_encode, user_page_path};
-use crate::users::index::UserSearchIndex;
+use super::pager::{PAGE_SIZE, Pager};
+use super::suggestions::{matching_groups, similar_groups};
+use super::{UserLabel, access_check, sign_in_methods, url_encode};
 
-/// The number of users per page.
-const PAGE_SIZE: usize = 50;
 /// The maximum number of groups listed in a row.
 const MAX_GROUPS_PER_ROW: usize = 4;
-/// The maximum number of groups offered for autocompletion.
-pub(super) const MAX_GROUP_SUGGESTIONS: usize = 200;
 
 #[derive(Template)]
 #[template(path = "console/users/list.html")]
@@ -37,11 +33,9 @@ struct ListPage<'a> {
     people: Vec<UserListRow<'a>>,
     /// Whether the index of signed-in users is still being built.
     is_looking: bool,
-    groups: Vec<&'a str>,
     /// The groups whose names match the search, each with the link to its members.
     called_groups: Vec<(String, String)>,
-    /// The link to the next page of users.
-    next: Option<String>,
+    pager: Pager,
     /// The link to the page that looks up a name in the directory, if no user here matches.
     in_directory: Option<String>,
     /// Remarks on the search, each with the ID of its element.
@@ -87,46 +81,29 @@ impl ListPage<'_> {
 
     /// The address of this page.
     fn current_url(&self) -> String {
-        self.frame.url_for(&self.wanted.next_page_url(&self.wanted.after))
+        self.frame.url_for(&format!("/ui/people?{}", self.wanted.query(&self.wanted.after)))
     }
 }
 
 struct UserListRow<'a> {
-    page: String,
-    name: &'a str,
-    login_name: &'a str,
+    user: UserLabel<'a>,
     groups: Vec<&'a str>,
     more_groups: usize,
     ways_in: Vec<SafeHtml<'a>>,
-    is_disabled: bool,
     last_sign_in: Option<SafeHtml<'a>>,
     invitation: Option<SafeHtml<'a>>,
     checkbox: String,
 }
 
-/// The groups with a word that starts with the search text or an unknown group's name. Helpers may not list groups.
-fn matching_groups(console: &Console, view: &View, criteria: &UserListFilter) -> Vec<(String, String)> {
-    let typed = normalize_name(if criteria.group.is_empty() { &criteria.typed } else { &criteria.group });
-    if typed.is_empty() || view.get::<Group>(&criteria.group).is_some() || !console.is_admin() {
-        return Vec::new();
-    }
-    let matches_name = |group: &str| {
-        let name = normalize_name(group);
-        name.starts_with(&typed) || name.split_whitespace().any(|word| word.starts_with(&typed))
+/// The groups that match the search text, or resemble an unknown group in the filter. The help desk may not list groups.
+fn suggested_groups(console: &Console, view: &View, criteria: &UserListFilter) -> Vec<(String, String)> {
+    let groups = match criteria.group.as_str() {
+        group if !console.is_admin() || view.get::<Group>(group).is_some() => Vec::new(),
+        "" => matching_groups(console, view, &criteria.typed),
+        unknown => similar_groups(console, view, unknown),
     };
-    let candidates = console.app.component::<UserSearchIndex>().candidate_groups(&console.app, view, &typed);
-    candidates
-        .iter()
-        .filter(|group| {
-            view.get::<Group>(group).is_some() && (matches_name(group) || matches_name(view.group_name(group)))
-        })
-        .take(MAX_GROUPS_PER_ROW)
-        .map(|group| (view.group_name(group).to_owned(), format!("/ui/people?group={}", url_encode(group))))
-        .collect()
-}
-
-fn is_disabled(view: &View, name: &str) -> bool {
-    view.user(name).is_some_and(|user| user.is_disabled)
+    let link = |key: &String| (view.group_name(key).to_owned(), format!("/ui/people?group={}", url_encode(key)));
+    groups.iter().map(link).collect()
 }
 
 pub(super) async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
@@ -163,9 +140,8 @@ async fn render_page(console: &Console, query: &str, form: &FormFields, problem:
         wanted: &criteria,
         people: users.iter().take(PAGE_SIZE).map(|login_name| user_row(console, &view, login_name)).collect(),
         is_looking: is_indexing,
-        groups: view.all::<Group>("").map(|(name, _)| view.group_name(name)).take(MAX_GROUP_SUGGESTIONS).collect(),
-        called_groups: matching_groups(console, &view, &criteria),
-        next: last.map(|last| criteria.next_page_url(last)),
+        called_groups: suggested_groups(console, &view, &criteria),
+        pager: Pager::new("/ui/people", &criteria.parameters(), &criteria.after, last),
         in_directory: access_check::can_query_directory(console, &view, &criteria.typed)
             .then(|| access_check::explanation_path(&criteria.typed)),
         notes,
@@ -180,13 +156,10 @@ fn user_row<'a>(console: &'a Console, view: &'a View, login_name: &'a str) -> Us
     groups.truncate(MAX_GROUPS_PER_ROW);
     let texts = &*console.app.text;
     UserListRow {
-        page: user_page_path(login_name),
-        name: display_name(view, login_name),
-        login_name,
+        user: UserLabel::new(view, login_name),
         groups,
         more_groups,
         ways_in: sign_in_methods(console, view, login_name),
-        is_disabled: is_disabled(view, login_name),
         last_sign_in: view.last_recorded_sign_in(login_name).map(|at| date_element(texts, at)),
         invitation: PendingInvitation::for_user(view, login_name, console.app.now()).map(|pending| {
             let status =

@@ -7,7 +7,6 @@ mod app_passwords;
 mod bulk;
 mod bulk_pages;
 mod edit;
-mod enrolment;
 mod export;
 mod filter;
 mod help_desk;
@@ -20,22 +19,31 @@ mod link;
 mod list;
 mod lookup;
 mod offboarding;
+pub(crate) mod pager;
 mod show;
+mod suggestions;
+mod summary;
+mod wording;
 
 use askama::filters::urlencode_strict;
+use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use symbolon_core::config::Upstream;
 use symbolon_core::state::{Credential, View};
 use symbolon_core::uri;
 use symbolon_server_http::i18n::sentence::SafeHtml;
+use symbolon_server_http::login::sign_in_pages::MAX_APP_REQUEST_BYTES;
 use symbolon_server_http::middleware::error::ApiError;
+use symbolon_server_http::middleware::read::{self, FormFields};
 use symbolon_server_http::session::sign_in_and_return;
 
 pub use self::export::users_csv;
 pub(crate) use self::lookup::UserMatch;
 pub(crate) use self::lookup::match_user;
 pub(crate) use self::offboarding::actor_name;
-use super::{Console, ConsoleUser};
+pub(crate) use self::suggestions::similar_users;
+pub(crate) use self::summary::UserLabel;
+use super::{Console, ConsoleUser, query_param};
 use crate::routing::{Requirement, Routes, get};
 
 pub(crate) fn routes() -> Routes {
@@ -79,8 +87,8 @@ pub(crate) fn routes() -> Routes {
         )
         .route(
             "/ui/people/{name}/enrollment-link",
-            get(enrolment::show_confirmation, Requirement::VIEW.with_fresh_sign_in())
-                .post(enrolment::submit, Requirement::CHANGE.with_fresh_sign_in()),
+            get(link::confirm_enrollment, Requirement::VIEW.with_fresh_sign_in())
+                .post(link::submit_enrollment, Requirement::CHANGE.with_fresh_sign_in()),
         )
         .route(
             "/ui/people/{name}/offboard",
@@ -101,6 +109,10 @@ pub(crate) fn user_page_path(name: &str) -> String {
 /// The URL prefix of all pages about a user.
 fn user_path(name: &str) -> String {
     format!("/ui/people/{}", url_encode(name))
+}
+
+pub(crate) fn group_path(name: &str) -> String {
+    format!("/ui/groups/{}", url_encode(name))
 }
 
 /// The URL of the page that confirms a change of membership, if it appoints or dismisses an administrator, or gives a
@@ -183,6 +195,24 @@ pub(crate) fn require_recent_login_keeping_form(console: &Console, page: &str, f
     let typed = String::from_utf8_lossy(form);
     let back = uri::with_query(page, &format!("{SAVED_FORM_PARAM}={}", url_encode(&typed)));
     console.require_recent_sign_in().map_err(|_| sign_in_and_return(&console.app, &back))
+}
+
+/// Reads a form that requires a recent sign-in. After a new sign-in, `page` shows it again.
+async fn read_form_after_recent_sign_in(
+    console: &Console,
+    page: &str,
+    request: Request,
+) -> Result<FormFields, Response> {
+    let body = read::body(request.into_body(), MAX_APP_REQUEST_BYTES).await;
+    let body = body.map_err(|error| ApiError::from(error).into_response())?;
+    let form = FormFields::parse(&body).map_err(IntoResponse::into_response)?;
+    require_recent_login_keeping_form(console, page, &body)?;
+    Ok(form)
+}
+
+/// The input that [`require_recent_login_keeping_form`] has put into the query string.
+fn saved_form(query: Option<String>) -> Option<FormFields> {
+    FormFields::parse(query_param(&query?, SAVED_FORM_PARAM)?.as_bytes()).ok()
 }
 
 /// The query parameter that carries form input across a sign-in.

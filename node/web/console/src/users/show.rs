@@ -7,8 +7,7 @@ use axum::extract::{RawQuery, Request};
 use axum::response::{IntoResponse, Response};
 use symbolon_core::admin::{EditTarget, EditUser, EndListedSession, SetMembership};
 use symbolon_core::login::foreign_hash;
-use symbolon_core::state::{CollectionValue, Group, Namespace, Profile, User, View};
-use symbolon_server_http::account::app_passwords::{self, AppPasswordRow};
+use symbolon_core::state::{CollectionValue, Group, Namespace, Profile, View};
 use symbolon_server_http::account::{AuthorizedAppRow, SessionRow, authorized_app_rows, session_row};
 use symbolon_server_http::edit_form::{self, SaveAttempt};
 use symbolon_server_http::i18n::sentence::SafeHtml;
@@ -17,37 +16,21 @@ use symbolon_server_http::pages::response::{reject_form, render, see_other};
 use symbolon_server_http::session::decode_session_id;
 
 use super::super::Console;
-use super::super::apps::UsableApps;
+use super::super::apps::{AppIcon, UsableApps};
 use super::super::claims::{self, ClaimList};
 use super::super::frame::{Frame, MenuItem};
-use super::list::MAX_GROUP_SUGGESTIONS;
 use super::offboarding::OffboardingSummary;
-use super::{
-    access_check, confirmation_url, credential_reset_links, display_name, exposure_warning, help_desk,
-    is_in_directory, sign_in_methods, user_not_found, user_page_path, user_path,
-};
+use super::suggestions::similar_groups;
+use super::summary::UserSummary;
+use super::{confirmation_url, credential_reset_links, exposure_warning, help_desk, user_not_found, user_page_path};
 
 #[derive(Template)]
 #[template(path = "console/users/user.html")]
 struct UserPage<'a> {
     frame: Frame,
-    person: User<'a>,
+    user: UserSummary<'a>,
     /// The `sub` that apps receive.
     sub: String,
-    name: &'a str,
-    login_name: &'a str,
-    /// The URL prefix of all pages about this user.
-    base: String,
-    is_protected: bool,
-    /// Whether the user's email address is verified.
-    is_confirmed: bool,
-    /// Whether a link mailed to the user verifies their address.
-    is_mailed: bool,
-    /// The user's sign-in methods; empty if they never signed in.
-    ways_in: Vec<SafeHtml<'a>>,
-    /// Why the user cannot sign in although they are not disabled.
-    locked_out: Option<SafeHtml<'a>>,
-    is_in_directory: bool,
     has_factors: bool,
     /// Whether the user can set up a required second factor only with an enrollment link.
     needs_enrollment_link: bool,
@@ -62,16 +45,13 @@ struct UserPage<'a> {
     imported_hash: Option<&'static str>,
     changed: Option<SafeHtml<'a>>,
     sessions: Vec<SessionRow<'a>>,
-    apps: Vec<AuthorizedAppRow<'a>>,
-    app_passwords: Vec<AppPasswordRow<'a>>,
+    apps: Vec<(AppIcon, AuthorizedAppRow<'a>)>,
     usable: UsableApps<'a>,
-    /// Ids and names of apps, to ask whether the user may use one.
-    all_apps: Vec<(&'a str, &'a str)>,
-    groups: Vec<&'a str>,
-    other_groups: Vec<&'a str>,
     claims: ClaimList,
-    /// Why no group was changed.
+    /// The name entered to join a group, the reason for its rejection, and the keys of the suggested groups.
+    typed: &'a str,
     problem: String,
+    offered: Vec<String>,
 }
 
 pub(super) async fn show(
@@ -95,23 +75,13 @@ async fn build_page<'a>(
     login_name: &'a str,
     query: &str,
 ) -> Option<UserPage<'a>> {
-    let locked_out = access_check::lockout_reason(console, view, login_name).await;
-    let (account, text, frame) = (view.user(login_name)?, &*console.app.text, console.frame(MenuItem::People, query));
-    let groups: Vec<&str> = view.groups_of(login_name).collect();
+    let user = UserSummary::find(console, view, login_name).await?;
+    let (text, frame) = (&*console.app.text, console.frame(MenuItem::People, query));
     let listed = view.sessions_of(login_name, console.app.now());
-    let others = view.all::<Group>("").map(|(name, _)| &**name).filter(|name| !groups.contains(name));
+    let apps = authorized_app_rows(text, view, login_name, console.app.now());
     Some(UserPage {
-        person: account,
-        sub: view.public_subject(login_name, account.sub),
-        name: display_name(view, login_name),
-        login_name,
-        base: frame.url_for(&user_path(login_name)),
-        is_protected: account.profile.protected == Some(true),
-        is_confirmed: account.profile.email_verified == Some(true),
-        is_mailed: !is_in_directory(view, login_name) && console.app.link_recipient_email(login_name).is_some(),
-        locked_out,
-        ways_in: sign_in_methods(console, view, login_name),
-        is_in_directory: is_in_directory(view, login_name),
+        user,
+        sub: view.public_subject(login_name, view.user(login_name)?.sub),
         has_factors: view.has_second_factor(login_name) || !view.passkeys(login_name).is_empty(),
         needs_enrollment_link: view.enrolment(login_name, console.app.now()).is_some_and(|it| it.needs_link()),
         offboarding: OffboardingSummary::for_user(console, view, login_name),
@@ -126,12 +96,10 @@ async fn build_page<'a>(
         changed: view.written(Profile::COLLECTION, login_name).map(|at| frame.time(at)),
         sessions: listed.iter().map(|session| session_row(text, session, &console.session)).collect(),
         usable: UsableApps::for_user(view, login_name),
-        all_apps: access_check::app_choices(view),
-        apps: authorized_app_rows(text, view, login_name, console.app.now()),
-        app_passwords: app_passwords::rows(text, view, login_name, console.app.now()),
-        other_groups: others.take(MAX_GROUP_SUGGESTIONS).map(|group| view.group_name(group)).collect(),
-        groups,
+        apps: apps.into_iter().map(|app| (AppIcon::for_app(view, &app.id), app)).collect(),
         claims: ClaimList::for_user(view, login_name),
+        typed: "",
+        offered: Vec::new(),
         problem: String::new(),
         frame,
     })
@@ -164,16 +132,6 @@ pub(super) async fn end_session_or_access(
     }
 }
 
-/// The group that has the input as an alias, or whose name matches it when case is ignored, if there is exactly one.
-fn find_group(view: &View, typed: &str) -> Option<String> {
-    if view.group_key(typed) != typed {
-        return Some(view.group_key(typed).to_owned());
-    }
-    let matches_name = |name: &&str| name.to_lowercase() == typed.to_lowercase();
-    let mut all = view.all::<Group>("").map(|(name, _)| &**name).filter(matches_name);
-    all.next().filter(|only| *only == typed || all.next().is_none()).map(str::to_owned)
-}
-
 /// Adds a user to a group, or removes them. A change of administrators is confirmed on a separate page.
 pub(super) async fn change_groups(
     console: Console,
@@ -186,8 +144,7 @@ pub(super) async fn change_groups(
         None => (form.get("join").unwrap_or_default().trim(), true),
     };
     let view = console.view();
-    let known = if belongs { find_group(&view, group) } else { None };
-    let group = known.as_deref().unwrap_or(group);
+    let (typed, group) = if belongs { (group, view.resolve_group(group)) } else { ("", group) };
     if let Some(question) = confirmation_url(&view, &name, group, belongs) {
         return Ok(see_other(&console.app.site().url_for(&question)));
     }
@@ -202,7 +159,9 @@ pub(super) async fn change_groups(
             console.sign_in_again_after(&error)?;
             let view = console.view();
             let page = build_page(&console, &view, &name, "").await.ok_or_else(|| user_not_found(&name))?;
-            Ok(reject_form(&UserPage { problem: error.message, ..page }))
+            let is_unknown = view.get::<Group>(group).is_none();
+            let offered = if is_unknown { similar_groups(&console, &view, typed) } else { Vec::new() };
+            Ok(reject_form(&UserPage { typed, problem: error.message, offered, ..page }))
         }
     }
 }

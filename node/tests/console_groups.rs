@@ -1,0 +1,62 @@
+//! Finding and choosing groups and users in the console, without JavaScript.
+
+use serde_json::json;
+
+use crate::common::browser::{Browser, ISSUER, html};
+use crate::common::{TestNode, init_node_dir};
+
+/// A node with the groups dispatch and night.
+async fn start_node() -> TestNode {
+    let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
+    let world = TestNode::start_in(init_node_dir(), &options).await;
+    world.login("alice", "alice123").await.expect(200);
+    world.json("PUT", "/api/admin/groups/dispatch", Some(json!({}))).await.expect(200);
+    world.json("PUT", "/api/admin/groups/night", Some(json!({ "description": "Late Shift" }))).await.expect(200);
+    world
+}
+
+#[tokio::test]
+async fn group_search_matches_names_and_descriptions_on_every_page() {
+    let world = start_node().await;
+    for number in 0..51 {
+        world.json("PUT", &format!("/api/admin/groups/crew-{number:02}"), Some(json!({}))).await.expect(200);
+    }
+    let mut alice = Browser::new(&world);
+    alice.password("alice").await.expect(200);
+    alice.post("/ui/groups/dispatch/rename", &[("name", "drivers")]).await.expect(303);
+    for (query, count, link) in [
+        ("q=DRIV", 1, "/ui/groups/dispatch\""),
+        ("q=shift", 1, "/ui/groups/night\""),
+        ("q=crew", 50, "after=crew-49\""),
+        ("q=crew&after=crew-49", 1, "/ui/groups?q=crew\""),
+        ("q=absent", 0, "/ui/groups\""),
+    ] {
+        let page = html(&alice.get(&format!("/ui/groups?{query}")).await.expect(200));
+        assert!(page.matches("href=\"/ui/groups/").count() == count && page.contains(link), "{query}: {page}");
+    }
+}
+
+#[tokio::test]
+async fn mistyped_name_changes_nothing_and_offers_matches() {
+    let world = start_node().await;
+    let mut alice = Browser::new(&world);
+    alice.password("alice").await.expect(200);
+    for (path, form, offer) in [
+        ("/ui/people/bob/groups", &[("join", "dispach")][..], "name=\"join\" value=\"dispatch\""),
+        ("/ui/groups/dispatch/people", &[("add", "bobb")], "name=\"add\" value=\"bob\""),
+        ("/ui/people/new", &[("username", "eva"), ("group_typed", "dispach")], "Similar groups: dispatch<"),
+        ("/ui/invitations/new", &[("uses", "1"), ("days", "1"), ("group_typed", "dispach")], "groups: dispatch<"),
+        ("/ui/bulk", &[("action", "add-group"), ("target", "dispach"), ("all", "yes")], "groups: dispatch<"),
+    ] {
+        let page = html(&alice.post(path, form).await.expect(400));
+        assert!(page.contains(offer), "{path}: {page}");
+    }
+    let page = html(&alice.post("/ui/people/bob/groups", &[("join", "absent")]).await.expect(400));
+    assert!(!page.contains("<button class=\"btn\" name=\"join\""), "{page}");
+    assert_eq!(alice.get("/api/admin/users/bob").await.expect(200).json()["groups"], json!(["staff"]));
+
+    let form = [("username", "eva"), ("group", "staff"), ("group_typed", "Dispatch, night")];
+    alice.post("/ui/people/new", &form).await.expect(200);
+    let eva = alice.get("/api/admin/users/eva").await.expect(200).json();
+    assert_eq!(eva["groups"], json!(["dispatch", "night", "staff"]));
+}
