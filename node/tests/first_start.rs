@@ -12,7 +12,7 @@ use http_body_util::{BodyExt, Full};
 use hyper::Request;
 use hyper::body::Bytes;
 use hyper::client::conn::http1;
-use hyper::header::{ACCEPT, CONTENT_TYPE, HOST};
+use hyper::header::{ACCEPT, CONTENT_TYPE, COOKIE, HOST};
 use hyper_util::rt::TokioIo;
 use rustix::thread::{CapabilitySet, CapabilitySets, capabilities, set_capabilities};
 use symbolon_core::time::Wall;
@@ -27,6 +27,8 @@ use crate::common::trio::{eventually, run_with_input};
 use crate::common::{ChildGuard, FORM_CONTENT_TYPE, TEST_TIMEOUT, TestResponse, free_address, path_in, symbolon};
 
 const PASSWORD: &str = "correct horse 7";
+const AFTER_SETUP_PATH: &str = "/ui/sign-in?to=/ui/?done=setup";
+const PASSKEY_PATH: &str = "/ui/setup/passkey";
 /// The fixed part of a setup link, which precedes the token.
 const SETUP_LINK_PREFIX: &str = "/ui/setup?token=";
 
@@ -116,6 +118,19 @@ impl SetupFixture {
         self.send(request.body(Full::from(form)).expect("a request")).await
     }
 
+    /// Completes setup, and returns the cookie with the sign-in ticket once the node is ready.
+    async fn set_up_at(&mut self, address: &str) -> String {
+        let token = self.serve();
+        let fields = [("address", address), ("name", " Eva "), ("password", PASSWORD)];
+        let answer = self.submit_setup_form(&token, &fields).await.expect(303);
+        self.wait_until_ready().await;
+        first_cookie(&answer)
+    }
+
+    async fn get_with_cookie(&self, path: &str, cookie: &str) -> TestResponse {
+        self.send(self.request("GET", path).header(COOKIE, cookie).body(Full::default()).expect("a request")).await
+    }
+
     fn own_address(&self) -> String {
         format!("http://localhost:{}", self.listen.port())
     }
@@ -146,6 +161,10 @@ impl SetupFixture {
 
 fn token_from_link(link: &str) -> String {
     link.split_once(SETUP_LINK_PREFIX).expect("a link").1.trim().to_owned()
+}
+
+fn first_cookie(answer: &TestResponse) -> String {
+    answer.header("set-cookie").split(';').next().unwrap_or_default().to_owned()
 }
 
 fn body_text(answer: &TestResponse) -> String {
@@ -211,6 +230,42 @@ async fn setup_link_creates_a_node_on_the_same_port() {
     let left: Vec<_> =
         std::fs::read_dir(fixture.home()).expect("it is there").flatten().map(|one| one.file_name()).collect();
     assert!(!left.iter().any(|name| name.to_string_lossy().starts_with("setup")), "{left:?}");
+}
+
+#[tokio::test]
+async fn setup_signs_in_only_the_browser_with_the_ticket_and_only_once() {
+    let mut fixture = SetupFixture::new(&[]);
+    let ticket = fixture.set_up_at(&fixture.own_address()).await;
+    fixture.get_with_cookie(AFTER_SETUP_PATH, &format!("{ticket}x")).await.expect(200);
+    fixture.get(PASSKEY_PATH).await.expect(303);
+    let signed_in = fixture.get_with_cookie(AFTER_SETUP_PATH, &ticket).await.expect(303);
+    assert_eq!(signed_in.header("location"), PASSKEY_PATH);
+    let offer = fixture.get_with_cookie(PASSKEY_PATH, &first_cookie(&signed_in)).await.expect(200);
+    assert!(body_text(&offer).contains("data-passkey-add"));
+    assert_eq!(first_cookie(&fixture.get_with_cookie(AFTER_SETUP_PATH, &ticket).await.expect(200)), "");
+}
+
+#[tokio::test]
+async fn setup_for_an_ip_address_signs_in_there_and_explains_the_lack_of_passkeys() {
+    let mut fixture = SetupFixture::new(&[]);
+    let address = format!("http://{}", fixture.listen);
+    let cookie = fixture.set_up_at(&address).await;
+    let ticket = cookie.split_once('=').expect("a cookie").1;
+    let page = body_text(&fixture.get_with_cookie(AFTER_SETUP_PATH, &cookie).await.expect(200));
+    assert!(page.contains(&format!("action=\"{address}/ui/setup/sign-in\"")) && page.contains(ticket), "{page}");
+    let submit = async |ticket: &str| {
+        let request = fixture.request("POST", "/ui/setup/sign-in").header(CONTENT_TYPE, FORM_CONTENT_TYPE);
+        let request = request.header("sec-fetch-site", "cross-site").body(Full::from(format!("ticket={ticket}")));
+        first_cookie(&fixture.send(request.expect("a request")).await.expect(303))
+    };
+    assert_eq!(submit("").await, "");
+    let session = submit(ticket).await;
+    assert_eq!(submit(ticket).await, "");
+    for path in [PASSKEY_PATH, "/ui/account"] {
+        let page = body_text(&fixture.get_with_cookie(path, &session).await.expect(200));
+        assert!(page.contains("data-obstacle=\"address\"") && page.contains("/ui/advanced/address"), "{page}");
+        assert!(!page.contains("data-passkey-add"), "{page}");
+    }
 }
 
 #[test]

@@ -53,6 +53,15 @@ class Authenticator:
         return f"{(struct.unpack('>I', digest[at:at + 4])[0] & 0x7FFFFFFF) % 1_000_000:06}"
 
 
+def add_passkey_device(person):
+    """Gives the browser a built-in authenticator. Returns a function that turns its automatic approval on or off."""
+    devices = person.context.new_cdp_session(person.page)
+    devices.send("WebAuthn.enable")
+    kind = {"protocol": "ctap2", "transport": "internal", "hasResidentKey": True, "hasUserVerification": True}
+    made = devices.send("WebAuthn.addVirtualAuthenticator", {"options": {**kind, "isUserVerified": True}})
+    return lambda enabled: devices.send("WebAuthn.setAutomaticPresenceSimulation", {**made, "enabled": enabled})
+
+
 def turn_on_authenticator(person):
     """From the account page to the recovery codes."""
     person.press("Set up an authenticator app")
@@ -246,11 +255,7 @@ def second_step(stage, person):
 
 @scene("passkeys", plain=False)
 def passkey(stage, person):
-    devices = person.context.new_cdp_session(person.page)
-    devices.send("WebAuthn.enable")
-    kind = {"protocol": "ctap2", "transport": "internal", "hasResidentKey": True, "hasUserVerification": True}
-    made = devices.send("WebAuthn.addVirtualAuthenticator", {"options": {**kind, "isUserVerified": True}})
-    touch = lambda enabled: devices.send("WebAuthn.setAutomaticPresenceSimulation", {**made, "enabled": enabled})  # noqa: E731
+    touch = add_passkey_device(person)
     person.sign_in()
     person.press("Add a passkey")
     person.fill("Name", "Laptop")
@@ -417,10 +422,7 @@ def by_link(stage, person):
 @scene("in by an invitation, with a passkey", plain=False)
 def passkey_by_link(stage, person):
     newcomer = f"{person.name}-new"
-    devices = person.context.new_cdp_session(person.page)
-    devices.send("WebAuthn.enable")
-    kind = {"protocol": "ctap2", "transport": "internal", "hasResidentKey": True, "hasUserVerification": True}
-    devices.send("WebAuthn.addVirtualAuthenticator", {"options": {**kind, "isUserVerified": True}})
+    add_passkey_device(person)
     person.open(stage.node.run("user", "invite", newcomer)["link"])
     person.see(f"Welcome, {newcomer}")
     person.press("Use a passkey instead")
@@ -623,6 +625,35 @@ def form_post(stage, person):
     assert "code" in back and back["origin"] == stage.node.origin, "apps ask where the form comes from"
 
 
+def complete_setup(person, address):
+    person.fill("Issuer URL", address)
+    person.fill("Your user name", person.name)
+    person.fill("Password", PASSWORD)
+    if not person.scripts:
+        person.fill("Confirm password", PASSWORD)
+    person.press("Complete setup")
+
+
+@scene("set up a new server for another address")
+def setup_elsewhere(stage, person):
+    for choice in ("there", "here"):
+        server = stage.begin_new_server(f"{choice}-{person.name}")
+        by_ip = server.origin.replace("localhost", "127.0.0.1")
+        person.open(server.link().replace(server.origin, by_ip))
+        assert person.page.get_by_label("Issuer URL").input_value() == server.origin
+        complete_setup(person, server.origin)
+        person.see("This server is set up")
+        person.look("setup-continue")
+        person.press("Stay at this address" if choice == "here" else f"Continue at {server.origin.split('//')[1]}")
+        person.see(f"Welcome, {person.name}")
+        if person.scripts:
+            person.look(f"setup-passkey-{choice}")
+            assert person.page.get_by_text("Passkeys work only at").is_visible() == (choice == "here")
+            assert person.page.get_by_role("button", name="Add a passkey").is_visible() == (choice == "there")
+        person.press("Continue without a passkey")
+        person.page.wait_for_url(f"{by_ip if choice == 'here' else server.origin}/ui/overview")
+
+
 @scene("set up a new server")
 def setup(stage, person):
     server = stage.begin_new_server(f"new-{person.name}")
@@ -638,23 +669,22 @@ def setup(stage, person):
     assert person.page.get_by_label("Issuer URL").input_value() == server.origin, "the address of the browser is not there"
     assert person.page.get_by_label("Confirm password").count() == (0 if person.scripts else 1)
 
-    def choose(address):
-        person.fill("Issuer URL", address)
-        person.fill("Your user name", person.name)
-        person.fill("Password", PASSWORD)
-        if not person.scripts:
-            person.fill("Confirm password", PASSWORD)
-        person.press("Complete setup")
-
-    choose("the third floor")
+    complete_setup(person, "the third floor")
     person.read("Enter a valid issuer URL")
     person.look("setup-wrong")
-    choose(server.origin)
-    person.see("Sign in")
-    person.read("This server is set up.")
-    person.look("first-sign-in")
-    person.give_password()
-    person.see("is running")
+    if person.scripts:
+        add_passkey_device(person)
+    complete_setup(person, server.origin)
+    person.see(f"Welcome, {person.name}")
+    person.look("setup-passkey")
+    if person.scripts:
+        person.press("Add a passkey")
+    else:
+        assert "Passkeys require JavaScript" in person.page.locator("main").inner_text()
+        person.press("Continue without a passkey")
+    person.page.wait_for_url("**/ui/overview")
+    person.open(f"{server.origin}/ui/account")
+    assert person.page.get_by_role("button", name="Remove Passkey").count() == int(person.scripts)
     person.open(link)
     person.see("This server is set up")
     person.look("set-up")
@@ -707,13 +737,22 @@ def own_look(stage, person):
 
 @scene("an app sends somebody to sign out")
 def sign_out(stage, person):
-    leave = f'post_logout_redirect_uris=["{stage.app.origin}/left"]'
-    client = stage.client("Notes", leave)
+    left = f"{stage.app.origin}/left/{person.name}"
+    client = stage.client("Notes", f'post_logout_redirect_uris=["{left}"]')
     person.open(stage.authorize(client))
     person.give_password()
     token = stage.redeem(client, person.back_at_app()["code"])["id_token"]
-    person.open(f"/ui/sign-out?id_token_hint={token}&post_logout_redirect_uri={stage.app.origin}/left")
+    person.open(f"/ui/sign-out?id_token_hint={token}&post_logout_redirect_uri={left}")
     person.see("The app")
     person.open("/ui/account")
     person.see("Sign in")
-
+    # Without a hint, the page only links back to the app, whether or not the browser has a session.
+    for has_session in (True, False):
+        if has_session:
+            person.sign_in()
+        person.open(f"/ui/sign-out?post_logout_redirect_uri={left}")
+        if has_session:
+            person.press("Sign out")
+        person.see("You are signed out")
+        assert person.page.get_by_role("link", name="Back to Notes").get_attribute("href") == left
+    person.look("signed-out-back")

@@ -7,3 +7,5 @@
 pub mod http;
 
 pub use symbolon_server_http::{i18n, recipes, saml, settings, setup};
+// Templates call this as `crate::glyph`.
+pub(crate) use symbolon_server_http::glyph;

@@ -10,11 +10,13 @@ use axum::extract::{ConnectInfo, Request, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use hyper::body::Incoming;
-use hyper::header::{ACCEPT_LANGUAGE, CONNECTION, DATE, HOST, HeaderValue, RETRY_AFTER};
+use hyper::header::{ACCEPT_LANGUAGE, CONNECTION, DATE, HOST, HeaderValue, ORIGIN, RETRY_AFTER, SET_COOKIE};
 use hyper::{HeaderMap, StatusCode, Uri};
 use serde_json::json;
 use symbolon_api::readiness::{Condition, Readiness};
 use symbolon_core::login::MIN_PASSWORD_CHARS;
+use symbolon_core::login::webauthn::RelyingParty;
+use symbolon_core::uri;
 use symbolon_server_base::config::acme::{self, ChallengeKind};
 use symbolon_server_base::crypto::password::MAX_PASSWORD_BYTES;
 use symbolon_server_base::formats::urls::{origin_of, with_default_scheme};
@@ -22,6 +24,7 @@ use symbolon_server_base::net::server;
 use symbolon_server_base::ports::BoxFuture;
 use symbolon_server_http::i18n::Texts;
 use symbolon_server_http::i18n::sentence::SafeHtml;
+use symbolon_server_http::login::after_setup;
 use symbolon_server_http::login::new_password::weakness_message;
 use symbolon_server_http::login::sign_in::AFTER_SETUP_QUERY;
 use symbolon_server_http::middleware::error::{self, ApiError};
@@ -57,6 +60,17 @@ struct SetupPage<'a> {
     min_password_chars: usize,
     acme: Option<AcmeOffer<'a>>,
     problem: Option<SafeHtml<'a>>,
+}
+
+impl SetupPage<'_> {
+    fn address_help(&self) -> SafeHtml<'_> {
+        let text = &self.site.text.setup;
+        if self.is_chosen { text.address_chosen() } else { text.address_help() }
+    }
+
+    fn is_ip_address(&self) -> bool {
+        !self.address.is_empty() && RelyingParty::for_issuer(&with_default_scheme(self.address.trim())).is_none()
+    }
 }
 
 /// The checkbox that enables ACME.
@@ -142,6 +156,7 @@ impl<'a> SetupRequest<'a> {
             has_logo: false,
             logo_style: Default::default(),
             has_accent: false,
+            has_background: false,
             root,
             has_passkeys: false,
             help: SafeHtml::escape(""),
@@ -149,9 +164,12 @@ impl<'a> SetupRequest<'a> {
         }
     }
 
-    /// The origin that the browser used, according to the request headers. It only prefills a form field.
+    /// The origin that the browser used, according to the request headers, which are not trusted.
     fn address(&self) -> String {
         let header = |name: &str| self.headers.get(name).and_then(|value| value.to_str().ok());
+        if let Some(origin) = header(ORIGIN.as_str()).filter(|origin| *origin != "null") {
+            return origin.to_owned();
+        }
         // Each proxy on the way may have added a value of its own. The first value is that of the proxy that the browser reached.
         let forwarded = |name: &str| header(name).and_then(|value| value.split(',').next()).map(str::trim);
         let scheme = match (self.state.uses_tls(), forwarded("x-forwarded-proto")) {
@@ -160,6 +178,15 @@ impl<'a> SetupRequest<'a> {
         };
         let host = forwarded("x-forwarded-host").or(header(HOST.as_str())).unwrap_or_default();
         origin_of(&format!("{scheme}://{host}"))
+    }
+
+    /// The issuer URL that the form proposes. Passkeys work with `localhost`, but not with its IP addresses.
+    fn proposed_address(&self) -> String {
+        let address = self.address();
+        match uri::host(&address) {
+            host @ ("127.0.0.1" | "[::1]") => address.replacen(host, "localhost", 1),
+            _ => address,
+        }
     }
 
     fn page<'b>(
@@ -209,7 +236,7 @@ fn query_token(address: &Uri) -> &str {
 async fn show_form(State(state): State<Arc<SetupState>>, headers: HeaderMap, address: Uri) -> Response {
     let (caller, token) = (SetupRequest::new(&state, &headers, &address), query_token(&address));
     match state.is_valid_token(token) {
-        true => render(&caller.page(token, &caller.address(), DEFAULT_ADMIN_NAME, None)),
+        true => render(&caller.page(token, &caller.proposed_address(), DEFAULT_ADMIN_NAME, None)),
         false => caller.invalid_link_page(),
     }
 }
@@ -240,13 +267,16 @@ async fn submit_form(
     if form.get("again").is_some_and(|again| again != *password) {
         return show_error(text.differ());
     }
-    let submission = SetupForm { address: issuer.to_owned(), name: name.to_owned(), password, uses_acme };
+    let submission =
+        SetupForm { address: issuer.to_owned(), name: name.to_owned(), password: password.clone(), uses_acme };
     match state.create_node(submission).await {
         Ok(()) => {
             tracing::info!(by = %peer.ip(), "setup form submitted and node created");
             // The new node answers only on new connections, so this connection is closed.
             let mut response = see_other(&format!("sign-in?{AFTER_SETUP_QUERY}"));
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+            let ticket = after_setup::issue_ticket(caller.address(), name.trim().to_owned(), password, state.now());
+            response.headers_mut().insert(SET_COOKIE, ticket);
             Ok(response)
         }
         Err(SetupError::InvalidAddress) => show_error(text.wrong_address()),

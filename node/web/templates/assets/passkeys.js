@@ -91,7 +91,20 @@
     one('h1', part).focus();
   };
 
-  if (window.PublicKeyCredential && navigator.credentials) {
+  // Pages that add passkeys have a hidden explanation for each obstacle.
+  const explain = obstacle => one(`[data-obstacle=${obstacle}]`)?.removeAttribute('hidden');
+  const findObstacle = () => {
+    const issuer = one('[data-origin]')?.dataset.origin;
+    if (issuer && new URL(issuer).origin !== location.origin) return 'origin';
+    if (!isSecureContext) return 'insecure';
+    return window.PublicKeyCredential && navigator.credentials ? null : 'browser';
+  };
+
+  const obstacle = findObstacle();
+  if (obstacle) {
+    explain(obstacle);
+    for (const form of all('[data-passkey-add]')) form.closest('details')?.remove();
+  } else {
     for (const button of all('[data-passkey]')) {
       const url = button.dataset.passkey;
       const failed = problem => { if (problem.name !== 'AbortError') fail(button, button.dataset, problem); };
@@ -114,8 +127,10 @@
           const credential = await navigator.credentials.create({ publicKey: read(await post(url)) });
           const made = { name: one('[name=name]', form).value, credential: write(credential), request: one('[name=request]')?.value };
           const answer = await post(url + '/answer', made);
-          if (answer.codes) showCodes(answer); else location = answer.next;
+          if (answer.codes) showCodes(answer); else location = form.dataset.next ?? answer.next;
         } catch (problem) {
+          // Chromium refuses passkeys after a certificate warning, and only the error message reveals this.
+          if (/certificate/i.test(problem.message)) explain('certificate');
           fail(button, form.dataset, problem);
         }
       };

@@ -55,7 +55,7 @@ use crate::middleware::routing::{Routes, get, post};
 use crate::pages::dates::{date_element, time_element};
 use crate::pages::problem::unavailable_page;
 use crate::pages::response::{render, see_other};
-use crate::pages::{PageContext, Site};
+use crate::pages::{PageContext, Site, app_logos};
 use crate::session::{CallerSession, decode_session_id, from_cookie};
 
 pub fn routes() -> Routes {
@@ -82,6 +82,8 @@ pub fn routes() -> Routes {
 #[template(path = "account.html")]
 struct AccountPage<'a> {
     site: Site,
+    /// The origin of the issuer, at which passkeys work.
+    origin: &'a str,
     /// The login name.
     user: &'a str,
     /// The display name, or the login name if there is none.
@@ -146,6 +148,7 @@ pub struct AuthorizedAppRow<'a> {
     pub name: String,
     pub since: SafeHtml<'a>,
     pub may: Vec<SafeHtml<'a>>,
+    logo: Option<String>,
 }
 
 struct PasskeyRow<'a> {
@@ -207,6 +210,24 @@ struct RecoveryCodesPage {
 impl AccountPage<'_> {
     fn is_section_open(&self, part: &str) -> bool {
         self.open == part
+    }
+
+    fn unverified_email(&self) -> &str {
+        self.email.as_deref().filter(|_| !self.profile.is_verified).unwrap_or_default()
+    }
+
+    fn password_status(&self) -> SafeHtml<'_> {
+        let text = &self.site.text.password;
+        match &self.password_changed {
+            _ if self.has_directory_password => text.in_directory(),
+            Some(changed) => text.changed_on(changed),
+            None => text.none(),
+        }
+    }
+
+    fn password_action(&self) -> SafeHtml<'_> {
+        let text = &self.site.text.password;
+        if self.password_changed.is_some() { text.change() } else { text.set() }
     }
 }
 
@@ -333,6 +354,7 @@ impl AccountOwner {
         };
         render(&AccountPage {
             site: self.app.site(),
+            origin: &self.app.origin,
             user,
             name: profile.name.unwrap_or_else(|| view.user_name(user).to_owned()),
             email: profile.email,
@@ -415,7 +437,8 @@ pub fn authorized_app_rows<'a>(text: &'a Texts, view: &View, user: &str, now: Wa
         scopes.sort_by_key(|name| scope_order(name));
         let device = is_device.then(|| text.apps.device());
         let may = device.into_iter().chain(scopes.into_iter().map(may)).collect();
-        AuthorizedAppRow { id: client, name, since: date_element(text, since), may }
+        let logo = app_logos::logo_url(view, &client, None);
+        AuthorizedAppRow { id: client, name, since: date_element(text, since), may, logo }
     });
     shown.collect()
 }

@@ -10,7 +10,7 @@ use symbolon_core::oauth::{Authorization, Authorize, ConsentPrompt, GrantConsent
 use symbolon_core::request::Actor;
 
 use super::shown_user;
-use super::sign_in_pages::{avatar_initial, redirect_page, retry_page, return_to_app};
+use super::sign_in_pages::{redirect_page, retry_page, return_to_app};
 use crate::i18n::Texts;
 use crate::i18n::sentence::SafeHtml;
 use crate::middleware::error::ApiError;
@@ -31,7 +31,6 @@ pub(crate) fn routes() -> Routes {
 struct ConsentPage<'a> {
     site: Site,
     asking: &'a ConsentPrompt,
-    letters: [String; 2],
     logo: Option<String>,
     asks: Vec<ConsentItem<'a>>,
 }
@@ -53,15 +52,9 @@ async fn show(
     let question = Authorize::new(&query, read_session_cookie(&app, &headers));
     match app.authorize(peer.ip(), question).await {
         Ok((Authorization::Consent(prompt), _)) => {
-            let initials = [avatar_initial(&prompt.app.name), avatar_initial(&prompt.user)];
             let logo = app_logos::authorization_logo_url(&app.handle.view(), &prompt.app);
-            let page = ConsentPage {
-                site: app.site(),
-                letters: initials,
-                logo,
-                asks: consent_items(&app.text, &prompt),
-                asking: &prompt,
-            };
+            let page =
+                ConsentPage { site: app.site(), logo, asks: consent_items(&app.text, &prompt), asking: &prompt };
             render_with_logo(render(&page), Some(&prompt.app))
         }
         Ok((Authorization::SignIn { request, .. }, _)) => {

@@ -56,6 +56,8 @@ pub fn routes() -> Routes {
 #[template(path = "link.html")]
 struct LinkPage<'a> {
     site: Site,
+    /// The origin of the issuer, at which passkeys work.
+    origin: &'a str,
     link_id: String,
     /// The login name.
     user: &'a str,
@@ -65,6 +67,15 @@ struct LinkPage<'a> {
     is_new: bool,
     min_password_chars: usize,
     problem: Option<SafeHtml<'a>>,
+}
+
+impl LinkPage<'_> {
+    fn password_help(&self) -> SafeHtml<'_> {
+        match self.is_new {
+            true => self.site.text.link.help(self.min_password_chars),
+            false => self.site.text.password.new_password_help(self.min_password_chars),
+        }
+    }
 }
 
 /// The holder of a valid link, who has presented a second factor if they have one.
@@ -161,6 +172,7 @@ impl<'a> LinkUser<'a> {
         });
         let page = LinkPage {
             site: self.app.site(),
+            origin: &self.app.origin,
             link_id: link_id(&self.link),
             user,
             name: name.unwrap_or(view.user_name(user)),

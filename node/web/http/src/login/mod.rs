@@ -1,6 +1,7 @@
 //! Sign-in and sign-out: pages, sessions, second factors, upstream providers and account links.
 
 pub mod access_denied;
+pub mod after_setup;
 pub(crate) mod attribution;
 pub(crate) mod browsers;
 pub(crate) mod consent;

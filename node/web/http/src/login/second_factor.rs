@@ -18,7 +18,7 @@ use zeroize::Zeroizing;
 use super::pending::client_id_from_query;
 use super::shown_user;
 use super::sign_in::{SignInContext, SignInStep, TICKET_COOKIE, TICKET_MAX_AGE_S};
-use super::sign_in_pages::{avatar_initial, first_step_url, next_url, restart_sign_in, signed_in_page};
+use super::sign_in_pages::{first_step_url, next_url, restart_sign_in, signed_in_page};
 use crate::app::App;
 use crate::i18n::sentence::SafeHtml;
 use crate::login::enrolment;
@@ -28,7 +28,7 @@ use crate::middleware::read::{self, Json};
 use crate::middleware::routing::{Routes, get, post};
 use crate::pages::problem::unavailable_page;
 use crate::pages::response::{reject_form, render, see_other};
-use crate::pages::{PageContext, Site};
+use crate::pages::{PageContext, Site, app_logos};
 
 pub fn routes() -> Routes {
     Routes::new()
@@ -42,8 +42,8 @@ pub fn routes() -> Routes {
 #[template(path = "second-factor.html")]
 struct SecondFactorPage<'a> {
     site: Site,
-    /// The initials of the app that sent the user, and of the user.
-    letters: Option<[String; 2]>,
+    /// The name and the logo of the app that sent the user.
+    app: Option<(String, Option<String>)>,
     awaited: SecondFactorOptions,
     request: &'a str,
     /// Whether a recovery code is asked for.
@@ -101,8 +101,6 @@ async fn render_page(
     let ticket = visitor.read_cookie(TICKET_COOKIE).unwrap_or_default();
     match visitor.read_ticket(ticket).await {
         Ok(Ok(factors)) => {
-            let initials =
-                requesting_app(app, query).map(|app| [avatar_initial(&app), avatar_initial(&factors.user)]);
             let has_only_codes = !factors.has_app && !factors.has_passkey;
             let (site, is_recovery) = (app.site(), is_recovery || has_only_codes);
             let view = app.handle.view();
@@ -111,7 +109,7 @@ async fn render_page(
             let (digits, period_s) = (usize::from(key.digits), key.period_s as usize);
             let page = SecondFactorPage {
                 site,
-                letters: initials,
+                app: requesting_app(app, query),
                 awaited: factors,
                 request: query,
                 recovers: is_recovery,
@@ -133,9 +131,10 @@ async fn render_page(
     }
 }
 
-/// The name of the app that requested the sign-in.
-fn requesting_app(app: &PageContext, query: &str) -> Option<String> {
-    Some(app.handle.view().get::<Client>(&client_id_from_query(query)?)?.name.clone())
+/// The name and the logo of the app that requested the sign-in.
+fn requesting_app(app: &PageContext, query: &str) -> Option<(String, Option<String>)> {
+    let (view, id) = (app.handle.view(), client_id_from_query(query)?);
+    Some((view.get::<Client>(&id)?.name.clone(), app_logos::logo_url(&view, &id, None)))
 }
 
 /// The user whose first factor this browser presented last. `None` without a valid ticket.

@@ -19,7 +19,7 @@ use zeroize::Zeroizing;
 
 use super::session::MAX_USERNAME_BYTES;
 use super::sign_in::{Cookies, SignInContext, SignInStep};
-use super::{access_denied, kerberos, link, pending, second_factor};
+use super::{access_denied, after_setup, kerberos, link, pending, second_factor};
 use crate::i18n::sentence::SafeHtml;
 use crate::login::enrolment;
 use crate::middleware::error::ApiError;
@@ -40,6 +40,7 @@ pub fn routes() -> Routes {
         .route("/ui/sign-in", get(kerberos::sign_in_page).post(sign_in))
         .route("/ui/sign-out", get(confirm_sign_out).post(sign_out))
         .merge(super::consent::routes())
+        .merge(after_setup::routes())
 }
 
 /// The page that sends the answer to an app as a form (OAuth 2.0 Form Post Response Mode).
@@ -48,7 +49,6 @@ pub fn routes() -> Routes {
 struct FormPostPage<'a> {
     site: Site,
     app: &'a str,
-    letter: String,
     address: &'a str,
     fields: &'a [(&'static str, String)],
 }
@@ -60,7 +60,6 @@ struct SignInPage<'a> {
     logo: Option<String>,
     /// The app to which the user continues; `None` for one of this server's pages.
     app: Option<&'a oauth::App>,
-    letter: String,
     request: &'a str,
     username: &'a str,
     refuse: String,
@@ -170,6 +169,9 @@ pub(super) async fn show_sign_in(
     let query = query_or_default(&query);
     let (visitor, is_own_page) =
         (SignInContext::in_browser(&app, peer.ip(), &headers), local_return_path(query).is_some());
+    if let Some(response) = after_setup::resume(&app, visitor, query).await {
+        return response;
+    }
     if is_own_page && let Some(redirect) = enrolment::enrol_from_session(&app, visitor, query).await {
         return redirect;
     }
@@ -238,7 +240,6 @@ async fn prefilled_sign_in_page(
     let offers_kerberos = !is_signed_in && kerberos::is_kerberos_offered(app, peer, query).await;
     let form = |client: Option<&oauth::App>, request: &str, username: &str, is_signed_in: bool| {
         let site = app.site();
-        let letter = client.map(|client| avatar_initial(&client.name)).unwrap_or_default();
         let deny_url = format!("{}/authorize?{}", site.root, Authorize::denial_query(query));
         let view = app.handle.view();
         let accounts = if is_signed_in { view.upstream_identities(username) } else { Vec::new() };
@@ -255,7 +256,6 @@ async fn prefilled_sign_in_page(
             site,
             app: client,
             logo: client.and_then(|client| crate::pages::app_logos::authorization_logo_url(&view, client)),
-            letter,
             request,
             username: if is_signed_in { view.user_name(username) } else { username },
             refuse: deny_url,
@@ -474,20 +474,14 @@ async fn end_session_and_respond(app: &PageContext, session: Option<Session>, mu
     kerberos::mark_signed_out(app, response)
 }
 
-/// The first letter of a name, for the round badge that stands for it on pages.
-pub fn avatar_initial(name: &str) -> String {
-    name.chars().next().map(|first| first.to_uppercase().to_string()).unwrap_or_default()
-}
-
 /// Sends the browser back to the app, if the redirect URI can be trusted.
 pub(crate) fn return_to_app(app: &PageContext, answer: &Authorization) -> Response {
     match answer {
         Authorization::Back(address) => see_other(address),
         Authorization::Post { app: name, address, fields } => {
-            let (site, letter) = (app.site(), avatar_initial(name));
             // The form goes to the app, whose address was checked.
             let mut response =
-                render_with_form_action(&FormPostPage { site, app: name, letter, address, fields }, "*");
+                render_with_form_action(&FormPostPage { site: app.site(), app: name, address, fields }, "*");
             // Many apps check the `Origin` of a form. Under `same-origin` browsers would send `null`.
             response.headers_mut().insert(REFERRER_POLICY, HeaderValue::from_static("strict-origin"));
             response

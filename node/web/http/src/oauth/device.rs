@@ -25,7 +25,6 @@ use crate::i18n::sentence::SafeHtml;
 use crate::limit::{BucketHashKey, Limiter};
 use crate::login::consent::{describe_scope, scope_order};
 use crate::login::shown_user;
-use crate::login::sign_in_pages::avatar_initial;
 use crate::middleware::cors::preflight;
 use crate::middleware::error::ApiError;
 use crate::middleware::origin::SameOrigin;
@@ -33,7 +32,7 @@ use crate::middleware::read;
 use crate::middleware::routing::{Routes, get, post};
 use crate::pages::problem::unavailable_page;
 use crate::pages::response::{reject_form, render, render_form_result};
-use crate::pages::{PageContext, Site};
+use crate::pages::{PageContext, Site, app_logos};
 use crate::session::{from_cookie, sign_in_and_return};
 
 const PAGE: &str = "/ui/device";
@@ -84,7 +83,6 @@ pub(crate) fn poll_key(request: &ClientRequest) -> Option<[u8; 32]> {
 #[template(path = "device.html")]
 struct CodePage<'a> {
     site: Site,
-    person: String,
     typed: &'a str,
     problem: Option<SafeHtml<'a>>,
 }
@@ -93,8 +91,7 @@ struct CodePage<'a> {
 #[template(path = "device-confirm.html")]
 struct DeviceConfirmPage<'a> {
     site: Site,
-    person: String,
-    letter: String,
+    logo: Option<String>,
     /// The user's username.
     user: &'a str,
     device: &'a PendingDeviceInfo,
@@ -107,8 +104,6 @@ struct DeviceConfirmPage<'a> {
 #[template(path = "device-done.html")]
 struct DonePage<'a> {
     site: Site,
-    person: String,
-    letter: String,
     app: &'a str,
     allowed: bool,
 }
@@ -144,7 +139,7 @@ async fn show_code_form(
     headers: HeaderMap,
 ) -> Response {
     match from_cookie(&app, &headers, peer.ip().to_string()).await {
-        Ok(session) => code_page(&app, &session, "", None),
+        Ok(_) => code_page(&app, "", None),
         Err(error) => redirect_to_sign_in(&app, &error),
     }
 }
@@ -169,13 +164,13 @@ async fn confirm_device(
     let typed = form.get("user_code").unwrap_or_default();
     let device = match find_device(&app, &session, peer.ip(), typed).await {
         Ok(Ok(device)) => device,
-        Ok(Err(fault)) => return Ok(code_page(&app, &session, typed, Some(error_text(&app.text, fault)))),
+        Ok(Err(fault)) => return Ok(code_page(&app, typed, Some(error_text(&app.text, fault)))),
         Err(error) if error.status == 429 => {
-            return Ok(code_page(&app, &session, typed, Some(app.text.device.too_many())));
+            return Ok(code_page(&app, typed, Some(app.text.device.too_many())));
         }
         Err(error) => return Ok(unavailable_page(&app, &error.message)),
     };
-    let (site, user_initial, app_initial) = (app.site(), avatar_initial(&session.user), avatar_initial(&device.app));
+    let site = app.site();
     let allows = match form.get("answer") {
         Some(answer) => answer == "allow",
         None => {
@@ -188,8 +183,7 @@ async fn confirm_device(
             let user = &*session.user;
             return Ok(render_form_result(&DeviceConfirmPage {
                 site,
-                person: user_initial,
-                letter: app_initial,
+                logo: app_logos::logo_url(&app.handle.view(), &device.client, None),
                 user,
                 device: &device,
                 wishes: scope_texts,
@@ -201,14 +195,8 @@ async fn confirm_device(
     let (actor, typed) = (Actor::User(session.user.clone()), typed.to_owned());
     let question = DecideDeviceRequest { typed: typed.clone(), client, session: session.clone(), allows };
     match app.execute(actor, question, None).await {
-        Ok((Ok(()), _)) => Ok(render_form_result(&DonePage {
-            site,
-            person: user_initial,
-            letter: app_initial,
-            app: &device.app,
-            allowed: allows,
-        })),
-        Ok((Err(fault), _)) => Ok(code_page(&app, &session, &typed, Some(error_text(&app.text, fault)))),
+        Ok((Ok(()), _)) => Ok(render_form_result(&DonePage { site, app: &device.app, allowed: allows })),
+        Ok((Err(fault), _)) => Ok(code_page(&app, &typed, Some(error_text(&app.text, fault)))),
         Err(unavailable) => Ok(unavailable_page(&app, &unavailable.to_string())),
     }
 }
@@ -248,8 +236,8 @@ async fn find_device(
     Ok(found)
 }
 
-fn code_page(app: &PageContext, session: &Session, typed: &str, problem: Option<SafeHtml<'_>>) -> Response {
-    let page = CodePage { site: app.site(), person: avatar_initial(&session.user), typed, problem };
+fn code_page(app: &PageContext, typed: &str, problem: Option<SafeHtml<'_>>) -> Response {
+    let page = CodePage { site: app.site(), typed, problem };
     if page.problem.is_some() { reject_form(&page) } else { render(&page) }
 }
 

@@ -1,0 +1,181 @@
+//! Signs the first administrator in after the setup form, and offers them a passkey.
+//!
+//! The form is submitted before the node and its keys exist, so neither a session nor a link can be issued yet.
+//! Instead, the setup server leaves a single-use ticket in memory, which the node exchanges for an ordinary password
+//! sign-in. The ticket travels in a cookie or a form body, never in a URL that a proxy could log.
+
+use std::net::SocketAddr;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use askama::Template;
+use axum::extract::{ConnectInfo, Request};
+use axum::response::Response;
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use hyper::header::{HeaderMap, HeaderValue};
+use subtle::ConstantTimeEq;
+use symbolon_core::state::Activity;
+use symbolon_core::time::Wall;
+use symbolon_server_base::crypto::provider as crypto;
+use symbolon_server_base::formats::urls::{csp_origin, is_same_origin};
+use symbolon_server_base::runtime::task;
+use zeroize::Zeroizing;
+
+use super::second_factor;
+use super::sign_in::{AFTER_SETUP_QUERY, SignInContext, SignInStep};
+use super::sign_in_pages::retry_page;
+use crate::app::cookies::find_cookie;
+use crate::middleware::error::ApiError;
+use crate::middleware::origin::drops_secure_cookies;
+use crate::middleware::read;
+use crate::middleware::routing::{Routes, get, post};
+use crate::pages::problem::{https_required_page, unavailable_page};
+use crate::pages::response::{render, render_with_form_action, see_other};
+use crate::pages::{PageContext, Site};
+use crate::session::{from_cookie, sign_in_and_return};
+
+const SIGN_IN_PATH: &str = "/ui/setup/sign-in";
+const PASSKEY_PATH: &str = "/ui/setup/passkey";
+const TICKET_COOKIE: &str = "symbolon_setup";
+/// Long enough to get past a certificate warning at the issuer URL.
+const TICKET_TTL: Duration = Duration::from_secs(5 * 60);
+
+/// A process completes setup at most once, and does so before the node's `App` exists.
+static PENDING: Mutex<Option<PendingSignIn>> = Mutex::new(None);
+
+struct PendingSignIn {
+    ticket: Zeroizing<String>,
+    expires: Wall,
+    /// The origin at which the browser submitted the setup form.
+    origin: String,
+    username: String,
+    password: Zeroizing<String>,
+}
+
+impl PendingSignIn {
+    fn accepts(&self, ticket: &str, now: Wall) -> bool {
+        bool::from(self.ticket.as_bytes().ct_eq(ticket.as_bytes())) && now < self.expires
+    }
+}
+
+fn pending() -> MutexGuard<'static, Option<PendingSignIn>> {
+    PENDING.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+pub(super) fn routes() -> Routes {
+    Routes::new().route(SIGN_IN_PATH, post(submit_ticket)).route(PASSKEY_PATH, get(offer_passkey))
+}
+
+/// Stores the sign-in of the administrator who completed setup at `origin`, and returns the cookie with its ticket.
+pub fn issue_ticket(origin: String, username: String, password: Zeroizing<String>, now: Wall) -> HeaderValue {
+    let ticket = Zeroizing::new(URL_SAFE_NO_PAD.encode(crypto::production().bytes::<32>()));
+    let (secure, max_age_s) = (if origin.starts_with("https://") { "; Secure" } else { "" }, TICKET_TTL.as_secs());
+    let text = format!("{TICKET_COOKIE}={}; HttpOnly; SameSite=Strict{secure}; Max-Age={max_age_s}", *ticket);
+    let mut cookie = HeaderValue::try_from(&*Zeroizing::new(text)).expect("a ticket is base64url");
+    cookie.set_sensitive(true);
+    *pending() = Some(PendingSignIn { ticket, expires: now.after(TICKET_TTL), origin, username, password });
+    // Erase the password even if the ticket is never used.
+    task::spawn(async {
+        tokio::time::sleep(TICKET_TTL).await;
+        *pending() = None;
+    });
+    cookie
+}
+
+/// Leads to the issuer URL. It is not a redirect, because that URL may lack its DNS record or proxy so far.
+#[derive(Template)]
+#[template(path = "setup-continue.html")]
+struct ContinuePage<'a> {
+    site: Site,
+    /// The origin of the issuer.
+    origin: &'a str,
+    action: String,
+    ticket: &'a str,
+}
+
+#[derive(Template)]
+#[template(path = "setup-passkey.html")]
+struct PasskeyOfferPage<'a> {
+    site: Site,
+    /// The origin of the issuer, at which passkeys work.
+    origin: &'a str,
+    user: &'a str,
+}
+
+/// Replaces the sign-in page to which the setup form redirects, if the browser has a valid ticket.
+pub(super) async fn resume(app: &PageContext, visitor: SignInContext<'_>, query: &str) -> Option<Response> {
+    let ticket = find_cookie(visitor.headers, TICKET_COOKIE).filter(|_| query == AFTER_SETUP_QUERY)?;
+    let origin = pending().as_ref().filter(|pending| pending.accepts(ticket, app.now()))?.origin.clone();
+    // A sign-in would fail now, and use up the ticket.
+    if !app.handle.view().may(Activity::Issue(app.clock.now())) {
+        return Some(retry_page(app, "this node is still starting"));
+    }
+    if is_same_origin(&origin, &app.origin) {
+        return redeem(app, visitor, ticket).await;
+    }
+    let page =
+        ContinuePage { site: app.site(), origin: &app.origin, action: app.site().url_for(SIGN_IN_PATH), ticket };
+    // Only an HTTPS origin with a host name or an IPv4 address can be named in the policy.
+    let issuer = csp_origin(&app.origin).filter(|origin| !origin.contains('[')).unwrap_or_else(|| "*".to_owned());
+    Some(render_with_form_action(&page, &format!("'self' {issuer}")))
+}
+
+/// Accepts a form from any origin: the ticket is secret, so no other site can forge the request.
+async fn submit_ticket(
+    app: PageContext,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    headers: HeaderMap,
+    request: Request,
+) -> Result<Response, ApiError> {
+    let form = read::form(request.into_body()).await?;
+    // The page's referrer policy makes the origin `null` in a cross-origin form, so this affects only its own origin.
+    if drops_secure_cookies(&app, &headers) {
+        return Ok(https_required_page(&app, AFTER_SETUP_QUERY));
+    }
+    let visitor = SignInContext::in_browser(&app, peer.ip(), &headers);
+    let response = redeem(&app, visitor, form.get("ticket").unwrap_or_default()).await;
+    Ok(response.unwrap_or_else(|| see_other(&app.site().url_for(&format!("/ui/sign-in?{AFTER_SETUP_QUERY}")))))
+}
+
+/// Consumes the ticket and signs the administrator in; `None` if they have to enter their password instead.
+async fn redeem(app: &PageContext, visitor: SignInContext<'_>, ticket: &str) -> Option<Response> {
+    let PendingSignIn { username, password, .. } = pending().take_if(|pending| pending.accepts(ticket, app.now()))?;
+    Some(match visitor.log_in(&username, password).await.ok()?.ok()? {
+        SignInStep::Complete(_, cookies) => {
+            let mut response = see_other(&app.site().url_for(PASSKEY_PATH));
+            cookies.append_to(response.headers_mut());
+            response
+        }
+        SignInStep::NeedsSecondFactor(ticket) => second_factor::begin(app, AFTER_SETUP_QUERY, &ticket, false),
+    })
+}
+
+async fn offer_passkey(app: PageContext, ConnectInfo(peer): ConnectInfo<SocketAddr>, headers: HeaderMap) -> Response {
+    let view = app.handle.view();
+    match from_cookie(&app, &headers, peer.ip().to_string()).await {
+        Ok(session) if !view.is_admin(&session.user) => see_other(&app.site().url_for("/ui/account")),
+        Ok(session) if session.may_change(&view, app.now()) => {
+            render(&PasskeyOfferPage { site: app.site(), origin: &app.origin, user: &session.user })
+        }
+        Err(error) if error.status != 401 => unavailable_page(&app, &error.message),
+        // Adding a passkey requires a recent sign-in.
+        _ => sign_in_and_return(&app, PASSKEY_PATH),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ticket_is_rejected_when_it_differs_or_has_expired() {
+        let (ticket, password) = ("right".to_owned().into(), Zeroizing::default());
+        let pending =
+            PendingSignIn { ticket, expires: Wall(9), origin: String::new(), username: "eva".into(), password };
+        assert!(pending.accepts("right", Wall(8)));
+        assert!(
+            !pending.accepts("right", Wall(9)) && !pending.accepts("wrong", Wall(8)) && !pending.accepts("", Wall(8))
+        );
+    }
+}
