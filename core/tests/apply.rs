@@ -663,3 +663,16 @@ fn suspended_provider_is_skipped() {
     let step = &apply::plan(&on, &run_with_flags("adopt"), &files).unwrap().steps[0].1;
     assert_eq!((step.action, step.notes[0].0), (Action::None, "suspended"));
 }
+
+#[test]
+fn default_scopes_are_applied_and_exported() {
+    let (mut world, mut files) = (World::new(), files());
+    files["app/wiki"]["default_scopes"] = json!(["pages"]);
+    apply(&mut world, &files, "");
+    assert_eq!(export(&world)["app/wiki"]["default_scopes"], json!(["pages"]));
+    files["app/wiki"]["scope"] = json!("openid");
+    assert_eq!(problem(&world, &files, ""), "default_scopes");
+    files["app/wiki"].as_object_mut().unwrap().remove("default_scopes");
+    apply(&mut world, &files, "");
+    assert_eq!(export(&world)["app/wiki"].get("default_scopes"), None);
+}

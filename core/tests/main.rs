@@ -83,6 +83,7 @@ mod oauth_claim_mappings;
 mod oauth_claims;
 mod oauth_code;
 mod oauth_connected_apps;
+mod oauth_default_scopes;
 mod oauth_device;
 mod oauth_exchange;
 mod oauth_external_tokens;

@@ -10,7 +10,7 @@ use zeroize::Zeroizing;
 
 use super::key_set::with_key_set;
 use super::rename::{check_rename_support, group_name_to_store};
-use super::{access, apply_patch};
+use super::{access, apply_patch, default_scopes};
 use crate::apps;
 use crate::compact::CollectTree;
 use crate::crypto::JwsAlgorithm;
@@ -199,6 +199,7 @@ pub(super) fn create_client(
         ..client.clone()
     };
     let client = with_group_keys(on.state, apps::check_profile(on.state, client, None)?, &Client::default())?;
+    let client = default_scopes::prepare(on.state, client, &Client::default())?;
     validate_profile(&client, &Client::default())?;
     check_scim_attributes(on.state, &client, &Client::default())?;
     check_node_support(on, &client, &Client::default())?;
@@ -312,6 +313,7 @@ impl Decision for EditClient {
             ..with_lowercase_hosts(client, stored)
         };
         let client = with_group_keys(on.state, apps::check_profile(on.state, client, Some(stored))?, stored)?;
+        let client = default_scopes::prepare(on.state, client, stored)?;
         validate_profile(&client, stored)?;
         check_scim_attributes(on.state, &client, stored)?;
         check_node_support(on, &client, stored)?;

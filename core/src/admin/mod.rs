@@ -9,8 +9,10 @@ mod bulk;
 mod clients;
 mod conflicts;
 mod crud;
+mod default_scopes;
 mod explain_access;
 mod factors;
+mod failover;
 mod groups;
 mod hosts;
 pub mod import;
@@ -51,6 +53,7 @@ pub use conflicts::ResolveConflict;
 pub use crud::{PutItem, RemoveItem};
 pub use explain_access::{AccessExplanation, ExplainAccess, SignInObstacle};
 pub use factors::ResetFactors;
+pub use failover::{ConfirmFailover, RecordFailoverTest, WithdrawFailoverConfirmation};
 pub use groups::{AddGroup, DeleteGroup, EditGroup, FinishGroupDeletion, PrepareGroupDeletion, SetMembership};
 pub use hosts::{HostFault, JoinByHost};
 pub use invitations::{

@@ -26,6 +26,7 @@ pub(super) const OAUTH_FIELDS: &[&str] = &[
     "consent_required",
     "default_acr_values",
     "default_max_age",
+    "default_scopes",
     "dpop_bound_access_tokens",
     "fapi2",
     "grant_types",

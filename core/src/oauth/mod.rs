@@ -35,6 +35,7 @@ mod pkeys;
 mod replay;
 mod revoke;
 mod rp_logout;
+mod scopes;
 mod sealed;
 mod secret_upgrade;
 mod token;

@@ -105,6 +105,9 @@ impl Capability {
     /// The node sends alarms by email and webhook, and applies the keys `send`, `format` and `headers` of webhooks.
     pub const NOTIFICATIONS: Capability = Capability(55);
 
+    /// The node applies the `default_scopes` of apps.
+    pub const DEFAULT_SCOPES: Capability = Capability(56);
+
     /// All capabilities of this build.
     pub const ALL: &[Capability] = &[
         Self::RECOVERY_MARK,
@@ -138,6 +141,7 @@ impl Capability {
         Self::COMPRESSION,
         Self::PROVISIONING,
         Self::NOTIFICATIONS,
+        Self::DEFAULT_SCOPES,
     ];
 }
 

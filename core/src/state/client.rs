@@ -43,12 +43,17 @@ pub struct Client {
     #[cbor(default)]
     #[serde(rename = "grant_types")]
     pub grants: BTreeSet<String>,
-    /// The scopes that the client may request. A request without a `scope` parameter receives all of them.
+    /// The scopes that the client may request. A request without a `scope` parameter receives `default_scopes`.
     #[n(3)]
     #[cbor(default)]
     #[serde(rename = "scope", with = "words")]
     #[schemars(with = "String")]
     pub scopes: BTreeSet<String>,
+    /// The scopes of a request without a `scope` parameter (RFC 6749, section 3.3). Each must be listed in `scope`.
+    /// Defaults to all of `scope`. If the list is empty, such a request receives no scopes.
+    #[n(180)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub default_scopes: Option<Vec<String>>,
     /// The redirect URIs allowed in authorization requests.
     #[n(4)]
     #[cbor(default)]
@@ -392,6 +397,13 @@ impl Client {
             && !(is_given && self.redirect_uris.iter().any(|uri| is_loopback_or_private_scheme(uri)))
     }
 
+    /// The allowed scopes that a request without a `scope` parameter asks for. A concurrent edit or an older node can
+    /// leave a scope in `default_scopes` that is no longer allowed, so the two lists are intersected.
+    pub(crate) fn scopes_by_default(&self) -> impl Iterator<Item = &str> {
+        let is_default = |name: &&String| self.default_scopes.as_ref().is_none_or(|defaults| defaults.contains(name));
+        self.scopes.iter().filter(is_default).map(String::as_str)
+    }
+
     /// Returns true if the client has to use PKCE (RFC 7636).
     pub fn needs_pkce(&self) -> bool {
         let is_exempt = self.pkce_exempt.is_some_and(|is_on| enforce(Mutant::PkceExemptionStays, is_on));
@@ -507,6 +519,12 @@ impl CollectionValue for Client {
         check_text_list("grant_types", self.grants.iter(), MAX_ENTRIES, 128)?;
         check_text_list("scope", self.scopes.iter(), MAX_ENTRIES, 256)?;
         self.scopes.iter().try_for_each(|scope| check_scope_token("scope", scope))?;
+        check_text_list(
+            "default_scopes",
+            self.default_scopes.as_deref().unwrap_or_default().iter(),
+            MAX_ENTRIES,
+            256,
+        )?;
         check_text_list("redirect_uris", self.redirect_uris.iter(), MAX_ENTRIES, MAX_URI_BYTES)?;
         let logout_uris = self.post_logout_redirect_uris.iter();
         check_text_list("post_logout_redirect_uris", logout_uris, MAX_ENTRIES, MAX_URI_BYTES)?;

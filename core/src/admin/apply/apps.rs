@@ -55,6 +55,10 @@ fn non_default_profile(client: &Client) -> Fields {
         protocol => protocol == AppProtocol::Mcp && field == "token_endpoint_auth_method",
     };
     fields.retain(|field, value| *value != defaults[field] || is_derived(field));
+    // Default scopes that are no longer allowed have no effect, and could not be applied.
+    if let Some(Json::Array(names)) = fields.get_mut("default_scopes") {
+        names.retain(|name| name.as_str().is_some_and(|name| client.scopes.contains(name)));
+    }
     // These fields have other defaults in the files, so the value of an unset field is stated.
     if has_common_defaults(client) {
         fields.entry("id_token_claims").or_insert(json!(client.is_from_keycloak()));
@@ -125,7 +129,10 @@ pub(super) fn apply_app(draft: &mut Draft<'_>, fields: &Fields) -> DraftResult {
             let wanted = if profile == current {
                 profile
             } else {
-                non_default_profile(&with_common_defaults(draft.on.state, parse_profile(&json!(profile))?))
+                let declared = parse_profile(&json!(profile))?;
+                // An edit would remove such default scopes, and the next run would then refuse the same file.
+                crate::admin::default_scopes::check_allowed(&declared)?;
+                non_default_profile(&with_common_defaults(draft.on.state, declared))
             };
             let id = draft.key;
             let edit = |wanted: &Fields| {

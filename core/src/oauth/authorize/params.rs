@@ -8,10 +8,9 @@ use super::redirect::Redirect;
 use crate::fault::Message;
 use crate::oauth::claims::{OFFLINE_ACCESS, allows_standard_scope};
 use crate::oauth::grants::{RequestedClaims, find_target};
-use crate::oauth::keycloak::scopes;
 use crate::oauth::mcp::McpRequest;
 use crate::oauth::near_miss::{NearMiss, explained};
-use crate::oauth::{Form, OAuthError, authorization_details, jwt};
+use crate::oauth::{Form, OAuthError, authorization_details, jwt, scopes};
 use crate::request::Context;
 use crate::state::{Client, Scope};
 
@@ -262,16 +261,16 @@ pub(in crate::oauth) fn granted_scopes(on: &Context<'_>, client: &Client, reques
     };
     let mut names: Vec<&str> = match requested {
         Some(requested) => requested.split(' ').filter(is_grantable).collect(),
-        None => client.scopes.iter().map(String::as_str).filter(is_grantable).collect(),
+        None => client.scopes_by_default().filter(is_grantable).collect(),
     };
     names.sort_unstable();
     names.dedup();
     names.join(" ")
 }
 
-/// The scopes of a new grant: the [`granted_scopes`] ones, and the default scopes of an app from Keycloak.
+/// The scopes of a new grant: those of the requested and default scopes that the app may have.
 pub(in crate::oauth) fn granted_with_defaults(on: &Context<'_>, client: &Client, requested: Option<&str>) -> String {
-    granted_scopes(on, client, scopes::with_defaults(client, requested, |_| true).as_deref().or(requested))
+    granted_scopes(on, client, Some(&scopes::with_defaults(client, requested, |_| true)))
 }
 
 /// The requested scopes that are not among the granted ones, as many as a grant has room for. The record lets a refresh

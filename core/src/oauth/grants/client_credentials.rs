@@ -3,7 +3,7 @@
 
 use super::super::OAuthError;
 use super::super::claims::STANDARD_SCOPES;
-use super::super::keycloak::scopes;
+use super::super::scopes;
 use super::super::token::GrantedTokens;
 use super::access_token::{self, TokenSubject};
 use super::{Grant, GrantRequest};
@@ -28,7 +28,7 @@ fn issue_tokens(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAu
     Ok((access_token::issue(request, &TokenSubject::Client, scope)?, Vec::new()))
 }
 
-/// Returns the requested scopes, or all permitted ones without a `scope` parameter. Requesting a scope that is not
+/// Returns the requested scopes, or the default ones without a `scope` parameter. Requesting a scope that is not
 /// permitted is an error. A scope is permitted if the client's profile lists it *and* it is defined, so removing a
 /// definition withdraws it from all clients.
 pub(super) fn granted_scopes(
@@ -40,34 +40,21 @@ pub(super) fn granted_scopes(
         client.scopes.contains(scope) && view.get::<Scope>(scope).is_some()
             || client.is_from_keycloak() && STANDARD_SCOPES.contains(&scope)
     };
-    let with_defaults = scopes::with_defaults(client, requested, is_grantable);
-    let mut scope = String::new();
-    let mut grant = |name: &str| {
-        if !scope.is_empty() {
-            scope.push(' ');
+    let names = scopes::with_defaults(client, requested, is_grantable);
+    let mut granted = Vec::new();
+    for name in names.split(' ').filter(|name| !name.is_empty()) {
+        // The client's profile already bounds its defaults.
+        if requested.is_some() && granted.len() == MAX_REQUESTED_SCOPES {
+            return Err(OAuthError::invalid_scope("at most 64 scopes may be requested"));
         }
-        scope.push_str(name);
-    };
-    match with_defaults.as_deref().or(requested) {
-        None => client.scopes.iter().filter(|name| is_grantable(name)).for_each(|name| grant(name)),
-        Some(requested) => {
-            let names = requested.split(' ').filter(|name| !name.is_empty());
-            let mut seen = Vec::new();
-            for name in names {
-                if seen.len() == MAX_REQUESTED_SCOPES {
-                    return Err(OAuthError::invalid_scope("at most 64 scopes may be requested"));
-                }
-                if !is_grantable(name) {
-                    return Err(OAuthError::invalid_scope(
-                        "a requested scope is unknown, malformed, or not allowed for this client",
-                    ));
-                }
-                if !seen.contains(&name) {
-                    seen.push(name);
-                    grant(name);
-                }
-            }
+        if !is_grantable(name) {
+            return Err(OAuthError::invalid_scope(
+                "a requested scope is unknown, malformed, or not allowed for this client",
+            ));
+        }
+        if !granted.contains(&name) {
+            granted.push(name);
         }
     }
-    Ok((!scope.is_empty()).then_some(scope))
+    Ok((!granted.is_empty()).then(|| granted.join(" ")))
 }

@@ -11,9 +11,9 @@ use minicbor::{Decode, Encode};
 
 use super::super::authorize::granted_scopes;
 use super::super::client::CallingClient;
-use super::super::keycloak::scopes;
 use super::super::keycloak::tokens::without_envelope;
 use super::super::mcp::McpGrant;
+use super::super::scopes;
 use super::super::sealed::{DecryptCache, DecryptError, PayloadKind, PendingPayload};
 use super::super::token::GrantedTokens;
 use super::super::{Confirmation, OAuthError};
@@ -190,9 +190,8 @@ fn narrow_scope(request: &GrantRequest<'_>, sign_in: &SignIn) -> Result<String, 
     let has = |list: &str, name: &str| list.split_whitespace().any(|listed| listed == name);
     let is_in_grant = |name: &str| enforce(Mutant::RefreshWidensScope, has(&sign_in.scope, name));
     let was_dropped = |name: &str| has(sign_in.dropped_scope.as_deref().unwrap_or_default(), name);
-    let with_defaults = scopes::with_defaults(caller.client, Some(requested), is_in_grant);
-    let requested = with_defaults.as_deref().unwrap_or(requested);
-    let available = granted_scopes(on, caller.client, Some(requested));
+    let requested = scopes::with_defaults(caller.client, Some(requested), is_in_grant);
+    let available = granted_scopes(on, caller.client, Some(&requested));
     let (kept, excess): (Vec<&str>, Vec<&str>) = available.split_whitespace().partition(|name| is_in_grant(name));
     if !excess.into_iter().all(was_dropped) || !requested.split(' ').any(is_in_grant) {
         return Err(OAuthError::invalid_scope("the requested scopes exceed those granted to the refresh token"));

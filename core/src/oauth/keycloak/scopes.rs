@@ -11,7 +11,7 @@ const UNLISTED_SCOPES: [&str; 5] = ["acr", "basic", "roles", "service_account", 
 /// for other apps.
 pub(in crate::oauth) fn with_defaults(
     client: &Client,
-    requested: Option<&str>,
+    requested: &str,
     is_available: impl Fn(&str) -> bool,
 ) -> Option<String> {
     client.keycloak_realm.as_ref()?;
@@ -20,7 +20,7 @@ pub(in crate::oauth) fn with_defaults(
         None => DEFAULT_SCOPES.to_vec(),
     };
     defaults.retain(|name| is_available(name));
-    let names = requested.unwrap_or_default().split(' ').chain(defaults);
+    let names = requested.split(' ').chain(defaults);
     // A mapping can depend on an optional scope only if the grant records it.
     let is_listed =
         |name: &str| !UNLISTED_SCOPES.contains(&name) || client.maps_claims() && client.scopes.contains(name);

@@ -60,7 +60,8 @@ impl Editable for Client {
             merge_credentials: service_subject;
             merge_scope_roles: keycloak_scope_roles;
             merge_attributes: service_attributes;
-            merge_allowlist: token_groups, keycloak_default_scopes, keycloak_roles, saml_attributes, mcp_clients;
+            merge_allowlist: token_groups, default_scopes, keycloak_default_scopes, keycloak_roles, saml_attributes,
+                mcp_clients;
             merge_restrictions: mcp_blocked_clients, keycloak_unlisted_scopes;
             merge_lifetime: access_token_ttl_s;
             lower_limit_wins: default_max_age;
