@@ -32,6 +32,7 @@ mod exposure;
 mod factor;
 mod factor_resets;
 mod factor_usability;
+mod failover;
 mod former_subject;
 mod general_settings;
 mod grant;
@@ -132,6 +133,8 @@ pub use factor::{
 };
 pub use factor_resets::{Enrolments, FactorResets, ResetCounts};
 pub use factor_usability::PasskeyLockout;
+pub(crate) use failover::MAX_FAILOVER_NODES;
+pub use failover::{FailoverEvidence, FailoverRecord};
 pub use former_subject::{FormerSubjects, MAX_SUBJECT_BYTES, SubjectOwner, SubjectOwnership};
 pub use general_settings::{BackupSchedule, GeneralSection, GeneralSettingKey};
 pub use grant::{ClaimStatus, CodeClaim, GrantId, REDEMPTION_BYTES};

@@ -8,11 +8,11 @@ use crate::compact::CollectTree;
 use crate::state::{
     Alias, AliasOwner, ApiToken, AppCertificates, AppDenial, AppLogo, AppOrigin, AppPassword, AppRule, AppliedMark,
     Authenticator, CellId, Client, ClientSecret, ClusterPolicies, Collection, CollectionInfo, CollectionValue,
-    Consent, Credential, EmailChange, Enrolments, Exposure, FactorResets, FormerSubjects, GeneralSection, Group,
-    Guard, ImportMarker, ImportedPassword, ImportedSecret, InvitationUse, McpServerMark, Membership, Namespace,
-    ObjectKind, OffboardingRecord, OffboardingSchedule, Ownership, Passkey, PasskeyHandle, Profile, RecoveryCodes,
-    RoleGroups, SamlCertificate, ScimMark, ScimRecord, Scope, SectionName, SentInvitation, SettingValue,
-    SharedSecrets, SiteLogo, StoredSection, Sub, SubjectOwner, SubjectSalt, TotpKey, UpstreamIdentity,
+    Consent, Credential, EmailChange, Enrolments, Exposure, FactorResets, FailoverRecord, FormerSubjects,
+    GeneralSection, Group, Guard, ImportMarker, ImportedPassword, ImportedSecret, InvitationUse, McpServerMark,
+    Membership, Namespace, ObjectKind, OffboardingRecord, OffboardingSchedule, Ownership, Passkey, PasskeyHandle,
+    Profile, RecoveryCodes, RoleGroups, SamlCertificate, ScimMark, ScimRecord, Scope, SectionName, SentInvitation,
+    SettingValue, SharedSecrets, SiteLogo, StoredSection, Sub, SubjectOwner, SubjectSalt, TotpKey, UpstreamIdentity,
     UserInvitation, UsersFileMarker, Value, View, status,
 };
 
@@ -30,6 +30,7 @@ const INTERNAL_COLLECTIONS: &[Collection] = &[
     Enrolments::COLLECTION,
     Exposure::COLLECTION,
     FactorResets::COLLECTION,
+    FailoverRecord::COLLECTION,
     ImportMarker::COLLECTION,
     ImportedPassword::COLLECTION,
     ImportedSecret::COLLECTION,
@@ -211,7 +212,7 @@ fn cluster_fields(cell: &CellId, value: &Value) -> Option<AuditFields> {
         }
         StoredSection::COLLECTION => section_fields(object, &cell.id, value.read()?),
         SiteLogo::COLLECTION => {
-            let field = if &*cell.id == SiteLogo::DARK_ID { "dark_logo" } else { "logo" };
+            let field = SiteLogo::CELLS.iter().find(|(_, id)| *id == &*cell.id).map_or("logo", |(key, _)| key);
             AuditFields::new(StoredSection::NAME, SiteLogo::ID).with_secret(field, value.raw())
         }
         Ownership::COLLECTION => {

@@ -86,6 +86,7 @@ pub const COLLECTION_CHECKS: &[fn(&[u8]) -> bool] = &[
     round_trips::<ProvisionedGroup>,
     round_trips::<ProvisioningMark>,
     round_trips::<symbolon_core::state::PendingReview>,
+    round_trips::<symbolon_core::state::FailoverRecord>,
 ];
 
 pub fn fuzz_stored_value(data: &[u8]) -> bool {
@@ -209,6 +210,7 @@ fn integration_seeds() -> Vec<Vec<u8>> {
         encode_value(&ProvisionedGroup::default()),
         encode_value(&ProvisioningMark::default()),
         encode_value(&symbolon_core::state::PendingReview::default()),
+        encode_value(&symbolon_core::state::FailoverRecord::default()),
     ]
 }
 
