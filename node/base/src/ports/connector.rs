@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use symbolon_core::crdt::NodeId;
 use symbolon_core::delivery::{OutboundRequest, SendResult};
 
 use super::{BoxFuture, Directory, Relay};
@@ -25,10 +26,27 @@ pub trait Connector: Send + Sync {
         Box::pin(std::future::ready(Vec::new()))
     }
 
+    /// Sends up to `requests` requests to one address of the issuer URL. It stops at the first failed connection, and
+    /// after a few seconds.
+    fn probe_issuer(&self, _issuer: &str, _address: IpAddr, _requests: usize) -> BoxFuture<Vec<IssuerAnswer>> {
+        Box::pin(std::future::ready(Vec::new()))
+    }
+
     /// The client for this directory.
     fn directory(&self, _directory: &DirectorySettings) -> Result<Option<Arc<dyn Directory>>, String> {
         Ok(None)
     }
+}
+
+/// The result of one request to the issuer URL.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum IssuerAnswer {
+    /// This node answered, and is ready.
+    Node(NodeId),
+    /// The HTTP status of any other response. Older versions return 200 without their ID.
+    Status(u16),
+    /// There was no response, for this reason.
+    Failed(String),
 }
 
 /// Uses the node's own ports for all settings.

@@ -265,6 +265,16 @@ pub fn outgoing_client_config(ca: Option<&Path>) -> Result<Arc<ClientConfig>, Tl
     Ok(Arc::new(config))
 }
 
+/// The TLS configuration for tests of the issuer URL, whose certificate may come from a public CA or from these files.
+pub(crate) fn issuer_client_config(cas: &[impl AsRef<Path>]) -> Result<Arc<ClientConfig>, TlsError> {
+    let (mut roots, mut pinned) = (system_roots("outgoing.ca"), Vec::new());
+    for path in cas {
+        pinned.extend(load_certificates("ca", path.as_ref())?);
+    }
+    roots.add_parsable_certificates(pinned.iter().cloned());
+    with_pinning("outgoing.ca", roots, pinned).map(Arc::new)
+}
+
 /// The TLS configuration for third-party servers, many of which support nothing newer than TLS 1.2. Without a CA file,
 /// the system's trust store is used.
 fn third_party_client_config(key: &'static str, ca: Option<&Path>) -> Result<ClientConfig, TlsError> {

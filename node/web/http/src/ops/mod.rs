@@ -25,6 +25,7 @@ use symbolon_core::fault::Message;
 use symbolon_core::gossip::audit_repair;
 use symbolon_core::state::{COLLECTIONS, View};
 use symbolon_core::time::{Now, Tick, Wall};
+use symbolon_server_base::net::issuer_probe::RESPONDER_HEADER;
 use symbolon_server_base::pki::tls::{AcmeState, CertificateReport};
 use symbolon_server_base::telemetry::InfoGauges;
 
@@ -53,7 +54,9 @@ pub fn routes() -> Routes {
 async fn serve_readiness(State(app): State<Arc<App>>) -> Response {
     let body = readiness(&app);
     let status = if body.ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
-    (status, to_json(body)).into_response()
+    // The failover test reads the ID, and a cached response would hide the other nodes from it.
+    let node = app.handle.view().identity.node.to_string();
+    (status, [(RESPONDER_HEADER, &*node), ("cache-control", "no-store")], to_json(body)).into_response()
 }
 
 /// Whether this node serves, and if not, why.

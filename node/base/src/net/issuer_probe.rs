@@ -1,0 +1,90 @@
+//! Finds out which nodes answer at one address of the issuer URL. The requests carry no credentials.
+
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use http_body_util::{BodyExt, Full, Limited};
+use hyper::Request;
+use hyper::header::{CACHE_CONTROL, HOST};
+use tokio::time::{Instant, timeout_at};
+
+use super::dial::{Connection, Dial, Dialler, Stream, Target};
+use super::tcp;
+use crate::config::Settings;
+use crate::pki::authority::CA_CERT_FILE;
+use crate::pki::tls;
+use crate::ports::{BoxFuture, IssuerAnswer};
+
+/// The response header in which the readiness endpoint returns the ID of its node.
+pub const RESPONDER_HEADER: &str = "x-symbolon-node-id";
+/// The time limit for all requests to one address.
+const TIMEOUT: Duration = Duration::from_secs(6);
+/// The longest response that is read.
+const MAX_RESPONSE_BYTES: usize = 64 << 10;
+
+/// Requests the readiness endpoint below the issuer URL.
+pub struct IssuerProbe {
+    /// The CA files that are trusted in addition to the system's trust store.
+    cas: Vec<PathBuf>,
+    /// The cluster CA, which is trusted if this file exists.
+    cluster_ca: PathBuf,
+}
+
+/// Connects to one address, whatever the host name.
+struct FixedAddress(IpAddr);
+
+impl Dial for FixedAddress {
+    fn dial(&self, _: String, port: u16) -> BoxFuture<io::Result<Box<dyn Stream>>> {
+        let address = SocketAddr::new(self.0, port);
+        Box::pin(async move { Ok(Box::new(tcp::connect(address).await?) as Box<dyn Stream>) })
+    }
+}
+
+impl IssuerProbe {
+    /// The probe of a node with this configuration.
+    pub fn new(node: &Settings) -> IssuerProbe {
+        let cas = node.gossip_ca.iter().chain(&node.outgoing_ca).cloned().collect();
+        IssuerProbe { cas, cluster_ca: node.tls_cert.with_file_name(CA_CERT_FILE) }
+    }
+
+    /// See [`Connector::probe_issuer`](crate::ports::Connector::probe_issuer).
+    pub fn run(&self, issuer: &str, address: IpAddr, requests: usize) -> BoxFuture<Vec<IssuerAnswer>> {
+        let (issuer, mut cas) = (issuer.trim_end_matches('/').to_owned(), self.cas.clone());
+        cas.extend(self.cluster_ca.is_file().then(|| self.cluster_ca.clone()));
+        Box::pin(async move {
+            let dialler = match tls::issuer_client_config(&cas) {
+                Ok(trust) => Dialler::new(Arc::new(FixedAddress(address)), trust),
+                Err(problem) => return vec![IssuerAnswer::Failed(problem.to_string())],
+            };
+            let (deadline, mut answers) = (Instant::now() + TIMEOUT, Vec::new());
+            // A balancer that prefers the node with the fewest connections moves on only if they stay open.
+            let mut open = Vec::new();
+            while answers.len() < requests && !matches!(answers.last(), Some(IssuerAnswer::Failed(_))) {
+                match timeout_at(deadline, request_once(&dialler, &issuer, &mut open)).await {
+                    Ok(answer) => answers.push(answer.unwrap_or_else(IssuerAnswer::Failed)),
+                    Err(_) => answers.push(IssuerAnswer::Failed(format!("no response within {TIMEOUT:?}"))),
+                }
+            }
+            answers
+        })
+    }
+}
+
+/// Uses a new connection, because a TCP load balancer chooses the node once per connection.
+async fn request_once(dialler: &Dialler, issuer: &str, open: &mut Vec<Connection>) -> Result<IssuerAnswer, String> {
+    let target = Target::parse(issuer)?;
+    let root = issuer.split_once(&target.authority).map_or("", |(_, path)| path);
+    let request = Request::get(format!("{root}/readyz")).header(HOST, &target.authority);
+    let request = request.header(CACHE_CONTROL, "no-cache").body(Full::default()).map_err(|e| e.to_string())?;
+    let mut connection = dialler.connect(&target).await?;
+    let (head, body) = connection.send_request(request).await.map_err(|e| e.to_string())?.into_parts();
+    if Limited::new(body, MAX_RESPONSE_BYTES).collect().await.is_ok() {
+        open.push(connection);
+    }
+    let node = head.headers.get(RESPONDER_HEADER).and_then(|id| id.to_str().ok()?.parse().ok());
+    let ready_node = node.filter(|_| head.status.is_success());
+    Ok(ready_node.map_or(IssuerAnswer::Status(head.status.as_u16()), IssuerAnswer::Node))
+}
