@@ -75,6 +75,13 @@ async fn single_node_overview_suggests_next_steps() {
         assert!(page.contains(&format!("href=\"{next}\"")), "{next}: {page}");
     }
     assert!(!page.contains("id=\"statuses\""), "a table of one node says nothing: {page}");
+    let is_done = |page: &str, step: &str| page.contains(&format!("data-step=\"{step}\" class=\"done\""));
+    let steps = ["host", "passkey", "app", "mail", "backup", "failover"];
+    assert_eq!(steps.map(|step| is_done(&page, step)), [true, false, false, false, false, false], "{page}");
+    assert!(page.contains("data-failover=\"not-verified\""), "{page}");
+    let client = json!({ "client_name": "Wiki", "redirect_uris": ["https://wiki.example/back"] });
+    alice.json("/api/admin/clients", client).await.expect(201);
+    assert!(is_done(&html(&alice.get("/ui/overview").await.expect(200)), "app"));
 }
 
 #[tokio::test]
@@ -284,6 +291,10 @@ async fn each_node_has_a_status_that_follows_its_readiness_and_reachability() {
     wait_for_statuses(&one, ["healthy", "not_ready"]).await;
     let page = html(&one.json("GET", "/ui/nodes", None).await.expect(200));
     assert!(page.contains("<code>stopping</code>"), "{page}");
+    let page = html(&one.json("GET", "/ui/overview", None).await.expect(200));
+    let (_, alarm) = page.split_once("<code>stopping</code>").expect("the alarm");
+    assert!(alarm.split("</li>").next().is_some_and(|row| row.contains("href=\"/ui/nodes\"")), "{page}");
+    assert!(!page.contains("No alarms"), "{page}");
 
     // No change is made here, so this must not depend on a failed gossip round.
     other.stop().await;

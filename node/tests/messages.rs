@@ -158,7 +158,7 @@ fn is_message_source(path: &str) -> bool {
 fn untranslated_messages(sources: &[Source], is_known: impl Fn(&str) -> bool) -> Vec<String> {
     let is_checked_path = |path: &str| {
         let begins = |all: &[&str]| all.iter().any(|prefix| path.starts_with(prefix));
-        is_message_source(&source.path) && !begins(MACHINE_ONLY_SOURCES)
+        is_message_source(path) && !begins(MACHINE_ONLY_SOURCES)
     };
     let mut findings = Vec::new();
     for source in sources.iter().filter(|source| source.is_rust() && is_checked_path(&source.path)) {

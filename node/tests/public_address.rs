@@ -8,7 +8,7 @@ use crate::common::{self, TestNode, free_address, init_node_dir, path_in, settin
 /// The text of an element with commands, as a browser copies it.
 fn commands(page: &str) -> String {
     let (_, rest) = page.split_once("-text\">").expect("commands");
-    let text = rest.split("</pre>").next().expect("they end");
+    let text = rest.split("</code>").next().expect("they end");
     let pairs = [("&#34;", "\""), ("&#39;", "'"), ("&#60;", "<"), ("&#62;", ">"), ("&#38;", "&")];
     pairs.iter().fold(text.to_owned(), |text, (code, char)| text.replace(code, char))
 }

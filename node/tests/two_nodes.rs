@@ -1,8 +1,9 @@
 //! Two real nodes: an app without PKCE signs users in with either one killed, and the commands and the console warn
-//! if the issuer URL leads to only one of them.
+//! if the issuer URL leads to only one of them. Failover counts only once it was observed or confirmed.
 
 use std::net::SocketAddr;
 use std::process::{Command, Stdio};
+use std::sync::{Arc, Mutex};
 
 use http_body_util::{BodyExt, Full};
 use hyper::body::Bytes;
@@ -13,7 +14,7 @@ use rustls_pki_types::ServerName;
 use serde_json::{Value, json};
 use symbolon_server::pki::tls;
 use tempfile::TempDir;
-use tokio::net::TcpStream;
+use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsConnector;
 
 use crate::common::browser::html;
@@ -40,10 +41,33 @@ impl NodePair {
         pair.init(0, arguments);
         pair.run(0, &["user", "add", "eva"]);
         pair.run(0, &["group", "join", "admins", "eva"]);
-        let login = json!({ "username": "eva", "password": PASSWORD }).to_string();
-        let answer = pair.send(0, "/api/auth/login", Some(("application/json", login))).await.expect(200);
-        pair.cookie = answer.header("set-cookie").split(';').next().expect("a cookie").to_owned();
+        pair.sign_in().await;
         pair
+    }
+
+    async fn sign_in(&mut self) {
+        let login = json!({ "username": "eva", "password": PASSWORD }).to_string();
+        let answer = self.send(0, "/api/auth/login", Some(("application/json", login))).await.expect(200);
+        self.cookie = answer.header("set-cookie").split(';').next().expect("a cookie").to_owned();
+    }
+
+    async fn submit(&self, path: &str, form: &str) -> TestResponse {
+        self.send(0, path, Some(("application/x-www-form-urlencoded", form.to_owned()))).await
+    }
+
+    /// Waits until a node's overview shows this failover status, and its checklist agrees.
+    async fn expect_failover(&self, node: usize, status: &str) {
+        let shown = async {
+            loop {
+                let page = html(&self.send(node, "/ui/overview", None).await.expect(200));
+                if page.contains(&format!("data-failover=\"{status}\"")) {
+                    return page.contains("data-step=\"failover\" class=\"done\"");
+                }
+                tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+            }
+        };
+        let is_done = tokio::time::timeout(TEST_TIMEOUT, shown).await.unwrap_or_else(|_| panic!("never {status}"));
+        assert_eq!(is_done, status != "not-verified");
     }
 
     /// Invites and starts n2. Returns the error output of `node invite`.
@@ -181,6 +205,7 @@ async fn issuer_url_of_one_node_causes_warnings_that_leave_standard_output_parse
     assert!(is_warning(&warnings), "{warnings}");
     assert_eq!(pair.run(0, &["status", "--check"]), ("ready\n".into(), String::new()));
     assert_eq!(pair.console_warnings(1).await, [true; 4]);
+    pair.submit("/ui/nodes/failover/confirm", "tested=on").await.expect(400);
 }
 
 #[tokio::test]
@@ -190,4 +215,84 @@ async fn shared_issuer_url_causes_no_warning() {
     let (rows, warnings) = pair.run(1, &["--json", "status"]);
     assert!(warnings.is_empty() && !rows.contains("issuer_on_one_node"), "{rows} {warnings}");
     assert_eq!(pair.console_warnings(0).await, [false; 4]);
+}
+
+/// A TCP load balancer that takes turns between its backends.
+#[derive(Default)]
+struct Balancer {
+    backends: Mutex<Vec<SocketAddr>>,
+    connections: Mutex<usize>,
+}
+
+impl Balancer {
+    fn route_to(&self, backends: &[SocketAddr]) {
+        *self.backends.lock().expect("no panic") = backends.to_vec();
+    }
+
+    async fn serve(self: Arc<Self>, listener: TcpListener) {
+        while let Ok((mut client, _)) = listener.accept().await {
+            let backend = {
+                let mut count = self.connections.lock().expect("no panic");
+                let backends = self.backends.lock().expect("no panic");
+                *count += 1;
+                backends[*count % backends.len()]
+            };
+            let mut node = TcpStream::connect(backend).await.expect("the node listens");
+            tokio::spawn(async move { tokio::io::copy_bidirectional(&mut client, &mut node).await });
+        }
+    }
+}
+
+/// Two nodes whose issuer URL is a balancer, which leads only to n1 at first.
+async fn pair_behind_balancer() -> (NodePair, Arc<Balancer>, String) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+    let issuer = format!("https://{}", listener.local_addr().expect("an address"));
+    let mut pair = NodePair::start_first(&["--issuer", &issuer]).await;
+    let balancer = Arc::new(Balancer::default());
+    balancer.route_to(&pair.addresses[..1]);
+    tokio::spawn(balancer.clone().serve(listener));
+    pair.submit("/ui/nodes/failover/confirm", "tested=on").await.expect(400);
+    pair.add_second_node();
+    (pair, balancer, issuer)
+}
+
+#[tokio::test]
+async fn failover_is_verified_only_while_the_latest_test_reached_two_nodes() {
+    let (pair, balancer, _) = pair_behind_balancer().await;
+    pair.send(0, "/ui/nodes/failover", None).await.expect(200);
+    pair.expect_failover(0, "not-verified").await;
+    assert_eq!(*balancer.connections.lock().expect("no panic"), 0, "page views send no probes");
+
+    let page = html(&pair.submit("/ui/nodes/failover", "").await.expect(200));
+    assert!(page.contains("n1 answered") && page.contains("No answer came from n2"), "{page}");
+    pair.expect_failover(0, "not-verified").await;
+
+    balancer.route_to(&pair.addresses);
+    pair.submit("/ui/nodes/failover", "").await.expect(303);
+    pair.expect_failover(1, "verified").await;
+
+    balancer.route_to(&pair.addresses[1..]);
+    pair.submit("/ui/nodes/failover", "").await.expect(200);
+    pair.expect_failover(1, "not-verified").await;
+}
+
+#[tokio::test]
+async fn failover_confirmation_is_replicated_and_audited_and_lapses_with_the_issuer() {
+    let (mut pair, _balancer, issuer) = pair_behind_balancer().await;
+    pair.submit("/ui/nodes/failover/confirm", "").await.expect(400);
+    pair.expect_failover(0, "not-verified").await;
+    pair.submit("/ui/nodes/failover/confirm", "tested=on").await.expect(303);
+    pair.expect_failover(1, "confirmed").await;
+    pair.submit("/ui/nodes/failover/withdraw", "").await.expect(303);
+    pair.expect_failover(1, "not-verified").await;
+    let audit = pair.run(0, &["--json", "audit"]).0;
+    assert!(audit.contains("confirm_failover") && audit.contains("withdraw_failover_confirmation"), "{audit}");
+
+    pair.submit("/ui/nodes/failover/confirm", "tested=on").await.expect(303);
+    pair.processes[0] = None;
+    let config = std::fs::read_to_string(pair.config(0)).expect("init wrote it");
+    std::fs::write(pair.config(0), config.replace(&issuer, &format!("{issuer}/new"))).expect("our directory");
+    pair.serve(0);
+    pair.sign_in().await;
+    pair.expect_failover(0, "not-verified").await;
 }

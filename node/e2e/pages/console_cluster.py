@@ -1,10 +1,13 @@
 """Scenes of the console in which somebody watches the cluster: the overview, nodes, the audit log, scopes and keys."""
 
 import re
+from itertools import cycle
+from urllib.parse import urlsplit
 
 from playwright.sync_api import expect
 from scenes import scene
 from stage import PATIENCE_MS, WIDTHS, Person, Stage
+from wires import Wire
 
 # A quiet peer is asked this often, so that a scene need not wait for half a minute.
 LIVELY = {"GOSSIP__INTERVAL_MS": "200", "GOSSIP__HEARTBEAT_MS": "1000"}
@@ -46,7 +49,7 @@ def has_statuses(person: Person, *expected: str) -> None:
 def next_steps(stage, person):
     administer(person, "/")
     person.see("is running")
-    person.read("Next steps")
+    person.read("Finish setting up")
     person.look("overview-alone")
     for width in WIDTHS.values():
         person.page.set_viewport_size({"width": width, "height": 800})
@@ -57,7 +60,10 @@ def next_steps(stage, person):
     person.press("Debian or Ubuntu package")
     person.read("sudo systemctl restart symbolon")
     person.look("node-invitation")
-    person.press("Done")
+    person.press("Continue")
+    person.read("An invitation has not been used yet")
+    person.look("failover-alone")
+    person.open("/ui/nodes")
     person.see("Nodes")
     person.look("nodes-alone")
     person.open("/ui/account")
@@ -124,6 +130,41 @@ def three_nodes(stage, person):
     person.see(f"Expel {person.name}-3")
     person.read(f"node expel {person.name}-3")
     person.look("node-expel")
+
+
+class Balancer(Wire):
+    """An address that takes turns between several nodes."""
+
+    port = property(lambda self: next(self.ports), lambda self, _: None)
+
+    def route_to(self, *origins: str) -> None:
+        self.ports = cycle([urlsplit(origin).port for origin in origins])
+
+
+@scene("an administrator verifies failover")
+def failover(stage: Stage, person: Person) -> None:
+    balancer = Balancer()
+    issuer = balancer.origin.replace("localhost", "127.0.0.1")
+    options = {**LIVELY, "CLUSTER__ISSUER": issuer}
+    first = person.node = stage.begin_node(f"{person.name}-1", options, wire=Wire())
+    invitation = first.run("node", "invite")["invitation"]
+    second = stage.begin_node(f"{person.name}-2", options, invitation=invitation, wire=Wire())
+    origins, first.origin = (first.origin, second.origin), issuer
+    balancer.route_to(origins[0])
+    first.run("user", "add", person.name, text="correct horse 7\n")
+    administer(person, "/ui/overview")
+    says(person, "Both nodes are in sync")
+    person.page.get_by_role("link", name="Set up failover").first.click()
+    person.press("Run the test")
+    person.read(f"No answer came from {person.name}-2")
+    for method in ("DNS records", "Load balancer", "Confirm failover manually"):
+        person.page.locator("summary", has_text=method).click()
+    person.look("failover-not-verified")
+    balancer.route_to(*origins)
+    person.press("Run the test")
+    expect(person.page.locator("[data-failover=verified]")).to_be_visible()
+    person.look("failover-verified")
+    second.end()
 
 
 @scene("two nodes of one name are told apart", plain=False)

@@ -112,7 +112,7 @@ def connect_for_staff(stage: Stage, person: Person) -> str:
     """Connects Grafana, which the app of the stage plays; gives its secret."""
     person.open("/ui/apps/new?recipe=grafana")
     person.fill("App URL", stage.app.origin)
-    person.fill("Who can use this app", "staff")
+    person.page.locator("[name=for_typed]").fill("staff")
     person.press("Connect")
     person.see("Grafana is connected")
     person.read("Restricted to staff.")

@@ -52,14 +52,15 @@ struct AddressPage<'a> {
     only_here: Option<&'a str>,
     /// The new issuer URL as it was entered.
     typed: String,
-    problem: Option<SafeHtml<'a>>,
+    /// Why the input is invalid; empty if it is valid.
+    problem: SafeHtml<'a>,
     /// The new issuer URL, if the input is valid.
     new: Option<String>,
 }
 
 struct NodeIssuer {
     name: String,
-    /// The HTML id of the node's section on the page.
+    /// The HTML id of the node's commands.
     mark: String,
     /// The node's issuer setting; `None` if the node did not report it.
     named: Option<IssuerResponse>,
@@ -126,7 +127,7 @@ async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
         nodes: node_issuers(&console.app).await,
         only_here: Some(view.config.address.as_str()).filter(|address| is_loopback(address)),
         typed,
-        problem,
+        problem: problem.unwrap_or_else(|| SafeHtml::escape("")),
         new,
     })
 }
@@ -151,7 +152,7 @@ async fn node_issuers(app: &Arc<App>) -> Vec<NodeIssuer> {
     let name = |id: NodeId| view.nodes.get(&id).map_or_else(|| id.to_string(), |node| node.name.to_string());
     let mut nodes: Vec<NodeIssuer> = responses
         .into_iter()
-        .map(|(id, setting)| NodeIssuer { name: name(id), mark: format!("node-{id}"), named: setting })
+        .map(|(id, setting)| NodeIssuer { name: name(id), mark: format!("node-{id}-text"), named: setting })
         .collect();
     nodes.sort_by(|provider, other| provider.name.cmp(&other.name));
     nodes

@@ -20,6 +20,7 @@ use symbolon_server_http::node_name::name_or_id;
 use symbolon_server_http::pages::problem::problem_page;
 use symbolon_server_http::pages::response::{reject_form, render};
 
+use super::confirmation::ConfirmActionPage;
 use super::frame::{Frame, MenuItem};
 use super::{Console, query_param};
 use crate::routing::{Requirement, Routes, get, post};
@@ -98,17 +99,6 @@ struct KeyPhase {
     width: String,
 }
 
-/// The page that asks for confirmation before an irreversible action.
-#[derive(Template)]
-#[template(path = "console/advanced-confirm.html")]
-struct ConfirmPage {
-    frame: Frame,
-    headline: String,
-    leads: Vec<String>,
-    action: String,
-    button: String,
-}
-
 async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
     let query = query.unwrap_or_default();
     let view = console.view();
@@ -162,9 +152,7 @@ fn render_key(view: &View, key: &TokenKey, from: Wall, now: Wall, to: Wall) -> S
         width: format!("{:.2}", percent(ends) - percent(begins)),
     };
     let phases = match stage {
-        DisplayedKeyStage::Active => {
-            vec![phase("signs", published.published, now), phase("plan", now, ends.max(now))]
-        }
+        DisplayedKeyStage::Active => vec![phase("signs", published.published, ends.max(now))],
         DisplayedKeyStage::Upcoming => vec![phase("plan", now, ends.max(now))],
         DisplayedKeyStage::Retiring => vec![phase("tail", published.published, until.unwrap_or(now))],
         DisplayedKeyStage::Withdrawn => Vec::new(),
@@ -242,14 +230,30 @@ async fn confirm_delete(console: Console, Path(id): Path<String>) -> Response {
     if console.view().get::<Scope>(&id).is_none() {
         return not_found_page(&console);
     }
+    let text = &console.app.text.advanced;
+    let path = format!("{PAGE}/scopes/{}/delete", super::audit_format::encode_path_segment(&id));
+    let texts = [text.delete_scope(id.as_str()), SafeHtml::escape(""), text.delete()];
+    confirmation(&console, &path, vec![text.delete_lead()], texts)
+}
+
+fn confirmation<'a>(
+    console: &Console,
+    path: &str,
+    points: Vec<SafeHtml<'a>>,
+    [headline, last, button]: [SafeHtml<'a>; 3],
+) -> Response {
     let frame = console.frame(MenuItem::Advanced, "");
-    let text = frame.text.clone();
-    let text = &text.advanced;
-    render(&ConfirmPage {
-        headline: text.delete_scope(id.as_str()).to_string(),
-        leads: vec![text.delete_lead().to_string()],
-        action: format!("{PAGE}/scopes/{}/delete", super::audit_format::encode_path_segment(&id)),
-        button: text.delete().to_string(),
+    render(&ConfirmActionPage {
+        headline,
+        warning: None,
+        points,
+        last,
+        button,
+        is_final: true,
+        address: frame.url_for(path),
+        back: frame.url_for(PAGE),
+        problem: String::new(),
+        basis: FormBaseline::default(),
         frame,
     })
 }
@@ -270,18 +274,10 @@ async fn confirm_withdraw(console: Console, Path(kid): Path<String>) -> Response
     let view = console.view();
     let Some(key) = view.token_keys.get(kid.as_str()) else { return not_found_page(&console) };
     let node = name_or_id(&view, key.owner).to_string();
-    let frame = console.frame(MenuItem::Advanced, "");
-    let text = frame.text.clone();
-    let (final_warning, text) = (text.person_questions.final_end(), &text.advanced);
-    render(&ConfirmPage {
-        headline: text.withdraw_key(node.as_str()).to_string(),
-        leads: [text.withdraw_lead(node.as_str()), text.withdraw_why(), final_warning]
-            .map(|lead| lead.to_string())
-            .into(),
-        action: format!("{PAGE}/keys/{}/withdraw", super::audit_format::encode_path_segment(&kid)),
-        button: text.withdraw_it().to_string(),
-        frame,
-    })
+    let (last, text) = (console.app.text.person_questions.final_end(), &console.app.text.advanced);
+    let path = format!("{PAGE}/keys/{}/withdraw", super::audit_format::encode_path_segment(&kid));
+    let points = vec![text.withdraw_lead(node.as_str()), text.withdraw_why()];
+    confirmation(&console, &path, points, [text.withdraw_key(node.as_str()), last, text.withdraw_it()])
 }
 
 async fn withdraw_key(console: Console, Path(kid): Path<String>) -> Result<Response, ApiError> {

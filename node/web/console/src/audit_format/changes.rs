@@ -128,7 +128,6 @@ impl AuditFormatter<'_> {
             (_, "name" | "group_name") => user.name(),
             (_, "description") => self.text.groups.description(),
             (_, "logo") => self.text.logo.label(),
-            (_, "dark_logo") => self.text.settings_site.dark_logo(),
             (_, "password") => text.password(),
             (_, "client_secret") => text.client_secret(),
             (_, "scim_source") => self.text.scim_source.role(),
@@ -151,19 +150,7 @@ impl AuditFormatter<'_> {
             ("clients", "second_factor") | ("policies", "two_factor") => policies.two_factor(),
             // The form's label would suggest minutes.
             ("clients", field) if field != "access_token_ttl_s" => self.app_field_label(field),
-            ("policies", "two_factor_groups") => policies.two_factor_groups(),
-            ("policies", "two_factor_grace_days") => policies.two_factor_grace_days(),
-            ("policies", "check_passwords") => policies.check_passwords(),
-            ("policies", "min_password_length") => policies.min_password_length(),
-            ("policies", "suspend_app_passwords") => policies.suspend_app_passwords(),
-            ("policies", "require_recent_sign_in") => policies.require_recent_sign_in(),
-            ("policies", "protect_backups") => policies.protect_backups(),
-            ("policies", "protect_admin_addresses") => policies.protect_admin_addresses(),
-            ("policies", "guard_removal_series") => policies.guard_removal_series(),
-            ("policies", "hide_webhook_urls") => policies.hide_webhook_urls(),
-            ("settings", field) => {
-                labels::general_labels(self.text, field).map_or_else(|| SafeHtml::escape(field), |[label, _]| label)
-            }
+            ("settings" | "policies", field) => labels::audit_label(self.text, object, field),
             _ => SafeHtml::escape(field),
         }
     }

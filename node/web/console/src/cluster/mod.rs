@@ -1,8 +1,10 @@
 //! The live view of the cluster for administrators. Sampling starts with the first console page and does not run while
 //! none is open. All readers share each sample.
 
+mod checklist;
 mod delivery_links;
 mod events;
+mod failover;
 mod history;
 mod mesh;
 mod nodes;
@@ -12,6 +14,7 @@ mod recent_changes;
 mod render;
 mod replication;
 mod restore_notice;
+mod routing_advice;
 mod status;
 
 use std::collections::BTreeMap;
@@ -56,6 +59,7 @@ pub(crate) fn routes() -> Routes {
         .merge(overview::routes())
         .merge(restore_notice::routes())
         .merge(nodes::routes())
+        .merge(failover::routes())
         .merge(replication::routes())
         .merge(events::routes())
 }

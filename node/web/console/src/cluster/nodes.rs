@@ -22,6 +22,7 @@ use symbolon_server_http::pages::response::{reject_form, render};
 use symbolon_server_http::peer::join;
 use symbolon_server_http::setup::deployment::InstallMethod;
 
+use super::failover::FailoverStatus;
 use super::history::NodeSample;
 use super::render::NodeRow;
 use super::status::{self, StatusBadge};
@@ -55,6 +56,7 @@ struct NodesPage {
     advice: String,
     /// The only node to which the issuer URL leads.
     issuer_node: Option<Arc<str>>,
+    failover: FailoverStatus,
     invitations: Vec<OpenInvitation>,
     /// The members that joined with an invitation while another node revoked it.
     joined_despite_revocation: Vec<Arc<str>>,
@@ -177,6 +179,7 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
         former,
         advice,
         issuer_node,
+        failover: FailoverStatus::new(&view, &app.text),
         invitations,
         joined_despite_revocation,
     })

@@ -1,5 +1,4 @@
-//! The console's overview page: the cluster's health, the latest changes, and what expires soon. On a single node it
-//! suggests next steps.
+//! The console's overview page: alarms first, then figures, the setup checklist, the cluster and its latest changes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,7 +7,7 @@ use askama::Template;
 use axum::extract::RawQuery;
 use axum::response::Response;
 use symbolon_core::crypto::JwsAlgorithm;
-use symbolon_core::state::{Client, CollectionValue, KeyStage, NodeRecord, Profile, PublishedKey, View};
+use symbolon_core::state::{Client, CollectionValue, Group, KeyStage, NodeRecord, Profile, PublishedKey, View};
 use symbolon_core::time::Wall;
 use symbolon_server_http::admin::issuer_url;
 use symbolon_server_http::app::App;
@@ -18,6 +17,8 @@ use symbolon_server_http::node_name::name_or_id;
 use symbolon_server_http::ops;
 use symbolon_server_http::pages::response::render;
 
+use super::checklist::{self, ChecklistStep};
+use super::failover::FailoverStatus;
 use super::restore_notice::RestoreNotice;
 use super::{RenderedSample, lock, probes, recent_changes};
 use crate::Console;
@@ -31,8 +32,12 @@ const AUTOMATIC_EXPIRY_NOTICE: Duration = Duration::from_secs(7 * 24 * 3600);
 const MANUAL_EXPIRY_NOTICE: Duration = Duration::from_secs(45 * 24 * 3600);
 /// The maximum number of upcoming expiries that are listed.
 const MAX_EXPIRIES: usize = 5;
-/// Apps and people are counted only up to this number, so that large installations do not slow the page down.
-const MAX_COUNT: usize = 1000;
+/// Objects are counted only up to this number, so that large installations do not slow the page down.
+const MAX_COUNT: usize = 100_000;
+/// Recent sign-ins require a lookup per user, so they are counted only up to this number of users.
+const MAX_USERS_FOR_SIGN_INS: usize = 2_000;
+/// The period in which a sign-in counts as recent.
+const RECENT_SIGN_IN: Duration = Duration::from_secs(7 * 24 * 3600);
 
 pub(super) fn routes() -> Routes {
     Routes::new().route("/ui/overview", get(show, Requirement::VIEW))
@@ -53,13 +58,22 @@ struct OverviewPage<'a> {
     /// Why the backups cannot rebuild this node.
     backup_warning: Option<SafeHtml<'a>>,
     coming: Vec<UpcomingExpiry<'a>>,
-    /// The numbers of apps and people, up to the counting limit.
+    /// The numbers of objects, up to the counting limit.
+    users: usize,
+    groups: usize,
     apps: usize,
-    people: usize,
+    nodes: usize,
+    /// The number of users who signed in recently; `None` if there are too many users to count.
+    active_users: Option<usize>,
+    steps: Vec<ChecklistStep<'a>>,
+    failover: FailoverStatus,
 }
 
 impl OverviewPage<'_> {
-    /// Formats a count of apps or people for display.
+    fn steps_done(&self) -> usize {
+        self.steps.iter().filter(|step| step.is_done).count()
+    }
+
     fn format_count(&self, number: &usize) -> String {
         if *number > MAX_COUNT { format!("{MAX_COUNT}+") } else { number.to_string() }
     }
@@ -77,21 +91,31 @@ async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
     tokio::join!(recent_changes::refresh_and_wait(&console.app), probes::refresh_and_wait(&console.app));
     let (view, app) = (console.view(), &console.app);
     let rendered = app.component::<ClusterMonitor>().render_latest(app, &app.text);
-    // Only a lone node shows the numbers of apps and people.
-    let limit = if view.pinned.is_empty() { MAX_COUNT + 1 } else { 0 };
-    let count = |collection| view.ids(collection, "").take(limit).count();
+    let count = |collection| view.ids(collection, "").take(MAX_COUNT + 1).count();
+    let (users, apps) = (count(Profile::COLLECTION), view.all::<Client>("").take(MAX_COUNT + 1).count());
+    let since = Some(app.now().before(RECENT_SIGN_IN));
+    let active_users = view.ids(Profile::COLLECTION, "").filter(|user| view.last_recorded_sign_in(user) >= since);
+    let active_users = (users <= MAX_USERS_FOR_SIGN_INS).then(|| active_users.count());
+    let (last_backup, backup_warning) = (last_backup(app, &view, &app.text), backup_warning(app, &view, &app.text));
+    let failover = FailoverStatus::new(&view, &app.text);
+    let steps = checklist::steps(&console, apps > 0, last_backup.is_some() && backup_warning.is_none(), &failover);
     render(&OverviewPage {
         frame: console.frame(MenuItem::Overview, &query.unwrap_or_default()),
         drawn: &rendered,
         issuer_node: issuer_url::single_point_of_failure(&view),
         restore: RestoreNotice::from_view(&view),
         has_conflicts: view.conflicts().next().is_some(),
-        last_backup: last_backup(app, &view, &app.text),
+        last_backup,
         has_backup_schedule: view.backup_schedule().is_some(),
-        backup_warning: backup_warning(app, &view, &app.text),
+        backup_warning,
         coming: upcoming_expiries(app, &view, &app.text),
-        apps: count(Client::COLLECTION),
-        people: count(Profile::COLLECTION),
+        users,
+        groups: count(Group::COLLECTION),
+        apps,
+        nodes: view.current_nodes().count(),
+        active_users,
+        steps,
+        failover,
     })
 }
 

@@ -126,10 +126,8 @@ struct HealthIndicator {
 struct AdviceFragment<'a> {
     around: &'a RenderContext,
     split: Option<PartitionNotice<'a>>,
-    /// The problems that this node reports, verbatim.
-    flaws: &'a [Condition],
-    /// The peers that report problems, by name.
-    peers: Vec<(&'a str, Vec<&'a Condition>)>,
+    /// The nodes that report problems. This node comes first, and has no name.
+    nodes: Vec<(Option<&'a str>, Vec<&'a Condition>)>,
     deliveries: &'a [(&'static str, DeliveryLink)],
     details: &'a [(&'static str, Message)],
 }
@@ -165,8 +163,28 @@ impl AdviceFragment<'_> {
     }
 
     /// The pages on which an administrator resolves the problem.
-    fn links(&self, problem: &Condition) -> Vec<&DeliveryLink> {
-        self.deliveries.iter().filter(|(alarm, _)| *alarm == problem.name).map(|(_, link)| link).collect()
+    fn links(&self, problem: &Condition) -> Vec<(&str, SafeHtml<'_>)> {
+        let objects = self.deliveries.iter().filter(|(alarm, _)| *alarm == problem.name);
+        let links = Vec::from_iter(objects.map(|(_, link)| (&*link.path, SafeHtml::escape(&link.name))));
+        if links.is_empty() { vec![page_for_alarm(&self.around.text, &problem.name)] } else { links }
+    }
+}
+
+/// The path and the title of the page that is closest to an alarm's remedy. The Nodes page covers problems that are
+/// resolved on a node's host, and the unknown alarms of newer peers.
+fn page_for_alarm<'a>(text: &'a Texts, alarm: &str) -> (&'static str, SafeHtml<'a>) {
+    let settings = &text.settings_tabs;
+    match (alarm, alarm.split('_').next().unwrap_or_default()) {
+        ("name_conflict" | "no_administrator", _) => ("/ui/people", text.console.people()),
+        ("role_groups", _) => ("/ui/groups", text.console.groups()),
+        ("no_signing_key", _) => ("/ui/advanced#keys", text.advanced.keys()),
+        ("certificate_name", _) => (crate::address::PAGE, text.public_address.title()),
+        (_, "backup") => ("/ui/settings/backups", settings.backups()),
+        (_, "directory") => ("/ui/settings/directory", settings.directory()),
+        (_, "delivery" | "removal") => ("/ui/settings/provisioning", settings.provisioning()),
+        (_, "scim") => ("/ui/settings/scim", settings.scim_sources()),
+        (_, "saml") => ("/ui/apps", text.console.apps()),
+        _ => ("/ui/nodes", text.nodes.title()),
     }
 }
 
@@ -196,7 +214,12 @@ impl OverviewData<'_> {
         let changes = std::mem::take(&mut self.changes);
         let rows: Vec<NodeRow> = self.sample.nodes.iter().map(|node| self.node_row(node)).collect();
         let (context, rows) = (self.context, &rows[..]);
+        let indicator = self.health_indicator(rows);
+        let calm = indicator
+            .is_well
+            .then(|| format!(r#"<span class="badge ok">{}</span>"#, context.text.overview.no_alarms()));
         vec![
+            ("calm", calm.unwrap_or_default()),
             ("truth", self.headline().to_string()),
             (LIVE_REGION_ID, self.headline().to_plain_text()),
             ("seen", self.sample_caption().to_string()),
@@ -205,7 +228,7 @@ impl OverviewData<'_> {
             ("statuses", render_html(&StatusesFragment { around: context, rows })),
             ("trace", render_html(&TimelineFragment { around: context, rows })),
             ("changes", render_html(&self.changes_fragment(changes))),
-            ("pulse", render_html(&self.health_indicator(rows))),
+            ("pulse", render_html(&indicator)),
         ]
     }
 
@@ -281,13 +304,13 @@ impl OverviewData<'_> {
         // Deliveries belong to the cluster, so this node's alarm covers those of its peers.
         let is_shown = |problem: &Condition| self.deliveries.iter().any(|(alarm, _)| *alarm == problem.name);
         let is_listed = |problem: &&Condition| !super::has_own_notice(problem) && !is_shown(problem);
-        let peers = peers.map(|node| (&*node.name, Vec::from_iter(node.problems().into_iter().filter(is_listed))));
-        let peers = peers.filter(|(_, problems)| !problems.is_empty());
+        let peers =
+            peers.map(|node| (Some(&*node.name), Vec::from_iter(node.problems().into_iter().filter(is_listed))));
+        let nodes = [(None, Vec::from_iter(self.problems))].into_iter().chain(peers);
         AdviceFragment {
             around: self.context,
             split,
-            flaws: self.problems,
-            peers: peers.collect(),
+            nodes: nodes.filter(|(_, problems)| !problems.is_empty()).collect(),
             deliveries: self.deliveries,
             details: self.details,
         }

@@ -1,0 +1,226 @@
+//! The steps from one node to verified failover, and the failover status that other pages show. The issuer URL is
+//! tested only on request, and the result is replicated.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use askama::Template;
+use axum::extract::{RawQuery, Request};
+use axum::response::Response;
+use symbolon_core::admin::{ConfirmFailover, RecordFailoverTest, WithdrawFailoverConfirmation, node_invitations};
+use symbolon_core::crdt::NodeId;
+use symbolon_core::state::{AppProtocol, Client, FailoverEvidence, InvitationStatus, View};
+use symbolon_core::uri;
+use symbolon_server_base::ports::IssuerAnswer;
+use symbolon_server_http::admin::issuer_url;
+use symbolon_server_http::i18n::Texts;
+use symbolon_server_http::i18n::sentence::SafeHtml;
+use symbolon_server_http::middleware::error::ApiError;
+use symbolon_server_http::middleware::read::{self, WaitParams};
+use symbolon_server_http::node_name::name_or_id;
+use symbolon_server_http::pages::dates::date_element;
+use symbolon_server_http::pages::response::{reject_form, render, see_other};
+
+use super::routing_advice::RoutingAdvice;
+use super::{ClusterMonitor, RenderedSample, probes};
+use crate::Console;
+use crate::frame::{Frame, MenuItem};
+use crate::routing::{Requirement, Routes, get, post};
+
+const PAGE: &str = "/ui/nodes/failover";
+/// The maximum number of forward auth apps that are listed.
+const MAX_LISTED_APPS: usize = 100;
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route(PAGE, get(show, Requirement::VIEW).post(run_test, Requirement::CHANGE))
+        .route("/ui/nodes/failover/confirm", post(confirm, Requirement::CHANGE))
+        .route("/ui/nodes/failover/withdraw", post(withdraw, Requirement::CHANGE))
+}
+
+/// Whether failover is known to work, and why. Renders as a badge with the reason.
+#[derive(Template)]
+#[template(path = "console/cluster/failover-status.html")]
+pub(super) struct FailoverStatus {
+    pub(super) evidence: Option<FailoverEvidence>,
+    /// Whether the configuration allows failover at all.
+    is_possible: bool,
+    label: SafeHtml<'static>,
+    pub(super) reason: SafeHtml<'static>,
+}
+
+impl FailoverStatus {
+    pub(super) fn new(view: &View, texts: &Texts) -> FailoverStatus {
+        let text = &texts.failover;
+        let status = |evidence, is_possible, label: SafeHtml<'_>, reason: SafeHtml<'_>| FailoverStatus {
+            evidence,
+            is_possible,
+            label: label.into_owned(),
+            reason: reason.into_owned(),
+        };
+        if view.current_nodes().count() < 2 {
+            return status(None, false, text.not_verified(), text.single_node());
+        }
+        if let Some(node) = issuer_url::single_point_of_failure(view) {
+            return status(None, false, text.not_verified(), text.sole_node(node));
+        }
+        let kinds = [FailoverEvidence::Observed, FailoverEvidence::Confirmed];
+        let Some((evidence, record)) = kinds.into_iter().find_map(|it| Some((it, view.failover_record(it)?))) else {
+            return status(None, true, text.not_verified(), text.untested());
+        };
+        let (covered, uncovered): (Vec<NodeId>, Vec<NodeId>) =
+            view.current_nodes().partition(|it| record.covers(*it));
+        let (day, covered) = (date_element(texts, record.at), names(view, &covered));
+        let (label, reason) = match evidence {
+            FailoverEvidence::Observed => (text.verified(), text.observed(day, covered)),
+            FailoverEvidence::Confirmed => (text.confirmed(), text.stated(day, covered)),
+        };
+        let rest = (!uncovered.is_empty()).then(|| text.uncovered(names(view, &uncovered)));
+        status(Some(evidence), true, label, SafeHtml::join([reason].into_iter().chain(rest), " "))
+    }
+
+    /// The status as a stable keyword.
+    fn keyword(&self) -> &'static str {
+        match self.evidence {
+            Some(FailoverEvidence::Observed) => "verified",
+            Some(FailoverEvidence::Confirmed) => "confirmed",
+            None => "not-verified",
+        }
+    }
+}
+
+fn names(view: &View, nodes: &[NodeId]) -> String {
+    let mut names = Vec::from_iter(nodes.iter().map(|node| name_or_id(view, *node)));
+    names.sort_unstable();
+    names.join(", ")
+}
+
+#[derive(Template)]
+#[template(path = "console/failover.html")]
+struct FailoverPage {
+    frame: Frame,
+    drawn: Arc<RenderedSample>,
+    status: FailoverStatus,
+    has_second_node: bool,
+    has_open_invitation: bool,
+    issuer: String,
+    /// The only node to which the issuer URL leads.
+    issuer_node: Option<Arc<str>>,
+    routing: RoutingAdvice,
+    /// The ID and the name of each app that uses forward auth.
+    forward_auth_apps: Vec<(String, String)>,
+    is_confirmed: bool,
+    /// Why the test that just ran did not verify failover.
+    findings: Vec<SafeHtml<'static>>,
+    /// Why a confirmation was refused.
+    problem: Option<SafeHtml<'static>>,
+}
+
+fn build_page(console: &Console, query: &str) -> FailoverPage {
+    let (app, view) = (&console.app, console.view());
+    let apps = view.all::<Client>("").filter(|(_, client)| client.protocol() == AppProtocol::ForwardAuth);
+    let invitations = node_invitations(&view, app.now(), &app.crypto);
+    FailoverPage {
+        frame: console.frame(MenuItem::Nodes, query),
+        drawn: app.component::<ClusterMonitor>().render_latest(app, &app.text),
+        status: FailoverStatus::new(&view, &app.text),
+        has_second_node: view.current_nodes().count() > 1,
+        has_open_invitation: invitations.into_iter().any(|it| it.status == InvitationStatus::Open),
+        issuer: view.config.issuer.clone(),
+        issuer_node: issuer_url::sole_issuer_node(&view).map(|node| name_or_id(&view, node)),
+        routing: RoutingAdvice::new(&view),
+        forward_auth_apps: apps.take(MAX_LISTED_APPS).map(|(id, it)| (id.to_string(), it.name.clone())).collect(),
+        is_confirmed: view.failover_record(FailoverEvidence::Confirmed).is_some(),
+        findings: Vec::new(),
+        problem: None,
+    }
+}
+
+async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
+    probes::refresh_and_wait(&console.app).await;
+    render(&build_page(&console, &query.unwrap_or_default()))
+}
+
+async fn run_test(console: Console) -> Result<Response, ApiError> {
+    let status = FailoverStatus::new(&console.view(), &console.app.text);
+    if !status.is_possible {
+        return Ok(render(&FailoverPage { findings: vec![status.reason], ..build_page(&console, "") }));
+    }
+    let answers = issuer_url::probe(&console.app).await;
+    let nodes = verified_nodes(&BTreeSet::from_iter(console.view().current_nodes()), &answers);
+    let is_verified = nodes.len() > 1;
+    console.apply_change(RecordFailoverTest { nodes }, &WaitParams::default()).await?;
+    if is_verified {
+        return Ok(see_other(&console.app.site().url_for("/ui/nodes/failover?tested#verify")));
+    }
+    let findings = explain(&console.view(), &console.app.text, &answers);
+    Ok(render(&FailoverPage { findings, ..build_page(&console, "") }))
+}
+
+fn responders(answers: &[(IpAddr, IssuerAnswer)]) -> BTreeSet<NodeId> {
+    let node = |answer: &IssuerAnswer| if let IssuerAnswer::Node(node) = answer { Some(*node) } else { None };
+    answers.iter().filter_map(|(_, answer)| node(answer)).collect()
+}
+
+/// The members that answered. None count if a foreign node answered too, because sign-ins that reach it fail.
+fn verified_nodes(members: &BTreeSet<NodeId>, answers: &[(IpAddr, IssuerAnswer)]) -> Vec<NodeId> {
+    let responders = responders(answers);
+    if responders.is_subset(members) { Vec::from_iter(responders) } else { Vec::new() }
+}
+
+/// One sentence for each answer, and one for the members that did not answer.
+fn explain(view: &View, texts: &Texts, answers: &[(IpAddr, IssuerAnswer)]) -> Vec<SafeHtml<'static>> {
+    let text = &texts.failover;
+    if answers.is_empty() {
+        return vec![text.unresolved(uri::host(&view.config.issuer)).into_owned()];
+    }
+    let sentences = answers.iter().map(|(address, answer)| {
+        let address = address.to_string();
+        match answer {
+            IssuerAnswer::Node(node) if view.current_nodes().any(|member| member == *node) => {
+                text.answered(address, name_or_id(view, *node))
+            }
+            IssuerAnswer::Node(_) => text.foreign(address),
+            IssuerAnswer::Status(200) => text.unidentified(address),
+            IssuerAnswer::Status(status) => text.bad_status(address, status.to_string()),
+            IssuerAnswer::Failed(problem) => text.unreachable(address, problem),
+        }
+    });
+    let responders = responders(answers);
+    let missing = Vec::from_iter(view.current_nodes().filter(|node| !responders.contains(node)));
+    let missing = (!missing.is_empty()).then(|| text.missing(names(view, &missing)));
+    sentences.chain(missing).map(SafeHtml::into_owned).collect()
+}
+
+async fn confirm(console: Console, request: Request) -> Result<Response, ApiError> {
+    let is_stated = read::form(request.into_body()).await?.get("tested").is_some();
+    let status = FailoverStatus::new(&console.view(), &console.app.text);
+    let problem = match (status.is_possible, is_stated) {
+        (false, _) => status.reason,
+        (true, false) => console.app.text.failover.statement_missing().into_owned(),
+        (true, true) => {
+            let ((), receipt) = console.apply_change(ConfirmFailover, &WaitParams::default()).await?;
+            return Ok(console.redirect_with_notice(PAGE, "saved", &receipt));
+        }
+    };
+    Ok(reject_form(&FailoverPage { problem: Some(problem), ..build_page(&console, "") }))
+}
+
+async fn withdraw(console: Console) -> Result<Response, ApiError> {
+    let ((), receipt) = console.apply_change(WithdrawFailoverConfirmation, &WaitParams::default()).await?;
+    Ok(console.redirect_with_notice(PAGE, "saved", &receipt))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_foreign_node_voids_the_answers_of_members() {
+        let [one, two, foreign] = [1, 2, 3].map(|byte| NodeId([byte; 16]));
+        let answers = [one, two, foreign].map(|node| (IpAddr::from([192, 0, 2, 1]), IssuerAnswer::Node(node)));
+        assert_eq!(verified_nodes(&[one, two].into(), &answers[..2]), [one, two]);
+        assert!(verified_nodes(&[one, two].into(), &answers).is_empty());
+    }
+}
