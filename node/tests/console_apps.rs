@@ -210,6 +210,45 @@ async fn an_app_is_changed_gets_another_secret_and_is_deleted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn default_scopes_change_only_if_the_form_has_the_field() {
+    let world = start_node().await;
+    let mut alice = signed_in_browser(&world, "alice").await;
+    register_wiki(&world).await;
+    run_json(&world, &["scope", "set", "read", "description=Read pages"]).await;
+    let released = [("name", "Wiki"), ("redirect_uris", "https://wiki.example/back"), ("scope", "read")];
+    let field = |value| vec![("has_default_scopes", "yes"), ("default_scopes", value)];
+    for (more, status, expected) in [
+        (field("read"), 303, json!(["read"])),
+        (vec![], 303, json!(["read"])),
+        (field("write"), 400, json!(["read"])),
+        (field("[]"), 303, json!([])),
+        (vec![], 303, json!([])),
+        (field(""), 303, Value::Null),
+    ] {
+        let page = html(&alice.post("/ui/apps/wiki", &[&released[..], &more].concat()).await.expect(status));
+        assert_eq!(page.contains("class=\"err\" id=\"default_scopes-help\""), status == 400, "{page}");
+        let stored = world.json("GET", "/api/admin/clients/wiki", None).await.expect(200).json();
+        assert_eq!(stored["default_scopes"], expected, "{more:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn app_page_starts_with_the_connection_and_opens_advanced_settings_for_their_errors() {
+    let world = start_node().await;
+    let mut alice = signed_in_browser(&world, "alice").await;
+    register_wiki(&world).await;
+    let page = html(&alice.get("/ui/apps/wiki").await.expect(200));
+    let discovery = format!("{ISSUER}/.well-known/openid-configuration");
+    let parts = ["/ui/audit?app=wiki", &discovery, "/wiki/access", "name=\"redirect_uris\"", "/wiki/delete"];
+    assert!(parts.map(|part| page.find(part).expect(part)).is_sorted() && !page.contains(" open>"), "{page}");
+    for (uri, ttl, is_open) in [("https://wiki.example/back", "soon", true), ("https://wiki.example/#a", "", false)] {
+        let form = [("name", "Wiki"), ("redirect_uris", uri), ("ttl", ttl)];
+        let page = html(&alice.post("/ui/apps/wiki", &form).await.expect(400));
+        assert_eq!(page.contains(" open>"), is_open, "{page}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn access_rule_allows_all_users_some_groups_or_none() {
     let world = start_node().await;
     let (mut alice, mut bob) = (signed_in_browser(&world, "alice").await, signed_in_browser(&world, "bob").await);
@@ -217,7 +256,7 @@ async fn access_rule_allows_all_users_some_groups_or_none() {
     let page = html(&alice.post("/ui/apps/new", &typed).await.expect(200));
     assert!(page.contains("href=\"/ui/apps/wiki/access\""), "{page}");
     let nothing = html(&alice.post("/ui/apps/wiki/access", &[("who", "groups")]).await.expect(400));
-    assert!(nothing.contains("Enter at least one group"), "{nothing}");
+    assert!(nothing.contains("Select at least one group"), "{nothing}");
     for (who, groups, is_bob_in) in
         [("all", "", true), ("groups", "admins", false), ("groups", "admins\r\nstaff", true), ("nobody", "", false)]
     {
@@ -270,6 +309,10 @@ async fn adding_an_app_creates_its_access_group() {
         let app = run_json(&world, &["app", "show", id]).await;
         assert_eq!((&app["for"], &app["undefined_groups"]), (&groups, &Value::Null), "{app}");
     }
+    let picked = [("name", "Mail"), ("for", "crew"), ("for", "staff"), ("for_typed", "temps")];
+    alice.post("/ui/apps/new/protocol?kind=ldap", &picked).await.expect(200);
+    let app = run_json(&world, &["app", "show", "mail"]).await;
+    assert_eq!((&app["for"], &app["undefined_groups"]), (&json!(["crew", "staff", "temps"]), &Value::Null), "{app}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -431,7 +474,7 @@ async fn app_is_disabled_and_enabled_with_one_click() {
     assert!(page.contains("App disabled.") && !is_bob_in, "{page}");
     assert!(page.contains("value=\"former\">Enable for staff<") && page.contains("value=\"all\""), "{page}");
     let (page, is_bob_in) = click("former").await;
-    assert!(page.contains("App enabled.") && page.contains("Restricted to staff.") && is_bob_in, "{page}");
+    assert!(page.contains("App enabled.") && page.contains("href=\"/ui/groups/staff\"") && is_bob_in, "{page}");
     click("nobody").await;
     let (page, is_bob_in) = click("all").await;
     assert!(page.contains("All users can use this app.") && is_bob_in, "{page}");
@@ -474,7 +517,12 @@ async fn app_form_keeps_its_input_across_reauthentication() {
     for (typed, shown) in [
         (
             &grafana[..],
-            &["Connect Grafana", "value=\"Graphs &#38; more\"", "value=\"https://graphs.example\"", ">crew<"][..],
+            &[
+                "Connect Grafana",
+                "value=\"Graphs &#38; more\"",
+                "value=\"https://graphs.example\"",
+                "\"crew\" checked",
+            ][..],
         ),
         (&wiki, &["value=\"public\" checked", "value=\"Wiki\"", "https://a.example/1\r\nhttps://a.example/2<"]),
     ] {

@@ -1,6 +1,6 @@
-//! The app catalog shows which recipes were tested against the real app.
+//! The app catalog has categories and a search, and shows which recipes were tested against the real app.
 
-use symbolon_server::recipes::built_in_recipes;
+use symbolon_server::recipes::{built_in_recipes, protocols};
 
 use crate::common::browser::{Browser, ISSUER, html};
 use crate::common::{TestNode, init_node_dir_with_rsa};
@@ -11,21 +11,62 @@ fn first_tested_badge(html: &str) -> (bool, &str) {
     (rest.starts_with("true"), rest.lines().next().unwrap_or_default())
 }
 
+/// The titles of the recipes that a catalog page lists.
+async fn listed_titles(browser: &mut Browser<'_>, query: &str) -> Vec<String> {
+    let page = html(&browser.get(&format!("/ui/apps/new?{query}")).await.expect(200));
+    let entries = page.lines().filter(|line| line.contains("data-tested="));
+    entries.filter_map(|line| Some(line.split_once("</a>")?.0.rsplit_once('>')?.1.to_owned())).collect()
+}
+
+#[tokio::test]
+async fn each_recipe_is_in_one_category_and_the_search_covers_all_protocols() {
+    let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
+    let world = TestNode::start_in(init_node_dir_with_rsa(), &options).await;
+    let mut alice = Browser::new(&world);
+    alice.password("alice").await;
+    let all = listed_titles(&mut alice, "category=all").await;
+    assert_eq!(all.len(), built_in_recipes().len() + protocols::all_recipes().count());
+    assert!(all.is_sorted_by_key(|title| title.to_lowercase()), "{all:?}");
+
+    let first = html(&alice.get("/ui/apps/new").await.expect(200));
+    let categories = first.split("?category=").skip(1).filter_map(|rest| rest.split('"').next());
+    let mut categorized = Vec::new();
+    for category in categories.filter(|name| !["popular", "all"].contains(name)) {
+        categorized.extend(listed_titles(&mut alice, &format!("category={category}")).await);
+    }
+    categorized.sort_by_key(|title| title.to_lowercase());
+    assert_eq!(categorized, all, "add each recipe to one category in catalog.rs");
+
+    let popular = listed_titles(&mut alice, "").await;
+    assert_eq!(popular.len(), 9, "{popular:?}");
+    assert_eq!(listed_titles(&mut alice, "category=unknown").await, popular);
+    for (query, expected) in [
+        ("q=sonarr", &["Sonarr"][..]),
+        ("q=Monitoring+forward+cron", &["Healthchecks"]),
+        ("q=home-assistant", &["Home Assistant"]),
+        ("q=sonarr&category=monitoring", &[]),
+        ("q=onarr", &[]),
+    ] {
+        assert_eq!(listed_titles(&mut alice, query).await, expected, "{query}");
+    }
+}
+
 #[tokio::test]
 async fn the_catalog_and_the_settings_page_distinguish_tested_recipes() {
     let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
     let world = TestNode::start_in(init_node_dir_with_rsa(), &options).await;
     let mut alice = Browser::new(&world);
     alice.password("alice").await;
-    let catalog = html(&alice.get("/ui/apps/new").await.expect(200));
-    assert!(
-        catalog.find("id=\"protocols\"").expect("the protocols") < catalog.find("data-tested").expect("a recipe")
-    );
-    for (name, recipe) in built_in_recipes() {
-        let (_, entry) = catalog.split_once(&format!("?recipe={name}\"")).expect("every recipe is listed");
+    let catalog = html(&alice.get("/ui/apps/new?category=all").await.expect(200));
+    let openid = built_in_recipes().iter().map(|(name, recipe)| (format!("?recipe={name}"), recipe.tried.as_str()));
+    let others = protocols::all_recipes().map(|(protocol, recipe)| {
+        (format!("app={}", recipe.name), protocols::setup_for(protocol).expect("a setup").tested_with(recipe.name))
+    });
+    for (name, tried) in openid.chain(others) {
+        let (_, entry) = catalog.split_once(&format!("{name}\"")).expect("every recipe is listed");
         let (is_tested, label) = first_tested_badge(entry);
-        assert_eq!(is_tested, !recipe.tried.is_empty(), "{name}");
-        if let Some((version, date)) = recipe.tried.split_once(", ") {
+        assert_eq!(is_tested, !tried.is_empty(), "{name}");
+        if let Some((version, date)) = tried.split_once(", ") {
             assert!(label.contains(version) && label.contains(&date[..4]), "{name}: {label}");
         }
     }

@@ -51,7 +51,7 @@ def each_protocol(stage: Stage, person: Person) -> None:
     person.press("Save")
     person.read("Saved.")
     person.press("Connection settings")
-    person.page.locator("nav.tabs a[href$='as=nginx']").click()
+    person.page.locator("nav.tags a[href$='as=nginx']").click()
     printed = stage.node.run("app", "settings", wiki, "--as", "nginx")["settings"]
     texts = [setting["text"].strip() for setting in printed if "text" in setting]
     expect(person.page.locator("pre").first).to_have_text(texts[0])

@@ -10,13 +10,12 @@ use axum::extract::{RawQuery, Request};
 use axum::response::Response;
 use serde_json::{Map, Value, json};
 use symbolon_core::admin::{EditClient, EditTarget};
-use symbolon_core::state::{AppProtocol, Client, Scope, View};
+use symbolon_core::state::{AppProtocol, Client, Group, Scope, View};
 use symbolon_server_http::delivery::provisioning::provisioning_status;
-use symbolon_server_http::edit_form::{self, FieldKind, FormBaseline, SaveAttempt, Snapshot};
+use symbolon_server_http::edit_form::{self, EMPTY_LIST, FieldKind, FormBaseline, SaveAttempt, Snapshot};
 use symbolon_server_http::i18n::sentence::SafeHtml;
 use symbolon_server_http::middleware::error::ApiError;
 use symbolon_server_http::middleware::read::{self, FormFields, PathParams};
-use symbolon_server_http::pages::app_logos;
 use symbolon_server_http::pages::dates::date_element;
 use symbolon_server_http::pages::launch_url::start_url;
 use symbolon_server_http::pages::response::{reject_form, render};
@@ -27,7 +26,7 @@ use super::protocol_form::ProtocolForm;
 use super::provisioning::StateSummary;
 use super::settings::app_not_found;
 use super::users::{self, AppUsers};
-use super::{AppIcon, AppKind, access, auth_method_label};
+use super::{AppIcon, AppKind, access};
 use crate::apps::AppUsageIndex;
 use crate::frame::{Frame, MenuItem};
 use crate::routing::{Requirement, Routes, get};
@@ -38,13 +37,14 @@ const STANDARD_SCOPES: [&str; 7] = ["openid", "profile", "email", "address", "ph
 /// The most custom scopes that the page lists.
 const MAX_SCOPES: usize = 200;
 /// Maps the fields of the client profile to the form fields that change them.
-const FIELDS: [(&str, &str); 6] = [
+const FIELDS: [(&str, &str); 7] = [
     ("client_name", "name"),
     ("redirect_uris", "redirect_uris"),
     ("post_logout_redirect_uris", "post_logout_redirect_uris"),
     ("backchannel_logout_uri", "backchannel_logout_uri"),
     ("access_token_ttl_s", "ttl"),
     ("scope", "scope"),
+    ("default_scopes", "default_scopes"),
 ];
 
 pub(super) fn routes() -> Routes {
@@ -77,8 +77,10 @@ struct AppPage<'a> {
     protocol_form: Option<ProtocolForm>,
     /// A short description of who may use the app.
     access: SafeHtml<'a>,
-    /// Whether the app is disabled, and which groups had access before.
-    is_out_of_use: bool,
+    /// The groups that may use the app.
+    groups: Vec<GroupTag>,
+    rule: access::AccessSummary,
+    /// The groups that had access before the app was disabled.
     former_groups: String,
     is_provisioned: bool,
     /// Requires a scan of the users, so a page that only repeats a rejected form omits it.
@@ -88,6 +90,12 @@ struct AppPage<'a> {
     /// The custom scopes, their descriptions, and whether the app may ask for them.
     scopes: Vec<ScopeChoice>,
     problems: FieldErrors,
+}
+
+struct GroupTag {
+    name: String,
+    /// `None` if the group does not exist.
+    key: Option<String>,
 }
 
 struct ScopeChoice {
@@ -105,6 +113,8 @@ struct AppForm {
     /// The access token lifetime, in minutes.
     ttl: String,
     scopes: BTreeSet<String>,
+    /// The scopes, separated by spaces. Blank if they are not set, and [`EMPTY_LIST`] for none.
+    default_scopes: String,
     access_token_claims: bool,
     current_names: bool,
 }
@@ -127,21 +137,42 @@ impl AppPage<'_> {
         self.client.protocol() == AppProtocol::Saml
     }
 
-    /// Whether the app may receive refresh tokens for its users.
-    fn uses_refresh_tokens(&self) -> bool {
-        self.client.grants.contains("refresh_token")
+    /// The sentence above the signed-in users, which also explains an empty list.
+    fn users_lead(&self) -> SafeHtml<'_> {
+        let text = &self.frame.text.one_app;
+        match &self.using {
+            None => text.counting(self.url("/people#people")),
+            Some(users) if !users.people.is_empty() => text.people_lead(self.url("/access")),
+            Some(_) if self.client.grants.contains("refresh_token") => text.nobody(),
+            Some(_) => text.keeps_nothing(),
+        }
     }
 
-    fn access_page(&self) -> String {
-        self.frame.url_for(&format!("/ui/apps/{}/access", self.segment))
+    /// The URL of the app's page, or of a page below it.
+    fn url(&self, rest: &str) -> String {
+        self.frame.url_for(&format!("/ui/apps/{}{rest}", self.segment))
     }
 
-    fn users_url(&self) -> String {
-        self.frame.url_for(&format!("/ui/apps/{}/people#people", self.segment))
+    fn discovery_url(&self) -> String {
+        format!("{}/.well-known/openid-configuration", self.issuer.trim_end_matches('/'))
+    }
+
+    /// Whether the advanced settings are open: if the form has an error that may be in one of them.
+    fn shows_advanced(&self) -> bool {
+        let is_elsewhere =
+            ["name", "redirect_uris", "logo"].iter().any(|field| !self.problems.for_field(field).is_empty())
+                || self.protocol_form.as_ref().is_some_and(|form| form.has_common_error(&self.problems));
+        !self.problems.is_empty() && !is_elsewhere
     }
 
     fn auth_method_text(&self) -> SafeHtml<'_> {
-        auth_method_label(self.client, &self.frame.text)
+        let text = &self.frame.text.app_kinds;
+        match self.client.auth_method.name() {
+            "none" => text.by_nothing(),
+            "private_key_jwt" => text.by_key(),
+            "tls_client_auth" | "self_signed_tls_client_auth" => text.by_certificate(),
+            _ => text.by_secret(),
+        }
     }
 
     fn creation_date(&self) -> SafeHtml<'_> {
@@ -158,6 +189,10 @@ impl AppForm {
             backchannel_logout_uri: client.backchannel_logout_uri.clone().unwrap_or_default(),
             ttl: client.access_token_ttl_s.map(format_minutes).unwrap_or_default(),
             scopes: client.scopes.clone(),
+            default_scopes: match client.default_scopes.as_deref() {
+                Some([]) => EMPTY_LIST.to_owned(),
+                names => names.unwrap_or_default().join(" "),
+            },
             access_token_claims: client.access_token_claims.unwrap_or(client.is_from_keycloak()),
             current_names: client.current_names == Some(true),
         }
@@ -175,6 +210,11 @@ impl AppForm {
             backchannel_logout_uri: text("backchannel_logout_uri"),
             ttl: text("ttl"),
             scopes: unlisted.chain(form.all("scope").map(str::to_owned)).collect(),
+            // A blank field counts as absent, so a hidden field shows that the form had it.
+            default_scopes: match form.get("has_default_scopes").or(form.get("default_scopes")) {
+                Some(_) => text("default_scopes"),
+                None => AppForm::from_client(client).default_scopes,
+            },
             // Browsers omit an unchecked box, so a hidden field shows that the form had it.
             access_token_claims: match form.get("has_access_token_claims") {
                 Some(_) => form.get("access_token_claims").is_some(),
@@ -210,6 +250,14 @@ impl AppForm {
         if self.scopes != before.scopes {
             let scopes: Vec<&str> = self.scopes.iter().map(String::as_str).collect();
             changed.insert("scope".into(), json!(scopes.join(" ")));
+        }
+        if self.default_scopes != before.default_scopes {
+            let names = match self.default_scopes.as_str() {
+                "" => Value::Null,
+                EMPTY_LIST => json!([]),
+                names => lines(names),
+            };
+            changed.insert("default_scopes".into(), names);
         }
         if self.access_token_claims != before.access_token_claims {
             changed.insert("access_token_claims".into(), json!(self.access_token_claims));
@@ -265,9 +313,13 @@ fn build_page<'a>(
         console.frame(MenuItem::Apps, query),
     );
     let after = query_param(query, "after").unwrap_or_default();
+    let tag = |key: &str| GroupTag {
+        name: view.group_name(key).to_owned(),
+        key: view.get::<Group>(key).map(|_| key.to_owned()),
+    };
     AppPage {
+        groups: access.allowed_groups().into_iter().flatten().map(tag).collect(),
         using: AppUsers::find(console, view, (id, client), &frame, &after),
-        is_out_of_use: access.denies_all(),
         former_groups: access::previous_groups(view, id).join(", "),
         is_provisioned: view.provisioning_target(id).is_some(),
         provisioning: None,
@@ -275,7 +327,7 @@ fn build_page<'a>(
         id,
         segment,
         client,
-        icon: AppIcon::new(app_logos::logo_url(view, id, None), &client.name),
+        icon: AppIcon::for_app(view, id),
         has_uploaded_logo: view.app_logo(id).is_some(),
         kind: AppKind::from_client(client),
         has_ways_back: client.grants.contains("authorization_code"),
@@ -287,6 +339,7 @@ fn build_page<'a>(
         issuer: view.issuer_for(client).into_owned(),
         default_minutes: format_minutes(u32::try_from(view.access_ttl().as_secs()).unwrap_or(u32::MAX)),
         access: access.describe_access(&console.app.text),
+        rule: access,
         scopes: scope_choices(view, &app_form),
         said: app_form,
         use_basis: super::access::enabled_snapshot(view, id, client).baseline(),
@@ -350,6 +403,8 @@ fn form_snapshot(console: &Console, view: &View, client: &Client) -> Snapshot {
         .text("backchannel_logout_uri", &stored.backchannel_logout_uri)
         .text("ttl", &stored.ttl)
         .field("scope", FieldKind::Choices, &Vec::from_iter(allowed).join("\n"))
+        .field("default_scopes", FieldKind::Words, &stored.default_scopes)
+        .with_label(console.app.text.one_app.default_scopes())
         .checkbox("access_token_claims", stored.access_token_claims)
         .checkbox("current_names", stored.current_names)
         .with_omitted(uris.into_iter().filter(|_| !client.grants.contains("authorization_code")))
@@ -362,7 +417,9 @@ async fn edit(console: Console, PathParams(id): PathParams, request: Request) ->
     for name in ["redirect_uris", "post_logout_redirect_uris", "origins"] {
         form.set(name, form.get(name).map(|uris| Vec::from_iter(uris.split_whitespace()).join("\n")));
     }
-    let snapshot = |view: &View| Some(form_snapshot(&console, view, view.get(&id)?));
+    // A form from an older node lacks the field, which must not count as clearing it.
+    let filter = form.get("has_default_scopes").map(|_| "default_scopes");
+    let snapshot = |view: &View| Some(form_snapshot(&console, view, view.get(&id)?).with_filter_lists(filter));
     let save = |edit| save(&console, &id, file.as_ref(), edit);
     Ok(edit_form::submit(&console.app, &form, EditTarget::App(id.clone()), snapshot, save).await)
 }

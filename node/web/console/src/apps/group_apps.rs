@@ -10,7 +10,7 @@ use symbolon_server_http::recipes::Role;
 use super::access::AccessSummary;
 use super::launch_url::path_segment;
 use super::settings::recipe_of;
-use super::user_facing_apps;
+use super::{AppIcon, user_facing_apps};
 
 /// The most apps that a group's page lists in each category.
 const MAX_LISTED: usize = 50;
@@ -36,6 +36,7 @@ pub(crate) struct TruncatedApps<'a> {
 
 pub(crate) struct GroupAppRow<'a> {
     pub(crate) name: &'a str,
+    pub(crate) icon: AppIcon,
     pub(crate) page: String,
     /// The roles that the group's members have in the app.
     pub(crate) roles: Vec<SafeHtml<'static>>,
@@ -61,6 +62,7 @@ impl<'a> GroupApps<'a> {
             let roles = role_groups(client).filter(|(role_group, _)| *role_group == group);
             let app = GroupAppRow {
                 name: &client.name,
+                icon: AppIcon::for_app(view, id),
                 page: format!("/ui/apps/{}", path_segment(id)),
                 roles: roles.map(|(_, role)| SafeHtml::with_code(&text.localize_text(&role.about))).collect(),
                 groups: groups.as_ref().map(|groups| groups.join(", ")).unwrap_or_default(),

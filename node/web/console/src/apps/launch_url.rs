@@ -10,7 +10,7 @@ pub(super) fn display_host(address: &str) -> &str {
 }
 
 /// Encodes a client id as a path segment. Ids that were chosen by hand may contain any character.
-pub(super) fn path_segment(id: &str) -> Cow<'_, str> {
+pub(crate) fn path_segment(id: &str) -> Cow<'_, str> {
     match id {
         // Unescaped, `new` would be the path of the page for new apps.
         "new" => "%6Eew".into(),

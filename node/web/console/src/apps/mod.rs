@@ -1,6 +1,7 @@
 //! The list of all registered apps, searchable by a prefix of their name, id or address.
 
 mod access;
+mod catalog;
 mod certificate;
 mod claims;
 mod delete;
@@ -32,9 +33,9 @@ use symbolon_core::state::{AppProtocol, Client, View};
 use symbolon_core::time::Wall;
 use symbolon_server_http::i18n::Texts;
 use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::login::sign_in_pages::avatar_initial;
 use symbolon_server_http::pages::app_logos;
 use symbolon_server_http::pages::dates::date_element;
+use symbolon_server_http::pages::icons::initial;
 use symbolon_server_http::pages::launch_url::start_url;
 use symbolon_server_http::pages::response::render;
 use symbolon_server_http::recipes::built_in_recipe;
@@ -44,7 +45,8 @@ pub(crate) use self::access::describe_rule;
 pub(crate) use self::access::set_denial;
 pub(crate) use self::group_apps::GroupAppRow;
 pub(crate) use self::group_apps::GroupApps;
-use self::launch_url::{display_host, path_segment};
+use self::launch_url::display_host;
+pub(crate) use self::launch_url::path_segment;
 pub(crate) use self::protocol_form::field_texts;
 pub(crate) use self::user_apps::UsableApps;
 pub(crate) use self::user_apps::inaccessible_apps;
@@ -85,7 +87,12 @@ pub(crate) struct AppIcon {
 
 impl AppIcon {
     pub(super) fn new(url: Option<String>, name: &str) -> AppIcon {
-        AppIcon { url, letter: avatar_initial(name) }
+        AppIcon { url, letter: initial(name) }
+    }
+
+    /// The icon on administration pages, which never load an app's `logo_uri`.
+    pub(crate) fn for_app(view: &View, id: &str) -> AppIcon {
+        AppIcon::new(app_logos::logo_url(view, id, None), view.get::<Client>(id).map_or(id, |client| &client.name))
     }
 }
 
@@ -242,17 +249,6 @@ impl AppKind {
     }
 }
 
-/// Describes the app's client authentication method.
-fn auth_method_label<'a>(client: &Client, text: &'a Texts) -> SafeHtml<'a> {
-    let text = &text.app_kinds;
-    match client.auth_method.name() {
-        "none" => text.by_nothing(),
-        "private_key_jwt" => text.by_key(),
-        "tls_client_auth" | "self_signed_tls_client_auth" => text.by_certificate(),
-        _ => text.by_secret(),
-    }
-}
-
 #[derive(Template)]
 #[template(path = "console/apps.html")]
 struct AppsPage<'a> {
@@ -283,10 +279,6 @@ impl AppRow<'_> {
         path_segment(self.id).into_owned()
     }
 
-    fn auth_method_text<'a>(&self, text: &'a Texts) -> SafeHtml<'a> {
-        auth_method_label(self.client, text)
-    }
-
     fn creation_date<'a>(&self, text: &'a Texts) -> SafeHtml<'a> {
         date_element(text, self.client.created)
     }
@@ -297,6 +289,11 @@ impl AppRow<'_> {
 }
 
 impl AppsPage<'_> {
+    fn no_match_title(&self) -> SafeHtml<'_> {
+        let text = &self.frame.text.app_list;
+        if self.apps.typed.is_empty() { text.no_such_kind() } else { text.no_match(&self.apps.typed) }
+    }
+
     fn is_kind_selected(&self, name: &str) -> bool {
         self.kind.is_some_and(|kind| kind.name() == name)
     }
@@ -330,12 +327,11 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
             client.protocol_urls().next().cloned().or_else(|| start_url(id, client, &view.issuer_for(client)));
         let host = start.map_or_else(|| id.to_string(), |start| display_host(&start).to_owned());
         let is_out_of_use = access::AccessSummary::for_app(&view, id).denies_all();
-        let icon = AppIcon::new(app_logos::logo_url(&view, id, None), &client.name);
         AppRow {
             id,
             name: &client.name,
             place: host,
-            icon,
+            icon: AppIcon::for_app(&view, id),
             kind: AppKind::from_client(client),
             client,
             rule: (!client.is_service()).then(|| describe_rule(&view, &console.app.text, id)),

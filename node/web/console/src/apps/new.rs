@@ -16,21 +16,21 @@ use symbolon_server_http::i18n::Texts;
 use symbolon_server_http::i18n::sentence::SafeHtml;
 use symbolon_server_http::middleware::error::ApiError;
 use symbolon_server_http::middleware::read::{self, FormFields, WaitParams};
-use symbolon_server_http::pages::app_logos;
+use symbolon_server_http::pages::app_logos::recipe_logo_url;
 use symbolon_server_http::pages::response::{reject_form, render};
 use symbolon_server_http::recipes::connect::{
     ConnectRequest, RecipeValues, id_and_prefix, normalize_origin, slugify, with_defaults,
 };
-use symbolon_server_http::recipes::{AddressCount, Recipe, built_in_recipe, built_in_recipes};
+use symbolon_server_http::recipes::{AddressCount, Recipe, built_in_recipe};
 use zeroize::Zeroizing;
 
-use super::access::{AccessSummary, split_group_names};
-use super::protocol_new::ProtocolChoice;
+use super::access::AccessSummary;
 use super::settings::{DisplayReason, SettingsSource, common_values, replication_query, show};
 use super::verification::RecipeVerification;
-use super::{AppIcon, AppKind};
+use super::{AppIcon, AppKind, catalog};
 use crate::frame::{Frame, MenuItem};
 use crate::routing::{Requirement, Routes, get};
+use crate::search::GroupPicker;
 use crate::users::{SAVED_FORM_PARAM, require_recent_login_keeping_form};
 use crate::{Console, query_param};
 
@@ -40,27 +40,6 @@ const NO_RECIPE: &str = "none";
 pub(super) fn routes() -> Routes {
     Routes::new()
         .route("/ui/apps/new", get(show_recipes, Requirement::VIEW).post(submit_new_app, Requirement::CHANGE))
-}
-
-/// The page that lists the apps for which a recipe exists.
-#[derive(Template)]
-#[template(path = "console/app-new.html")]
-struct RecipeListPage<'a> {
-    frame: Frame,
-    typed: &'a str,
-    recipes: Vec<(&'a str, Recipe)>,
-    /// The matching recipes of other protocols.
-    others: Vec<ProtocolChoice>,
-}
-
-impl RecipeListPage<'_> {
-    fn icon(&self, name: &str, recipe: &Recipe) -> AppIcon {
-        AppIcon::new(app_logos::recipe_logo_url(&self.frame.root, name), &recipe.title)
-    }
-
-    fn verification(&self, recipe: &Recipe) -> RecipeVerification {
-        RecipeVerification::for_recipe(&self.frame.text, recipe)
-    }
 }
 
 #[derive(Template)]
@@ -76,6 +55,19 @@ struct RecipePage<'a> {
 }
 
 impl RecipePage<'_> {
+    fn title(&self) -> SafeHtml<'_> {
+        self.frame.text.new_app.connect(&self.recipe.title)
+    }
+
+    fn icon(&self) -> AppIcon {
+        AppIcon::new(recipe_logo_url(&self.frame.root, self.known_as), &self.recipe.title)
+    }
+
+    fn groups_help(&self) -> SafeHtml<'_> {
+        let text = &self.frame.text.new_app;
+        if self.recipe.requires_role() { text.groups_help_roles() } else { text.groups_help() }
+    }
+
     fn verification(&self) -> RecipeVerification {
         RecipeVerification::for_recipe(&self.frame.text, self.recipe)
     }
@@ -87,6 +79,7 @@ struct RecipeInput<'a> {
     label: SafeHtml<'a>,
     first: &'a str,
     help: SafeHtml<'a>,
+    is_group: bool,
 }
 
 #[derive(Template)]
@@ -96,9 +89,17 @@ struct GenericAppPage<'a> {
     typed: NewAppForm<'a>,
 }
 
+impl GenericAppPage<'_> {
+    fn title(&self) -> SafeHtml<'_> {
+        self.frame.text.new_app.other()
+    }
+}
+
 /// The form for a new app, with the submitted values and their errors.
 pub(super) struct NewAppForm<'a> {
-    pub(super) form: &'a FormFields,
+    form: &'a FormFields,
+    /// The groups that may use the app.
+    pub(super) groups: GroupPicker,
     pub(super) problems: FieldErrors,
 }
 
@@ -147,6 +148,10 @@ impl FieldErrors {
 }
 
 impl NewAppForm<'_> {
+    pub(super) fn new<'a>(console: &Console, form: &'a FormFields, problems: FieldErrors) -> NewAppForm<'a> {
+        NewAppForm { form, groups: GroupPicker::new(&console.view(), "for", chosen_groups(console, form)), problems }
+    }
+
     /// Whether the form holds unsaved input from before the administrator signed in again.
     pub(super) fn is_unsaved(&self) -> bool {
         self.problems.is_empty() && !self.form.is_empty()
@@ -162,20 +167,7 @@ impl NewAppForm<'_> {
 /// sign-in.
 async fn show_recipes(console: Console, RawQuery(query): RawQuery) -> Response {
     let query = query.unwrap_or_default();
-    let typed = query_param(&query, "q").unwrap_or_default();
-    let Some(chosen) = query_param(&query, "recipe") else {
-        let frame = console.frame(MenuItem::Apps, &query);
-        let text = &console.app.text;
-        let mut others = ProtocolChoice::recipes();
-        others.retain(|choice| {
-            matches_search(
-                &typed,
-                choice.title(),
-                [&choice.description(text), &choice.kind().label(text).to_plain_text()],
-            )
-        });
-        return render(&RecipeListPage { frame, typed: &typed, recipes: search_recipes(text, &typed), others });
-    };
+    let Some(chosen) = query_param(&query, "recipe") else { return catalog::show(&console, &query) };
     if let Err(sign_in) = console.require_recent_sign_in() {
         return sign_in;
     }
@@ -183,23 +175,7 @@ async fn show_recipes(console: Console, RawQuery(query): RawQuery) -> Response {
     let restored = query_param(&query, SAVED_FORM_PARAM)
         .and_then(|form| FormFields::parse(form.as_bytes()).ok())
         .unwrap_or_default();
-    render_form(&console, &chosen, NewAppForm { form: &restored, problems: FieldErrors::default() })
-}
-
-/// The recipes with a word in their title, name or purpose that starts with `typed`, sorted by title.
-fn search_recipes(text: &Texts, typed: &str) -> Vec<(&'static str, Recipe)> {
-    let matches = |name: &str, recipe: &Recipe| matches_search(typed, &recipe.title, [name, &recipe.about]);
-    let all = built_in_recipes().iter().map(|(name, recipe)| (*name, recipe.localized(text)));
-    let mut found: Vec<_> = all.filter(|(name, recipe)| matches(name, recipe)).collect();
-    found.sort_by_cached_key(|(_, recipe)| recipe.title.to_lowercase());
-    found
-}
-
-/// Whether the title, or a word in it or in the other texts, starts with `typed`.
-fn matches_search(typed: &str, title: &str, others: [&str; 2]) -> bool {
-    let typed = typed.trim().to_lowercase();
-    let begins = |text: &str| text.to_lowercase().split(' ').any(|word| word.starts_with(&typed));
-    title.to_lowercase().starts_with(&typed) || begins(title) || others.into_iter().any(begins)
+    render_form(&console, &chosen, NewAppForm::new(&console, &restored, FieldErrors::default()))
 }
 
 fn render_form(console: &Console, chosen: &str, typed: NewAppForm<'_>) -> Response {
@@ -221,12 +197,14 @@ fn recipe_inputs<'a>(text: &'a Texts, recipe: &'a Recipe) -> Vec<RecipeInput<'a>
         label: SafeHtml::escape(name),
         first: ask.default.as_deref().unwrap_or_default(),
         help: SafeHtml::with_code(&ask.about),
+        is_group: false,
     });
     let roles = recipe.role.iter().filter(|role| !role.fixed).map(|role| RecipeInput {
         field: format!("chosen-{}", role.name),
         label: text.new_app.group_of(&role.name),
         first: &role.group,
         help: text.new_app.group_help(&role.about),
+        is_group: true,
     });
     questions.chain(roles).collect()
 }
@@ -248,7 +226,8 @@ async fn submit_new_app(console: Console, request: Request) -> Result<Response, 
         Some(recipe) => register_from_recipe(&console, &chosen, recipe, &submitted).await,
         None => register_generic(&console, &submitted).await,
     };
-    Ok(connected.unwrap_or_else(|problems| render_form(&console, &chosen, NewAppForm { form: &submitted, problems })))
+    Ok(connected
+        .unwrap_or_else(|problems| render_form(&console, &chosen, NewAppForm::new(&console, &submitted, problems))))
 }
 
 /// Registers an app from its recipe, and creates the groups for its roles.
@@ -308,11 +287,15 @@ fn with_existing_groups(
     Ok(chosen)
 }
 
+/// The keys of the groups that were chosen in the form, which need not exist.
+fn chosen_groups(console: &Console, form: &FormFields) -> Vec<String> {
+    GroupPicker::submitted(&console.view(), form, "for")
+}
+
 /// Who may use the app, as fields of its profile. Without a group the field is omitted, so that a rule that a deleted app of this id left
 /// stays in force.
 pub(super) fn access_rule_fields(console: &Console, form: &FormFields) -> Map<String, Value> {
-    let (view, typed) = (console.view(), split_group_names(form.get("for").unwrap_or_default()));
-    let groups = Vec::from_iter(typed.into_iter().map(|group| view.resolve_group(group)));
+    let groups = chosen_groups(console, form);
     Map::from_iter((!groups.is_empty()).then(|| ("for".to_owned(), json!(groups))))
 }
 
@@ -332,11 +315,11 @@ pub(super) async fn create_missing_groups(
     wait: &WaitParams,
 ) -> Result<Option<Receipt>, FieldErrors> {
     let mut last = None;
-    for group in split_group_names(form.get("for").unwrap_or_default()) {
+    for group in &chosen_groups(console, form) {
         let view = console.view();
         // The app is already registered, so an ambiguous name stays undefined, which its access page shows.
         let claimed = view.claim_name(Namespace::Groups, group, NameClaimant::Administrator);
-        if claimed.is_ok() {
+        if claimed.is_ok() && view.get::<Group>(group).is_none() {
             last = upsert_group(console, group, json!({}), wait).await?.or(last);
         }
     }

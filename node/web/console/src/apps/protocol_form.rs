@@ -42,6 +42,8 @@ struct ProfileInput {
     control: FormControl,
     /// The field's text. For a checkbox, it is empty unless the box is checked.
     value: String,
+    /// Whether the app's page shows the field among the advanced settings.
+    is_advanced: bool,
 }
 
 /// The fields of one protocol.
@@ -49,7 +51,7 @@ struct ProfileInput {
 #[template(path = "console/app-protocol-fields.html")]
 struct InputsFragment<'a> {
     text: &'a Texts,
-    inputs: &'a [ProfileInput],
+    inputs: Vec<&'a ProfileInput>,
     metadata: Option<&'a str>,
     warnings: &'a [String],
     problems: &'a FieldErrors,
@@ -68,13 +70,7 @@ pub(super) struct ProtocolForm {
 impl ProtocolForm {
     /// The fields that a new app needs.
     pub(super) fn for_new(text: &Texts, protocol: AppProtocol) -> ProtocolForm {
-        let fields: &[&str] = match protocol {
-            AppProtocol::OpenId | AppProtocol::Ldap => &[],
-            AppProtocol::ForwardAuth => &["origins", "upstream_url"],
-            AppProtocol::Saml => &["saml_entity_id", "saml_acs_urls"],
-            AppProtocol::Mcp => &["mcp_resource", "scope"],
-        };
-        ProtocolForm::with_fields(text, protocol, fields, &Value::Null)
+        ProtocolForm::with_fields(text, protocol, essential_fields(protocol), &Value::Null)
     }
 
     /// The parameters of a SAML recipe.
@@ -121,6 +117,9 @@ impl ProtocolForm {
                 help,
                 control: FormControl::from_schema(property),
                 value: display_value(&profile[name]),
+                is_advanced: !profile.is_null()
+                    && *name != "client_uri"
+                    && !essential_fields(protocol).contains(name),
             }
         };
         let metadata = (protocol == AppProtocol::Saml).then(String::new);
@@ -188,17 +187,24 @@ impl ProtocolForm {
         FieldErrors::from_error(error, &Vec::from_iter(own.chain(common)))
     }
 
-    /// The fields as HTML.
+    /// Whether one of the common fields has an error.
+    pub(super) fn has_common_error(&self, problems: &FieldErrors) -> bool {
+        self.inputs.iter().any(|input| !input.is_advanced && !problems.for_field(input.name).is_empty())
+    }
+
+    /// The common or the advanced fields as HTML. A new app has only common ones.
     pub(super) fn render_inputs<'a>(
         &'a self,
         text: &'a Texts,
         problems: &'a FieldErrors,
+        is_advanced: bool,
     ) -> impl std::fmt::Display + 'a {
         InputsFragment {
             text,
-            inputs: &self.inputs,
-            metadata: self.metadata.as_deref(),
-            warnings: &self.warnings,
+            inputs: self.inputs.iter().filter(|input| input.is_advanced == is_advanced).collect(),
+            // Metadata is the usual way to add an app, but is rarely imported again.
+            metadata: self.metadata.as_deref().filter(|_| is_advanced != self.stored.is_null()),
+            warnings: if is_advanced { &[] } else { &self.warnings },
             problems,
         }
     }
@@ -241,6 +247,16 @@ impl ProfileInput {
             // The core rejects any other text, and names the expected type.
             FormControl::Number | FormControl::Json => Ok(serde_json::from_str(text).unwrap_or_else(|_| json!(text))),
         }
+    }
+}
+
+/// The fields that a new app needs.
+fn essential_fields(protocol: AppProtocol) -> &'static [&'static str] {
+    match protocol {
+        AppProtocol::OpenId | AppProtocol::Ldap => &[],
+        AppProtocol::ForwardAuth => &["origins", "upstream_url"],
+        AppProtocol::Saml => &["saml_entity_id", "saml_acs_urls"],
+        AppProtocol::Mcp => &["mcp_resource", "scope"],
     }
 }
 

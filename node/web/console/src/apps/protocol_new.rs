@@ -14,16 +14,15 @@ use symbolon_server_http::middleware::read::{self, FormFields, WaitParams};
 use symbolon_server_http::pages::response::see_other;
 use symbolon_server_http::recipes::connect::slugify;
 use symbolon_server_http::recipes::protocols::request::{AppRequest, all_recipes, find_recipe};
-use symbolon_server_http::recipes::protocols::saml_recipes;
-use symbolon_server_http::recipes::protocols::{NewApp, ProtocolRecipe};
+use symbolon_server_http::recipes::protocols::{NewApp, ProtocolRecipe, saml_recipes, setup_for};
 
+use super::AppKind;
 use super::new::{
     FieldErrors, NewAppForm, access_rule_fields, check_ids_unused, connected_page, create_client,
     create_missing_groups, form_response,
 };
 use super::protocol_form::ProtocolForm;
 use super::settings::common_values;
-use super::{AppIcon, AppKind};
 use crate::frame::{Frame, MenuItem};
 use crate::routing::{Requirement, Routes, get};
 use crate::users::{SAVED_FORM_PARAM, require_recent_login_keeping_form};
@@ -38,16 +37,13 @@ pub(super) fn routes() -> Routes {
 /// A protocol, and optionally one of its recipes.
 pub(super) struct ProtocolChoice {
     protocol: AppProtocol,
-    recipe: Option<ProtocolRecipe>,
+    pub(super) recipe: Option<ProtocolRecipe>,
 }
 
 impl ProtocolChoice {
-    /// The recipes of all protocols, sorted by title.
-    pub(super) fn recipes() -> Vec<ProtocolChoice> {
-        let choice = |(protocol, recipe)| ProtocolChoice { protocol, recipe: Some(recipe) };
-        let mut all: Vec<ProtocolChoice> = all_recipes().map(choice).collect();
-        all.sort_by_cached_key(|choice| choice.title().to_lowercase());
-        all
+    /// The recipes of all protocols.
+    pub(super) fn recipes() -> impl Iterator<Item = ProtocolChoice> {
+        all_recipes().map(|(protocol, recipe)| ProtocolChoice { protocol, recipe: Some(recipe) })
     }
 
     /// Each protocol without a recipe.
@@ -83,22 +79,16 @@ impl ProtocolChoice {
         AppKind::Protocol(self.protocol)
     }
 
-    /// Whether the recipe is known not to have been tested with the real app, as no forward auth or SAML recipe was.
-    pub(super) fn is_untested(&self) -> bool {
-        matches!(self.protocol, AppProtocol::ForwardAuth | AppProtocol::Saml)
+    /// The app version and the date of the recipe's last test; empty if there was none.
+    pub(super) fn tested_with(&self) -> &'static str {
+        setup_for(self.protocol)
+            .zip(self.recipe.as_ref())
+            .map_or("", |(setup, recipe)| setup.tested_with(recipe.name))
     }
 
     /// The title of the recipe; empty without one.
     pub(super) fn title(&self) -> &'static str {
         self.recipe.as_ref().map_or("", |recipe| recipe.title)
-    }
-
-    pub(super) fn description(&self, text: &Texts) -> String {
-        text.localize_text(self.recipe.as_ref().map_or("", |recipe| recipe.about)).into_owned()
-    }
-
-    pub(super) fn icon(&self) -> AppIcon {
-        AppIcon::new(None, self.title())
     }
 }
 
@@ -135,7 +125,7 @@ async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
         .unwrap_or_default();
     let mut fields = choice.form(&console.app.text);
     fields.apply_submission(&form, None).ok();
-    render_page(&console, &choice, &fields, NewAppForm { form: &form, problems: FieldErrors::default() })
+    render_page(&console, &choice, &fields, NewAppForm::new(&console, &form, FieldErrors::default()))
 }
 
 fn render_page(console: &Console, choice: &ProtocolChoice, fields: &ProtocolForm, typed: NewAppForm<'_>) -> Response {
@@ -150,7 +140,8 @@ async fn submit(console: Console, RawQuery(query): RawQuery, request: Request) -
     let (form, file) = read::upload(request).await?;
     let mut fields = choice.form(&console.app.text);
     // Metadata is too long for a URL, so it is not kept across a sign-in.
-    let saved_form = fields.field_names().chain(["name", "for"]).filter_map(|name| Some((name, form.get(name)?)));
+    let saved_names = fields.field_names().chain(["name", "for", "for_typed"]);
+    let saved_form = saved_names.flat_map(|name| form.all(name).map(move |value| (name, value)));
     let saved_form = serde_urlencoded::to_string(Vec::from_iter(saved_form)).unwrap_or_default();
     if let Err(sign_in) = require_recent_login_keeping_form(&console, &choice.path(), saved_form.as_bytes()) {
         return Ok(sign_in);
@@ -159,7 +150,7 @@ async fn submit(console: Console, RawQuery(query): RawQuery, request: Request) -
         Ok(connected) => connected,
         Err(problems) => {
             let problems = problems.translated(&console.app.text);
-            render_page(&console, &choice, &fields, NewAppForm { form: &form, problems })
+            render_page(&console, &choice, &fields, NewAppForm::new(&console, &form, problems))
         }
     })
 }

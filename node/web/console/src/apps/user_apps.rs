@@ -4,7 +4,7 @@ use symbolon_core::admin::SignInObstacle;
 use symbolon_core::state::{Client, DenialReason, View};
 
 use super::launch_url::path_segment;
-use super::user_facing_apps;
+use super::{AppIcon, user_facing_apps};
 
 /// A user's page lists at most this many apps, and counts the others.
 const MAX_LISTED: usize = 50;
@@ -19,6 +19,7 @@ pub(crate) struct UsableApps<'a> {
 pub(crate) struct UsableApp<'a> {
     id: &'a str,
     pub(crate) name: &'a str,
+    pub(crate) icon: AppIcon,
     /// Whether the app requires a second factor, which the user must set up when they sign in there.
     pub(crate) lacks_second_factor: bool,
 }
@@ -29,9 +30,10 @@ impl<'a> UsableApps<'a> {
         let usable = user_facing_apps(view).filter_map(|(id, client)| {
             let verdict = may_use(id);
             let lacks_second_factor = verdict == Err(DenialReason::NoSecondFactor);
-            (verdict.is_ok() || lacks_second_factor).then_some(UsableApp {
+            (verdict.is_ok() || lacks_second_factor).then(|| UsableApp {
                 id,
                 name: &client.name,
+                icon: AppIcon::for_app(view, id),
                 lacks_second_factor,
             })
         });

@@ -9,30 +9,36 @@ use symbolon_server_http::pages::dates::format_date;
 use symbolon_server_http::recipes::Recipe;
 
 /// The app version and the day of the recipe's last successful test, from its field `tried`.
-fn last_test(recipe: &Recipe) -> Option<(&str, Wall)> {
-    let (version, date) = recipe.tried.rsplit_once(", ")?;
+fn last_test(tried: &str) -> Option<(&str, Wall)> {
+    let (version, date) = tried.rsplit_once(", ")?;
     let midnight_s = u64::try_from(parse_midnight_s(date).ok()?).ok()?;
     Some((version, Wall(midnight_s * 1000)))
+}
+
+/// A short label for the catalog, from a recipe's field `tried`.
+pub(super) fn test_label(texts: &Texts, tried: &str) -> SafeHtml<'static> {
+    match last_test(tried) {
+        Some((version, at)) => texts.recipe_test.tested(version, format_date(texts, at)).into_owned(),
+        None => texts.recipe_test.untested().into_owned(),
+    }
 }
 
 /// How a recipe was verified, in words.
 pub(super) struct RecipeVerification {
     pub(super) is_tested: bool,
-    /// A short label for the catalog.
-    pub(super) label: SafeHtml<'static>,
     /// A sentence for the pages of the app. Its link opens another tab, because a secret may be on the page.
     pub(super) sentence: SafeHtml<'static>,
 }
 
 impl RecipeVerification {
     pub(super) fn for_recipe(texts: &Texts, recipe: &Recipe) -> RecipeVerification {
-        let (text, test) = (&texts.recipe_test, last_test(recipe));
+        let (text, test) = (&texts.recipe_test, last_test(&recipe.tried));
         let guide = recipe.guide.first().map_or("", String::as_str);
-        let (label, sentence) = match test.map(|(version, at)| (version, format_date(texts, at))) {
-            Some((version, date)) => (text.tested(version, &date), text.tested_lead(&recipe.title, version, &date)),
-            None => (text.untested(), text.untested_lead(guide, &recipe.title)),
+        let sentence = match test {
+            Some((version, at)) => text.tested_lead(&recipe.title, version, format_date(texts, at)),
+            None => text.untested_lead(guide, &recipe.title),
         };
-        RecipeVerification { is_tested: test.is_some(), label: label.into_owned(), sentence: sentence.in_new_tab() }
+        RecipeVerification { is_tested: test.is_some(), sentence: sentence.in_new_tab() }
     }
 }
 
@@ -45,7 +51,7 @@ mod tests {
         for (name, recipe) in built_in_recipes() {
             match recipe.tried.as_str() {
                 "" => assert!(recipe.guide.first().is_some_and(|url| url.starts_with("https://")), "{name}"),
-                tried => assert!(super::last_test(recipe).is_some(), "{name}: {tried:?} is not `VERSION, DATE`"),
+                tried => assert!(super::last_test(tried).is_some(), "{name}: {tried:?} is not `VERSION, DATE`"),
             }
         }
     }

@@ -35,6 +35,10 @@ impl ProtocolSetup for SamlSetup {
         all.map(|(name, recipe)| ProtocolRecipe { name, title: &recipe.title, about: &recipe.about }).collect()
     }
 
+    fn tested_with(&self, name: &str) -> &'static str {
+        super::saml_recipes().get(name).map_or("", |recipe| &recipe.tried)
+    }
+
     fn import_metadata(&self, document: &str) -> Result<Map<String, Value>, String> {
         parse_metadata(document).map_err(|error| error.message().to_owned())
     }
