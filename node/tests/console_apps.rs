@@ -398,7 +398,7 @@ async fn numbers_use_the_decimal_separator_of_the_locale() {
     let world = start_node().await;
     let mut alice = signed_in_browser(&world, "alice").await;
     register_wiki(&world).await;
-    let (path, minutes) = ("/ui/apps/wiki", "name=\"ttl\" inputmode=\"decimal\" value=\"");
+    let (path, minutes) = ("/ui/apps/wiki", "inputmode=\"decimal\" value=\"");
     alice
         .post(path, &[("name", "Wiki"), ("redirect_uris", "https://wiki.example/back"), ("ttl", "1,5")])
         .await

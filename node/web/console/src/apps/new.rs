@@ -292,8 +292,8 @@ fn chosen_groups(console: &Console, form: &FormFields) -> Vec<String> {
     GroupPicker::submitted(&console.view(), form, "for")
 }
 
-/// Who may use the app, as fields of its profile. Without a group the field is omitted, so that a rule that a deleted app of this id left
-/// stays in force.
+/// Who may use the app, as fields of its profile. Without a group the field is omitted, so that the rule of a deleted
+/// app with this ID stays in force.
 pub(super) fn access_rule_fields(console: &Console, form: &FormFields) -> Map<String, Value> {
     let groups = chosen_groups(console, form);
     Map::from_iter((!groups.is_empty()).then(|| ("for".to_owned(), json!(groups))))
