@@ -145,3 +145,31 @@ async fn dark_logo_replaces_the_backdrop_until_it_is_removed() {
     patch(json!({ "name": "Acme" })).await.expect(200);
     world.get("/ui/assets/dark-logo").await.expect_error(404, "not_found");
 }
+
+#[tokio::test]
+async fn background_has_a_cell_of_its_own_and_stays_until_it_is_removed() {
+    const PAGES: &str = "/api/admin/settings/pages";
+    const URL: &str = "/ui/assets/background";
+    let world = TestNode::start_member().await;
+    let patch = async |values: Value| world.json("PATCH", PAGES, Some(json!({ "values": values }))).await;
+    let mut image = SVG.as_bytes().to_vec();
+    image.resize(symbolon_core::state::MAX_SITE_LOGO_BYTES, b' ');
+    let (largest, too_large) = (STANDARD.encode(&image), STANDARD.encode([&image[..], b" "].concat()));
+    let refusal = html(&patch(json!({ "background": too_large })).await.expect(400));
+    assert!(refusal.contains("background: ") && refusal.contains("63 KiB"), "{refusal}");
+    world.get(URL).await.expect(404);
+
+    patch(json!({ "logo": largest, "dark_logo": largest, "background": largest })).await.expect(200);
+    patch(json!({ "name": "Acme" })).await.expect(200);
+    assert_eq!(world.get(URL).await.expect(200).body, image);
+    assert_eq!(world.json("GET", PAGES, None).await.json()["values"]["background"], largest);
+    patch(json!({ "background": null })).await.expect(200);
+    world.get(URL).await.expect(404);
+    world.get("/ui/assets/logo").await.expect(200);
+
+    patch(json!({ "background": largest })).await.expect(200);
+    world.get(URL).await.expect(200);
+    world.json("DELETE", PAGES, None).await;
+    patch(json!({ "name": "Acme" })).await.expect(200);
+    world.get(URL).await.expect(404);
+}

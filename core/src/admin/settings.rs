@@ -4,6 +4,8 @@
 use std::collections::BTreeSet;
 use std::mem::discriminant;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use serde_json::json;
 
 use super::roles::check_administrator_remains;
@@ -14,7 +16,7 @@ use crate::mutants::{Mutant, trigger};
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation};
 use crate::state::{
     Capability, Client, CollectionValue, MAX_INTEGRATIONS, MAX_PROVIDERS, PreviousSigningSecret, SectionName,
-    SectionSettings, SiteLogo, StoredSection, View, Webhook, WebhookOptions,
+    SectionSettings, SettingValue, SiteLogo, StoredSection, View, Webhook, WebhookOptions,
 };
 
 /// Saves sections, either all of them or none.
@@ -31,7 +33,7 @@ pub struct SaveSettings {
 pub struct SectionUpdate {
     /// The section.
     pub section: SectionName,
-    /// Its complete settings.
+    /// Its complete settings, including in base64 the images that have no field below.
     pub settings: SectionSettings,
     /// The logo. Only the section `pages` has one.
     pub logo: Option<SiteLogo>,
@@ -99,12 +101,11 @@ impl Decision for SaveSettings {
         let mut changes = Vec::new();
         for update in &self.updates {
             changes.extend(update.to_change(on, self.same_users)?);
-            for (id, logo) in [(SiteLogo::ID, &update.logo), (SiteLogo::DARK_ID, &update.dark_logo)] {
-                if update.section == SectionName::Pages && logo.as_ref() != on.state.get(id) {
-                    changes.push(match logo {
-                        Some(logo) => Change::put(id, logo)?,
-                        None => Change::remove::<SiteLogo>(id),
-                    });
+            for (key, id) in update.image_cells() {
+                match update.image(key)? {
+                    image if image.as_ref() == on.state.get(id) => {}
+                    Some(image) => changes.push(Change::put(id, &image)?),
+                    None => changes.push(Change::remove::<SiteLogo>(id)),
                 }
             }
         }
@@ -116,6 +117,40 @@ impl Decision for SaveSettings {
 }
 
 impl SectionUpdate {
+    /// Sets or removes the image with this key.
+    pub fn set_image(&mut self, key: &str, image: Option<SiteLogo>) {
+        let values = &mut self.settings.values;
+        match (key, image) {
+            ("logo", image) => self.logo = image,
+            ("dark_logo", image) => self.dark_logo = image,
+            (_, Some(image)) => _ = values.insert(key.to_owned(), SettingValue::Text(STANDARD.encode(image.bytes))),
+            (_, None) => _ = values.remove(key),
+        }
+    }
+
+    /// The settings that the section's own cell stores. Each image needs a whole cell.
+    pub fn settings_without_images(&self) -> SectionSettings {
+        let mut settings = self.settings.clone();
+        settings.values.retain(|name, _| self.image_cells().all(|(key, _)| key != name));
+        settings
+    }
+
+    fn image_cells(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
+        SiteLogo::CELLS.into_iter().filter(|_| self.section == SectionName::Pages)
+    }
+
+    fn image(&self, key: &'static str) -> Result<Option<SiteLogo>, Refusal> {
+        match (key, self.settings.text(key)) {
+            ("logo", _) => Ok(self.logo.clone()),
+            ("dark_logo", _) => Ok(self.dark_logo.clone()),
+            (_, "") => Ok(None),
+            (_, text) => match STANDARD.decode(text) {
+                Ok(bytes) => Ok(Some(SiteLogo { bytes })),
+                Err(_) => Err(Refusal::invalid(key, "must be an image file in base64")),
+            },
+        }
+    }
+
     /// The change to the section's cell; `None` if it has this value already.
     fn to_change(&self, on: &Context<'_>, same_users: bool) -> Result<Option<Change>, Refusal> {
         let (state, current) = (on.state, on.state.section(&self.section));
@@ -123,8 +158,9 @@ impl SectionUpdate {
             let problem = "the section was changed by another request: review it and try again";
             return Err(Refusal::invalid(SaveSettings::OUTDATED, problem));
         }
+        let settings = self.settings_without_images();
         let is_unchanged = match current {
-            Some(current) => current.settings == self.settings && !current.is_contested,
+            Some(current) => current.settings == settings && !current.is_contested,
             // A SCIM source needs no keys.
             None if !self.section.always_exists() => false,
             None => self.settings == SectionSettings::default() && self.logo.is_none() && self.dark_logo.is_none(),
@@ -154,7 +190,7 @@ impl SectionUpdate {
             return Err(Refusal::invalid(SaveSettings::UNCONFIRMED, problem));
         }
         let mut value = StoredSection {
-            settings: self.settings.clone(),
+            settings,
             is_removed: false,
             removals: removal_count(state, &self.section),
             original_issuer: self.original_issuer(state),
@@ -331,16 +367,15 @@ impl SectionUpdate {
 
     /// The keys whose values change, including secrets.
     fn changed_keys(&self, before: &View) -> BTreeSet<String> {
-        let (old, new) = (self.based_on.clone().unwrap_or_default(), &self.settings);
+        let (old, new) = (self.based_on.clone().unwrap_or_default(), self.settings_without_images());
         let values = old.values.keys().chain(new.values.keys());
         let values = values.filter(|key| old.values.get(*key) != new.values.get(*key));
         let secrets = old.secrets.keys().chain(new.secrets.keys());
         let secrets = secrets.filter(|key| old.secrets.get(*key) != new.secrets.get(*key));
-        let logos =
-            [("logo", &self.logo, before.site_logo()), ("dark_logo", &self.dark_logo, before.dark_site_logo())];
-        let logos =
-            logos.into_iter().filter(|(_, new, old)| self.section == SectionName::Pages && new.as_ref() != *old);
-        values.chain(secrets).cloned().chain(logos.map(|(key, ..)| key.to_owned())).collect_tree()
+        let images = self
+            .image_cells()
+            .filter(|(key, id)| self.image(key).is_ok_and(|new| new.as_ref() != before.site_image(id)));
+        values.chain(secrets).cloned().chain(images.map(|(key, _)| key.to_owned())).collect_tree()
     }
 }
 
@@ -388,7 +423,7 @@ impl Decision for RemoveSettings {
         };
         let mut changes = vec![Change::put(section.to_string(), &removal)?];
         if *section == SectionName::Pages {
-            changes.extend([SiteLogo::ID, SiteLogo::DARK_ID].map(Change::remove::<SiteLogo>));
+            changes.extend(SiteLogo::CELLS.map(|(_, id)| Change::remove::<SiteLogo>(id)));
         }
         if trigger(Mutant::RemovedProviderKeepsSessions, section.is_user_source()) {
             let stored = state.stored_sections(section);

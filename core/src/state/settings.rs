@@ -17,7 +17,7 @@ use crate::time::Wall;
 
 /// The maximum number of upstream providers in the replicated settings.
 pub const MAX_PROVIDERS: usize = 32;
-/// The largest replicated logo, in bytes. It leaves room for the encoding within the limit on values.
+/// The largest image of the site, in bytes. It leaves room for the encoding within the limit on values.
 pub const MAX_SITE_LOGO_BYTES: usize = 63 << 10;
 /// The longest name of an upstream provider, a webhook or a SCIM source, in bytes.
 const MAX_PROVIDER_NAME_BYTES: usize = 32;
@@ -104,7 +104,7 @@ pub struct StoredSection {
     pub previous_secret: Option<PreviousSigningSecret>,
 }
 
-/// A logo of the pages. Its cell has the ID [`SiteLogo::ID`] or [`SiteLogo::DARK_ID`].
+/// An image of the section `pages`: a logo or the background. Each has a cell of its own.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct SiteLogo {
@@ -352,6 +352,10 @@ impl SiteLogo {
     /// The ID of the cell with the logo for dark mode.
     /// Older builds neither show nor remove it.
     pub const DARK_ID: &str = "pages.dark";
+    /// The key of each image, and the ID of its cell. Builds that do not know an ID replicate its cell, but neither
+    /// show nor remove it.
+    pub(crate) const CELLS: [(&str, &str); 3] =
+        [("logo", SiteLogo::ID), ("dark_logo", SiteLogo::DARK_ID), ("background", "pages.background")];
 }
 
 impl CollectionValue for SiteLogo {

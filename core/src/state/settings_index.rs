@@ -91,20 +91,23 @@ impl View {
 
     /// The cluster's logo, whether or not this node overrides the section `pages`.
     pub fn site_logo(&self) -> Option<&SiteLogo> {
-        self.section(&SectionName::Pages).and_then(|_| self.get(SiteLogo::ID))
+        self.site_image(SiteLogo::ID)
     }
 
     /// Like [`View::site_logo`], for dark mode.
     pub fn dark_site_logo(&self) -> Option<&SiteLogo> {
-        let id = mutate!(DarkLogoIgnored, SiteLogo::DARK_ID, { SiteLogo::ID });
+        self.site_image(SiteLogo::DARK_ID)
+    }
+
+    pub(crate) fn site_image(&self, id: &str) -> Option<&SiteLogo> {
+        let id = mutate!(DarkLogoIgnored, id, { if id == SiteLogo::DARK_ID { SiteLogo::ID } else { id } });
         self.section(&SectionName::Pages).and_then(|_| self.get(id))
     }
 
     /// The images that the cluster stores for a section, with their keys.
     pub fn section_images(&self, name: &SectionName) -> Vec<(&'static str, &[u8])> {
-        let logos = [("logo", self.site_logo()), ("dark_logo", self.dark_site_logo())];
-        let logos = logos.into_iter().filter(|_| *name == SectionName::Pages);
-        logos.filter_map(|(key, logo)| Some((key, &logo?.bytes[..]))).collect()
+        let cells = SiteLogo::CELLS.into_iter().filter(|_| *name == SectionName::Pages);
+        cells.filter_map(|(key, id)| Some((key, &self.site_image(id)?.bytes[..]))).collect()
     }
 
     /// Whether this node's configuration file or environment sets the section.

@@ -56,11 +56,14 @@ pub(super) fn apply_section(draft: &mut Draft<'_>, fields: &Fields) -> DraftResu
         None => return Err(Refusal::not_found("section", draft.key).into()),
     };
     let stored = update.based_on.clone().unwrap_or_default();
-    let (declared, current) = (without_secrets(&update.settings), update.based_on.as_ref().map(without_secrets));
+    let plain = update.settings_without_images();
+    let (declared, current) = (without_secrets(&plain), update.based_on.as_ref().map(without_secrets));
     let current =
         current.or_else(|| is_managed_general_section(&draft.state, &update.section).then(StoredSection::default));
     let result = draft.reconcile(&declared, current.as_ref(), |it| to_fields(&it.describe()))?;
-    update.settings.values = result.settings.values;
+    // Images are not reconciled: the declared ones always apply.
+    update.settings.values.retain(|key, _| !plain.values.contains_key(key));
+    update.settings.values.extend(result.settings.values);
     for (key, secret) in &object.secrets {
         let (current, wanted) = (stored.secrets.get(key), update.settings.secrets.get(key).cloned());
         let Some(wanted) = wanted else { continue };

@@ -12,7 +12,7 @@ pub const IDENTITY: &str = "identity.key";
 pub const DATABASE: &str = "symbolon.db";
 
 /// Options that name files without secrets. The files of all other options count as private, also those of options that a later build adds.
-const NON_SECRET_OPTIONS: [&str; 9] = [
+const NON_SECRET_OPTIONS: [&str; 10] = [
     "users.file",
     "acme.ca",
     "gossip.ca",
@@ -22,6 +22,7 @@ const NON_SECRET_OPTIONS: [&str; 9] = [
     "directory.ca",
     "pages.logo",
     "pages.dark_logo",
+    "pages.background",
 ];
 /// Options whose files are not backed up as such. The database and the identity are members of their own. The keys of the identity and of backups are kept
 /// apart on purpose, and each pod gets a new token. A restore must not replace the recording of the incident that led to it.

@@ -21,7 +21,7 @@ const SECRET_FIELDS: [(&str, &str); 5] = [
 ];
 
 /// The options that name a file, and whose key contains that file's content.
-const UPLOAD_FIELDS: [(&str, UploadKind, &str); 4] = [
+const UPLOAD_FIELDS: [(&str, UploadKind, &str); 5] = [
     (
         "mail.ca",
         UploadKind::Pem,
@@ -40,6 +40,11 @@ const UPLOAD_FIELDS: [(&str, UploadKind, &str); 4] = [
         "Logo shown next to the site name: a PNG, JPEG, WebP or SVG image of at most 63 KiB, in base64.",
     ),
     ("pages.dark_logo", UploadKind::Image, "Logo for dark mode, with the same limits as `pages.logo`."),
+    (
+        "pages.background",
+        UploadKind::Image,
+        "Background image of the sign-in pages: a PNG, JPEG, WebP or SVG image of at most 63 KiB, in base64.",
+    ),
 ];
 
 /// The keys of the section `keycloak`, which a node's configuration cannot set: all nodes must use the same issuers.

@@ -44,6 +44,17 @@ pub(super) const OPTIONS: &[ConfigOption] = &[
         },
     },
     ConfigOption {
+        key: "pages.background",
+        kind: OptionKind::Path,
+        default: Some(""),
+        meaning: "Background image of the sign-in pages: a PNG, JPEG, WebP or SVG file of at most 64 KiB. It is \
+                  scaled to cover the window.",
+        set: |s, v| {
+            s.pages_background = v.into_optional_path();
+            Ok(())
+        },
+    },
+    ConfigOption {
         key: "pages.accent",
         kind: OptionKind::Text,
         default: Some(""),

@@ -31,7 +31,7 @@ pub(super) async fn print_section(node: &RemoteNode, reply: &Reply) -> Result<()
     let mut shown = Map::new();
     for (key, value) in &section.values {
         let value = match (key.as_str(), value) {
-            ("ca" | "logo" | "dark_logo", _) => json!("(set; --json prints it)"),
+            ("ca" | "logo" | "dark_logo" | "background", _) => json!("(set; --json prints it)"),
             // Distinguished names contain commas.
             ("groups", Value::Array(_)) => json!(value.to_string()),
             _ => value.clone(),

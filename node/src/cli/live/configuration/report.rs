@@ -54,7 +54,9 @@ pub(super) fn format_plan(name: &str, plan: &ConfigurationPlan) -> String {
 
 fn format_change(field: &str, values: &[Value]) -> String {
     let show = |value: &Value| match field {
-        "logo" | "dark_logo" => toml_literal(value).chars().take(MAX_LOGO_CHARS).chain(['…']).collect(),
+        "logo" | "dark_logo" | "background" => {
+            toml_literal(value).chars().take(MAX_LOGO_CHARS).chain(['…']).collect()
+        }
         _ => toml_literal(value),
     };
     match values {

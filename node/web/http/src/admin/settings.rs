@@ -32,8 +32,8 @@ use crate::settings::candidate::{SectionCandidate, UpdateMode};
 
 /// The path below which request bodies may have [`MAX_BODY_BYTES`].
 pub(super) const PATH: &str = "/api/admin/settings";
-/// The largest request body. It has room for a logo in base64.
-pub(super) const MAX_BODY_BYTES: usize = 256 << 10;
+/// The largest request body. It has room for all images of the site in base64.
+pub(super) const MAX_BODY_BYTES: usize = 384 << 10;
 
 pub(super) fn routes() -> Routes {
     let saves = |summary| {

@@ -33,8 +33,8 @@ pub const MAX_FORM_BYTES: usize = 64 << 10;
 /// The maximum size of a form with a file. It far exceeds any accepted file, so that a form with an oversized file can
 /// be shown again with its input.
 const MAX_UPLOAD_BYTES: usize = 4 << 20;
-/// The maximum size of the other fields of such a form, which may include two earlier uploads in Base64.
-const MAX_UPLOAD_TEXT_BYTES: usize = 256 << 10;
+/// The maximum size of the other fields of such a form, which may include three earlier uploads in Base64.
+const MAX_UPLOAD_TEXT_BYTES: usize = 384 << 10;
 /// A write concern waits at most this long.
 const MAX_REPLICATION_WAIT: Duration = Duration::from_secs(60);
 /// How long a change that revokes access waits for reachable peers.

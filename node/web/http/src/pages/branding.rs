@@ -1,4 +1,4 @@
-//! Serves the operator's logo and accent colour as same-origin files. Pages have no inline styles, and load nothing
+//! Serves the operator's images and accent color as same-origin files. Pages have no inline styles, and load nothing
 //! from other origins except app logos.
 
 use std::sync::Arc;
@@ -47,6 +47,7 @@ pub fn routes() -> Routes {
     Routes::new()
         .route("/ui/assets/logo", get(serve_logo))
         .route("/ui/assets/dark-logo", get(serve_dark_logo))
+        .route("/ui/assets/background", get(serve_background))
         .route("/ui/assets/accent.css", get(serve_accent_css))
 }
 
@@ -56,6 +57,10 @@ async fn serve_logo(State(app): State<Arc<App>>, request: HeaderMap) -> Response
 
 async fn serve_dark_logo(State(app): State<Arc<App>>, request: HeaderMap) -> Response {
     logo_response(&app, &request, app.branding().dark_logo.as_ref())
+}
+
+async fn serve_background(State(app): State<Arc<App>>, request: HeaderMap) -> Response {
+    logo_response(&app, &request, app.branding().background.as_ref())
 }
 
 fn logo_response(app: &App, request: &HeaderMap, logo: Option<&Logo>) -> Response {

@@ -75,8 +75,9 @@ impl SectionCandidate {
                 return Err(Invalid::new("allowed_groups", problem));
             }
             update.settings.values.clone_from(&stored.settings.values);
-            update.logo = view.site_logo().filter(|_| *section == SectionName::Pages).cloned();
-            update.dark_logo = view.dark_site_logo().filter(|_| *section == SectionName::Pages).cloned();
+            for (key, image) in view.section_images(section) {
+                update.set_image(key, Some(SiteLogo { bytes: image.to_vec() }));
+            }
         }
         apply_values(&mut update, values)?;
         if let Some(stored) = stored {
@@ -91,7 +92,7 @@ impl SectionCandidate {
         let mut contents = BTreeMap::new();
         for (key, path) in &local.files {
             let invalid = |problem| Invalid::new(*key, format!("{}: {problem}", path.display()));
-            contents.insert((*key).to_owned(), Value::String(read_file(key, path).map_err(invalid)?));
+            contents.insert((*key).to_owned(), Value::String(read_file(section, key, path).map_err(invalid)?));
         }
         apply_values(&mut update, &contents)?;
         SectionCandidate::validate(update)
@@ -104,7 +105,7 @@ impl SectionCandidate {
     }
 
     fn validate(update: SectionUpdate) -> Result<SectionCandidate, Invalid> {
-        let settings = &update.settings;
+        let settings = &update.settings_without_images();
         state::Value::of(&StoredSection { settings: settings.clone(), ..StoredSection::default() })?;
         let parsed = Box::new(sections::parse(&update.section, settings)?);
         for key in ADDRESS_KEYS {
@@ -167,9 +168,9 @@ impl SectionCandidate {
         self.update
     }
 
-    /// Encodes the candidate as JSON for a query to a member, with its secrets and without a logo.
+    /// Encodes the candidate as JSON for a query to a member, with its secrets and without images.
     pub fn to_bytes(&self) -> Zeroizing<Vec<u8>> {
-        let SectionSettings { values, secrets } = &self.update.settings;
+        let SectionSettings { values, secrets } = &self.update.settings_without_images();
         let values = values.iter().map(|(key, value)| (key.clone(), to_json(value)));
         let secrets = secrets.iter().map(|(key, secret)| (key.clone(), Value::String(secret.clone())));
         let encoded =
@@ -192,7 +193,7 @@ impl SectionCandidate {
 
 impl fmt::Debug for SectionCandidate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Candidate").field(self.section()).field(&self.update.settings).finish()
+        f.debug_tuple("Candidate").field(self.section()).field(&self.update.settings_without_images()).finish()
     }
 }
 
@@ -208,26 +209,26 @@ fn empty_update(section: &SectionName) -> SectionUpdate {
 
 /// Sets or clears each key in `values`, and normalizes the result.
 fn apply_values(update: &mut SectionUpdate, values: &BTreeMap<String, Value>) -> Result<(), Invalid> {
-    let (fields, settings) = (fields(&update.section), &mut update.settings);
+    let fields = fields(&update.section);
     for (key, value) in values {
         let Some(field) = fields.iter().find(|field| field.key == key) else {
             let keys = fields.iter().map(|field| field.key).collect::<Vec<_>>().join(", ");
             let key: String = key.chars().take(64).collect();
             return Err(Invalid::new(key, format!("unknown key; valid keys are {keys}")));
         };
+        let settings = &mut update.settings;
         settings.values.remove(key);
-        let image = if key == "dark_logo" { &mut update.dark_logo } else { &mut update.logo };
         match field.read(value).map_err(|problem| Invalid::new(field.key, problem))? {
             Some(SettingValue::Text(text)) if field.upload == Some(UploadKind::Image) => {
-                *image = Some(decode_logo(field.key, &text)?)
+                update.set_image(key, Some(decode_logo(field.key, &text)?))
             }
-            None if field.upload == Some(UploadKind::Image) => *image = None,
+            None if field.upload == Some(UploadKind::Image) => update.set_image(key, None),
             Some(SettingValue::Text(text)) if field.is_secret => drop(settings.secrets.insert(key.clone(), text)),
             Some(value) => drop(settings.values.insert(key.clone(), value)),
             None => {}
         }
     }
-    sections::normalize(&update.section, settings)
+    sections::normalize(&update.section, &mut update.settings)
 }
 
 fn decode_logo(key: &'static str, base64: &str) -> Result<SiteLogo, Invalid> {
@@ -239,22 +240,22 @@ fn decode_logo(key: &'static str, base64: &str) -> Result<SiteLogo, Invalid> {
 }
 
 /// The content of a file, in the form that its key has in the admin API.
-fn read_file(key: &str, path: &Path) -> Result<String, String> {
+fn read_file(section: &SectionName, key: &str, path: &Path) -> Result<String, String> {
     let limit = MAX_VALUE_BYTES as u64;
     if !path.is_file() {
         // A pipe was consumed when the node started, and reading it again would block.
         return Err("is not a regular file".to_owned());
     }
-    match key {
-        "logo" | "dark_logo" => {
+    match fields(section).iter().find(|field| field.key == key).and_then(|field| field.upload) {
+        Some(UploadKind::Image) => {
             Logo::read(path).map(|logo| STANDARD.encode(logo.bytes)).map_err(|problem| problem.to_string())
         }
-        "ca" => {
+        Some(UploadKind::Pem) => {
             let mut text = String::new();
             let read = std::fs::File::open(path).and_then(|file| file.take(limit + 1).read_to_string(&mut text));
             read.map(|_| text).map_err(|problem| problem.to_string())
         }
-        _ => {
+        None => {
             let bytes = secret_text::read(path, limit).map_err(|problem| problem.to_string())?;
             std::str::from_utf8(&bytes).map(str::to_owned).map_err(|_| "is not valid UTF-8".to_owned())
         }

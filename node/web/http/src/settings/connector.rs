@@ -9,14 +9,16 @@ use symbolon_server_base::config::{DirectorySettings, MailSettings, Settings};
 use symbolon_server_base::directory::Ldap;
 use symbolon_server_base::mail::SmtpRelay;
 use symbolon_server_base::net::fetch::DeliveryClient;
+use symbolon_server_base::net::issuer_probe::IssuerProbe;
 use symbolon_server_base::net::resolver;
-use symbolon_server_base::ports::{BoxFuture, Connector, Directory, Relay};
+use symbolon_server_base::ports::{BoxFuture, Connector, Directory, IssuerAnswer, Relay};
 
 /// Creates clients that use the real network.
 pub struct NetworkConnector {
     /// Only the options that mail and the directory need from outside their sections.
     node_settings: Settings,
     deliveries: Arc<DeliveryClient>,
+    issuer_probe: IssuerProbe,
 }
 
 impl NetworkConnector {
@@ -26,6 +28,7 @@ impl NetworkConnector {
         NetworkConnector {
             node_settings: Settings { issuer, outgoing_ca, proxies, ..Settings::blank() },
             deliveries: Arc::new(DeliveryClient::new(node)),
+            issuer_probe: IssuerProbe::new(node),
         }
     }
 }
@@ -46,6 +49,10 @@ impl Connector for NetworkConnector {
         Box::pin(async move {
             resolver::resolve(&host, 0).await.into_iter().flatten().map(|address| address.ip()).collect()
         })
+    }
+
+    fn probe_issuer(&self, issuer: &str, address: IpAddr, requests: usize) -> BoxFuture<Vec<IssuerAnswer>> {
+        self.issuer_probe.run(issuer, address, requests)
     }
 
     fn directory(&self, directory: &DirectorySettings) -> Result<Option<Arc<dyn Directory>>, String> {

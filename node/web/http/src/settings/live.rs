@@ -18,7 +18,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use zeroize::Zeroizing;
 
 use super::SectionCandidate;
-use crate::setup::branding::{Branding, Logo};
+use crate::setup::branding::Branding;
 
 const UNTRUSTED_MAIL_SETTINGS_ERROR: &str =
     "a restricted API token changed the mail settings while this link was queued: create a new link";
@@ -123,19 +123,12 @@ impl LiveSettings {
     pub fn branding(&self) -> Arc<Branding> {
         let view = self.handle.view();
         let Some(section) = view.applied_section(&SectionName::Pages) else { return self.own_branding.clone() };
-        let has_these_logos =
-            |branding: &Arc<Branding>| branding.images() == view.section_images(&SectionName::Pages);
-        self.branding.get(section, has_these_logos, || {
+        let images = view.section_images(&SectionName::Pages);
+        let build = || {
             let parsed = parse(&SectionName::Pages, section).unwrap_or_else(|_| Settings::blank());
-            Arc::new(Branding {
-                name: parsed.pages_name,
-                logo: view.site_logo().and_then(|logo| Logo::from_bytes(logo.bytes.clone()).ok()),
-                dark_logo: view.dark_site_logo().and_then(|logo| Logo::from_bytes(logo.bytes.clone()).ok()),
-                accent: parsed.pages_accent,
-                help: parsed.pages_help,
-                ..Branding::clone(&self.own_branding)
-            })
-        })
+            Arc::new(self.own_branding.with_section(&parsed, &images))
+        };
+        self.branding.get(section, |branding| branding.images() == images, build)
     }
 
     fn cluster_directory(&self, view: &View) -> SectionClient<dyn Directory> {

@@ -25,6 +25,8 @@ pub struct Branding {
     pub logo: Option<Logo>,
     /// The logo for dark mode.
     pub dark_logo: Option<Logo>,
+    /// The background image of the sign-in pages.
+    pub background: Option<Logo>,
     /// The colour of the main button, of marks and of the focus.
     pub accent: Option<Accent>,
     /// The UI texts in each language.
@@ -57,35 +59,49 @@ pub enum BrandingError {
     Texts(#[from] TextsError),
     #[error("pages.dark_logo: {path}: {source}", path = path.display())]
     DarkLogo { path: PathBuf, source: Error },
+    #[error("pages.background: {path}: {source}", path = path.display())]
+    Background { path: PathBuf, source: Error },
 }
 
 impl Branding {
-    /// Reads the branding of the pages: the logo, and the texts in all languages.
+    /// Reads the branding of the pages: the images, and the texts in all languages.
     pub fn read(settings: &Settings) -> Result<Branding, BrandingError> {
-        let read =
-            |path: &PathBuf| Logo::read(path).map_err(|source| BrandingError::Logo { path: path.clone(), source });
-        let logo = settings.pages_logo.as_ref().map(read).transpose()?;
-        let read = |path: &PathBuf| {
-            Logo::read(path).map_err(|source| BrandingError::DarkLogo { path: path.clone(), source })
+        let read = |path: &Option<PathBuf>, error: fn(PathBuf, Error) -> BrandingError| {
+            path.as_ref().map(|path| Logo::read(path).map_err(|source| error(path.clone(), source))).transpose()
         };
-        let dark_logo = settings.pages_dark_logo.as_ref().map(read).transpose()?;
-        let languages = Languages::read(&settings.pages_texts)?;
-        let (name, help) = (settings.pages_name.clone(), settings.pages_help.clone());
         Ok(Branding {
-            name,
-            logo,
-            dark_logo,
-            accent: settings.pages_accent,
-            languages,
-            help,
+            logo: read(&settings.pages_logo, |path, source| BrandingError::Logo { path, source })?,
+            dark_logo: read(&settings.pages_dark_logo, |path, source| BrandingError::DarkLogo { path, source })?,
+            background: read(&settings.pages_background, |path, source| BrandingError::Background { path, source })?,
+            languages: Languages::read(&settings.pages_texts)?,
             home: Deployment::detect(&settings.file),
+            ..Branding::from_values(settings)
         })
     }
 
-    /// The logos, with their keys in the section `pages`.
+    /// This node's branding, with the cluster's values and images in place of its own.
+    pub(crate) fn with_section(&self, settings: &Settings, images: &[(&str, &[u8])]) -> Branding {
+        let image = |key| Logo::from_bytes(images.iter().find(|(name, _)| *name == key)?.1.to_vec()).ok();
+        Branding {
+            logo: image("logo"),
+            dark_logo: image("dark_logo"),
+            background: image("background"),
+            languages: self.languages.clone(),
+            home: self.home.clone(),
+            ..Branding::from_values(settings)
+        }
+    }
+
+    /// The part of the branding that needs no file.
+    fn from_values(settings: &Settings) -> Branding {
+        let (name, help) = (settings.pages_name.clone(), settings.pages_help.clone());
+        Branding { name, help, accent: settings.pages_accent, ..Branding::default() }
+    }
+
+    /// The images, with their keys in the section `pages`.
     pub(crate) fn images(&self) -> Vec<(&'static str, &[u8])> {
-        let logos = [("logo", self.logo.as_ref()), ("dark_logo", self.dark_logo.as_ref())];
-        logos.into_iter().filter_map(|(key, logo)| Some((key, &logo?.bytes[..]))).collect()
+        let images = [("logo", &self.logo), ("dark_logo", &self.dark_logo), ("background", &self.background)];
+        images.into_iter().filter_map(|(key, image)| Some((key, &image.as_ref()?.bytes[..]))).collect()
     }
 }
 
