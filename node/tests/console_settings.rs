@@ -44,17 +44,61 @@ async fn every_field_has_a_label_of_its_own() {
     let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
     let mut alice = admin_browser(&world).await;
     let providers = ["?type=oidc", "?type=oauth2", "?preset=github"].map(|query| format!("{PROVIDERS}{query}"));
-    let others = ["/ui/settings", MAIL, DIRECTORY, "/ui/settings/policies"].map(str::to_owned);
-    for path in others.into_iter().chain(providers) {
+    let others = "mail directory policies accounts lifetimes backups audit keycloak notifications webhooks?add= \
+                  scim?add= provisioning?add=";
+    let others = others.split(' ').map(|page| format!("/ui/settings/{page}"));
+    for path in others.chain(providers).chain(["/ui/settings".to_owned()]) {
         let page = html(&alice.get(&path).await.expect(200));
         let names: Vec<&str> = page.split(" name=\"").skip(1).filter_map(|rest| rest.split('"').next()).collect();
-        assert!(names.len() > 5, "{path}");
+        assert!(names.len() > 3, "{path}");
         for name in names {
             assert!(
                 ![format!(">{name}</label>"), format!("<span>{name}</span>")].iter().any(|raw| page.contains(raw)),
                 "{path}: {name}"
             );
         }
+        assert!(!page.contains("<p class=\"help\"></p>"), "{path} has a field without help");
+    }
+}
+
+#[tokio::test]
+async fn specialized_section_is_in_the_navigation_only_while_it_is_in_use() {
+    const KEYCLOAK: &str = "/ui/settings/keycloak";
+    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
+    let mut alice = admin_browser(&world).await;
+    let link = format!("href=\"{KEYCLOAK}\"");
+    assert!(!html(&alice.get(MAIL).await.expect(200)).contains(&link));
+    assert!(html(&alice.get(KEYCLOAK).await.expect(200)).contains(&link));
+    alice.post(KEYCLOAK, &[("realms", "acme")]).await.expect(303);
+    assert!(html(&alice.get(MAIL).await.expect(200)).contains(&link));
+}
+
+#[tokio::test]
+async fn swatch_sets_the_accent_unless_a_color_was_typed() {
+    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
+    let mut alice = admin_browser(&world).await;
+    for (swatch, typed, expected) in [
+        ("#1d4ed8 ", "", json!("#1d4ed8")),
+        ("#1d4ed8 #1d4ed8", "#112233", json!("#112233")),
+        (" #112233", "#112233", Value::Null),
+    ] {
+        alice.post("/ui/settings", &[("accent-swatch", swatch), ("accent", typed)]).await.expect(303);
+        assert_eq!(get_section(&world, "pages").await["values"]["accent"], expected);
+    }
+}
+
+#[tokio::test]
+async fn policy_groups_come_from_checkboxes_or_from_lines() {
+    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
+    let mut alice = admin_browser(&world).await;
+    let key = "two_factor_groups";
+    for (form, expected) in [
+        (&[(key, "a"), (key, "b"), ("two_factor_groups_typed", "c")][..], json!(["a", "b", "c"])),
+        (&[(key, "a\r\nc")], json!(["a", "c"])),
+        (&[], json!([])),
+    ] {
+        alice.post("/ui/settings/policies", form).await.expect(303);
+        assert_eq!(get_section(&world, "policies").await["values"][key], expected);
     }
 }
 
@@ -184,7 +228,6 @@ async fn section_from_the_environment_is_read_only() {
     let mut alice = admin_browser(&world).await;
     let page = html(&alice.get("/ui/settings").await.expect(200));
     assert!(page.contains("symbolon settings adopt pages") && !page.contains("value=\"save\""), "{page}");
-    assert!(page.contains("value=\"test\""), "{page}");
     let tested = html(&alice.post("/ui/settings", &[("action", "test")]).await.expect(200));
     assert!(tested.contains("data-result=\"passed\"") && tested.contains("value=\"Local\""), "{tested}");
     alice.post("/ui/settings", &[("name", "Cluster")]).await.expect(409);

@@ -10,6 +10,10 @@ from stage import PASSWORD, PATIENCE_MS, Node, Person, Post, Proxy, Stage
 
 SITE = "Kestrel Supply"
 PROVIDER = "Head office"
+BACKGROUND = (
+    '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 9"><path d="M0 0h16v9H0z" fill="#bfdbfe"/>'
+    '<path d="M0 9 5 3l3 4 3-2 5 4z" fill="#1e3a8a"/></svg>'
+)
 
 
 def upload(person: Person, label: str, svg: str) -> None:
@@ -53,12 +57,14 @@ def name_site(admin: Person) -> None:
     admin.press("Save")
     expect(admin.page.locator("#accent[aria-invalid]")).to_be_focused()
     admin.look("settings-site-wrong")
-    admin.fill("Accent color", "#1d4ed8")
-    run_test(admin, passed=3)
+    admin.page.get_by_label("#1d4ed8").check()
+    upload(admin, "Sign-in background", BACKGROUND)
     save(admin)
     expect(admin.page.locator(".brand")).to_contain_text(SITE)
     expect_image(admin, ".brand img")
+    expect(admin.page.locator("#accent")).to_have_value("#1d4ed8")
     admin.look("settings-site-saved")
+    expect_image(admin, "[data-image=background] img")
 
 
 def set_up_mail(admin: Person, post: Post) -> None:
@@ -68,7 +74,7 @@ def set_up_mail(admin: Person, post: Post) -> None:
     admin.fill("Test recipient", "ada@example.org")
     run_test(admin, passed=3)
     post.read()
-    admin.page.locator("details > summary").click()
+    admin.page.locator("main details > summary").last.click()
     admin.look("settings-mail-tested")
     save(admin)
 
@@ -91,7 +97,7 @@ def add_provider(admin: Person, office: Node) -> None:
     admin.fill("Client secret", client["client_secret"])
     run_test(admin, passed=3)
     assert client["client_secret"] not in admin.page.content(), "the secret is in the page"
-    admin.page.locator("details > summary").click()
+    admin.page.locator("main details > summary").last.click()
     admin.look("settings-provider-tested")
     save(admin)
     admin.look("settings-providers")
@@ -110,7 +116,7 @@ def look_at_directory(admin: Person) -> None:
     admin.page.locator("#freeipa").fill("corp.example")
     admin.press("Set up FreeIPA")
     expect(admin.page.locator("#people")).to_have_value("cn=users,cn=accounts,dc=corp,dc=example")
-    admin.page.locator("details > summary").click()
+    admin.page.locator("main details > summary").last.click()
     admin.look("settings-directory-preset")
 
 
@@ -234,10 +240,39 @@ def overridden_settings(stage: Stage, person: Person) -> None:
     stop(stage, person.node)
 
 
+@scene("an administrator adds a webhook and a SCIM source", plain=False)
+def integrations(stage: Stage, person: Person) -> None:
+    person.node = node = stage.begin_node("integrations")
+    node.run("user", "add", person.name, text=PASSWORD + "\n")
+    administer(person, "/ui/settings")
+    person.look("settings-defaults")
+    person.press("Webhooks")
+    person.press("Add a webhook")
+    person.fill("Name", "chat")
+    person.fill("Receiver URL", f"{node.origin}/hook")
+    person.page.locator("#paused").check()
+    person.press("Save")
+    expect(person.page.locator("#secret")).to_contain_text("whsec_")
+    person.press("Done")
+    person.look("webhook-deliveries")
+    person.press("Webhooks")
+    person.look("webhooks")
+    person.press("Identity providers")
+    person.press("SCIM source")
+    person.press("Add a SCIM source")
+    person.fill("Name", "entra")
+    person.press("Save")
+    person.press("Create token")
+    expect(person.page.locator("#token")).to_be_visible()
+    person.look("scim-source-token")
+    stop(stage, node)
+
+
 @scene("an administrator uploads a logo")
 def app_logo(stage: Stage, person: Person) -> None:
     client = stage.client(f"Notes of {person.name}", "consent_required=true", "client_uri=https://notes.example")
     administer(person, f"/ui/apps/{client}")
+    person.page.locator("summary:has(#logo-card)").click()
     upload(person, "Logo", LOGO.replace("<path", "<script/><path"))
     person.press("Upload logo")
     person.page.locator("#logo[aria-invalid]").wait_for()
@@ -256,6 +291,7 @@ def app_logo(stage: Stage, person: Person) -> None:
         expect_image(person, f"img[src*='/ui/assets/{source}/']")
         person.look(f"logo-{name}")
     person.open(f"/ui/apps/{client}")
+    person.page.locator("summary:has(#logo-card)").click()
     person.press("Remove logo")
     expect(person.page.locator("span.coin")).to_be_visible()
 
@@ -289,7 +325,7 @@ def app_passwords(stage: Stage, person: Person) -> None:
     expect(person.page.locator("[name=revoke]")).to_have_count(1)
     person.look("person-app-passwords")
     person.press("Revoke all")
-    expect(person.page.locator("#app-passwords")).to_have_count(0, timeout=PATIENCE_MS)
+    expect(person.page.locator("[name=revoke]")).to_have_count(0, timeout=PATIENCE_MS)
 
 
 @scene("API tokens, reusable invitations and new names", plain=False)

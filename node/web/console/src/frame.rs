@@ -19,6 +19,7 @@ use symbolon_server_http::recipes::quote::{QuoteContext, Syntax};
 use super::replication_status::ReplicationStatus;
 use super::{ConsoleUser, query_param};
 use crate::cluster::ClusterMonitor;
+use crate::settings::SettingsNavigation;
 
 /// The entries of the menu.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,6 +35,8 @@ pub(crate) enum MenuItem {
     Advanced,
     /// The apps that the signed-in user may use.
     MyApps,
+    /// The page of search results, which has no entry.
+    Search,
 }
 
 /// Templates of the console extend `console/layout.html`, and have a field `frame`. Through it they reach what all pages have: `frame.text`, `frame.at("/ui/apps")`.
@@ -128,20 +131,6 @@ impl ManagedNotice<'_> {
     }
 }
 
-/// The links between the settings pages.
-#[derive(Template)]
-#[template(path = "console/settings/tabs.html")]
-struct SettingsTabs<'a> {
-    frame: &'a Frame,
-    tabs: [Tab<'a>; 15],
-}
-
-struct Tab<'a> {
-    path: &'static str,
-    label: SafeHtml<'a>,
-    is_current: bool,
-}
-
 impl Deref for Frame {
     type Target = Site;
 
@@ -214,27 +203,9 @@ impl Frame {
             .to_string()
     }
 
-    /// The tab bar of the settings pages. `current` is the path of the selected tab.
-    pub(crate) fn settings_tabs<'a>(&'a self, current: &str) -> impl Display + use<'a> {
-        let text = &self.text.settings_tabs;
-        let tabs = [
-            ("/ui/settings", text.site()),
-            ("/ui/settings/mail", text.mail()),
-            ("/ui/settings/providers", text.providers()),
-            ("/ui/settings/directory", text.directory()),
-            ("/ui/settings/scim", text.scim_sources()),
-            ("/ui/settings/provisioning", text.provisioning()),
-            ("/ui/settings/webhooks", text.webhooks()),
-            ("/ui/settings/notifications", text.notifications()),
-            ("/ui/settings/policies", text.policies()),
-            ("/ui/settings/accounts", text.accounts()),
-            ("/ui/settings/lifetimes", text.lifetimes()),
-            ("/ui/settings/backups", text.backups()),
-            ("/ui/settings/audit", text.audit()),
-            ("/ui/settings/keycloak", text.keycloak()),
-            ("/ui/settings/tokens", text.tokens()),
-        ];
-        SettingsTabs { frame: self, tabs: tabs.map(|(path, label)| Tab { path, label, is_current: path == current }) }
+    /// The side navigation of the settings pages. `current` is the path of the selected link.
+    pub(crate) fn settings_navigation(&self, current: &str) -> String {
+        SettingsNavigation { site: &self.site, view: &self.view, current }.to_string()
     }
 
     /// Lets a template test the current menu item by name, such as `frame.is_at("Apps")`.

@@ -73,7 +73,9 @@ impl SettingsDraft {
                 Control::Checkbox => json!(!typed.is_empty()),
                 _ if typed.is_empty() => Value::Null,
                 Control::Number => typed.parse::<u64>().map_or_else(|_| json!(typed), |number| json!(number)),
-                Control::Lines => typed.lines().map(str::trim).filter(|line| !line.is_empty()).collect(),
+                Control::Lines | Control::Groups => {
+                    typed.lines().map(str::trim).filter(|line| !line.is_empty()).collect()
+                }
                 Control::Pem => json!(typed.replace("\r\n", "\n") + "\n"),
                 Control::Text | Control::Select(_) => json!(typed),
             };

@@ -1,14 +1,14 @@
-//! Defines the fields of each settings form in the console, and their order.
+//! Derives the fields of each settings form from the declarations in the configuration's option tables.
 
 use serde_json::{Value, json};
 use symbolon_api::presets::Preset;
 use symbolon_core::config::Policies;
 use symbolon_core::state::{GeneralSection, SectionName};
 use symbolon_core::uri;
-use symbolon_server_base::config::options::OptionKind;
+use symbolon_server_base::config::options::{self, OptionKind};
 use symbolon_server_http::settings::{self, UploadKind};
 
-/// A tab of the settings.
+/// A page of the settings, or a list of providers or integrations with their forms.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum SettingsArea {
     Site,
@@ -47,7 +47,6 @@ pub(super) struct FieldSpec {
     pub(super) key: &'static str,
     pub(super) control: Control,
     pub(super) default: Value,
-    pub(super) is_advanced: bool,
 }
 
 /// How a field is edited.
@@ -60,11 +59,18 @@ pub(super) enum Control {
     Select(&'static [&'static str]),
     /// A list, with one item per line.
     Lines,
+    /// A list of this cluster's groups.
+    Groups,
     Pem,
     Image,
 }
 
 impl SettingsArea {
+    /// Whether administrators add and name the area's sections.
+    pub(super) fn is_list(self) -> bool {
+        matches!(self, SettingsArea::Provider | SettingsArea::Integration(_))
+    }
+
     pub(super) fn path(self) -> &'static str {
         match self {
             SettingsArea::Site => "/ui/settings",
@@ -94,6 +100,23 @@ impl Integration {
 impl SettingsForm {
     pub(super) fn for_area(area: SettingsArea) -> SettingsForm {
         SettingsForm { area, name: String::new(), protocol: String::new(), is_new: false, preset: None }
+    }
+
+    /// The form of an existing section, without a provider's protocol.
+    pub(super) fn for_section(section: &SectionName) -> SettingsForm {
+        let (area, name) = match section {
+            SectionName::Pages => (SettingsArea::Site, ""),
+            SectionName::Mail => (SettingsArea::Mail, ""),
+            SectionName::Directory => (SettingsArea::Directory, ""),
+            SectionName::Notifications => (SettingsArea::Notifications, ""),
+            SectionName::Keycloak => (SettingsArea::Keycloak, ""),
+            SectionName::General(section) => (SettingsArea::General(*section), ""),
+            SectionName::Upstream(name) => (SettingsArea::Provider, name.as_str()),
+            SectionName::Provisioning(name) => return Integration::Provisioning.form(name, false),
+            SectionName::Webhook(name) => return Integration::Webhook.form(name, false),
+            SectionName::ScimSource(name) => return Integration::ScimSource.form(name, false),
+        };
+        SettingsForm { name: name.to_owned(), ..SettingsForm::for_area(area) }
     }
 
     /// Selects the preset with this name, if it is one for the form's area.
@@ -128,7 +151,7 @@ impl SettingsForm {
 
     /// The path to which the form is submitted.
     pub(super) fn submit_path(&self) -> String {
-        match matches!(self.area, SettingsArea::Provider | SettingsArea::Integration(_)) && !self.is_new {
+        match self.area.is_list() && !self.is_new {
             true => format!("{}/{}", self.area.path(), uri::encode(&self.name)),
             false => self.area.path().to_owned(),
         }
@@ -148,88 +171,41 @@ impl SettingsForm {
         }
     }
 
-    /// The keys that most administrators need. All others are under "Advanced".
-    fn common_keys(&self) -> Vec<&'static str> {
-        let endpoints: &[&str] = match (self.area, self.protocol.as_str()) {
-            (SettingsArea::Site, _) => return vec!["name", "logo", "dark_logo", "accent", "help"],
-            (SettingsArea::Notifications, _) => return vec!["emails"],
-            (SettingsArea::Keycloak, _) => return vec!["realms", "base_url"],
-            (SettingsArea::Mail, _) => return vec!["server", "from", "user", "password"],
-            (SettingsArea::General(section), _) => return section.keys().map(|key| key.name).collect(),
-            (SettingsArea::Directory, _) => {
-                return vec!["urls", "bind_dn", "password", "people", "ca", "groups", "trust_email"];
-            }
-            (SettingsArea::Integration(_), _) => {
-                return vec![
-                    "url",
-                    "token",
-                    "preset",
-                    "user_name",
-                    "send_groups",
-                    "format",
-                    "send",
-                    "events",
-                    "provider",
-                    "link_claim",
-                    "groups",
-                    "paused",
-                ];
-            }
-            (_, "github") => &[],
-            (_, "oauth2") => {
-                &["issuer", "authorization_endpoint", "token_endpoint", "userinfo_endpoint", "scopes", "claims"]
-            }
-            _ => &["issuer"],
-        };
-        [&["title"], endpoints, &["client_id", "client_secret", "new_users", "trust_email", "allowed_groups"]]
-            .concat()
-    }
-
     pub(super) fn field_specs(&self) -> Vec<FieldSpec> {
         let Some(section) = self.section_name() else { return policy_fields() };
-        let common = self.common_keys();
         let applies = |field: &settings::SectionField| {
             field.key != "type" && (field.types.is_empty() || field.types.contains(&self.protocol.as_str()))
         };
-        let spec = |field: settings::SectionField| FieldSpec {
-            key: field.key,
-            control: control_for(&field),
-            default: field.default_value(),
-            is_advanced: !common.contains(&field.key),
+        let spec = |field: settings::SectionField| {
+            let control = match field.upload {
+                _ if field.is_secret => Control::Secret,
+                Some(UploadKind::Pem) => Control::Pem,
+                Some(UploadKind::Image) => Control::Image,
+                None => control_for(field.kind),
+            };
+            FieldSpec { key: field.key, control, default: field.default_value() }
         };
-        let mut specs: Vec<FieldSpec> = settings::fields(&section).into_iter().filter(applies).map(spec).collect();
-        specs.sort_by_key(|spec| common.iter().position(|key| *key == spec.key).unwrap_or(common.len()));
-        specs
+        settings::fields(&section).into_iter().filter(applies).map(spec).collect()
     }
 }
 
-fn control_for(field: &settings::SectionField) -> Control {
-    match (&field.upload, &field.kind) {
-        _ if field.is_secret => Control::Secret,
-        (Some(UploadKind::Pem), _) => Control::Pem,
-        (Some(UploadKind::Image), _) => Control::Image,
-        (None, OptionKind::Text | OptionKind::Path) => Control::Text,
-        (None, OptionKind::Flag) => Control::Checkbox,
-        (None, OptionKind::Number { .. }) => Control::Number,
-        (None, OptionKind::Choice(choices)) => Control::Select(choices),
-        (None, OptionKind::List) => Control::Lines,
+fn control_for(kind: OptionKind) -> Control {
+    match kind {
+        OptionKind::Text | OptionKind::Path => Control::Text,
+        OptionKind::Flag => Control::Checkbox,
+        OptionKind::Number { .. } => Control::Number,
+        OptionKind::Choice(choices) => Control::Select(choices),
+        OptionKind::List => Control::Lines,
     }
 }
 
+/// Each policy has an option with which a node can tighten it. That option's default is not the cluster's.
 fn policy_fields() -> Vec<FieldSpec> {
     let defaults = json!(Policies::default());
-    let fields = [
-        ("two_factor", Control::Select(&["off", "administrators", "everyone"])),
-        ("two_factor_groups", Control::Lines),
-        ("two_factor_grace_days", Control::Number),
-        ("check_passwords", Control::Checkbox),
-        ("min_password_length", Control::Number),
-        ("suspend_app_passwords", Control::Checkbox),
-        ("require_recent_sign_in", Control::Checkbox),
-        ("protect_backups", Control::Checkbox),
-        ("protect_admin_addresses", Control::Checkbox),
-        ("guard_removal_series", Control::Checkbox),
-        ("hide_webhook_urls", Control::Checkbox),
-    ];
-    fields.map(|(key, control)| FieldSpec { key, control, default: defaults[key].clone(), is_advanced: false }).into()
+    let spec = |option: &options::ConfigOption| {
+        let key = option.key.strip_prefix("policies.")?;
+        let control = if key == "two_factor_groups" { Control::Groups } else { control_for(option.kind) };
+        Some(FieldSpec { key, control, default: defaults[key].clone() })
+    };
+    options::all().filter_map(spec).collect()
 }

@@ -104,7 +104,8 @@ async fn list(console: Console, kind: Integration, query: String) -> PageResult 
     });
     let apps = view.all::<Client>("").take_while(|_| kind == Integration::Provisioning);
     let apps = apps.filter(|(id, app)| app.is_self_registered != Some(true) && can_provision(&console, id));
-    let [title, lead, add] = labels::integration_texts(&console.app.text, kind);
+    let [title, lead] = labels::area_texts(&console.app.text, SettingsArea::Integration(kind));
+    let [add, _] = labels::heading(&console.app.text, &kind.form("", true));
     Ok(render(&ListPage {
         frame: console.frame(MenuItem::Settings, &query),
         path: SettingsArea::Integration(kind).path(),

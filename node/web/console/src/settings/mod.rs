@@ -5,10 +5,12 @@ mod draft;
 mod form;
 mod integrations;
 pub(crate) mod labels;
+mod navigation;
 mod page;
 mod presets;
 mod providers;
 mod remove;
+mod topics;
 
 use std::sync::Arc;
 
@@ -28,10 +30,12 @@ use symbolon_server_http::setup::branding::Logo;
 
 use self::draft::SettingsDraft;
 use self::form::{Control, Integration, SettingsArea, SettingsForm};
+pub(crate) use self::navigation::{SettingsNavigation, search_entries};
 use self::page::SubmitOutcome;
 use super::{Console, query_param, webhooks};
 use crate::message_html;
 use crate::routing::{Requirement, Routes, get};
+use crate::search::GroupPicker;
 
 /// A page, or the redirect or error that replaces it.
 type PageResult = Result<Response, Response>;
@@ -52,13 +56,28 @@ pub(crate) fn routes() -> Routes {
         };
         let submit = move |console: Console, request: Request| async move {
             let upload = read::uploads(request).await;
-            let (fields, files) = upload.map_err(|error| unreadable_form(&console, area, error))?;
+            let (mut fields, files) = upload.map_err(|error| unreadable_form(&console, area, error))?;
             let form = SettingsForm::for_area(area).with_preset(fields.get("preset"));
+            apply_pickers(&console.view(), &form, &mut fields);
             submit(&console, &form, &fields, &files).await
         };
         routes.route(area.path(), get(show, Requirement::VIEW.with_fresh_sign_in()).post(submit, Requirement::CHANGE))
     });
     routes.merge(providers::routes()).merge(integrations::routes()).merge(remove::routes())
+}
+
+/// Turns the choices in a group picker or among the color swatches into the text of their field.
+fn apply_pickers(view: &View, form: &SettingsForm, fields: &mut FormFields) {
+    for spec in form.field_specs().into_iter().filter(|spec| spec.control == Control::Groups) {
+        let groups = GroupPicker::submitted(view, fields, spec.key);
+        fields.set(spec.key, [groups.join("\n")]);
+    }
+    // A swatch also carries the text that the form showed, so that a typed color takes precedence.
+    let swatch = fields.get("accent-swatch").and_then(|swatch| swatch.split_once(' '));
+    let swatch = swatch.filter(|(_, shown)| *shown == fields.get("accent").unwrap_or_default());
+    if let Some(color) = swatch.map(|(color, _)| color.to_owned()) {
+        fields.set("accent", [color]);
+    }
 }
 
 /// The section that a form edits. That of a new provider or integration is empty.
@@ -76,7 +95,7 @@ fn stored_section(console: &Console, view: &View, form: &SettingsForm) -> Result
     Ok(section)
 }
 
-/// The response to a request whose body could not be read. On the site's page, an oversized body is due to a logo.
+/// The response to a request whose body could not be read. On the site's page, an oversized body is due to an image.
 fn unreadable_form(console: &Console, area: SettingsArea, error: ApiError) -> Response {
     let form = SettingsForm::for_area(area);
     if area != SettingsArea::Site || error.status != 413 {
@@ -86,7 +105,7 @@ fn unreadable_form(console: &Console, area: SettingsArea, error: ApiError) -> Re
     let (mut draft, problem) =
         (SettingsDraft::from_values(section.values.clone()), Logo::too_large(MAX_SITE_LOGO_BYTES));
     draft.basis = page::snapshot(&console.app.text, &form, &section).baseline();
-    draft.problems.insert("logo".to_owned(), console.app.text.localize_text(&problem).into_owned());
+    draft.problems.insert(String::new(), console.app.text.localize_text(&problem).into_owned());
     (StatusCode::PAYLOAD_TOO_LARGE, page::render(console, &form, &section, &draft, SubmitOutcome::Refused, ""))
         .into_response()
 }

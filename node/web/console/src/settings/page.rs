@@ -4,18 +4,32 @@ use askama::Template;
 use axum::response::Response;
 use serde_json::Value;
 use symbolon_api::settings::{NodeTestResult, PendingDeletion, SettingsSection, SettingsTestResult};
+use symbolon_core::state::GeneralSection;
 use symbolon_server_http::edit_form::{FieldKind, Snapshot};
 use symbolon_server_http::i18n::Texts;
 use symbolon_server_http::i18n::sentence::SafeHtml;
 use symbolon_server_http::ops::backups::localize_line;
-use symbolon_server_http::pages::response;
+use symbolon_server_http::pages::{Site, response};
 
 use super::draft::{SettingsDraft, TEST_INPUT};
 use super::form::{Control, FieldSpec, Integration, SettingsArea, SettingsForm};
 use super::presets::{self, PresetCard};
+use super::topics::{self, Topic};
 use super::{labels, providers};
 use crate::Console;
 use crate::frame::{Frame, MenuItem};
+use crate::search::GroupPicker;
+
+/// The suggested accent colors, as their value and their appearance. The first restores the default.
+const SWATCHES: [(&str, &str); 7] = [
+    ("", "#0b6a5c"),
+    ("#15803d", "#15803d"),
+    ("#1d4ed8", "#1d4ed8"),
+    ("#6d28d9", "#6d28d9"),
+    ("#be185d", "#be185d"),
+    ("#c2410c", "#c2410c"),
+    ("#475569", "#475569"),
+];
 
 /// Why a form is shown again.
 pub(super) enum SubmitOutcome {
@@ -32,7 +46,7 @@ pub(super) enum SubmitOutcome {
 #[derive(Template)]
 #[template(path = "console/settings/form.html")]
 struct FormPage<'a> {
-    frame: Frame,
+    frame: &'a Frame,
     form: &'a SettingsForm,
     draft: &'a SettingsDraft,
     outcome: SubmitOutcome,
@@ -48,8 +62,7 @@ struct FormPage<'a> {
     alarm_webhooks: Vec<String>,
     /// A provider's redirect URI, up to its name.
     redirect_base: String,
-    common: Vec<FormInput<'a>>,
-    advanced: Vec<FormInput<'a>>,
+    cards: Vec<(Topic<'a>, Vec<FormInput<'a>>)>,
     same_users: Option<FormInput<'a>>,
     test_input: Option<FormInput<'a>>,
 }
@@ -58,7 +71,7 @@ struct FormPage<'a> {
 #[derive(Template)]
 #[template(path = "console/settings/input.html")]
 struct FormInput<'a> {
-    text: &'a Texts,
+    site: &'a Site,
     key: &'a str,
     control: Control,
     label: SafeHtml<'a>,
@@ -69,11 +82,12 @@ struct FormInput<'a> {
     is_stored: bool,
     is_removed: bool,
     carried: Option<&'a String>,
+    groups: Option<GroupPicker>,
 }
 
 impl<'a> FormInput<'a> {
     fn new(
-        text: &'a Texts,
+        site: &'a Site,
         draft: &'a SettingsDraft,
         key: &'a str,
         [label, help]: [SafeHtml<'a>; 2],
@@ -82,7 +96,7 @@ impl<'a> FormInput<'a> {
         let (problem, carried) = (draft.problems.get(key), draft.hidden_fields.get(key));
         let is_removed = draft.values.get(key).is_some_and(Value::is_null);
         FormInput {
-            text,
+            site,
             key,
             control: Control::Text,
             label,
@@ -92,6 +106,7 @@ impl<'a> FormInput<'a> {
             is_stored: false,
             is_removed,
             carried,
+            groups: None,
         }
     }
 
@@ -110,18 +125,25 @@ impl<'a> FormInput<'a> {
         let Control::Select(choices) = self.control else { return Vec::new() };
         choices
             .iter()
-            .map(|choice| (*choice, labels::option_label(self.text, self.key, choice), *choice == self.value))
+            .map(|choice| (*choice, labels::option_label(&self.site.text, self.key, choice), *choice == self.value))
             .collect()
     }
 }
 
 impl FormPage<'_> {
-    fn is_advanced_open(&self) -> bool {
-        self.is_read_only || self.advanced.iter().any(|input| input.problem.is_some())
+    /// Whether a card with rare fields is open.
+    fn is_open(&self, inputs: &[FormInput<'_>]) -> bool {
+        self.is_read_only || inputs.iter().any(|input| input.problem.is_some())
     }
 
     fn has_status_page(&self) -> bool {
         matches!(self.form.area, SettingsArea::Integration(_)) && !self.form.is_new
+    }
+
+    /// Whether a test reports more than that the values are valid.
+    fn offers_test(&self) -> bool {
+        use GeneralSection::{Accounts, Lifetimes};
+        !matches!(self.form.area, SettingsArea::Site | SettingsArea::General(Accounts | Lifetimes))
     }
 
     fn test_label(&self) -> SafeHtml<'_> {
@@ -169,7 +191,7 @@ pub(super) fn snapshot(text: &Texts, form: &SettingsForm, section: &SettingsSect
         let kind = match spec.control {
             Control::Secret | Control::Image => return all,
             Control::Checkbox => FieldKind::Checkbox,
-            Control::Lines => FieldKind::Lines,
+            Control::Lines | Control::Groups => FieldKind::Lines,
             Control::Text | Control::Number | Control::Select(_) | Control::Pem => FieldKind::Text,
         };
         let [label, _] = labels::field_texts(text, form.area, spec.key);
@@ -190,6 +212,21 @@ fn warnings(text: &Texts, section: &SettingsSection, outcome: &SubmitOutcome) ->
     deletion.into_iter().chain(section.warnings.iter().chain(tested).map(|line| localize_line(text, line))).collect()
 }
 
+/// Sorts the inputs into the form's topics, and omits those that remain empty.
+fn cards<'a>(
+    text: &'a Texts,
+    form: &SettingsForm,
+    mut inputs: Vec<FormInput<'a>>,
+) -> Vec<(Topic<'a>, Vec<FormInput<'a>>)> {
+    let topics = topics::topics(text, form);
+    inputs.sort_by_key(|input| topics::position(&topics, input.key));
+    let mut grouped = Vec::from_iter(topics.iter().map(|_| Vec::new()));
+    for input in inputs {
+        grouped[topics::position(&topics, input.key).0].push(input);
+    }
+    topics.into_iter().zip(grouped).filter(|(_, inputs)| !inputs.is_empty()).collect()
+}
+
 pub(super) fn render(
     console: &Console,
     form: &SettingsForm,
@@ -199,6 +236,7 @@ pub(super) fn render(
     query: &str,
 ) -> Response {
     let (text, frame) = (&*console.app.text, console.frame(MenuItem::Settings, query));
+    let (site, view): (&Site, _) = (&frame, console.view());
     let input = |spec: &FieldSpec| {
         let value = match spec.control {
             Control::Secret | Control::Image => String::new(),
@@ -207,15 +245,21 @@ pub(super) fn render(
         let is_stored = section.secrets.contains(spec.key)
             || spec.control == Control::Image && section.values.contains_key(spec.key);
         let captions = labels::field_texts(text, form.area, spec.key);
-        FormInput { control: spec.control, is_stored, ..FormInput::new(text, draft, spec.key, captions, value) }
+        let groups = (spec.control == Control::Groups).then(|| GroupPicker::new(&view, spec.key, value.lines()));
+        FormInput {
+            control: spec.control,
+            is_stored,
+            groups,
+            ..FormInput::new(site, draft, spec.key, captions, value)
+        }
     };
     let (specs, settings_text) = (form.field_specs(), &text.settings);
-    let name = labels::name_texts(text, form.area);
-    let name = form.is_new.then(|| FormInput::new(text, draft, "name", name, form.name.clone()));
+    let name = labels::field_texts(text, form.area, "name");
+    let name = form.is_new.then(|| FormInput::new(site, draft, "name", name, form.name.clone()));
     let same_users = draft.same_users.map(|is_checked| FormInput {
         control: Control::Checkbox,
         ..FormInput::new(
-            text,
+            site,
             draft,
             "same_users",
             [settings_text.same_users(), settings_text.same_users_help()],
@@ -240,18 +284,14 @@ pub(super) fn render(
         warnings: warnings(text, section, &outcome),
         is_read_only: section.source == "file",
         can_remove: section.source == "cluster"
-            && matches!(
-                form.area,
-                SettingsArea::Mail | SettingsArea::Directory | SettingsArea::Provider | SettingsArea::Integration(_)
-            ),
-        alarm_webhooks: console.view().webhooks().filter(|it| it.options.sends_alarms).map(|it| it.name).collect(),
+            && (form.area.is_list() || matches!(form.area, SettingsArea::Mail | SettingsArea::Directory)),
+        alarm_webhooks: view.webhooks().filter(|it| it.options.sends_alarms).map(|it| it.name).collect(),
         redirect_base: providers::redirect_base(console),
-        common: name.into_iter().chain(specs.iter().filter(|spec| !spec.is_advanced).map(input)).collect(),
-        advanced: specs.iter().filter(|spec| spec.is_advanced).map(input).collect(),
+        cards: cards(text, form, name.into_iter().chain(specs.iter().map(input)).collect()),
         test_input: test_input
-            .map(|captions| FormInput::new(text, draft, TEST_INPUT, captions, draft.test_input.clone())),
+            .map(|captions| FormInput::new(site, draft, TEST_INPUT, captions, draft.test_input.clone())),
         same_users,
-        frame,
+        frame: &frame,
         form,
         draft,
         outcome,

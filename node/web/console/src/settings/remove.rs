@@ -4,7 +4,6 @@ use axum::response::IntoResponse;
 use hyper::Method;
 use symbolon_server_http::admin;
 use symbolon_server_http::commit::Admin;
-use symbolon_server_http::edit_form::FormBaseline;
 use symbolon_server_http::middleware::read::{PathParams, WaitParams};
 use symbolon_server_http::pages::response::{reject_form, render};
 
@@ -71,18 +70,7 @@ fn confirmation_page<'a>(console: &'a Console, form: &SettingsForm, problem: Str
         }
         _ => (text.settings_provider.remove(&form.name), text.settings_provider.remove_effect()),
     };
-    let back = frame.url_for(&form.submit_path());
-    ConfirmActionPage {
-        warning: None,
-        basis: FormBaseline::default(),
-        frame,
-        headline,
-        points: vec![effect],
-        last: text.settings.remove_final(),
-        button: text.settings.remove(),
-        is_final: true,
-        address: format!("{back}/remove"),
-        back,
-        problem,
-    }
+    let (back, texts) =
+        (form.submit_path(), (headline, vec![effect], text.settings.remove_final(), text.settings.remove()));
+    ConfirmActionPage::new(frame, texts, &format!("{back}/remove"), &back, problem)
 }

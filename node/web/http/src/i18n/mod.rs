@@ -127,6 +127,15 @@ macro_rules! texts {
         ];
 
         impl Texts {
+            /// The text with a key that is known only at run time. Texts with placeholders are never found.
+            pub fn lookup(&self, section: &str, key: &str) -> Option<SafeHtml<'_>> {
+                let (sentences, keys): (_, &[&str]) = match section {
+                    $(stringify!($section) => (&self.$section.0, &[$(stringify!($key $(($($value),+))?)),+]),)+
+                    _ => return None,
+                };
+                Some(sentences[keys.iter().position(|known| *known == key)?].fill(&[]))
+            }
+
             fn build(language: &str, messages: Messages, sentence: impl Fn(&str, &[&str]) -> Sentence) -> Texts {
                 let section = |prefix: &str| {
                     let keys = KEYS.iter().filter(|(key, _)| key.starts_with(prefix));
