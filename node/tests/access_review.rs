@@ -95,7 +95,7 @@ async fn console_schedules_cancels_and_lists_what_ended() {
     alice.post(path, &[("at", &at), ("shown_values", &stale)]).await.expect(409);
     assert!(page_html(&mut alice, "/ui/access/export").await.contains("-01-31T16:00:00Z"));
     let (other, own) = (page_html(&mut alice, path).await, page_html(&mut alice, "/ui/people/alice/offboard").await);
-    assert!(other.contains("-01-31T16:00\" required"), "{other}");
+    assert!(other.contains("-01-31T16:00\" aria-describedby=\"at-help\""), "{other}");
     for warning in ["your own account", "created for others"] {
         assert!(own.contains(warning) && !other.contains(warning), "{warning}");
     }

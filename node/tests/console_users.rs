@@ -290,7 +290,7 @@ async fn sessions_are_listed_and_revoked_individually() {
         }
     };
     let account = html(&bob.get("/ui/account").await.expect(200));
-    assert!(account.contains("started on <time data-ms="), "{account}");
+    assert!(account.contains("Since <time data-ms="), "{account}");
     alice.post("/ui/people/bob/end", &[("session", &session)]).await.expect(303);
     bob.get("/ui/account").await.expect(303);
     assert!(!html(&alice.get("/ui/people/bob").await.expect(200)).contains(&session));

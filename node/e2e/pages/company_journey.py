@@ -53,7 +53,6 @@ def brand_site(company: Company, admin: Employee) -> None:
     admin.look("settings-one-logo")
     admin.open("/ui/settings")
     upload(admin, "Logo for dark mode", WORDMARK.format(color="#fff"))
-    run_test(admin, passed=3)
     save(admin)
     expect(admin.page.locator(".brand .vh")).to_have_text(SITE)
     for is_dark, file in ((True, "dark-logo"), (False, "logo")):
