@@ -256,15 +256,10 @@ pub(super) fn render(
     let (specs, settings_text) = (form.field_specs(), &text.settings);
     let name = labels::field_texts(text, form.area, "name");
     let name = form.is_new.then(|| FormInput::new(site, draft, "name", name, form.name.clone()));
-    let same_users = draft.same_users.map(|is_checked| FormInput {
-        control: Control::Checkbox,
-        ..FormInput::new(
-            site,
-            draft,
-            "same_users",
-            [settings_text.same_users(), settings_text.same_users_help()],
-            display_value(&is_checked.into()),
-        )
+    let same_users = draft.same_users.map(|is_checked| {
+        let captions = [settings_text.same_users(), settings_text.same_users_help()];
+        let input = FormInput::new(site, draft, "same_users", captions, display_value(&is_checked.into()));
+        FormInput { control: Control::Checkbox, ..input }
     });
     let test_input = match form.area {
         SettingsArea::Mail => Some([text.settings_mail.test_to(), text.settings_mail.test_to_help()]),
