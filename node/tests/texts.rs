@@ -77,14 +77,14 @@ fn the_english_file_has_each_key_that_pages_know_and_no_other() {
 const IDENTICAL_TEXTS: &[(&str, &str)] = &[
     (
         "de",
-        "App, Apps, Apps: {count}, Browser, Claim, Code, Keycloak, Logo, Name, Passkey, Passkeys, Realms, \
-         Scope, Scopes, Status, Webhook {name}, Webhooks, {time} UTC, {object}: {change}",
+        "App, Apps, Apps: {count}, Browser, Claim, Cluster, Code, Failover, Keycloak, Logo, Monitoring, Name, \
+         Passkey, Passkeys, Realms, Scope, Scopes, Status, Webhook {name}, Webhooks, {time} UTC, {object}: {change}",
     ),
     (
         "fr",
-        "Action, Actions, Claim, Code, Date, Description, Invitations, Keycloak, Logo, Menu, Pages, Realms, Scope, \
-         Scopes, Service, Sessions, Site, Type, Webhook {name}, Webhooks, active, minutes, \
-         {day} {month} {year}, {time} UTC",
+        "Action, Actions, Claim, Cluster, Code, Collaboration, Date, Description, Images, Infrastructure, \
+         Invitations, Keycloak, Logo, Menu, Options, Pages, Realms, Scope, Scopes, Service, Sessions, Site, Type, \
+         Webhook {name}, Webhooks, active, minutes, {day} {month} {year}, {time} UTC",
     ),
 ];
 
@@ -150,7 +150,13 @@ fn templates_contain_no_hard_coded_text() {
     for path in pages {
         let template = std::fs::read_to_string(&path).expect("a template");
         let mut content = template.replace("{% block class %} wide{% endblock %}", "");
-        for (begin, end) in [("{%", "%}"), ("{{", "}}"), ("<", ">")] {
+        // The bodies of these macros are HTML attributes.
+        let attributes = [
+            ("{% call kit::field(", "{% endcall %}"),
+            ("{% call kit::password(", "{% endcall %}"),
+            ("{% macro control(", "{% endmacro %}"),
+        ];
+        for (begin, end) in attributes.into_iter().chain([("{#", "#}"), ("{%", "%}"), ("{{", "}}"), ("<", ">")]) {
             while let Some((before, rest)) = content.split_once(begin) {
                 let (_, after) = rest.split_once(end).expect("what begins ends");
                 content = format!("{before} {after}");

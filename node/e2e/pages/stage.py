@@ -40,7 +40,7 @@ SMALL_FIELDS = """() => [...document.querySelectorAll("input:not([type=checkbox]
 CUT_OFF = """() => [...document.querySelectorAll("input[placeholder]")].filter(field => {
   const style = getComputedStyle(field), pen = document.createElement("canvas").getContext("2d");
   pen.font = `${style.fontSize} ${style.fontFamily}`;
-  return pen.measureText(field.placeholder).width > field.clientWidth - parseFloat(style.paddingLeft) - parseFloat(style.paddingRight);
+  return field.checkVisibility() && pen.measureText(field.placeholder).width > field.clientWidth - parseFloat(style.paddingLeft) - parseFloat(style.paddingRight);
 }).map(field => field.placeholder)"""
 # Words of English that German and French do not have. Names have dashes.
 ENGLISH = r"(?<![-\w])(the|is|are|were|has|have|had|of|and|with|this|that|your|you|not|nobody|everybody|be|been|it|its|to|from|by)(?![-\w@])"

@@ -13,6 +13,7 @@ mod purity;
 mod revocation;
 mod shape;
 mod source;
+mod texts;
 
 use std::fmt;
 
