@@ -33,6 +33,11 @@ async fn add_group(world: &TestNode, segment: &str) {
     world.json("PUT", &format!("/api/admin/groups/{segment}"), Some(json!({}))).await.expect(200);
 }
 
+async fn patch(world: &TestNode, path: &str, body: Value) {
+    let answer = world.json("PATCH", &format!("/api/admin/{path}"), Some(body)).await;
+    assert!(answer.status < 300, "{answer:?}");
+}
+
 async fn signed_in<'a>(world: &'a TestNode, name: &str) -> Browser<'a> {
     let mut browser = Browser::new(world);
     browser.password(name).await.expect(200);
@@ -90,7 +95,7 @@ async fn suggestions_are_ranked_bounded_and_current() {
     assert!(suggest(&mut alice, "all?q=crew", "value").await.contains(&"night-crew".to_owned()));
     assert!(html(&alice.get("/ui/search?q=crew").await.expect(200)).contains("/ui/people?q=crew"));
 
-    world.json("PATCH", "/api/admin/users/zmorel", Some(json!({ "name": "Yuki Sato" }))).await.expect(200);
+    patch(&world, "users/zmorel", json!({ "name": "Yuki Sato" })).await;
     assert_eq!(suggest(&mut alice, "users?q=sato", "value").await, ["zmorel"]);
     assert!(suggest(&mut alice, "users?q=zo%C3%AB", "value").await.is_empty());
 }
@@ -119,7 +124,7 @@ async fn help_desk_finds_only_users_and_others_find_nothing() {
     for (path, status) in ALL_PATHS.into_iter().zip([200, 200, 200, 403, 403]) {
         bob.get(path).await.expect(status);
     }
-    world.json("PATCH", "/api/admin/users/bob", Some(json!({ "groups": [] }))).await.expect(200);
+    patch(&world, "users/bob", json!({ "groups": [] })).await;
     assert!(!html(&bob.get("/ui/my-apps").await.expect(200)).contains("/ui/search"));
     for path in ALL_PATHS {
         bob.get(path).await.expect(403);
@@ -144,7 +149,8 @@ async fn group_picker_combines_tiles_typed_names_and_concurrent_edits() {
     for number in 10..50 {
         add_group(&world, &format!("g{number}")).await;
     }
-    let form = [("who", "groups"), ("groups", "g10"), ("groups", "g11"), ("groups_typed", "G49, g10,")];
+    let shown = form_value(&html(&alice.get(ACCESS_PAGE).await.expect(200)), "shown_values");
+    let form = [("shown_values", &*shown), ("groups", "g10"), ("groups", "g11"), ("groups_typed", "G49, g10,")];
     alice.post(ACCESS_PAGE, &form).await.expect(303);
     assert_eq!(allowed_groups(&world).await, json!(["g10", "g11", "g49"]));
     let page = html(&alice.get(ACCESS_PAGE).await.expect(200));
@@ -152,7 +158,7 @@ async fn group_picker_combines_tiles_typed_names_and_concurrent_edits() {
     assert!(!page.contains("g48"), "{page}");
 
     let theirs = json!({ "for": ["g10", "g11", "g20", "g49"] });
-    world.json("PATCH", "/api/admin/clients/wiki", Some(theirs)).await.expect(200);
+    patch(&world, "clients/wiki", theirs).await;
     add_group(&world, "a,b").await;
     let shown = form_value(&page, "shown_values");
     let tiles = [("shown_values", &*shown), ("who", "groups"), ("groups", "g10"), ("groups", "g49")];
