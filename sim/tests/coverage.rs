@@ -32,7 +32,7 @@ const SETUP: &str = r#"{ at = "500ms", on = "n1", do = { perform = "populate" } 
 const COVERAGE_EXEMPTIONS: &[(&str, &str)] = &[
     ("route /api/gossip/pod POST", "Kubernetes is not simulated"),
     ("route /ca.pem GET", "simulated nodes have no TLS"),
-    ("route /ui/setup *", "simulated nodes start with a configuration"),
+    ("route /ui/setup*", "simulated nodes start with a configuration"),
     ("route /api/admin/members/found POST", "simulated clusters get their key before they start"),
     ("route /api/admin/settings/adopt POST", "not covered: moving a section from the file to the cluster"),
     ("route /ui/settings/directory POST", "the nodes' own configuration sets the directory"),
@@ -45,6 +45,9 @@ const COVERAGE_EXEMPTIONS: &[(&str, &str)] = &[
     ("route /api/admin/members/statements POST", "membership steps reach it, and the gate's clusters are fixed"),
     ("route /ui/nodes/{id}/expel GET", "membership changes use the API"),
     ("route /ui/nodes/invit*", "membership changes use the API"),
+    ("route /ui/nodes/failover POST", "simulated nodes cannot probe the issuer URL"),
+    ("route /ui/nodes/failover/*", "not covered: confirming failover manually"),
+    ("collection failover_records", "it only informs administrators"),
     ("route /api/admin/keys/cluster PUT", "an older name of /api/admin/keys/wrapping"),
     ("route /ui/advanced/keys/*", "not covered: replacing and withdrawing keys in the console"),
     ("route /ui/conflicts POST", "the gate's clusters are not partitioned"),

@@ -23,6 +23,7 @@ const PRODUCTION_ONLY_PATHS: &[&str] = &[
     "node/server/src/blocking_pool.rs",
     "node/base/src/directory/",
     "node/web/http/src/setup/first_start/",
+    "node/base/src/net/issuer_probe.rs",
     "node/base/src/ports/mod.rs",
     "node/server/src/storage/recording.rs",
     "node/server/src/storage/store/",

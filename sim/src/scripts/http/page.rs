@@ -142,7 +142,7 @@ impl HtmlForm {
 /// The most specific error message in a page: its alert, the details or the text of an error page, or else its title.
 fn html_error(html: &str) -> Option<String> {
     let alert = text_between(html, " role=\"alert\"", "</p>").and_then(|rest| Some(rest.split_once('>')?.1));
-    let problem = html.split_once("class=\"token wrong\"").and_then(|(_, page)| {
+    let problem = html.split_once("class=\"problem\"").and_then(|(_, page)| {
         text_between(page, "<dd>", "</dd>").or(text_between(page, "<p class=\"lead\">", "</p>"))
     });
     let markup = alert.or(problem).or(text_between(html, "<title>", "<")?.split(" · ").next())?;
@@ -152,7 +152,7 @@ fn html_error(html: &str) -> Option<String> {
 /// Describes a page that has neither an alert nor error details, by the error of a field or else by its title.
 fn explain_page(html: &str) -> Option<String> {
     let title = strip_tags(text_between(html, "<title>", "<")?.split(" · ").next()?);
-    let is_error_page = html.contains("class=\"token wrong\"");
+    let is_error_page = html.contains("class=\"problem\"");
     if html.contains(" role=\"alert\"") || is_error_page && html.contains("<dd>") {
         return None;
     }
@@ -203,7 +203,7 @@ mod tests {
     fn a_page_title_is_never_presented_as_the_reason() {
         for (body, expected) in [
             (r#"<p class="err" id="name">It is taken.</p>"#, Some(" in the form “Rename”: It is taken.")),
-            (r#"<svg class="token wrong"></svg><p class="lead">Go back.</p>"#, Some(" with the error page “Rename”")),
+            (r#"<svg class="problem"></svg><p class="lead">Go back.</p>"#, Some(" with the error page “Rename”")),
             ("<p>Welcome</p>", Some(" with the page “Rename”")),
             (r#"<p role="alert">It is taken.</p>"#, None),
         ] {
@@ -213,7 +213,7 @@ mod tests {
 
     #[test]
     fn html_error_prefers_the_reason_to_the_title() {
-        let problem = r#"<svg class="token wrong"></svg><p class="lead">Try again.</p>"#;
+        let problem = r#"<svg class="problem"></svg><p class="lead">Try again.</p>"#;
         for (body, expected) in [
             (r#"<p class="note bad" role="alert">The <b>code</b> isn&#39;t valid.</p>"#, "The code isn't valid."),
             (format!("{problem}<dt>Error</dt><dd>unknown client</dd>").as_str(), "unknown client"),

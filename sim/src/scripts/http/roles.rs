@@ -184,6 +184,8 @@ impl RouteVisitor<'_> {
                 let is_refused = match role {
                     Role::OtherSite => page.status == 403,
                     Role::RevokedToken => page.status == 429 || is_refusal(&page),
+                    // Other users add passkeys on their account page.
+                    _ if route.path == "/ui/setup/passkey" && page.leads_to("/ui/account") => true,
                     _ => is_refusal(&page),
                 };
                 ensure!(is_refused, "{}, but the role is not allowed to use this route", page.summary());
