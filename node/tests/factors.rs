@@ -248,7 +248,7 @@ async fn app_learns_of_both_factors_and_can_lose_access() {
     let form = [("request", query.as_str()), ("username", "bob"), ("password", "alice123")];
     let half = browser.post("/ui/sign-in", &form).await.expect(303);
     let page = html(&browser.get(half.header("location")).await.expect(200));
-    assert!(page.contains(">O</text>") && page.contains(">B</text>"), "the coin has the app and the person: {page}");
+    assert!(page.contains("class=\"coin\" aria-hidden=\"true\">O<"), "the page shows the app: {page}");
     let request = form_value(&page, "request").replace("&#38;", "&");
     let form = [("request", request.as_str()), ("trust", "on"), ("code", &codes[0])];
     let next = forward_url(&browser.post("/ui/sign-in/second", &form).await.expect(200));

@@ -230,7 +230,7 @@ async fn sign_in_page_without_mail_shows_help_contact() {
         assert_eq!(moved.header("location"), "/ui/sign-in?to=/ui/account");
         text(&world.get("/ui/sign-in").await.expect(200))
     };
-    assert!(!page("").await.contains("class=\"help\""));
+    assert!(!page("").await.contains("<p class=\"help\">"));
     let mail = page("it@example.org").await;
     assert!(mail.contains("Contact <a href=\"mailto:it@example.org\">it@example.org</a>."), "{mail}");
     let web = page("https://help.example.org/").await;

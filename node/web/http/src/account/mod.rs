@@ -100,7 +100,6 @@ struct AccountPage<'a> {
     /// Whether the sign-in is recent, and used a second factor if the user has one. Only then may they change their
     /// sign-in methods.
     may_change: bool,
-    since: SafeHtml<'a>,
     until: SafeHtml<'a>,
     sessions: Vec<SessionRow<'a>>,
     apps: Vec<AuthorizedAppRow<'a>>,
@@ -341,7 +340,7 @@ impl AccountOwner {
 
     fn render_page_with(&self, query: &str, problem: Option<SafeHtml<'_>>, section: ProfileSection<'_>) -> Response {
         let (view, now, text) = (self.app.handle.view(), self.app.now(), &*self.app.text);
-        let Session { user, authenticated, expires, .. } = &self.session;
+        let Session { user, expires, .. } = &self.session;
         let profile = view.user(user).map(|user| user.profile.clone()).unwrap_or_default();
         let credential = view.credential(user);
         let value = |name: &str| query.strip_prefix(name).and_then(|rest| rest.strip_prefix('='));
@@ -364,7 +363,6 @@ impl AccountOwner {
             problem,
             open: value("open").unwrap_or_default(),
             may_change: self.session.may_change(&view, now),
-            since: time_element(text, *authenticated),
             until: time_element(text, *expires),
             sessions: self.sessions(&view, now),
             apps: authorized_app_rows(text, &view, user, now),

@@ -154,7 +154,9 @@ async fn redeem(app: &PageContext, visitor: SignInContext<'_>, ticket: &str) -> 
 async fn offer_passkey(app: PageContext, ConnectInfo(peer): ConnectInfo<SocketAddr>, headers: HeaderMap) -> Response {
     let view = app.handle.view();
     match from_cookie(&app, &headers, peer.ip().to_string()).await {
-        Ok(session) if !view.is_admin(&session.user) => see_other(&app.site().url_for("/ui/account")),
+        Ok(session) if session.may_change(&view, app.now()) && !view.is_admin(&session.user) => {
+            see_other(&app.site().url_for("/ui/account"))
+        }
         Ok(session) if session.may_change(&view, app.now()) => {
             render(&PasskeyOfferPage { site: app.site(), origin: &app.origin, user: &session.user })
         }
