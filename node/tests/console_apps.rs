@@ -359,6 +359,18 @@ async fn register_wiki(world: &TestNode) -> String {
     created["client_secret"].as_str().expect("it has one").to_owned()
 }
 
+/// The app's page, once the index of its users is built. On a busy machine, the first request does not wait that long.
+async fn wiki_page_with_users(browser: &mut Browser<'_>) -> String {
+    for _ in 0..200 {
+        let page = html(&browser.get("/ui/apps/wiki").await.expect(200));
+        if page.contains("Last sign-in") {
+            return page;
+        }
+        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+    }
+    panic!("the index of signed-in users was not built");
+}
+
 /// Signs the browser's user in to the app, which receives a refresh token.
 async fn open_wiki(secret: &str, browser: &mut Browser<'_>) -> String {
     let query = format!(
@@ -415,7 +427,7 @@ async fn app_page_lists_and_revokes_sign_ins() {
     let world = start_node().await;
     let (mut alice, mut bob) = (signed_in_browser(&world, "alice").await, signed_in_browser(&world, "bob").await);
     let secret = register_wiki(&world).await;
-    let page = html(&alice.get("/ui/apps/wiki").await.expect(200));
+    let page = wiki_page_with_users(&mut alice).await;
     assert!(page.contains("No users are currently signed in"), "{page}");
     open_wiki(&secret, &mut alice).await;
     let token = open_wiki(&secret, &mut bob).await;
@@ -448,7 +460,7 @@ async fn signed_in_users_of_an_app_are_paginated() {
         world.json("POST", "/api/admin/users", Some(body)).await.expect(201);
         open_wiki(&secret, &mut signed_in_browser(&world, &name).await).await;
     }
-    let first = html(&alice.get("/ui/apps/wiki").await.expect(200));
+    let first = wiki_page_with_users(&mut alice).await;
     assert_eq!(first.matches("name=\"end\" value=\"p").count(), 20);
     let (before, _) = first.split_once("\">Next</a>").expect("there are more");
     let next = before.rsplit("href=\"").next().expect("an address").split('#').next().expect("a path");
