@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::common::browser::{Browser, ISSUER, html};
+use crate::common::browser::{Browser, ISSUER, form_value, html};
 use crate::common::{TestNode, init_node_dir};
 
 /// A node with the groups dispatch and night.
@@ -59,4 +59,14 @@ async fn mistyped_name_changes_nothing_and_offers_matches() {
     alice.post("/ui/people/new", &form).await.expect(200);
     let eva = alice.get("/api/admin/users/eva").await.expect(200).json();
     assert_eq!(eva["groups"], json!(["dispatch", "night", "staff"]));
+}
+
+#[tokio::test]
+async fn unknown_group_is_shown_again_after_another_error() {
+    let world = start_node().await;
+    let mut alice = Browser::new(&world);
+    alice.password("alice").await.expect(200);
+    let form = [("username", "bob"), ("group_typed", "dispach, night")];
+    let page = html(&alice.post("/ui/people/new", &form).await.expect(400));
+    assert!(form_value(&page, "group_typed") == "dispach" && page.contains("value=\"night\" checked"), "{page}");
 }

@@ -166,3 +166,47 @@ async fn group_picker_combines_tiles_typed_names_and_concurrent_edits() {
     assert_eq!(allowed_groups(&world).await, json!(["a,b", "g10", "g20", "g49"]));
     alice.post(ACCESS_PAGE, &[("who", "groups"), ("groups_typed", " , ")]).await.expect(400);
 }
+
+#[tokio::test]
+async fn partly_typed_group_is_rejected_and_stays_in_the_search_field() {
+    let world = start_node().await;
+    let mut alice = signed_in(&world, "alice").await;
+    add_group(&world, "grafana").await;
+    let shown = form_value(&html(&alice.get(ACCESS_PAGE).await.expect(200)), "shown_values");
+    let form = [("shown_values", &*shown), ("who", "all"), ("groups", "staff"), ("groups_typed", "graf")];
+    let page = html(&alice.post(ACCESS_PAGE, &form).await.expect(400));
+    assert!(page.contains("Similar groups: grafana<") && page.contains("value=\"staff\" checked"), "{page}");
+    assert!(form_value(&page, "groups_typed") == "graf" && !page.contains("value=\"graf\" checked"), "{page}");
+    assert_eq!(allowed_groups(&world).await, Value::Null);
+    alice.post(ACCESS_PAGE, &[("who", "groups"), ("groups", "graf")]).await.expect(303);
+    assert_eq!(allowed_groups(&world).await, json!(["graf"]));
+}
+
+#[tokio::test]
+async fn changed_radio_button_wins_over_checked_groups() {
+    let world = start_node().await;
+    let mut alice = signed_in(&world, "alice").await;
+    for (stored, shown_who, who, expected) in [
+        (Value::Null, "all", "nobody", json!([])),
+        (json!([]), "nobody", "all", Value::Null),
+        // The page was shown again after an error.
+        (json!([]), "groups", "nobody", json!([])),
+        (Value::Null, "all", "all", json!(["staff"])),
+    ] {
+        patch(&world, "clients/wiki", json!({ "for": stored })).await;
+        let shown = form_value(&html(&alice.get(ACCESS_PAGE).await.expect(200)), "shown_values");
+        let form = [("shown_values", &*shown), ("shown_who", shown_who), ("who", who), ("groups", "staff")];
+        alice.post(ACCESS_PAGE, &form).await.expect(303);
+        assert_eq!(allowed_groups(&world).await, expected, "{shown_who} to {who}");
+    }
+}
+
+#[tokio::test]
+async fn only_the_administrator_group_is_suggested_with_a_role_note() {
+    let world = start_node().await;
+    let mut alice = signed_in(&world, "alice").await;
+    add_group(&world, "wiki-admins").await;
+    let details = suggest(&mut alice, "groups?q=admins", "detail").await;
+    assert_eq!(details, ["Members have full administrative access.", ""]);
+    assert!(html(&alice.get("/ui/people/new").await.expect(200)).contains(" data-notes>"));
+}

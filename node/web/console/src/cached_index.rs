@@ -70,7 +70,8 @@ impl<T: Index> CachedIndex<T> {
         }
     }
 
-    fn keep_alive(&self, app: &Arc<App>) {
+    /// Starts to build the index in the background if necessary, and postpones its expiry.
+    pub(super) fn keep_alive(&self, app: &Arc<App>) {
         self.last_used.store(app.clock.now().tick.0, Ordering::Relaxed);
         if !self.is_maintained.swap(true, Ordering::Relaxed) {
             // The weak reference keeps this task from extending the life of a stopped node.

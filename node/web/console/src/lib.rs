@@ -129,6 +129,7 @@ impl FromRequestParts<Arc<App>> for ConsoleUser {
             Ok(session) => {
                 if app.handle.view().is_admin(&session.user) {
                     cluster::monitor_cluster(app).await;
+                    app.component::<users::UserSearchIndex>().prepare(app);
                 }
                 let viewer = ConsoleUser { app: pages, session, path, address };
                 // A route that declares no requirement fails closed: it needs an administrator who signed in

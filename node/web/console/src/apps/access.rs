@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use symbolon_core::admin::{EditClient, EditTarget, Precondition, SetDenial};
 use symbolon_core::mutants::mutate;
 use symbolon_core::request::{Actor, Receipt};
-use symbolon_core::state::{Client, CollectionValue, DenialReason, View};
+use symbolon_core::state::{Client, CollectionValue, DenialReason, Group, View};
 use symbolon_server_http::admin::effective_rule;
 use symbolon_server_http::commit::Admin;
 use symbolon_server_http::edit_form::{self, FieldKind, FormBaseline, SaveAttempt, ShownValues, Snapshot};
@@ -32,7 +32,7 @@ use crate::audit_format::encode_path_segment;
 use crate::frame::{Frame, MenuItem};
 use crate::routing::{Requirement, Routes, get, post};
 use crate::search::GroupPicker;
-use crate::users::{UserMatch, match_user};
+use crate::users::{UserMatch, match_user, unknown_group_error};
 use crate::{Console, query_param};
 
 /// The maximum number of denied users that the page lists.
@@ -56,6 +56,8 @@ struct AccessPage<'a> {
     segment: &'a str,
     name: &'a str,
     said: AccessSummary,
+    /// The names in the group picker's search field that match no group.
+    rejected_groups: Vec<&'a str>,
     basis: FormBaseline,
     /// Whether the signed-in administrator may use the app.
     reader: Result<(), DenialReason>,
@@ -113,7 +115,9 @@ pub(super) struct AccessSummary {
 
 impl AccessPage<'_> {
     fn group_picker(&self) -> GroupPicker {
-        GroupPicker::new(self.view, "groups", self.said.group_names().into_iter().map(|it| self.view.group_key(it)))
+        let selected = self.said.group_names().into_iter().filter(|name| !self.rejected_groups.contains(name));
+        let picker = GroupPicker::new(self.view, "groups", selected.map(|name| self.view.group_key(name)));
+        GroupPicker { typed: self.rejected_groups.join(", "), ..picker }
     }
 
     /// Whether the signed-in administrator is in none of the groups that have access to the app.
@@ -176,7 +180,7 @@ impl AccessSummary {
         let groups = form.get("groups").unwrap_or_default().to_owned();
         let needs_second_factor = form.get("second_factor").is_some();
         AccessSummary {
-            who: chosen_audience(form, before.who == "groups"),
+            who: chosen_audience(form, |who| before.who == who),
             groups,
             needs_second_factor,
             unknown: Vec::new(),
@@ -283,6 +287,7 @@ fn build_page<'a>(
         segment,
         name: &client.name,
         said: AccessSummary::for_app(view, id),
+        rejected_groups: Vec::new(),
         basis: AccessSummary::for_app(view, id).snapshot(client).baseline(),
         reader: view.may_use(&console.session.user, id),
         closed_roles: roles_without_access(view, id, client),
@@ -312,7 +317,7 @@ async fn edit(console: Console, PathParams(id): PathParams, request: Request) ->
 
 /// Rewrites the form in the terms of [`AccessSummary::snapshot`]. Returns whether the user edited the groups.
 fn normalize_form(form: &mut FormFields, shown: &ShownValues, view: &View, id: &str) -> bool {
-    let who = chosen_audience(form, shown.had_items("who", &["groups"]));
+    let who = chosen_audience(form, |who| shown.had_items("who", &[who]));
     let typed = split_group_names(form.get("groups").filter(|_| who == "groups").unwrap_or_default());
     // A stored name may be waiting for a group with exactly that spelling.
     let stored = AccessSummary::for_app(view, id).unknown;
@@ -327,22 +332,35 @@ fn normalize_form(form: &mut FormFields, shown: &ShownValues, view: &View, id: &
 }
 
 /// Who may use the app. Entering groups where there were none restricts it to them, even if "everybody" or "nobody"
-/// is still selected.
-fn chosen_audience(form: &FormFields, had_groups: bool) -> &'static str {
-    let adds_first_groups = !had_groups && !split_group_names(form.get("groups").unwrap_or_default()).is_empty();
-    ["all", "nobody"].into_iter().find(|who| form.get("who") == Some(who) && !adds_first_groups).unwrap_or("groups")
+/// is still selected. A radio button that the user changed always wins.
+fn chosen_audience(form: &FormFields, was_stored: impl Fn(&str) -> bool) -> &'static str {
+    let has_groups = !split_group_names(form.get("groups").unwrap_or_default()).is_empty();
+    // After an error, the page shows the submitted choice, which may differ from the stored one.
+    let is_untouched = |who: &str| was_stored(who) && form.get("shown_who").is_none_or(|shown| shown == who);
+    let selected = ["all", "nobody"].into_iter().find(|who| form.get("who") == Some(who));
+    selected.filter(|who| !(has_groups && is_untouched(who))).unwrap_or("groups")
 }
 
 async fn save_rule(console: &Console, id: &str, edit: Arc<SaveAttempt>) -> Response {
     let (view, form) = (&*edit.view, &edit.form);
     let Some(client) = view.get::<Client>(id) else { return app_not_found(console) };
-    let submitted = AccessSummary::from_form(form, &AccessSummary::for_app(view, id));
+    let stored = AccessSummary::for_app(view, id);
+    let submitted = AccessSummary::from_form(form, &stored);
     let (segment, text) = (path_segment(id), &console.app.text.app_access);
     let page = |problems| AccessPage {
         problems,
         basis: edit.basis.clone(),
         ..build_page(console, view, (id, client), &segment, "")
     };
+    // The field `groups` may name a group that will be created later, but the search field may contain half a name.
+    let mut rejected_groups = GroupPicker::typed_names(view, form, "groups");
+    rejected_groups
+        .retain(|name| view.get::<Group>(view.resolve_group(name)).is_none() && !stored.group_names().contains(name));
+    let first_rejected = rejected_groups.first().filter(|_| submitted.who == "groups");
+    if let Some(problem) = first_rejected.and_then(|name| unknown_group_error(console, view, name)) {
+        let problems = FieldErrors::single("groups", problem);
+        return reject_form(&AccessPage { said: submitted, rejected_groups, ..page(problems) });
+    }
     if submitted.who == "groups" && submitted.group_names().is_empty() {
         let problems = FieldErrors::single("groups", text.no_groups());
         return reject_form(&AccessPage { said: submitted, ..page(problems) });

@@ -13,6 +13,10 @@ const APP_ACTIONS: &str = "answer_device approve_provisioning authorize authoriz
     edit_client find_device forward_auth introspect ldap_bind manage_registration post_logout_redirect push_request \
     remove_app_logo revoke rotate_secret set_app_certificate set_app_logo sync_provisioning token upgrade_secret userinfo";
 
+/// The details that nodes search, besides those of an import. A history must not rely on any other: it would list
+/// such an entry only if the search returned it by coincidence.
+const SEARCHED_DETAILS: [&str; 4] = ["for", "groups", "groups_added", "groups_removed"];
+
 /// An object, by its original name or its client ID. It may have been deleted.
 #[derive(Clone)]
 pub(super) enum HistoryTarget {
@@ -126,11 +130,12 @@ fn records(entry: &Value) -> impl Iterator<Item = (&str, &str)> {
         .chain(steps.filter_map(|step| step.split_once(' ')?.1.split_once(' ')))
 }
 
-/// Whether one of these fields has the value in the entry's details, or before or after one of its changes.
+/// Whether one of these fields has the value in the entry's searched details, or before or after one of its changes.
 fn has_value(entry: &Value, fields: &[&str], wanted: &str) -> bool {
     let changes =
         items(&entry["changes"]).iter().filter(|change| fields.iter().any(|field| change["field"] == *field));
-    let details = fields.iter().map(|field| &entry["details"][*field]);
+    let is_searched = |field: &&&str| entry["action"] == "import" || SEARCHED_DETAILS.contains(*field);
+    let details = fields.iter().filter(is_searched).map(|field| &entry["details"][*field]);
     let values = changes.flat_map(|change| [&change["old"], &change["new"]]).chain(details);
     values.flat_map(items).any(|value| value == wanted)
 }
@@ -138,4 +143,25 @@ fn has_value(entry: &Value, fields: &[&str], wanted: &str) -> bool {
 /// The elements of an array, or else the value itself.
 fn items(value: &Value) -> &[Value] {
     value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn history_relies_only_on_details_that_nodes_search() {
+        let (app, group) = (HistoryTarget::App("dev".into()), HistoryTarget::Group("dev".into()));
+        for (target, action, details, is_included) in [
+            (&app, "import", json!({ "apps": ["dev"] }), true),
+            (&app, "create_app_password", json!({ "app": "dev" }), false),
+            (&group, "add_user", json!({ "groups": ["dev"] }), true),
+            (&group, "add_user", json!({ "group": "dev" }), false),
+        ] {
+            let entry = json!({ "action": action, "subject": "devi", "details": details });
+            assert_eq!(target.includes(&entry), is_included, "{entry}");
+        }
+    }
 }

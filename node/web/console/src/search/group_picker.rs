@@ -13,6 +13,10 @@ pub(crate) struct GroupPicker {
     /// The name of the checkboxes. The search field has the same name with the suffix `_typed`.
     pub(crate) field: &'static str,
     pub(crate) tiles: Vec<GroupTile>,
+    /// The text of the search field. Rejected names belong here, because a checked tile would look like a valid group.
+    pub(crate) typed: String,
+    /// Whether a tile that the script adds gets a note too.
+    pub(crate) has_notes: bool,
 }
 
 /// One checkbox of a [`GroupPicker`].
@@ -45,7 +49,7 @@ impl GroupPicker {
         let others = view.all::<Group>("").filter(|(key, _)| !seen.contains::<str>(key));
         tiles.extend(others.take(MAX_OFFERED).map(|(key, _)| tile(key, false)));
         tiles[selected_count..].sort_by_cached_key(|tile| tile.name.to_lowercase());
-        GroupPicker { field, tiles }
+        GroupPicker { field, tiles, typed: String::new(), has_notes: false }
     }
 
     /// The keys of the checked and the typed groups, without duplicates. A name that matches no group is returned as
@@ -58,10 +62,16 @@ impl GroupPicker {
 
     /// Like [`GroupPicker::submitted`], but unresolved. A value of `field` may have one name per line.
     pub(crate) fn submitted_names<'a>(view: &View, form: &'a FormFields, field: &'a str) -> Vec<&'a str> {
+        let checked = form.all(field).flat_map(str::lines).map(str::trim).filter(|name| !name.is_empty());
+        checked.chain(GroupPicker::typed_names(view, form, field)).collect()
+    }
+
+    /// The names in the search field, unresolved.
+    pub(crate) fn typed_names<'a>(view: &View, form: &'a FormFields, field: &str) -> Vec<&'a str> {
         let typed = form.get(&format!("{field}_typed")).unwrap_or_default().trim();
         // A group's name may contain a comma.
         let is_one_group = view.get::<Group>(view.resolve_group(typed)).is_some();
         let typed = typed.split(|character| character == '\n' || character == ',' && !is_one_group);
-        form.all(field).flat_map(str::lines).chain(typed).map(str::trim).filter(|name| !name.is_empty()).collect()
+        typed.map(str::trim).filter(|name| !name.is_empty()).collect()
     }
 }

@@ -80,7 +80,7 @@ impl Kind {
         let (view, site) = (console.view(), console.app.site());
         let mut hits = match self {
             Kind::Users => find_users(console, &view, query, limit),
-            Kind::Groups => find_groups(&view, query, limit),
+            Kind::Groups => find_groups(&console.app.text, &view, query, limit),
             Kind::Apps => find_apps(&view, query, limit),
             Kind::Settings => find_settings(&console.app.text, &view, query, limit),
         };
@@ -115,7 +115,7 @@ fn find_users(console: &Console, view: &View, query: &Query, limit: usize) -> Ve
 }
 
 /// Scans all groups, because the index of names cannot find "admins" in "grafana-admins".
-fn find_groups(view: &View, query: &Query, limit: usize) -> Vec<Hit> {
+fn find_groups(text: &Texts, view: &View, query: &Query, limit: usize) -> Vec<Hit> {
     let matches = view.all::<Group>("").filter_map(|(key, group)| {
         let (key, name) = (&**key, view.group_name(key));
         let by_original_name = || (name != key && query.rank([key]).is_some()).then_some(Rank::Indirect);
@@ -123,7 +123,9 @@ fn find_groups(view: &View, query: &Query, limit: usize) -> Vec<Hit> {
     });
     let hits = best(matches, limit).map(|(rank, (key, name, group))| {
         let path = format!("/ui/groups/{}", encode_path_segment(key));
-        Hit::new(rank, (key, name), name, group.description.as_deref().unwrap_or_default(), path)
+        let role = (key == view.admin_group()).then(|| text.group.administrators().to_plain_text());
+        let detail = role.as_deref().or(group.description.as_deref()).unwrap_or_default();
+        Hit::new(rank, (key, name), name, detail, path)
     });
     hits.collect()
 }

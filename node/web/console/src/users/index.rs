@@ -40,6 +40,11 @@ impl Index for UserIndex {
 }
 
 impl UserSearchIndex {
+    /// Starts to build the index in the background, so that the first search does not have to scan all users.
+    pub(crate) fn prepare(&self, app: &Arc<App>) {
+        self.0.keep_alive(app);
+    }
+
     /// The keys of the groups that may match a search text, in order. Some may have been deleted.
     pub(super) fn candidate_groups(&self, app: &Arc<App>, view: &View, typed: &str) -> Vec<Arc<str>> {
         let groups = self.0.with_index(app, view, |index| index.candidate_groups(typed));

@@ -70,8 +70,9 @@ impl InvitationForm {
 pub(super) async fn show_form(console: Console, RawQuery(query): RawQuery) -> Result<Response, Response> {
     let view = console.view();
     let mut typed = saved_form(query).map(|form| InvitationForm::from_form(&view, &form)).unwrap_or_default();
-    // An attacker may have crafted the URL, so it must not preselect a group that grants a role.
-    typed.groups.retain(|group| !view.confers_role(group));
+    // An attacker may have crafted the URL, so it must not preselect a group that grants a role. An unknown name
+    // could become such a group's name when the search field is submitted.
+    typed.groups.retain(|group| view.get::<Group>(group).is_some() && !view.confers_role(group));
     Ok(render(&build_page(&console, &view, typed, FormProblem::default())))
 }
 
@@ -83,14 +84,15 @@ fn build_page(console: &Console, view: &View, typed: InvitationForm, problem: Fo
     NewUserPage { frame, typed, groups, has_mail, address_page, problem }
 }
 
-/// The groups that a form offers for new users, each with what it grants.
+/// The groups that a form offers for new users, each with what it grants. Unknown names stay in the search field.
 pub(super) fn group_picker(console: &Console, view: &View, chosen: &BTreeSet<String>) -> GroupPicker {
-    let existing = chosen.iter().filter(|key| view.get::<Group>(key).is_some());
+    let (existing, unknown): (Vec<&str>, Vec<&str>) =
+        chosen.iter().map(String::as_str).partition(|key| view.get::<Group>(key).is_some());
     let (mut picker, group_apps) = (GroupPicker::new(view, "group", existing), apps_by_group(view));
     for tile in &mut picker.tiles {
         tile.note = describe_group(console, view, &tile.key, &group_apps);
     }
-    picker
+    GroupPicker { typed: unknown.join(", "), has_notes: true, ..picker }
 }
 
 /// The error for the first of the chosen groups that does not exist.

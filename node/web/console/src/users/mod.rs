@@ -38,10 +38,11 @@ use symbolon_server_http::middleware::read::{self, FormFields};
 use symbolon_server_http::session::sign_in_and_return;
 
 pub use self::export::users_csv;
+pub(crate) use self::index::UserSearchIndex;
 pub(crate) use self::lookup::UserMatch;
 pub(crate) use self::lookup::match_user;
 pub(crate) use self::offboarding::actor_name;
-pub(crate) use self::suggestions::similar_users;
+pub(crate) use self::suggestions::{similar_users, unknown_group_error};
 pub(crate) use self::summary::UserLabel;
 use super::{Console, ConsoleUser, query_param};
 use crate::routing::{Requirement, Routes, get};

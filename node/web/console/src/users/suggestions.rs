@@ -39,7 +39,7 @@ pub(super) fn similar_groups(console: &Console, view: &View, typed: &str) -> Vec
 }
 
 /// The error for a group that does not exist, with the names of similar groups. `None` if it exists.
-pub(super) fn unknown_group_error(console: &Console, view: &View, typed: &str) -> Option<String> {
+pub(crate) fn unknown_group_error(console: &Console, view: &View, typed: &str) -> Option<String> {
     if view.get::<Group>(typed).is_some() {
         return None;
     }
