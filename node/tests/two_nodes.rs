@@ -14,8 +14,9 @@ use rustls_pki_types::ServerName;
 use serde_json::{Value, json};
 use symbolon_server::pki::tls;
 use tempfile::TempDir;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
-use tokio_rustls::TlsConnector;
+use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use crate::common::browser::html;
 use crate::common::output::test_output;
@@ -67,7 +68,7 @@ impl NodePair {
             }
         };
         let is_done = tokio::time::timeout(TEST_TIMEOUT, shown).await.unwrap_or_else(|_| panic!("never {status}"));
-        assert_eq!(is_done, status != "not-verified");
+        assert_eq!(is_done, matches!(status, "verified" | "confirmed"));
     }
 
     /// Invites and starts n2. Returns the error output of `node invite`.
@@ -243,6 +244,27 @@ impl Balancer {
     }
 }
 
+/// Starts a server that answers like a node of another cluster. It uses the certificate of n2, so that it is trusted.
+async fn foreign_node(pair: &NodePair) -> SocketAddr {
+    let [cert, key] = ["n2/tls/server.pem", "n2/tls/server.key"].map(|file| pair.dir.path().join(file));
+    let acceptor = TlsAcceptor::from(tls::load_server_tls(&cert, &key).expect("TLS").config.clone());
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+    let address = listener.local_addr().expect("an address");
+    let id = symbolon_core::crdt::NodeId([7; 16]);
+    let response = format!("HTTP/1.1 200 OK\r\nx-symbolon-node-id: {id}\r\ncontent-length: 0\r\n\r\n");
+    tokio::spawn(async move {
+        while let Ok((stream, _)) = listener.accept().await {
+            let (mut stream, mut head) = (acceptor.accept(stream).await.expect("TLS"), Vec::new());
+            while !head.ends_with(b"\r\n\r\n") {
+                head.push(stream.read_u8().await.expect("a request"));
+            }
+            stream.write_all(response.as_bytes()).await.expect("the probe waits for a response");
+            stream.shutdown().await.ok();
+        }
+    });
+    address
+}
+
 /// Two nodes whose issuer URL is a balancer, which leads only to n1 at first.
 async fn pair_behind_balancer() -> (NodePair, Arc<Balancer>, String) {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
@@ -274,6 +296,47 @@ async fn failover_is_verified_only_while_the_latest_test_reached_two_nodes() {
     balancer.route_to(&pair.addresses[1..]);
     pair.submit("/ui/nodes/failover", "").await.expect(200);
     pair.expect_failover(1, "not-verified").await;
+}
+
+#[tokio::test]
+async fn local_trial_is_verified_with_a_note_and_degraded_while_a_node_is_down() {
+    let (mut pair, balancer, _) = pair_behind_balancer().await;
+    balancer.route_to(&pair.addresses);
+    pair.submit("/ui/nodes/failover", "").await.expect(303);
+    pair.expect_failover(0, "verified").await;
+    let page = html(&pair.send(0, "/ui/nodes/failover", None).await.expect(200));
+    assert!(page.contains("share one machine") && page.contains("id=\"test-limits\""), "{page}");
+
+    pair.processes[1] = None;
+    pair.expect_failover(0, "degraded").await;
+    pair.serve(1);
+    pair.expect_failover(0, "verified").await;
+}
+
+#[tokio::test]
+async fn passed_failover_test_still_shows_a_failing_backend() {
+    let (pair, balancer, _) = pair_behind_balancer().await;
+    // This backend closes every connection. It comes last, because a probe stops at the first failure.
+    let broken = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+    balancer.route_to(&[broken.local_addr().expect("an address"), pair.addresses[0], pair.addresses[1]]);
+    tokio::spawn(async move { while broken.accept().await.is_ok() {} });
+    let page = html(&pair.submit("/ui/nodes/failover", "").await.expect(200));
+    assert!(page.contains("id=\"findings\"") && page.contains("the request failed"), "{page}");
+    pair.expect_failover(0, "verified").await;
+}
+
+#[tokio::test]
+async fn foreign_node_withdraws_a_failover_confirmation_but_a_standby_node_does_not() {
+    let (pair, balancer, _) = pair_behind_balancer().await;
+    pair.submit("/ui/nodes/failover/confirm", "tested=on").await.expect(303);
+    pair.submit("/ui/nodes/failover", "").await.expect(200);
+    pair.expect_failover(0, "confirmed").await;
+
+    let foreign = foreign_node(&pair).await;
+    balancer.route_to(&[pair.addresses[0], foreign]);
+    let page = html(&pair.submit("/ui/nodes/failover", "").await.expect(200));
+    assert!(page.contains("a node of another cluster answered"), "{page}");
+    pair.expect_failover(0, "not-verified").await;
 }
 
 #[tokio::test]

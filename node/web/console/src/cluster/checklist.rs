@@ -57,7 +57,7 @@ pub(super) fn steps<'a>(
         ),
         step(
             "failover",
-            failover.evidence.is_some(),
+            failover.is_working(),
             failover_page,
             [failover_title, texts.failover.lead(), failover_action],
         ),

@@ -14,6 +14,7 @@ use symbolon_core::state::{AppProtocol, Client, FailoverEvidence, InvitationStat
 use symbolon_core::uri;
 use symbolon_server_base::ports::IssuerAnswer;
 use symbolon_server_http::admin::issuer_url;
+use symbolon_server_http::app::App;
 use symbolon_server_http::i18n::Texts;
 use symbolon_server_http::i18n::sentence::SafeHtml;
 use symbolon_server_http::middleware::error::ApiError;
@@ -23,7 +24,7 @@ use symbolon_server_http::pages::dates::date_element;
 use symbolon_server_http::pages::response::{reject_form, render, see_other};
 
 use super::routing_advice::RoutingAdvice;
-use super::{ClusterMonitor, RenderedSample, probes};
+use super::{ClusterMonitor, RenderedSample, lock, probes};
 use crate::Console;
 use crate::frame::{Frame, MenuItem};
 use crate::routing::{Requirement, Routes, get, post};
@@ -46,16 +47,19 @@ pub(super) struct FailoverStatus {
     pub(super) evidence: Option<FailoverEvidence>,
     /// Whether the configuration allows failover at all.
     is_possible: bool,
+    /// Whether fewer than two of the nodes that the evidence covers are reachable now.
+    is_degraded: bool,
     label: SafeHtml<'static>,
     pub(super) reason: SafeHtml<'static>,
 }
 
 impl FailoverStatus {
-    pub(super) fn new(view: &View, texts: &Texts) -> FailoverStatus {
-        let text = &texts.failover;
+    pub(super) fn new(console: &Console, view: &View) -> FailoverStatus {
+        let (texts, text) = (&console.app.text, &console.app.text.failover);
         let status = |evidence, is_possible, label: SafeHtml<'_>, reason: SafeHtml<'_>| FailoverStatus {
             evidence,
             is_possible,
+            is_degraded: false,
             label: label.into_owned(),
             reason: reason.into_owned(),
         };
@@ -71,23 +75,42 @@ impl FailoverStatus {
         };
         let (covered, uncovered): (Vec<NodeId>, Vec<NodeId>) =
             view.current_nodes().partition(|it| record.covers(*it));
+        let unreachable = unreachable_among(&console.app, &covered);
+        let is_degraded = covered.len() - unreachable.len() < 2;
         let (day, covered) = (date_element(texts, record.at), names(view, &covered));
         let (label, reason) = match evidence {
             FailoverEvidence::Observed => (text.verified(), text.observed(day, covered)),
             FailoverEvidence::Confirmed => (text.confirmed(), text.stated(day, covered)),
         };
         let rest = (!uncovered.is_empty()).then(|| text.uncovered(names(view, &uncovered)));
-        status(Some(evidence), true, label, SafeHtml::join([reason].into_iter().chain(rest), " "))
+        let warning = is_degraded.then(|| text.degraded_reason(names(view, &unreachable)));
+        let shared = issuer_url::members_share_host(view).then(|| text.shared_machine());
+        let reason = SafeHtml::join(warning.into_iter().chain([reason]).chain(rest).chain(shared), " ");
+        let label = if is_degraded { text.degraded() } else { label };
+        FailoverStatus { is_degraded, ..status(Some(evidence), true, label, reason) }
+    }
+
+    /// Whether failover was verified or confirmed, and enough of its nodes are reachable.
+    pub(super) fn is_working(&self) -> bool {
+        self.evidence.is_some() && !self.is_degraded
     }
 
     /// The status as a stable keyword.
     fn keyword(&self) -> &'static str {
         match self.evidence {
+            Some(_) if self.is_degraded => "degraded",
             Some(FailoverEvidence::Observed) => "verified",
             Some(FailoverEvidence::Confirmed) => "confirmed",
             None => "not-verified",
         }
     }
+}
+
+/// Those of `nodes` that were unreachable in the latest sample.
+fn unreachable_among(app: &App, nodes: &[NodeId]) -> Vec<NodeId> {
+    let history = lock(&app.component::<ClusterMonitor>().history);
+    let sampled = history.latest.iter().flat_map(|sample| &sample.nodes);
+    sampled.filter(|node| node.is_unreachable && nodes.contains(&node.id)).map(|node| node.id).collect()
 }
 
 fn names(view: &View, nodes: &[NodeId]) -> String {
@@ -111,7 +134,9 @@ struct FailoverPage {
     /// The ID and the name of each app that uses forward auth.
     forward_auth_apps: Vec<(String, String)>,
     is_confirmed: bool,
-    /// Why the test that just ran did not verify failover.
+    /// Whether the test that just ran verified failover despite its findings.
+    has_passed: bool,
+    /// What the test that just ran found; empty if it found no problem.
     findings: Vec<SafeHtml<'static>>,
     /// Why a confirmation was refused.
     problem: Option<SafeHtml<'static>>,
@@ -124,7 +149,7 @@ fn build_page(console: &Console, query: &str) -> FailoverPage {
     FailoverPage {
         frame: console.frame(MenuItem::Nodes, query),
         drawn: app.component::<ClusterMonitor>().render_latest(app, &app.text),
-        status: FailoverStatus::new(&view, &app.text),
+        status: FailoverStatus::new(console, &view),
         has_second_node: view.current_nodes().count() > 1,
         has_open_invitation: invitations.into_iter().any(|it| it.status == InvitationStatus::Open),
         issuer: view.config.issuer.clone(),
@@ -132,6 +157,7 @@ fn build_page(console: &Console, query: &str) -> FailoverPage {
         routing: RoutingAdvice::new(&view),
         forward_auth_apps: apps.take(MAX_LISTED_APPS).map(|(id, it)| (id.to_string(), it.name.clone())).collect(),
         is_confirmed: view.failover_record(FailoverEvidence::Confirmed).is_some(),
+        has_passed: false,
         findings: Vec::new(),
         problem: None,
     }
@@ -143,19 +169,41 @@ async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
 }
 
 async fn run_test(console: Console) -> Result<Response, ApiError> {
-    let status = FailoverStatus::new(&console.view(), &console.app.text);
+    let status = FailoverStatus::new(&console, &console.view());
     if !status.is_possible {
         return Ok(render(&FailoverPage { findings: vec![status.reason], ..build_page(&console, "") }));
     }
-    let answers = issuer_url::probe(&console.app).await;
-    let nodes = verified_nodes(&BTreeSet::from_iter(console.view().current_nodes()), &answers);
-    let is_verified = nodes.len() > 1;
+    let text = &console.app.text.failover;
+    let Some(report) = issuer_url::probe(&console.app).await else {
+        let findings = vec![text.timed_out().into_owned()];
+        return Ok(render(&FailoverPage { findings, ..build_page(&console, "") }));
+    };
+    let (view, answers) = (console.view(), &report.answers);
+    let members = BTreeSet::from_iter(view.current_nodes());
+    let mut findings = explain(&view, &console.app.text, answers);
+    let mut nodes = verified_nodes(&members, answers);
+    if let Some(node) = report.sole_machine().filter(|_| nodes.len() > 1) {
+        findings.insert(0, text.sole_machine(name_or_id(&view, node)).into_owned());
+        nodes.clear();
+    }
+    // A confirmation would otherwise hide that some sign-ins reach another cluster.
+    if !responders(answers).is_subset(&members) && view.failover_record(FailoverEvidence::Confirmed).is_some() {
+        console.apply_change(WithdrawFailoverConfirmation, &WaitParams::default()).await?;
+        findings.push(text.confirmation_withdrawn().into_owned());
+    }
+    let has_passed = nodes.len() > 1;
+    let mut is_clean =
+        nodes.len() == members.len() && answers.iter().all(|(_, answer)| matches!(answer, IssuerAnswer::Node(_)));
+    // The status mentions a shared machine only if the members' addresses show it without name resolution.
+    if has_passed && report.members_share_machine() && !issuer_url::members_share_host(&view) {
+        findings.push(text.shared_machine().into_owned());
+        is_clean = false;
+    }
     console.apply_change(RecordFailoverTest { nodes }, &WaitParams::default()).await?;
-    if is_verified {
+    if has_passed && is_clean {
         return Ok(see_other(&console.app.site().url_for("/ui/nodes/failover?tested#verify")));
     }
-    let findings = explain(&console.view(), &console.app.text, &answers);
-    Ok(render(&FailoverPage { findings, ..build_page(&console, "") }))
+    Ok(render(&FailoverPage { has_passed, findings, ..build_page(&console, "") }))
 }
 
 fn responders(answers: &[(IpAddr, IssuerAnswer)]) -> BTreeSet<NodeId> {
@@ -195,7 +243,7 @@ fn explain(view: &View, texts: &Texts, answers: &[(IpAddr, IssuerAnswer)]) -> Ve
 
 async fn confirm(console: Console, request: Request) -> Result<Response, ApiError> {
     let is_stated = read::form(request.into_body()).await?.get("tested").is_some();
-    let status = FailoverStatus::new(&console.view(), &console.app.text);
+    let status = FailoverStatus::new(&console, &console.view());
     let problem = match (status.is_possible, is_stated) {
         (false, _) => status.reason,
         (true, false) => console.app.text.failover.statement_missing().into_owned(),

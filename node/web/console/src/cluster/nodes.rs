@@ -179,7 +179,7 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
         former,
         advice,
         issuer_node,
-        failover: FailoverStatus::new(&view, &app.text),
+        failover: FailoverStatus::new(&console, &view),
         invitations,
         joined_despite_revocation,
     })

@@ -97,7 +97,7 @@ async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
     let active_users = view.ids(Profile::COLLECTION, "").filter(|user| view.last_recorded_sign_in(user) >= since);
     let active_users = (users <= MAX_USERS_FOR_SIGN_INS).then(|| active_users.count());
     let (last_backup, backup_warning) = (last_backup(app, &view, &app.text), backup_warning(app, &view, &app.text));
-    let failover = FailoverStatus::new(&view, &app.text);
+    let failover = FailoverStatus::new(&console, &view);
     let steps = checklist::steps(&console, apps > 0, last_backup.is_some() && backup_warning.is_none(), &failover);
     render(&OverviewPage {
         frame: console.frame(MenuItem::Overview, &query.unwrap_or_default()),

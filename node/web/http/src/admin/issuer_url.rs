@@ -1,15 +1,16 @@
 //! Finds out to which nodes the issuer URL leads. If it leads to one only, apps cannot reach the cluster while that
 //! node is down.
 
-use std::collections::BTreeSet;
-use std::net::IpAddr;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
+use std::time::Duration;
 
 use symbolon_core::config::host_of;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::state::View;
 use symbolon_server_base::formats::urls::{origin_of, without_brackets};
-use symbolon_server_base::ports::IssuerAnswer;
+use symbolon_server_base::ports::{Connector, IssuerAnswer};
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 
@@ -23,6 +24,9 @@ const MAX_PROBED_ADDRESSES: usize = 16;
 /// With this many requests per node, a balancer that chooses at random rarely hides the second node.
 const REQUESTS_PER_NODE: usize = 8;
 const MAX_REQUESTS_PER_ADDRESS: usize = 32;
+/// Limits a whole probe, including name resolution and the wait for an earlier probe.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(15);
+const LOOPBACK: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
 /// Allows one probe at a time.
 struct ProbeLock(Mutex<()>);
@@ -33,16 +37,91 @@ impl Component for ProbeLock {
     }
 }
 
-/// Sends several requests to each address of the issuer URL, and returns the distinct answers of each. The result is
-/// empty if the name cannot be resolved.
-pub async fn probe(app: &App) -> Vec<(IpAddr, IssuerAnswer)> {
-    let _turn = app.component::<ProbeLock>().0.lock().await;
-    let (issuer, connector) = (app.handle.view().config.issuer.clone(), app.settings.connector());
-    let requests = (REQUESTS_PER_NODE * app.handle.view().current_nodes().count()).min(MAX_REQUESTS_PER_ADDRESS);
-    let addresses = BTreeSet::from_iter(connector.resolve(without_brackets(&host_of(&issuer))).await);
+/// The result of a [`probe`].
+pub struct ProbeReport {
+    /// The distinct answers of each address of the issuer URL; empty if its name cannot be resolved.
+    pub answers: Vec<(IpAddr, IssuerAnswer)>,
+    /// The IP addresses of each member's machine, as this node resolves them.
+    machines: BTreeMap<NodeId, BTreeSet<IpAddr>>,
+}
+
+impl ProbeReport {
+    /// The member whose machine has every address at which a node answered, if another member runs elsewhere. A proxy
+    /// on that machine reaches several nodes, but fails with the machine.
+    pub fn sole_machine(&self) -> Option<NodeId> {
+        let answers = self.answers.iter().filter(|(_, answer)| matches!(answer, IssuerAnswer::Node(_)));
+        let answering = BTreeSet::from_iter(answers.map(|(address, _)| canonical(*address)));
+        let is_sole = |machine: &BTreeSet<IpAddr>| {
+            !answering.is_disjoint(machine)
+                && answering.iter().all(|address| self.may_belong_to(machine, *address))
+                && self.machines.values().any(|other| other.is_disjoint(machine))
+        };
+        self.machines.iter().find(|(_, machine)| is_sole(machine)).map(|(node, _)| *node)
+    }
+
+    /// Whether all members have an IP address in common.
+    pub fn members_share_machine(&self) -> bool {
+        let is_common = |address| self.machines.values().all(|machine| machine.contains(address));
+        self.machines.values().flatten().any(is_common)
+    }
+
+    /// A member that is known only by its IPv4 address may also have the issuer's IPv6 address, and vice versa.
+    fn may_belong_to(&self, machine: &BTreeSet<IpAddr>, address: IpAddr) -> bool {
+        let is_family_known = machine.iter().any(|it| !it.is_loopback() && it.is_ipv4() == address.is_ipv4());
+        let is_assigned = self.machines.values().any(|other| other.contains(&address));
+        machine.contains(&address) || !(is_family_known || is_assigned)
+    }
+}
+
+/// Maps all loopback addresses to one, because they name the same machine.
+fn canonical(address: IpAddr) -> IpAddr {
+    if address.to_canonical().is_loopback() { LOOPBACK } else { address.to_canonical() }
+}
+
+/// Sends several requests to each address of the issuer URL, and resolves the members' hosts. Returns `None` if that
+/// takes too long.
+pub async fn probe(app: &App) -> Option<ProbeReport> {
+    let (view, connector) = (app.handle.view(), app.settings.connector());
+    let (members, lock) = (Vec::from_iter(member_addresses(&view)), app.component::<ProbeLock>());
+    let mut report = probe_within(PROBE_TIMEOUT, &lock.0, &*connector, &view.config.issuer, &members).await?;
+    report.machines.entry(view.identity.node).or_default().insert(LOOPBACK);
+    Some(report)
+}
+
+async fn probe_within(
+    limit: Duration,
+    lock: &Mutex<()>,
+    connector: &dyn Connector,
+    issuer: &str,
+    members: &[(NodeId, &str)],
+) -> Option<ProbeReport> {
+    let requests = (REQUESTS_PER_NODE * members.len()).min(MAX_REQUESTS_PER_ADDRESS);
+    let report = async {
+        let _turn = lock.lock().await;
+        let (answers, machines) =
+            tokio::join!(collect_answers(connector, issuer, requests), resolve_members(connector, members));
+        ProbeReport { answers, machines }
+    };
+    tokio::time::timeout(limit, report).await.ok()
+}
+
+async fn resolve_members(
+    connector: &dyn Connector,
+    members: &[(NodeId, &str)],
+) -> BTreeMap<NodeId, BTreeSet<IpAddr>> {
+    let mut tasks = JoinSet::new();
+    for &(node, url) in members {
+        let addresses = connector.resolve(without_brackets(&host_of(url)));
+        tasks.spawn(async move { (node, BTreeSet::from_iter(addresses.await.into_iter().map(canonical))) });
+    }
+    BTreeMap::from_iter(tasks.join_all().await)
+}
+
+async fn collect_answers(connector: &dyn Connector, issuer: &str, requests: usize) -> Vec<(IpAddr, IssuerAnswer)> {
+    let addresses = BTreeSet::from_iter(connector.resolve(without_brackets(&host_of(issuer))).await);
     let mut tasks = JoinSet::new();
     for address in addresses.into_iter().take(MAX_PROBED_ADDRESSES) {
-        let answers = connector.probe_issuer(&issuer, address, requests);
+        let answers = connector.probe_issuer(issuer, address, requests);
         tasks.spawn(async move { (address, answers.await) });
     }
     let mut distinct = Vec::new();
@@ -70,6 +149,12 @@ pub fn member_addresses(view: &View) -> impl Iterator<Item = (NodeId, &str)> {
         (peer.node, &**address)
     });
     peers.chain([(view.identity.node, &*view.config.address)])
+}
+
+/// Whether all members have the same host. Names are not resolved.
+pub fn members_share_host(view: &View) -> bool {
+    let host = |url: &str| host_of(&with_canonical_loopback(url));
+    member_addresses(view).all(|(_, address)| host(address) == host(&view.config.address))
 }
 
 /// The member to which the issuer URL leads, as far as addresses show it. Names are not resolved.
@@ -102,7 +187,73 @@ fn with_canonical_loopback(url: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::sole_match;
+    use symbolon_server_base::ports::BoxFuture;
+
+    use super::*;
+
+    const NODES: [NodeId; 3] = [NodeId([1; 16]), NodeId([2; 16]), NodeId([3; 16])];
+
+    /// Resolves a host to the addresses that it lists, and answers like a balancer for two nodes. It opens no socket.
+    struct FakeNetwork(Vec<(&'static str, &'static str)>);
+
+    impl Connector for FakeNetwork {
+        fn resolve(&self, host: &str) -> BoxFuture<Vec<IpAddr>> {
+            let Some((_, addresses)) = self.0.iter().find(|(name, _)| *name == host) else {
+                return Box::pin(std::future::pending());
+            };
+            let addresses = addresses.split_whitespace().map(|it| it.parse().expect("an IP address"));
+            Box::pin(std::future::ready(Vec::from_iter(addresses)))
+        }
+
+        fn probe_issuer(&self, _: &str, address: IpAddr, _: usize) -> BoxFuture<Vec<IssuerAnswer>> {
+            let answers = match address == IpAddr::from([192, 0, 2, 99]) {
+                true => vec![IssuerAnswer::Status(502)],
+                false => vec![IssuerAnswer::Node(NODES[0]), IssuerAnswer::Node(NODES[1])],
+            };
+            Box::pin(std::future::ready(answers))
+        }
+    }
+
+    async fn probe_fake(network: &FakeNetwork, lock: &Mutex<()>, limit: Duration) -> Option<ProbeReport> {
+        let members = Vec::from_iter(NODES.into_iter().zip(["https://n1", "https://n2", "https://n3"]));
+        probe_within(limit, lock, network, "https://id", &members).await
+    }
+
+    #[tokio::test]
+    async fn proxy_on_one_members_machine_is_detected_unless_all_members_share_it() {
+        let apart = ["192.0.2.1", "192.0.2.2", "192.0.2.3"];
+        for (issuer, [n1, n2, n3], sole, is_shared) in [
+            ("192.0.2.1", apart, Some(0), false),
+            ("192.0.2.2 192.0.2.99", apart, Some(1), false),
+            ("192.0.2.1 2001:db8::1", apart, Some(0), false),
+            ("192.0.2.1", ["192.0.2.1", "192.0.2.1", "192.0.2.3"], Some(0), false),
+            ("192.0.2.1", ["192.0.2.1", "", ""], Some(0), false),
+            ("192.0.2.1 2001:db8::2", ["192.0.2.1", "2001:db8::2", "192.0.2.3"], None, false),
+            ("192.0.2.1 192.0.2.2", apart, None, false),
+            ("192.0.2.1 192.0.2.50", apart, None, false),
+            ("192.0.2.50", apart, None, false),
+            ("192.0.2.1", ["192.0.2.1"; 3], None, true),
+            ("127.0.0.1 ::1", ["127.0.0.1", "127.0.0.2", "::1"], None, true),
+        ] {
+            let network = FakeNetwork(vec![("id", issuer), ("n1", n1), ("n2", n2), ("n3", n3)]);
+            let report = probe_fake(&network, &Mutex::new(()), PROBE_TIMEOUT).await.expect("a report");
+            let found = (report.sole_machine(), report.members_share_machine());
+            assert_eq!(found, (sole.map(|at: usize| NODES[at]), is_shared), "{issuer} with {n1}, {n2}, {n3}");
+        }
+    }
+
+    #[tokio::test]
+    async fn probe_times_out_while_resolving_or_waiting_for_its_turn() {
+        let (lock, limit) = (Mutex::new(()), Duration::from_millis(20));
+        let network = |names: &[&'static str]| FakeNetwork(names.iter().map(|name| (*name, "192.0.2.1")).collect());
+        assert!(probe_fake(&network(&["n1", "n2", "n3"]), &lock, limit).await.is_none());
+        assert!(probe_fake(&network(&["id", "n1", "n2"]), &lock, limit).await.is_none());
+        let complete = network(&["id", "n1", "n2", "n3"]);
+        let turn = lock.try_lock().expect("a timeout releases the lock");
+        assert!(probe_fake(&complete, &lock, limit).await.is_none());
+        drop(turn);
+        assert!(probe_fake(&complete, &lock, PROBE_TIMEOUT).await.is_some());
+    }
 
     #[test]
     fn issuer_matches_one_member_by_origin_or_host() {
