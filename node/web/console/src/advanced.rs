@@ -20,7 +20,7 @@ use symbolon_server_http::node_name::name_or_id;
 use symbolon_server_http::pages::problem::problem_page;
 use symbolon_server_http::pages::response::{reject_form, render};
 
-use super::confirmation::ConfirmActionPage;
+use super::confirmation::{ConfirmActionPage, ConfirmationTexts};
 use super::frame::{Frame, MenuItem};
 use super::{Console, query_param};
 use crate::routing::{Requirement, Routes, get, post};
@@ -232,30 +232,12 @@ async fn confirm_delete(console: Console, Path(id): Path<String>) -> Response {
     }
     let text = &console.app.text.advanced;
     let path = format!("{PAGE}/scopes/{}/delete", super::audit_format::encode_path_segment(&id));
-    let texts = [text.delete_scope(id.as_str()), SafeHtml::escape(""), text.delete()];
-    confirmation(&console, &path, vec![text.delete_lead()], texts)
+    let texts = (text.delete_scope(id.as_str()), vec![text.delete_lead()], SafeHtml::escape(""), text.delete());
+    confirmation(&console, &path, texts)
 }
 
-fn confirmation<'a>(
-    console: &Console,
-    path: &str,
-    points: Vec<SafeHtml<'a>>,
-    [headline, last, button]: [SafeHtml<'a>; 3],
-) -> Response {
-    let frame = console.frame(MenuItem::Advanced, "");
-    render(&ConfirmActionPage {
-        headline,
-        warning: None,
-        points,
-        last,
-        button,
-        is_final: true,
-        address: frame.url_for(path),
-        back: frame.url_for(PAGE),
-        problem: String::new(),
-        basis: FormBaseline::default(),
-        frame,
-    })
+fn confirmation(console: &Console, path: &str, texts: ConfirmationTexts<'_>) -> Response {
+    render(&ConfirmActionPage::new(console.frame(MenuItem::Advanced, ""), texts, path, PAGE, String::new()))
 }
 
 async fn delete(console: Console, Path(id): Path<String>) -> Result<Response, ApiError> {
@@ -277,7 +259,7 @@ async fn confirm_withdraw(console: Console, Path(kid): Path<String>) -> Response
     let (last, text) = (console.app.text.person_questions.final_end(), &console.app.text.advanced);
     let path = format!("{PAGE}/keys/{}/withdraw", super::audit_format::encode_path_segment(&kid));
     let points = vec![text.withdraw_lead(node.as_str()), text.withdraw_why()];
-    confirmation(&console, &path, points, [text.withdraw_key(node.as_str()), last, text.withdraw_it()])
+    confirmation(&console, &path, (text.withdraw_key(node.as_str()), points, last, text.withdraw_it()))
 }
 
 async fn withdraw_key(console: Console, Path(kid): Path<String>) -> Result<Response, ApiError> {

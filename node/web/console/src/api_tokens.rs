@@ -9,7 +9,6 @@ use symbolon_core::admin::{RevokeApiToken, TransferApiToken, leftovers};
 use symbolon_core::request::Actor;
 use symbolon_core::state::{ApiToken, RoleStatus, TokenGrant, TokenRole, TokenStatus, View};
 use symbolon_server_http::admin::token_creation;
-use symbolon_server_http::edit_form::FormBaseline;
 use symbolon_server_http::i18n::Texts;
 use symbolon_server_http::i18n::sentence::SafeHtml;
 use symbolon_server_http::middleware::error::ApiError;
@@ -209,21 +208,13 @@ fn find_token(console: &Console, id: &str) -> Result<ApiToken, Response> {
 }
 
 fn revocation_page<'a>(console: &'a Console, id: &str, problem: String) -> Result<ConfirmActionPage<'a>, Response> {
-    let (token, text, site) = (find_token(console, id)?, &console.app.text.api_tokens, console.app.site());
+    let (token, text) = (find_token(console, id)?, &console.app.text.api_tokens);
     let offboardings = leftovers::token_offboardings(&console.view(), id);
-    Ok(ConfirmActionPage {
-        warning: offboardings.map(|it| SafeHtml::with_code(&console.app.text.localize(&it))),
-        basis: FormBaseline::default(),
-        frame: console.frame(MenuItem::Settings, ""),
-        headline: text.revoke_question(&token.name),
-        points: vec![text.revoke_lead()],
-        last: console.app.text.person_questions.final_end(),
-        button: text.revoke(),
-        is_final: true,
-        address: site.url_for(&format!("{LIST_PATH}/{id}/revoke")),
-        back: site.url_for(LIST_PATH),
-        problem,
-    })
+    let warning = offboardings.map(|it| SafeHtml::with_code(&console.app.text.localize(&it)));
+    let last = console.app.text.person_questions.final_end();
+    let texts = (text.revoke_question(&token.name), vec![text.revoke_lead()], last, text.revoke());
+    let (frame, path) = (console.frame(MenuItem::Settings, ""), format!("{LIST_PATH}/{id}/revoke"));
+    Ok(ConfirmActionPage { warning, ..ConfirmActionPage::new(frame, texts, &path, LIST_PATH, problem) })
 }
 
 async fn confirm_revocation(console: Console, PathParams(id): PathParams) -> Result<Response, Response> {

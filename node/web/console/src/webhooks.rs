@@ -10,7 +10,6 @@ use symbolon_api::webhooks::WebhookStatus;
 use symbolon_core::state::{Webhook, WebhookAttempt};
 use symbolon_server_http::admin::webhooks;
 use symbolon_server_http::commit::Admin;
-use symbolon_server_http::edit_form::FormBaseline;
 use symbolon_server_http::i18n::sentence::SafeHtml;
 use symbolon_server_http::middleware::read::{PathParams, WaitParams};
 use symbolon_server_http::pages::problem::problem_page;
@@ -128,19 +127,11 @@ async fn redeliver(
 
 fn rotation_page<'a>(console: &'a Console, name: &str, problem: String) -> Result<ConfirmActionPage<'a>, Response> {
     let (webhook, text) = (find(console, name)?, &console.app.text.webhooks);
-    Ok(ConfirmActionPage {
-        warning: None,
-        basis: FormBaseline::default(),
-        frame: console.frame(MenuItem::Settings, ""),
-        headline: text.rotate_question(&webhook.name),
-        points: vec![text.rotate_effect()],
-        last: console.app.text.person_questions.final_end(),
-        button: text.rotate(),
-        is_final: false,
-        address: page_url(console, name, "secret"),
-        back: page_url(console, name, "deliveries"),
-        problem,
-    })
+    let last = console.app.text.person_questions.final_end();
+    let texts = (text.rotate_question(&webhook.name), vec![text.rotate_effect()], last, text.rotate());
+    let (action, cancel) = (format!("{LIST_PATH}/{name}/secret"), format!("{LIST_PATH}/{name}/deliveries"));
+    let page = ConfirmActionPage::new(console.frame(MenuItem::Settings, ""), texts, &action, &cancel, problem);
+    Ok(ConfirmActionPage { is_final: false, ..page })
 }
 
 async fn confirm_rotation(console: Console, PathParams(name): PathParams) -> Result<Response, Response> {

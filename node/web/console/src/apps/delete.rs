@@ -27,7 +27,7 @@ pub(super) fn routes() -> Routes {
 #[template(path = "console/app-delete.html")]
 struct DeletePage<'a> {
     frame: Frame,
-    app: &'a str,
+    app: String,
     name: &'a str,
     is_provisioned: bool,
     basis: FormBaseline,
@@ -35,21 +35,17 @@ struct DeletePage<'a> {
     problem: String,
 }
 
+fn build_page<'a>(console: &Console, view: &View, id: &str, client: &'a Client) -> DeletePage<'a> {
+    let (frame, app) = (console.frame(MenuItem::Apps, ""), path_segment(id).into_owned());
+    let basis = Snapshot::for_app(client).baseline();
+    let is_provisioned = view.provisioning_target(id).is_some();
+    DeletePage { frame, app, name: &client.name, is_provisioned, basis, typed: "", problem: String::new() }
+}
+
 async fn confirm(console: Console, PathParams(id): PathParams) -> Response {
     let view = console.view();
     let Some(client) = view.get::<Client>(&id) else { return app_not_found(&console) };
-    let (frame, app) = (console.frame(MenuItem::Apps, ""), path_segment(&id));
-    let basis = Snapshot::for_app(client).baseline();
-    let is_provisioned = view.provisioning_target(&id).is_some();
-    render(&DeletePage {
-        frame,
-        app: &app,
-        name: &client.name,
-        is_provisioned,
-        basis,
-        typed: "",
-        problem: String::new(),
-    })
+    render(&build_page(&console, &view, &id, client))
 }
 
 async fn delete(console: Console, PathParams(id): PathParams, request: Request) -> Result<Response, ApiError> {
@@ -62,12 +58,7 @@ async fn delete(console: Console, PathParams(id): PathParams, request: Request) 
 async fn save(console: &Console, id: &str, edit: Arc<SaveAttempt>) -> Response {
     let Some(client) = edit.view.get::<Client>(id) else { return app_not_found(console) };
     let typed = edit.form.get("sure").unwrap_or_default().trim();
-    let reject = |problem: String| {
-        let (frame, app) = (console.frame(MenuItem::Apps, ""), path_segment(id));
-        let basis = Snapshot::for_app(client).baseline();
-        let is_provisioned = edit.view.provisioning_target(id).is_some();
-        reject_form(&DeletePage { frame, app: &app, name: &client.name, is_provisioned, basis, typed, problem })
-    };
+    let reject = |problem| reject_form(&DeletePage { typed, problem, ..build_page(console, &edit.view, id, client) });
     if typed.to_lowercase() != client.name.trim().to_lowercase() {
         return reject(console.app.text.app_delete.differs(&client.name).to_plain_text());
     }

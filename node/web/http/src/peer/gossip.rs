@@ -58,18 +58,20 @@ pub fn frame_routes() -> Routes {
     Routes::new().route("/api/gossip/sync", post(handle_sync)).route("/api/gossip/wrapping-key", get(wrapping_key))
 }
 
+/// Rejects a request whose content type is not that of a frame.
+pub(super) fn require_frame(headers: &HeaderMap) -> Result<(), ApiError> {
+    if read::has_content_type(headers, FRAME_CONTENT_TYPE) {
+        return Ok(());
+    }
+    Err(ApiError::new(415, "unsupported_media_type", format!("Content-Type must be {FRAME_CONTENT_TYPE}")))
+}
+
 async fn handle_sync(
     State(app): State<Arc<App>>,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     request: Request,
 ) -> Result<Response, ApiError> {
-    if !read::has_content_type(request.headers(), FRAME_CONTENT_TYPE) {
-        return Err(ApiError::new(
-            415,
-            "unsupported_media_type",
-            format!("Content-Type must be {FRAME_CONTENT_TYPE}"),
-        ));
-    }
+    require_frame(request.headers())?;
     let mut received = app.component::<UploadTracker>().receive_frame(peer.ip(), request.into_body()).await?;
     // The replica's limit on presentations is shared by all senders, so one address must not exhaust it.
     if is_presentation(&received.frame)

@@ -33,10 +33,10 @@ use crate::ops::peers::{Peer, peer_info};
 
 /// The burst size and refill interval for join requests from one address.
 const JOIN_BURST: u64 = 50;
-pub(crate) const REFILL_MS: u64 = 1000;
+const REFILL_MS: u64 = 1000;
 
 /// Limits the join requests of one address.
-pub(super) struct JoinLimiter(pub(super) Limiter<IpAddr>);
+struct JoinLimiter(Limiter<IpAddr>);
 
 impl Component for JoinLimiter {
     fn new(key: BucketHashKey) -> JoinLimiter {
@@ -58,20 +58,22 @@ struct JoinRequest {
     by_newcomer: String,
 }
 
+/// Counts a request against its address's limit, which all ways of joining share.
+pub(super) fn check_rate_limit(app: &App, peer: SocketAddr) -> Result<(), ApiError> {
+    if app.component::<JoinLimiter>().0.try_acquire(client_network(peer.ip()), REFILL_MS, app.clock.now().tick) {
+        return Ok(());
+    }
+    let message = "too many requests from this IP address: try again later";
+    Err(ApiError::new(429, "too_many_requests", message).retryable())
+}
+
 async fn handle_join(
     State(app): State<Arc<App>>,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     headers: HeaderMap,
     Json(join_request): Json<JoinRequest>,
 ) -> Result<axum::Json<Value>, ApiError> {
-    if !app.component::<JoinLimiter>().0.try_acquire(client_network(peer.ip()), REFILL_MS, app.clock.now().tick) {
-        return Err(ApiError::new(
-            429,
-            "too_many_requests",
-            "too many requests from this IP address: try again later",
-        )
-        .retryable());
-    }
+    check_rate_limit(&app, peer)?;
     check_link_secret(&app, &join_request.node, &headers, "/api/gossip/join")?;
     let (csr, node) = (join_request.node.certificate.clone(), peer_info(join_request.node)?);
     let info = node.clone();

@@ -13,7 +13,6 @@ use serde::Deserialize;
 use serde_json::json;
 use symbolon_core::admin::{HostFault, JoinByHost, join_message, welcome_message};
 use symbolon_core::request::{Actor, Question};
-use symbolon_server_base::callers::client_network;
 use symbolon_server_base::ports::AcceptedTicket;
 
 use super::join;
@@ -22,7 +21,6 @@ use crate::middleware::error::ApiError;
 use crate::middleware::read::Json;
 use crate::middleware::routing::{Routes, post};
 use crate::ops::peers::{Peer, peer_info};
-use crate::peer::join::JoinLimiter;
 
 const SCHEME: &str = "Negotiate";
 
@@ -50,15 +48,7 @@ async fn register_node(
              gossip.kerberos_realm";
         return Err(ApiError::new(404, "off", message));
     };
-    if !app.component::<JoinLimiter>().0.try_acquire(client_network(peer.ip()), join::REFILL_MS, app.clock.now().tick)
-    {
-        return Err(ApiError::new(
-            429,
-            "too_many_requests",
-            "too many requests from this IP address: try again later",
-        )
-        .retryable());
-    }
+    join::check_rate_limit(&app, peer)?;
     // Kerberos clients usually send the first request without a ticket, and some without a body, so the challenge
     // precedes body errors.
     let Some(ticket) = negotiate_token(&headers) else {

@@ -11,7 +11,6 @@ use serde_json::json;
 use symbolon_core::admin::Invite;
 use symbolon_core::fault::Message;
 use symbolon_core::request::{Actor, Question};
-use symbolon_server_base::callers::client_network;
 use symbolon_server_base::ports::PodTokenError;
 use zeroize::Zeroizing;
 
@@ -20,7 +19,6 @@ use crate::app::App;
 use crate::middleware::error::ApiError;
 use crate::middleware::read::Json;
 use crate::middleware::routing::{Routes, post};
-use crate::peer::join::JoinLimiter;
 
 pub fn routes() -> Routes {
     Routes::new().route("/api/gossip/pod", post(invite_pod))
@@ -45,15 +43,7 @@ async fn invite_pod(
             "joining as a pod is disabled: set kubernetes.account to the pods' service account",
         ));
     };
-    if !app.component::<JoinLimiter>().0.try_acquire(client_network(peer.ip()), join::REFILL_MS, app.clock.now().tick)
-    {
-        return Err(ApiError::new(
-            429,
-            "too_many_requests",
-            "too many requests from this IP address: try again later",
-        )
-        .retryable());
-    }
+    join::check_rate_limit(&app, peer)?;
     // The link secret is also required, so that an intercepted token is useless by itself.
     if !join::proves_link_secret(&app, &headers, "/api/gossip/pod") {
         let problem = "joining as a pod requires the link secret: configure the same link.secret_file on all pods";

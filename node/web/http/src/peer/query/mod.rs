@@ -27,7 +27,6 @@ use crate::app::App;
 use crate::audit::{audit_search, repair_query};
 use crate::delivery::version_vector;
 use crate::middleware::error::ApiError;
-use crate::middleware::read;
 use crate::middleware::routing::{Routes, post};
 use crate::ops::readiness_query;
 use crate::peer::uploads::UploadTracker;
@@ -63,13 +62,7 @@ async fn handle_query(
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     request: Request,
 ) -> Result<Response, ApiError> {
-    if !read::has_content_type(request.headers(), FRAME_CONTENT_TYPE) {
-        return Err(ApiError::new(
-            415,
-            "unsupported_media_type",
-            format!("Content-Type must be {FRAME_CONTENT_TYPE}"),
-        ));
-    }
+    super::gossip::require_frame(request.headers())?;
     let received = app.component::<UploadTracker>().receive_frame(peer.ip(), request.into_body()).await?;
     let query = app.members.read(&received.frame)?;
     let answer = dispatch(&app, &query).await;

@@ -3,7 +3,7 @@
 use serde_json::{Map, Value};
 use symbolon_core::apps::ldap::{DnBuilder, TreePosition};
 
-use super::{ConnectedApp, NewApp, ProtocolSetup, SettingsFormat};
+use super::{ConnectedApp, NewApp, ProtocolSetup, SettingsFormat, file_setting};
 use crate::recipes::FilledSetting;
 use crate::recipes::quote::{QuoteContext, Syntax};
 
@@ -76,10 +76,6 @@ impl ProtocolSetup for LdapSetup {
 
 fn server_urls<'a>(connection: &ConnectedApp<'a>) -> Vec<&'a str> {
     connection.facts.get("urls").map(|urls| urls.split_whitespace().collect()).unwrap_or_default()
-}
-
-fn file_setting(location: &str, syntax: Syntax, text: String) -> FilledSetting {
-    FilledSetting { place: location.to_owned(), syntax, text, fields: Vec::new() }
 }
 
 fn shell_quote(word: &str) -> String {

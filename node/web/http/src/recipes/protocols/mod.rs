@@ -18,6 +18,7 @@ pub use self::request::{
     protocol_from_fields,
 };
 pub use self::saml_recipes::saml_recipes;
+use super::quote::Syntax;
 use super::{FilledSetting, RecipeValues};
 
 /// The setup of one protocol. Each error is a message for the administrator.
@@ -182,3 +183,8 @@ pub use self::{
     ConnectedApp as Connection, SettingsFormat as Format, find_format as format_named, normalize_address as address,
     protocol_from_fields as selected_by, setup_for as setup,
 };
+
+/// A file, or a part of one, to put at this path.
+fn file_setting(path: impl Into<String>, syntax: Syntax, text: String) -> FilledSetting {
+    FilledSetting { place: path.into(), syntax, text, fields: Vec::new() }
+}

@@ -6,7 +6,7 @@ use symbolon_core::fault::Message;
 use symbolon_core::uri;
 
 use super::saml_recipes::{self, APP_URL_PARAMETER};
-use super::{ConnectedApp, NewApp, ProtocolRecipe, ProtocolSetup, SettingsFormat};
+use super::{ConnectedApp, NewApp, ProtocolRecipe, ProtocolSetup, SettingsFormat, file_setting};
 use crate::recipes::quote::Syntax;
 use crate::recipes::{FilledSetting, Recipe, RenderContext};
 use crate::saml::parse_metadata;
@@ -105,10 +105,6 @@ impl ProtocolSetup for SamlSetup {
         notes.extend(saml_recipes::find(connection.recipe).into_iter().flat_map(saml_recipes::recipe_notes));
         notes
     }
-}
-
-fn file_setting(location: &str, syntax: Syntax, text: String) -> FilledSetting {
-    FilledSetting { place: location.to_owned(), syntax, text, fields: Vec::new() }
 }
 
 /// Replaces each `<<name>>` with its value as a quoted string, which both Python and Apache read.

@@ -1,10 +1,11 @@
 //! Generates the forward auth configuration for Caddy 2.
 
 use super::deployment::{
-    AMBIGUOUS_PATH_PATTERN, CA_FILE, ProxyDeployment, SITE_COOKIE_PATTERN, authority, file_setting, fill_template,
-    join_lines, scheme, url,
+    AMBIGUOUS_PATH_PATTERN, CA_FILE, ProxyDeployment, SITE_COOKIE_PATTERN, authority, fill_template, join_lines,
+    scheme, url,
 };
 use crate::recipes::FilledSetting;
+use crate::recipes::protocols::file_setting;
 use crate::recipes::quote::Syntax;
 
 /// It spells out `forward_auth`, whose handling of absent and empty headers differs between versions.

@@ -7,9 +7,7 @@ use symbolon_core::apps::forward_auth::AMBIGUOUS_PATH_PARTS;
 use symbolon_core::state::{ProxyOrigin, is_public_path};
 use symbolon_core::uri;
 
-use crate::recipes::FilledSetting;
 use crate::recipes::protocols::ConnectedApp;
-use crate::recipes::quote::Syntax;
 
 /// The upstream of an app that has no `upstream_url`.
 pub(super) const DEFAULT_UPSTREAM: &str = "http://127.0.0.1:8080";
@@ -203,9 +201,4 @@ pub(super) fn fill_template(template: &str, values: &[(&str, &str)]) -> String {
         }
     }
     text
-}
-
-/// A file, or a part of one, to put at this path.
-pub(super) fn file_setting(path: impl Into<String>, syntax: Syntax, text: String) -> FilledSetting {
-    FilledSetting { place: path.into(), syntax, text, fields: Vec::new() }
 }

@@ -3,10 +3,10 @@
 use symbolon_core::state::ProxyOrigin;
 
 use super::deployment::{
-    AMBIGUOUS_PATH_PATTERN, ProxyDeployment, SYSTEM_CA_FILE, authority, file_setting, fill_template, join_lines,
-    scheme, url,
+    AMBIGUOUS_PATH_PATTERN, ProxyDeployment, SYSTEM_CA_FILE, authority, fill_template, join_lines, scheme, url,
 };
 use crate::recipes::FilledSetting;
+use crate::recipes::protocols::file_setting;
 use crate::recipes::quote::Syntax;
 
 const BOOTSTRAP_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/envoy.yaml");

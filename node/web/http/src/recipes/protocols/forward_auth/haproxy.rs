@@ -3,10 +3,11 @@
 use symbolon_core::state::ProxyOrigin;
 
 use super::deployment::{
-    AMBIGUOUS_PATH_PATTERN, ProxyDeployment, RESERVED_HEADERS, SITE_COOKIE_PATTERN, SYSTEM_CA_FILE, file_setting,
-    fill_template, host_and_port, host_pattern, join_lines,
+    AMBIGUOUS_PATH_PATTERN, ProxyDeployment, RESERVED_HEADERS, SITE_COOKIE_PATTERN, SYSTEM_CA_FILE, fill_template,
+    host_and_port, host_pattern, join_lines,
 };
 use crate::recipes::FilledSetting;
+use crate::recipes::protocols::file_setting;
 use crate::recipes::quote::Syntax;
 
 const LUA_ACTION: &str = include_str!("../../../../../recipes/proxies/haproxy.lua");

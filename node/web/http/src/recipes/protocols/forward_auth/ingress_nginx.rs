@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 
 use symbolon_core::state::ProxyOrigin;
 
-use super::deployment::{ProxyDeployment, file_setting, fill_template, scheme, url};
+use super::deployment::{ProxyDeployment, fill_template, scheme, url};
 use crate::recipes::FilledSetting;
+use crate::recipes::protocols::file_setting;
 use crate::recipes::quote::Syntax;
 
 const PATCH_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/ingress-nginx-patch.yaml");

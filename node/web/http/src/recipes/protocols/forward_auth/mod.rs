@@ -14,8 +14,8 @@ use std::sync::LazyLock;
 
 use serde_json::{Map, Value};
 
-use self::deployment::{CA_FILE, DEFAULT_UPSTREAM, ProxyDeployment, file_setting};
-use super::{ConnectedApp, NewApp, ProtocolRecipe, ProtocolSetup, SettingsFormat};
+use self::deployment::{CA_FILE, DEFAULT_UPSTREAM, ProxyDeployment};
+use super::{ConnectedApp, NewApp, ProtocolRecipe, ProtocolSetup, SettingsFormat, file_setting};
 use crate::recipes::quote::Syntax;
 use crate::recipes::{FilledSetting, Recipe, RecipeValues, RenderContext, read};
 

@@ -3,10 +3,11 @@
 use symbolon_core::state::ProxyOrigin;
 
 use super::deployment::{
-    AMBIGUOUS_PATH_PATTERN, ProxyDeployment, SITE_COOKIE_PATTERN, SYSTEM_CA_FILE, file_setting, fill_template,
-    host_and_port, host_pattern, join_lines, scheme, url,
+    AMBIGUOUS_PATH_PATTERN, ProxyDeployment, SITE_COOKIE_PATTERN, SYSTEM_CA_FILE, fill_template, host_and_port,
+    host_pattern, join_lines, scheme, url,
 };
 use crate::recipes::FilledSetting;
+use crate::recipes::protocols::file_setting;
 use crate::recipes::quote::Syntax;
 
 /// It uses `set` instead of `map`, because a map's variable would need another name in each app.

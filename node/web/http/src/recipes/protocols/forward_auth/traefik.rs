@@ -3,10 +3,11 @@
 use symbolon_core::state::ProxyOrigin;
 
 use super::deployment::{
-    AMBIGUOUS_PATH_PATTERN, CA_FILE, ProxyDeployment, RESERVED_HEADERS, file_setting, fill_template, host_pattern,
-    join_lines, scheme, url,
+    AMBIGUOUS_PATH_PATTERN, CA_FILE, ProxyDeployment, RESERVED_HEADERS, fill_template, host_pattern, join_lines,
+    scheme, url,
 };
 use crate::recipes::FilledSetting;
+use crate::recipes::protocols::file_setting;
 use crate::recipes::quote::Syntax;
 
 const STATIC_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/traefik-static.yml");
