@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, ServerName};
 use serde_json::Value;
 use symbolon_core::time::{Now, Wall};
@@ -14,6 +15,7 @@ use symbolon_server::cluster::join;
 use symbolon_server::cluster::members::PeerQueryError;
 use symbolon_server::net::client::{Client, ServerTrust};
 use symbolon_server::node::Reloader;
+use symbolon_server::pki::authority::{self, CertificateAuthority};
 use symbolon_server::pki::certificate::VALIDITY;
 use symbolon_server::pki::tls;
 use symbolon_server::pki::tls::{CertificateReport, ExpectedCertificate};
@@ -158,6 +160,42 @@ async fn member_with_the_ca_renews_the_certificates_of_its_peers() {
     }
     assert_eq!(renewals, 2, "after two thirds of a year each");
     assert_eq!(fs::read(&second.settings.tls_key).expect("a key"), key);
+}
+
+#[tokio::test]
+async fn member_without_the_ca_key_drops_a_name_only_to_gain_the_issuers_host() {
+    let clock = Arc::new(OffsetClock::default());
+    let first = serve(init_node("n1", &["--issuer", "https://new.example"]).await, &clock).await;
+    first.wait_until_ready().await;
+    let second = serve(init_invited_node("n2", &first).await, &clock).await;
+    second.wait_until_ready().await;
+    let ca = CertificateAuthority::read(&first.dir.path().join("node/tls")).expect("init made it");
+    let key = authority::read_key(&second.settings.tls_key).expect("a key");
+    let install = |origins: &[&str]| {
+        let hosts = authority::hosts_for_origins(origins.iter().copied());
+        let issued = ca.issue("n2", hosts, &key, authority::validity_from_now(clock.wall(), VALIDITY));
+        fs::write(&second.settings.tls_cert, issued.expect("valid hosts")).expect("our file");
+    };
+    let covers = |host: &str| {
+        let expected = ExpectedCertificate { hosts: vec![(host.to_owned(), "")], ..ExpectedCertificate::default() };
+        let chain = CertificateDer::from_pem_file(&second.settings.tls_cert).expect("a certificate");
+        let report = CertificateReport::from_chain(&[chain], &expected).expect("a certificate");
+        report.problems(clock.wall()).iter().all(|(name, _)| *name != "certificate_name")
+    };
+
+    // The certificate dates from before a change of the issuer URL.
+    install(&["https://former.example"]);
+    let mut reloader = second.node.reloader(second.settings.clone());
+    let renewed = tokio::time::timeout(TEST_TIMEOUT, reloader.reload_on_renewal(POLL_INTERVAL)).await;
+    renewed.expect("a member signs").expect("the certificate is valid");
+    assert!(covers("new.example") && !covers("former.example"));
+
+    install(&["https://new.example", "https://extra.example"]);
+    clock.advance(DAY * 300);
+    let mut reloader = second.node.reloader(second.settings.clone());
+    let checks = tokio::time::timeout(RENEWAL_WAIT, reloader.reload_on_renewal(POLL_INTERVAL));
+    checks.await.expect_err("a routine renewal must keep every name");
+    assert!(covers("extra.example"));
 }
 
 #[tokio::test]

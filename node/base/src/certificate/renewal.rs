@@ -38,6 +38,8 @@ pub struct RenewalState {
     checks: u32,
     last_checked: Option<Wall>,
     last_logged: Option<Wall>,
+    /// Whether the certificate lacked a required host at the last check.
+    lacks_host: bool,
     /// The latest problem with `tls.ca_dir`, which is logged once.
     import_problem: Option<String>,
     failure: Option<RenewalFailure>,
@@ -106,13 +108,16 @@ impl RenewalState {
     async fn renew(&mut self, files: &CertificateFiles, settings: &Settings, members: &PeerQueryClient) {
         let (now, view) = (members.now(), members.view());
         let is_new = is_new_member(&view, now);
-        let is_throttled = !is_new && self.checks >= STARTUP_CHECKS;
+        // After a change of the issuer URL, the signer may restart later than this node, and clients cannot wait an hour.
+        let is_throttled = !is_new && !self.lacks_host && self.checks >= STARTUP_CHECKS;
         if is_throttled && self.last_checked.is_some_and(|at| now.distance(at) < RETRY_INTERVAL) {
             return;
         }
         self.last_checked = Some(now);
         let may_change_ca = is_new && settings.tls_ca_dir.is_none();
-        let Some(due) = DueRenewal::find_due(settings, may_change_ca.then_some(&self.survey), now) else { return };
+        let due = DueRenewal::find_due(settings, may_change_ca.then_some(&self.survey), now);
+        self.lacks_host = due.as_ref().is_some_and(|due| due.current.lacks_host());
+        let Some(due) = due else { return };
         let outcome = due.renew(settings, members).await;
         // A failure for lack of a signer has its own alarm, and must not be reported once the key is back.
         let problem = outcome.clone().err().filter(|_| self.survey.has_signer());
@@ -121,6 +126,7 @@ impl RenewalState {
         match outcome {
             Ok(by) => {
                 tracing::info!(by, "obtained a new TLS certificate");
+                due.log_dropped_hosts(settings);
                 self.survey.set_own_report(files.ca_report(), now);
             }
             // The other members may still be starting, so early failures are not logged.
@@ -191,12 +197,27 @@ impl DueRenewal {
         is_due.then_some(DueRenewal { files, current, is_first, authority })
     }
 
+    /// Warns about the names of the replaced certificate that the installed one lacks.
+    fn log_dropped_hosts(&self, settings: &Settings) {
+        let Some(new) = CertificateReport::from_file(settings).filter(|_| !self.is_first) else { return };
+        let dropped = self.current.hosts().iter().filter(|host| !new.hosts().contains(host));
+        let hosts = Vec::from_iter(dropped.map(String::as_str)).join(", ");
+        if !hosts.is_empty() {
+            tracing::warn!(
+                hosts,
+                "the new TLS certificate omits these former names; if clients still use them, add them with \
+                 `symbolon certificate issue --host`"
+            );
+        }
+    }
+
     /// Gets a new certificate signed, and returns who signed it.
     async fn renew(&self, settings: &Settings, members: &PeerQueryClient) -> Result<String, String> {
         let DueRenewal { files, current, is_first, authority } = self;
         let mut expected = ExpectedCertificate::from_settings(settings);
-        if !is_first {
-            // The new certificate must also cover the names of the current one, which clients may still use.
+        // A routine renewal must keep the current names, which clients may still use. A member signs only for this
+        // node's address and the issuer, so after a change of either, the former name cannot be required.
+        if !is_first && !current.lacks_host() {
             expected
                 .hosts
                 .extend(current.hosts().iter().map(|host| (host.clone(), "a name in the previous certificate")));

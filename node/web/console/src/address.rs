@@ -16,6 +16,7 @@ use symbolon_server_base::config::IssuerLocation;
 use symbolon_server_http::admin::issuer_url;
 use symbolon_server_http::app::App;
 use symbolon_server_http::i18n::sentence::SafeHtml;
+use symbolon_server_http::node_name::name_or_id;
 use symbolon_server_http::pages::launch_url::is_loopback;
 use symbolon_server_http::pages::response::render;
 use symbolon_server_http::peer::query::issuer::{IssuerResponse, KIND};
@@ -59,7 +60,7 @@ struct AddressPage<'a> {
 }
 
 struct NodeIssuer {
-    name: String,
+    name: Arc<str>,
     /// The HTML id of the node's commands.
     mark: String,
     /// The node's issuer setting; `None` if the node did not report it.
@@ -149,10 +150,13 @@ async fn node_issuers(app: &Arc<App>) -> Vec<NodeIssuer> {
     while let Some(answer) = tasks.join_next().await {
         responses.extend(answer);
     }
-    let name = |id: NodeId| view.nodes.get(&id).map_or_else(|| id.to_string(), |node| node.name.to_string());
     let mut nodes: Vec<NodeIssuer> = responses
         .into_iter()
-        .map(|(id, setting)| NodeIssuer { name: name(id), mark: format!("node-{id}-text"), named: setting })
+        .map(|(id, setting)| NodeIssuer {
+            name: name_or_id(&view, id),
+            mark: format!("node-{id}-text"),
+            named: setting,
+        })
         .collect();
     nodes.sort_by(|provider, other| provider.name.cmp(&other.name));
     nodes
