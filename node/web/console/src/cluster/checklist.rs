@@ -34,7 +34,7 @@ pub(super) fn steps<'a>(
         action,
     };
     let (has_host, address_page) = (issuer_url::has_real_host(&view.config.issuer), "/ui/advanced/address#change");
-    let has_passkey = !view.passkeys(&console.session.user).is_empty();
+    let has_passkey = !view.usable_passkeys(&console.session.user).is_empty();
     let (passkey_page, passkey_lead, passkey_action) = match console.app.site().has_passkeys {
         true => ("/ui/account#passkeys", text.passkey_lead(), text.passkey_do()),
         false => (address_page, text.passkey_blocked(), text.host_do()),

@@ -64,11 +64,14 @@ fn haproxy(host: &str, public_port: &str, nodes: &[&str]) -> String {
         "frontend id
     mode tcp
     bind :{public_port}
+    timeout client 50s
     default_backend symbolon
 
 backend symbolon
     mode tcp
     balance leastconn
+    timeout connect 5s
+    timeout server 50s
     option httpchk GET /readyz
     default-server send-proxy-v2 check on-marked-down shutdown-sessions check-send-proxy check-ssl \
          check-sni {host} verify required ca-file /etc/symbolon/ca.pem{servers}"

@@ -111,14 +111,14 @@ async fn resolve_members(
 ) -> BTreeMap<NodeId, BTreeSet<IpAddr>> {
     let mut tasks = JoinSet::new();
     for &(node, url) in members {
-        let addresses = connector.resolve(without_brackets(&host_of(url)));
+        let addresses = connector.resolve(&lookup_name(url));
         tasks.spawn(async move { (node, BTreeSet::from_iter(addresses.await.into_iter().map(canonical))) });
     }
     BTreeMap::from_iter(tasks.join_all().await)
 }
 
 async fn collect_answers(connector: &dyn Connector, issuer: &str, requests: usize) -> Vec<(IpAddr, IssuerAnswer)> {
-    let addresses = BTreeSet::from_iter(connector.resolve(without_brackets(&host_of(issuer))).await);
+    let addresses = BTreeSet::from_iter(connector.resolve(&lookup_name(issuer)).await);
     let mut tasks = JoinSet::new();
     for address in addresses.into_iter().take(MAX_PROBED_ADDRESSES) {
         let answers = connector.probe_issuer(issuer, address, requests);
@@ -134,6 +134,13 @@ async fn collect_answers(connector: &dyn Connector, issuer: &str, requests: usiz
     }
     distinct.sort_by_key(|(address, _)| *address);
     distinct
+}
+
+/// The name to resolve for a URL. Browsers treat `*.localhost` as `localhost` (RFC 6761, section 6.3), but not every
+/// system resolver does.
+fn lookup_name(url: &str) -> String {
+    let host = host_of(url);
+    if host.ends_with(".localhost") { "localhost" } else { without_brackets(&host) }.to_owned()
 }
 
 /// Whether the issuer's host is a DNS name that other machines can use.
@@ -153,8 +160,7 @@ pub fn member_addresses(view: &View) -> impl Iterator<Item = (NodeId, &str)> {
 
 /// Whether all members have the same host. Names are not resolved.
 pub fn members_share_host(view: &View) -> bool {
-    let host = |url: &str| host_of(&with_canonical_loopback(url));
-    member_addresses(view).all(|(_, address)| host(address) == host(&view.config.address))
+    member_addresses(view).all(|(_, address)| machine_of(address) == machine_of(&view.config.address))
 }
 
 /// The member to which the issuer URL leads, as far as addresses show it. Names are not resolved.
@@ -170,14 +176,21 @@ pub fn single_point_of_failure(view: &View) -> Option<Arc<str>> {
 /// The only member with the issuer's origin or, failing that, with its host name: a proxy on a node's machine fails
 /// with that machine.
 fn sole_match<T: Copy>(issuer: &str, members: &[(T, &str)]) -> Option<T> {
-    [origin_of, host_of].into_iter().find_map(|part| {
+    [origin_of, machine_of].into_iter().find_map(|part| {
         let key = |url: &str| part(&with_canonical_loopback(url));
         let mut matches = members.iter().filter(|(_, address)| key(address) == key(issuer));
         matches.next().filter(|_| matches.next().is_none()).map(|(member, _)| *member)
     })
 }
 
-/// Writes 127.0.0.1 and ::1 as `localhost`, because all three name the same machine.
+/// The host of a URL, or `localhost` for any loopback address, because they all belong to the same machine.
+fn machine_of(url: &str) -> String {
+    let host = host_of(url);
+    let is_loopback = without_brackets(&host).parse().is_ok_and(|address: IpAddr| canonical(address) == LOOPBACK);
+    if is_loopback { "localhost".to_owned() } else { host }
+}
+
+/// Writes 127.0.0.1 and ::1 as `localhost`, because that name leads to both.
 fn with_canonical_loopback(url: &str) -> String {
     match &*host_of(url) {
         host @ ("127.0.0.1" | "[::1]") => url.replacen(host, "localhost", 1),
@@ -253,6 +266,22 @@ mod tests {
         assert!(probe_fake(&complete, &lock, limit).await.is_none());
         drop(turn);
         assert!(probe_fake(&complete, &lock, PROBE_TIMEOUT).await.is_some());
+    }
+
+    #[tokio::test]
+    async fn subdomains_of_localhost_resolve_like_localhost() {
+        let network = FakeNetwork(vec![("localhost", "127.0.0.1"), ("id.notlocalhost", "")]);
+        let answers = collect_answers(&network, "https://id.localhost:8443", 1).await;
+        assert_eq!(Vec::from_iter(answers.iter().map(|(address, _)| *address)), [LOOPBACK; 2]);
+        assert!(collect_answers(&network, "https://id.notlocalhost", 1).await.is_empty());
+    }
+
+    #[test]
+    fn local_balancer_matches_no_member_if_several_use_loopback_addresses() {
+        let with = |second| [(1, "https://127.0.0.1:8443"), (2, second)];
+        assert_eq!(sole_match("https://localhost:8000", &with("https://127.0.0.2:8443")), None);
+        assert_eq!(sole_match("https://localhost:8443", &with("https://127.0.0.2:8443")), Some(1));
+        assert_eq!(sole_match("https://localhost:8000", &with("https://192.0.2.2:8443")), Some(1));
     }
 
     #[test]
