@@ -76,7 +76,10 @@ async fn account_page_shows_a_password_once_and_revokes_it() {
     assert!(account.contains(id) && !account.contains(&password) && !account.contains("<b>phone"));
 
     // Signing out everywhere, the password form and two-factor authentication each warn of the revocation.
-    let warnings = |page: &str| page.matches("app passwords are revoked as well").count();
+    let warnings = |page: &str| {
+        page.matches("app passwords are revoked as well").count()
+            + page.matches("revokes all your app passwords").count()
+    };
     assert_eq!(warnings(&account), 3);
 
     let revoke = format!("{CREATE_PATH}/revoke");

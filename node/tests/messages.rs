@@ -54,6 +54,10 @@ const MACHINE_ONLY_SOURCES: &[&str] = &[
     "node/web/http/src/apps/forward_auth/response.rs",
     "core/src/apps/ldap/",
     "core/src/state/merge/history.rs",
+    "node/web/console/src/apps/catalog.rs",
+    "node/web/console/src/audit/history.rs",
+    "node/web/console/src/cluster/routing_advice.rs",
+    "node/web/console/src/settings/topics.rs",
     "node/web/http/src/login/browsers.rs",
     "node/web/http/src/peer/gossip.rs",
     "node/web/http/src/peer/join.rs",
@@ -101,6 +105,8 @@ const IGNORED_PREFIXES: &[&str] = &[
     ", but only with an app password",
     "-----BEGIN ",
     "<!doctype html>",
+    "<span ",
+    "<svg ",
     "Active Directory",
     "GET ",
     "by SCIM",
@@ -143,6 +149,7 @@ const IGNORED_PREFIXES: &[&str] = &[
     "used factor/",
     "user code/",
     "yes: ",
+    "{TICKET_COOKIE}=",
     "{name}={value}; HttpOnly",
     "{write}",
     "{}{} ms",
@@ -183,7 +190,7 @@ fn is_message(source: &Source, literal: &Literal) -> bool {
     // The innermost call that is still open, or what stands right before the text.
     let is_silent = |word: &&str| statement.trim_end().ends_with(*word) || is_inside_call(statement, word);
     // The text in route declarations is for the OpenAPI document.
-    let describes_route = source.path.contains("/http/admin/")
+    let describes_route = source.path.contains("/http/src/admin/")
         && before.rsplit("\n}").next().is_some_and(|item| item.contains("routes() -> Routes {"));
     words > 1
         && !describes_route

@@ -293,7 +293,7 @@ def app_logo(stage: Stage, person: Person) -> None:
     person.open(f"/ui/apps/{client}")
     person.page.locator("summary:has(#logo-card)").click()
     person.press("Remove logo")
-    expect(person.page.locator("span.coin")).to_be_visible()
+    expect(person.page.locator("main span.coin").first).to_be_visible()
 
 
 @scene("app passwords")
