@@ -75,12 +75,12 @@ async fn account_page_shows_a_password_once_and_revokes_it() {
     let account = html(&eva.get("/ui/account").await.expect(200));
     assert!(account.contains(id) && !account.contains(&password) && !account.contains("<b>phone"));
 
-    // Signing out everywhere, the password form and two-factor authentication each warn of the revocation.
+    // The cards for sessions, the password, two-factor authentication and app passwords each warn of the revocation.
     let warnings = |page: &str| {
         page.matches("app passwords are revoked as well").count()
             + page.matches("revokes all your app passwords").count()
     };
-    assert_eq!(warnings(&account), 3);
+    assert_eq!(warnings(&account), 4);
 
     let revoke = format!("{CREATE_PATH}/revoke");
     signed_in(&world, "bob").await.post(&revoke, &[("revoke", id)]).await.expect(400);
