@@ -17,12 +17,12 @@ const DEVICE_GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";
 fn start() -> Flow {
     let mut flow = Flow::new();
     let grants = ["authorization_code", "refresh_token", "client_credentials", DEVICE_GRANT];
-    edit(&mut flow, json!({ "scope": "read write", "grant_types": grants })).unwrap();
+    edit(&mut flow, json!({ "scope": "read write", "grant_types": grants })).expect("the edit is valid");
     flow
 }
 
 fn web(flow: &Flow) -> Client {
-    flow.world.view.get::<Client>("web").unwrap().clone()
+    flow.world.view.get::<Client>("web").expect("the app exists").clone()
 }
 
 /// Edits `web` as an administrator. The error is the refused field.
@@ -47,10 +47,10 @@ fn query(flow: &Flow, parameter: &str) -> String {
 fn authorized_scope(flow: &mut Flow, query: &str) -> String {
     let outcome = flow.world.decide(&Authorize::new(query, Some(flow.cookie.clone().into())));
     let Outcome::Done { answer: Authorization::Back(address), .. } = outcome else { panic!("no redirect") };
-    let pairs = serde_urlencoded::from_str::<Vec<(String, String)>>(address.split_once('?').unwrap().1);
-    let (name, code) = pairs.unwrap().swap_remove(0);
+    let pairs = serde_urlencoded::from_str::<Vec<(String, String)>>(address.split_once('?').expect("a query").1);
+    let (name, code) = pairs.expect("valid parameters").swap_remove(0);
     assert_eq!(name, "code", "{code}");
-    flow.redeem(&code, "").unwrap().scope.unwrap_or_default()
+    flow.redeem(&code, "").expect("a valid code").scope.unwrap_or_default()
 }
 
 fn device_scope(flow: &mut Flow, parameter: &str) -> String {
@@ -77,7 +77,8 @@ fn granted(flow: &mut Flow, parameter: &str) -> String {
     };
     assert_eq!(authorized_scope(flow, &format!("client_id=web&request_uri={}", pushed.request_uri)), scope);
     assert_eq!(device_scope(flow, parameter), scope);
-    let service = flow.request_token(&who, &format!("grant_type=client_credentials{parameter}"), None).unwrap();
+    let service =
+        flow.request_token(&who, &format!("grant_type=client_credentials{parameter}"), None).expect("a token");
     assert_eq!(service.scope.unwrap_or_default(), scope);
     scope
 }

@@ -3,14 +3,14 @@
 from console import administer
 from playwright.sync_api import expect
 from scenes import scene
-from stage import PASSWORD
+from stage import PASSWORD, Person, Stage
 
 NAME = "Zoë <b>Morel</b>"
 QUESTION = """<form class="confirm"><h1>Choose a user</h1><div class="picker"><label class="in"><span class="vh">User</span>
 <input name="user" data-picker="/ui/search/users"></label></div><a class="cancel" href="/ui/">Cancel</a></form>"""
 
 
-def prepare(stage, person, path):
+def prepare(stage: Stage, person: Person, path: str) -> None:
     """Starts a node with a user, a group and an app that match “zo”, and more groups than the picker offers."""
     node = person.node = stage.begin_node(person.name)
     node.run("user", "add", person.name, text=PASSWORD + "\n")
@@ -24,7 +24,7 @@ def prepare(stage, person, path):
 
 
 @scene("the search finds users, groups, apps and settings")
-def search(stage, person):
+def search(stage: Stage, person: Person) -> None:
     prepare(stage, person, "/ui/groups")
     page, box = person.page, person.page.get_by_label("Search the console", exact=True)
     box.fill(" ZO ")
@@ -67,7 +67,7 @@ def search(stage, person):
 
 
 @scene("pickers add a group and block a user")
-def pickers(stage, person):
+def pickers(stage: Stage, person: Person) -> None:
     prepare(stage, person, "/ui/apps/zotero/access")
     page, tile = person.page, person.page.locator("input[value=zoo-keepers]")
     expect(tile).to_have_count(0)

@@ -105,7 +105,7 @@ pub(super) async fn refresh_and_wait(app: &Arc<App>) {
         }
     };
     tokio::time::timeout(PAGE_TIMEOUT, finished).await.ok();
-    super::sample_cluster(&app).await;
+    super::sample_cluster(app).await;
 }
 
 async fn probe_peer(app: Arc<App>, node: NodeId, last_exchange: Option<Wall>) {

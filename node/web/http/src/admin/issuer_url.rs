@@ -83,7 +83,7 @@ fn canonical(address: IpAddr) -> IpAddr {
 pub async fn probe(app: &App) -> Option<ProbeReport> {
     let (view, connector) = (app.handle.view(), app.settings.connector());
     let (members, lock) = (Vec::from_iter(member_addresses(&view)), app.component::<ProbeLock>());
-    let mut report = probe_within(PROBE_TIMEOUT, &lock.0, &*connector, &view.config.issuer, &members).await?;
+    let mut report = probe_within(PROBE_TIMEOUT, &lock.0, connector, &view.config.issuer, &members).await?;
     report.machines.entry(view.identity.node).or_default().insert(LOOPBACK);
     Some(report)
 }

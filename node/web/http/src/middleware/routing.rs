@@ -14,6 +14,7 @@ use symbolon_server_base::ports::BoxFuture;
 use crate::app::App;
 
 /// Paths with their handlers.
+#[derive(Default)]
 pub struct Routes {
     router: Router<Arc<App>>,
     /// The method and the path pattern of each route.
@@ -37,7 +38,7 @@ impl<T, H: Handler<T, Arc<App>, Future = BoxFuture<Response>>> Endpoint<T> for H
 
 impl Routes {
     pub fn new() -> Routes {
-        Routes { router: Router::new(), list: Vec::new() }
+        Routes::default()
     }
 
     pub fn route(mut self, path: &str, methods: MethodHandlers) -> Routes {
