@@ -139,7 +139,7 @@ impl Scratch {
         let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or("cargo".into()));
         cargo.args(["build", "--locked", "--release", "--workspace", "--bins", "--message-format=json"]);
         cargo.args(tests.iter().flat_map(|test| ["--test", test]));
-        for (packages, level) in [(UNOPTIMIZED_PACKAGES, 0), (OPTIMIZED_PACKAGES, 2)] {
+        for (packages, level) in [(&UNOPTIMIZED_PACKAGES[..], 0), (&OPTIMIZED_PACKAGES[..], 2)] {
             for package in packages {
                 cargo.arg("--config").arg(format!("profile.release.package.{package}.opt-level={level}"));
             }
