@@ -35,6 +35,8 @@ def set_up_cluster(company: Company, admin: Employee) -> None:
     admin.fill("Your user name", admin.name)
     admin.fill("Password", PASSWORD)
     admin.press("Complete setup")
+    # The proxy rewrites the Host header, so the node assumes that the chosen address is another one.
+    admin.page.get_by_role("button", name="Continue at").click()
     admin.press("Continue without a passkey")
     admin.see("is running")
     for name in ("acme-2", "acme-3"):
