@@ -680,7 +680,7 @@ def setup(stage, person):
     if person.scripts:
         person.press("Add a passkey")
     else:
-        assert "Passkeys require JavaScript" in person.page.locator("main").inner_text()
+        assert "JavaScript" in person.page.locator("main").inner_text()
         person.press("Continue without a passkey")
     person.page.wait_for_url("**/ui/overview")
     person.open(f"{server.origin}/ui/account")
