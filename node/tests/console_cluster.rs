@@ -163,9 +163,7 @@ async fn a_page_invites_a_node_once_there_is_a_cluster_key() {
     assert!(page.contains("Other machines cannot reach this node"), "it listens on 127.0.0.1: {page}");
     let made = html(&alice.post("/ui/nodes/invite", &[]).await.expect(200));
     assert!(page.contains("Create invitation") && made.contains(" --join "), "{page}{made}");
-    for way in ["| sudo tee -a /etc/default/symbolon\nsudo systemctl restart symbolon<", "docker compose up -d<"] {
-        assert!(made.contains(way), "{made}");
-    }
+    assert!(made.contains("--dir n2 --listen 127.0.0.1:8444") && !made.contains("hostname -I"), "{made}");
     let page = html(&alice.get("/ui/nodes").await.expect(200));
     assert!(page.contains("Invitations"), "an invitation that is open is listed: {page}");
 }

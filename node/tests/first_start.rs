@@ -17,7 +17,7 @@ use hyper_util::rt::TokioIo;
 use rustix::thread::{CapabilitySet, CapabilitySets, capabilities, set_capabilities};
 use symbolon_core::time::Wall;
 use symbolon_server::crypto::provider as crypto;
-use symbolon_server::setup::deployment::SYSTEM_DIRS;
+use symbolon_server::setup::deployment::{InstallMethod, SYSTEM_DIRS};
 use symbolon_server::setup::first_start::link::{SetupLinkKey, SetupLock};
 use tempfile::TempDir;
 use tokio::net::TcpStream;
@@ -218,7 +218,8 @@ async fn setup_link_creates_a_node_on_the_same_port() {
     assert!(fixture.run(&["user", "list"]).1.contains("eva"), "commands find the node");
     assert_eq!(fixture.run(&["config", "check"]).0, Some(0), "this one, too");
     // The setup link is no longer valid, even in a browser that has the page open.
-    fixture.get(&format!("{SETUP_LINK_PREFIX}{token}")).await.expect(410);
+    let page = body_text(&fixture.get(&format!("{SETUP_LINK_PREFIX}{token}")).await.expect(410));
+    assert!(!page.contains("class=\"problem\""), "a completed setup is not an error: {page}");
     fixture.submit_setup_form(&token, &right).await.expect(410);
     assert!(fixture.run(&["setup"]).1.contains("already set up"));
 
@@ -445,7 +446,7 @@ async fn setup_takes_the_address_from_a_reverse_proxy() {
     let request = self::proxied_request(&fixture, &token);
     let page = body_text(&fixture.send(request).await.expect(200));
     assert!(page.contains("value=\"https://id.example.org\""), "{page}");
-    assert!(page.contains("href=\"../ui/assets/symbolon.css\"") && page.contains("action=\"setup?token="), "{page}");
+    assert!(page.contains("href=\"../ui/assets/symbolon.css?v=") && page.contains("action=\"setup?token="), "{page}");
     fixture.get("/ui/assets/symbolon.css").await.expect(200);
 }
 
@@ -634,10 +635,11 @@ async fn commands_copied_from_the_page_add_a_second_node() {
     assert!(page("GET").await.contains("Create invitation"));
 
     let mut second = SetupFixture::new(&[]);
-    let all = commands_on_page(&page("POST").await);
+    // The page offers only the command for this machine, because the node has a loopback address.
+    let local_command = async || commands_on_page(&page("POST").await).remove(0);
+    let by_package = InstallMethod::Package.join_commands(local_command().await.rsplit(' ').next().expect("a word"));
     assert!(has_open_invitation().await);
-    let by_package = all.iter().find(|command| command.contains("/etc/default/symbolon")).expect("there is one");
-    let done = second.shell_command(by_package).output().expect("there is a shell");
+    let done = second.shell_command(&by_package).output().expect("there is a shell");
     assert_eq!(String::from_utf8_lossy(&done.stdout), "restart symbolon\n", "{by_package}: {done:?}");
     let variables = std::fs::read_to_string(second.dir.path().join("bin/variables")).expect("tee wrote it");
     let [reached, join] = &variables.lines().collect::<Vec<_>>()[..] else { panic!("{variables}") };
@@ -650,17 +652,16 @@ async fn commands_copied_from_the_page_add_a_second_node() {
     assert!(second.can_sign_in("eva", PASSWORD).await, "the cluster's users are its own");
     assert!(!has_open_invitation().await, "the only invitation was used");
 
-    // The command for the bare binary names a fixed port, which may be in use on this machine.
+    // The command names a fixed port, which may be in use on this machine.
     let mut third = SetupFixture::new(&[]);
-    let all = commands_on_page(&page("POST").await);
-    let by_program = all[0].replace(":8443", "");
-    assert!(by_program.starts_with("symbolon serve --listen "), "this node runs in the same way: {by_program}");
-    let mut command = third.shell_command(&format!("exec {by_program}"));
+    let local = local_command().await.replace("127.0.0.1:8444", &third.listen.to_string());
+    let mut command = third.shell_command(&format!("exec env {local}"));
     third.process =
         Some(ChildGuard(command.stdout(Stdio::null()).stderr(test_output()).spawn().expect("there is a shell")));
     eventually("it joins", || std::net::TcpStream::connect(third.listen).is_ok());
     third.wait_until_ready().await;
     assert!(third.can_sign_in("eva", PASSWORD).await, "the cluster's users are its own");
+    assert!(local_command().await.contains("--dir n3 "), "the name n2 is taken");
 
     // A node that leaves stays listed, in the console as in `symbolon status`.
     assert_eq!(second.run(&["node", "leave", "--yes"]).0, Some(0));

@@ -72,3 +72,18 @@ async fn each_node_reports_where_its_address_is_configured() {
         assert!(page.contains("aria-invalid") && !page.contains("<pre"), "{wrong}: {page}");
     }
 }
+
+#[tokio::test]
+async fn node_with_a_public_address_offers_the_steps_for_other_machines() {
+    let settings = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_HTTP__ADDRESS", ISSUER)];
+    let world = TestNode::start_in(init_node_dir(), &settings).await;
+    let mut alice = Browser::new(&world);
+    alice.password("alice").await;
+    let page = html(&alice.post("/ui/nodes/invite", &[]).await.expect(200));
+    for way in ["sudo systemctl restart symbolon<", "docker compose up -d<", ":8443 --join ", ":8444 --join "] {
+        assert!(page.contains(way), "{way}: {page}");
+    }
+    assert!(!page.contains("127.0.0.1:8444") && !page.contains("id=\"only-here\""), "{page}");
+    let page = html(&alice.get("/ui/nodes/failover").await.expect(200));
+    assert!(page.contains("id=\"records\"") && !page.contains("id=\"local-issuer\""), "{page}");
+}

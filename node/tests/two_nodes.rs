@@ -218,6 +218,39 @@ async fn shared_issuer_url_causes_no_warning() {
     assert_eq!(pair.console_warnings(0).await, [false; 4]);
 }
 
+#[tokio::test]
+async fn load_balancer_for_one_machine_gets_a_port_that_no_node_has() {
+    let mut pair = NodePair::start_first(&[]).await;
+    pair.add_second_node();
+    let page = html(&pair.send(0, "/ui/nodes/failover", None).await.expect(200));
+    assert!(page.contains("bind 127.0.0.1:9443") && page.contains("127.0.0.1%3A9443#change"), "{page}");
+    assert!(pair.addresses.iter().all(|address| page.contains(&format!(" {address}\n"))), "{page}");
+    assert!(!page.contains("send-proxy") && !page.contains("id=\"records\""), "{page}");
+
+    let (pair, _, issuer) = pair_behind_balancer().await;
+    let page = html(&pair.send(0, "/ui/nodes/failover", None).await.expect(200));
+    assert!(page.contains(&issuer.replace("https://", "bind ")) && !page.contains("local-issuer"), "{page}");
+}
+
+#[tokio::test]
+async fn config_check_knows_what_a_joined_node_gets_from_its_peers() {
+    let mut pair = NodePair::start_first(&[]).await;
+    pair.add_second_node();
+    let config = std::fs::read_to_string(pair.config(1)).expect("init wrote it");
+    let config = config.replace(&format!("https://{}", pair.addresses[0]), "https://id.example.org");
+    let check = |config: &str| {
+        std::fs::write(pair.config(1), config).expect("our directory");
+        pair.run(1, &["config", "check"]).0
+    };
+    let report = check(&config);
+    assert!(report.contains("will request a new certificate") && !report.contains("users.file"), "{report}");
+
+    let users = std::fs::read_to_string(pair.dir.path().join("n1/users.toml")).expect("init wrote it");
+    std::fs::write(pair.dir.path().join("n2/users.toml"), users.replace("admins", "staff")).expect("our directory");
+    let report = check(&config.replace("[tls]\n", "[tls]\noffline_ca = true\n"));
+    assert!(report.contains("its certificate has problems") && report.contains("users.file"), "{report}");
+}
+
 /// A TCP load balancer that takes turns between its backends.
 #[derive(Default)]
 struct Balancer {

@@ -3,6 +3,7 @@
 //! commands.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,7 +11,7 @@ use askama::Template;
 use axum::extract::RawQuery;
 use axum::response::Response;
 use symbolon_core::crdt::NodeId;
-use symbolon_core::state::Client;
+use symbolon_core::state::{Client, View};
 use symbolon_core::uri;
 use symbolon_server_base::config::IssuerLocation;
 use symbolon_server_http::admin::issuer_url;
@@ -21,11 +22,13 @@ use symbolon_server_http::pages::launch_url::is_loopback;
 use symbolon_server_http::pages::response::render;
 use symbolon_server_http::peer::query::issuer::{IssuerResponse, KIND};
 use symbolon_server_http::recipes::quote::{QuoteContext, Syntax};
+use symbolon_server_http::setup::deployment::{SYSTEM_DIRS, own_program};
 use symbolon_server_http::setup::first_start::state::{SetupError, parse_issuer};
 use tokio::task::JoinSet;
 
 use super::frame::{Frame, MenuItem};
 use super::{Console, query_param};
+use crate::cluster::routing_advice::{EXAMPLE_HOST, loopback_notice, port, proposed_local_issuer};
 use crate::routing::{Requirement, Routes, get};
 
 pub(crate) const PAGE: &str = "/ui/advanced/address";
@@ -49,8 +52,10 @@ struct AddressPage<'a> {
     /// The upstream providers that redirect users back to the issuer URL.
     providers: String,
     nodes: Vec<NodeIssuer>,
-    /// The address of this node, if other machines cannot reach that address.
-    only_here: Option<&'a str>,
+    /// The warning that other machines cannot reach this node.
+    only_here: Option<SafeHtml<'static>>,
+    /// Which URL to choose.
+    advice: SafeHtml<'static>,
     /// The new issuer URL as it was entered.
     typed: String,
     /// Why the input is invalid; empty if it is valid.
@@ -65,12 +70,24 @@ struct NodeIssuer {
     mark: String,
     /// The node's issuer setting; `None` if the node did not report it.
     named: Option<IssuerResponse>,
+    /// How a shell on the node's machine runs Symbolon.
+    program: String,
 }
 
 impl AddressPage<'_> {
     /// Whether some nodes have a different issuer than this node.
     fn issuers_differ(&self) -> bool {
         self.nodes.iter().filter_map(|node| node.named.as_ref()).any(|setting| setting.issuer != self.issuer)
+    }
+
+    /// Whether certificates and passkeys are affected.
+    fn changes_host(&self) -> bool {
+        self.new.as_ref().is_some_and(|new| uri::host(new) != self.host)
+    }
+
+    /// Whether a node may run as a service or in a container.
+    fn has_services(&self) -> bool {
+        self.nodes.iter().any(|node| node.named.as_ref().is_none_or(|setting| is_system_wide(&setting.place)))
     }
 }
 
@@ -85,21 +102,40 @@ impl NodeIssuer {
         let location = &self.named.as_ref()?.place;
         Some(match &location.variable {
             Some(variable) => format!("{variable}={new}"),
-            None => edit_commands(location, new),
+            None => edit_commands(location, &self.program, new),
         })
     }
 }
 
+fn is_system_wide(location: &IssuerLocation) -> bool {
+    SYSTEM_DIRS.iter().any(|dir| Path::new(&location.file).starts_with(dir))
+}
+
 /// Commands that write an address into a configuration file. The address contains no characters that need escaping.
-fn edit_commands(IssuerLocation { file, is_in_file, has_section, .. }: &IssuerLocation, new: &str) -> String {
-    let file = Syntax::Sh.quote(file, QuoteContext::Nothing);
+fn edit_commands(location: &IssuerLocation, program: &str, new: &str) -> String {
+    let sudo = if is_system_wide(location) { "sudo " } else { "" };
+    let file = Syntax::Sh.quote(&location.file, QuoteContext::Nothing);
     let line = format!("issuer = \"{new}\"");
-    let write = match (is_in_file, has_section) {
-        (true, _) => format!(r"sed -i '/^\[cluster\]/,/^\[/ s|^ *issuer *=.*|{line}|' {file}"),
-        (false, true) => format!(r"sed -i '/^\[cluster\]/a {line}' {file}"),
-        (false, false) => format!(r"printf '\n[cluster]\n{line}\n' >> {file}"),
+    let script = match (location.is_in_file, location.has_section) {
+        (true, _) => format!(r"/^\[cluster\]/,/^\[/ s|^ *issuer *=.*|{line}|"),
+        (false, true) => format!(r"/^\[cluster\]/a {line}"),
+        (false, false) => format!(r"$a [cluster]\n{line}"),
     };
-    format!("{write}\nsymbolon config check --config {file}")
+    format!("{sudo}sed -i '{script}' {file}\n{sudo}{program} config check --config {file}")
+}
+
+/// The advice on choosing a URL, which depends on where the nodes listen.
+fn choice_help(console: &Console, view: &View) -> SafeHtml<'static> {
+    let text = &console.app.text.public_address;
+    let help = match (
+        proposed_local_issuer(view).filter(|_| view.current_nodes().count() > 1),
+        port(&view.config.address),
+    ) {
+        (Some(url), _) => text.new_help_local(console.app.site().url_for("/ui/nodes/failover#route"), url),
+        (None, "443") => text.new_help(),
+        (None, port) => text.new_help_port(format!("https://{EXAMPLE_HOST}:{port}")),
+    };
+    help.into_owned()
 }
 
 async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
@@ -126,7 +162,8 @@ async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
         apps: view.all::<Client>("").count(),
         providers: providers.map(String::as_str).collect::<Vec<_>>().join(", "),
         nodes: node_issuers(&console.app).await,
-        only_here: Some(view.config.address.as_str()).filter(|address| is_loopback(address)),
+        only_here: loopback_notice(&view, text).filter(|_| !new.as_deref().is_some_and(is_loopback)),
+        advice: choice_help(&console, &view),
         typed,
         problem: problem.unwrap_or_else(|| SafeHtml::escape("")),
         new,
@@ -150,12 +187,14 @@ async fn node_issuers(app: &Arc<App>) -> Vec<NodeIssuer> {
     while let Some(answer) = tasks.join_next().await {
         responses.extend(answer);
     }
+    let is_here = |id| id == view.identity.node || issuer_url::members_share_host(&view);
     let mut nodes: Vec<NodeIssuer> = responses
         .into_iter()
         .map(|(id, setting)| NodeIssuer {
             name: name_or_id(&view, id),
             mark: format!("node-{id}-text"),
             named: setting,
+            program: if is_here(id) { own_program() } else { "symbolon".to_owned() },
         })
         .collect();
     nodes.sort_by(|provider, other| provider.name.cmp(&other.name));

@@ -128,8 +128,6 @@ struct FailoverPage {
     has_second_node: bool,
     has_open_invitation: bool,
     issuer: String,
-    /// The only node to which the issuer URL leads.
-    issuer_node: Option<Arc<str>>,
     routing: RoutingAdvice,
     /// The ID and the name of each app that uses forward auth.
     forward_auth_apps: Vec<(String, String)>,
@@ -140,6 +138,14 @@ struct FailoverPage {
     findings: Vec<SafeHtml<'static>>,
     /// Why a confirmation was refused.
     problem: Option<SafeHtml<'static>>,
+}
+
+impl FailoverPage {
+    /// The link to the steps that change the issuer URL to `new`.
+    fn change_url(&self, new: &str) -> String {
+        let query = serde_urlencoded::to_string([("new", new)]).unwrap_or_default();
+        self.frame.url_for(&format!("{}?{query}#change", crate::address::PAGE))
+    }
 }
 
 fn build_page(console: &Console, query: &str) -> FailoverPage {
@@ -153,7 +159,6 @@ fn build_page(console: &Console, query: &str) -> FailoverPage {
         has_second_node: view.current_nodes().count() > 1,
         has_open_invitation: invitations.into_iter().any(|it| it.status == InvitationStatus::Open),
         issuer: view.config.issuer.clone(),
-        issuer_node: issuer_url::sole_issuer_node(&view).map(|node| name_or_id(&view, node)),
         routing: RoutingAdvice::new(&view),
         forward_auth_apps: apps.take(MAX_LISTED_APPS).map(|(id, it)| (id.to_string(), it.name.clone())).collect(),
         is_confirmed: view.failover_record(FailoverEvidence::Confirmed).is_some(),

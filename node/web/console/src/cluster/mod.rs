@@ -14,7 +14,7 @@ mod recent_changes;
 mod render;
 mod replication;
 mod restore_notice;
-mod routing_advice;
+pub(crate) mod routing_advice;
 mod status;
 
 use std::collections::BTreeMap;

@@ -20,11 +20,12 @@ use symbolon_server_http::pages::launch_url::is_loopback;
 use symbolon_server_http::pages::problem::problem_page;
 use symbolon_server_http::pages::response::{reject_form, render};
 use symbolon_server_http::peer::join;
-use symbolon_server_http::setup::deployment::InstallMethod;
+use symbolon_server_http::setup::deployment::{InstallMethod, same_machine_join_command};
 
 use super::failover::FailoverStatus;
 use super::history::NodeSample;
 use super::render::NodeRow;
+use super::routing_advice::{loopback_notice, unused_port};
 use super::status::{self, StatusBadge};
 use super::{format_time, probes};
 use crate::cluster::ClusterMonitor;
@@ -32,6 +33,9 @@ use crate::frame::{Frame, MenuItem};
 use crate::replication_status::{self, ReplicationStatus};
 use crate::routing::{Requirement, Routes, get, post};
 use crate::{Console, query_param};
+
+/// The lowest port that is proposed for another node on this machine.
+const FIRST_EXTRA_NODE_PORT: u16 = 8444;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
@@ -96,28 +100,23 @@ struct InvitePage {
     has_key: bool,
     /// Whether the administrator claimed that this node now has the cluster key.
     is_told: bool,
-    /// The address of this node, if other machines cannot reach that address.
-    only_here: Option<String>,
+    /// The warning that other machines cannot reach this node.
+    only_here: Option<SafeHtml<'static>>,
     /// The only node to which the issuer URL leads.
     issuer_node: Option<Arc<str>>,
     /// The command that gives this node a cluster key.
     command: String,
-    /// The expiry of a new invitation, and the commands that use it on the new machine. They are shown only once.
-    made: Option<(SafeHtml<'static>, [(InstallMethod, String); 3])>,
+    /// The expiry of a new invitation, and the commands that use it. They are shown only once.
+    made: Option<(SafeHtml<'static>, Vec<JoinCommand>)>,
     /// The replication status of a new invitation; `None` if there are no other nodes.
     held: Option<ReplicationStatus>,
     problem: String,
 }
 
-impl InvitePage {
-    fn label(&self, method: &InstallMethod) -> SafeHtml<'_> {
-        let text = &self.frame.text.nodes;
-        match method {
-            InstallMethod::Package => text.by_package(),
-            InstallMethod::Compose => text.by_compose(),
-            InstallMethod::Program => text.by_program(),
-        }
-    }
+/// One way to start a new node.
+struct JoinCommand {
+    label: SafeHtml<'static>,
+    command: String,
 }
 
 #[derive(Template)]
@@ -228,18 +227,38 @@ async fn show_invite(console: Console, RawQuery(query): RawQuery) -> Result<Resp
 fn invite_page(console: &Console, has_key: bool) -> InvitePage {
     let command = console.app.branding.home.command(&["node", "create-key"]);
     let view = console.view();
-    let address = view.config.address.clone();
     InvitePage {
         frame: console.frame(MenuItem::Nodes, ""),
         has_key,
         is_told: false,
-        only_here: Some(address).filter(|address| is_loopback(address)),
+        only_here: loopback_notice(&view, &console.app.text),
         issuer_node: issuer_url::sole_issuer_node(&view).map(|node| name_or_id(&view, node)),
         command,
         made: None,
         held: None,
         problem: String::new(),
     }
+}
+
+/// The commands that can work, the most likely first. An invitation with a loopback address works only on this machine.
+fn join_commands(console: &Console, invitation: &str) -> Vec<JoinCommand> {
+    let (view, text) = (console.view(), &console.app.text.nodes);
+    let is_loopback = is_loopback(&view.config.address);
+    let methods = console.app.branding.home.install_methods().into_iter().filter(|_| !is_loopback);
+    let remote = methods.map(|method| {
+        let label = match method {
+            InstallMethod::Package => text.by_package(),
+            InstallMethod::Compose => text.by_compose(),
+            InstallMethod::Program => text.by_program(),
+        };
+        JoinCommand { label: label.into_owned(), command: method.join_commands(invitation) }
+    });
+    // Former members count too, because their directories may still exist.
+    let is_unused = |name: &String| view.nodes.values().all(|node| *node.name != **name);
+    let name = (2..u32::MAX).map(|number| format!("n{number}")).find(is_unused).unwrap_or_default();
+    let port = unused_port(&view, FIRST_EXTRA_NODE_PORT);
+    let command = same_machine_join_command(&name, port, is_loopback, invitation);
+    remote.chain([JoinCommand { label: text.by_same_machine().into_owned(), command }]).collect()
 }
 
 /// Creates an invitation in the same way as `symbolon node invite`.
@@ -249,8 +268,7 @@ async fn invite(console: Console) -> Result<Response, Response> {
         Ok((invitation, receipt)) => {
             let until: Wall = console.app.now().after(INVITATION_TTL);
             let invitation = join::encode_invitation(&console.app, &invitation);
-            let commands =
-                console.app.branding.home.install_methods().map(|method| (method, method.join_commands(&invitation)));
+            let commands = join_commands(&console, &invitation);
             let replication = page.frame.has_peers.then(|| {
                 ReplicationStatus::from_url_param(
                     &console.view(),
@@ -260,6 +278,8 @@ async fn invite(console: Console) -> Result<Response, Response> {
             render(&InvitePage {
                 made: Some((format_time(&console.app.text, until), commands)),
                 held: replication,
+                // Following the warning's link would lose the invitation, and the next page covers that step.
+                issuer_node: None,
                 ..page
             })
         }

@@ -2,7 +2,7 @@
 //! node is down.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -132,6 +132,12 @@ async fn collect_answers(connector: &dyn Connector, issuer: &str, requests: usiz
             }
         }
     }
+    // `localhost` also resolves to ::1, and clients fall back at once if only 127.0.0.1 accepts connections.
+    if distinct.iter().any(|(address, answer)| *address == LOOPBACK && matches!(answer, IssuerAnswer::Node(_))) {
+        distinct.retain(|(address, answer)| {
+            *address != Ipv6Addr::LOCALHOST || !matches!(answer, IssuerAnswer::Failed(_))
+        });
+    }
     distinct.sort_by_key(|(address, _)| *address);
     distinct
 }
@@ -221,6 +227,7 @@ mod tests {
         fn probe_issuer(&self, _: &str, address: IpAddr, _: usize) -> BoxFuture<Vec<IssuerAnswer>> {
             let answers = match address == IpAddr::from([192, 0, 2, 99]) {
                 true => vec![IssuerAnswer::Status(502)],
+                false if address == Ipv6Addr::LOCALHOST => vec![IssuerAnswer::Failed("refused".to_owned())],
                 false => vec![IssuerAnswer::Node(NODES[0]), IssuerAnswer::Node(NODES[1])],
             };
             Box::pin(std::future::ready(answers))
@@ -274,6 +281,14 @@ mod tests {
         let answers = collect_answers(&network, "https://id.localhost:8443", 1).await;
         assert_eq!(Vec::from_iter(answers.iter().map(|(address, _)| *address)), [LOOPBACK; 2]);
         assert!(collect_answers(&network, "https://id.notlocalhost", 1).await.is_empty());
+    }
+
+    #[tokio::test]
+    async fn refused_ipv6_loopback_is_reported_only_if_ipv4_loopback_does_not_answer() {
+        for (addresses, has_failure) in [("127.0.0.1 ::1", false), ("192.0.2.1 ::1", true)] {
+            let answers = collect_answers(&FakeNetwork(vec![("id", addresses)]), "https://id", 1).await;
+            assert_eq!(answers.iter().any(|(_, answer)| matches!(answer, IssuerAnswer::Failed(_))), has_failure);
+        }
     }
 
     #[test]

@@ -73,7 +73,9 @@ impl Deployment {
                 format!("kubectl -n {} exec -it {} -- {IMAGE_BINARY}", shell_quote(namespace), shell_quote(name))
             }
             Deployment::Pod(None, name) => format!("kubectl exec -it {} -- {IMAGE_BINARY}", shell_quote(name)),
-            Deployment::Elsewhere(config) => format!("symbolon --config {}", shell_quote(&config.to_string_lossy())),
+            Deployment::Elsewhere(config) => {
+                format!("{} --config {}", own_program(), shell_quote(&config.to_string_lossy()))
+            }
         };
         std::iter::once(program)
             .chain(arguments.iter().map(|argument| shell_quote(argument)))
@@ -113,6 +115,21 @@ impl InstallMethod {
             }
         }
     }
+}
+
+/// The command that starts another node on this machine, in a new directory called `name`. A node whose peers use
+/// loopback addresses listens on one too. Running the command again restarts the node.
+pub fn same_machine_join_command(name: &str, port: u16, is_loopback: bool, invitation: &str) -> String {
+    let (program, name, invitation) = (own_program(), shell_quote(name), shell_quote(invitation));
+    let host = if is_loopback { "127.0.0.1" } else { HOST_ADDRESS_EXPRESSION };
+    format!("SYMBOLON_NODE__NAME={name} {program} serve --dir {name} --listen {host}:{port} --join {invitation}")
+}
+
+/// How a new shell on this machine runs Symbolon. A binary that was not installed is probably not in its `PATH`.
+pub fn own_program() -> String {
+    let is_uninstalled = |path: &PathBuf| path.ends_with("symbolon") && !path.starts_with("/usr");
+    let path = std::env::current_exe().ok().filter(is_uninstalled);
+    path.map_or_else(|| "symbolon".to_owned(), |path| shell_quote(&path.to_string_lossy()))
 }
 
 fn is_container_id(host: &str) -> bool {
