@@ -22,6 +22,9 @@ use symbolon_server::runtime::node;
 use symbolon_server::runtime::ports::Clock as _;
 use symbolon_server::setup::branding::Branding;
 
+/// The alarm about a certificate that lacks the node's or the issuer's host.
+const NAME_MISMATCH_ALARM: &str = "certificate_name";
+
 pub(super) fn run(path: &Path) -> Result<(), Failure> {
     let settings = load_settings(path).and_then(identity::with_identity_key)?;
     let problems = find_problems(&settings);
@@ -31,15 +34,15 @@ pub(super) fn run(path: &Path) -> Result<(), Failure> {
     let notices: String = settings_warnings(&settings).iter().map(|notice| format!("note: {notice}\n")).collect();
     let notices = notices + &language_warnings(&settings);
     let notices = settings.plaintext_warnings().fold(notices, |text, line| format!("{text}warning: {line}\n"));
-    let issues = certificate_problems(&settings);
+    let (reissue_note, issues) = certificate_report(&settings);
     let warnings: String = issues.iter().map(|issue| format!("warning: tls.cert: {issue}\n")).collect();
     let (acme_note, acme_issues) = acme_report(&settings);
-    let warnings =
-        acme_issues.iter().fold(acme_note + &warnings, |text, issue| format!("{text}warning: acme: {issue}\n"));
-    let verdict = if issues.is_empty() && acme_issues.is_empty() {
-        "no problems"
-    } else {
-        "the node can start, but its certificate has problems"
+    let warnings = acme_note + &warnings + reissue_note.unwrap_or_default();
+    let warnings = acme_issues.iter().fold(warnings, |text, issue| format!("{text}warning: acme: {issue}\n"));
+    let verdict = match (issues.len(), acme_issues.len()) {
+        (0, 0) => "no problems",
+        (1, 0) if reissue_note.is_some() => "the node can start, and will request a new certificate",
+        _ => "the node can start, but its certificate has problems",
     };
     print(&format!("{notices}{warnings}{}: {verdict}\n", path.display()))
 }
@@ -86,11 +89,18 @@ fn describe_keytab(settings: &Settings) -> Option<Result<String, String>> {
     Some(described.map(located).map_err(located))
 }
 
-/// The reasons why clients reject the certificate, or soon will.
-fn certificate_problems(settings: &Settings) -> Vec<String> {
-    let judged = if settings.plain { None } else { CertificateReport::from_file(settings) };
-    let issues = judged.map_or_else(Vec::new, |judged| judged.problems(SystemClock::default().now().wall));
-    issues.into_iter().map(|(_, detail)| detail).collect()
+/// A note if the node will replace a certificate that lacks a host, and the reasons why clients reject the certificate,
+/// or soon will.
+fn certificate_report(settings: &Settings) -> (Option<&'static str>, Vec<String>) {
+    let report = if settings.plain { None } else { CertificateReport::from_file(settings) };
+    let Some(report) = report else { return (None, Vec::new()) };
+    let issues = report.problems(SystemClock::default().now().wall);
+    let lacks_host = issues.iter().any(|(name, _)| *name == NAME_MISMATCH_ALARM);
+    let note = (lacks_host && report.ca_key_id().is_some() && !settings.tls_offline_ca).then_some(
+        "note: tls.cert: after a restart, the node replaces this certificate automatically, as soon as a node with \
+         the CA key (tls/ca.key) runs with the same issuer URL\n",
+    );
+    (note, issues.into_iter().map(|(_, detail)| detail).collect())
 }
 
 /// A line about the ACME certificate, which may be empty, and the problems with it. The CA is not contacted.
@@ -130,7 +140,9 @@ fn settings_warnings(settings: &Settings) -> Vec<String> {
     let (users, warnings) = node::users_with_warnings(settings).unwrap_or_default();
     notices.extend(warnings.iter().map(ToString::to_string));
     let administers = |groups: &std::collections::BTreeSet<String>| groups.contains(&settings.admin_group);
-    if settings.users_file.is_some() && !users.iter().any(|user| administers(&user.groups)) {
+    // A node that joins starts with an empty file, and receives the administrators from its peers.
+    let has_joined = users.is_empty() && (node::knows_its_peers(settings) || settings.invitation_file().exists());
+    if settings.users_file.is_some() && !has_joined && !users.iter().any(|user| administers(&user.groups)) {
         let hint = config::suggest_admin_group(settings, &users)
             .map(|group| format!("; the file contains the group {group:?}"));
         let (wanted, hint) = (&settings.admin_group, hint.unwrap_or_default());
