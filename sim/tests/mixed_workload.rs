@@ -124,3 +124,28 @@ fn the_manual_shows_a_current_operation() {
     let page = include_str!("../../docs/internals/extending.md");
     assert!(page.contains(include_str!("../src/workload/operations/services.rs")));
 }
+
+#[test]
+fn failover_evidence_and_default_scopes_follow_the_model_across_a_partition() {
+    let steps = [
+        "on = 'n1', do = { perform = 'populate' }",
+        "on = 'n1', do = { perform = 'confirm-failover', by = 'root' }",
+        "on = 'n2', refused = true, do = { perform = 'withdraw-failover', by = 'desk' }",
+        "on = 'n2', refused = true, do = { perform = 'withdraw-failover', by = 'script' }",
+        "on = 'n2', do = { perform = 'view-failover', by = 'root' }",
+        "do = { partition = [['n1'], ['n2']] }",
+        "on = 'n1', do = { perform = 'withdraw-failover', by = 'root' }",
+        // The withdrawal wins, although this confirmation is later.
+        "on = 'n2', do = { perform = 'confirm-failover' }",
+        "on = 'n1', do = { perform = 'test-failover', by = 'root' }",
+        "on = 'n1', do = { perform = 'set-default-scopes', app = 'wiki' }",
+        "do = { heal = true }",
+        "do = { wait = '5s' }",
+        "on = 'n2', do = { perform = 'view-failover', by = 'root' }",
+        "on = 'n2', do = { perform = 'omit-scope', app = 'wiki' }",
+    ];
+    let plan = plan(&steps.map(|step| format!("{{ do = {{ wait = '2s' }} }}, {{ {step} }}")).join(",")).unwrap();
+    for verdict in [core_mode::run(&plan), turmoil_mode::run(&plan).verdict] {
+        assert_eq!(verdict.failure, None);
+    }
+}

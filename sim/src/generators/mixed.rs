@@ -11,6 +11,8 @@
 //! that has no excuse. The procedures of provisioning, SCIM sources and webhooks run only in
 //! the plans of [`generate_integrations`].
 
+use std::ops::Range;
+
 use super::deprovisioning::add_obstructions;
 use super::fault_schedule::{generate_faults, generate_partition};
 use super::generate::step;
@@ -20,6 +22,7 @@ use crate::plan::{KeyedRng, Plan, PlanEntry, PlanItem, Span, Step};
 use crate::workload::{APPS, CALLERS, EDITED_APPS, EDITED_USERS, Operation, USERS};
 
 const RNG_KEY: u64 = 73;
+const SUPPLEMENT_RNG_KEY: u64 = 76;
 /// The population is created at these times. The second attempt completes what a starting cluster refused.
 const SETUP_MS: [u64; 2] = [700, 2_800];
 const FIRST_OPERATION_MS: u64 = 1_300;
@@ -117,7 +120,28 @@ pub fn generate_mixed(seed: u64, is_turmoil: bool) -> Plan {
             steps.push(step(at_ms, node, perform.into()));
         }
     }
+    if matches!(seed % 40, 4 | 21) {
+        steps.extend(supplementary_steps(seed, nodes, &windows, &mix.callers));
+    }
     with_steps(plan, steps)
+}
+
+/// Steps of [`Operation::supplementary`]. They have their own random draws, so the plan's other steps stay the same.
+pub(super) fn supplementary_steps(seed: u64, nodes: u64, windows: &[Range<u64>], callers: &[&str]) -> Vec<Step> {
+    let operations = Vec::from_iter(Operation::supplementary().flat_map(|it| std::iter::repeat_n(it, it.weight)));
+    let generate = |rng: KeyedRng| {
+        let (operation, window) =
+            (pick(rng.at(0), &operations), &windows[rng.at(1).below(windows.len() as u64) as usize]);
+        let perform = Perform {
+            name: operation.name.to_owned(),
+            app: operation.apps.first().copied().unwrap_or_default().to_owned(),
+            by: if operation.has_caller() { pick(rng.at(2), callers) } else { "" }.to_owned(),
+            variant: rng.at(3).below(10_000),
+            ..Perform::default()
+        };
+        step(rng.at(4).between(window.start, window.end), rng.at(5).below(nodes), perform.into())
+    };
+    (0..48).map(|number| generate(KeyedRng::new(seed, SUPPLEMENT_RNG_KEY).at(number))).collect()
 }
 
 /// A plan in which one or two changes race with each other, and with routine operations on the other side of a
@@ -153,6 +177,7 @@ pub fn generate_race(seed: u64, is_turmoil: bool) -> Plan {
             add(rng.at(6), rng.at(7).below(2) as usize, earlier);
         }
     }
+    steps.extend(supplementary_steps(seed, nodes, &windows, &mix.callers));
     with_steps(plan, steps)
 }
 

@@ -1,7 +1,10 @@
 //! Generates the slow life of a cluster: nodes join while others are off, and any subset of the nodes dies, leaves or
 //! is expelled. The survivors may never have met.
 
-use super::generate::{FAULT_PHASE_MS, random_clock_error, random_fault, random_profile, step, timing_settings};
+use super::generate::{
+    FAULT_PHASE_MS, FIRST_STEP_MS, random_clock_error, random_fault, random_profile, step, timing_settings,
+};
+use super::mixed::supplementary_steps;
 use super::workload;
 use crate::plan::action::*;
 use crate::plan::names::default_node_name;
@@ -43,6 +46,15 @@ pub(crate) fn generate_replacements(seed: u64) -> Plan {
     steps.extend(lost.iter().flat_map(|node| loss_steps(rng.at(9).at(*node), *node, &arrivals, &survivors)));
     let faults = 0..rng.at(10).below(4);
     steps.extend(faults.flat_map(|number| random_fault(rng.at(11).at(number), number, nodes, FAULT_FAMILIES)));
+    if matches!(seed % 100, 60 | 80) {
+        // These plans have no users of the mixed workload, so the operator sends every request.
+        steps.extend(supplementary_steps(
+            seed,
+            nodes,
+            &[FIRST_STEP_MS..FIRST_JOIN_MS, FIRST_JOIN_MS..FAULT_PHASE_MS],
+            &[""],
+        ));
+    }
     steps.sort_by_key(|step| step.at);
 
     let (gossip, tokens) = timing_settings(rng.at(12));

@@ -151,6 +151,8 @@ pub(super) struct Model {
     /// Whether all nodes are ready and run this release with an audit log, on a reliable network.
     is_uniform: bool,
     pub has_audit_log: bool,
+    /// Whether there are several nodes, and all are members from the beginning to the end.
+    pub has_fixed_peers: bool,
     /// Whether the plan's fault profile delays or loses messages and commits throughout.
     pub has_slow_network: bool,
     /// Whether a node has extended a cutoff that a peer may have purged: by renewing it, or by merging it with a later
@@ -184,6 +186,7 @@ impl Model {
             is_uniform,
             has_audit_log,
             has_slow_network,
+            has_fixed_peers: nodes.len() > 1 && plan.newcomers.is_empty() && nodes.iter().all(|it| !it.is_leaving),
             nodes,
             tally,
             recovery_ms: plan.recovery_ms(),

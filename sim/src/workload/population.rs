@@ -103,6 +103,7 @@ vocabulary! { Condition, Condition::Fact:
     wants_factor(app) "a second factor is required for {app}",
     is_approved(host) "provisioning to {host} is approved",
     is_read_only(app) "{app} is limited to the scope read",
+    reads_by_default(app) "read is the default scope of {app}",
 }
 
 /// What signing a user out everywhere revokes.

@@ -109,7 +109,12 @@ impl Admin<'_> {
         self.credential.as_ref().map(|credential| credential.user)
     }
 
-    fn token_role(&self) -> Option<TokenRole> {
+    /// The caller's session, if the mode has a console.
+    pub fn console_session(&self) -> Option<&Credential> {
+        self.credential.as_deref().filter(|_| self.cx.is_http() && self.token_role().is_none())
+    }
+
+    pub fn token_role(&self) -> Option<TokenRole> {
         self.credential.as_ref().filter(|it| it.of.name == API_TOKEN.name).map(|token| *token.details())
     }
 
@@ -175,6 +180,13 @@ impl Admin<'_> {
         if self.cx.is_http() {
             return Box::pin(self.send_http(route)).await.map(Response::Http);
         }
+        self.call_core(request).await.map(Response::Core)
+    }
+
+    pub async fn call_core<T: Send + 'static, Q>(&self, request: impl FnOnce(Actor) -> Q) -> Outcome<T>
+    where
+        Q: Question<Answer = Result<T, Refusal>>,
+    {
         let (cx, principal) = (self.cx, self.principal().await?);
         let is_administrator = || cx.expected_value(self.is_permitted(false.into())) == Some(true);
         let was_administrator = is_administrator();
@@ -191,7 +203,7 @@ impl Admin<'_> {
             Ok(_) if !has_effect && !was_administrator && self.may_have_role() => {
                 Err(OperationError::Inconclusive("the request changes nothing".into()))
             }
-            Ok(answer) => Ok(Response::Core(answer)),
+            Ok(answer) => Ok(answer),
         }
     }
 

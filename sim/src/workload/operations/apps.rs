@@ -4,6 +4,7 @@ use symbolon_core::admin::*;
 use symbolon_core::oauth::RevokeConsent;
 
 use super::admin::Admin;
+use super::general_settings::require_current_members;
 use super::*;
 use crate::scripts::apps::collection;
 
@@ -27,6 +28,16 @@ pub(super) const OPERATIONS: &[Operation] = &[
     operation("revoke-access", 3, "CALLER revokes APP's access to USER", |cx| Box::pin(revoke_access(cx)))
         .for_users(USERS)
         .for_apps(APPS),
+];
+
+/// The wiki is an app from Keycloak, so it gets none of its own scopes by default until `default_scopes` is set.
+pub(super) const DEFAULT_SCOPE_OPERATIONS: &[Operation] = &[
+    operation("set-default-scopes", 2, "CALLER changes the default scopes of APP", |cx| {
+        Box::pin(toggle_default_scopes(cx))
+    })
+    .for_apps(&[WIKI]),
+    operation("omit-scope", 2, "APP requests a token without a scope", |cx| Box::pin(omit_scope(cx)))
+        .for_apps(&[WIKI]),
 ];
 
 pub(super) fn app_profile(app: &str) -> Value {
@@ -75,6 +86,7 @@ pub(super) async fn add(admin: &Admin<'_>, app: &'static str) -> Outcome {
     // The access rule and the denials of a deleted app with this ID still apply.
     let request = admin.request().needs(!exists(app)).sets(exists(app), true).sets(is_read_only(app), false);
     request
+        .sets(reads_by_default(app), false)
         .may_revoke([whole_app(app)])
         .send(admin.send_change(CreateClientWithOptions(new_client(&body)?, given), route))
         .await
@@ -114,6 +126,25 @@ async fn limit_scopes(cx: &Client) -> Outcome {
         .sets(is_read_only(app), is_limited)
         .send(admin.send_change(EditClient { id: app.into(), profile }, route))
         .await
+}
+
+async fn toggle_default_scopes(cx: &Client) -> Outcome {
+    require_current_members(cx)?;
+    let titles = ["CALLER makes read the default scope of APP", "CALLER clears the default scopes of APP"];
+    let (admin, is_set) = cx.begin_toggle(reads_by_default(cx.app), titles).await?;
+    let profile = json!({ "default_scopes": is_set.then_some(["read"]) });
+    let route = api_route(format!("PATCH clients/{}", cx.app), profile.clone());
+    let request = admin.request().sets(reads_by_default(cx.app), is_set).sets(is_edited(cx.app), true);
+    request.send(admin.send_change(EditClient { id: cx.app.into(), profile }, route)).await
+}
+
+async fn omit_scope(cx: &Client) -> Outcome {
+    require_current_members(cx)?;
+    let reply = cx.request().send(oauth::request_tokens(cx, cx.app, "grant_type=client_credentials")).await?;
+    let scope = reply["scope"].as_str().unwrap_or_default();
+    let has = |name| scope.split(' ').any(|it| it == name);
+    cx.response_implies(reads_by_default(cx.app).equals(has("read")), format!("the token's scope is {scope:?}"));
+    verify(!has("write"), "the token has a scope that is neither requested nor a default")
 }
 
 async fn toggle_denial(cx: &Client) -> Outcome {

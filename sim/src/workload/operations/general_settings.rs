@@ -54,7 +54,7 @@ pub(super) fn session_lifetime_s(cx: &Client) -> Range<u64> {
 }
 
 /// A node that has not met an older member yet would accept a restriction, and then exclude that member.
-fn require_current_members(cx: &Client) -> Outcome {
+pub(super) fn require_current_members(cx: &Client) -> Outcome {
     if cx.has_older_member() { Err(OperationError::Skipped("a member runs an older release".into())) } else { Ok(()) }
 }
 

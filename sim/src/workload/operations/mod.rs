@@ -13,6 +13,7 @@ mod edits;
 mod email;
 mod escalation;
 mod factors;
+mod failover;
 mod general_settings;
 mod integrations;
 mod invitations;
@@ -131,6 +132,7 @@ impl Operation {
             [escalation::OPERATIONS, edits::OPERATIONS, sections::OPERATIONS, lost_updates::OPERATIONS];
         Operation::for_mixed_plans()
             .chain(administrative.into_iter().flatten())
+            .chain(Operation::supplementary())
             .chain(integrations::OPERATIONS)
             .chain(deprovisioning::OPERATIONS)
             .chain(procedures::INTEGRATIONS)
@@ -139,6 +141,11 @@ impl Operation {
     /// The operations from which mixed plans and races choose. The others have plans of their own.
     pub fn for_mixed_plans() -> impl Iterator<Item = &'static Operation> {
         FEATURE_OPERATIONS.iter().copied().flatten()
+    }
+
+    /// The operations that some plans get on top of their own, so that a new one changes no other step.
+    pub fn supplementary() -> impl Iterator<Item = &'static Operation> {
+        failover::OPERATIONS.iter().chain(apps::DEFAULT_SCOPE_OPERATIONS)
     }
 
     pub fn procedures() -> &'static [Operation] {

@@ -1,0 +1,114 @@
+//! Workload operations in which administrators confirm, withdraw and test failover, and view the evidence. See
+//! `docs/operate/issuer-url.md#verify-failover`.
+
+use symbolon_core::admin::{ConfirmFailover, RecordFailoverTest, WithdrawFailoverConfirmation};
+use symbolon_core::crdt::NodeId;
+use symbolon_core::request::{Question, Refusal};
+use symbolon_core::state::FailoverEvidence::{self, Confirmed, Observed};
+use symbolon_core::state::View;
+
+use super::admin::Admin;
+use super::general_settings::require_current_members;
+use super::*;
+use crate::workload::fields::Field;
+
+pub(super) const OPERATIONS: &[Operation] = &[
+    operation("confirm-failover", 3, "CALLER confirms failover", |cx| Box::pin(confirm(cx))),
+    operation("withdraw-failover", 3, "CALLER withdraws the failover confirmation", |cx| Box::pin(withdraw(cx))),
+    operation("test-failover", 2, "CALLER tests failover", |cx| Box::pin(run_test(cx))),
+    operation("view-failover", 4, "CALLER views the failover status", |cx| Box::pin(view_status(cx))),
+];
+
+const PAGE: &str = "/ui/nodes/failover";
+
+fn has_evidence(kind: FailoverEvidence) -> Condition {
+    Condition::Fact(format!("failover is {}", variant_in_words(kind)))
+}
+
+fn is_covered(kind: FailoverEvidence, node: usize) -> Condition {
+    Condition::Fact(format!("node {} is covered by the {} failover", node + 1, variant_in_words(kind)))
+}
+
+/// The ID of each node of the plan. `None` until the node has started.
+fn node_ids(cx: &Client) -> Vec<Option<NodeId>> {
+    cx.workload.model().nodes.iter().map(|node| Some(node.view.as_ref()?.identity.node)).collect()
+}
+
+/// Evidence also lapses with its nodes, so its absence has a definite meaning only if the members are fixed.
+fn confirmation(cx: &Client) -> Field {
+    let is_fixed = cx.workload.model().has_fixed_peers;
+    let read = move |view: &View| view.failover_record(Confirmed).map(|_| true).or(is_fixed.then_some(false));
+    Field { object: "failover", fact: has_evidence(Confirmed), stricter: Some(false), read: Arc::new(read) }
+}
+
+/// Submits a console form. Other callers have no route, so their request goes to the core.
+async fn submit(admin: &Admin<'_>, form: &str, change: impl Question<Answer = Result<(), Refusal>>) -> Outcome {
+    let Some(session) = admin.console_session() else { return admin.call_core(|_| change).await };
+    let page = admin.cx.browse(session, post_form(&format!("{PAGE}{form}"), &[("tested", "on")])).await?;
+    // A failed test shows the page again, and offers to confirm manually if it could run.
+    let is_saved = page.confirms_change() || page.text.contains("/failover/confirm");
+    if is_saved { Ok(()) } else { Err(OperationError::Inconclusive(page.redacted_summary())) }
+}
+
+async fn confirm(cx: &Client) -> Outcome {
+    require_current_members(cx)?;
+    let admin = cx.admin().await?;
+    let mut request = admin.request().needs(admin.token_role().is_none().into()).edits(confirmation(cx), true);
+    for (node, id) in node_ids(cx).into_iter().enumerate() {
+        // A newcomer that has started may be unknown to this node. One that starts later is not covered.
+        let is_known = cx.workload.model().has_fixed_peers.then_some(true);
+        request = request.sets(is_covered(Confirmed, node), if id.is_some() { is_known } else { Some(false) });
+    }
+    request.send(submit(&admin, "/confirm", ConfirmFailover)).await
+}
+
+async fn withdraw(cx: &Client) -> Outcome {
+    require_current_members(cx)?;
+    let admin = cx.admin().await?;
+    let request = admin.request().needs(Condition::from(admin.token_role().is_none()) | !has_evidence(Confirmed));
+    request.edits(confirmation(cx), false).send(submit(&admin, "/withdraw", WithdrawFailoverConfirmation)).await
+}
+
+/// The simulated issuer URL has no address, so no node answers the console's test.
+async fn run_test(cx: &Client) -> Outcome {
+    require_current_members(cx)?;
+    let admin = cx.admin().await?;
+    let (mut request, mut nodes) = (admin.request().needs(admin.token_role().is_none().into()), Vec::new());
+    for (node, id) in node_ids(cx).into_iter().enumerate() {
+        let answer = id.filter(|_| admin.console_session().is_none() && !cx.one_in(4));
+        request = request.sets(is_covered(Observed, node), answer.is_some());
+        nodes.extend(answer);
+    }
+    cx.retitle(format!("CALLER tests failover, and {} of the nodes answer", nodes.len()));
+    request.sets(has_evidence(Observed), nodes.len() > 1).send(submit(&admin, "", RecordFailoverTest { nodes })).await
+}
+
+async fn view_status(cx: &Client) -> Outcome {
+    require_current_members(cx)?;
+    let (admin, is_fixed) = (cx.admin().await?, cx.workload.model().has_fixed_peers);
+    if let Some(session) = admin.console_session() {
+        let page = admin.request().send(cx.browse(session, get(PAGE))).await?;
+        for (kind, status) in [(Observed, "verified"), (Confirmed, "confirmed")] {
+            if page.text.contains(&format!("data-failover=\"{status}\"")) {
+                cx.response_implies(has_evidence(kind), format!("the console shows failover as {status}"));
+            }
+        }
+    }
+    let view = cx.request().send(async { Ok(cx.snapshot().view) }).await?;
+    // No action changes the issuer URL, so a copy of the state gets another one.
+    let mut moved = View::clone(&view);
+    Arc::make_mut(&mut moved.config).issuer = "https://moved.example".into();
+    for kind in [Observed, Confirmed] {
+        verify(moved.failover_record(kind).is_none(), "failover evidence applies to another issuer URL")?;
+        let Some(record) = view.failover_record(kind) else {
+            cx.response_implies(!(has_evidence(kind) & is_fixed.into()), "the node shows no evidence");
+            continue;
+        };
+        cx.response_implies(has_evidence(kind), "the node shows evidence");
+        for (node, id) in node_ids(cx).into_iter().enumerate() {
+            let covers = id.is_some_and(|id| record.covers(id));
+            cx.response_implies(is_covered(kind, node).equals(covers), "the evidence covers other nodes");
+        }
+    }
+    Ok(())
+}
