@@ -85,6 +85,12 @@ async fn account_page_shows_a_password_once_and_revokes_it() {
     let revoke = format!("{CREATE_PATH}/revoke");
     signed_in(&world, "bob").await.post(&revoke, &[("revoke", id)]).await.expect(400);
     eva.post(&revoke, &[("revoke", id)]).await.expect(303);
+    let mut alice = signed_in(&world, "alice").await;
+    for (app, is_listed) in [("mail", true), ("mai", false)] {
+        let history = html(&alice.get(&format!("/ui/audit/export?format=jsonl&app={app}")).await.expect(200));
+        let listed = ["create_app_password", "revoke_app_passwords"].map(|action| history.contains(action));
+        assert_eq!(listed, [is_listed; 2], "{history}");
+    }
     assert!(list_app_passwords(&world, "eva").await.is_empty());
     assert_eq!(warnings(&html(&eva.get("/ui/account").await.expect(200))), 0);
     let log = html(&world.json("GET", "/api/admin/audit?limit=1000", None).await.expect(200));

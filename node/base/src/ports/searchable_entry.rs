@@ -121,8 +121,8 @@ impl SearchableEntry<'_> {
     pub fn object_names(&self) -> Vec<&str> {
         let mut names: Vec<&str> = self.changed_objects().flat_map(|(_, id)| id.split(" in ")).collect();
         let values = self.changes.iter().flat_map(|change| [&change.old, &change.new]);
-        let groups = ["for", "groups", "groups_added", "groups_removed"].map(|key| &self.details[key]);
-        names.extend(values.chain(groups).flat_map(string_values));
+        let details = ["app", "for", "groups", "groups_added", "groups_removed"].map(|key| &self.details[key]);
+        names.extend(values.chain(details).flat_map(string_values));
         names
     }
 

@@ -15,7 +15,7 @@ const APP_ACTIONS: &str = "answer_device approve_provisioning authorize authoriz
 
 /// The details that nodes search, besides those of an import. A history must not rely on any other: it would list
 /// such an entry only if the search returned it by coincidence.
-const SEARCHED_DETAILS: [&str; 4] = ["for", "groups", "groups_added", "groups_removed"];
+const SEARCHED_DETAILS: [&str; 5] = ["app", "for", "groups", "groups_added", "groups_removed"];
 
 /// An object, by its original name or its client ID. It may have been deleted.
 #[derive(Clone)]
@@ -100,7 +100,9 @@ fn is_about_app(entry: &Value, app: &str) -> bool {
     let (action, subject) = action_and_subject(entry);
     let is_record = |(collection, id): (&str, &str)| match collection {
         "clients" | "app" | "app_rules" | "app_logos" | "app_certificates" => id == app,
-        "app_denials" | "consents" => id.split_once(" in ").is_some_and(|(_, id)| id == app),
+        "app_denials" | "app_password_statuses" | "consents" => {
+            id.split_once(" in ").is_some_and(|(_, id)| id == app)
+        }
         _ => false,
     };
     subject == app && APP_ACTIONS.split(' ').any(|known| known == action)
@@ -156,7 +158,8 @@ mod tests {
         let (app, group) = (HistoryTarget::App("dev".into()), HistoryTarget::Group("dev".into()));
         for (target, action, details, is_included) in [
             (&app, "import", json!({ "apps": ["dev"] }), true),
-            (&app, "create_app_password", json!({ "app": "dev" }), false),
+            (&app, "create_app_password", json!({ "app": "dev" }), true),
+            (&app, "create_app_password", json!({ "app": "devops", "name": "dev" }), false),
             (&group, "add_user", json!({ "groups": ["dev"] }), true),
             (&group, "add_user", json!({ "group": "dev" }), false),
         ] {
