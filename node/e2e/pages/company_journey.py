@@ -20,6 +20,13 @@ from stage import PASSWORD, PATIENCE_MS, Node, Proxy, Stage, free_port
 SITE = "Acme Robotics"
 WORDMARK = """<svg xmlns="http://www.w3.org/2000/svg" width="300" height="60"><circle cx="30" cy="30" r="24" fill="#f60"/>
 <text x="64" y="41" font-family="sans-serif" font-size="30" fill="{color}">Acme Robotics</text></svg>"""
+WORST_HEADER_FITS = """() => {
+  const side = document.querySelector('.side'), name = side.querySelector('.brand > span');
+  name.className = '';
+  name.textContent = 'Acme Robotics and Logistics '.repeat(3);
+  side.querySelector('.pulse > span:last-child').innerHTML = '<b>Aucun pair joignable depuis ce nœud</b>';
+  return side.offsetHeight < 60 && side.scrollWidth <= 390;
+}"""
 GIVEN_NAMES = ["Eva", "Tom", "Hugo", "Ines", "Jonas", "Lena", "Noah", "Olga", "Priya", "Sam"]
 FAMILY_NAMES = ["Berg", "Costa", "Novak", "Okafor", "Tanaka"]
 STAFF = {f"{given}.{family}".lower(): f"{given} {family}" for family, given in itertools.product(FAMILY_NAMES, GIVEN_NAMES)}
@@ -53,6 +60,11 @@ def brand_site(company: Company, admin: Employee) -> None:
     upload(admin, "Site logo", WORDMARK.format(color="#111"))
     save(admin)
     admin.look("settings-one-logo")
+    admin.page.set_viewport_size({"width": 390, "height": 800})
+    try:
+        assert admin.page.evaluate(WORST_HEADER_FITS), "the phone header must be one row with any name and status"
+    finally:
+        admin.page.set_viewport_size({"width": 1280, "height": 800})
     admin.open("/ui/settings")
     upload(admin, "Logo for dark mode", WORDMARK.format(color="#fff"))
     save(admin)

@@ -6,7 +6,7 @@ use std::fmt;
 const MIN_CONTRAST: f64 = 4.5;
 const WHITE: Colour = Colour([255; 3]);
 const BLACK: Colour = Colour([0; 3]);
-/// The lightest surface of dark pages: `--wash` in `symbolon.css`.
+/// The lightest surface of dark pages: `--wash` in `base.css`.
 const DARK_BACKGROUND: Colour = Colour([0x20, 0x26, 0x25]);
 
 /// A colour on which white text can be read, and its counterpart for dark pages.
@@ -43,14 +43,12 @@ impl Accent {
         self.light.to_string()
     }
 
-    /// The style sheet that follows `symbolon.css`.
+    /// The style sheet that overrides the accent variables of `base.css`.
     pub fn style_sheet(self) -> String {
         let Accent { light, dark } = self;
         format!(
             ":root {{ --accent: {light}; }}\n\
-             @media (prefers-color-scheme: dark) {{ :root {{ --accent: {dark}; }} }}\n\
-             .btn.go {{ border-color: var(--accent); background: var(--accent); }}\n\
-             .btn.go:hover {{ background: color-mix(in srgb, var(--accent) 86%, var(--ink)); color: var(--sheet); }}\n"
+             @media (prefers-color-scheme: dark) {{ :root {{ --accent: {dark}; }} }}\n"
         )
     }
 }
