@@ -55,9 +55,15 @@ async fn user_signs_in_and_approves_a_device() {
     assert!(text(&signed_in).contains("content=\"0;url=/ui/device\""), "{}", text(&signed_in));
     assert!(text(&browser.get("/ui/device").await.expect(200)).contains("Enter the code"));
 
+    let logo = json!({ "logo_uri": "https://cdn.example/tv.png" });
+    world.json("PATCH", &format!("/api/admin/clients/{id}"), Some(logo)).await.expect(200);
+
     let code = told("user_code");
     let typed = code.to_lowercase().replace('-', " ");
-    let page = text(&browser.post("/ui/device/confirm", &[("user_code", &typed)]).await.expect(200));
+    let page = browser.post("/ui/device/confirm", &[("user_code", &typed)]).await.expect(200);
+    assert!(page.header("content-security-policy").contains("img-src 'self' https://cdn.example;"));
+    let page = text(&page);
+    assert!(page.contains("src=\"https://cdn.example/tv.png\""), "{page}");
     assert!(page.contains(&code) && page.contains("Wall &#60;TV&#62;") && page.contains("127.0.0.1"), "{page}");
     assert!(page.contains("<b>bob</b>") && page.contains("See your profile"), "{page}");
     let allow = [("user_code", &*code), ("client", &id), ("answer", "allow")];

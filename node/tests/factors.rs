@@ -249,13 +249,22 @@ async fn app_learns_of_both_factors_and_can_lose_access() {
     let half = browser.post("/ui/sign-in", &form).await.expect(303);
     let page = html(&browser.get(half.header("location")).await.expect(200));
     assert!(page.contains("class=\"coin\" aria-hidden=\"true\">O<"), "the page shows the app: {page}");
+    let logo = json!({ "logo_uri": "https://cdn.example/logo.png" });
+    world.json("PATCH", &format!("/api/admin/clients/{id}"), Some(logo)).await.expect(200);
+    let shows_logo = |page: crate::common::TestResponse| {
+        let is_allowed = page.header("content-security-policy").contains("img-src 'self' https://cdn.example;");
+        (html(&page).contains("src=\"https://cdn.example/logo.png\""), is_allowed)
+    };
+    assert_eq!(shows_logo(browser.get(half.header("location")).await), (true, true));
     let request = form_value(&page, "request").replace("&#38;", "&");
     let form = [("request", request.as_str()), ("trust", "on"), ("code", &codes[0])];
     let next = forward_url(&browser.post("/ui/sign-in/second", &form).await.expect(200));
+    assert_eq!(shows_logo(browser.get("/ui/account").await), (false, false), "the app has no access yet");
     let asked = browser.get(&next).await.expect(303);
     let page = html(&browser.get(asked.header("location")).await.expect(200));
     let request = form_value(&page, "request").replace("&#38;", "&");
     let allowed = browser.post("/ui/consent", &[("request", &request), ("answer", "allow")]).await.expect(200);
+    assert_eq!(shows_logo(browser.get("/ui/account").await), (true, true));
     let back = browser.get(&forward_url(&allowed)).await.expect(303);
     let (_, code) = back.header("location").split_once("?code=").expect("a code");
     let code = code.split('&').next().expect("it ends");

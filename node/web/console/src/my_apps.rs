@@ -78,7 +78,7 @@ fn app_tiles<'a>(view: &'a View, user: &str, typed: &str) -> Vec<AppTile<'a>> {
     let may_use = |id: &str| matches!(verdict(id), Ok(()) | Err(DenialReason::NoSecondFactor));
     let tile = |(id, client): (&'a Arc<str>, &'a Client)| {
         let start = start_url(id, client, &view.issuer_for(client)).filter(|_| may_use(id))?;
-        let icon = AppIcon::new(app_logos::logo_url(view, id, client.logo_uri.as_deref()), &client.name);
+        let icon = AppIcon::new(app_logos::user_facing_logo_url(view, id), &client.name);
         Some(AppTile { name: &client.name, start, icon })
     };
     let mut apps: Vec<AppTile<'_>> = all.filter_map(tile).collect();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use hyper::header::{CACHE_CONTROL, CONTENT_TYPE};
-use hyper::{Method, Request, StatusCode, Uri};
+use hyper::{Method, Request, Uri};
 use serde_json::json;
 use symbolon_server_base::formats::urls;
 
@@ -15,7 +15,7 @@ use crate::middleware::error::ApiError;
 use crate::middleware::read::Params;
 use crate::middleware::routing::{Routes, get};
 use crate::pages::PageContext;
-use crate::pages::problem::message_page;
+use crate::pages::problem::already_set_up_page;
 use crate::pages::response::see_other;
 use crate::setup::first_start::link;
 
@@ -98,7 +98,5 @@ fn canonical_path(path: &str, issuer: &str) -> Option<String> {
 /// Handles the setup link after setup has finished. The user may have kept the link, or have the page open in a
 /// second browser.
 pub(crate) async fn already_set_up_response(app: PageContext) -> Response {
-    let (site, text) = (app.site(), &app.text.setup);
-    let account = site.url_for("/ui/account");
-    message_page(site, StatusCode::GONE, (text.done(), text.done_lead(account)))
+    already_set_up_page(app.site(), &app.site().url_for("/ui/account"))
 }

@@ -18,7 +18,7 @@ use symbolon_server_http::pages::{self, branding};
 use symbolon_server_http::peer::{gossip, join, kerberos, pod, query, secret};
 use symbolon_server_http::{apps, openapi, scim, well_known};
 
-use crate::http::assets::serve_asset;
+use crate::http::assets::{publish_asset_version, serve_asset};
 
 /// The method and the path pattern of every route that a node serves.
 pub fn route_list() -> Vec<(Method, String)> {
@@ -71,6 +71,7 @@ pub(super) fn routes(app: Option<&Arc<App>>) -> Routes {
 
 /// Builds the router, with fallbacks for unknown paths and methods.
 pub(super) fn build_router(routes: Routes, app: &Arc<App>) -> Router {
+    publish_asset_version();
     routes
         .into_router()
         .fallback(|| async { ApiError::new(404, "not_found", "no resource exists at this path") })

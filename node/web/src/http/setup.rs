@@ -31,13 +31,13 @@ use symbolon_server_http::middleware::error::{self, ApiError};
 use symbolon_server_http::middleware::read;
 use symbolon_server_http::middleware::reply::to_json;
 use symbolon_server_http::pages::Site;
-use symbolon_server_http::pages::problem::message_page;
+use symbolon_server_http::pages::problem::{already_set_up_page, message_page};
 use symbolon_server_http::pages::response::{reject_form, render, see_other};
 use symbolon_server_http::setup::first_start::link;
 use symbolon_server_http::setup::first_start::state::{SetupError, SetupForm, SetupState};
 use zeroize::Zeroizing;
 
-use crate::http::assets::serve_asset;
+use crate::http::assets::{publish_asset_version, serve_asset};
 use crate::http::protocol::{catch_panic, date_header, has_valid_host_count};
 
 /// The site name if the operator configured none.
@@ -92,6 +92,7 @@ pub struct SetupResponder {
 
 impl SetupResponder {
     pub fn new(state: Arc<SetupState>) -> SetupResponder {
+        publish_asset_version();
         let page = Router::new()
             .route(link::PATH, get(show_form).post(submit_form))
             .route("/ui/assets/{name}", get(serve_asset));
@@ -287,9 +288,7 @@ async fn submit_form(
             let limits = || text.wrong_password(MIN_PASSWORD_CHARS, MAX_PASSWORD_BYTES);
             show_error(weakness.and_then(|weakness| weakness_message(&caller.text, weakness)).unwrap_or_else(limits))
         }
-        Err(SetupError::AlreadySetUp) => {
-            Ok(message_page(caller.site(), StatusCode::GONE, (text.done(), text.done_lead("sign-in"))))
-        }
+        Err(SetupError::AlreadySetUp) => Ok(already_set_up_page(caller.site(), "sign-in")),
         Err(SetupError::Failed(problem)) => {
             tracing::error!(problem, "could not create the node");
             show_error(text.failed(&*caller.text.localize_text(&problem)))

@@ -54,7 +54,7 @@ use crate::middleware::read::{Json, brief_write_concern};
 use crate::middleware::routing::{Routes, get, post};
 use crate::pages::dates::{date_element, time_element};
 use crate::pages::problem::unavailable_page;
-use crate::pages::response::{render, see_other};
+use crate::pages::response::{render, render_with_logos, see_other};
 use crate::pages::{PageContext, Site, app_logos};
 use crate::session::{CallerSession, decode_session_id, from_cookie};
 
@@ -351,7 +351,7 @@ impl AccountOwner {
             is_synced: key.is_synced,
             is_usable: view.is_usable_passkey(key),
         };
-        render(&AccountPage {
+        let page = AccountPage {
             site: self.app.site(),
             origin: &self.app.origin,
             user,
@@ -381,7 +381,8 @@ impl AccountOwner {
             codes_left: view
                 .has_second_factor(user)
                 .then(|| view.recovery_codes(user).map_or(0, |codes| codes.len())),
-        })
+        };
+        render_with_logos(render(&page), page.apps.iter().filter_map(|app| app.logo.as_deref()))
     }
 
     /// The user's sessions. This browser's session comes first, even if the stored list lacks it.
@@ -435,7 +436,7 @@ pub fn authorized_app_rows<'a>(text: &'a Texts, view: &View, user: &str, now: Wa
         scopes.sort_by_key(|name| scope_order(name));
         let device = is_device.then(|| text.apps.device());
         let may = device.into_iter().chain(scopes.into_iter().map(may)).collect();
-        let logo = app_logos::logo_url(view, &client, None);
+        let logo = app_logos::user_facing_logo_url(view, &client);
         AuthorizedAppRow { id: client, name, since: date_element(text, since), may, logo }
     });
     shown.collect()

@@ -6,7 +6,7 @@ use hyper::StatusCode;
 use symbolon_core::oauth::AccessDenied;
 use symbolon_core::state::{DenialReason, View};
 
-use crate::pages::response::{render, render_with_logo};
+use crate::pages::response::{render, render_with_logos};
 use crate::pages::{PageContext, Site, app_logos};
 
 #[derive(Template)]
@@ -38,5 +38,5 @@ pub(crate) fn page(app: &PageContext, denial: &AccessDenied) -> Response {
     let logo = app_logos::authorization_logo_url(&app.handle.view(), &denial.app);
     let back_to = denial.app.returns_to.as_ref().unwrap_or(&denial.app.name).clone();
     let page = AccessDeniedPage { site, logo, turned: denial, lacks_factor, has_passkey, is_closed, back_to };
-    (StatusCode::FORBIDDEN, render_with_logo(render(&page), Some(&denial.app))).into_response()
+    (StatusCode::FORBIDDEN, render_with_logos(render(&page), page.logo.as_deref())).into_response()
 }

@@ -18,7 +18,7 @@ use crate::middleware::origin::SameOrigin;
 use crate::middleware::read;
 use crate::middleware::routing::{Routes, get};
 use crate::pages::problem::unavailable_page;
-use crate::pages::response::{render, render_with_logo, see_other};
+use crate::pages::response::{render, render_with_logos, see_other};
 use crate::pages::{PageContext, Site, app_logos};
 use crate::session::{from_cookie, read_session_cookie};
 
@@ -55,7 +55,7 @@ async fn show(
             let logo = app_logos::authorization_logo_url(&app.handle.view(), &prompt.app);
             let page =
                 ConsentPage { site: app.site(), logo, asks: consent_items(&app.text, &prompt), asking: &prompt };
-            render_with_logo(render(&page), Some(&prompt.app))
+            render_with_logos(render(&page), page.logo.as_deref())
         }
         Ok((Authorization::SignIn { request, .. }, _)) => {
             see_other(&format!("{}/ui/sign-in?{request}", app.site().root))

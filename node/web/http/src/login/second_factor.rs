@@ -27,7 +27,7 @@ use crate::middleware::origin::SameOrigin;
 use crate::middleware::read::{self, Json};
 use crate::middleware::routing::{Routes, get, post};
 use crate::pages::problem::unavailable_page;
-use crate::pages::response::{reject_form, render, see_other};
+use crate::pages::response::{reject_form, render, render_with_logos, see_other};
 use crate::pages::{PageContext, Site, app_logos};
 
 pub fn routes() -> Routes {
@@ -119,7 +119,8 @@ async fn render_page(
                 period_s,
                 problem,
             };
-            if page.problem.is_some() { reject_form(&page) } else { render(&page) }
+            let response = if page.problem.is_some() { reject_form(&page) } else { render(&page) };
+            render_with_logos(response, page.app.as_ref().and_then(|(_, logo)| logo.as_deref()))
         }
         Ok(Err(LoginFault::NotReady)) => unavailable_page(app, &LoginFault::NotReady.to_string()),
         Ok(Err(_)) => {
@@ -134,7 +135,7 @@ async fn render_page(
 /// The name and the logo of the app that requested the sign-in.
 fn requesting_app(app: &PageContext, query: &str) -> Option<(String, Option<String>)> {
     let (view, id) = (app.handle.view(), client_id_from_query(query)?);
-    Some((view.get::<Client>(&id)?.name.clone(), app_logos::logo_url(&view, &id, None)))
+    Some((view.get::<Client>(&id)?.name.clone(), app_logos::user_facing_logo_url(&view, &id)))
 }
 
 /// The user whose first factor this browser presented last. `None` without a valid ticket.

@@ -27,7 +27,7 @@ use crate::middleware::origin::{SameOrigin, drops_secure_cookies};
 use crate::middleware::read::{self, FormFields};
 use crate::middleware::routing::{Routes, get};
 use crate::pages::problem::{https_required_page, invalid_request_page, try_later_page, unavailable_page};
-use crate::pages::response::{reject_form, render, render_with_form_action, render_with_logo, see_other};
+use crate::pages::response::{reject_form, render, render_with_form_action, render_with_logos, see_other};
 use crate::pages::{PageContext, Site};
 use crate::session::{self, AMPERSAND_ESCAPE, is_safe_url_char, read_session_cookie, session_cookie};
 
@@ -269,7 +269,7 @@ async fn prefilled_sign_in_page(
             stay_days,
         };
         let response = if page.problem.is_some() { reject_form(&page) } else { render(&page) };
-        render_with_logo(response, client)
+        render_with_logos(response, page.logo.as_deref())
     };
     if local_return_path(query).is_some() {
         return form(None, query, username, is_signed_in);

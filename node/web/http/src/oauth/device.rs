@@ -31,7 +31,7 @@ use crate::middleware::origin::SameOrigin;
 use crate::middleware::read;
 use crate::middleware::routing::{Routes, get, post};
 use crate::pages::problem::unavailable_page;
-use crate::pages::response::{reject_form, render, render_form_result};
+use crate::pages::response::{reject_form, render, render_form_result, render_with_logos};
 use crate::pages::{PageContext, Site, app_logos};
 use crate::session::{from_cookie, sign_in_and_return};
 
@@ -180,15 +180,10 @@ async fn confirm_device(
             scopes.sort_by_key(|(name, _)| scope_order(name));
             let describe = |(name, description): &(String, String)| describe_scope(&app.text, name, description);
             let scope_texts = scopes.into_iter().map(describe).collect();
-            let user = &*session.user;
-            return Ok(render_form_result(&DeviceConfirmPage {
-                site,
-                logo: app_logos::logo_url(&app.handle.view(), &device.client, None),
-                user,
-                device: &device,
-                wishes: scope_texts,
-                age,
-            }));
+            let logo = app_logos::user_facing_logo_url(&app.handle.view(), &device.client);
+            let page =
+                DeviceConfirmPage { site, logo, user: &session.user, device: &device, wishes: scope_texts, age };
+            return Ok(render_with_logos(render_form_result(&page), page.logo.as_deref()));
         }
     };
     let client = form.get("client").unwrap_or_default().to_owned();

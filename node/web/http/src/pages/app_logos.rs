@@ -10,6 +10,7 @@ use symbolon_core::oauth;
 use symbolon_core::state::{AppLogo, Client, View};
 use symbolon_server_base::formats::urls::path_prefix;
 
+use super::cache_policy;
 use crate::app::App;
 use crate::middleware::error::ApiError;
 use crate::middleware::read::PathParams;
@@ -42,6 +43,12 @@ pub fn logo_url(view: &View, id: &str, external: Option<&str>) -> Option<String>
     external.map(str::to_owned).or_else(recipe_logo)
 }
 
+/// The URL of the logo that users see. A logo suggests trust, so a self-registered app's `logo_uri` is ignored.
+pub fn user_facing_logo_url(view: &View, id: &str) -> Option<String> {
+    let client = view.get::<Client>(id).filter(|client| client.is_self_registered != Some(true));
+    logo_url(view, id, client.and_then(|client| client.logo_uri.as_deref()))
+}
+
 /// The URL of the logo on the pages of an authorization request.
 pub(crate) fn authorization_logo_url(view: &View, app: &oauth::App) -> Option<String> {
     logo_url(view, &app.id, app.logo_uri.as_deref())
@@ -58,8 +65,7 @@ async fn serve_uploaded(
 ) -> Result<Response, ApiError> {
     let view = app.handle.view();
     let logo = view.app_logo(&id).ok_or_else(no_logo_error)?;
-    // A node that lags behind must not have its old image cached under the new URL.
-    let caching = if query == Some(version_query(logo)) { "public, max-age=31536000, immutable" } else { "no-cache" };
+    let caching = cache_policy(query.as_deref(), &version_query(logo));
     Ok(image_response(&logo.media_type, logo.image.clone().into(), caching))
 }
 

@@ -13,7 +13,7 @@ pub mod zone;
 
 use std::convert::Infallible;
 use std::ops::Deref;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use askama::Template;
 use axum::extract::FromRequestParts;
@@ -36,6 +36,15 @@ use crate::app::App;
 use crate::i18n::Texts;
 use crate::i18n::languages::Languages;
 use crate::i18n::sentence::SafeHtml;
+
+/// The query string that identifies the built-in assets by their content. The crate that embeds them sets it.
+pub static ASSET_VERSION: OnceLock<String> = OnceLock::new();
+
+/// The `Cache-Control` value for a file whose URL should have the query string `version`. Nodes behind one address
+/// may have different versions, and none must have its content cached under the URL of another's.
+pub fn cache_policy(query: Option<&str>, version: &str) -> &'static str {
+    if query == Some(version) { "public, max-age=31536000, immutable" } else { "no-cache" }
+}
 
 /// The extractor for page handlers: the application state, and the texts in the user's language.
 #[derive(Clone)]
@@ -157,6 +166,16 @@ impl Site {
 
     pub fn brand(&self) -> Brand<'_> {
         Brand { site: self }
+    }
+
+    /// The versioned URL of a built-in style sheet, script or icon.
+    pub fn asset_url(&self, name: &str) -> String {
+        format!("{}/ui/assets/{name}?{}", self.root, ASSET_VERSION.get().map_or("", String::as_str))
+    }
+
+    /// The URL of the operator's logo, or else of the built-in icon.
+    pub fn icon_url(&self) -> String {
+        if self.has_logo { self.url_for("/ui/assets/logo") } else { self.asset_url("mark.svg") }
     }
 
     /// The URL of one of this site's pages, including the issuer's path prefix.

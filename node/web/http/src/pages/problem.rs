@@ -18,10 +18,17 @@ struct ProblemPage<'a> {
     site: Site,
     headline: SafeHtml<'a>,
     lead: SafeHtml<'a>,
-    /// The audience of the technical details on the page: the app's developers, or this server's operators.
-    reader: SafeHtml<'a>,
+    is_success: bool,
+    /// Whether the technical details are for the app's developers, rather than for this server's operators.
+    is_for_developers: bool,
     problem: &'a str,
     received: &'a str,
+}
+
+impl<'a> ProblemPage<'a> {
+    fn new(site: Site, headline: SafeHtml<'a>, lead: SafeHtml<'a>) -> ProblemPage<'a> {
+        ProblemPage { site, headline, lead, is_success: false, is_for_developers: false, problem: "", received: "" }
+    }
 }
 
 /// The error page for an authorization request without a redirect URI that can be trusted (RFC 6749, section 4.1.2.1).
@@ -31,16 +38,14 @@ pub(crate) fn invalid_request_page(app: &PageContext, answer: &Authorization) ->
     };
     let text = &app.text.problem;
     let lead = name.as_ref().map_or_else(|| text.broken_link_lead(), |name| text.broken_link_of_app(name));
-    let (site, headline, audience) = (app.site(), text.broken_link(), text.for_makers());
-    let page = ProblemPage { site, headline, lead, reader: audience, problem, received };
+    let page = ProblemPage::new(app.site(), text.broken_link(), lead);
+    let page = ProblemPage { is_for_developers: true, problem, received, ..page };
     (StatusCode::BAD_REQUEST, render(&page)).into_response()
 }
 
 /// An error page that explains what the user can do next.
 pub fn problem_page(app: &PageContext, status: StatusCode, headline: SafeHtml<'_>, lead: SafeHtml<'_>) -> Response {
-    let (site, audience) = (app.site(), app.text.problem.for_operators());
-    (status, render(&ProblemPage { site, headline, lead, reader: audience, problem: "", received: "" }))
-        .into_response()
+    message_page(app.site(), status, (headline, lead))
 }
 
 pub fn unavailable_page(app: &PageContext, detail: &str) -> Response {
@@ -49,22 +54,20 @@ pub fn unavailable_page(app: &PageContext, detail: &str) -> Response {
 
 /// The page that asks the user to try again later. It shows `detail` as a detail for operators.
 pub(crate) fn try_later_page(app: &PageContext, lead: SafeHtml<'_>, detail: &str) -> Response {
-    let (site, text) = (app.site(), &app.text.problem);
-    let page = ProblemPage {
-        site,
-        headline: text.not_now(),
-        lead,
-        reader: text.for_operators(),
-        problem: detail,
-        received: "",
-    };
+    let page = ProblemPage { problem: detail, ..ProblemPage::new(app.site(), app.text.problem.not_now(), lead) };
     (StatusCode::SERVICE_UNAVAILABLE, render(&page)).into_response()
 }
 
 /// A page with a message and no form.
 pub fn message_page(site: Site, status: StatusCode, (headline, lead): (SafeHtml<'_>, SafeHtml<'_>)) -> Response {
-    let page = ProblemPage { site, headline, lead, reader: SafeHtml::escape(""), problem: "", received: "" };
-    (status, render(&page)).into_response()
+    (status, render(&ProblemPage::new(site, headline, lead))).into_response()
+}
+
+/// The page for the setup link of a server that is already set up. It links to `next_url`.
+pub fn already_set_up_page(site: Site, next_url: &str) -> Response {
+    let text = site.text.clone();
+    let page = ProblemPage::new(site, text.setup.done(), text.setup.done_lead(next_url));
+    (StatusCode::GONE, render(&ProblemPage { is_success: true, ..page })).into_response()
 }
 
 /// The page for users who sign in over HTTP although the issuer uses HTTPS. Their browser would drop the session
@@ -72,9 +75,7 @@ pub fn message_page(site: Site, status: StatusCode, (headline, lead): (SafeHtml<
 pub(crate) fn https_required_page(app: &PageContext, query: &str) -> Response {
     let (site, text) = (app.site(), &app.text.problem);
     let https_url = format!("{}/ui/sign-in?{query}", app.handle.view().config.issuer);
-    let (headline, lead) = (text.elsewhere(), text.elsewhere_lead(https_url, &app.origin));
-    let page = ProblemPage { site, headline, lead, reader: text.for_operators(), problem: "", received: "" };
-    (StatusCode::BAD_REQUEST, render(&page)).into_response()
+    message_page(site, StatusCode::BAD_REQUEST, (text.elsewhere(), text.elsewhere_lead(https_url, &app.origin)))
 }
 
 /// The HTML page that a browser receives instead of a JSON error.
@@ -89,8 +90,7 @@ pub fn error_as_page(error: &Response, content: &ErrorContent, app: &PageContext
         (_, FOREIGN_ORIGIN_ERROR) => (text.foreign_form(), text.foreign_form_lead(), &*content.message),
         _ => (text.failed(), text.failed_lead(account), &*content.message),
     };
-    let page = ProblemPage { site, headline, lead, reader: text.for_operators(), problem, received: "" };
-    let mut response = render(&page);
+    let mut response = render(&ProblemPage { problem, ..ProblemPage::new(site, headline, lead) });
     *response.status_mut() = error.status();
     for name in [ALLOW, RETRY_AFTER] {
         if let Some(value) = error.headers().get(&name) {

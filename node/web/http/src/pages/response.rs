@@ -9,7 +9,6 @@ use hyper::header::{
     CACHE_CONTROL, CONTENT_SECURITY_POLICY, HeaderName, HeaderValue, LOCATION, REFERRER_POLICY,
     X_CONTENT_TYPE_OPTIONS, X_FRAME_OPTIONS,
 };
-use symbolon_core::oauth;
 use symbolon_server_base::formats::urls::csp_origin;
 
 use crate::middleware::error::ApiError;
@@ -32,12 +31,7 @@ pub(crate) fn render_form_result(page: &impl Template) -> Response {
     response
 }
 
-/// Extends the page's Content Security Policy to allow the app's external logo.
-pub(crate) fn render_with_logo(response: Response, client: Option<&oauth::App>) -> Response {
-    render_with_logos(response, client.and_then(|client| client.logo_uri.as_deref()))
-}
-
-/// Lets a page load the logos of several apps.
+/// Extends the page's Content Security Policy to allow those of these logos that are external.
 pub fn render_with_logos<'a>(mut response: Response, logos: impl IntoIterator<Item = &'a str>) -> Response {
     let origins: BTreeSet<String> = logos.into_iter().filter_map(csp_origin).collect();
     let policy = response.headers().get(CONTENT_SECURITY_POLICY).and_then(|policy| policy.to_str().ok());
