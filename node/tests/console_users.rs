@@ -162,7 +162,7 @@ async fn user_is_edited_disabled_and_deleted() {
     alice.post("/ui/people/bob/edit", &[("name", "Bob"), ("email", "b@example.org")]).await.expect(303);
     assert_eq!(get_user(&world, "bob").await["email_verified"], json!(null), "a new address is not confirmed");
     let page = html(&alice.post("/ui/people/bob/edit", &[("email", "b@")]).await.expect(400));
-    assert!(page.contains("id=\"email-help\">must be a single email address"), "{page}");
+    assert!(page.contains("id=\"email-help\">Must be a single email address"), "{page}");
 
     let question = html(&alice.get("/ui/people/bob/disable").await.expect(200));
     assert!(question.contains("Disable Bob?") && !question.contains("This is the only administrator"), "{question}");
@@ -489,9 +489,9 @@ async fn claim_errors_appear_next_to_the_claim() {
         let path = format!("{page}/claims");
         alice.post(&path, &[("claim", "role"), ("value", "editor")]).await.expect(303);
         for (claim, typed, problem) in [
-            ("sub", "<i>somebody", "this claim name is reserved"),
-            ("", "editor", "a claim name must not be empty"),
-            ("role", &long, "must be at most 1024 bytes"),
+            ("sub", "<i>somebody", "This claim name is reserved"),
+            ("", "editor", "A claim name must not be empty"),
+            ("role", &long, "Must be at most 1024 bytes"),
         ] {
             let refused = html(&alice.post(&path, &[("claim", claim), ("value", typed)]).await.expect(400));
             assert!(refused.contains(&format!("id=\"wrong-claim\">{problem}")), "{claim}: {refused}");

@@ -81,7 +81,7 @@ def look_after(stage, person):
     person.fill("New claim, such as department", "sub")
     person.fill("Value", "somebody else")
     person.press("Add claim")
-    person.read("this claim name is reserved")
+    person.read("This claim name is reserved")
     person.look("person-claims-wrong")
     person.press("Edit")
     person.see("Edit Tomás Herrera")

@@ -31,6 +31,8 @@ class Speech:
         # Of the messages, single words could be names as well; and a pattern finds each value once.
         catalogs = (tomllib.loads(path.read_text()) for path in sorted(TEXTS.glob("messages/*.toml")))
         messages = [(entry["en"], entry[language]) for catalog in catalogs for entry in catalog.values()]
+        # Forms show a message with a capital letter.
+        messages += [tuple(text[0].upper() + text[1:] for text in line) for line in messages if line[0][0].islower()]
         lines += [line for line in messages if line[0].count(" ") > 1 and not re.search(r"(\{\w+\}).*\1", line[0])]
         self.pairs = [pair for line in lines for pair in zip(*map(plain, line))]
 

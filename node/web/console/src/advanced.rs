@@ -56,7 +56,8 @@ struct AdvancedPage<'a> {
     /// The submitted values of the scope form, and their error.
     scope: String,
     description: String,
-    problem: String,
+    /// The errors of the name and of the description.
+    problems: [String; 2],
     basis: FormBaseline,
     keys: Vec<SigningKeyRow>,
     /// The time range that the chart of key lifetimes covers.
@@ -132,7 +133,19 @@ fn build_page<'a>(console: &Console, view: &'a View, query: &str) -> AdvancedPag
     let frame = console.frame(MenuItem::Advanced, query);
     let issuer = &view.config.issuer;
     let basis = form_snapshot(view, &scope).baseline();
-    AdvancedPage { frame, basis, issuer, scopes, next, scope, description, problem: String::new(), keys, from, to }
+    AdvancedPage {
+        frame,
+        basis,
+        issuer,
+        scopes,
+        next,
+        scope,
+        description,
+        problems: Default::default(),
+        keys,
+        from,
+        to,
+    }
 }
 
 fn render_key(view: &View, key: &TokenKey, from: Wall, now: Wall, to: Wall) -> SigningKeyRow {
@@ -214,8 +227,9 @@ async fn save_scope(console: &Console, edit: Arc<SaveAttempt>) -> Result<Respons
     Ok(match console.save(&edit, question).await {
         Ok((_, receipt)) => console.redirect_with_notice(PAGE, "saved", &receipt),
         Err(error) => {
-            let (problem, basis) = (error.message, edit.basis.clone());
-            reject_form(&AdvancedPage { scope, description, problem, basis, ..build_page(console, &edit.view, "") })
+            let (mut problems, basis) = (<[String; 2]>::default(), edit.basis.clone());
+            error.problem().clone_into(&mut problems[usize::from(error.field() == Some("description"))]);
+            reject_form(&AdvancedPage { scope, description, problems, basis, ..build_page(console, &edit.view, "") })
         }
     })
 }

@@ -136,7 +136,7 @@ async fn save_description(console: &Console, name: &str, edit: Arc<SaveAttempt>)
         Err(error) => {
             let (description, basis) = (description.unwrap_or_default(), edit.basis.clone());
             let page = build_page(console, &edit.view, name, "")?;
-            Ok(reject_form(&GroupPage { description, basis, wrong_description: error.message, ..page }))
+            Ok(reject_form(&GroupPage { description, basis, wrong_description: error.problem().to_owned(), ..page }))
         }
     }
 }
@@ -202,7 +202,7 @@ async fn change_members(
             console.sign_in_again_after(&error)?;
             let view = console.view();
             let page = build_page(&console, &view, &name, "")?;
-            Ok(reject_form(&GroupPage { typed, problem: error.message, ..page }))
+            Ok(reject_form(&GroupPage { typed, problem: error.problem().to_owned(), ..page }))
         }
     }
 }

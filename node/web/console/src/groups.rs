@@ -110,7 +110,7 @@ async fn save_new(console: &Console, edit: Arc<SaveAttempt>) -> Response {
     // `EditGroup` would edit an existing group of this name.
     let exists = edit.view.get::<Group>(name).is_some();
     let result = match exists {
-        true => Err(Refusal::Exists { what: "group", name: name.to_owned() }.into()),
+        true => Err(console.translate_error(Refusal::Exists { what: "group", name: name.to_owned() }.into())),
         false => console.save(&edit, AddGroup(EditGroup { name: name.to_owned(), fields })).await,
     };
     match result {
@@ -119,7 +119,7 @@ async fn save_new(console: &Console, edit: Arc<SaveAttempt>) -> Response {
             let view = console.view();
             let (name_error, description_error) = match error.field_message(&["description"]) {
                 Some(problem) => ("", problem),
-                None => (error.message.as_str(), ""),
+                None => (error.problem(), ""),
             };
             let page = GroupsPage {
                 name,

@@ -286,9 +286,8 @@ impl Console {
         changed.map_err(|error| self.translate_error(error))
     }
 
-    fn translate_error(&self, mut error: error::ApiError) -> error::ApiError {
-        error.message = self.app.text.localize(&error.reason).into_owned();
-        error
+    fn translate_error(&self, error: error::ApiError) -> error::ApiError {
+        error.translated(&self.app.text)
     }
 
     /// Revokes an app's access to a user's account.

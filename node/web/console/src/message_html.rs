@@ -20,13 +20,9 @@ pub(crate) fn render(text: &Texts, message: &Message) -> SafeHtml<'static> {
     to_html(&text.localize(message), message)
 }
 
-/// Like [`render`], with a capital letter and a final period. The message must not start with a value.
+/// Like [`render`], with a capital letter and a final period.
 pub(crate) fn render_sentence(text: &Texts, message: &Message) -> SafeHtml<'static> {
-    let localized = text.localize(message);
-    let mut chars = localized.chars();
-    let first = String::from_iter(chars.next().into_iter().flat_map(char::to_uppercase));
-    let period = if localized.ends_with(['.', '…']) { "" } else { "." };
-    to_html(&format!("{first}{}{period}", chars.as_str()), message)
+    to_html(&text.localize_sentence(message), message)
 }
 
 fn to_html(localized: &str, message: &Message) -> SafeHtml<'static> {

@@ -491,7 +491,7 @@ async fn submit_denial(console: Console, id: String, request: Request, denied: b
     let segment = path_segment(&id);
     Ok(match set_denial(&console, &user, &id, denied).await {
         Ok(receipt) => console.redirect_with_notice(&format!("/ui/apps/{segment}/access"), "saved", &receipt),
-        Err(error) => reject(&segment, &error.message),
+        Err(error) => reject(&segment, &error.problem()),
     })
 }
 

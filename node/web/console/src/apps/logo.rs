@@ -25,7 +25,8 @@ async fn submit(console: Console, PathParams(id): PathParams, request: Request) 
     match outcome {
         Ok(receipt) => console.redirect_with_notice(&format!("/ui/apps/{}", path_segment(&id)), "saved", &receipt),
         Err(problem) => {
-            detail::logo_error_page(&console, &view, (&id, client), &console.app.text.localize_text(&problem))
+            let sentence = console.app.text.localize_sentence(&problem.into());
+            detail::logo_error_page(&console, &view, (&id, client), &sentence)
         }
     }
 }
@@ -42,5 +43,5 @@ async fn apply(console: &Console, id: String, request: Request) -> Result<Receip
         let question = SetAppLogo { id, media_type: logo.content_type, image: logo.bytes.into() };
         console.apply_change(question, &WaitParams::default()).await
     };
-    changed.map(|((), receipt)| receipt).map_err(|error| error.message)
+    changed.map(|((), receipt)| receipt).map_err(|error| error.problem().to_owned())
 }

@@ -239,10 +239,8 @@ async fn save(console: &Console, id: &str, name: &str, edit: Arc<SaveAttempt>) -
             Ok((_, receipt)) => return Ok(console.redirect_with_notice(&claims_path(id), "saved", &receipt)),
             Err(error) => {
                 let shown = FIELDS.into_iter().filter(|field| before.source.accepts(field)).chain(["targets"]);
-                let mut fields = Vec::from_iter(shown.map(|field| (field, field)));
-                fields.push(("claim_mappings", ""));
+                let fields = Vec::from_iter(shown.map(|field| (field, field)));
                 FieldErrors::from_nested_error(&error, &format!("claim_mappings.{name}."), &fields)
-                    .translated(&console.app.text)
             }
         }
     };

@@ -10,6 +10,7 @@ use serde_json::{Map, Value, json};
 use symbolon_core::admin::{
     ClientOptions, CreateClientWithOptions, EditGroup, NewClientCredentials, leftovers, new_client,
 };
+use symbolon_core::fault::Message;
 use symbolon_core::request::{Receipt, Refusal};
 use symbolon_core::state::{Client, Group, NameClaimant, Namespace};
 use symbolon_server_http::i18n::Texts;
@@ -121,11 +122,10 @@ impl FieldErrors {
         self.0.is_empty()
     }
 
-    /// Translates the messages that are still in English.
-    pub(super) fn translated(self, text: &Texts) -> FieldErrors {
-        FieldErrors(
-            self.0.into_iter().map(|(field, problem)| (field, text.localize_text(&problem).into_owned())).collect(),
-        )
+    /// Turns the messages that are still in English into translated sentences.
+    pub(super) fn translated(mut self, text: &Texts) -> FieldErrors {
+        self.0.values_mut().for_each(|problem| *problem = text.localize_sentence(&Message::without_id(problem)));
+        self
     }
 
     fn add(&mut self, field: impl Into<String>, problem: impl ToString) {
@@ -281,7 +281,8 @@ fn with_existing_groups(
         if view.get::<Group>(group).is_none() {
             let by = if role.fixed { NameClaimant::Automation } else { NameClaimant::Administrator };
             let claimed = view.claim_name(Namespace::Groups, group, by);
-            claimed.map_err(|fault| FieldErrors::single("", Refusal::from(fault)))?;
+            let describe = |fault| console.translate_error(Refusal::from(fault).into()).message;
+            claimed.map_err(|fault| FieldErrors::single("", describe(fault)))?;
         }
     }
     Ok(chosen)
@@ -469,7 +470,7 @@ pub(super) async fn create_client(
         .and_then(|options| Ok(CreateClientWithOptions(new_client(&profile)?, options)));
     let result = match question.map_err(|invalid| ApiError::from(Refusal::from(invalid))) {
         Ok(question) => console.apply_change(question, wait).await,
-        Err(error) => Err(error),
+        Err(error) => Err(console.translate_error(error)),
     };
     let (NewClientCredentials { secret, .. }, receipt) = result?;
     Ok((secret, receipt))

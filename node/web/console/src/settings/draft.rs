@@ -7,7 +7,6 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use hyper::body::Bytes;
 use serde_json::{Value, json};
-use symbolon_core::fault::Message;
 use symbolon_core::request::{Context, WorkResults};
 use symbolon_core::state::MAX_SITE_LOGO_BYTES;
 use symbolon_server_http::edit_form::FormBaseline;
@@ -131,7 +130,8 @@ impl SettingsDraft {
     }
 
     /// Assigns an error to its field.
-    pub(super) fn set_error(&mut self, console: &Console, form: &SettingsForm, error: &ApiError) {
+    pub(super) fn set_error(&mut self, console: &Console, form: &SettingsForm, error: ApiError) {
+        let error = console.translate_error(error);
         let specs = form.field_specs();
         let field_of = |key: &str| match key {
             "to" if form.area == SettingsArea::Mail => Some(TEST_INPUT),
@@ -144,11 +144,8 @@ impl SettingsDraft {
         let (field, problem) = if error.error == "same_users_required" {
             self.same_users = Some(false);
             ("same_users", console.app.text.settings.same_users_required().to_plain_text())
-        } else if error.reason.id.is_some() {
-            let message = Message { field: None, text: problem.to_owned(), ..Message::clone(&error.reason) };
-            (field, console.app.text.localize(&message).into_owned())
         } else {
-            (field, console.app.text.localize_text(problem).into_owned())
+            (field, problem.to_owned())
         };
         self.problems.insert(field.to_owned(), problem);
     }

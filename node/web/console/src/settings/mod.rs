@@ -183,8 +183,9 @@ async fn process_form(console: &Console, form: &SettingsForm, files: &Files, edi
         match result {
             Ok(response) => return Ok(response),
             Err(error) => {
-                draft.set_error(console, form, &error);
-                (StatusCode::from_u16(error.status).unwrap_or(StatusCode::BAD_REQUEST), SubmitOutcome::Refused)
+                let status = StatusCode::from_u16(error.status).unwrap_or(StatusCode::BAD_REQUEST);
+                draft.set_error(console, form, error);
+                (status, SubmitOutcome::Refused)
             }
         }
     };

@@ -92,7 +92,7 @@ async fn create(console: &Console, name: &str, kind: LinkKind, edit: Arc<SaveAtt
     match issued {
         Ok(issued) => Ok(show_link(console, name, &issued, None)),
         Err(error) if error.status == 400 || error.error == "conflict" => {
-            let problem = console_message(&app.text, error.field_message(&["link"]).unwrap_or(&error.message));
+            let problem = console_message(&app.text, error.problem());
             Ok(reject_form(&confirmation_page(console, name, kind, problem.to_plain_text())?))
         }
         Err(error) => Err(error.into_response()),

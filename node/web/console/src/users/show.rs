@@ -161,7 +161,7 @@ pub(super) async fn change_groups(
             let page = build_page(&console, &view, &name, "").await.ok_or_else(|| user_not_found(&name))?;
             let is_unknown = view.get::<Group>(group).is_none();
             let offered = if is_unknown { similar_groups(&console, &view, typed) } else { Vec::new() };
-            Ok(reject_form(&UserPage { typed, problem: error.message, offered, ..page }))
+            Ok(reject_form(&UserPage { typed, problem: error.problem().to_owned(), offered, ..page }))
         }
     }
 }

@@ -68,6 +68,23 @@ impl Texts {
         self.messages.localize_recorded(&record_from_message(message).unwrap_or_default(), &message.text)
     }
 
+    /// Translates a message, and adds a capital letter and a final period. An initial name or value keeps its case.
+    pub fn localize_sentence(&self, message: &Message) -> String {
+        let mut text = self.localize(message).into_owned();
+        let recognized = recognize(&message.text).map(|found| found.arguments).unwrap_or_default();
+        let mut values = message.args.iter().map(|(name, value)| (*name, value.as_str())).chain(recognized);
+        let starts_with_value = values.any(|(name, value)| {
+            !catalog::NESTED_PLACEHOLDERS.contains(&name) && text.split(' ').next() == value.split(' ').next()
+        });
+        let word = text.split([' ', ',', '’', '\'', '-']).next().unwrap_or_default();
+        if let Some(first) =
+            text.chars().next().filter(|_| word.chars().all(char::is_alphabetic) && !starts_with_value)
+        {
+            text.replace_range(..first.len_utf8(), &first.to_uppercase().to_string());
+        }
+        if text.ends_with(['.', '…', '?']) { text } else { text + "." }
+    }
+
     /// Translates a message from a bulk result or an import report, by its ID if it has one.
     pub fn localize_reason<'a>(&self, reason: Option<&ErrorReason>, english: &'a str) -> Cow<'a, str> {
         self.messages.localize_recorded(&reason.and_then(catalog::reason_record).unwrap_or_default(), english)

@@ -11,6 +11,10 @@ use symbolon_core::oauth::OAuthError;
 use symbolon_core::request::{Refusal, Unavailable, UserDenial};
 use symbolon_server_base::formats::headers::split_header;
 
+use crate::i18n::Texts;
+
+/// The beginnings of the English messages whose subject is their field.
+const PREDICATES: [&str; 6] = ["must ", "is ", "contains ", "requires ", "does not ", "cannot be "];
 /// The value of the `Retry-After` header, in seconds.
 const RETRY_AFTER_S: u32 = 1;
 
@@ -22,6 +26,8 @@ pub struct ApiError {
     pub message: String,
     /// The message in English, with any ID and field. `message` may have been translated since.
     pub reason: Box<Message>,
+    /// The sentence to show at the field, once the error is translated.
+    at_field: Option<String>,
     retry: bool,
 }
 
@@ -46,7 +52,14 @@ impl ApiError {
 
     /// Like [`ApiError::new`], for a message that has an ID or a field.
     pub fn with_message(status: u16, error: &'static str, message: Message) -> ApiError {
-        ApiError { status, error, message: message.text.clone(), reason: Box::new(message), retry: false }
+        ApiError {
+            status,
+            error,
+            message: message.text.clone(),
+            reason: Box::new(message),
+            at_field: None,
+            retry: false,
+        }
     }
 
     /// The message without the field's name, if the error is about one of these fields.
@@ -61,7 +74,21 @@ impl ApiError {
 
     /// The message without the field's name.
     pub fn problem(&self) -> &str {
-        self.reason.strip_field(&self.message)
+        self.at_field.as_deref().unwrap_or_else(|| self.reason.strip_field(&self.message))
+    }
+
+    /// Words the error for a page, as a sentence in the user's language without the `field: ` prefix.
+    pub fn translated(mut self, texts: &Texts) -> ApiError {
+        let text = self.reason.strip_field(&self.reason.text).to_owned();
+        let lacks_subject = PREDICATES.iter().any(|verb| text.starts_with(verb));
+        let problem = Message { field: None, text, ..Message::clone(&self.reason) };
+        let sentence = texts.localize_sentence(&problem);
+        // Away from its field, a message such as "must be a URL" needs the field's name as its subject.
+        self.message = match self.field().filter(|_| lacks_subject) {
+            Some(field) => format!("{field} {}.", texts.localize(&problem)),
+            None => sentence.clone(),
+        };
+        ApiError { at_field: Some(sentence), ..self }
     }
 
     /// Sets the invalid field, and leaves the message unchanged.

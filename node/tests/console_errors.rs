@@ -1,0 +1,32 @@
+//! How the console's forms show the errors of the admin API.
+
+use serde_json::json;
+
+use crate::common::browser::{Browser, ISSUER, html};
+use crate::common::{TestNode, init_node_dir};
+
+#[tokio::test]
+async fn field_errors_are_sentences_at_their_field_and_keep_their_prefix_in_json() {
+    let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
+    let world = TestNode::start_in(init_node_dir(), &options).await;
+    let mut alice = Browser::new(&world);
+    alice.password("alice").await;
+    let long = "x".repeat(5000);
+    for (path, form, field) in [
+        ("/ui/groups", [("name", "a\u{7}b"), ("description", "")], "name"),
+        ("/ui/groups", [("name", "dev"), ("description", &long)], "description"),
+        ("/ui/advanced/scopes", [("scope", "a b"), ("description", "")], "scope"),
+        ("/ui/advanced/scopes", [("scope", "stock"), ("description", &long)], "description"),
+    ] {
+        let page = html(&alice.post(path, &form).await.expect(400));
+        let (_, rest) = page.split_once(&format!("class=\"err\" id=\"{field}-help\">")).expect(&page);
+        let error = rest.split('<').next().unwrap_or_default();
+        assert!(error.starts_with(char::is_uppercase) && error.ends_with('.'), "{path} {field}: {error}");
+    }
+    let page = html(&alice.post("/ui/groups/admins/delete", &[]).await.expect(400));
+    assert!(!page.contains("group: "), "{page}");
+
+    world.login("alice", "alice123").await.expect(200);
+    let error = world.json("PUT", "/api/admin/groups/dev", Some(json!({ "description": long }))).await.expect(400);
+    assert!(error.json()["message"].as_str().is_some_and(|message| message.starts_with("description: must")));
+}
