@@ -373,6 +373,20 @@ async fn foreign_node_withdraws_a_failover_confirmation_but_a_standby_node_does_
 }
 
 #[tokio::test]
+async fn node_with_another_issuer_fails_the_failover_test_and_withdraws_a_confirmation() {
+    let (mut pair, balancer, issuer) = pair_behind_balancer().await;
+    balancer.route_to(&pair.addresses);
+    pair.submit("/ui/nodes/failover/confirm", "tested=on").await.expect(303);
+    pair.processes[1] = None;
+    let config = std::fs::read_to_string(pair.config(1)).expect("init wrote it");
+    std::fs::write(pair.config(1), config.replace(&issuer, "https://127.0.0.1")).expect("our directory");
+    pair.serve(1);
+    let page = html(&pair.submit("/ui/nodes/failover", "").await.expect(200));
+    assert!(page.contains("n2 uses a different issuer URL"), "{page}");
+    pair.expect_failover(0, "not-verified").await;
+}
+
+#[tokio::test]
 async fn failover_confirmation_is_replicated_and_audited_and_lapses_with_the_issuer() {
     let (mut pair, _balancer, issuer) = pair_behind_balancer().await;
     pair.submit("/ui/nodes/failover/confirm", "").await.expect(400);

@@ -18,6 +18,8 @@ const OUTAGE_MESSAGES: [&str; 3] = ["Temporary failure", "Try again", "Non-recov
 static CONFIGURED: LazyLock<Resolver> = LazyLock::new(|| Resolver::new(ResolverLimits::default(), system_lookup));
 static SELF_REGISTERED: LazyLock<Resolver> =
     LazyLock::new(|| Resolver::new(ResolverLimits::default(), system_lookup));
+static UNCACHED: LazyLock<Resolver> =
+    LazyLock::new(|| Resolver::new(ResolverLimits::without_fallback(), system_lookup));
 
 /// Resolves a name from the configuration, an administrator or a peer.
 ///
@@ -25,6 +27,14 @@ static SELF_REGISTERED: LazyLock<Resolver> =
 /// The errors of [`Resolver::resolve`].
 pub async fn resolve(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     CONFIGURED.resolve(host, port).await
+}
+
+/// Resolves a name for a diagnosis, which an earlier answer would falsify.
+///
+/// # Errors
+/// The name does not exist, or the lookup failed.
+pub async fn resolve_uncached(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+    UNCACHED.resolve(host, port).await
 }
 
 /// Resolves a name that anyone can choose. Such names neither delay nor evict the others.
@@ -53,6 +63,12 @@ impl Default for ResolverLimits {
     fn default() -> ResolverLimits {
         let (fallback_delay, max_answer_age) = (Duration::from_secs(1), Duration::from_secs(24 * 3600));
         ResolverLimits { lookups: 32, answers: 1024, fallback_delay, max_answer_age }
+    }
+}
+
+impl ResolverLimits {
+    fn without_fallback() -> ResolverLimits {
+        ResolverLimits { answers: 0, ..ResolverLimits::default() }
     }
 }
 
@@ -204,4 +220,23 @@ impl Shared {
 fn is_outage(error: &io::Error) -> bool {
     let message = error.to_string();
     error.raw_os_error().is_some() || OUTAGE_MESSAGES.iter().any(|known| message.contains(known))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn resolver_without_fallback_fails_during_an_outage() {
+        for (limits, resolves) in [(ResolverLimits::default(), true), (ResolverLimits::without_fallback(), false)] {
+            let is_down = std::sync::atomic::AtomicBool::new(false);
+            let resolver =
+                Resolver::new(limits, move |_| match is_down.swap(true, std::sync::atomic::Ordering::SeqCst) {
+                    true => Err(io::Error::other(OUTAGE_MESSAGES[0])),
+                    false => Ok(vec![SocketAddr::from(([192, 0, 2, 1], 0))]),
+                });
+            assert!(resolver.resolve("id", 0).await.is_ok());
+            assert_eq!(resolver.resolve("id", 0).await.is_ok(), resolves);
+        }
+    }
 }

@@ -21,9 +21,19 @@ pub trait Connector: Send + Sync {
         Box::pin(std::future::ready(Err("this node has no HTTP client for deliveries".to_owned())))
     }
 
+    /// Whether an IP address belongs to this machine.
+    fn is_own_address(&self, _address: IpAddr) -> bool {
+        false
+    }
+
     /// The IP addresses of a host; none if the name cannot be resolved.
     fn resolve(&self, _host: &str) -> BoxFuture<Vec<IpAddr>> {
         Box::pin(std::future::ready(Vec::new()))
+    }
+
+    /// Like [`Connector::resolve`], but never falls back to an earlier answer.
+    fn resolve_uncached(&self, host: &str) -> BoxFuture<Vec<IpAddr>> {
+        self.resolve(host)
     }
 
     /// Sends up to `requests` requests to one address of the issuer URL. It stops at the first failed connection, and

@@ -170,8 +170,8 @@ async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
     })
 }
 
-/// All nodes by name, each with the issuer setting that it reports.
-async fn node_issuers(app: &Arc<App>) -> Vec<NodeIssuer> {
+/// The issuer setting of each node; `None` if the node did not report it in time.
+pub(crate) async fn query_issuers(app: &Arc<App>) -> BTreeMap<NodeId, Option<IssuerResponse>> {
     let mut tasks = JoinSet::new();
     for node in app.members.other_members() {
         let app = app.clone();
@@ -187,6 +187,13 @@ async fn node_issuers(app: &Arc<App>) -> Vec<NodeIssuer> {
     while let Some(answer) = tasks.join_next().await {
         responses.extend(answer);
     }
+    responses
+}
+
+/// All nodes by name, each with the issuer setting that it reports.
+async fn node_issuers(app: &Arc<App>) -> Vec<NodeIssuer> {
+    let responses = query_issuers(app).await;
+    let view = app.handle.view();
     let is_here = |id| id == view.identity.node || issuer_url::members_share_host(&view);
     let mut nodes: Vec<NodeIssuer> = responses
         .into_iter()

@@ -26,6 +26,7 @@ use symbolon_server_http::pages::response::{reject_form, render, see_other};
 use super::routing_advice::RoutingAdvice;
 use super::{ClusterMonitor, RenderedSample, lock, probes};
 use crate::Console;
+use crate::address::query_issuers;
 use crate::frame::{Frame, MenuItem};
 use crate::routing::{Requirement, Routes, get, post};
 
@@ -77,6 +78,7 @@ impl FailoverStatus {
             view.current_nodes().partition(|it| record.covers(*it));
         let unreachable = unreachable_among(&console.app, &covered);
         let is_degraded = covered.len() - unreachable.len() < 2;
+        let shared = issuer_url::nodes_share_host(view, &covered).then(|| text.shared_machine());
         let (day, covered) = (date_element(texts, record.at), names(view, &covered));
         let (label, reason) = match evidence {
             FailoverEvidence::Observed => (text.verified(), text.observed(day, covered)),
@@ -84,8 +86,7 @@ impl FailoverStatus {
         };
         let rest = (!uncovered.is_empty()).then(|| text.uncovered(names(view, &uncovered)));
         let warning = is_degraded.then(|| text.degraded_reason(names(view, &unreachable)));
-        let shared = issuer_url::members_share_host(view).then(|| text.shared_machine());
-        let reason = SafeHtml::join(warning.into_iter().chain([reason]).chain(rest).chain(shared), " ");
+        let reason = SafeHtml::join(warning.into_iter().chain([reason]).chain(shared).chain(rest), " ");
         let label = if is_degraded { text.degraded() } else { label };
         FailoverStatus { is_degraded, ..status(Some(evidence), true, label, reason) }
     }
@@ -179,7 +180,8 @@ async fn run_test(console: Console) -> Result<Response, ApiError> {
         return Ok(render(&FailoverPage { findings: vec![status.reason], ..build_page(&console, "") }));
     }
     let text = &console.app.text.failover;
-    let Some(report) = issuer_url::probe(&console.app).await else {
+    let (report, issuers) = tokio::join!(issuer_url::probe(&console.app), query_issuers(&console.app));
+    let Some(report) = report else {
         let findings = vec![text.timed_out().into_owned()];
         return Ok(render(&FailoverPage { findings, ..build_page(&console, "") }));
     };
@@ -187,12 +189,29 @@ async fn run_test(console: Console) -> Result<Response, ApiError> {
     let members = BTreeSet::from_iter(view.current_nodes());
     let mut findings = explain(&view, &console.app.text, answers);
     let mut nodes = verified_nodes(&members, answers);
+    let mut is_refuted = !responders(answers).is_subset(&members);
     if let Some(node) = report.sole_machine().filter(|_| nodes.len() > 1) {
         findings.insert(0, text.sole_machine(name_or_id(&view, node)).into_owned());
+        is_refuted = true;
+    }
+    nodes.retain(|node| {
+        let name = name_or_id(&view, *node);
+        let finding = match issuers.get(node).and_then(Option::as_ref) {
+            Some(setting) if setting.issuer == view.config.issuer => return true,
+            Some(setting) => {
+                is_refuted = true;
+                text.other_issuer(name, &setting.issuer)
+            }
+            None => text.unknown_issuer(name),
+        };
+        findings.insert(0, finding.into_owned());
+        false
+    });
+    if is_refuted {
         nodes.clear();
     }
-    // A confirmation would otherwise hide that some sign-ins reach another cluster.
-    if !responders(answers).is_subset(&members) && view.failover_record(FailoverEvidence::Confirmed).is_some() {
+    // A confirmation would otherwise hide what the test found.
+    if is_refuted && view.failover_record(FailoverEvidence::Confirmed).is_some() {
         console.apply_change(WithdrawFailoverConfirmation, &WaitParams::default()).await?;
         findings.push(text.confirmation_withdrawn().into_owned());
     }

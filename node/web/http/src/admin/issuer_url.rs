@@ -46,17 +46,30 @@ pub struct ProbeReport {
 }
 
 impl ProbeReport {
-    /// The member whose machine has every address at which a node answered, if another member runs elsewhere. A proxy
-    /// on that machine reaches several nodes, but fails with the machine.
+    /// The member whose machine has every address at which a node answered, or every node that answered, if another
+    /// member runs elsewhere. A proxy on that machine reaches several nodes, but fails with the machine.
     pub fn sole_machine(&self) -> Option<NodeId> {
-        let answers = self.answers.iter().filter(|(_, answer)| matches!(answer, IssuerAnswer::Node(_)));
-        let answering = BTreeSet::from_iter(answers.map(|(address, _)| canonical(*address)));
+        let answers = self.answers.iter().filter_map(|(address, answer)| match answer {
+            IssuerAnswer::Node(node) => Some((canonical(*address), *node)),
+            _ => None,
+        });
+        let (answering, responders): (BTreeSet<IpAddr>, BTreeSet<NodeId>) = answers.unzip();
         let is_sole = |machine: &BTreeSet<IpAddr>| {
-            !answering.is_disjoint(machine)
-                && answering.iter().all(|address| self.may_belong_to(machine, *address))
-                && self.machines.values().any(|other| other.is_disjoint(machine))
+            let has_addresses = !answering.is_disjoint(machine)
+                && answering.iter().all(|address| self.may_belong_to(machine, *address));
+            let runs_here = |node| self.machines.get(node).is_some_and(|other| !other.is_disjoint(machine));
+            let has_responders = responders.len() > 1 && responders.iter().all(runs_here);
+            (has_addresses || has_responders) && self.machines.values().any(|other| other.is_disjoint(machine))
         };
         self.machines.iter().find(|(_, machine)| is_sole(machine)).map(|(node, _)| *node)
+    }
+
+    /// Completes this node's addresses. Its own name often resolves to a loopback address on its machine.
+    fn add_own_addresses(&mut self, own: NodeId, connector: &dyn Connector) {
+        let probed = self.answers.iter().map(|(address, _)| canonical(*address));
+        let known = probed.chain(self.machines.values().flatten().copied());
+        let addresses = Vec::from_iter(known.filter(|address| connector.is_own_address(*address)).chain([LOOPBACK]));
+        self.machines.entry(own).or_default().extend(addresses);
     }
 
     /// Whether all members have an IP address in common.
@@ -84,7 +97,7 @@ pub async fn probe(app: &App) -> Option<ProbeReport> {
     let (view, connector) = (app.handle.view(), app.settings.connector());
     let (members, lock) = (Vec::from_iter(member_addresses(&view)), app.component::<ProbeLock>());
     let mut report = probe_within(PROBE_TIMEOUT, &lock.0, connector, &view.config.issuer, &members).await?;
-    report.machines.entry(view.identity.node).or_default().insert(LOOPBACK);
+    report.add_own_addresses(view.identity.node, connector);
     Some(report)
 }
 
@@ -118,7 +131,7 @@ async fn resolve_members(
 }
 
 async fn collect_answers(connector: &dyn Connector, issuer: &str, requests: usize) -> Vec<(IpAddr, IssuerAnswer)> {
-    let addresses = BTreeSet::from_iter(connector.resolve(&lookup_name(issuer)).await);
+    let addresses = BTreeSet::from_iter(connector.resolve_uncached(&lookup_name(issuer)).await);
     let mut tasks = JoinSet::new();
     for address in addresses.into_iter().take(MAX_PROBED_ADDRESSES) {
         let answers = connector.probe_issuer(issuer, address, requests);
@@ -166,7 +179,13 @@ pub fn member_addresses(view: &View) -> impl Iterator<Item = (NodeId, &str)> {
 
 /// Whether all members have the same host. Names are not resolved.
 pub fn members_share_host(view: &View) -> bool {
-    member_addresses(view).all(|(_, address)| machine_of(address) == machine_of(&view.config.address))
+    nodes_share_host(view, &Vec::from_iter(view.current_nodes()))
+}
+
+/// Whether these members have the same host. Names are not resolved.
+pub fn nodes_share_host(view: &View, nodes: &[NodeId]) -> bool {
+    let addresses = member_addresses(view).filter(|(node, _)| nodes.contains(node));
+    BTreeSet::from_iter(addresses.map(|(_, address)| machine_of(address))).len() == 1
 }
 
 /// The member to which the issuer URL leads, as far as addresses show it. Names are not resolved.
@@ -224,6 +243,10 @@ mod tests {
             Box::pin(std::future::ready(Vec::from_iter(addresses)))
         }
 
+        fn is_own_address(&self, address: IpAddr) -> bool {
+            address == IpAddr::from([192, 0, 2, 1])
+        }
+
         fn probe_issuer(&self, _: &str, address: IpAddr, _: usize) -> BoxFuture<Vec<IssuerAnswer>> {
             let answers = match address == IpAddr::from([192, 0, 2, 99]) {
                 true => vec![IssuerAnswer::Status(502)],
@@ -252,6 +275,8 @@ mod tests {
             ("192.0.2.1 192.0.2.2", apart, None, false),
             ("192.0.2.1 192.0.2.50", apart, None, false),
             ("192.0.2.50", apart, None, false),
+            ("192.0.2.50", ["192.0.2.1", "192.0.2.1", "192.0.2.3"], Some(0), false),
+            ("192.0.2.50", ["192.0.2.1", "192.0.2.2", "192.0.2.1"], None, false),
             ("192.0.2.1", ["192.0.2.1"; 3], None, true),
             ("127.0.0.1 ::1", ["127.0.0.1", "127.0.0.2", "::1"], None, true),
         ] {
@@ -259,6 +284,17 @@ mod tests {
             let report = probe_fake(&network, &Mutex::new(()), PROBE_TIMEOUT).await.expect("a report");
             let found = (report.sole_machine(), report.members_share_machine());
             assert_eq!(found, (sole.map(|at: usize| NODES[at]), is_shared), "{issuer} with {n1}, {n2}, {n3}");
+        }
+    }
+
+    #[tokio::test]
+    async fn proxy_on_this_machine_is_detected_although_the_nodes_name_resolves_to_loopback() {
+        for (issuer, sole) in [("192.0.2.1", Some(NODES[0])), ("192.0.2.50", None)] {
+            let network =
+                FakeNetwork(vec![("id", issuer), ("n1", "127.0.1.1"), ("n2", "192.0.2.2"), ("n3", "192.0.2.3")]);
+            let mut report = probe_fake(&network, &Mutex::new(()), PROBE_TIMEOUT).await.expect("a report");
+            report.add_own_addresses(NODES[0], &network);
+            assert_eq!(report.sole_machine(), sole);
         }
     }
 

@@ -1,6 +1,6 @@
 //! The production connector, which creates SMTP, LDAP and HTTP clients from replicated settings.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
 use std::sync::Arc;
 
 use symbolon_core::config::host_of;
@@ -44,10 +44,26 @@ impl Connector for NetworkConnector {
         Box::pin(async move { client.send(request).await })
     }
 
+    fn is_own_address(&self, address: IpAddr) -> bool {
+        // Connecting a UDP socket sends nothing, but selects the source address. A bind would succeed for any address
+        // with `ip_nonlocal_bind`, which is common beside keepalived.
+        let any: IpAddr = if address.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+        let source =
+            UdpSocket::bind((any, 0)).and_then(|socket| socket.connect((address, 9)).and(socket.local_addr()));
+        source.is_ok_and(|source| source.ip() == address)
+    }
+
     fn resolve(&self, host: &str) -> BoxFuture<Vec<IpAddr>> {
         let host = host.to_owned();
         Box::pin(async move {
             resolver::resolve(&host, 0).await.into_iter().flatten().map(|address| address.ip()).collect()
+        })
+    }
+
+    fn resolve_uncached(&self, host: &str) -> BoxFuture<Vec<IpAddr>> {
+        let host = host.to_owned();
+        Box::pin(async move {
+            resolver::resolve_uncached(&host, 0).await.into_iter().flatten().map(|address| address.ip()).collect()
         })
     }
 
