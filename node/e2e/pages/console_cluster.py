@@ -155,7 +155,7 @@ def failover(stage: Stage, person: Person) -> None:
     person.page.get_by_role("link", name="Set up failover").first.click()
     person.press("Run the test")
     person.read(f"No answer came from {person.name}-2")
-    person.read("haproxy -f symbolon-haproxy.cfg")
+    person.read("to a load balancer that forwards to every node")
     person.page.locator("summary", has_text="Confirm failover manually").click()
     person.look("failover-not-verified")
     balancer.route_to(*origins)
