@@ -13,19 +13,20 @@ use crate::fault::Invalid;
 use crate::mutants::{Mutant, trigger};
 use crate::state::cell_id::CellName;
 use crate::state::{
-    Capability, CellId, Client, Collection, CollectionValue, ExchangeRule, Group, Membership, Profile, Scope,
-    StoredSection, Sub, TrustedIssuer, Value, View, status,
+    Capability, CellId, Client, Collection, CollectionValue, ExchangeRule, FailoverRecord, Group, Membership,
+    Profile, Scope, StoredSection, Sub, TrustedIssuer, Value, View, status,
 };
 use crate::time::Wall;
 
 /// The collections whose deletions store a marker, because an empty cell loses against a concurrent write. The other
 /// objects record their deletion in another cell or field.
-const COLLECTIONS_WITH_MARKERS: [Collection; 5] = [
+const COLLECTIONS_WITH_MARKERS: [Collection; 6] = [
     Membership::COLLECTION,
     Group::COLLECTION,
     Scope::COLLECTION,
     TrustedIssuer::COLLECTION,
     ExchangeRule::COLLECTION,
+    FailoverRecord::COLLECTION,
 ];
 /// The CBOR number 0, which older builds cannot read as an object.
 const DELETION_MARKER: &[u8] = &[0];
