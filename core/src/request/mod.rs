@@ -72,7 +72,7 @@ pub trait Question: Send + Sync + 'static {
         true
     }
 
-    /// Decides the request. This function has no side effects, and returns the same outcome for the same context.
+    /// Decides the request. It changes no replicated state and does no I/O, but may fill a cache, such as the replay cache.
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer>;
 }
 

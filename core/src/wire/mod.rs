@@ -1,4 +1,4 @@
-//! The only serializers: every byte that leaves a replica, for a peer or for the disk, is written and read here.
+//! Encodes and decodes the messages and records that a replica sends to peers or writes to disk.
 //!
 //! Encodings are CBOR (RFC 8949) with definite lengths, versioned, bounded and total: any bytes give a value or a
 //! [`WireFault`], never a panic, and take no memory beyond what their length justifies. Maps with integer keys leave
