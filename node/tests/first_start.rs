@@ -235,7 +235,8 @@ async fn setup_link_creates_a_node_on_the_same_port() {
 
 #[tokio::test]
 async fn setup_signs_in_only_the_browser_with_the_ticket_and_only_once() {
-    let mut fixture = SetupFixture::new(&[]);
+    // Only administrators get the passkey offer, so the user must be in the configured group.
+    let mut fixture = SetupFixture::new(&[("SYMBOLON_USERS__ADMIN_GROUP", "ops")]);
     let ticket = fixture.set_up_at(&fixture.own_address()).await;
     fixture.get_with_cookie(AFTER_SETUP_PATH, &format!("{ticket}x")).await.expect(200);
     fixture.get(PASSKEY_PATH).await.expect(303);

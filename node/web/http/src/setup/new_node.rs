@@ -90,12 +90,18 @@ impl InitialConfig<'_> {
 
 /// The users file with an administrator.
 pub fn users_toml(name: &str, hash: &str) -> String {
+    users_toml_with_group(name, hash, "admins")
+}
+
+/// The users file with one member of `admin_group`.
+pub(super) fn users_toml_with_group(name: &str, hash: &str, admin_group: &str) -> String {
     format!(
         "# The first users of the cluster. Each is imported once, so editing or removing an entry later has no effect:\n\
          # use `symbolon user set` or `symbolon user delete` instead. To add a user, append an entry with a hash from\n\
          # `symbolon user hash`, then restart the node or send it SIGHUP.\n\n\
-         [[user]]\nname = {}\npassword_hash = \"{hash}\"\ngroups = [\"admins\"]\n",
-        toml::Value::String(name.to_owned())
+         [[user]]\nname = {}\npassword_hash = \"{hash}\"\ngroups = [{}]\n",
+        toml::Value::from(name),
+        toml::Value::from(admin_group)
     )
 }
 

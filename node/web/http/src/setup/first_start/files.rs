@@ -20,7 +20,9 @@ use symbolon_server_base::runtime::clock::SystemClock;
 use zeroize::Zeroizing;
 
 use super::{CONFIG_FILE, Environment, PendingSetup, format_problems, link};
-use crate::setup::new_node::{EMPTY_USERS_FILE, InitialConfig, TlsFiles, initial_certificate_validity, users_toml};
+use crate::setup::new_node::{
+    EMPTY_USERS_FILE, InitialConfig, TlsFiles, initial_certificate_validity, users_toml_with_group,
+};
 
 /// The staging directory, while its files are being written.
 const STAGING_DIR: &str = "setup.new";
@@ -101,7 +103,9 @@ impl PendingSetup {
         identity::create(&staging.join("identity.key"), &IdentityKeys::generate(&self.crypto))
             .map_err(|e| e.to_string())?;
         match origin {
-            UserSource::Administrator { name, hash, .. } => write("users.toml", &users_toml(name, hash), 0o600)?,
+            UserSource::Administrator { name, hash, .. } => {
+                write("users.toml", &users_toml_with_group(name, hash, &settings.admin_group), 0o600)?;
+            }
             UserSource::Invited { invitation, .. } => {
                 write("users.toml", EMPTY_USERS_FILE, 0o600)?;
                 write("identity.invitation", &format!("{}\n", invitation.trim()), 0o600)?;
