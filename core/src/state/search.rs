@@ -162,12 +162,25 @@ fn name_and_email(profile: &[u8]) -> [Option<&str>; 2] {
 
 /// Returns true if the normalized form `wanted` begins at some word of a text.
 fn has_word_prefix(text: &str, wanted: &str) -> bool {
-    match text.is_ascii() && !text.contains("  ") {
-        true => word_suffixes(text).any(|rest| {
-            rest.as_bytes().get(..wanted.len()).is_some_and(|first| first.eq_ignore_ascii_case(wanted.as_bytes()))
-        }),
-        false => word_suffixes(&normalize_name(text)).any(|rest| rest.starts_with(wanted)),
+    // Normalization would dominate a scan of all users, and it only lowercases most names.
+    let (mut previous, mut is_found) = (' ', false);
+    for (at, char) in text.char_indices() {
+        if !is_only_lowercased(char) || (char == ' ' && previous == ' ') {
+            return word_suffixes(&normalize_name(text)).any(|rest| rest.starts_with(wanted));
+        }
+        if previous == ' ' && !is_found {
+            let mut rest = text[at..].chars().flat_map(char::to_lowercase);
+            is_found = wanted.chars().all(|char| rest.next() == Some(char));
+        }
+        previous = char;
     }
+    is_found || wanted.is_empty()
+}
+
+/// Whether [`normalize_name`] changes nothing but the case of this character, among others of its kind.
+fn is_only_lowercased(char: char) -> bool {
+    // Printable ASCII, and the precomposed Latin and Cyrillic letters. U+0130 lowercases to two characters.
+    matches!(char, ' '..='~' | '\u{c0}'..='\u{12f}' | '\u{131}'..='\u{17f}' | '\u{400}'..='\u{45f}')
 }
 
 /// The suffixes of a text that begin at each of its words.
@@ -183,5 +196,20 @@ mod tests {
     fn name_with_repeated_spaces_matches_itself() {
         assert!(has_word_prefix("Front  Desk", &normalize_name("Front  Desk")));
         assert!(!has_word_prefix("Front  Desk", "frontdesk"));
+    }
+
+    #[test]
+    fn every_character_matches_as_in_the_normalized_name() {
+        for char in '\u{20}'..'\u{500}' {
+            let text = format!("Eva {char}A{char} Jo\u{308}rg");
+            for text in [&text[..], text.trim_end_matches(" Jo\u{308}rg")] {
+                let normalized = normalize_name(text);
+                assert!(word_suffixes(&normalized).all(|rest| has_word_prefix(text, rest)), "{text:?}");
+                assert!(
+                    !has_word_prefix(text, "va ") && !has_word_prefix(text, &format!("{normalized}x")),
+                    "{text:?}"
+                );
+            }
+        }
     }
 }
