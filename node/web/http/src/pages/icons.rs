@@ -25,9 +25,10 @@ pub fn glyph(data: &IconData) -> Safe<String> {
 
 /// A circle with the initial of a user's name, in a color that depends on the name.
 pub fn avatar(name: impl Display) -> Safe<String> {
-    let name = name.to_string();
-    let color = COLORS[name.bytes().map(usize::from).sum::<usize>() % COLORS.len()];
-    let letter = SafeHtml::escape(&initial(&name));
+    // Only the initial selects the color, so that a user name and a full name usually get the same one.
+    let initial = initial(&name.to_string());
+    let color = COLORS[initial.bytes().map(usize::from).sum::<usize>() % COLORS.len()];
+    let letter = SafeHtml::escape(&initial);
     Safe(format!(r#"<span class="coin user {color}" aria-hidden="true">{letter}</span>"#))
 }
 
