@@ -94,6 +94,8 @@ const IGNORED_CONTEXTS: &[&str] = &[
     "warn!(",
     "write!(",
 ];
+/// Literals by which the code classifies messages.
+const MESSAGE_FRAGMENTS: &[&str] = &["cannot be ", "does not "];
 /// Prefixes of literals that are not messages: headers, names within audit lines, and output of commands.
 const IGNORED_PREFIXES: &[&str] = &[
     "`symbolon apply`",
@@ -104,6 +106,7 @@ const IGNORED_PREFIXES: &[&str] = &[
     "$md5$ ",
     ", but only with an app password",
     "-----BEGIN ",
+    "/^\\[cluster\\]/",
     "<!doctype html>",
     "<span ",
     "<svg ",
@@ -139,7 +142,6 @@ const IGNORED_PREFIXES: &[&str] = &[
     "printf ",
     "private, no-cache",
     "public, max-age=",
-    "sed -i ",
     "sha1 (Django)",
     "symbolon ",
     "text/csv; ",
@@ -151,6 +153,7 @@ const IGNORED_PREFIXES: &[&str] = &[
     "yes: ",
     "{TICKET_COOKIE}=",
     "{name}={value}; HttpOnly",
+    "{sudo}sed -i ",
     "{write}",
     "{}{} ms",
     "{scheme} error=",
@@ -194,6 +197,7 @@ fn is_message(source: &Source, literal: &Literal) -> bool {
         && before.rsplit("\n}").next().is_some_and(|item| item.contains("routes() -> Routes {"));
     words > 1
         && !describes_route
+        && !MESSAGE_FRAGMENTS.contains(&literal.text.as_str())
         && !IGNORED_CONTEXTS.iter().any(is_silent)
         && !IGNORED_PREFIXES.iter().any(|one| literal.text.starts_with(one))
 }
