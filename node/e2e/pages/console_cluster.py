@@ -156,7 +156,7 @@ def failover(stage: Stage, person: Person) -> None:
     person.press("Run the test")
     person.read(f"No answer came from {person.name}-2")
     person.read("to a load balancer that forwards to every node")
-    person.page.locator("summary", has_text="Confirm failover manually").click()
+    person.page.get_by_text("Confirm failover manually", exact=True).click()
     person.look("failover-not-verified")
     balancer.route_to(*origins)
     person.press("Run the test")

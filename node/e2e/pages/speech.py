@@ -47,7 +47,7 @@ class Speech:
             elif not exact and (beginning.search(english) or " " in clause and re.fullmatch(pattern(clause, lambda _: ".+"), text)):
                 found.append(pattern(own, lambda _: ".+"))
         any_of = "|".join(found).replace("/", r"\/")
-        return re.compile(rf"^({any_of})\.?$" if exact else any_of) if found[1:] else text
+        return re.compile(rf"^\s*({any_of})\.?\s*$" if exact else any_of) if found[1:] else text
 
     def teach(self):
         """From now on, pages are searched for what they say in this language."""
