@@ -1,11 +1,14 @@
-"""Free ports, and a network namespace that has only the loopback interface."""
+"""Free ports, a TCP load balancer, and a network namespace that has only the loopback interface."""
 
 import os
 import random
+import select
 import shutil
 import socket
 import subprocess
 import sys
+import threading
+from contextlib import suppress
 
 # Below the range for outgoing connections, one of which could otherwise take the port of a restarting node.
 PORTS = random.sample(range(20000, 32000), 2000)
@@ -24,6 +27,47 @@ def free_port() -> int:
 def is_listening(port: int) -> bool:
     with socket.socket() as probe:
         return probe.connect_ex(("127.0.0.1", port)) == 0
+
+
+class TcpBalancer:
+    """Forwards each connection to the next of the ports in `backends`. It has no health checks: a dead backend drops connections."""
+
+    def __init__(self, *backends: int) -> None:
+        self.backends = list(backends)
+        self.clients: set[socket.socket] = set()
+        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.port: int = self.listener.getsockname()[1]
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self) -> None:
+        for turn in range(sys.maxsize):
+            threading.Thread(target=self.forward, args=(self.listener.accept()[0], turn), daemon=True).start()
+
+    def forward(self, client: socket.socket, turn: int) -> None:
+        self.clients.add(client)
+        with suppress(OSError), client:
+            if backends := self.backends:
+                with socket.create_connection(("127.0.0.1", backends[turn % len(backends)])) as backend:
+                    relay(client, backend)
+        self.clients.discard(client)
+
+    def disconnect(self) -> None:
+        """Removes all backends, and closes the open connections."""
+        self.backends = []
+        for client in self.clients.copy():
+            with suppress(OSError):
+                client.shutdown(socket.SHUT_RDWR)
+
+
+def relay(one: socket.socket, other: socket.socket) -> None:
+    """Copies data in both directions until either side closes."""
+    for side in (one, other):
+        side.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    while True:
+        for source in select.select([one, other], [], [])[0]:
+            if not (data := source.recv(65536)):
+                return
+            (other if source is one else one).sendall(data)
 
 
 def isolate() -> bool:

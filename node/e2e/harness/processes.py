@@ -6,10 +6,14 @@ import subprocess
 import time
 import urllib.error
 import urllib.request
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
-from ssl import CERT_NONE, create_default_context
 from typing import Self
+
+from . import PATIENCE_S
+from .checks import eventually
+from .network import is_listening
+from .web import trusting
 
 # Long enough to install an app.
 COMMAND_S = 1800
@@ -20,6 +24,8 @@ START_S = 300
 class Program:
     """A background process with a log file. `end`, or leaving a `with` block, stops its process group."""
 
+    stdin = subprocess.DEVNULL
+
     def __init__(self, log: Path, command: Sequence[str | Path], env: dict[str, str] | None = None, user: str | None = None, cwd: Path | None = None):
         self.log, self.command = log, str(command[0])
         with log.open("ab") as out:
@@ -28,7 +34,7 @@ class Program:
                 env=os.environ | (env or {}),
                 cwd=cwd,
                 user=user,
-                stdin=subprocess.DEVNULL,
+                stdin=self.stdin,
                 stdout=out,
                 stderr=out,
                 start_new_session=True,
@@ -50,10 +56,25 @@ class Program:
             except subprocess.TimeoutExpired:
                 continue
 
+    def kill(self) -> None:
+        if self.process.poll() is None:
+            os.killpg(self.process.pid, signal.SIGKILL)
+            self.process.wait()
+
+    def wait_until(self, what: str, probe: Callable[[], object], timeout_s: float = PATIENCE_S) -> None:
+        """Like `eventually`, but fails at once if the process exits, and adds its output to the error."""
+        try:
+            eventually(what, lambda: self.process.poll() is not None or probe(), timeout_s)
+            assert self.process.poll() is None, f"{self.command} exited before {what}"
+        except AssertionError as error:
+            raise AssertionError(f"{error}: {self.said()}") from None
+
+    def listens(self, port: int, timeout_s: float = PATIENCE_S) -> None:
+        self.wait_until(f"port {port} is open", lambda: is_listening(port), timeout_s)
+
     def answers(self, url: str, patience_s: int = START_S) -> None:
         """Waits until the URL returns a success status, 401 or 403."""
-        trust = create_default_context()
-        trust.check_hostname, trust.verify_mode = False, CERT_NONE
+        trust = trusting(None)
         end = time.monotonic() + patience_s
         while time.monotonic() < end:
             try:
@@ -72,20 +93,19 @@ class Program:
         return self.log.read_text(errors="replace")[-characters:]
 
 
-def run(*command: str | Path, env: dict[str, str] | None = None, user: str | None = None, cwd: Path | None = None) -> str:
+def attempt(
+    *command: str | Path, env: dict[str, str] | None = None, user: str | None = None, cwd: Path | None = None, typed: str = ""
+) -> subprocess.CompletedProcess[str]:
+    """Runs a command that may fail. `typed` is its standard input."""
+    parts, environment = [str(part) for part in command], os.environ | (env or {})
+    stdin = None if typed else subprocess.DEVNULL
+    return subprocess.run(parts, env=environment, user=user, cwd=cwd, timeout=COMMAND_S, capture_output=True, text=True, input=typed or None, stdin=stdin)
+
+
+def run(*command: str | Path, env: dict[str, str] | None = None, user: str | None = None, cwd: Path | None = None, typed: str = "") -> str:
     """Returns the command's standard output. A failure raises an error that contains the output."""
-    parts = [str(part) for part in command]
-    done = subprocess.run(
-        parts,
-        env=os.environ | (env or {}),
-        user=user,
-        cwd=cwd,
-        timeout=COMMAND_S,
-        capture_output=True,
-        text=True,
-        stdin=subprocess.DEVNULL,
-    )
+    done = attempt(*command, env=env, user=user, cwd=cwd, typed=typed)
     if done.returncode:
         said = (done.stderr + done.stdout).strip()[-1500:]
-        raise RuntimeError(f"{' '.join(parts)[:200]} ended with {done.returncode}: {said}")
+        raise RuntimeError(f"{' '.join(done.args)[:200]} ended with {done.returncode}: {said}")
     return done.stdout

@@ -6,23 +6,24 @@ import email.policy
 import hashlib
 import itertools
 import json
-import os
 import queue
 import re
 import socketserver
-import subprocess
 import tempfile
 import threading
 import time
 import traceback
 from contextlib import suppress
 from http.client import HTTPConnection, HTTPException
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from subprocess import Popen, TimeoutExpired
 from urllib.parse import parse_qsl, urlencode, urlsplit
 from urllib.request import Request, urlopen
 
+from harness import nodes as harness_nodes
+from harness.checks import until
 from harness.network import free_port as free_port
+from harness.web import Handler, Server
 from playwright.sync_api import Error as PlaywrightError
 from playwright.sync_api import expect, sync_playwright
 
@@ -57,125 +58,93 @@ TEXTS = """() => {
 }"""
 
 
-class Node:
-    """A node, which its own directory describes. It is alone unless it has an invitation. With a wire, peers reach it by that alone."""
+class Node(harness_nodes.Node):
+    """A running node. It is alone unless it has an invitation. With a wire, peers reach it by that alone."""
+
+    process: Popen[bytes]
 
     def __init__(self, symbolon, directory, options=None, host="localhost", more="", invitation=None, wire=None):
-        self.symbolon, self.directory, port = symbolon, Path(directory), free_port()
-        # Browsers know passkeys for names, not for addresses. And all servers of one name share their cookies.
-        self.origin, self.port, self.wire = f"http://{host}:{port}", port, wire
+        self.locate(symbolon, directory, host)
+        self.init(*(["--join", invitation] if invitation else []), toml=more)
+        self.configure({"HTTP__ADDRESS": self.origin, "CLUSTER__ISSUER": self.origin, **(options or {})})
+        self.wire = wire
         if wire:
             wire.lead_to(self.origin)
-            options = {**(options or {}), "HTTP__ADDRESS": wire.origin}
-        join = ["--join", invitation] if invitation else []
-        self.run("init", str(self.directory), "--listen", f"127.0.0.1:{port}", *join, config=False)
-        with open(self.directory / "symbolon.toml", "a") as file:
-            file.write(more)
-        settings = {"HTTP__PLAIN": "true", "HTTP__ADDRESS": self.origin, "CLUSTER__ISSUER": self.origin, **(options or {})}
-        self.environment = {**os.environ, **{f"SYMBOLON_{name}": value for name, value in settings.items()}}
-        self.log = open(self.directory / "log", "w+")
+            self.configure({"HTTP__ADDRESS": wire.origin})
         self.serve()
+
+    def locate(self, symbolon, directory, host="localhost"):
+        super().__init__(directory.parent, directory.name, binary=symbolon)
+        # Browsers know passkeys for names, not for addresses. And all servers of one name share their cookies.
+        self.directory, self.origin = directory, f"http://{host}:{self.port}"
+
+    def configure(self, options):
+        self.environment |= {f"SYMBOLON_{name}": value for name, value in options.items()}
 
     def serve(self):
         """Starts it, for the first time or again."""
-        serve = [self.symbolon, "serve", "--config", self.directory / "symbolon.toml"]
-        self.process = subprocess.Popen(serve, env=self.environment, stdout=self.log, stderr=self.log)
         try:
-            self.wait()
+            self.start()
         except BaseException:
             self.end()
             raise
 
-    def wait(self):
-        for _ in range(1200):
-            if self.process.poll() is not None:
-                break
-            try:
-                return urlopen(f"http://127.0.0.1:{self.port}/readyz").close()
-            except OSError:
-                time.sleep(0.05)
-        raise RuntimeError((self.directory / "log").read_text())
-
-    def run(self, *arguments, config=True, text=""):
-        """A command of the operator; gives what it prints."""
-        options = ["--config", str(self.directory / "symbolon.toml"), "--json"] if config else []
-        environment = self.environment if config else None
-        done = subprocess.run([self.symbolon, *arguments, *options], input=text, env=environment, capture_output=True, text=True)
-        if done.returncode:
-            raise RuntimeError(f"symbolon {' '.join(arguments)}: {done.stderr}")
-        return json.loads(done.stdout) if config and done.stdout else None
+    def run(self, *arguments, text=""):
+        """Raises RuntimeError if the command fails, which a scene can catch without hiding its own assertions."""
+        try:
+            return self.command(*arguments, typed=text)
+        except AssertionError as error:
+            raise RuntimeError(*error.args) from None
 
     def end(self):
-        self.process.terminate()
-        try:
-            self.process.wait(15)
-        except subprocess.TimeoutExpired:
-            self.process.kill()
-            self.process.wait()
-        self.log.close()
+        with suppress(TimeoutExpired):
+            self.stop()
 
 
 class NewServer(Node):
     """A server in an empty directory, which waits for somebody with its link."""
 
     def __init__(self, symbolon, directory, options=None):
-        self.port = port = free_port()
-        self.symbolon, self.directory, self.origin = symbolon, Path(directory), f"http://localhost:{port}"
-        settings = {"DIR": str(directory), "HTTP__PLAIN": "true", "HTTP__LISTEN": f"127.0.0.1:{port}"}
+        self.locate(symbolon, directory)
+        self.log = directory.with_suffix(".log")
+        self.configure({"DIR": str(directory), "HTTP__LISTEN": f"127.0.0.1:{self.port}"})
         if options:
-            settings |= {"HTTP__ADDRESS": self.origin, **options}
-        self.environment = {**os.environ, **{f"SYMBOLON_{name}": value for name, value in settings.items()}}
-        self.log = open(self.directory.with_suffix(".log"), "w+")
-        self.process = subprocess.Popen([symbolon, "serve"], env=self.environment, stdout=self.log, stderr=self.log)
+            self.configure({"HTTP__ADDRESS": self.origin, **options})
+        self.spawn(symbolon, "serve")
 
     def link(self):
-        """Waits until the link is printed."""
-        for _ in range(200):
-            found = re.search(r"^ +(http\S+token=\S+)$", self.directory.with_suffix(".log").read_text(), re.MULTILINE)
-            if found:
-                return found[1]
-            time.sleep(0.05)
-        raise RuntimeError("the server prints no link")
+        return until("the server prints its link", lambda: re.search(r"(?m)^ +(http\S+token=\S+)$", self.log.read_text()))[1]
 
 
-class App(ThreadingHTTPServer):
+class App(Server):
     """An app that shows what comes back to it."""
 
     def __init__(self):
-        super().__init__(("127.0.0.1", 0), Answer)
+        super().__init__(Answer)
         self.origin = f"http://localhost:{self.server_port}"
-        threading.Thread(target=self.serve_forever, daemon=True).start()
 
 
-class Answer(BaseHTTPRequestHandler):
+class Answer(Handler):
     """One request of a browser to the app."""
 
     def do_GET(self):
         self.show(urlsplit(self.path).query)
 
     def do_POST(self):
-        form = self.rfile.read(int(self.headers["content-length"])).decode()
-        self.show(f"{form}&{urlencode({'origin': self.headers['origin'] or ''})}")
+        self.show(f"{self.read_body().decode()}&{urlencode({'origin': self.headers['origin'] or ''})}")
 
     def show(self, query):
         pairs = "".join(f"<li>{name}: <b id={name}>{value}</b>" for name, value in parse_qsl(query) if name.isidentifier())
         page = f"<!doctype html><html lang=en><title>Notes</title><link rel=icon href=data:,><h1>The app</h1><ul>{pairs}</ul>"
-        self.send_response(200)
-        self.send_header("content-type", "text/html")
-        self.end_headers()
-        self.wfile.write(page.encode())
-
-    def log_message(self, *_):
-        pass
+        self.respond(200, [("content-type", "text/html")], page.encode())
 
 
-class Proxy(ThreadingHTTPServer):
+class Proxy(Server):
     """A proxy as people set one up: it calls nodes by addresses of their own, each request at the next one, and forbids referrers."""
 
     def __init__(self):
-        super().__init__(("127.0.0.1", 0), Passage)
+        super().__init__(Passage)
         self.origin, self.ports = f"http://localhost:{self.server_port}", None
-        threading.Thread(target=self.serve_forever, daemon=True).start()
 
     def lead_to(self, *nodes):
         """People find these nodes at the address of the proxy from now on."""
@@ -184,13 +153,13 @@ class Proxy(ThreadingHTTPServer):
             node.origin = self.origin
 
 
-class Passage(BaseHTTPRequestHandler):
+class Passage(Handler):
     """One request that the proxy passes on."""
 
     def do_GET(self):
         line = HTTPConnection("127.0.0.1", next(self.server.ports), timeout=PATIENCE_MS / 1000)
         headers = {name: value for name, value in self.headers.items() if name.lower() not in ("host", "connection")}
-        line.request(self.command, self.path, self.rfile.read(int(self.headers["content-length"] or 0)), headers)
+        line.request(self.command, self.path, self.read_body(), headers)
         answer = line.getresponse()
         is_stream = answer.getheader("content-type", "").startswith("text/event-stream")
         text = b"" if is_stream else answer.read()
@@ -210,9 +179,6 @@ class Passage(BaseHTTPRequestHandler):
         line.close()
 
     do_HEAD = do_POST = do_GET
-
-    def log_message(self, *_):
-        pass
 
 
 class Post(socketserver.ThreadingTCPServer):
@@ -381,7 +347,7 @@ class Stage:
         options = {**options, "CLUSTER__ISSUER": proxy.origin}
         nodes = [self.begin_node(f"{name}-1", options)]
         for number in (2, 3):
-            invitation = nodes[0].run("node", "invite")["invitation"]
+            invitation = nodes[0].invitation()
             nodes.append(self.begin_node(f"{name}-{number}", options, invitation=invitation))
         proxy.lead_to(*nodes)
         return nodes
