@@ -44,20 +44,7 @@ impl DirectedScenario {
     }
 }
 
-/// Begins an entry of the catalogue; the methods `effect` and `violates` complete it.
-pub(super) const fn mutant(name: &'static str, mutant: ActiveMutant, detection: DetectionMethod) -> CatalogueEntry {
-    CatalogueEntry { name, planted: mutant, does: "", source: "", shown: detection }
-}
-
 impl CatalogueEntry {
-    pub(super) const fn effect(self, does: &'static str) -> CatalogueEntry {
-        CatalogueEntry { does, ..self }
-    }
-
-    pub(super) const fn violates(self, source: &'static str) -> CatalogueEntry {
-        CatalogueEntry { source, ..self }
-    }
-
     /// The mutant's dedicated scenario, or `None` if it has a recorded seed.
     pub fn directed_scenario(&self) -> Option<&'static DirectedScenario> {
         match self.shown {

@@ -3,48 +3,109 @@
 //! checks define correct behavior.
 //!
 //! A recorded seed caught its mutant when the entry was written. It is not necessarily the lowest that does, and it
-//! is not run if the mutant has a saved plan. A few mutants are not listed here; tests in `core/tests/` catch them.
+//! is not run if the mutant has a saved plan. The product's mutants are declared in `core/src/mutants/table.rs`.
 
 /// The plan in `scenarios/` with this name.
 macro_rules! plan {
     ($name:literal) => {
         &$crate::mutants::DirectedScenario {
             file: concat!("scenarios/", $name, ".toml"),
-            text: include_str!(concat!("../../../scenarios/", $name, ".toml")),
+            text: include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios/", $name, ".toml")),
         }
     };
 }
 
-mod api_tokens;
-mod app_passwords;
-mod catalogue;
-mod configuration;
+/// A [`DetectionMethod`], as the table writes it.
+macro_rules! detection {
+    (ByPlan($name:literal)) => {
+        DetectionMethod::ByPlan(plan!($name))
+    };
+    (InWhole($name:literal)) => {
+        DetectionMethod::InWhole(plan!($name))
+    };
+    ($method:ident($seed:literal)) => {
+        DetectionMethod::$method($seed)
+    };
+}
+
+/// Expands the core's table to catalog entries.
+macro_rules! mutant_table {
+    (
+        rules { $($constant:ident = $text:literal;)* }
+        unlisted $unlisted:tt
+        $($(#[doc = $effect:literal])+ $variant:ident $name:literal $method:ident $run:tt, $rule:expr;)*
+    ) => {
+        use super::{ActiveMutant, CatalogueEntry, DetectionMethod};
+
+        $(const $constant: &str = $text;)*
+
+        pub(super) const MUTANTS: &[CatalogueEntry] = &[$(CatalogueEntry {
+            name: $name,
+            planted: ActiveMutant::Core(symbolon_core::mutants::Mutant::$variant),
+            does: concat!($($effect),+).trim_ascii_start(),
+            source: $rule,
+            shown: detection!($method $run),
+        }),*];
+    };
+}
+
 mod entry;
-mod forward_auth;
-mod grants_and_recovery;
-mod imported_hashes;
-mod imported_identities;
-mod imports;
-mod integrations;
-mod invitations;
-mod kerberos;
-mod keycloak;
-mod ldap;
-mod mcp;
-mod names;
-mod policies;
-mod readiness;
-mod saml;
-mod settings;
-mod storage;
-mod workload;
+#[path = "../../../core/src/mutants/table.rs"]
+mod product;
 
 use std::str::FromStr;
 
 use crate::active_mutant::ActiveMutant;
 
-pub use catalogue::CATALOGUE;
 pub use entry::{CatalogueEntry, DetectionMethod, DirectedScenario};
+
+/// The mutants of the simulated disks and hosts.
+const ENVIRONMENT_MUTANTS: &[CatalogueEntry] = &[
+    CatalogueEntry {
+        name: "send-before-durable",
+        planted: ActiveMutant::SendBeforeDurable,
+        does: "A write counts as durable before it is on the disk.",
+        source: "design: durability",
+        shown: DetectionMethod::BySeeds(0),
+    },
+    CatalogueEntry {
+        name: "lose-writes",
+        planted: ActiveMutant::LoseWrites,
+        does: "The disk acknowledges some writes and loses them.",
+        source: "design: the store",
+        shown: DetectionMethod::BySeeds(0),
+    },
+    CatalogueEntry {
+        name: "rewind-entropy",
+        planted: ActiveMutant::RewindEntropy,
+        does: "A node whose disk was replaced generates the same random numbers again.",
+        source: "design: randomness",
+        shown: DetectionMethod::BySeeds(156),
+    },
+    CatalogueEntry {
+        name: "pin-strangers",
+        planted: ActiveMutant::PinStrangers,
+        does: "Members pin a node that was never invited.",
+        source: "guarantee: messages from unknown nodes have no effect",
+        shown: DetectionMethod::BySeeds(0),
+    },
+    CatalogueEntry {
+        name: "panic-in-task",
+        planted: ActiveMutant::PanicInTask,
+        does: "A node's detached task panics, and the runtime hides the panic.",
+        source: "guarantee: a node never panics",
+        shown: DetectionMethod::ByTurmoilSeeds(0),
+    },
+];
+
+/// All mutants.
+pub const CATALOGUE: &[CatalogueEntry] = &{
+    let mut all = [product::MUTANTS[0]; product::MUTANTS.len() + ENVIRONMENT_MUTANTS.len()];
+    let (first, second) = all.split_at_mut(product::MUTANTS.len());
+    first.copy_from_slice(product::MUTANTS);
+    second.copy_from_slice(ENVIRONMENT_MUTANTS);
+    all
+};
 
 /// The error message of builds that do not include the core's mutants.
 pub const MUTANTS_NOT_BUILT: &str = "this binary does not include the core's mutants; rebuild it with: \

@@ -8,7 +8,7 @@ const REMEDY: &str = "use `enforce`, `trigger`, `perform!` or `mutate!`; see doc
 
 fn raw_mutant_checks(sources: &[Source]) -> Vec<Finding> {
     let is_product = |path: &str| {
-        path.starts_with("core/src/") && path != "core/src/mutants.rs"
+        path.starts_with("core/src/") && path != "core/src/mutants/mod.rs"
             || path.starts_with("node/") && path.contains("/src/")
     };
     let mut findings = Vec::new();

@@ -9,9 +9,12 @@ use crate::{Finding, lines, uphold};
 const MAX_FILE_LINES: usize = 700;
 /// A longer function is a dispatcher that should be split.
 const MAX_FUNCTION_LINES: usize = 70;
+/// This table contains no code, and cannot be split, because it expands to one enum.
+const MUTANT_TABLE: &str = "core/src/mutants/table.rs";
 
 fn long_files(sources: &[Source]) -> Vec<Finding> {
-    let long = sources.iter().filter(|source| source.is_rust() && source.text.lines().count() > MAX_FILE_LINES);
+    let code = sources.iter().filter(|source| source.is_rust() && source.path != MUTANT_TABLE);
+    let long = code.filter(|source| source.text.lines().count() > MAX_FILE_LINES);
     long.map(|source| {
         let wrong = format!("the file has {} lines", source.text.lines().count());
         let right = format!("at most {MAX_FILE_LINES}, better 400: one concept to a file");
