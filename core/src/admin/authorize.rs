@@ -147,11 +147,6 @@ fn check_recent_browser_sign_in(
 /// # Errors
 /// As [`Principal::require`], [`UserDenial::NotRecentForApp`] or [`UserDenial::NotRecentForRole`].
 pub fn authorize(principal: &Principal, before: &Context<'_>, changes: &[Change]) -> Result<(), Refusal> {
-    mutate!(SessionNotRechecked, {
-        if matches!(principal.actor(), Actor::User(_)) {
-            return Ok(());
-        }
-    });
     if let Principal::Actor(Actor::ApiToken(token)) = principal
         && let Some(source) = &token.source
     {
@@ -161,10 +156,15 @@ pub fn authorize(principal: &Principal, before: &Context<'_>, changes: &[Change]
     // A source is exempt from what follows, because saving its mappings authorized their effects.
     let derived = derive_mapped_changes(before.state, changes);
     let needed = caller_permissions(before.state, changes, &derived);
-    match changes.iter().all(|change| matches!(change, Change::Pin(_) | Change::Say(StatementKind::Admit, ..))) {
+    let only_admits = changes.iter().all(|it| matches!(it, Change::Pin(_) | Change::Say(StatementKind::Admit, ..)));
+    let permitted = match only_admits {
         // The administrators of a joining node's users file may introduce peers before that file is imported.
-        true => principal.require(&bootstrap_view(before.state), before.now.wall, &needed)?,
-        false => principal.require(before.state, before.now.wall, &needed)?,
+        true => principal.require(&bootstrap_view(before.state), before.now.wall, &needed),
+        false => principal.require(before.state, before.now.wall, &needed),
+    };
+    match principal.actor() {
+        Actor::User(_) => enforce(Mutant::SessionNotRechecked, permitted)?,
+        _ => permitted?,
     }
     [changes, &derived].into_iter().try_for_each(|changes| check_recent_browser_sign_in(principal, before, changes))
 }

@@ -15,8 +15,8 @@ use crate::config::CUTOFF_TTL;
 use crate::mutants::mutate;
 use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit, Outcome, Question};
 use crate::state::{
-    Activity, CredentialKind, CredentialRejection, CutoffSubject, DataKey, EntryId, EntryKind, RecoveryCodes,
-    Requirements, Revocable, Sub, TotpKey, Validity,
+    Activity, CredentialKind, CredentialRejection, CutoffSubject, DataKey, EntryId, EntryKind, KnownCutoffs,
+    RecoveryCodes, Requirements, Revocable, Sub, TotpKey, Validity,
 };
 use crate::time::Wall;
 
@@ -232,7 +232,7 @@ impl Revocable for (&PendingLogin, Wall) {
         let (PendingLogin { user, sub, accepted_at: since, cutoffs: known, is_exposed, .. }, expires) = *self;
         require.unexpired(expires)?;
         require.plausible_issue_time(*since)?;
-        require.no_new_cutoffs_from_text(&CutoffSubject::of_user(user), known)?;
+        require.no_new_cutoffs(&CutoffSubject::of_user(user), &KnownCutoffs::from_text(known))?;
         require.enabled_user(user, *sub)?;
         require.exposure_recorded(user, *is_exposed == Some(true))
     }
@@ -245,7 +245,7 @@ impl Revocable for (&str, &TrustedBrowserCookie) {
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         let (user, TrustedBrowserCookie { sub, expires, cutoffs: known }) = *self;
         require.unexpired(*expires)?;
-        require.no_new_cutoffs_from_text(&CutoffSubject::of_user(user), known)?;
+        require.no_new_cutoffs(&CutoffSubject::of_user(user), &KnownCutoffs::from_text(known))?;
         require.enabled_user(user, *sub)
     }
 }

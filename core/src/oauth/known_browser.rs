@@ -10,7 +10,7 @@ use super::sealed::{self, PayloadKind};
 use crate::codec;
 use crate::request::{Context, Outcome, Question};
 use crate::state::{
-    CredentialKind, CutoffSubject, KnownWrites, Requirements, Revocable, RevocationMark, Validity, View,
+    CredentialKind, CutoffSubject, KnownCutoffs, KnownWrites, Requirements, Revocable, RevocationMark, Validity, View,
 };
 
 /// Makes the cookie by which a browser is recognised later.
@@ -49,7 +49,7 @@ impl Revocable for (&str, &KnownBrowser) {
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         let (user, KnownBrowser { cutoffs, revocation_marks: marks, .. }) = *self;
         require.unchanged_marks(&RevocationMark::for_user(user), marks.as_deref().unwrap_or_default())?;
-        require.no_new_cutoffs_from_text(&CutoffSubject::of_user(user), cutoffs)
+        require.no_new_cutoffs(&CutoffSubject::of_user(user), &KnownCutoffs::from_text(cutoffs))
     }
 }
 

@@ -13,7 +13,7 @@ use minicbor::{Decode, Encode};
 use super::text::{check_name, check_text};
 use super::{
     CellId, Collection, CollectionValue, CredentialKind, CredentialRejection, CutoffSubject, CutoffVector,
-    Requirements, Revocable, RevocationMark, Sub, TokenGrant, TokenRole, Validity, View, status,
+    KnownCutoffs, Requirements, Revocable, RevocationMark, Sub, TokenGrant, TokenRole, Validity, View, status,
 };
 use crate::crdt::{Cell, Dot};
 use crate::fault::Invalid;
@@ -228,7 +228,7 @@ impl Revocable for StoredToken<'_> {
             require.unchanged_mark(RevocationMark::ApiToken(self.id), &KnownWrites::default())?;
         }
         require.unchanged_mark(RevocationMark::Cluster, &self.latest.resets)?;
-        require.no_new_cutoffs_from_text(&[CutoffSubject::Everybody], &self.latest.cutoffs)?;
+        require.no_new_cutoffs(&[CutoffSubject::Everybody], &KnownCutoffs::from_text(&self.latest.cutoffs))?;
         // Concurrent transfers leave several versions, and disabling an owner of any of them must revoke the token.
         for token in self.versions.iter().filter(|token| token.depends_on_owner()) {
             token.owners().chain(&token.creator).try_for_each(|owner| require.owner_never_disabled(owner))?;

@@ -7,8 +7,8 @@ use minicbor::{Decode, Encode};
 use super::text::{MAX_URI_BYTES, check_text, check_text_list};
 use super::user::Sub;
 use super::{
-    Collection, CollectionValue, CredentialKind, CutoffSubject, KnownWrites, Requirements, Revocable, RevocationMark,
-    Validity, View,
+    Collection, CollectionValue, CredentialKind, CutoffSubject, KnownCutoffs, KnownWrites, Requirements, Revocable,
+    RevocationMark, Validity, View,
 };
 use crate::fault::Invalid;
 use crate::mutants::{Mutant, enforce, mutate};
@@ -116,7 +116,7 @@ impl Revocable for (&str, &str, &Consent) {
             None => require.no_mark_since(&marks, consent.given),
         };
         enforce(Mutant::ConsentRevocationExpires, by_marks)?;
-        require.no_new_cutoffs_from_text(&CutoffSubject::of_access(user, client), &consent.known)?;
+        require.no_new_cutoffs(&CutoffSubject::of_access(user, client), &KnownCutoffs::from_text(&consent.known))?;
         // The app's mark records its deletion. Timestamps would reject a consent from a node with a slower clock.
         match mutate!(ConsentComparesClocks, consent.marks.as_ref(), { None }) {
             Some(_) => Ok(()),

@@ -112,6 +112,16 @@ impl KnownCutoffs {
         let names = |text: &str| CutoffVector::from_bytes(&URL_SAFE_NO_PAD.decode(text).ok()?);
         text.split('.').map(names).collect::<Option<_>>().map(KnownCutoffs)
     }
+
+    /// The cutoffs that a credential records as text. Unreadable text counts as none, so that any cutoff revokes it.
+    pub(crate) fn from_text(text: &str) -> KnownCutoffs {
+        KnownCutoffs::parse(text).unwrap_or_default()
+    }
+
+    /// Like [`KnownCutoffs::from_text`], for one subject in the encoding of [`CutoffVector`].
+    pub(crate) fn from_bytes(bytes: &[u8]) -> KnownCutoffs {
+        KnownCutoffs(vec![CutoffVector::from_bytes(bytes).unwrap_or_default()])
+    }
 }
 
 impl View {

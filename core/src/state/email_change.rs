@@ -6,8 +6,8 @@ use minicbor::{Decode, Encode};
 use super::name::email_address;
 use super::text::check_text;
 use super::{
-    Collection, CollectionValue, Credential, CredentialKind, CutoffSubject, Requirements, Revocable, Sub, Validity,
-    View,
+    Collection, CollectionValue, Credential, CredentialKind, CutoffSubject, KnownCutoffs, Requirements, Revocable,
+    Sub, Validity, View,
 };
 use crate::config::Upstream;
 use crate::fault::Invalid;
@@ -80,7 +80,7 @@ impl Revocable for (&str, &EmailChange) {
         require.unexpired(change.expires)?;
         enforce(
             Mutant::EmailLinkOutlivesCutoff,
-            require.no_new_cutoffs_from_text(&EmailChange::cutoff_subjects(user), &change.known),
+            require.no_new_cutoffs(&EmailChange::cutoff_subjects(user), &KnownCutoffs::from_text(&change.known)),
         )?;
         require.enabled_user(user, change.sub)
     }

@@ -14,7 +14,7 @@ use sha2::{Digest, Sha256};
 use super::text::{check_name, check_text};
 use super::{
     Collection, CollectionValue, CredentialKind, CredentialRejection, CutoffSubject, CutoffVector, Group,
-    KnownWrites, Requirements, Revocable, RevocationMark, Sub, Validity, View, status,
+    KnownCutoffs, KnownWrites, Requirements, Revocable, RevocationMark, Sub, Validity, View, status,
 };
 use crate::compact::{CollectTree, CompactSort};
 use crate::config::{MAX_INVITATION_GROUPS, MAX_INVITATION_USES};
@@ -186,7 +186,7 @@ impl Revocable for (&str, &UserInvitation) {
             require.unchanged_mark(RevocationMark::Invitation(id), &KnownWrites::default()),
         )?;
         require.unexpired(invitation.expires)?;
-        require.no_new_cutoff(CutoffSubject::Everybody, &invitation.cutoffs)?;
+        require.no_new_cutoffs(&[CutoffSubject::Everybody], &KnownCutoffs::from_bytes(&invitation.cutoffs))?;
         let Some(InvitationCreator { user, sub, cutoffs, role, api_token }) = &invitation.creator else {
             return Ok(());
         };
@@ -212,7 +212,8 @@ impl Revocable for InvitationGroup<'_> {
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         enforce(
             Mutant::InvitationGrantsRecreatedGroup,
-            require.no_new_cutoff(CutoffSubject::Group(self.group), self.known_cutoffs),
+            require
+                .no_new_cutoffs(&[CutoffSubject::Group(self.group)], &KnownCutoffs::from_bytes(self.known_cutoffs)),
         )
     }
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use minicbor::{Decode, Encode};
 
 use super::entry::{EntryId, EntryKind, EntryValue};
-use super::{CredentialKind, CutoffSubject, Requirements, Revocable, Sub, Validity, View};
+use super::{CredentialKind, CutoffSubject, KnownCutoffs, Requirements, Revocable, Sub, Validity, View};
 use crate::codec;
 
 /// The maximum number of a session's clients that receive a logout token. At any further client, the user is signed
@@ -73,7 +73,7 @@ impl Revocable for ([u8; 16], &SessionClients) {
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         let (sid, SessionClients { user, sub, known, .. }) = *self;
         require.not_revoked(EntryId::session(sid))?;
-        require.no_new_cutoffs_from_text(&CutoffSubject::of_user(user), known)?;
+        require.no_new_cutoffs(&CutoffSubject::of_user(user), &KnownCutoffs::from_text(known))?;
         require.enabled_user(user, Sub(*sub))
     }
 }

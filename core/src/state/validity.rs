@@ -148,7 +148,7 @@ impl View {
         known: &str,
         created: Wall,
     ) -> bool {
-        self.is_revoked_by_cutoff(subjects, &KnownCutoffs::parse(known).unwrap_or_default())
+        self.is_revoked_by_cutoff(subjects, &KnownCutoffs::from_text(known))
             && self.has_cutoff_after(subjects, created.before(MAX_STAY_TTL))
     }
 }
@@ -194,17 +194,7 @@ impl Requirements<'_> {
         require(!self.view.is_revoked_by_cutoff(subjects, known), CredentialRejection::Revoked)
     }
 
-    /// Like [`Self::no_new_cutoffs`], for their text form. Unreadable text counts as no known cutoffs.
-    pub fn no_new_cutoffs_from_text(&self, subjects: &[CutoffSubject<'_>], known: &str) -> Validity {
-        self.no_new_cutoffs(subjects, &KnownCutoffs::parse(known).unwrap_or_default())
-    }
-
-    /// Like [`Self::no_new_cutoffs`], for one subject in the encoding of [`CutoffVector`].
-    pub fn no_new_cutoff(&self, subject: CutoffSubject<'_>, known: &[u8]) -> Validity {
-        self.no_new_cutoffs(&[subject], &KnownCutoffs(vec![CutoffVector::from_bytes(known).unwrap_or_default()]))
-    }
-
-    /// Like [`Self::no_new_cutoffs_from_text`], but ignores cutoffs that may have expired before the credential was `created`.
+    /// Like [`Self::no_new_cutoffs`], but ignores cutoffs that may have expired before the credential was `created`.
     pub fn no_recent_cutoffs(&self, subjects: &[CutoffSubject<'_>], known: &str, created: Wall) -> Validity {
         require(!self.view.is_revoked_by_recent_cutoff(subjects, known, created), CredentialRejection::Revoked)
     }

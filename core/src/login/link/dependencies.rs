@@ -9,8 +9,8 @@ use crate::login::exposure::CredentialChannel;
 use crate::mutants::{Mutant, enforce, mutate};
 use crate::request::EarlyExit;
 use crate::state::{
-    CredentialKind, CredentialRejection, CutoffSubject, CutoffVector, DataKey, Permission, Requirements, Revocable,
-    Validity, View,
+    CredentialKind, CredentialRejection, CutoffSubject, CutoffVector, DataKey, KnownCutoffs, Permission,
+    Requirements, Revocable, Validity, View,
 };
 
 /// The state of a link's dependencies when it was created.
@@ -63,7 +63,7 @@ impl Revocable for LinkPayload {
         let recorded = self.dependencies.as_ref();
         if let [Some(mailbox), _] = self.cutoff_subjects() {
             let by_mailbox = match recorded {
-                Some(recorded) => require.no_new_cutoff(mailbox, &recorded.cutoffs[0]),
+                Some(recorded) => require.no_new_cutoffs(&[mailbox], &KnownCutoffs::from_bytes(&recorded.cutoffs[0])),
                 // Links from older builds record no cutoffs, so their creation time is compared instead.
                 None => require.no_cutoff_since(&[mailbox], self.created),
             };

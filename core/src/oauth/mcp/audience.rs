@@ -8,7 +8,7 @@ use crate::compact::CompactSort;
 use crate::mutants::{Mutant, enforce, mutate};
 use crate::request::Context;
 use crate::state::{
-    Client, CollectionValue, CredentialKind, CutoffSubject, Requirements, Revocable, Validity, View,
+    Client, CollectionValue, CredentialKind, CutoffSubject, KnownCutoffs, Requirements, Revocable, Validity, View,
     canonical_mcp_resource,
 };
 use crate::time::Wall;
@@ -155,7 +155,7 @@ impl Revocable for AudienceTarget<'_> {
         for McpServerRecord { server, known_cutoffs: known, .. } in records_for_audience(records, self.audience) {
             let server = url.as_ref().filter(|_| server.is_empty()).unwrap_or(server);
             require.app_not_deleted(server)?;
-            require.no_new_cutoffs_from_text(&subjects(server), known)?;
+            require.no_new_cutoffs(&subjects(server), &KnownCutoffs::from_text(known))?;
         }
         for server in &self.servers {
             if records_for_audience(records, self.audience).all(|record| record.server != *server) {
