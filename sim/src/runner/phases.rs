@@ -109,16 +109,23 @@ fn panic_message(panic: &(dyn Any + Send)) -> String {
     text.or_else(|| panic.downcast_ref::<String>().cloned()).unwrap_or_else(|| "a panic without a message".into())
 }
 
+/// A check failed, which ends the run.
+struct CheckFailed;
+
+fn pass_time(cluster: &mut dyn SimulatedCluster, span_ms: u64) -> Result<(), CheckFailed> {
+    cluster.pass_until(cluster.at_ms() + span_ms).then_some(()).ok_or(CheckFailed)
+}
+
 /// Plays the phases after the heal: convergence, a quiet period, and the final checks. Returns how long the nodes took
 /// to agree, if they did.
 fn run_after_heal(cluster: &mut dyn SimulatedCluster) -> Option<u64> {
-    let converged_ms = await_convergence(cluster)?;
+    let converged_ms = await_convergence(cluster).ok()?;
     if converged_ms.is_none() && has_lost_all_data(cluster) {
         return None;
     }
     let (healed, stood_ms) = (member_snapshots(cluster), cluster.at_ms());
     cluster.run_mut().checks.mark_final_state();
-    let quiet = measure_idle_traffic(cluster, &healed)?;
+    let quiet = measure_idle_traffic(cluster, &healed).ok()?;
     run_final_checks(cluster, &healed, stood_ms, converged_ms, quiet);
     logouts::await_delivery(cluster);
     super::accountability::await_audit_repair(cluster);
@@ -133,17 +140,15 @@ fn has_lost_all_data(cluster: &dyn SimulatedCluster) -> bool {
         && converging_members(cluster).next().is_some()
 }
 
-/// Lets time pass until the nodes agree, or the plan's time to settle is over. Returns `None` if a check failed
-/// meanwhile, `Some(None)` if the nodes did not agree, and otherwise the time that they took.
-fn await_convergence(cluster: &mut dyn SimulatedCluster) -> Option<Option<u64>> {
-    let healed_ms = cluster.at_ms();
+/// Lets time pass until the nodes agree, or the plan's time to settle is over. Returns the time that they took, if
+/// they agreed.
+fn await_convergence(cluster: &mut dyn SimulatedCluster) -> Result<Option<u64>, CheckFailed> {
+    let (healed_ms, interval_ms) = (cluster.at_ms(), cluster.look_ms());
     let cells = member_snapshots(cluster).iter().map(|(_, view, _)| view.cells.len()).max().unwrap_or(0);
     let settle_ms = cluster.plan().settle_ms() + cluster.plan().transfer_ms(cells);
     let (mut end_ms, mut operator_ms) = (healed_ms + settle_ms, healed_ms + recovery::READINESS_POLL_MS);
     while cluster.at_ms() < end_ms {
-        if !cluster.pass_until(cluster.at_ms() + cluster.look_ms()) {
-            return None;
-        }
+        pass_time(cluster, interval_ms)?;
         if cluster.at_ms() >= operator_ms {
             operator_ms += recovery::READINESS_POLL_MS;
             recovery::run_needed_command(cluster);
@@ -162,23 +167,22 @@ fn await_convergence(cluster: &mut dyn SimulatedCluster) -> Option<Option<u64>> 
         } else if has_converged(cluster) {
             let after_ms = cluster.at_ms() - healed_ms;
             cluster.with_recorder(|recorder| recorder.add_entry(None, HistoryEvent::Converged { after_ms }));
-            return Some(Some(after_ms));
+            return Ok(Some(after_ms));
         }
     }
-    Some(None)
+    Ok(None)
 }
 
-/// Counts the frames that the nodes exchange in two heartbeat intervals without any call. Returns `None` if a check
-/// failed meanwhile, and `Some(None)` if the state of a node changed.
-fn measure_idle_traffic(cluster: &mut dyn SimulatedCluster, healed: &[NodeSnapshot]) -> Option<Option<IdleTraffic>> {
+/// Counts the frames that the nodes exchange in two heartbeat intervals without any call. Returns `None` if the state
+/// of a node changed.
+fn measure_idle_traffic(
+    cluster: &mut dyn SimulatedCluster,
+    healed: &[NodeSnapshot],
+) -> Result<Option<IdleTraffic>, CheckFailed> {
     let beat_ms = cluster.plan().gossip.heartbeat_ms();
-    if !cluster.pass_until(cluster.at_ms() + beat_ms) {
-        return None;
-    }
+    pass_time(cluster, beat_ms)?;
     let before = traffic_counts(cluster, healed);
-    if !cluster.pass_until(cluster.at_ms() + 2 * beat_ms) {
-        return None;
-    }
+    pass_time(cluster, 2 * beat_ms)?;
     let after = traffic_counts(cluster, healed);
     let traffic = IdleTraffic { span_ms: 2 * beat_ms, asked: after.0 - before.0, delivered: after.1 - before.1 };
     let is_unchanged = |now: &View, view: &View| {
@@ -186,7 +190,7 @@ fn measure_idle_traffic(cluster: &mut dyn SimulatedCluster, healed: &[NodeSnapsh
     };
     let unchanged =
         healed.iter().all(|(node, view, _)| cluster.view(*node).is_some_and(|now| is_unchanged(&now, view)));
-    Some(unchanged.then_some(traffic))
+    Ok(unchanged.then_some(traffic))
 }
 
 /// The number of requests that these nodes have sent so far, and of frames that have arrived anywhere.

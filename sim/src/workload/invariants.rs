@@ -118,8 +118,8 @@ fn check_authority(case: &InvariantInput<'_>) -> Option<String> {
 /// not laxer.
 fn check_durability(case: &InvariantInput<'_>) -> Option<String> {
     let edit = case.rules.lacks.as_ref().filter(|edit| case.model.is_in_force(edit, case.knowledge))?;
-    let expected = edit.field.fact.name().replacen(" is ", if edit.value { " must be " } else { " must not be " }, 1);
-    Some(format!("{} is undone: {expected}", case.describe_event(edit.event)))
+    let (event, fact) = (case.describe_event(edit.event), edit.field.fact.name());
+    Some(format!("{event} is undone: it must be {} that {fact}", edit.value))
 }
 
 /// A node never accepts a credential after it has received its revocation, or while it is expired or suspended.

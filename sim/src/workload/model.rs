@@ -648,7 +648,7 @@ impl Model {
                 decisive.flat_map(|part| self.explain(part, at)).collect()
             }
             Condition::Fact(fact) | Condition::Recent(fact, _) if value == Some(true) => vec![fact.clone()],
-            Condition::Fact(fact) | Condition::Recent(fact, _) => vec![fact.replacen(" is ", " is not ", 1)],
+            Condition::Fact(fact) | Condition::Recent(fact, _) => vec![format!("it is not true that {fact}")],
         }
     }
 
