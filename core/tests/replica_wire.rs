@@ -96,6 +96,7 @@ fn signed_record() -> NodeRecord {
         capabilities: Default::default(),
         local_sections: Default::default(),
         role_groups: None,
+        issuer_fingerprint: None,
         ldap_url: Default::default(),
         unconfirmed: None,
         supersedes: None,

@@ -30,6 +30,7 @@ const SHARED_ALARMS: &[&str] = &[
     "directory_",
     "edit_conflict",
     "invitation_used_twice",
+    "issuer_mismatch",
     "name_conflict",
     "no_administrator",
     "offboarding_unsupported",

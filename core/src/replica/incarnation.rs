@@ -172,6 +172,7 @@ impl Replica {
             capabilities: self.journal.head().capabilities(),
             local_sections: config.local_sections.clone().into_iter().take(MAX_LOCAL_SECTIONS).collect_tree(),
             role_groups: self.journal.head().role_groups_to_announce(),
+            issuer_fingerprint: Some(self.journal.head().issuer_fingerprint()),
             unconfirmed: self.recovery.recovery_mark(),
             signed: self.clock.wall(),
             raw: [].into(),

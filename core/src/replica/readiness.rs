@@ -43,6 +43,7 @@ pub fn condition_message(name: &str) -> Option<Message> {
         "cloned" => Some(cloned_message()),
         "rolled_back" => Some(rolled_back_message()),
         "no_administrator" => Some(no_administrator_message()),
+        "issuer_mismatch" => Some(issuer_mismatch_message()),
         _ => None,
     }
 }
@@ -77,6 +78,15 @@ fn no_administrator_message() -> Message {
     )
 }
 
+fn issuer_mismatch_message() -> Message {
+    Message::new(
+        "alarm_issuer_mismatch",
+        "the nodes have different issuer URLs, so they reject each other's tokens: set the same cluster.issuer on \
+         every node, and restart the nodes that you changed",
+        &[],
+    )
+}
+
 /// All possible obstacles to serving. Each field is true if that obstacle exists.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct HealthFlags {
@@ -102,6 +112,7 @@ pub(super) struct HealthFlags {
     invitation_reused: bool,
     role_groups: Option<RoleGroupConflict>,
     no_administrator: bool,
+    issuer_mismatch: bool,
     /// The names of the peers that lack a capability that is in use.
     outdated_peers: String,
     /// The names of the members that would ignore a pending offboarding.
@@ -118,6 +129,7 @@ pub(super) struct DataFlags {
     rolled_back: bool,
     role_groups: Option<RoleGroupConflict>,
     lacks_administrator: bool,
+    issuer_mismatch: bool,
     without_offboarding: String,
 }
 
@@ -127,6 +139,7 @@ impl DataFlags {
             rolled_back: view.is_rolled_back(),
             role_groups: view.role_group_conflict(),
             lacks_administrator: view.is_caught_up && view.lacks_administrator(),
+            issuer_mismatch: view.has_peer_with_other_issuer(),
             without_offboarding: view.members_ignoring_offboardings().join(", "),
         }
     }
@@ -215,7 +228,7 @@ impl HealthFlags {
         let without_offboarding =
             format!("these nodes run a version that ignores scheduled offboardings: {nodes}. Upgrade them");
         let (cloned, rolled_back) = (cloned_message().text, rolled_back_message().text);
-        let no_administrator = no_administrator_message().text;
+        let (no_administrator, issuer_mismatch) = (no_administrator_message().text, issuer_mismatch_message().text);
         let all = [
             (self.cloned, "cloned", cloned.as_str()),
             (self.impersonated, "impersonated", copied),
@@ -233,6 +246,7 @@ impl HealthFlags {
             (self.role_groups == Some(RoleGroupConflict::EmptiedOption), "role_groups", EMPTY_ROLE_OPTION_ALARM),
             (self.role_groups == Some(RoleGroupConflict::DeletedGroup), "role_groups", DELETED_ROLE_GROUP_ALARM),
             (self.no_administrator, "no_administrator", no_administrator.as_str()),
+            (self.issuer_mismatch, "issuer_mismatch", issuer_mismatch.as_str()),
         ];
         all.into_iter().filter(|(applies, _, _)| *applies).map(|(_, name, text)| (name, text.to_owned())).collect()
     }
@@ -308,6 +322,7 @@ impl Replica {
             // A node that is missing changes may have the group without its members.
             no_administrator: data.lacks_administrator && !self.is_recovering(),
             outdated_peers: self.peer_names(self.journal.head().outdated_peers().map(|record| record.node)),
+            issuer_mismatch: data.issuer_mismatch,
             without_offboarding: data.without_offboarding,
             awaited_peers: self.peer_names(self.peers_pending_verification()),
             peers_with_lost_changes: self.peer_names(self.peers_with_lost_changes()),

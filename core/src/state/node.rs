@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::crdt::{Incarnation, NodeId};
 use crate::crypto::{JwsAlgorithm, JwsPublicKey, KemPublicKey, KeyId, PublicPoint, Signature, subject_key_id};
-use crate::state::{Capability, Collection, RecoveryMark, RoleGroups, WrappingKeyId};
+use crate::state::{Capability, Collection, RecoveryMark, RoleGroups, View, WrappingKeyId};
 use crate::time::Wall;
 
 /// A node's own record, as its author signed it.
@@ -44,6 +44,8 @@ pub struct NodeRecord {
     pub local_sections: BTreeMap<String, u32>,
     /// The role groups that the node applies. Older builds announce none.
     pub role_groups: Option<RoleGroups>,
+    /// The fingerprint of the node's issuer URL. Older builds announce none.
+    pub issuer_fingerprint: Option<u32>,
     /// Set while the node's database is unconfirmed.
     pub unconfirmed: Option<RecoveryMark>,
     /// When the node signed this record; 0 if the record has no such time.
@@ -83,6 +85,21 @@ impl NodeRecord {
     /// The key of this id, if this record publishes it.
     pub fn token_key(&self, kid: &str) -> Option<&PublishedKey> {
         self.token_keys.iter().find(|key| *key.kid == *kid)
+    }
+}
+
+impl View {
+    /// Identifies this node's issuer URL in its record.
+    pub(crate) fn issuer_fingerprint(&self) -> u32 {
+        let hash = blake3::hash(self.config.issuer.as_bytes());
+        u32::from_be_bytes(std::array::from_fn(|at| hash.as_bytes()[at]))
+    }
+
+    /// Whether a peer announces another issuer URL than this node has.
+    pub(crate) fn has_peer_with_other_issuer(&self) -> bool {
+        let own = self.issuer_fingerprint();
+        let peers = self.current_nodes().filter(|node| *node != self.identity.node);
+        peers.filter_map(|node| self.nodes.get(&node)?.issuer_fingerprint).any(|other| other != own)
     }
 }
 

@@ -87,6 +87,7 @@ fn write(e: &mut VecEncoder<'_>, record: &NodeRecord) -> EncodeResult {
         capabilities,
         local_sections,
         role_groups,
+        issuer_fingerprint,
         unconfirmed,
         signed,
         raw: _,
@@ -106,6 +107,7 @@ fn write(e: &mut VecEncoder<'_>, record: &NodeRecord) -> EncodeResult {
         !local_sections.is_empty(),
         role_groups.is_some(),
         !ldap_url.is_empty(),
+        issuer_fingerprint.is_some(),
     ];
     e.map(9 + optional.into_iter().filter(|is_present| *is_present).count() as u64)?;
     e.u8(0)?.bytes(&node.0)?;
@@ -137,7 +139,10 @@ fn write(e: &mut VecEncoder<'_>, record: &NodeRecord) -> EncodeResult {
     if let Some(groups) = role_groups {
         write_role_groups(e, groups)?;
     }
-    if ldap_url.is_empty() { Ok(()) } else { e.u8(78)?.str(ldap_url)?.ok() }
+    if !ldap_url.is_empty() {
+        e.u8(78)?.str(ldap_url)?;
+    }
+    issuer_fingerprint.iter().try_for_each(|fingerprint| e.u8(79)?.u32(*fingerprint)?.ok())
 }
 
 fn write_numbers(e: &mut VecEncoder<'_>, key: u8, mut numbers: impl ExactSizeIterator<Item = u8>) -> EncodeResult {
@@ -223,7 +228,8 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
     let [mut name, mut address, mut link, mut ldap_url] = [(); 4].map(|()| Arc::<str>::from(""));
     let (mut token_keys, mut other_keys, mut wrapping, mut signed) = (Vec::new(), Vec::new(), Vec::new(), Wall(0));
     let (mut obeys, mut capabilities, mut unconfirmed) = (Vec::new(), Vec::new(), None);
-    let (mut local_sections, mut role_groups, mut supersedes) = (Vec::new(), None, None);
+    let (mut local_sections, mut role_groups, mut supersedes, mut issuer_fingerprint) =
+        (Vec::new(), None, None, None);
     read_fields(d, |key, d| {
         match key {
             0 => node = Some(NodeId(read_byte_array(d)?)),
@@ -245,6 +251,7 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
             60 => local_sections = read_list(d, MAX_LOCAL_SECTIONS, read_local_section)?,
             73 => role_groups = Some(read_role_groups(d)?),
             78 => ldap_url = read_text(d, MAX_ID_BYTES)?.into(),
+            79 => issuer_fingerprint = Some(d.u32()?),
             _ => return Ok(false),
         }
         Ok(true)
@@ -268,6 +275,7 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
         capabilities: capabilities.into_iter().collect_tree(),
         local_sections: local_sections.into_iter().collect_tree(),
         role_groups,
+        issuer_fingerprint,
         unconfirmed,
         signed,
         raw: [].into(),

@@ -375,6 +375,7 @@ const EXPLAINED_CONDITIONS: &[&str] = &[
     "offboarding_unsupported",
     "role_groups",
     "no_administrator",
+    "issuer_mismatch",
 ];
 
 /// Summarizes a node's readiness response.

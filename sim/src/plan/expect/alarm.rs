@@ -14,6 +14,7 @@ const CORE_ALARMS: &[&str] = &[
     "cloned",
     "impersonated",
     "invitation_used_twice",
+    "issuer_mismatch",
     "long_absence",
     "no_administrator",
     "offboarding_unsupported",

@@ -178,6 +178,7 @@ fn page_for_alarm<'a>(text: &'a Texts, alarm: &str) -> (&'static str, SafeHtml<'
         ("name_conflict" | "no_administrator", _) => ("/ui/people", text.console.people()),
         ("role_groups", _) => ("/ui/groups", text.console.groups()),
         ("no_signing_key", _) => ("/ui/advanced#keys", text.advanced.keys()),
+        ("issuer_mismatch", _) => ("/ui/advanced/address", text.public_address.title()),
         ("certificate_name", _) => ("/ui/advanced/address#certificates", text.public_address.missing_name()),
         (_, "backup") => ("/ui/settings/backups", settings.backups()),
         (_, "directory") => ("/ui/settings/directory", settings.directory()),
