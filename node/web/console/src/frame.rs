@@ -140,6 +140,11 @@ impl Deref for Frame {
 }
 
 impl Frame {
+    /// Whether the issuer URL has a host name, which could be routed to several nodes without changing the URL.
+    pub(crate) fn issuer_has_real_host(&self) -> bool {
+        symbolon_server_http::admin::issuer_url::has_real_host(&self.view.config.issuer)
+    }
+
     pub(super) fn new(viewer: &ConsoleUser, menu_item: MenuItem, query: &str) -> Frame {
         let view = viewer.view();
         let action = query_param(query, "done").and_then(|action| confirmation_text(&viewer.app.text, &action));

@@ -1,6 +1,7 @@
 //! Generates the DNS records and the load balancer configuration that route the issuer URL to every node.
 
 use std::net::IpAddr;
+use std::sync::Arc;
 
 use symbolon_core::state::View;
 use symbolon_core::uri;
@@ -8,6 +9,7 @@ use symbolon_server_base::formats::urls::{path_prefix, without_brackets};
 use symbolon_server_http::admin::issuer_url;
 use symbolon_server_http::i18n::Texts;
 use symbolon_server_http::i18n::sentence::SafeHtml;
+use symbolon_server_http::node_name::name_or_id;
 use symbolon_server_http::pages::launch_url::is_loopback;
 
 pub(crate) const EXAMPLE_HOST: &str = "id.example.org";
@@ -18,6 +20,8 @@ pub(super) struct RoutingAdvice {
     /// The issuer's host, or an example if that host cannot be routed to several nodes.
     pub(super) host: String,
     pub(super) is_example: bool,
+    /// The node that uses the issuer's host as its own address, and needs another one first.
+    pub(super) issuer_node: Option<Arc<str>>,
     pub(super) port: String,
     pub(super) records: String,
     /// The nodes' addresses, one per line.
@@ -35,7 +39,7 @@ pub(super) struct RoutingAdvice {
 impl RoutingAdvice {
     pub(super) fn new(view: &View) -> RoutingAdvice {
         let issuer = &view.config.issuer;
-        let is_example = !issuer_url::has_real_host(issuer) || issuer_url::sole_issuer_node(view).is_some();
+        let is_example = !issuer_url::has_real_host(issuer);
         let host = if is_example { EXAMPLE_HOST } else { uri::host(issuer) };
         // Peers choose their own addresses, which must not add lines to a configuration.
         let is_plain =
@@ -49,6 +53,7 @@ impl RoutingAdvice {
         RoutingAdvice {
             host: if is_local { uri::host(issuer) } else { host }.to_owned(),
             is_example,
+            issuer_node: issuer_url::sole_issuer_node(view).map(|node| name_or_id(view, node)),
             port: port(issuer).to_owned(),
             records: Vec::from_iter(addresses.iter().map(|url| dns_record(host, url))).join("\n"),
             backends: addresses.join("\n"),
