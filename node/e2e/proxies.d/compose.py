@@ -6,7 +6,6 @@ import subprocess
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
@@ -14,6 +13,7 @@ from harness import ROOT, SYMBOLON
 from harness.checks import until
 from harness.network import free_port
 from harness.processes import Program
+from harness.web import Handler, Server
 
 SETUP_LINK = re.compile(r"/ui/setup\?token=[0-9a-f]+")
 
@@ -30,13 +30,13 @@ def mapping(file: str, key: str) -> dict[str, str]:
     return {name: value.strip('"') for name, value in (line.split(": ", 1) for line in entries(file, key))}
 
 
-class DockerApi(ThreadingHTTPServer):
+class DockerApi(Server):
     """Reports one container on 127.0.0.1, whose health is the result of its health check."""
 
     def __init__(self, labels: dict[str, str], health_check: list[str], environment: dict[str, str]) -> None:
-        super().__init__(("127.0.0.1", 0), DockerHandler)
         self.labels, self.health_check, self.environment = labels, health_check, environment
         self.stopped = threading.Event()
+        super().__init__(DockerHandler)
 
     def container(self) -> dict[str, Any]:
         has_failed = subprocess.run(self.health_check, env=self.environment, check=False, capture_output=True).returncode
@@ -50,7 +50,7 @@ class DockerApi(ThreadingHTTPServer):
         }
 
 
-class DockerHandler(BaseHTTPRequestHandler):
+class DockerHandler(Handler):
     server: DockerApi
 
     def do_GET(self) -> None:
@@ -67,9 +67,6 @@ class DockerHandler(BaseHTTPRequestHandler):
             self.wfile.write(json.dumps([{"Id": "symbolon"}] if path == "/containers/json" else {}).encode())
 
     do_HEAD = do_GET
-
-    def log_message(self, format: str, *args: object) -> None:
-        pass
 
 
 @contextmanager
@@ -96,10 +93,8 @@ def traefik_example(traefik: str, home: Path, host: str, port: int) -> Iterator[
             f"--certificatesResolvers.letsencrypt.acme.caServer=https://127.0.0.1:{free_port()}/directory",
             "--global.checkNewVersion=false",
         ]
-        threading.Thread(target=docker.serve_forever, daemon=True).start()
         try:
             with Program(home / "log", [traefik, *map(localize, entries(file, "command")), *overrides]):
                 yield link
         finally:
             docker.stopped.set()
-            docker.shutdown()

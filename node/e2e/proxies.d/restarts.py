@@ -3,21 +3,17 @@
 import re
 import ssl
 import threading
-import urllib.error
-import urllib.request
 from collections import Counter
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from urllib.parse import urlencode
 
 from compose import mapping
-from harness import PATIENCE_S, SYMBOLON
 from harness.checks import until
 from harness.network import free_port
 from harness.nodes import Node, cluster
 from harness.processes import Program
-from harness.web import Caller
+from harness.web import Caller, trusting
 
 RESTARTS = 20
 CLIENTS = 4
@@ -26,12 +22,8 @@ PAUSE_S = 0.02
 
 def request_token(origin: str, form: dict[str, str], trust: ssl.SSLContext) -> str:
     """Returns the status of one attempt, or its error."""
-    opener = urllib.request.build_opener(urllib.request.HTTPSHandler(context=trust), urllib.request.ProxyHandler({}))
     try:
-        with opener.open(f"{origin}/token", urlencode(form).encode(), PATIENCE_S) as response:
-            return str(response.status)
-    except urllib.error.HTTPError as error:
-        return str(error.code)
+        return str(Caller(trust).ask(f"{origin}/token", form, origin=False)[0])
     except OSError as error:
         return repr(error)
 
@@ -59,7 +51,7 @@ def restart_under_load(node: Node, request: Callable[[], str]) -> Counter[str]:
                 # A restart proves nothing unless Traefik is using the node.
                 until("Traefik uses the node", lambda: has_issued_tokens(node))
                 node.stop()
-                node.start(SYMBOLON)
+                node.start()
             until("Traefik uses the node", lambda: has_issued_tokens(node))
         finally:
             is_done.set()
@@ -87,7 +79,7 @@ def assert_no_request_fails(home: Path, samples: list[str], command: Callable[[P
         }
         for value, local in values.items():
             samples = [text.replace(value, local) for text in samples]
-        trust = ssl.create_default_context(cafile=tls / "ca.pem")
+        trust = trusting(tls / "ca.pem")
         with Program(home / "log", command(home, samples)):
             until("Traefik routes requests", lambda: request_token(origin, form, trust) == "200")
             outcomes = restart_under_load(second, lambda: request_token(origin, form, trust))

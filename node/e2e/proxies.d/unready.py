@@ -1,14 +1,12 @@
 """A mock of a node that returns 503, for the suites that test proxy configurations."""
 
 import socket
-import ssl
-import threading
 import time
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
+
+from harness.web import Handler, Server
 
 # The slowest configuration needs three failed health checks, two seconds apart.
 DETECTION_S = 8
@@ -17,23 +15,18 @@ OBSERVATION_S = 12
 TIMEOUT_S = 30
 
 
-class UnreadyNode(ThreadingHTTPServer):
-    """Returns 503 for every request, except for /readyz while `reports_ready` is set."""
+class UnreadyNode(Server):
+    """Returns 503 for every request, except for /readyz while `reports_ready` is set. `tls` is a node's certificate directory."""
 
-    def __init__(self, port: int, tls: Path, expects_proxy_header: bool) -> None:
-        super().__init__(("127.0.0.1", port), Handler)
+    def __init__(self, port: int, tls: Path, expects_proxy_header: bool = False) -> None:
         self.expects_proxy_header, self.reports_ready, self.refused = expects_proxy_header, True, 0
-        self.context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        self.context.load_cert_chain(tls / "server.pem", tls / "server.key")
+        super().__init__(Refusal, port, tls)
 
     def finish_request(self, request: Any, client_address: Any) -> None:
-        # Health checks may close their connections with a reset.
-        with suppress(OSError):
-            if self.expects_proxy_header:
-                header = request.recv(16, socket.MSG_WAITALL)
-                request.recv(int.from_bytes(header[14:], "big"), socket.MSG_WAITALL)
-            with self.context.wrap_socket(request, server_side=True) as secure:
-                super().finish_request(secure, client_address)
+        if self.expects_proxy_header:
+            header = request.recv(16, socket.MSG_WAITALL)
+            request.recv(int.from_bytes(header[14:], "big"), socket.MSG_WAITALL)
+        super().finish_request(request, client_address)
 
     def assert_avoided(self, is_served: Callable[[], bool]) -> None:
         """Waits until the proxy uses this node, fails its health check, and then requires that every request succeeds."""
@@ -51,30 +44,13 @@ class UnreadyNode(ThreadingHTTPServer):
         assert all(outcomes), f"{outcomes.count(False)} of {len(outcomes)} requests failed while one node returned 503"
 
 
-class Handler(BaseHTTPRequestHandler):
+class Refusal(Handler):
     server: UnreadyNode
 
     def do_GET(self) -> None:
-        self.rfile.read(int(self.headers["content-length"] or 0))
+        self.read_body()
         is_health_check = self.path == "/readyz"
         self.server.refused += not is_health_check
-        self.send_response(200 if is_health_check and self.server.reports_ready else 503)
-        self.send_header("Content-Length", "0")
-        self.send_header("Connection", "close")
-        self.end_headers()
+        self.respond(200 if is_health_check and self.server.reports_ready else 503, [("Connection", "close")])
 
     do_POST = do_GET
-
-    def log_message(self, format: str, *args: object) -> None:
-        pass
-
-
-@contextmanager
-def unready_node(port: int, tls: Path, expects_proxy_header: bool = False) -> Iterator[UnreadyNode]:
-    """Runs the mock with the certificate in a node's `tls` directory."""
-    with UnreadyNode(port, tls, expects_proxy_header) as node:
-        threading.Thread(target=node.serve_forever, daemon=True).start()
-        try:
-            yield node
-        finally:
-            node.shutdown()
