@@ -1,21 +1,19 @@
 //! Access rules on several nodes: of two concurrent changes, the stricter one wins.
 
-use std::sync::Arc;
-
 use serde_json::{Value as Json, json};
 use symbolon_core::admin::{
-    AccessExplanation, AddUser, DeleteGroup, DeleteUser, EditClient, EditGroup, ExplainAccess, Password, SetDenial,
-    SetMembership,
+    AccessExplanation, DeleteGroup, DeleteUser, EditClient, ExplainAccess, SetDenial, SetMembership,
 };
-use symbolon_core::config::{Config, Without};
-use symbolon_core::login::LogIn;
+use symbolon_core::config::Without;
 use symbolon_core::oauth::{
     Authorization, Authorize, ClientRequest, Form, GrantedTokens, IssueToken, TokenReply, pkce_challenge,
 };
-use symbolon_core::request::{Change, Context, Outcome, Question, Refusal};
+use symbolon_core::request::{Change, Refusal};
 use symbolon_core::state::{AppRule, CellId, DenialReason, RESTRICTING_COLLECTIONS, Value};
 
-use crate::common::cluster::Cluster;
+use crate::common::cluster::{Cluster, Write};
+use crate::common::requests::{login, new_user, plain};
+use crate::oauth_fixture::flow::VERIFIER;
 
 /// Two nodes with an app, the groups `staff` and `family`, and eva, who is in `staff`.
 struct Fixture {
@@ -28,20 +26,14 @@ impl Fixture {
         let mut cluster = Cluster::with_nodes(2);
         let app = cluster.create_client(0);
         let mut world = Fixture { cluster, app };
-        world.add_group("staff");
-        world.add_group("family");
+        world.cluster.add_group(0, "staff");
+        world.cluster.add_group(0, "family");
         world.add_eva(&["staff"]);
         world
     }
 
-    fn add_group(&mut self, name: &str) {
-        self.cluster.ask(0, EditGroup { name: name.into(), fields: json!({}) }).expect("it is new");
-    }
-
     fn add_eva(&mut self, groups: &[&str]) {
-        let groups = groups.iter().map(|group| (*group).to_owned()).collect();
-        let eva = AddUser { name: "eva".into(), profile: json!({}), groups, password: None };
-        self.cluster.ask(0, eva).expect("she is new");
+        self.cluster.expect_ok(0, new_user("eva", groups, None));
         self.cluster.run_ms(1_000);
     }
 
@@ -60,9 +52,7 @@ impl Fixture {
         self.cluster.set_partitioned(0, 1, true);
         act(self);
         self.cluster.run_ms(1_000);
-        self.cluster.set_partitioned(0, 1, false);
-        self.cluster.run_ms(60_000);
-        self.cluster.assert_converged();
+        self.cluster.heal(0, 1, 60_000);
     }
 
     /// The reason why eva may not use the app. Both nodes must agree on it.
@@ -153,7 +143,7 @@ fn deleted_group_grants_no_access_and_is_empty_when_recreated() {
     world.edit_app(0, json!({ "for": ["staff"] })).expect("all nodes obey");
     world.cluster.ask(0, DeleteGroup { name: "staff".into() }).expect("it is there");
     assert_eq!(world.denial(), in_no_group(&["staff"]));
-    world.add_group("staff");
+    world.cluster.add_group(0, "staff");
     assert_eq!(world.denial(), in_no_group(&["staff"]), "those of last year stay out");
 }
 
@@ -166,7 +156,7 @@ fn member_added_during_concurrent_deletion_is_not_in_recreated_group() {
         let join = SetMembership { user: "eva".into(), group: "family".into(), belongs: true };
         world.cluster.ask(1, join).expect("both are there");
     });
-    world.add_group("family");
+    world.cluster.add_group(0, "family");
     assert_eq!(world.denial(), in_no_group(&["family"]));
     assert!(world.cluster.nodes[0].view.is_member("eva", "staff"), "her other group stays");
 }
@@ -209,10 +199,7 @@ fn denial_does_not_apply_to_later_user_with_same_name() {
 fn restriction_is_rejected_while_a_member_would_ignore_it() {
     let mut world = Fixture::new();
     let becomes = |cluster: &mut Cluster, without: Without| {
-        cluster.kill(1);
-        let config = (*cluster.nodes[1].config).clone();
-        cluster.nodes[1].config = Arc::new(Config { without, ..config });
-        cluster.boot(1).expect("the disk of another version is sound");
+        cluster.restart_with_build(1, without);
         cluster.run_ms(5_000);
     };
     let collections = RESTRICTING_COLLECTIONS.map(|collection| collection.0).into();
@@ -228,20 +215,6 @@ fn restriction_is_rejected_while_a_member_would_ignore_it() {
     assert_eq!(world.denial(), in_no_group(&["family"]));
 }
 
-/// Puts a rule as a newer build might have written it.
-struct PutNewerBuildRule(String, Value);
-
-impl Question for PutNewerBuildRule {
-    type Answer = ();
-
-    const NAME: &'static str = "put_newer";
-
-    fn decide(&self, _: &Context<'_>) -> Outcome<()> {
-        let put = Change::Put(CellId::of::<AppRule>(self.0.as_str()), self.1.clone());
-        Outcome::Done { answer: (), changes: vec![put] }
-    }
-}
-
 #[test]
 fn unreadable_rule_denies_all_users() {
     let staff = [0x81, 0x65, b's', b't', b'a', b'f', b'f'];
@@ -249,15 +222,14 @@ fn unreadable_rule_denies_all_users() {
     let another_factor = [&[0xa2, 0x00][..], &staff, &[0x01, 0x07]].concat();
     for newer in [another_field, another_factor, vec![0xa0], vec![0xff]] {
         let mut world = Fixture::new();
-        world.cluster.ask(0, PutNewerBuildRule(world.app.clone(), Value::from_bytes(&newer)));
+        let put = Change::Put(CellId::of::<AppRule>(world.app.as_str()), Value::from_bytes(&newer));
+        world.cluster.ask(0, Write(vec![put]));
         assert_eq!(world.denial(), Some(DenialReason::Unreadable), "{newer:02x?}");
         world.edit_app(0, json!({ "second_factor": null })).expect_err("nobody knows what that would open");
         world.edit_app(0, json!({ "for": ["staff"] })).expect("it says for whom");
         assert_eq!(world.denial(), None);
     }
 }
-
-const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
 
 impl Fixture {
     /// The outcome of the app's authorization request at this node.
@@ -285,12 +257,10 @@ fn node_missing_a_membership_queries_peers_before_denying_access() {
         "grant_types": ["authorization_code", "refresh_token"], "for": ["staff"],
     });
     world.edit_app(0, fields).expect("all nodes obey");
-    let password = Some(Password::Plain("a good secret".to_owned().into()));
-    let ben = AddUser { name: "ben".into(), profile: json!({}), groups: ["staff".to_owned()].into(), password };
+    let ben = new_user("ben", &["staff"], plain("a good secret"));
     world.cluster.ask(0, ben).expect("he is new");
     world.cluster.run_ms(5_000);
-    let log_in = LogIn { username: "ben".into(), password: "a good secret".to_owned().into() };
-    let passed = world.cluster.ask(1, log_in).expect("he is who he is");
+    let passed = world.cluster.ask(1, login("ben", "a good secret")).expect("he is who he is");
     let cookie = passed.signed_in().expect("he has no second factor").cookie.to_string();
     let Authorization::Back(back) = world.authorize(1, &cookie) else { panic!("he is one of the staff") };
     let code = back.split_once("code=").expect("a code").1.split('&').next().expect("its value");

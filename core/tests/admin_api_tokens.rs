@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::json;
 use symbolon_core::admin::*;
-use symbolon_core::config::{CUTOFF_TTL, Config, Without};
+use symbolon_core::config::CUTOFF_TTL;
 use symbolon_core::crdt::ExpiringMap;
 use symbolon_core::login::{LinkPurpose, MakeLink, ReadLink};
 use symbolon_core::replica::{Row, Table};
@@ -15,18 +15,14 @@ use symbolon_core::testkit::{self, ADMINS, USER};
 use symbolon_core::time::Now;
 
 use crate::common::cluster::Cluster;
+use crate::common::requests::user_with_hash;
 
 const YEAR: Duration = Duration::from_secs(365 * 24 * 3600);
-
-fn new_user(name: &str, groups: &[&str]) -> AddUser {
-    let groups = groups.iter().map(|group| (*group).to_owned()).collect();
-    AddUser { name: name.into(), profile: json!({}), groups, password: Some(Password::Hash("hash".into())) }
-}
 
 /// A cluster with the administrators ada and ben, and the user eva.
 fn cluster(nodes: usize) -> Cluster {
     let mut cluster = Cluster::with_nodes(nodes);
-    for user in [new_user("ada", &[ADMINS]), new_user("ben", &[ADMINS]), new_user("eva", &[])] {
+    for user in [user_with_hash("ada", &[ADMINS]), user_with_hash("ben", &[ADMINS]), user_with_hash("eva", &[])] {
         cluster.ask(0, user).expect("a new user");
     }
     cluster.run_ms(2_000);
@@ -68,12 +64,6 @@ fn transfer(token: &CreatedApiToken, owner: &str) -> TransferApiToken {
     TransferApiToken { id: token.id.clone(), owner: owner.into(), by: Actor::Operator }
 }
 
-fn heal(cluster: &mut Cluster) {
-    cluster.set_partitioned(0, 1, false);
-    cluster.run_ms(20_000);
-    cluster.assert_converged();
-}
-
 type RevokingEvent = fn(&mut Cluster, &str);
 
 /// The events on the first node that end ada's token with the given ID.
@@ -82,7 +72,7 @@ const REVOKING_EVENTS: [(&str, RevokingEvent); 4] = [
     ("disabling", |cluster, _| disable_and_enable(cluster, 0, "ada")),
     ("deletion", |cluster, _| {
         cluster.ask(0, DeleteUser { name: "ada".into() }).expect("she exists");
-        cluster.ask(0, new_user("ada", &[ADMINS])).expect("the name is free");
+        cluster.ask(0, user_with_hash("ada", &[ADMINS])).expect("the name is free");
     }),
     ("revoking everything", |cluster, _| drop(cluster.ask(0, RevokeEverything).expect("it cannot fail"))),
 ];
@@ -117,7 +107,7 @@ fn ended_token_stays_ended_after_a_later_concurrent_transfer_and_without_cutoffs
         assert!(cluster.ask(0, transfer(&token, "ben")).is_err(), "{event}");
         cluster.run_ms(1_000);
         cluster.ask(1, transfer(&token, "ben")).expect("this side has not received the change");
-        heal(&mut cluster);
+        cluster.heal(0, 1, 20_000);
         for index in [0, 1] {
             assert_eq!(access(&mut cluster, index, &token), Err(ApiTokenFault::Revoked), "{event}");
         }
@@ -135,7 +125,7 @@ fn token_that_is_created_and_transferred_across_a_partition_ends_too() {
         end(&mut cluster, "");
         let token = create_token(&mut cluster, 1);
         cluster.ask(1, transfer(&token, "ben")).expect("it is active on this side");
-        heal(&mut cluster);
+        cluster.heal(0, 1, 20_000);
         assert_eq!(access_after(&cluster, &token, 2 * CUTOFF_TTL), Err(ApiTokenFault::Revoked), "{event}");
     }
 }
@@ -163,7 +153,7 @@ fn both_owners_of_concurrent_transfers_limit_the_token_until_another_transfer() 
     cluster.ask(0, transfer(&token, "ben")).expect("an administrator");
     cluster.run_ms(1_000);
     cluster.ask(1, transfer(&token, USER)).expect("an administrator");
-    heal(&mut cluster);
+    cluster.heal(0, 1, 20_000);
     cluster.ask(0, SetMembership { user: "ben".into(), group: ADMINS.into(), belongs: false }).expect("a member");
     let view = |cluster: &mut Cluster| access(cluster, 0, &token).expect("it is active").check(Permission::View);
     assert_eq!(view(&mut cluster), Err(TokenDenial::OwnerRole));
@@ -219,10 +209,7 @@ fn invalid_requests_name_their_field() {
 #[test]
 fn older_member_prevents_creation() {
     let mut cluster = cluster(2);
-    cluster.kill(1);
-    let without = Without { capabilities: [Capability::API_TOKENS.0].into(), ..Without::default() };
-    cluster.nodes[1].config = Arc::new(Config { without, ..(*cluster.nodes[1].config).clone() });
-    cluster.boot(1).expect("an intact disk");
+    cluster.restart_without(1, &[Capability::API_TOKENS]);
     cluster.run_ms(10_000);
     assert!(
         matches!(cluster.ask(0, creation_request("a")), Err(Refusal::Invalid(invalid)) if invalid.field == "nodes")
@@ -278,9 +265,9 @@ fn changes_to_roles_and_their_credentials_need_the_grant() {
             ];
             assert_eq!(outcomes, [is_refused; 6], "{name}");
         }
-        assert!(!lacks_grant(cluster, actor, new_user("new", &[])));
+        assert!(!lacks_grant(cluster, actor, user_with_hash("new", &[])));
         let outcomes = [
-            lacks_grant(cluster, actor, new_user("root", &[ADMINS])),
+            lacks_grant(cluster, actor, user_with_hash("root", &[ADMINS])),
             lacks_grant(cluster, actor, SetMembership { user: "new".into(), group: ADMINS.into(), belongs: true }),
             lacks_grant(cluster, actor, SetMembership { user: USER.into(), group: ADMINS.into(), belongs: false }),
             lacks_grant(cluster, actor, EditGroup { name: ADMINS.into(), fields: json!({ "description": "x" }) }),

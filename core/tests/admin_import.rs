@@ -6,15 +6,16 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::json;
 use symbolon_core::admin::import::*;
 use symbolon_core::admin::{
-    AuthenticateApiToken, CreateApiToken, DeleteClient, DeleteGroup, DeleteUser, EditGroup, OnBehalfOf, SetDenial,
+    AuthenticateApiToken, CreateApiToken, DeleteClient, DeleteGroup, DeleteUser, OnBehalfOf, SetDenial,
 };
 use symbolon_core::config::{MAX_IMPORT_BATCH, MAX_IMPORT_SHARED_EMAIL};
-use symbolon_core::login::{ForgotPassword, LogIn};
-use symbolon_core::request::{Actor, Context, Refusal, WorkResults};
-use symbolon_core::state::{Client, DenialReason, TokenRole, View};
+use symbolon_core::login::ForgotPassword;
+use symbolon_core::request::{Actor, Refusal};
+use symbolon_core::state::{Client, DenialReason, TokenRole};
 use symbolon_core::testkit::{ADMINS, USER};
 
 use crate::common::cluster::Cluster;
+use crate::common::requests::login;
 use crate::saml;
 use crate::software_key::cose;
 
@@ -83,15 +84,8 @@ fn cluster(nodes: usize) -> Cluster {
     cluster
 }
 
-fn view(cluster: &Cluster) -> &View {
-    &cluster.nodes[0].view
-}
-
 fn plan(cluster: &Cluster, import: &Import) -> Report {
-    let (state, crypto) = (view(cluster), &cluster.nodes[0].crypto);
-    import
-        .plan(&Context { state, known: &WorkResults::default(), now: cluster.now(0), crypto })
-        .expect("a valid batch")
+    cluster.read(0, |on| import.plan(on)).expect("a valid batch")
 }
 
 fn notice_codes(report: &Report, name: &str) -> Vec<&'static str> {
@@ -137,19 +131,19 @@ fn any_error_is_located_in_the_plan_and_prevents_the_whole_write() {
         ("row of wiki", import(&[], Vec::new(), vec![app("wiki", None)])),
         ("row of shop", import(&[], vec![with_sub("eva", "shop")], vec![app("shop", None)])),
     ];
-    let before = view(&cluster).cells.root();
+    let before = cluster.view(0).cells.root();
     for (number, (location, mut import)) in cases.into_iter().enumerate() {
         import.records.users.insert(0, user("valid", &[]));
         let errors = plan(&cluster, &import).errors;
         assert!(!errors.is_empty() && errors.iter().all(|error| error.location == location), "{number}: {errors:?}");
-        assert!(cluster.ask(0, import).is_err() && view(&cluster).cells.root() == before, "{number}");
+        assert!(cluster.ask(0, import).is_err() && cluster.view(0).cells.root() == before, "{number}");
     }
 }
 
 #[test]
 fn mapped_group_is_joined_and_skipped_group_closes_its_app() {
     let mut cluster = cluster(1);
-    cluster.ask(0, EditGroup { name: "staff".into(), fields: json!({}) }).expect("a new group");
+    cluster.add_group(0, "staff");
     let apps = || vec![app("wiki", Some(&["staff"])), app("shop", Some(&["sales"]))];
     let records = || import(&["staff", "sales"], vec![user("eva", &["staff", "sales"]), user(USER, &[])], apps());
     assert_eq!(plan(&cluster, &records()).joinable_groups, ["staff"]);
@@ -160,8 +154,8 @@ fn mapped_group_is_joined_and_skipped_group_closes_its_app() {
     let report = cluster.ask(0, with_options(records(), options)).expect("no conflicts remain");
     assert_eq!((report.groups.existing, report.groups.skipped, report.users.skipped), (1, 1, 1));
     assert_eq!(notice_codes(&report, "shop"), ["app_admits_nobody"]);
-    assert_eq!(view(&cluster).may_use("eva", "wiki"), Ok(()));
-    assert_eq!(view(&cluster).may_use("eva", "shop"), Err(DenialReason::InNoGroup([].into())));
+    assert_eq!(cluster.view(0).may_use("eva", "wiki"), Ok(()));
+    assert_eq!(cluster.view(0).may_use("eva", "shop"), Err(DenialReason::InNoGroup([].into())));
 
     cluster.ask(0, DeleteGroup { name: "staff".into() }).expect("it exists");
     let namesake = with_options(import(&["staff"], Vec::new(), Vec::new()), |options| options.source = "ldif".into());
@@ -187,7 +181,7 @@ fn roles_require_the_option_in_every_import() {
     cluster
         .ask(0, with_options(records(ADMINS, "eva"), |options| options.groups = name_mapping(ADMINS, "theirs")))
         .expect("renamed");
-    assert!(!view(&cluster).is_admin("eva") && view(&cluster).may_use(USER, "eva-app").is_err());
+    assert!(!cluster.view(0).is_admin("eva") && cluster.view(0).may_use(USER, "eva-app").is_err());
 
     let mapped = with_options(with_options(records("ops", "ben"), allowed), |options| {
         options.groups = name_mapping("ops", ADMINS)
@@ -195,12 +189,12 @@ fn roles_require_the_option_in_every_import() {
     assert_eq!(notice_codes(&cluster.ask(0, mapped).expect("allowed"), "ben"), ["administrator"]);
     let later = cluster.ask(0, records("ops", "kim")).expect("the mapping is remembered");
     assert_eq!(notice_codes(&later, "kim"), ["role_withheld"]);
-    assert!(view(&cluster).may_use(USER, "kim-app").is_err());
+    assert!(cluster.view(0).may_use(USER, "kim-app").is_err());
 
     let flagged = |name: &str| import(&[], vec![UserRecord { administrator: true, ..user(name, &[]) }], Vec::new());
     cluster.ask(0, flagged("lea")).expect("a new user");
     cluster.ask(0, with_options(flagged("max"), allowed)).expect("a new user");
-    assert_eq!(["ben", "kim", "lea", "max"].map(|name| view(&cluster).is_admin(name)), [true, false, false, true]);
+    assert_eq!(["ben", "kim", "lea", "max"].map(|name| cluster.view(0).is_admin(name)), [true, false, false, true]);
 
     let (lifetime, owner) = (std::time::Duration::from_secs(3600), Some(USER.into()));
     let (name, role, creator) = ("ci".into(), TokenRole::Admin, Actor::Operator);
@@ -254,10 +248,10 @@ fn user_who_loses_a_factor_has_no_password_and_no_reset_link() {
         let name = record.name.clone();
         let report = cluster.ask(0, import(&[], vec![record], Vec::new())).expect("a valid record");
         let has_link = cluster.ask(0, ForgotPassword { typed: name.clone() }).is_some();
-        let found = [view(&cluster).credential(&name).is_some(), view(&cluster).has_second_factor(&name), has_link];
+        let found = [cluster.view(0).credential(&name).is_some(), cluster.view(0).has_second_factor(&name), has_link];
         assert_eq!((notice_codes(&report, &name).pop(), found), (notice, expected), "{name}");
     }
-    assert!(view(&cluster).passkeys("a").is_empty());
+    assert!(cluster.view(0).passkeys("a").is_empty());
 }
 
 #[test]
@@ -271,7 +265,7 @@ fn plain_password_is_written_only_as_a_hash() {
     assert!(cluster.ask(0, records(None)).is_err());
     // The test kit uses a password as its own hash.
     cluster.ask(0, records(Some("secret"))).expect("a valid record");
-    assert!(cluster.ask(0, LogIn { username: "eva".into(), password: "secret".to_owned().into() }).is_ok());
+    assert!(cluster.ask(0, login("eva", "secret")).is_ok());
     assert!(plan(&cluster, &records(None)).unhashed.is_empty());
 }
 
@@ -284,8 +278,8 @@ fn repeated_import_on_another_node_restores_nothing_and_adds_new_records() {
         import(&["crew"], vec![eva, ben], vec![app("wiki", None), app("shop", None)])
     };
     cluster.ask(0, records()).expect("valid records");
-    assert_eq!(view(&cluster).user("eva").map(|eva| eva.sub.to_string()).as_deref(), Some(SUB));
-    assert!(matches!(view(&cluster).may_use("ben", "wiki"), Err(DenialReason::Denied { .. })));
+    assert_eq!(cluster.view(0).user("eva").map(|eva| eva.sub.to_string()).as_deref(), Some(SUB));
+    assert!(matches!(cluster.view(0).may_use("ben", "wiki"), Err(DenialReason::Denied { .. })));
     cluster.ask(0, DeleteUser { name: "eva".into() }).expect("she exists");
     cluster.ask(0, DeleteGroup { name: "crew".into() }).expect("it exists");
     cluster.ask(0, DeleteClient { id: "shop".into() }).expect("it exists");
@@ -371,7 +365,7 @@ fn denial_is_written_before_its_app_also_for_a_user_of_an_earlier_import() {
     };
     cluster.ask(0, batch(vec![denied("eva"), denied("ben"), user("kim", &[])], Vec::new())).expect("valid records");
     cluster.ask(0, batch(Vec::new(), vec![app("wiki", None)])).expect("a valid record");
-    let view = view(&cluster);
+    let view = cluster.view(0);
     assert_eq!(["eva", "ben", "kim"].map(|name| view.may_use(name, "w").is_ok()), [false, false, true]);
     let former = view.user("eva").and_then(|eva| view.former_subjects("eva", eva.sub)).expect("she has one");
     assert_eq!(former.by_app["w"], "former-eva");
@@ -387,7 +381,7 @@ fn concurrent_imports_of_one_source_create_the_same_user() {
     }
     cluster.set_partitioned(0, 1, false);
     cluster.run_ms(20_000);
-    let view = view(&cluster);
+    let view = cluster.view(0);
     assert!(view.is_member("eva", "crew") && view.totp_secret("eva").is_some() && view.passwords("eva").len() == 1);
     assert!(matches!(view.may_use("eva", "wiki"), Err(DenialReason::Denied { .. })));
 }
@@ -406,8 +400,10 @@ fn app_without_a_usable_secret_is_imported_with_a_notice() {
     ];
     let report = cluster.ask(0, import(&[], Vec::new(), apps)).expect("valid records");
     assert!(report.notices.iter().map(|notice| &notice.name).eq(["short", "unknown", "missing"]));
-    assert_eq!(view(&cluster).client_secret("sha").map(|secret| secret.current), Some([0; 32]));
-    assert!(view(&cluster).imported_secret("hashed").is_some() && view(&cluster).get::<Client>("missing").is_some());
+    assert_eq!(cluster.view(0).client_secret("sha").map(|secret| secret.current), Some([0; 32]));
+    assert!(
+        cluster.view(0).imported_secret("hashed").is_some() && cluster.view(0).get::<Client>("missing").is_some()
+    );
 }
 
 #[test]
@@ -441,7 +437,7 @@ fn recreated_app_and_group_belong_only_to_the_source_that_created_them_again() {
         let record = UserRecord { app_subjects: [("wiki".into(), subject.clone())].into(), ..user(name, &["crew"]) };
         cluster.ask(0, from(name, vec![record])).expect("valid records");
         assert_eq!(
-            [view(&cluster).is_member(name, "crew"), view(&cluster).subject_ownership(&subject).is_some()],
+            [cluster.view(0).is_member(name, "crew"), cluster.view(0).subject_ownership(&subject).is_some()],
             [is_owner; 2]
         );
     }

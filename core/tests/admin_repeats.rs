@@ -2,10 +2,10 @@
 //! node's concurrent change.
 
 use serde_json::json;
-use symbolon_core::admin::{AddUser, EditUser, Password, SetDisabled};
-use symbolon_core::login::LogIn;
+use symbolon_core::admin::{EditUser, Password, SetDisabled};
 
 use crate::common::cluster::Cluster;
+use crate::common::requests::{login, new_user};
 
 /// The test kit uses a password as its own hash.
 const PASSWORD_FORMS: [fn(&str) -> Password; 2] =
@@ -14,8 +14,7 @@ const PASSWORD_FORMS: [fn(&str) -> Password; 2] =
 fn cluster(nodes: usize) -> Cluster {
     let mut cluster = Cluster::with_nodes(nodes);
     let password = Some(Password::Hash("first".into()));
-    let eva = AddUser { name: "eva".into(), profile: json!({}), groups: Default::default(), password };
-    cluster.ask(0, eva).expect("she is new");
+    cluster.ask(0, new_user("eva", &[], password)).expect("she is new");
     cluster.run_ms(2_000);
     cluster
 }
@@ -29,7 +28,7 @@ fn set_password(cluster: &mut Cluster, index: usize, password: Password) -> bool
 }
 
 fn signs_in(cluster: &mut Cluster, password: &str) -> bool {
-    cluster.ask(0, LogIn { username: "eva".into(), password: password.to_owned().into() }).is_ok()
+    cluster.ask(0, login("eva", password)).is_ok()
 }
 
 #[test]

@@ -1,19 +1,17 @@
 //! What all protocols other than OpenID Connect share: the fields of their apps, their exclusion from OAuth endpoints,
 //! and the identity that they receive.
 
-use std::sync::Arc;
-
 use serde_json::{Value as Json, json};
 use symbolon_core::admin::*;
 use symbolon_core::apps::{AppIdentity, has_field};
 use symbolon_core::config::{Config, Registration, Without};
 use symbolon_core::oauth::{Authorization, ClientRequest, Form, OAuthError, PushRequest};
-use symbolon_core::request::{Outcome, Question, Refusal};
+use symbolon_core::request::Refusal;
 use symbolon_core::state::{AppProtocol, Client, schema_of};
 
 use crate::common::cluster::Cluster;
 use crate::oauth_fixture::flow::Flow;
-use crate::oauth_fixture::{SECRET, Verdict, World, basic};
+use crate::oauth_fixture::{SECRET, Verdict, basic};
 use crate::saml::cluster;
 
 const NON_OIDC_PROTOCOLS: [AppProtocol; 4] =
@@ -144,12 +142,10 @@ fn edit_keeps_the_protocol_and_its_fields() {
 #[test]
 fn older_member_prevents_creation_and_is_named() {
     let mut cluster = cluster(2);
-    cluster.kill(1);
     let capabilities =
         NON_OIDC_PROTOCOLS.into_iter().filter_map(AppProtocol::capability).map(|capability| capability.0).collect();
     let without = Without { capabilities, ..Without::default() };
-    cluster.nodes[1].config = Arc::new(Config { without, ..(*cluster.nodes[1].config).clone() });
-    cluster.boot(1).expect("an intact disk");
+    cluster.restart_with_build(1, without);
     cluster.run_ms(10_000);
     let name = format!(": {}.", cluster.nodes[1].config.name);
     for protocol in NON_OIDC_PROTOCOLS {
@@ -164,13 +160,6 @@ fn error<T>(verdict: Verdict<T>) -> Option<&'static str> {
     match verdict {
         Verdict::Refused(error) | Verdict::Missing(_, Err(error)) => Some(error.error),
         Verdict::Done(_) | Verdict::Missing(_, Ok(_)) => None,
-    }
-}
-
-fn final_answer<Q: Question>(world: &World, question: &Q) -> Q::Answer {
-    match world.decide(question) {
-        Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => answer,
-        Outcome::Work(work) => panic!("{work:?}"),
     }
 }
 
@@ -194,7 +183,7 @@ fn oauth_endpoints_refuse_other_protocols_except_introspection_by_an_mcp_server(
         assert_eq!(introspected, REFUSED.filter(|_| protocol != AppProtocol::Mcp), "{id}");
         let request = format!("{named}&response_type=code");
         let pushed = PushRequest(ClientRequest::new(header, Form::parse(request.as_bytes()).expect("a form")));
-        assert_eq!(final_answer(world, &pushed).err().map(|error: OAuthError| error.error), REFUSED, "{id}");
+        assert_eq!(world.answer(&pushed).err().map(|error: OAuthError| error.error), REFUSED, "{id}");
         let authorized = flow.authorize(&request, true);
         let is_refused = match &authorized {
             // SAML shares the sign-in pages, and continues at its own endpoint without a code.
@@ -229,7 +218,7 @@ fn dynamic_registration_cannot_select_a_protocol() {
 fn identity_has_only_visible_groups_and_the_names_that_the_app_chose() {
     let mut cluster = cluster(1);
     for name in ["wiki-editors", "staff"] {
-        cluster.ask(0, EditGroup { name: name.into(), fields: json!({}) }).expect("a new group");
+        cluster.add_group(0, name);
     }
     let groups = ["wiki-editors", "staff"].map(str::to_owned).into();
     cluster.ask(0, AddUser { name: "eva".into(), profile: json!({}), groups, password: None }).expect("a new user");

@@ -5,15 +5,15 @@ use symbolon_core::admin::apply::{
     self, Action, ApplyRun, ApplySteps, DesiredObject, MAX_BATCH_STEPS, MAX_OBJECTS, Plan,
 };
 use symbolon_core::admin::*;
-use symbolon_core::crdt::{Hlc, ReplicaId};
 use symbolon_core::crypto::JwsAlgorithm;
-use symbolon_core::request::{Actor, Change, Context, Outcome, Question, Refusal, WorkResults};
+use symbolon_core::request::{Actor, Context, Outcome, Question, Refusal, WorkResults};
 use symbolon_core::state::{
     Client, CollectionValue, Exposure, Group, ObjectKind, Ownership, SectionName, SectionSettings, SettingValue,
     Value,
 };
 
 use crate::common::cluster::Cluster;
+use crate::common::requests::new_user;
 use crate::oauth_fixture::{NOW, World};
 
 const SECRET: &str = "a-secret-of-sufficient-length";
@@ -26,17 +26,7 @@ fn apply_request<T, Q: Question<Answer = Result<T, Refusal>>>(world: &mut World,
         Outcome::Done { answer: Err(refusal), .. } => panic!("{refusal}"),
         _ => panic!("{} is not decided", Q::NAME),
     };
-    let replica = ReplicaId { node: world.view.identity.node, incarnation: world.view.identity.incarnation };
-    for change in changes {
-        match change {
-            Change::Put(cell, value) => world.put_value(cell.collection, &cell.id, value),
-            Change::Remove(cell) => {
-                world.view.cells.remove(replica, &cell, Hlc::at(NOW));
-                world.view.update_user_name_index(&cell);
-            }
-            _ => {}
-        }
-    }
+    world.apply_cell_changes(changes);
 }
 
 fn run_with_flags(flags: &str) -> ApplyRun {
@@ -60,13 +50,7 @@ fn objects(files: &Json) -> Vec<DesiredObject> {
 }
 
 fn try_plan(world: &World, run: &ApplyRun, objects: &[DesiredObject]) -> Result<Plan, Refusal> {
-    let on = Context {
-        state: &world.view,
-        known: &WorkResults::default(),
-        now: world.clock_reading(),
-        crypto: &world.crypto,
-    };
-    apply::plan(&on, run, objects)
+    apply::plan(&world.context(&WorkResults::default()), run, objects)
 }
 
 fn plan(world: &World, files: &Json, flags: &str) -> Plan {
@@ -400,7 +384,7 @@ fn export_matches_for_any_configuration_and_differences_need_adoption() {
 fn user_that_an_administrator_created_again_is_not_owned() {
     let mut world = applied_world();
     apply_request(&mut world, &DeleteUser { name: "bob".into() });
-    apply_request(&mut world, &AddUser { name: "bob".into(), profile: json!({}), groups: [].into(), password: None });
+    apply_request(&mut world, &new_user("bob", &[], None));
     apply(&mut world, &json!({}), "delete");
     assert!(world.view.user("bob").is_some());
     assert!(world.view.user("ada").is_none());
@@ -582,13 +566,9 @@ fn withheld_role_is_noted_until_the_credentials_are_accepted() {
     for _ in 0..2 {
         assert_eq!(apply(&mut world, &files, ""), ["role_withheld"]);
     }
-    let on = Context {
-        state: &world.view,
-        known: &WorkResults::default(),
-        now: world.clock_reading(),
-        crypto: &world.crypto,
+    let Outcome::Done { answer: Ok(to_reset), .. } = world.decide(&RevokeEverything) else {
+        panic!("it cannot fail")
     };
-    let Outcome::Done { answer: Ok(to_reset), .. } = RevokeEverything.decide(&on) else { panic!("it cannot fail") };
     assert!(to_reset.contains(&"bob".to_owned()), "a compromise also affects a withheld role");
     apply_request(&mut world, &SetMembership { user: "bob".into(), group: admins, belongs: true });
     assert!(apply(&mut world, &files, "").is_empty());

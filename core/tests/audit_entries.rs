@@ -11,6 +11,7 @@ use symbolon_core::time::Wall;
 use symbolon_core::wire::audit::{self, AuditEntry, REDACTED};
 
 use crate::common::cluster::{Cluster, Write};
+use crate::common::requests::new_user;
 
 const SECRET: &str = "do-not-record-this";
 const SUB: Sub = Sub([7; 16]);
@@ -30,8 +31,7 @@ fn put<T: CollectionValue>(id: &str, value: &T) -> Change {
 
 fn cluster_with_eva() -> Cluster {
     let mut cluster = Cluster::with_nodes(1);
-    let eva = AddUser { name: "eva".into(), profile: json!({}), groups: BTreeSet::new(), password: None };
-    cluster.ask(0, eva).expect("a new user");
+    cluster.ask(0, new_user("eva", &[], None)).expect("a new user");
     cluster
 }
 

@@ -1,19 +1,17 @@
 //! Tests that a user who joins a role group automatically does not gain the role while they have a credential that a
 //! less privileged caller, such as the help desk, could have chosen.
 
-use std::sync::Arc;
-use std::time::Duration;
-
 use serde_json::json;
 use symbolon_core::admin::apply::{self, ApplyRun, ApplySteps, DesiredObject};
 use symbolon_core::admin::*;
-use symbolon_core::config::{Config, Policies, TwoFactorScope, Upstream};
+use symbolon_core::config::{Policies, TwoFactorScope, Upstream};
 use symbolon_core::login::*;
-use symbolon_core::request::{Actor, Context, UserDenial, WorkResults};
+use symbolon_core::request::{Actor, UserDenial};
 use symbolon_core::state::{Exposure, ObjectKind, SectionName, SettingValue, TokenGrant, TokenRole};
 use symbolon_core::testkit::{ADMINS, USER};
 
 use crate::common::cluster::Cluster;
+use crate::common::requests::{link_token, work_identity};
 use crate::login_app_passwords;
 
 const PASSWORD: &str = "quiet maple harbor lantern";
@@ -29,12 +27,9 @@ fn cluster() -> Cluster {
         groups: vec![("it".into(), ADMINS.into())],
         ..Upstream::default()
     };
-    for index in 0..2 {
-        let config = Config { upstreams: vec![provider.clone()], ..Config::clone(&cluster.nodes[index].config) };
-        cluster.reconfigure(index, config);
-    }
+    cluster.edit_configs(|config| config.upstreams = vec![provider.clone()]);
     cluster.run_ms(5_000);
-    cluster.ask(0, EditGroup { name: "helpdesk".into(), fields: json!({}) }).expect("a new group");
+    cluster.add_group(0, "helpdesk");
     let groups = ["helpdesk".into()].into();
     cluster.ask(0, AddUser { name: "hal".into(), profile: json!({}), groups, password: None }).expect("a new user");
     sign_in_upstream(&mut cluster, 0, "eva", "staff");
@@ -43,8 +38,7 @@ fn cluster() -> Cluster {
 }
 
 fn account(name: &str, group: &str) -> ExternalIdentity {
-    let claims = serde_json::from_value(json!({ "preferred_username": name, "groups": [group] })).expect("claims");
-    ExternalIdentity { upstream: "work".into(), subject: name.into(), claims, authenticated: None }
+    work_identity(name, &json!({ "preferred_username": name, "groups": [group] }))
 }
 
 fn sign_in_upstream(cluster: &mut Cluster, index: usize, name: &str, group: &str) -> IssuedSession {
@@ -56,16 +50,7 @@ fn hal() -> Actor {
 }
 
 fn token(cluster: &mut Cluster, grants: &[TokenGrant]) -> Actor {
-    let request = CreateApiToken {
-        name: format!("ci{}", grants.len()),
-        role: TokenRole::Admin,
-        grants: grants.iter().copied().collect(),
-        lifetime: Duration::from_secs(24 * 3600),
-        owner: Some(USER.into()),
-        creator: Actor::Operator,
-    };
-    let id = cluster.ask(0, request).expect("a token").id;
-    Actor::ApiToken(Arc::new(cluster.nodes[0].view.token_access(&id).expect("it exists")))
+    cluster.api_token_actor(&format!("ci{}", grants.len()), TokenRole::Admin, grants)
 }
 
 /// Sets eva's password with a link, which is shown to its creator unless it is mailed.
@@ -79,9 +64,8 @@ fn reset_password(cluster: &mut Cluster, maker: Actor, mailed_to: Option<&str>) 
 }
 
 fn use_link(cluster: &mut Cluster, index: usize, link: &Link) -> IssuedSession {
-    let link = link.address.rsplit('/').next().expect("a value").to_owned();
     let form = SetPasswordByLink {
-        link: link.into(),
+        link: link_token(link),
         user: "eva".into(),
         session: None,
         password: PASSWORD.to_owned().into(),
@@ -94,9 +78,7 @@ fn promote_by_apply(cluster: &mut Cluster) {
     let (configuration, actor) = ("main".into(), Actor::Operator);
     let run = ApplyRun { configuration, actor, adopt: true, delete: false, overwrite: false, same_users: false };
     let object = DesiredObject::new(ObjectKind::User, "eva", json!({ "groups": [ADMINS] }).as_object().cloned());
-    let node = &cluster.nodes[0];
-    let on = Context { state: &node.view, known: &WorkResults::default(), now: cluster.now(0), crypto: &node.crypto };
-    let plan = apply::plan(&on, &run, std::slice::from_ref(&object)).expect("a plan");
+    let plan = cluster.read(0, |on| apply::plan(on, &run, std::slice::from_ref(&object))).expect("a plan");
     let steps = vec![(object, plan.steps[0].1.digest.clone())];
     cluster.ask(0, ApplySteps { run, steps }).expect("it is applied");
     assert!(cluster.nodes[0].view.is_member("eva", ADMINS));
@@ -108,12 +90,6 @@ fn manual_membership(group: &str) -> SetMembership {
 
 fn is_admin(cluster: &Cluster) -> bool {
     cluster.nodes[0].view.is_admin("eva")
-}
-
-fn heal(cluster: &mut Cluster) {
-    cluster.set_partitioned(0, 1, false);
-    cluster.run_ms(60_000);
-    cluster.assert_converged();
 }
 
 #[test]
@@ -139,7 +115,7 @@ fn mapping_removes_a_help_desk_password_and_its_sessions_even_after_a_partition(
         let taken = reset_password(&mut cluster, hal(), None);
         if is_partitioned {
             sign_in_upstream(&mut cluster, 1, "eva", "it");
-            heal(&mut cluster);
+            cluster.heal(0, 1, 60_000);
             assert!(cluster.nodes.iter().all(|node| !node.view.is_admin("eva")));
             let policies = Policies { two_factor: TwoFactorScope::Administrators, ..Policies::default() };
             assert!(policies.applies_to_user(&cluster.nodes[0].view, "eva"), "apps still receive the group");
@@ -192,7 +168,7 @@ fn account_linked_concurrently_with_a_reset_withholds_the_role() {
     cluster.run_ms(120_000);
     cluster.ask(1, LinkUpstream { session, who: account("hal", "") }).expect("it is linked");
     reset_password(&mut cluster, Actor::Operator, None);
-    heal(&mut cluster);
+    cluster.heal(0, 1, 60_000);
     assert!(!is_admin(&cluster));
 }
 
@@ -336,7 +312,7 @@ fn link_sent_with_a_tokens_mail_settings_carries_a_role_only_with_the_grant_even
         let link = request_link(&mut cluster);
         assert_eq!(link.needs_trusted_mail, is_trusted);
         use_link(&mut cluster, 1, &link);
-        heal(&mut cluster);
+        cluster.heal(0, 1, 60_000);
         promote_by_apply(&mut cluster);
         assert_eq!(
             (is_admin(&cluster), cluster.nodes[1].view.lesser_role_may_read_mail()),

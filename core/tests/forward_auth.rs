@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use serde_json::json;
-use symbolon_core::admin::{ClientOptions, CreateClientWithOptions, DeleteClient, EditClient, new_client};
+use symbolon_core::admin::{DeleteClient, EditClient};
 use symbolon_core::apps::forward_auth::*;
 use symbolon_core::config::{
     MAX_APP_ORIGINS, MAX_PENDING_COOKIE_BYTES, MAX_REMOTE_GROUPS_BYTES, MAX_RETURN_PATH_BYTES, SITE_CODE_TTL,
 };
 use symbolon_core::oauth::{Authorization, Authorize};
-use symbolon_core::request::{Context, Outcome, Question, Refusal, WorkResults};
+use symbolon_core::request::{Outcome, Refusal, WorkResults};
 use symbolon_core::state::{
     AppOrigin, AppRule, Client, Group, Membership, SiteLookupError, SiteOrigin, normalized_origin,
 };
@@ -46,13 +46,7 @@ fn typed_origins_are_normalized_or_refused() {
 }
 
 fn add_app(cluster: &mut Cluster, index: usize, id: &str, origins: &[&str]) -> Result<(), Refusal> {
-    let client = new_client(&json!({ "client_name": id, "protect": true, "origins": origins }))?;
-    cluster
-        .ask(
-            index,
-            CreateClientWithOptions(client, ClientOptions { id: Some(id.into()), ..ClientOptions::default() }),
-        )
-        .map(drop)
+    cluster.add_app(index, id, json!({ "protect": true, "origins": origins }))
 }
 
 fn edit(cluster: &mut Cluster, index: usize, id: &str, profile: serde_json::Value) {
@@ -131,13 +125,6 @@ impl Site {
         Site { flow, cookies: Vec::new() }
     }
 
-    fn ask<Q: Question>(&self, question: Q) -> Q::Answer {
-        match self.flow.world.decide(&question) {
-            Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => answer,
-            Outcome::Work(work) => panic!("{work:?}"),
-        }
-    }
-
     fn cookie_header(&self) -> String {
         self.cookies.iter().map(|cookie| format!("{}={}", cookie.name, cookie.value)).collect::<Vec<_>>().join("; ")
     }
@@ -150,7 +137,7 @@ impl Site {
     }
 
     fn check(&self, path: &str) -> ProxyVerdict {
-        self.ask(ForwardAuthCheck { app: "wiki".into(), headers: self.headers(path) })
+        self.flow.world.answer(&ForwardAuthCheck { app: "wiki".into(), headers: self.headers(path) })
     }
 
     fn store(&mut self, cookie: SiteCookie) {
@@ -163,14 +150,15 @@ impl Site {
         let ProxyVerdict::SignIn(cookie, location) = self.check(path) else { panic!("no redirect for {path}") };
         self.store(cookie);
         let query = |url: &str| url.split_once('?').expect("a query").1.to_owned();
-        let answer = self.ask(Authorize::new(&query(&location), Some(self.flow.cookie.clone().into())));
+        let answer =
+            self.flow.world.answer(&Authorize::new(&query(&location), Some(self.flow.cookie.clone().into())));
         let Authorization::Back(callback) = answer else { panic!("{answer:?}") };
         query(&callback)
     }
 
     /// Returns the URL at which the browser continues; `None` if the sign-in fails.
     fn finish_sign_in(&mut self, query: &str) -> Option<String> {
-        let answer = self.ask(Callback { query: query.to_owned().into(), headers: self.headers("/") });
+        let answer = self.flow.world.answer(&Callback { query: query.to_owned().into(), headers: self.headers("/") });
         let Ok(CallbackResult::Continue { location, cookies, .. }) = answer else { return None };
         cookies.into_iter().for_each(|cookie| self.store(cookie));
         Some(location)
@@ -244,7 +232,7 @@ fn cached_cookie_expires_with_its_session_and_opens_no_other_site() {
     ] {
         let world = &mut site.flow.world;
         world.now = world.now.after(wait);
-        let on = Context { state: &world.view, known: &known, now: world.clock_reading(), crypto: &world.crypto };
+        let on = world.context(&known);
         let sent =
             headers.iter().map(|(name, own)| (name, if name.ends_with("-host") { host.as_bytes() } else { own }));
         let Outcome::Done { answer, .. } = check(&on, &admissions, "wiki", sent) else { panic!("{host}") };

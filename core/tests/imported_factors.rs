@@ -3,7 +3,6 @@
 use data_encoding::{BASE32_NOPAD, BASE64URL_NOPAD};
 use serde_json::json;
 use symbolon_core::admin::{DeleteUser, ResetFactors};
-use symbolon_core::config::Config;
 use symbolon_core::login::imported::{self, SourcePasskey, SourceTotp};
 use symbolon_core::login::*;
 use symbolon_core::request::{Change, Context, WorkResults};
@@ -12,6 +11,7 @@ use symbolon_core::time::Wall;
 use zeroize::Zeroizing;
 
 use crate::common::cluster::Cluster;
+use crate::common::requests::login;
 use crate::imported_subjects::{ImportUser, UUID, as_older_build, user};
 use crate::oauth_fixture::World;
 use crate::software_key::{SoftwareKey, cose};
@@ -34,7 +34,7 @@ fn with_totp(name: &str, key: &TotpKey) -> ImportUser {
 }
 
 fn ticket(cluster: &mut Cluster, name: &str) -> Option<Zeroizing<String>> {
-    match cluster.ask(0, LogIn { username: name.into(), password: "secret".to_owned().into() }) {
+    match cluster.ask(0, login(name, "secret")) {
         Ok(FirstFactorResult::Half(ticket)) => Some(ticket.0),
         Ok(FirstFactorResult::In(_)) => None,
         Err(fault) => panic!("{fault}"),
@@ -160,10 +160,7 @@ fn sign_in_with_passkey(cluster: &mut Cluster, browser: &str, key: &SoftwareKey)
 #[test]
 fn imported_passkeys_work_with_their_handle_and_relying_party_until_removed() {
     let mut cluster = Cluster::with_nodes(1);
-    cluster.kill(0);
-    let issuer = format!("https://{HOST}");
-    cluster.nodes[0].config = Config { issuer, ..Config::clone(&cluster.nodes[0].config) }.into();
-    cluster.boot(0).expect("an intact disk");
+    cluster.restart_with(0, |config| config.issuer = format!("https://{HOST}"));
     cluster.run_ms(10_000);
     let rp_ids = |cluster: &mut Cluster, browser: &str| {
         let options = cluster.ask(0, BeginPasskeyLogin { browser: browser.to_owned().into() }).expect("a challenge");
@@ -207,7 +204,7 @@ fn imported_passkeys_work_with_their_handle_and_relying_party_until_removed() {
 #[test]
 fn unusable_factors_are_reported_and_store_nothing() {
     let (world, known, sub) = (World::new(), WorkResults::default(), Sub([7; 16]));
-    let on = Context { state: &world.view, known: &known, now: world.clock_reading(), crypto: &world.crypto };
+    let on = world.context(&known);
     let [short, valid, long] = [9, 20, 129].map(|bytes| BASE32_NOPAD.encode(&vec![1; bytes]));
     let totp = SourceTotp { secret: &valid, algorithm: "SHA1", digits: 6, period_s: 30 };
     let secrets = [&*short, &*long, "not base32"].map(|secret| SourceTotp { secret, ..totp });

@@ -2,14 +2,15 @@
 //! is its own hash.
 
 use serde_json::json;
-use symbolon_core::admin::{AddUser, DeleteClient, DeleteUser, EditUser, Password, RotateSecret};
+use symbolon_core::admin::{DeleteClient, DeleteUser, EditUser, Password, RotateSecret};
+use symbolon_core::login::OpenSession;
 use symbolon_core::login::foreign_hash::{self, SlowestHashes, parse};
-use symbolon_core::login::{LogIn, OpenSession};
 use symbolon_core::oauth::{ClientRequest, Form, IssueToken, UpgradeSecret};
 use symbolon_core::request::{Context, Decision, DecisionResult, Refusal};
 use symbolon_core::state::{Client, CollectionValue, ImportedPassword, ImportedSecret};
 
 use crate::common::cluster::Cluster;
+use crate::common::requests::{login, new_user, plain};
 
 /// Base64 for 16 and for 32 bytes.
 const SALT: &str = "c2FsdHNhbHRzYWx0c2FsdA";
@@ -39,7 +40,7 @@ impl Decision for ImportUser {
     const NAME: &'static str = "import_user";
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
-        let (sub, mut changes) = add(self.0, None).judge(on)?;
+        let (sub, mut changes) = new_user(self.0, &[], None).judge(on)?;
         changes.extend(foreign_hash::password_changes(on, self.0, sub, &parse(&self.1)?)?);
         Ok(((), changes))
     }
@@ -60,20 +61,8 @@ impl Decision for ImportSecret {
     }
 }
 
-fn plain(password: &str) -> Option<Password> {
-    Some(Password::Plain(password.to_owned().into()))
-}
-
-fn add(name: &str, password: Option<Password>) -> AddUser {
-    AddUser { name: name.into(), profile: json!({}), groups: Default::default(), password }
-}
-
 fn set_password(cluster: &mut Cluster, name: &str, password: Option<Password>) {
     cluster.ask(0, EditUser { name: name.into(), profile: json!({}), password }).expect("the user exists");
-}
-
-fn log_in(name: &str, password: &str) -> LogIn {
-    LogIn { username: name.into(), password: password.to_owned().into() }
 }
 
 #[test]
@@ -147,7 +136,7 @@ fn upgrade_ends_no_session_and_loses_to_concurrent_changes() {
     }
     let credential = cluster.nodes[0].view.credential("kept").expect("a password").clone();
     assert!(parse(&credential.password).is_err(), "an older build finds no hash");
-    assert!(cluster.ask(0, log_in("kept", &credential.password)).is_err());
+    assert!(cluster.ask(0, login("kept", &credential.password)).is_err());
     set_password(&mut cluster, "kept", plain(IMPORTED_HASH));
     set_password(&mut cluster, "kept", Some(Password::Hash(IMPORTED_HASH.into())));
     cluster.run_ms(2_000);
@@ -156,18 +145,16 @@ fn upgrade_ends_no_session_and_loses_to_concurrent_changes() {
     cluster.set_partitioned(0, 1, true);
     set_password(&mut cluster, "changed", plain(NEW_PASSWORD));
     cluster.ask(0, DeleteUser { name: "replaced".into() }).expect("the user exists");
-    cluster.ask(0, add("replaced", plain(NEW_PASSWORD))).expect("the name is free");
+    cluster.ask(0, new_user("replaced", &[], plain(NEW_PASSWORD))).expect("the name is free");
     assert_eq!(cluster.nodes[0].view.ids(ImportedPassword::COLLECTION, "").count(), 1, "replaced hashes are removed");
     let session =
-        cluster.ask(0, log_in("kept", IMPORTED_HASH)).expect("the password").signed_in().expect("one factor");
+        cluster.ask(0, login("kept", IMPORTED_HASH)).expect("the password").signed_in().expect("one factor");
     cluster.run_ms(1_000);
     for name in ["kept", "changed", "replaced"] {
-        cluster.ask(1, log_in(name, IMPORTED_HASH)).expect("this side has the imported password");
+        cluster.ask(1, login(name, IMPORTED_HASH)).expect("this side has the imported password");
     }
     assert_eq!(cluster.nodes[1].view.foreign_passwords().count(), 0);
-    cluster.set_partitioned(0, 1, false);
-    cluster.run_ms(20_000);
-    cluster.assert_converged();
+    cluster.heal(0, 1, 20_000);
 
     for place in [0, 1] {
         for (name, valid, invalid) in [
@@ -175,8 +162,8 @@ fn upgrade_ends_no_session_and_loses_to_concurrent_changes() {
             ("changed", NEW_PASSWORD, IMPORTED_HASH),
             ("replaced", NEW_PASSWORD, IMPORTED_HASH),
         ] {
-            assert!(cluster.ask(place, log_in(name, valid)).is_ok(), "{name}");
-            assert!(cluster.ask(place, log_in(name, invalid)).is_err(), "{name}");
+            assert!(cluster.ask(place, login(name, valid)).is_ok(), "{name}");
+            assert!(cluster.ask(place, login(name, invalid)).is_err(), "{name}");
         }
         assert!(cluster.ask(place, OpenSession { cookie: session.cookie.clone() }).is_ok());
         assert_eq!(cluster.nodes[place].view.credential("kept"), Some(&credential));
@@ -199,7 +186,7 @@ fn slowest_hashes_follow_imports_and_upgrades() {
     assert_eq!(costs(&slowest), [("Argon2", 2 * 19_456), ("bcrypt", 4096)]);
     assert_eq!(costs(&slowest), costs(&SlowestHashes::from_view(&cluster.nodes[0].view)));
     for (name, hash) in users {
-        cluster.ask(0, log_in(name, &hash)).expect("the password");
+        cluster.ask(0, login(name, &hash)).expect("the password");
     }
     assert!(costs(&SlowestHashes::from_view(&cluster.nodes[0].view)).is_empty());
 }

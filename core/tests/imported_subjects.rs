@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::json;
-use symbolon_core::admin::{AddUser, DeleteUser, RenameUser, SetDisabled};
+use symbolon_core::admin::{DeleteUser, RenameUser, SetDisabled};
 use symbolon_core::apps::AppIdentity;
 use symbolon_core::config::Config;
 use symbolon_core::login::imported::{self, SourceSubjects};
@@ -15,6 +14,7 @@ use symbolon_core::state::{
 };
 
 use crate::common::cluster::Cluster;
+use crate::common::requests::{invalid_field, new_user};
 use crate::oauth_fixture::claims;
 use crate::oauth_fixture::flow::{EVA, Flow};
 
@@ -60,13 +60,6 @@ impl Decision for ImportUser {
     }
 }
 
-pub fn refused_field<T>(answer: Result<T, Refusal>) -> Option<String> {
-    match answer {
-        Err(Refusal::Invalid(invalid)) => Some(invalid.field.to_string()),
-        _ => None,
-    }
-}
-
 /// The view of a build from before imports.
 pub fn as_older_build(view: &View) -> View {
     View { config: older_build_config(&view.config).into(), ..view.clone() }
@@ -80,8 +73,7 @@ fn older_build_config(config: &Config) -> Config {
 }
 
 fn add(cluster: &mut Cluster, name: &str) -> Sub {
-    let user = AddUser { name: name.into(), profile: json!({}), groups: Default::default(), password: None };
-    cluster.ask(0, user).expect("the name is free")
+    cluster.ask(0, new_user(name, &[], None)).expect("the name is free")
 }
 
 fn delete(cluster: &mut Cluster, name: &str) {
@@ -114,10 +106,10 @@ fn any_valid_subject_is_kept_and_only_lowercase_uuids_need_no_capability() {
         assert_eq!(view.subject_ownership(subject), Some(SubjectOwnership::User(name)));
     }
     for subject in ["", " a", "a\n", "é", &"y".repeat(MAX_SUBJECT_BYTES + 1), &UUID.to_uppercase(), FEDERATED] {
-        assert_eq!(refused_field(cluster.ask(0, user("other", Some(subject)))).as_deref(), Some("sub"), "{subject}");
+        assert_eq!(invalid_field(cluster.ask(0, user("other", Some(subject)))).as_deref(), Some("sub"), "{subject}");
     }
     let client = cluster.create_client(0);
-    assert_eq!(refused_field(cluster.ask(0, user("other", Some(&client)))).as_deref(), Some("sub"));
+    assert_eq!(invalid_field(cluster.ask(0, user("other", Some(&client)))).as_deref(), Some("sub"));
     cluster.ask(0, ImportUser { is_disabled: true, ..user("idle", Some("idle-1")) }).expect("a valid subject");
     assert!(is_disabled(&cluster.nodes[0].view, "idle"));
 }
@@ -150,7 +142,7 @@ fn subjects_survive_renames_and_are_never_inherited_or_reused() {
     assert_eq!(view.public_subject("eva", namesake), namesake.to_string());
     assert!(view.ids(FormerSubjects::COLLECTION, "").next().is_none() && !is_disabled(&as_older_build(view), "eva"));
     for subject in [FEDERATED, "sector-1", &sub.to_string()] {
-        assert_eq!(refused_field(cluster.ask(0, user("other", Some(subject)))).as_deref(), Some("sub"), "{subject}");
+        assert_eq!(invalid_field(cluster.ask(0, user("other", Some(subject)))).as_deref(), Some("sub"), "{subject}");
     }
     let first = cluster.ask(0, user("ben", None)).expect("a new user");
     delete(&mut cluster, "ben");
@@ -171,13 +163,12 @@ fn concurrent_imports_give_one_user_or_disable_both() {
     cluster.set_partitioned(0, 1, false);
     cluster.run_ms(60_000);
     assert_eq!(derived[0], derived[1]);
-    cluster.kill(1);
-    cluster.boot(1).expect("an intact disk");
+    cluster.reboot(1);
     cluster.run_ms(10_000);
     let disabled = |view: &View| Vec::from_iter(view.disabled_users(&UserRange::after("")).map(str::to_owned));
     cluster.nodes.iter().for_each(|node| assert_eq!(disabled(&node.view), ["a1", "a2", "b1", "b2"]));
     let enabled = cluster.ask(0, SetDisabled { name: "a1".into(), disabled: false });
-    assert_eq!(refused_field(enabled).as_deref(), Some("sub"));
+    assert_eq!(invalid_field(enabled).as_deref(), Some("sub"));
     cluster.ask(0, SetDisabled { name: "b1".into(), disabled: true }).expect("the user exists");
 
     delete(&mut cluster, "a2");
@@ -193,12 +184,10 @@ fn concurrent_imports_give_one_user_or_disable_both() {
 fn older_member_blocks_only_former_subjects_and_is_outdated_while_they_exist() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.ask(0, user("eva", Some(FEDERATED))).expect("all members are current");
-    cluster.kill(1);
-    cluster.nodes[1].config = older_build_config(&cluster.nodes[1].config).into();
-    cluster.boot(1).expect("an intact disk");
+    cluster.restart_with(1, |config| *config = older_build_config(config));
     cluster.run_ms(120_000);
     assert_eq!(cluster.nodes[0].view.outdated_peers().count(), 1);
-    assert_eq!(refused_field(cluster.ask(0, user("ben", Some("ben-1")))).as_deref(), Some("nodes"));
+    assert_eq!(invalid_field(cluster.ask(0, user("ben", Some("ben-1")))).as_deref(), Some("nodes"));
     cluster.ask(0, user("ben", Some(UUID))).expect("older builds read a UUID");
     delete(&mut cluster, "eva");
     assert_eq!(cluster.nodes[0].view.outdated_peers().count(), 0);
@@ -222,8 +211,7 @@ fn delete_eva(flow: &mut Flow) {
 fn tokens_hints_and_logout_tokens_use_the_former_subject() {
     for (app, expected) in [("web", "sector-1"), ("phone", FEDERATED)] {
         let mut flow = Flow::new();
-        let web = flow.world.view.get::<Client>("web").expect("it is registered").clone();
-        flow.world.register("web", Client { backchannel_logout_uri: Some("https://app.example/out".into()), ..web });
+        flow.world.edit_client("web", |web| web.backchannel_logout_uri = Some("https://app.example/out".into()));
         let by_app = [(app.to_owned(), "sector-1".to_owned())].into();
         flow.world.put("eva", &FormerSubjects { sub: EVA, public: Some(FEDERATED.into()), by_app });
         let question = Authorize::new(&flow.query(""), Some(flow.cookie.clone().into()));

@@ -8,7 +8,6 @@ use symbolon_core::config::{
     CUTOFF_TTL, Config, MAX_INVITATION_GROUPS, MAX_INVITATION_USES, MAX_OPEN_USER_INVITATIONS,
     MAX_USER_INVITATION_TTL, USER_INVITATION_RETENTION, Upstream,
 };
-use symbolon_core::login::LogIn;
 use symbolon_core::request::{
     Actor, Change, Context, Decision, DecisionResult, DirectoryResponse, EarlyExit, Refusal, WorkResult, WorkResults,
 };
@@ -16,7 +15,8 @@ use symbolon_core::state::InvitationStatus::{self, *};
 use symbolon_core::state::{Capability, EntryId, EntryKind, Membership, Statement, UserInvitation};
 use symbolon_core::testkit::{ADMINS, USER};
 
-use crate::common::cluster::{Cluster, config};
+use crate::common::cluster::{Cluster, Write, config};
+use crate::common::requests::login;
 use crate::members_common::World;
 
 const PASSWORD: &str = "violet harbor quartz 41";
@@ -34,10 +34,6 @@ fn secret(invitation: &NewInvitation) -> &str {
 fn form(invitation: &NewInvitation, username: &str) -> UseInvitation {
     let (secret, password) = (secret(invitation).to_owned().into(), PASSWORD.to_owned().into());
     UseInvitation { secret, username: username.into(), name: String::new(), email: String::new(), password }
-}
-
-fn add_group(cluster: &mut Cluster, name: &str) {
-    cluster.ask(0, EditGroup { name: name.into(), fields: json!({}) }).expect("a valid name");
 }
 
 fn add_user(cluster: &mut Cluster, name: &str, email: &str, groups: &[&str]) {
@@ -62,23 +58,10 @@ fn decide<D: Decision>(
     request.judge(&Context { state: &node.view, known: &WorkResults::from(known), now, crypto: &node.crypto })
 }
 
-struct Write(Change);
-
-impl Decision for Write {
-    type Value = ();
-    type Fault = Refusal;
-
-    const NAME: &'static str = "write";
-
-    fn judge(&self, _: &Context<'_>) -> DecisionResult {
-        Ok(((), vec![self.0.clone()]))
-    }
-}
-
 #[test]
 fn invalid_forms_use_nothing_and_valid_ones_create_users_up_to_the_limit() {
     let mut cluster = Cluster::with_nodes(2);
-    add_group(&mut cluster, "staff");
+    cluster.add_group(0, "staff");
     ["tom", "tim"].into_iter().for_each(|name| add_user(&mut cluster, name, "shared@example.org", &[]));
     let invitation = cluster.ask(0, creation_request(2, &["staff"])).expect("a valid invitation");
     let eva = || form(&invitation, "Eva");
@@ -99,7 +82,7 @@ fn invalid_forms_use_nothing_and_valid_ones_create_users_up_to_the_limit() {
     assert_eq!(cluster.ask(0, wrong), Err(InvitationFault::Unknown));
     assert_eq!(cluster.ask(0, UseInvitation { email: "eva@example.org".into(), ..eva() }), Ok("eva".into()));
     cluster.run_ms(2_000);
-    assert!(cluster.ask(1, LogIn { username: "eva".into(), password: PASSWORD.to_owned().into() }).is_ok());
+    assert!(cluster.ask(1, login("eva", PASSWORD)).is_ok());
     let view = cluster.nodes[1].view.clone();
     assert_eq!(view.groups_of("eva").collect::<Vec<_>>(), ["staff"]);
     assert_eq!(view.user("eva").expect("she joined").profile.email_verified, Some(false));
@@ -138,7 +121,7 @@ fn creation_is_refused_beyond_each_limit_and_for_roles() {
     let mut cluster = Cluster::with_nodes(1);
     cluster.reconfigure(0, Config { helper_group: "desk".into(), ..config("n1") });
     let groups: Vec<String> = (0..=MAX_INVITATION_GROUPS).map(|number| format!("g{number}")).collect();
-    groups.iter().map(String::as_str).chain(["desk"]).for_each(|group| add_group(&mut cluster, group));
+    groups.iter().map(String::as_str).chain(["desk"]).for_each(|group| cluster.add_group(0, group));
     add_user(&mut cluster, "hal", "hal@example.org", &["desk"]);
     let longest =
         || CreateInvitation { lifetime: MAX_USER_INVITATION_TTL, ..creation_request(MAX_INVITATION_USES, &[]) };
@@ -168,11 +151,7 @@ fn creation_is_refused_beyond_each_limit_and_for_roles() {
 #[test]
 fn creation_is_refused_while_a_member_lacks_the_capability() {
     let mut cluster = Cluster::with_nodes(2);
-    let mut older = (*cluster.nodes[1].config).clone();
-    older.without.capabilities.insert(Capability::USER_INVITATIONS.0);
-    cluster.kill(1);
-    cluster.nodes[1].config = older.into();
-    cluster.boot(1).expect("the disk is sound");
+    cluster.restart_without(1, &[Capability::USER_INVITATIONS]);
     cluster.run_ms(10_000);
     let refusal = cluster.ask(0, creation_request(1, &[])).expect_err("n2 is older");
     assert!(
@@ -184,14 +163,14 @@ fn creation_is_refused_while_a_member_lacks_the_capability() {
 fn new_user_gets_no_role_no_recreated_group_and_no_leftover_membership() {
     let mut cluster = Cluster::with_nodes(1);
     let groups = ["desk", "edited", "owners", "recreated"];
-    groups.into_iter().for_each(|group| add_group(&mut cluster, group));
+    groups.into_iter().for_each(|group| cluster.add_group(0, group));
     let invitation = cluster.ask(0, creation_request(1, &groups)).expect("none grants a role yet");
     cluster.ask(0, EditGroup { name: "edited".into(), fields: json!({ "description": "new" }) }).expect("valid");
     cluster.ask(0, DeleteGroup { name: "recreated".into() }).expect("it exists");
-    add_group(&mut cluster, "recreated");
+    cluster.add_group(0, "recreated");
     let later = cluster.ask(0, creation_request(1, &["recreated"])).expect("it exists again");
     let leftover = Change::put(Membership::id("eva", ADMINS), &Membership { sub: None }).expect("valid");
-    cluster.ask(0, Write(leftover)).expect("it is written");
+    cluster.ask(0, Write(vec![leftover]));
     cluster.reconfigure(0, Config { admin_group: "owners".into(), helper_group: "desk".into(), ..config("n1") });
     cluster.run_ms(100);
     for (invitation, user, group) in [(invitation, "eva", "edited"), (later, "ivo", "recreated")] {
@@ -230,8 +209,7 @@ fn accepting_a_database_ends_the_invitations_that_only_a_peer_has() {
     cluster.run_ms(2_000);
     cluster.set_partitioned(0, 1, true);
     cluster.lose_disk(0);
-    cluster.kill(0);
-    cluster.boot(0).expect("an empty disk");
+    cluster.reboot(0);
     cluster.run_ms(60_000);
     cluster.ask(0, AcceptDatabase).expect("it is unconfirmed");
     cluster.set_partitioned(0, 1, false);

@@ -3,10 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use data_encoding::BASE32_NOPAD;
 use serde_json::json;
 use symbolon_core::admin::*;
-use symbolon_core::config::{CUTOFF_TTL, Config, MAX_APP_PASSWORDS, Without};
+use symbolon_core::config::{CUTOFF_TTL, MAX_APP_PASSWORDS};
 use symbolon_core::crdt::ExpiringMap;
 use symbolon_core::login::*;
 use symbolon_core::replica::Table;
@@ -15,24 +14,17 @@ use symbolon_core::state::{AppPassword, Capability, CutoffSubject, DenialReason,
 use symbolon_core::testkit;
 
 use crate::common::cluster::{Cluster, Write};
+use crate::common::requests::{login, new_user, plain};
 
 const PASSWORD: &str = "a long enough secret";
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
 pub fn add_ldap_app(cluster: &mut Cluster, id: &str) {
-    let client = new_client(&json!({ "client_name": id, "ldap": true })).expect("a valid profile");
-    cluster
-        .ask(0, CreateClientWithOptions(client, ClientOptions { id: Some(id.into()), ..ClientOptions::default() }))
-        .expect("a new app");
-}
-
-fn plain(password: &str) -> Option<Password> {
-    Some(Password::Plain(password.to_owned().into()))
+    cluster.add_app(0, id, json!({ "ldap": true })).expect("a new app");
 }
 
 fn add_eva(cluster: &mut Cluster) {
-    let eva = AddUser { name: "eva".into(), profile: json!({}), groups: [].into(), password: plain(PASSWORD) };
-    cluster.ask(0, eva).expect("a new user");
+    cluster.ask(0, new_user("eva", &[], plain(PASSWORD))).expect("a new user");
 }
 
 /// A cluster with the user eva, and the LDAP apps mail and calendar.
@@ -46,8 +38,7 @@ fn cluster(nodes: usize) -> Cluster {
 }
 
 fn sign_in(cluster: &mut Cluster, index: usize) -> Session {
-    let passed = cluster.ask(index, LogIn { username: "eva".into(), password: PASSWORD.to_owned().into() });
-    passed.expect("her password").signed_in().expect("no second factor").session
+    cluster.sign_in(index, "eva", PASSWORD).session
 }
 
 pub fn request(session: &Session, name: &str) -> CreateAppPassword {
@@ -89,11 +80,7 @@ fn set_denial(cluster: &mut Cluster, client: &str, denied: bool) {
 /// Sets up an authenticator app, and returns a recovery code.
 fn add_authenticator(cluster: &mut Cluster) -> String {
     let session = sign_in(cluster, 0);
-    let started = cluster.ask(0, SetUpAuthenticator { session: session.clone() }).expect("a fresh session");
-    let secret = BASE32_NOPAD.decode(started.secret.as_bytes()).expect("base32");
-    let code = totp::code(&secret, cluster.now(0).wall);
-    cluster.ask(0, ConfirmAuthenticator { session, hidden: started.hidden, code }).expect("a valid code")[0]
-        .to_string()
+    cluster.add_authenticator(0, session).1[0].to_string()
 }
 
 type RevokingEvent = fn(&mut Cluster);
@@ -215,8 +202,7 @@ fn cutoff_without_a_mark_is_made_permanent() {
     let record = cluster.nodes[0].view.get::<AppPassword>(&id).expect("it is stored").clone();
     let newer = cluster.ask(0, request(&session, "laptop")).expect("a valid request");
     cluster.ask(0, Write(vec![Change::put(id, &record).expect("a valid record")]));
-    cluster.kill(0);
-    cluster.boot(0).expect("an intact disk");
+    cluster.reboot(0);
     cluster.run_ms(20_000);
     assert_eq!(check_later(&cluster, 0, &created.password), Err(AppPasswordDenial::Wrong));
     assert!(check_later(&cluster, 0, &newer.password).is_ok());
@@ -255,7 +241,7 @@ fn password_counts_as_the_factors_of_its_creation() {
     assert_eq!(check(&cluster, 0, &single.password), lacks_factor);
 
     let code = add_authenticator(&mut cluster);
-    let log_in = LogIn { username: "eva".into(), password: PASSWORD.to_owned().into() };
+    let log_in = login("eva", PASSWORD);
     let Ok(FirstFactorResult::Half(Ticket(ticket))) = cluster.ask(0, log_in) else {
         panic!("she has a second factor")
     };
@@ -332,10 +318,7 @@ fn invalid_requests_name_their_field() {
     let apps: Vec<String> = cluster.nodes[0].view.apps_for_passwords(&session).map(|(id, _)| id.into()).collect();
     assert_eq!(apps, ["mail"]);
 
-    cluster.kill(1);
-    let without = Without { capabilities: [Capability::APP_PASSWORDS.0].into(), ..Without::default() };
-    cluster.nodes[1].config = Arc::new(Config { without, ..(*cluster.nodes[1].config).clone() });
-    cluster.boot(1).expect("an intact disk");
+    cluster.restart_without(1, &[Capability::APP_PASSWORDS]);
     cluster.run_ms(10_000);
     assert_eq!(refused_field(&mut cluster, named("a")), "nodes");
 }

@@ -1,12 +1,10 @@
 //! Tests the lifetime and revocation of sessions whose users choose to stay signed in.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use symbolon_core::admin::{EndSession, EndSessions};
-use symbolon_core::config::{Config, TokenConfig, Without};
-use symbolon_core::login::{IssueBrowserSession, IssuedSession, LogIn, OpenSession};
-use symbolon_core::request::try_from_view;
+use symbolon_core::config::{TokenConfig, Without};
+use symbolon_core::login::{IssueBrowserSession, IssuedSession};
 use symbolon_core::state::RESTRICTING_COLLECTIONS;
 use symbolon_core::testkit::{PASSWORD, USER};
 
@@ -19,23 +17,13 @@ const HOUR_MS: u64 = 60 * MINUTE_MS;
 fn cluster() -> Cluster {
     let mut cluster = Cluster::with_nodes(2);
     let (session_ttl, stay_ttl) = (Duration::from_millis(MINUTE_MS), Duration::from_millis(HOUR_MS));
-    for place in 0..2 {
-        let tokens = TokenConfig { session_ttl, stay_ttl, ..TokenConfig::default() };
-        cluster.reconfigure(place, Config { tokens, ..(*cluster.nodes[place].config).clone() });
-    }
+    cluster.edit_configs(|config| config.tokens = TokenConfig { session_ttl, stay_ttl, ..TokenConfig::default() });
     cluster
 }
 
 fn sign_in(cluster: &mut Cluster, stays: bool) -> IssuedSession {
-    let passed = cluster.ask(0, LogIn { username: USER.into(), password: PASSWORD.to_owned().into() });
-    let session = passed.expect("the password is right").signed_in().expect("there is no second factor").session;
+    let session = cluster.sign_in(0, USER, PASSWORD).session;
     cluster.ask(0, IssueBrowserSession { session, stays }).expect("the node is ready")
-}
-
-/// Whether the second node accepts the cookie.
-fn is_cookie_accepted(cluster: &Cluster, IssuedSession { cookie, .. }: &IssuedSession) -> bool {
-    let (node, question) = (&cluster.nodes[1], OpenSession { cookie: cookie.clone() });
-    try_from_view(&question, &node.view, cluster.now(1), &node.crypto).is_some_and(|session| session.is_ok())
 }
 
 #[test]
@@ -43,13 +31,13 @@ fn stay_signed_in_extends_session_until_user_is_signed_out_everywhere() {
     let mut cluster = cluster();
     let (usual, staying) = (sign_in(&mut cluster, false), sign_in(&mut cluster, true));
     cluster.run_ms(HOUR_MS - MINUTE_MS);
-    assert!(!is_cookie_accepted(&cluster, &usual) && is_cookie_accepted(&cluster, &staying));
+    assert!(!cluster.is_session_valid(1, &usual.cookie) && cluster.is_session_valid(1, &staying.cookie));
     let later = sign_in(&mut cluster, true);
     cluster.run_ms(2 * MINUTE_MS);
-    assert!(!is_cookie_accepted(&cluster, &staying) && is_cookie_accepted(&cluster, &later));
+    assert!(!cluster.is_session_valid(1, &staying.cookie) && cluster.is_session_valid(1, &later.cookie));
     cluster.ask(0, EndSessions { user: USER.into() }).expect("it is a name");
     cluster.run_ms(1_000);
-    assert!(!is_cookie_accepted(&cluster, &later));
+    assert!(!cluster.is_session_valid(1, &later.cookie));
 }
 
 #[test]
@@ -58,7 +46,7 @@ fn a_session_that_was_ended_by_its_id_alone_stays_ended() {
     let (ended, other) = (sign_in(&mut cluster, true), sign_in(&mut cluster, true));
     cluster.ask(1, EndSession { sid: ended.session.sid, expires: None }).expect("any id can be ended");
     cluster.run_ms(HOUR_MS - MINUTE_MS);
-    assert!(!is_cookie_accepted(&cluster, &ended) && is_cookie_accepted(&cluster, &other));
+    assert!(!cluster.is_session_valid(1, &ended.cookie) && cluster.is_session_valid(1, &other.cookie));
 }
 
 #[cfg(feature = "mutants")]
@@ -73,14 +61,12 @@ fn a_mutant_that_forgets_an_ended_session_too_soon_is_caught() {
 #[test]
 fn stay_signed_in_is_unavailable_with_an_older_member() {
     let mut cluster = cluster();
-    cluster.kill(1);
     let without =
         Without { collections: RESTRICTING_COLLECTIONS.map(|collection| collection.0).into(), ..Without::default() };
-    cluster.nodes[1].config = Arc::new(Config { without, ..(*cluster.nodes[1].config).clone() });
-    cluster.boot(1).expect("the disk of another version is sound");
+    cluster.restart_with_build(1, without);
     cluster.run_ms(5_000);
     let asked = sign_in(&mut cluster, true);
-    assert!(is_cookie_accepted(&cluster, &asked));
+    assert!(cluster.is_session_valid(1, &asked.cookie));
     cluster.run_ms(2 * MINUTE_MS);
-    assert!(!is_cookie_accepted(&cluster, &asked));
+    assert!(!cluster.is_session_valid(1, &asked.cookie));
 }

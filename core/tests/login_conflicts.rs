@@ -1,12 +1,9 @@
 //! Conflicting changes to one account on two sides of a partition. The attacker's change is always the later one, and
 //! must not win.
 
-use std::sync::Arc;
-
-use data_encoding::BASE32_NOPAD;
 use serde_json::{Value, json};
 use symbolon_core::admin::{AddUser, EditUser, EndSessions, Password, ResetFactors};
-use symbolon_core::config::{CUTOFF_TTL, Config, Without};
+use symbolon_core::config::{CUTOFF_TTL, Without};
 use symbolon_core::crdt::ExpiringMap;
 use symbolon_core::login::*;
 use symbolon_core::oauth::{IsKnownBrowser, RememberBrowser};
@@ -14,14 +11,11 @@ use symbolon_core::request::{Actor, Context, Outcome, Question, WorkResults};
 use symbolon_core::state::{CollectionValue, DenialReason, Enrolment, FactorResets, View};
 
 use crate::common::cluster::Cluster;
+use crate::common::requests::{login, plain};
 use crate::software_key::SoftwareKey;
 
 const LEAKED: &str = "the leaked password";
 const OLD_ADDRESS: &str = "lost@example.org";
-
-fn plain(password: &str) -> Option<Password> {
-    Some(Password::Plain(password.to_owned().into()))
-}
 
 fn cluster() -> Cluster {
     let mut cluster = Cluster::with_nodes(2);
@@ -42,9 +36,7 @@ fn partitioned<T>(
     first(cluster);
     cluster.run_ms(1_000);
     let result = later(cluster);
-    cluster.set_partitioned(0, 1, false);
-    cluster.run_ms(20_000);
-    cluster.assert_converged();
+    cluster.heal(0, 1, 20_000);
     result
 }
 
@@ -57,7 +49,7 @@ fn reset_factors(cluster: &mut Cluster) {
 }
 
 fn submit_password(cluster: &mut Cluster, index: usize, password: &str) -> Option<FirstFactorResult> {
-    cluster.ask(index, LogIn { username: "eva".into(), password: password.to_owned().into() }).ok()
+    cluster.ask(index, login("eva", password)).ok()
 }
 
 /// Signs in with the password, and with this code if a second factor is required.
@@ -74,13 +66,9 @@ fn sign_in(cluster: &mut Cluster, index: usize, code: &str) -> Option<Session> {
 /// Sets up an authenticator app, and returns its secret and the new recovery codes.
 fn enrol(cluster: &mut Cluster, index: usize, code: &str) -> (Vec<u8>, PlainRecoveryCodes) {
     let session = sign_in(cluster, index, code).expect("valid credentials");
-    let started = cluster.ask(index, SetUpAuthenticator { session: session.clone() }).expect("a fresh session");
-    let secret = BASE32_NOPAD.decode(started.secret.as_bytes()).expect("base32");
-    let code = totp::code(&secret, cluster.now(index).wall);
-    let codes =
-        cluster.ask(index, ConfirmAuthenticator { session, hidden: started.hidden, code }).expect("a valid code");
+    let enrolled = cluster.add_authenticator(index, session);
     cluster.run_ms(31_000);
-    (secret, codes)
+    enrolled
 }
 
 fn accepts_totp_secret(cluster: &mut Cluster, index: usize, secret: &[u8]) -> bool {
@@ -245,10 +233,8 @@ fn neither_of_two_concurrent_authenticator_apps_works() {
 #[test]
 fn factor_enrolled_on_an_older_build_after_a_reset_is_required_everywhere() {
     let mut cluster = cluster();
-    cluster.kill(1);
     let without = Without { collections: [FactorResets::COLLECTION.0].into(), ..Without::default() };
-    cluster.nodes[1].config = Arc::new(Config { without, ..(*cluster.nodes[1].config).clone() });
-    cluster.boot(1).expect("an intact disk");
+    cluster.restart_with_build(1, without);
     reset_factors(&mut cluster);
     cluster.run_ms(5_000);
     let (secret, _) = enrol(&mut cluster, 1, "");

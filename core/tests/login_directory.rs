@@ -8,19 +8,17 @@ use symbolon_core::config::Upstream;
 use symbolon_core::login::*;
 #[cfg(feature = "mutants")]
 use symbolon_core::mutants::Mutant;
-use symbolon_core::request::{
-    Change, Context, DirectoryQuery, DirectoryResponse, Outcome, Question, Work, WorkResult, WorkResults,
-};
+use symbolon_core::request::{Change, DirectoryQuery, DirectoryResponse, Question, Work, WorkResult};
 use symbolon_core::state::{
-    AppRule, CellId, CollectionValue, Credential, DenialReason, Group, Membership, Profile, ScimMark, Sub, status,
+    AppRule, CellId, CollectionValue, Credential, DenialReason, Group, Membership, Profile, ScimMark, status,
 };
 
 #[cfg(feature = "mutants")]
 use crate::common::mutant_checks::assert_catches;
+use crate::common::requests::login;
+use crate::oauth_fixture::flow::EVA;
 use crate::oauth_fixture::*;
 use crate::software_key::SoftwareKey;
-
-const EVA: Sub = Sub([7; 16]);
 
 struct Fixture {
     world: World,
@@ -55,32 +53,19 @@ impl Fixture {
     }
 
     fn decide<Q: Question>(&mut self, question: &Q) -> Q::Answer {
-        let mut known = WorkResults::default();
-        for _ in 0..9 {
-            let (state, crypto) = (&self.world.view, &self.world.crypto);
-            match question.decide(&Context { state, known: &known, now: self.world.clock_reading(), crypto }) {
-                Outcome::Done { answer, changes } => {
-                    self.apply(changes);
-                    return answer;
-                }
-                Outcome::Missing(wanted, answer) if known.is_not_found(&wanted) => return answer,
-                Outcome::Missing(wanted, _) => known.record_not_found(wanted),
-                Outcome::Work(Work::AskDirectory(inquiry)) => {
-                    self.directory_queries.push(match inquiry {
-                        DirectoryQuery::Password { username, .. } | DirectoryQuery::Named { username } => username,
-                        DirectoryQuery::Person { subject: name } | DirectoryQuery::Principal { principal: name } => {
-                            name
-                        }
-                    });
-                    known.record_result(WorkResult::Attested(self.directory_response.clone()));
-                }
-                Outcome::Work(Work::VerifyPassword { password, hash }) => {
-                    known.record_result(WorkResult::Verified { matches: *password == hash, hash });
-                }
-                Outcome::Work(work) => panic!("{work:?}"),
+        let (answer, changes) = self.world.run(question, |work| match work {
+            Work::AskDirectory(inquiry) => {
+                self.directory_queries.push(match inquiry {
+                    DirectoryQuery::Password { username, .. } | DirectoryQuery::Named { username } => username,
+                    DirectoryQuery::Person { subject: name } | DirectoryQuery::Principal { principal: name } => name,
+                });
+                WorkResult::Attested(self.directory_response.clone())
             }
-        }
-        panic!("it never ends")
+            Work::VerifyPassword { password, hash } => WorkResult::Verified { matches: *password == hash, hash },
+            work => panic!("{work:?}"),
+        });
+        self.apply(changes);
+        answer
     }
 
     fn apply(&mut self, changes: Vec<Change>) {
@@ -98,7 +83,7 @@ impl Fixture {
     }
 
     fn log_in(&mut self, username: &str, password: &str) -> Result<Session, LoginFault> {
-        let question = LogIn { username: username.into(), password: password.to_owned().into() };
+        let question = login(username, password);
         self.decide(&question).map(|passed| match passed {
             FirstFactorResult::In(logged_in) => logged_in.session,
             FirstFactorResult::Half(ticket) => panic!("{ticket:?}"),

@@ -2,7 +2,7 @@
 //! the other.
 
 use serde_json::json;
-use symbolon_core::admin::{AddUser, EditGroup, EditUser, Password, SetMembership};
+use symbolon_core::admin::{AddUser, EditUser, Password, SetMembership};
 use symbolon_core::login::LogIn;
 use symbolon_core::state::{Profile, Sub};
 
@@ -24,7 +24,7 @@ fn signs_in(cluster: &mut Cluster, index: usize, typed: &str, surname: &str) -> 
 fn concurrent_users_with_one_name_share_no_data() {
     let mut cluster = Cluster::with_nodes(2);
     for group in ["berlin", "vienna"] {
-        cluster.ask(0, EditGroup { name: group.into(), fields: json!({}) }).expect("a new group");
+        cluster.add_group(0, group);
     }
     cluster.run_ms(5_000);
     cluster.set_partitioned(0, 1, true);

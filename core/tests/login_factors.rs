@@ -1,7 +1,5 @@
 //! Tests second factors and passkeys on a cluster, where each step may reach a different node.
 
-use std::sync::Arc;
-
 use data_encoding::BASE32_NOPAD;
 use serde_json::Value;
 use symbolon_core::admin::{AddUser, DeleteUser, EndSessions, Password, ResetFactors};
@@ -9,10 +7,10 @@ use symbolon_core::crypto::{JwsAlgorithm, JwsKeys};
 use symbolon_core::login::webauthn::RelyingParty;
 use symbolon_core::login::*;
 use symbolon_core::replica::Table;
-use symbolon_core::request::try_from_view;
 use zeroize::Zeroizing;
 
 use crate::common::cluster::Cluster;
+use crate::common::requests::{login, new_user, plain};
 use crate::common::toy_jws::ToyJws;
 use crate::software_key::{SoftwareKey, cose};
 
@@ -26,27 +24,14 @@ fn secret_text(text: &str) -> Zeroizing<String> {
 fn two_nodes() -> Cluster {
     let mut cluster = Cluster::with_nodes(2);
     for name in ["eva", "adam"] {
-        let password = Some(Password::Plain(secret_text("secret")));
-        let user = AddUser {
-            name: name.into(),
-            profile: Value::Object(Default::default()),
-            groups: Default::default(),
-            password,
-        };
-        cluster.ask(0, user).expect("they are new");
+        cluster.expect_ok(0, new_user(name, &[], plain("secret")));
     }
     cluster.run_ms(5_000);
     cluster
 }
 
 fn submit_password(cluster: &mut Cluster, index: usize, user: &str) -> FirstFactorResult {
-    cluster
-        .ask(index, LogIn { username: user.into(), password: secret_text("secret") })
-        .expect("the password is right")
-}
-
-fn sign_in(cluster: &mut Cluster, index: usize, user: &str) -> Session {
-    submit_password(cluster, index, user).signed_in().expect("no second factor is asked for").session
+    cluster.expect_ok(index, login(user, "secret"))
 }
 
 fn pending_ticket(cluster: &mut Cluster, index: usize, user: &str) -> Zeroizing<String> {
@@ -59,12 +44,6 @@ fn pending_ticket(cluster: &mut Cluster, index: usize, user: &str) -> Zeroizing<
 fn submit_code(cluster: &mut Cluster, index: usize, ticket: &str, code: &str) -> Result<IssuedSession, LoginFault> {
     cluster
         .ask(index, VerifySecondFactor { ticket: secret_text(ticket), proof: FactorProof::Code(secret_text(code)) })
-}
-
-fn is_session_valid(cluster: &Cluster, index: usize, cookie: &str) -> bool {
-    let node = &cluster.nodes[index];
-    let question = OpenSession { cookie: secret_text(cookie) };
-    try_from_view(&question, &node.view, cluster.now(index), &node.crypto).is_some_and(|session| session.is_ok())
 }
 
 /// A phone with an authenticator app.
@@ -108,7 +87,7 @@ fn codes_are_those_of_rfc_6238() {
 #[test]
 fn any_node_accepts_second_factor_after_password() {
     let mut cluster = two_nodes();
-    let session = sign_in(&mut cluster, 0, "eva");
+    let session = cluster.sign_in(0, "eva", "secret").session;
     let (app, codes) = set_up_totp(&mut cluster, 0, &session);
     assert_eq!(codes.len(), 8);
 
@@ -121,7 +100,7 @@ fn any_node_accepts_second_factor_after_password() {
     let opened = submit_code(&mut cluster, 1, &ticket, &code).expect("the code is right");
     assert_eq!(opened.session.amr, ["pwd", "otp", "mfa"]);
     cluster.run_ms(100);
-    assert!(is_session_valid(&cluster, 0, &opened.cookie));
+    assert!(cluster.is_session_valid(0, &opened.cookie));
 
     // A code works only once, even across nodes. Another user's code never works.
     for index in [1, 0] {
@@ -131,7 +110,7 @@ fn any_node_accepts_second_factor_after_password() {
             "on node {index}"
         );
     }
-    let adam = sign_in(&mut cluster, 0, "adam");
+    let adam = cluster.sign_in(0, "adam", "secret").session;
     let (adams, _) = set_up_totp(&mut cluster, 0, &adam);
     let (evas, code) = (pending_ticket(&mut cluster, 0, "eva"), adams.code(&cluster, 0));
     assert_eq!(submit_code(&mut cluster, 0, &evas, &code).err(), Some(LoginFault::WrongCode));
@@ -147,7 +126,7 @@ fn any_node_accepts_second_factor_after_password() {
 #[test]
 fn recovery_codes_stay_used_after_a_partition() {
     let mut cluster = two_nodes();
-    let session = sign_in(&mut cluster, 0, "eva");
+    let session = cluster.sign_in(0, "eva", "secret").session;
     let (_, codes) = set_up_totp(&mut cluster, 0, &session);
     let ticket = pending_ticket(&mut cluster, 0, "eva");
     assert!(submit_code(&mut cluster, 0, &ticket, &codes[0].to_uppercase()).is_ok(), "however it is typed");
@@ -173,11 +152,11 @@ fn recovery_codes_stay_used_after_a_partition() {
 fn factor_change_revokes_all_but_the_current_session() {
     let mut cluster = two_nodes();
     let elsewhere = submit_password(&mut cluster, 1, "eva").signed_in().expect("no second factor").cookie;
-    let session = sign_in(&mut cluster, 0, "eva");
+    let session = cluster.sign_in(0, "eva", "secret").session;
     set_up_totp(&mut cluster, 0, &session);
-    assert!(!is_session_valid(&cluster, 1, &elsewhere));
+    assert!(!cluster.is_session_valid(1, &elsewhere));
     let goes_on = cluster.ask(0, ContinueSession { session: session.clone() }).expect("she made the change");
-    assert!(is_session_valid(&cluster, 0, &goes_on.cookie) && is_session_valid(&cluster, 1, &goes_on.cookie));
+    assert!(cluster.is_session_valid(0, &goes_on.cookie) && cluster.is_session_valid(1, &goes_on.cookie));
     assert_eq!(goes_on.session.authenticated, session.authenticated, "it is no new sign-in");
 
     // A further change is rejected with the former session, one without the second factor, or an old one.
@@ -187,14 +166,14 @@ fn factor_change_revokes_all_but_the_current_session() {
     cluster.ask(1, EndSessions { user: "eva".into() }).expect("a user");
     cluster.run_ms(100);
     let later = cluster.ask(0, ContinueSession { session }).expect("it seals");
-    assert!(!is_session_valid(&cluster, 0, &later.cookie), "nobody goes on whom another node ended");
+    assert!(!cluster.is_session_valid(0, &later.cookie), "nobody goes on whom another node ended");
 }
 
 #[test]
 fn revocation_between_a_change_and_its_response_ends_the_continued_session() {
     for is_revoked in [false, true] {
         let mut cluster = two_nodes();
-        let session = sign_in(&mut cluster, 0, "eva");
+        let session = cluster.sign_in(0, "eva", "secret").session;
         let started = cluster.ask(0, SetUpAuthenticator { session: session.clone() }).unwrap();
         let code = TotpApp(BASE32_NOPAD.decode(started.secret.as_bytes()).unwrap()).code(&cluster, 0);
         let call = cluster.begin_request(
@@ -209,14 +188,14 @@ fn revocation_between_a_change_and_its_response_ends_the_continued_session() {
         }
         let cookie = cluster.ask(0, ReissueSession { session, receipt }).unwrap().cookie;
         cluster.run_ms(1_000);
-        assert_eq!([0, 1].map(|node| is_session_valid(&cluster, node, &cookie)), [!is_revoked; 2]);
+        assert_eq!([0, 1].map(|node| cluster.is_session_valid(node, &cookie)), [!is_revoked; 2]);
     }
 }
 
 #[test]
 fn factor_changes_require_a_recent_full_sign_in() {
     let mut cluster = two_nodes();
-    let session = sign_in(&mut cluster, 0, "eva");
+    let session = cluster.sign_in(0, "eva", "secret").session;
     let new = |password: &str, session: &Session| ChangePassword {
         session: session.clone(),
         password: secret_text(password),
@@ -225,7 +204,7 @@ fn factor_changes_require_a_recent_full_sign_in() {
     assert!(short.to_string().contains("at least 12 characters"), "{short}");
     cluster.run_ms(5 * 60_000);
     assert_eq!(cluster.ask(0, new("a much longer one", &session)), Err(AccountFault::SignInAgain));
-    let session = sign_in(&mut cluster, 0, "eva");
+    let session = cluster.sign_in(0, "eva", "secret").session;
     cluster.ask(0, new("a much longer one", &session)).expect("a fresh session");
     cluster.run_ms(100);
     let former = cluster.ask(1, LogIn { username: "eva".into(), password: secret_text("secret") });
@@ -238,7 +217,7 @@ fn factor_changes_require_a_recent_full_sign_in() {
 fn a_trusted_browser_is_trusted_for_one_user_until_something_changes() {
     let mut cluster = two_nodes();
     for name in ["eva", "adam"] {
-        let session = sign_in(&mut cluster, 0, name);
+        let session = cluster.sign_in(0, name, "secret").session;
         set_up_totp(&mut cluster, 0, &session);
     }
     let cookie = cluster.ask(0, TrustBrowser { user: "eva".into() }).expect("there is a wrapping key");
@@ -282,7 +261,7 @@ fn passkey_login(
 #[test]
 fn a_passkey_signs_its_owner_in() {
     let mut cluster = two_nodes();
-    let session = sign_in(&mut cluster, 0, "eva");
+    let session = cluster.sign_in(0, "eva", "secret").session;
     let mut key = SoftwareKey::new(7, SITE);
     add_passkey(&mut cluster, 0, &session, &mut key).expect("a fresh session");
     cluster.run_ms(100);
@@ -352,7 +331,7 @@ const BACKED_UP: u8 = 0x10;
 #[test]
 fn registration_checks_backup_flags_and_stores_valid_transports() {
     let mut cluster = two_nodes();
-    let session = sign_in(&mut cluster, 0, "eva");
+    let session = cluster.sign_in(0, "eva", "secret").session;
     let mut register = |fill, flags, transports: &[&str]| {
         let begin = || BeginPasskeyRegistration { session: session.clone() };
         let mut key = SoftwareKey::new(fill, SITE);
@@ -375,11 +354,7 @@ fn registration_checks_backup_flags_and_stores_valid_transports() {
 /// Two nodes that support other algorithms beside ES256.
 fn two_nodes_with_fake_jws() -> Cluster {
     let mut cluster = two_nodes();
-    for index in [0, 1] {
-        cluster.kill(index);
-        cluster.nodes[index].crypto.jws = Arc::new(ToyJws::default());
-        cluster.boot(index).expect("its disk is good");
-    }
+    cluster.restart_with_toy_jws();
     cluster.run_ms(5_000);
     cluster
 }
@@ -387,13 +362,13 @@ fn two_nodes_with_fake_jws() -> Cluster {
 #[test]
 fn a_passkey_may_have_a_key_for_ed25519_or_rsa() {
     let mut cluster = two_nodes_with_fake_jws();
-    let session = sign_in(&mut cluster, 0, "eva");
+    let session = cluster.sign_in(0, "eva", "secret").session;
     let options = cluster.ask(0, BeginPasskeyRegistration { session }).expect("a fresh session");
     let offered = options["pubKeyCredParams"].as_array().expect("a list").iter().map(|one| one["alg"].as_i64());
     assert_eq!(offered.collect::<Vec<_>>(), [Some(-7), Some(-8), Some(-257)]);
     for (fill, algorithm) in [(1, JwsAlgorithm::EdDsa), (2, JwsAlgorithm::Rs256)] {
         let toy = |seed| ToyJws::default().signing_key(algorithm, &[seed; 40]).expect("toys are easily made");
-        let session = sign_in(&mut cluster, 0, "eva");
+        let session = cluster.sign_in(0, "eva", "secret").session;
         let mut key = SoftwareKey::with_key(fill, SITE, toy(fill));
         add_passkey(&mut cluster, 0, &session, &mut key).expect("a key that is known here");
         cluster.run_ms(100);
@@ -411,7 +386,7 @@ fn a_passkey_may_have_a_key_for_ed25519_or_rsa() {
 #[test]
 fn passkey_with_mismatched_algorithm_is_rejected() {
     let mut cluster = two_nodes_with_fake_jws();
-    let session = sign_in(&mut cluster, 0, "eva");
+    let session = cluster.sign_in(0, "eva", "secret").session;
     let (x, odd, e) = (&[7; 32][..], &[7; 31][..], &[1, 0, 1][..]);
     let rsa = |bytes: usize, exponent: &[u8]| cose(3, -257, None, &[(-1, &vec![0xc1; bytes]), (-2, exponent)]);
     let leading_zero = [&[0][..], &[0xc1; 256]].concat();
@@ -444,7 +419,7 @@ fn passkey_with_mismatched_algorithm_is_rejected() {
     assert!(fault.contains("public key is invalid"), "{fault}");
     for (fill, bytes) in [(1, 256), (2, 512)] {
         let mut key = SoftwareKey::with_cose_key(fill, SITE, rsa(bytes, e));
-        let session = sign_in(&mut cluster, 0, "eva");
+        let session = cluster.sign_in(0, "eva", "secret").session;
         add_passkey(&mut cluster, 0, &session, &mut key).expect("2048 and 4096 bits are right");
     }
 }
@@ -452,7 +427,7 @@ fn passkey_with_mismatched_algorithm_is_rejected() {
 #[test]
 fn a_passkey_can_be_the_second_factor() {
     let mut cluster = two_nodes();
-    let session = sign_in(&mut cluster, 0, "eva");
+    let session = cluster.sign_in(0, "eva", "secret").session;
     let codes = cluster.ask(0, NewRecoveryCodes { session: session.clone() });
     assert!(codes.expect_err("there is nothing to recover").to_string().contains("require a second factor"));
     let mut key = SoftwareKey::new(7, SITE);
@@ -470,14 +445,14 @@ fn a_passkey_can_be_the_second_factor() {
     assert_eq!(opened.session.amr, ["pwd", "hwk", "mfa"]);
 
     // Another user's passkey is not accepted.
-    let adam = sign_in(&mut cluster, 0, "adam");
+    let adam = cluster.sign_in(0, "adam", "secret").session;
     let mut adams = SoftwareKey::new(8, SITE);
     add_passkey(&mut cluster, 0, &adam, &mut adams).expect("a fresh session");
     cluster.run_ms(100);
     let fault = passkey_login(&mut cluster, 0, &ticket, &adams).expect_err("she has another");
     assert!(fault.to_string().contains("another user"), "{fault}");
     // Nor can adam take over eva's passkey.
-    let adam = sign_in(&mut cluster, 0, "adam");
+    let adam = cluster.sign_in(0, "adam", "secret").session;
     assert!(add_passkey(&mut cluster, 0, &adam, &mut SoftwareKey::new(7, SITE)).is_err());
 
     // Removing the last passkey turns the second factor off.
@@ -493,7 +468,7 @@ fn factors_are_removed_by_user_deletion_or_administrator_reset() {
     let mut cluster = two_nodes();
     let mut key = SoftwareKey::new(7, SITE);
     for end in ["reset", "delete"] {
-        let session = sign_in(&mut cluster, 0, "eva");
+        let session = cluster.sign_in(0, "eva", "secret").session;
         add_passkey(&mut cluster, 0, &session, &mut key).expect("a fresh session");
         let session = cluster.ask(0, ContinueSession { session }).expect("it seals").session;
         set_up_totp(&mut cluster, 0, &session);
@@ -519,7 +494,7 @@ fn factors_are_removed_by_user_deletion_or_administrator_reset() {
 fn totp_secret_is_stored_encrypted_and_survives_restart() {
     let mut cluster = two_nodes();
     cluster.frames.clear();
-    let session = sign_in(&mut cluster, 0, "eva");
+    let session = cluster.sign_in(0, "eva", "secret").session;
     let (app, _) = set_up_totp(&mut cluster, 0, &session);
     let shows = |bytes: &[u8]| bytes.windows(app.0.len()).any(|part| part == app.0);
     assert!(!cluster.frames.is_empty() && !cluster.frames.iter().any(|(_, _, frame)| shows(frame)));
@@ -528,8 +503,7 @@ fn totp_secret_is_stored_encrypted_and_survives_restart() {
         assert!(node.disk.keys().any(|(table, key)| *table == Table::Cells && key.starts_with(&[15])));
         assert!(!node.disk.values().any(|row| shows(row)));
     }
-    cluster.kill(1);
-    cluster.boot(1).expect("its disk is sound");
+    cluster.reboot(1);
     cluster.run_ms(5_000);
     let (ticket, code) = (pending_ticket(&mut cluster, 1, "eva"), app.code(&cluster, 1));
     assert!(submit_code(&mut cluster, 1, &ticket, &code).is_ok());

@@ -4,36 +4,16 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 use symbolon_core::admin::{EditClient, RecheckOnBehalfOf, SaveSettings, SectionUpdate};
-use symbolon_core::config::{Config, KERBEROS_REPLAY_TTL, MAX_KERBEROS_TOKEN_BYTES, MAX_PRINCIPAL_BYTES, Upstream};
+use symbolon_core::config::{KERBEROS_REPLAY_TTL, MAX_KERBEROS_TOKEN_BYTES, MAX_PRINCIPAL_BYTES, Upstream};
 use symbolon_core::login::*;
-use symbolon_core::request::{
-    Actor, Context, DirectoryResponse, Outcome, Question, Refusal, WorkResult, WorkResults,
-};
+use symbolon_core::request::{Actor, DirectoryResponse, Refusal};
 use symbolon_core::state::{Capability, SectionName, SectionSettings, SettingValue};
 use symbolon_core::testkit::{self, kerberos::TokenFraming};
 
 use crate::common::cluster::Cluster;
+use crate::common::requests::WithDirectoryResponse;
 
 const KERBEROS_SETTINGS: [(&str, &str); 2] = [("kerberos_realm", "EXAMPLE.ORG"), ("hbac_group", "web")];
-
-/// A question whose directory lookup has this answer.
-struct WithDirectoryResponse<Q>(Q, DirectoryResponse);
-
-impl<Q: Question> Question for WithDirectoryResponse<Q> {
-    type Answer = Q::Answer;
-
-    const NAME: &'static str = Q::NAME;
-
-    fn decide(&self, on: &Context<'_>) -> Outcome<Q::Answer> {
-        let mut known = WorkResults::from(vec![WorkResult::Attested(self.1.clone())]);
-        loop {
-            match self.0.decide(&Context { known: &known, ..*on }) {
-                Outcome::Missing(wanted, _) if !known.is_not_found(&wanted) => known.record_not_found(wanted),
-                outcome => return outcome,
-            }
-        }
-    }
-}
 
 fn save_directory(cluster: &mut Cluster, index: usize, values: &[(&str, &str)]) -> Result<(), String> {
     let values = [("people", "dc=example")].iter().chain(values);
@@ -190,11 +170,7 @@ fn concurrent_settings_that_disagree_turn_kerberos_off() {
 #[test]
 fn older_member_prevents_the_settings_and_is_outdated_once_they_are_in_use() {
     let downgrade = |cluster: &mut Cluster| {
-        let mut config = Config::clone(&cluster.nodes[1].config);
-        config.without.capabilities.insert(Capability::KERBEROS.0);
-        cluster.kill(1);
-        cluster.nodes[1].config = config.into();
-        cluster.boot(1).expect("an intact disk");
+        cluster.restart_without(1, &[Capability::KERBEROS]);
         cluster.run_ms(120_000);
     };
     let mut unused = Cluster::with_nodes(2);

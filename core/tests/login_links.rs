@@ -2,15 +2,14 @@
 
 use data_encoding::BASE32_NOPAD;
 use serde_json::{Value, json};
-use symbolon_core::admin::{
-    AddUser, DeleteUser, EditGroup, EditUser, EndSessions, Password, SetDisabled, SetMembership,
-};
+use symbolon_core::admin::{AddUser, DeleteUser, EditUser, EndSessions, Password, SetDisabled, SetMembership};
 use symbolon_core::login::*;
-use symbolon_core::request::{Actor, Context, Outcome, Question, Refusal, Unavailable, WorkResults, try_from_view};
+use symbolon_core::request::{Actor, Context, Outcome, Question, Refusal, Unavailable, WorkResults};
 use symbolon_core::time::{Now, Wall};
 use zeroize::Zeroizing;
 
 use crate::common::cluster::Cluster;
+use crate::common::requests::login;
 
 const VALID_PASSWORD: &str = "a long new password";
 const DAY_MS: u64 = 24 * 3600 * 1000;
@@ -67,13 +66,7 @@ fn set_password_in_session(
 }
 
 fn log_in(cluster: &mut Cluster, index: usize, password: &str) -> Result<FirstFactorResult, LoginFault> {
-    cluster.ask(index, LogIn { username: "eva".into(), password: password.to_owned().into() })
-}
-
-fn is_session_valid(cluster: &Cluster, index: usize, cookie: &Zeroizing<String>) -> bool {
-    let node = &cluster.nodes[index];
-    let question = OpenSession { cookie: cookie.clone() };
-    try_from_view(&question, &node.view, cluster.now(index), &node.crypto).is_some_and(|session| session.is_ok())
+    cluster.ask(index, login("eva", password))
 }
 
 #[test]
@@ -103,7 +96,7 @@ fn invitation_works_once_on_any_node() {
             assert_eq!(read_link(&mut cluster, index, link).err(), Some(LinkFault::Void), "on node {index}");
             assert_eq!(set_password(&mut cluster, index, link, "somebody else's password"), Err(LinkFault::Void));
         }
-        assert!(is_session_valid(&cluster, index, &goes_on));
+        assert!(cluster.is_session_valid(index, &goes_on));
         assert!(log_in(&mut cluster, index, VALID_PASSWORD).is_ok_and(|passed| passed.signed_in().is_some()));
         cluster.run_ms(1_000);
     }
@@ -117,7 +110,7 @@ fn invitation_works_once_on_any_node() {
     assert_eq!(cluster.ask(0, passkey), Err(LinkFault::Void), "a passkey would outlast the next password");
     set_password(&mut cluster, 0, &reset, "another long password").expect("a good link");
     cluster.run_ms(1_000);
-    assert!(!is_session_valid(&cluster, 1, &goes_on));
+    assert!(!cluster.is_session_valid(1, &goes_on));
     assert!(log_in(&mut cluster, 1, VALID_PASSWORD).is_err());
 }
 
@@ -141,7 +134,7 @@ fn link_requires_existing_second_factor_before_any_change() {
     let proof = FactorProof::Code(code(&cluster).into());
     let IssuedSession { session: shown, cookie } =
         cluster.ask(1, VerifySecondFactor { ticket: ticket.0, proof }).expect("the right code");
-    assert!(!is_session_valid(&cluster, 1, &cookie), "the link signs her in without being used up");
+    assert!(!cluster.is_session_valid(1, &cookie), "the link signs her in without being used up");
     assert_eq!(cluster.ask(1, OpenLinkSession(OpenSession { cookie })), Ok(shown.clone()));
     assert_eq!(cluster.ask(1, DisableSecondFactor { session: shown.clone() }), Err(AccountFault::SignInAgain));
     let bens = Session { user: "ben".into(), ..shown.clone() };
@@ -162,7 +155,7 @@ fn link_requires_existing_second_factor_before_any_change() {
     let session = set_password_in_session(&mut cluster, 0, &link, "a third long password", Some(&shown))
         .expect("she showed everything");
     let complete = cluster.ask(0, ContinueSession { session }).expect("it seals");
-    assert!(is_session_valid(&cluster, 0, &complete.cookie));
+    assert!(cluster.is_session_valid(0, &complete.cookie));
     assert_eq!(complete.session.amr, ["pwd", "otp", "mfa"]);
     assert_eq!(read_link(&mut cluster, 0, &link).err(), Some(LinkFault::Void));
     assert!(matches!(log_in(&mut cluster, 0, "a third long password"), Ok(FirstFactorResult::Half(_))));
@@ -274,7 +267,7 @@ fn link_used_on_both_sides_of_a_partition_grants_no_access() {
         let session = set_password(&mut cluster, index, &link, password).expect("neither knows of the other");
         cluster.ask(index, ContinueSession { session }).expect("it seals").cookie
     });
-    assert!(is_session_valid(&cluster, 0, &eva) && is_session_valid(&cluster, 1, &thief));
+    assert!(cluster.is_session_valid(0, &eva) && cluster.is_session_valid(1, &thief));
     cluster.set_partitioned(0, 1, false);
     cluster.run_ms(10_000);
     for index in [0, 1] {
@@ -282,7 +275,7 @@ fn link_used_on_both_sides_of_a_partition_grants_no_access() {
             let refused = log_in(&mut cluster, index, password).err();
             assert_eq!(refused, Some(LoginFault::BadCredentials), "{password} on node {index}");
         }
-        assert!(!is_session_valid(&cluster, index, &eva) && !is_session_valid(&cluster, index, &thief));
+        assert!(!cluster.is_session_valid(index, &eva) && !cluster.is_session_valid(index, &thief));
         assert_eq!(read_link(&mut cluster, index, &link).err(), Some(LinkFault::Void));
     }
     let link = make_link(&mut cluster, 1, LinkPurpose::Reset, "").expect("she is there");
@@ -372,7 +365,7 @@ fn self_service_reset_requires_local_password_or_no_credential() {
 #[test]
 fn help_desk_links_work_only_for_users_without_a_role() {
     let mut cluster = two_nodes();
-    cluster.ask(0, EditGroup { name: "helpdesk".into(), fields: json!({}) }).expect("it is new");
+    cluster.add_group(0, "helpdesk");
     add_user(&mut cluster, "hal", Some("hal's"), json!({}), &["helpdesk"]);
     add_user(&mut cluster, "ida", Some("ida's"), json!({}), &["helpdesk"]);
     cluster.run_ms(2_000);

@@ -7,9 +7,9 @@ use serde_json::{Value as Json, json};
 use symbolon_core::admin::{AddUser, EditUser, Password, import_users_file};
 use symbolon_core::config::StaticUser;
 use symbolon_core::login::{FirstFactorResult, LogIn};
-use symbolon_core::request::{Change, Context, Outcome, Question, Refusal, Work, WorkResult, WorkResults};
+use symbolon_core::request::{Outcome, Question, Refusal, Work, WorkResult, WorkResults};
 use symbolon_core::state::name::{email_address, new_login_name, normalize_name, normalize_password};
-use symbolon_core::state::{CellId, Credential, Profile, Sub, UserNameIndex, UserRange};
+use symbolon_core::state::{Credential, Profile, Sub, UserNameIndex, UserRange};
 
 use crate::oauth_fixture::*;
 
@@ -153,10 +153,9 @@ impl Users {
     fn ask<Q: Question>(&mut self, question: &Q) -> (Q::Answer, usize) {
         let (mut known, mut hashes) = (WorkResults::default(), 0);
         loop {
-            let (state, crypto) = (&self.0.view, &self.0.crypto);
-            match question.decide(&Context { state, known: &known, now: self.0.clock_reading(), crypto }) {
+            match question.decide(&self.0.context(&known)) {
                 Outcome::Done { answer, changes } => {
-                    self.apply(changes);
+                    self.0.apply_cell_changes(changes);
                     return (answer, hashes);
                 }
                 Outcome::Missing(_, answer) => return (answer, hashes),
@@ -168,14 +167,6 @@ impl Users {
                     known.record_result(WorkResult::Hashed(password.to_string()))
                 }
                 Outcome::Work(work) => panic!("{work:?}"),
-            }
-        }
-    }
-
-    fn apply(&mut self, changes: Vec<Change>) {
-        for change in changes {
-            if let Change::Put(CellId { collection, id }, value) = change {
-                self.0.put_value(collection, &id, value);
             }
         }
     }
@@ -346,7 +337,7 @@ fn names_of_the_users_file_stay_as_they_are() {
     let config = std::sync::Arc::make_mut(&mut users.0.view.config);
     (config.users, config.admin_group) = (vec![user("Eva"), user("Jo\u{308}rg")], "Admins".into());
     let changes = import_users_file(&users.0.view, NOW);
-    users.apply(changes);
+    users.0.apply_cell_changes(changes);
     assert!(import_users_file(&users.0.view, NOW).is_empty(), "each is taken up once");
     let sub = Sub::for_file_user(&users.0.view.config.cluster, "Eva");
     assert_eq!(users.0.view.user("Eva").map(|user| user.sub), Some(sub));
@@ -365,7 +356,7 @@ fn the_users_file_adds_no_user_beside_one_with_the_same_normalized_name() {
         let user = StaticUser { name: in_file.into(), password_hash: "of the file".into(), groups, protected: false };
         std::sync::Arc::make_mut(&mut users.0.view.config).users = vec![user];
         let changes = import_users_file(&users.0.view, NOW);
-        users.apply(changes);
+        users.0.apply_cell_changes(changes);
         let view = &users.0.view;
         assert!(view.user(in_file).is_none() && !view.is_admin(known), "{in_file}");
         assert_eq!(view.find_user(in_file).as_deref(), Some(known));

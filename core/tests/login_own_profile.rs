@@ -1,17 +1,18 @@
 //! Users edit their own display name, and change their email address with a confirmation link.
 
 use serde_json::{Value, json};
-use symbolon_core::admin::{AddUser, EditUser, EndSessions, Password, SetDisabled};
+use symbolon_core::admin::{AddUser, EditUser, EndSessions, SetDisabled};
 use symbolon_core::login::*;
 use symbolon_core::state::Profile;
 
 use crate::common::cluster::Cluster;
+use crate::common::requests::{link_token, plain};
 
 const PASSWORD: &str = "a long enough password";
 const NEW_EMAIL: &str = "new@example.org";
 
 fn add_user(cluster: &mut Cluster, name: &str, profile: Value) {
-    let password = Some(Password::Plain(PASSWORD.to_owned().into()));
+    let password = plain(PASSWORD);
     cluster.ask(0, AddUser { name: name.into(), profile, groups: Default::default(), password }).expect("a new user");
 }
 
@@ -20,17 +21,13 @@ fn cluster_with_session(is_verified: bool) -> (Cluster, Session) {
     let mut cluster = Cluster::with_nodes(2);
     add_user(&mut cluster, "eva", json!({ "email": "old@example.org", "email_verified": is_verified }));
     cluster.run_ms(2_000);
-    let passed = cluster.ask(0, LogIn { username: "eva".into(), password: PASSWORD.to_owned().into() });
-    (cluster, passed.expect("her password").signed_in().expect("one factor").session)
-}
-
-fn link_token(link: &Link) -> String {
-    link.address.rsplit('/').next().expect("a path").to_owned()
+    let session = cluster.sign_in(0, "eva", PASSWORD).session;
+    (cluster, session)
 }
 
 fn request_email_change(cluster: &mut Cluster, session: &Session, address: &str) -> Result<String, AccountFault> {
     let request = RequestEmailChange { session: session.clone(), address: address.into() };
-    cluster.ask(0, request).map(|confirmation| link_token(&confirmation.link))
+    cluster.ask(0, request).map(|confirmation| link_token(&confirmation.link).to_string())
 }
 
 fn confirm_email(cluster: &mut Cluster, index: usize, link: &str) -> Result<Option<String>, EmailLinkFault> {
@@ -63,7 +60,7 @@ fn link_changes_the_address_once_on_any_node_and_ends_links_to_the_old_one() {
 
     let back = request_email_change(&mut cluster, &session, "old@example.org").expect("her session continues");
     confirm_email(&mut cluster, 0, &back).expect("a valid link");
-    assert!(cluster.ask(0, ReadLink { link: reset.into(), session: None }).is_err());
+    assert!(cluster.ask(0, ReadLink { link: reset, session: None }).is_err());
 }
 
 #[test]

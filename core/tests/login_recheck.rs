@@ -6,31 +6,13 @@ use std::time::Duration;
 use serde_json::{Map, Value, json};
 use symbolon_core::config::{Config, Upstream};
 use symbolon_core::login::*;
-use symbolon_core::request::{Change, Context, DirectoryResponse, Outcome, Question, WorkResult, WorkResults};
+use symbolon_core::request::{Change, DirectoryResponse};
 use symbolon_core::state::Credential;
 use symbolon_core::time::Wall;
 
 use crate::common::cluster::{Cluster, Write};
+use crate::common::requests::WithDirectoryResponse;
 use crate::login_app_passwords::{add_ldap_app, request};
-
-/// A question whose directory lookup has this answer.
-pub struct WithDirectoryResponse<Q>(pub Q, pub DirectoryResponse);
-
-impl<Q: Question> Question for WithDirectoryResponse<Q> {
-    type Answer = Q::Answer;
-
-    const NAME: &'static str = Q::NAME;
-
-    fn decide(&self, on: &Context<'_>) -> Outcome<Q::Answer> {
-        let mut known = WorkResults::from(vec![WorkResult::Attested(self.1.clone())]);
-        loop {
-            match self.0.decide(&Context { known: &known, ..*on }) {
-                Outcome::Missing(wanted, _) if !known.is_not_found(&wanted) => known.record_not_found(wanted),
-                outcome => return outcome,
-            }
-        }
-    }
-}
 
 struct Fixture {
     cluster: Cluster,
@@ -58,10 +40,7 @@ impl Fixture {
             groups: vec![("it".into(), "staff".into()), ("sales".into(), "sellers".into())],
             ..Upstream::default()
         };
-        for index in 0..nodes {
-            let config = Config::clone(&cluster.nodes[index].config);
-            cluster.reconfigure(index, Config { directory: Some(directory.clone()), ..config });
-        }
+        cluster.edit_configs(|config| config.directory = Some(directory.clone()));
         let mut fixture = Fixture { cluster, directory: BTreeMap::new(), cookies: Vec::new() };
         for number in 0..users {
             let cookie = fixture.restore_and_sign_in(number);

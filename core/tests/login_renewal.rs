@@ -1,20 +1,19 @@
 //! Signing in again: when the former session continues, and that a sign-out outlives all its cookies.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use symbolon_core::admin::{EndListedSession, EndSession};
-use symbolon_core::config::{Config, MAX_EARLIER_SIGN_INS, MAX_SESSION_AGE, MAX_STAY_TTL};
+use symbolon_core::config::{MAX_EARLIER_SIGN_INS, MAX_SESSION_AGE, MAX_STAY_TTL};
 use symbolon_core::login::{
-    AddToSessionList, IssueBrowserSession, IssuedSession, LogIn, OpenSession, RenewSession, RenewedSession, Session,
-    session,
+    AddToSessionList, IssueBrowserSession, IssuedSession, OpenSession, RenewSession, RenewedSession, Session,
 };
 use symbolon_core::oauth::{Authorization, Authorize, ConfirmSignIn, LogoutOutcome, SignOut};
-use symbolon_core::request::{Change, Context, Outcome, Question, WorkResults, try_from_view};
-use symbolon_core::state::{Capability, Client, EntryId, Profile, SessionClients, Sub};
+use symbolon_core::request::{Change, Outcome, Question, try_from_view};
+use symbolon_core::state::{Capability, EntryId, Profile, SessionClients, Sub};
 use symbolon_core::testkit::{PASSWORD, USER};
 
 use crate::common::cluster::Cluster;
+use crate::common::requests::login;
 use crate::oauth_fixture::flow::{EVA, Flow, now_plus_s};
 use crate::oauth_fixture::{NOW, claims};
 
@@ -38,9 +37,7 @@ fn execute<Q: Question>(flow: &mut Flow, question: Q) -> Q::Answer {
 
 /// Signs in with a passkey in the browser of the flow, which keeps the new cookie.
 fn sign_in_as(flow: &mut Flow, (user, sub): (&str, Sub), stays: bool) -> RenewedSession {
-    let (known, world) = (WorkResults::default(), &flow.world);
-    let on = Context { state: &world.view, known: &known, now: world.clock_reading(), crypto: &world.crypto };
-    let (_, session) = session::issue_session(&on, user, sub, &["hwk", "mfa"]).expect("there is a wrapping key");
+    let (_, session) = flow.world.issue_session(user, sub, &["hwk", "mfa"]);
     let session = execute(flow, IssueBrowserSession { session, stays }).expect("the node is ready").session;
     let former = flow.cookie.clone().into();
     let renewed = execute(flow, RenewSession { session, former }).expect("the node is ready");
@@ -155,8 +152,7 @@ fn an_expired_cookie_still_signs_out_while_an_earlier_one_is_valid() {
 fn the_record_of_clients_is_extended_even_where_it_has_not_arrived() {
     for has_arrived in [true, false] {
         let mut flow = Flow::new();
-        let web = flow.world.view.get::<Client>("web").expect("it is registered").clone();
-        flow.world.register("web", Client { backchannel_logout_uri: Some("https://app.example/out".into()), ..web });
+        flow.world.edit_client("web", |web| web.backchannel_logout_uri = Some("https://app.example/out".into()));
         let visit = Authorize::new(&flow.query(""), Some(flow.cookie.clone().into()));
         let Outcome::Done { changes, .. } = flow.world.decide(&visit) else { panic!("it is decided") };
         flow.apply(if has_arrived { changes.clone() } else { Vec::new() });
@@ -200,14 +196,10 @@ fn an_id_token_without_sid_is_a_hint_for_the_continued_session_only() {
 #[test]
 fn all_cookies_expire_together_while_a_member_runs_an_older_build() {
     let mut cluster = Cluster::with_nodes(2);
-    cluster.kill(1);
-    let mut config = Config::clone(&cluster.nodes[1].config);
-    config.without.capabilities.insert(Capability::SESSION_RENEWAL.0);
-    cluster.nodes[1].config = Arc::new(config);
-    cluster.boot(1).expect("the disk of another version is sound");
+    cluster.restart_without(1, &[Capability::SESSION_RENEWAL]);
     cluster.run_ms(5_000);
     let mut log_in = |stays| {
-        let passed = cluster.ask(0, LogIn { username: USER.into(), password: PASSWORD.to_owned().into() });
+        let passed = cluster.ask(0, login(USER, PASSWORD));
         let session = passed.expect("the password is right").signed_in().expect("no second factor").session;
         cluster.ask(0, IssueBrowserSession { session, stays }).expect("the node is ready")
     };

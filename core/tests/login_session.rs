@@ -9,16 +9,15 @@ use symbolon_core::config::Config;
 use symbolon_core::crdt::{Incarnation, NodeId, ReplicaId};
 use symbolon_core::login::session::{self, MAX_COOKIE_CHARS};
 use symbolon_core::login::{OpenSession, Session, SessionFault};
-use symbolon_core::request::{Context, Outcome, WorkResults};
+use symbolon_core::request::{Outcome, WorkResults};
 use symbolon_core::state::{
     CutoffSubject, CutoffVector, DataKey, EntryId, EntryValue, Profile, Sub, WrappingKeyId, WrappingKeyMeta,
     WrappingKeys, status,
 };
 use symbolon_core::time::Wall;
 
+use crate::oauth_fixture::flow::EVA;
 use crate::oauth_fixture::*;
-
-const EVA: Sub = Sub([7; 16]);
 
 /// A node that knows eva.
 fn with_eva(mut world: World) -> World {
@@ -28,9 +27,8 @@ fn with_eva(mut world: World) -> World {
 }
 
 fn try_log_in(world: &World) -> Option<(String, Session)> {
-    let known = WorkResults::default();
-    let on = Context { state: &world.view, known: &known, now: world.clock_reading(), crypto: &world.crypto };
-    session::issue_session(&on, "eva", EVA, &["pwd"]).map(|(cookie, session)| (cookie.to_string(), session))
+    session::issue_session(&world.context(&WorkResults::default()), "eva", EVA, &["pwd"])
+        .map(|(cookie, session)| (cookie.to_string(), session))
 }
 
 fn log_in(world: &World) -> (String, Session) {
@@ -43,10 +41,7 @@ fn check_cookie(world: &World, cookie: &str) -> Outcome<Result<Session, SessionF
 
 /// Opens a session cookie, assuming that no peer has newer data.
 fn open_session(world: &World, cookie: &str) -> Result<Session, SessionFault> {
-    match check_cookie(world, cookie) {
-        Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => answer,
-        Outcome::Work(work) => panic!("{work:?}"),
-    }
+    world.answer(&OpenSession { cookie: cookie.to_owned().into() })
 }
 
 #[track_caller]

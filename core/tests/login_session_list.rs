@@ -1,44 +1,31 @@
 //! Tests a user's session list: what it shows, what it drops, and that no session depends on it.
 
 use std::net::IpAddr;
-use std::sync::Arc;
 use std::time::Duration;
 
 use proptest::prelude::*;
-use serde_json::json;
-use symbolon_core::admin::{AddUser, EndListedSession, EndSessions, Password, UserStatus};
+use symbolon_core::admin::{EndListedSession, EndSessions, UserStatus};
 use symbolon_core::config::{Config, TokenConfig, Without};
 use symbolon_core::crdt::Entry;
-use symbolon_core::login::{AddToSessionList, IssuedSession, LogIn, OpenSession};
-use symbolon_core::request::{Refusal, try_from_view};
+use symbolon_core::login::{AddToSessionList, IssuedSession};
+use symbolon_core::request::Refusal;
 use symbolon_core::state::{
     EntryKind, EntryValue, KnownCutoffs, ListedSession, MAX_LISTED_PER_USER, RefreshTokenListing, Sub, list_entry_id,
 };
 use symbolon_core::time::Wall;
 
 use crate::common::cluster::Cluster;
+use crate::common::requests::{new_user, plain};
 
 const FIREFOX: u8 = 0x57;
 
-fn log_in(cluster: &mut Cluster, index: usize) -> IssuedSession {
-    let question = LogIn { username: "alice".into(), password: "alice123".to_owned().into() };
-    let passed = cluster.ask(index, question).expect("the password is right");
-    passed.signed_in().expect("she has no second factor")
-}
-
 /// Signs alice in, and lists the session, as nodes do.
 fn sign_in(cluster: &mut Cluster, index: usize) -> IssuedSession {
-    let logged_in = log_in(cluster, index);
+    let logged_in = cluster.sign_in(index, "alice", "alice123");
     let address: IpAddr = "203.0.113.7".parse().expect("an address");
     let session = logged_in.session.clone();
     cluster.ask(index, AddToSessionList { session, browser: FIREFOX, address: Some(address) });
     logged_in
-}
-
-fn is_session_valid(cluster: &Cluster, index: usize, IssuedSession { cookie, .. }: &IssuedSession) -> bool {
-    let node = &cluster.nodes[index];
-    let question = OpenSession { cookie: cookie.clone() };
-    try_from_view(&question, &node.view, cluster.now(index), &node.crypto).is_some_and(|session| session.is_ok())
 }
 
 fn listed_sessions(cluster: &Cluster, index: usize) -> Vec<ListedSession> {
@@ -67,7 +54,7 @@ fn ending_a_listed_session_on_any_node_keeps_the_others() {
     cluster.run_ms(5_000);
     for index in 0..3 {
         assert!(
-            !is_session_valid(&cluster, index, &phone) && is_session_valid(&cluster, index, &laptop),
+            !cluster.is_session_valid(index, &phone.cookie) && cluster.is_session_valid(index, &laptop.cookie),
             "at node {index}"
         );
         assert_eq!(session_ids(&cluster, index), [laptop.session.sid]);
@@ -79,13 +66,11 @@ fn ending_a_listed_session_on_any_node_keeps_the_others() {
 #[test]
 fn user_cannot_end_another_users_session() {
     let mut cluster = Cluster::with_nodes(1);
-    let password = Some(Password::Plain("secret".to_owned().into()));
-    let eva = AddUser { name: "eva".into(), profile: json!({}), groups: Default::default(), password };
-    cluster.ask(0, eva).expect("she is new");
+    cluster.ask(0, new_user("eva", &[], plain("secret"))).expect("she is new");
     let alice = sign_in(&mut cluster, 0);
     let refused = cluster.ask(0, EndListedSession { user: "eva".into(), sid: alice.session.sid });
     assert!(matches!(refused, Err(Refusal::NotFound { what: "session", .. })), "{refused:?}");
-    assert!(is_session_valid(&cluster, 0, &alice));
+    assert!(cluster.is_session_valid(0, &alice.cookie));
 }
 
 #[test]
@@ -98,7 +83,7 @@ fn session_can_be_ended_before_its_listing_replicates() {
     cluster
         .ask(1, EndListedSession { user: "alice".into(), sid: phone.session.sid })
         .expect("the other node knows it");
-    assert!(!is_session_valid(&cluster, 1, &phone));
+    assert!(!cluster.is_session_valid(1, &phone.cookie));
 }
 
 #[test]
@@ -115,7 +100,7 @@ fn full_list_drops_oldest_sessions_without_ending_them() {
         assert_eq!(session_ids(&cluster, index), latest);
         let value = cluster.nodes[index].view.entries.get(&list_entry_id(sub)).expect("she has a list");
         assert!(value.bytes().len() <= 64 * MAX_LISTED_PER_USER, "{} bytes", value.bytes().len());
-        assert!(all.iter().all(|session| is_session_valid(&cluster, index, session)));
+        assert!(all.iter().all(|session| cluster.is_session_valid(index, &session.cookie)));
     }
 }
 
@@ -174,16 +159,16 @@ fn the_end_of_all_sessions_empties_the_list() {
 #[test]
 fn unlisted_session_is_valid() {
     let mut cluster = Cluster::with_nodes(2);
-    let session = log_in(&mut cluster, 0);
+    let session = cluster.sign_in(0, "alice", "alice123");
     cluster.run_ms(5_000);
     assert!(
         listed_sessions(&cluster, 0).is_empty()
-            && is_session_valid(&cluster, 0, &session)
-            && is_session_valid(&cluster, 1, &session)
+            && cluster.is_session_valid(0, &session.cookie)
+            && cluster.is_session_valid(1, &session.cookie)
     );
     cluster.ask(1, EndSessions { user: "alice".into() }).expect("a user");
     cluster.run_ms(5_000);
-    assert!(!is_session_valid(&cluster, 0, &session));
+    assert!(!cluster.is_session_valid(0, &session.cookie));
 }
 
 #[test]
@@ -191,27 +176,24 @@ fn older_node_relays_session_lists_and_signs_users_in() {
     let mut cluster = Cluster::with_nodes(3);
     cluster.set_partitioned(0, 2, true);
     let becomes = |cluster: &mut Cluster, without: Without| {
-        cluster.kill(1);
-        let config = (*cluster.nodes[1].config).clone();
-        cluster.nodes[1].config = Arc::new(Config { without, ..config });
-        cluster.boot(1).expect("the disk of another version is sound");
+        cluster.restart_with_build(1, without);
         cluster.run_ms(5_000);
     };
     becomes(&mut cluster, Without { entries: [EntryKind::LISTED.0].into(), ..Without::default() });
-    let (first, old) = (sign_in(&mut cluster, 0), log_in(&mut cluster, 1));
+    let (first, old) = (sign_in(&mut cluster, 0), cluster.sign_in(1, "alice", "alice123"));
     cluster.run_ms(10_000);
     let last = sign_in(&mut cluster, 2);
     cluster.run_ms(10_000);
     assert!(
-        is_session_valid(&cluster, 0, &old)
-            && is_session_valid(&cluster, 1, &first)
-            && is_session_valid(&cluster, 1, &last)
+        cluster.is_session_valid(0, &old.cookie)
+            && cluster.is_session_valid(1, &first.cookie)
+            && cluster.is_session_valid(1, &last.cookie)
     );
     assert_eq!(session_ids(&cluster, 0), [last.session.sid, first.session.sid]);
     assert_eq!(session_ids(&cluster, 2), session_ids(&cluster, 0));
     cluster.ask(2, EndListedSession { user: "alice".into(), sid: first.session.sid }).expect("it is listed");
     cluster.run_ms(10_000);
-    assert!((0..3).all(|index| !is_session_valid(&cluster, index, &first)), "also where nobody knows the list");
+    assert!((0..3).all(|index| !cluster.is_session_valid(index, &first.cookie)), "also where nobody knows the list");
     becomes(&mut cluster, Without::default());
     assert_eq!(session_ids(&cluster, 1), [last.session.sid], "what it kept can be read after its update");
 }

@@ -5,10 +5,11 @@ use std::sync::Arc;
 use serde_json::{Value as Json, json};
 use symbolon_core::admin::{DeleteUser, EditUser};
 use symbolon_core::config::{Upstream, UpstreamProtocol};
-use symbolon_core::login::{ExternalIdentity, LinkUpstream, LogIn, LogInFromUpstream, Session, UpstreamFault};
-use symbolon_core::request::{Change, Context, DirectoryResponse, Outcome, Question, Work, WorkResult, WorkResults};
-use symbolon_core::state::{CollectionValue, CutoffSubject, Membership, Profile, Sub, UpstreamIdentity};
+use symbolon_core::login::{ExternalIdentity, LinkUpstream, LogInFromUpstream, Session, UpstreamFault};
+use symbolon_core::request::{Change, DirectoryResponse, Question, Work, WorkResult};
+use symbolon_core::state::{CutoffSubject, Profile, Sub, UpstreamIdentity};
 
+use crate::common::requests::{login, work_identity};
 use crate::oauth_fixture::World;
 
 /// A server with the provider `work` and a directory.
@@ -27,11 +28,6 @@ enum Source {
 }
 
 const SOURCES: [Source; 2] = [Source::Provider, Source::Directory];
-
-fn account(subject: &str, claims: &Json) -> ExternalIdentity {
-    let claims = claims.as_object().expect("an object").clone();
-    ExternalIdentity { upstream: "work".into(), subject: subject.into(), claims, authenticated: None }
-}
 
 fn ada_claims(email: &str) -> Json {
     json!({ "preferred_username": "ada", "name": "Ada", "email": email, "email_verified": true })
@@ -59,42 +55,22 @@ impl Server {
     }
 
     fn ask<Q: Question>(&mut self, question: Q) -> Q::Answer {
-        let mut known = WorkResults::default();
-        let (answer, changes) = loop {
-            let (state, crypto) = (&self.world.view, &self.world.crypto);
-            match question.decide(&Context { state, known: &known, now: self.world.clock_reading(), crypto }) {
-                Outcome::Done { answer, changes } => break (answer, changes),
-                Outcome::Missing(wanted, answer) if known.is_not_found(&wanted) => break (answer, Vec::new()),
-                Outcome::Missing(wanted, _) => known.record_not_found(wanted),
-                Outcome::Work(Work::AskDirectory(_)) => {
-                    let ExternalIdentity { subject, claims, .. } = account("1", &self.directory_entry);
-                    known.record_result(WorkResult::Attested(DirectoryResponse::Person { subject, claims }));
-                }
-                Outcome::Work(work) => panic!("{work:?}"),
-            }
-        };
-        for change in &changes {
-            match change {
-                Change::Put(cell, value) => self.world.put_value(cell.collection, &cell.id, value.clone()),
-                Change::Remove(cell) => match cell.collection {
-                    Membership::COLLECTION => self.world.remove::<Membership>(&cell.id),
-                    Profile::COLLECTION => self.world.remove::<Profile>(&cell.id),
-                    Sub::COLLECTION => self.world.remove::<Sub>(&cell.id),
-                    _ => {}
-                },
-                _ => {}
-            }
-        }
+        let (answer, changes) = self.world.run(&question, |work| {
+            assert!(matches!(work, Work::AskDirectory(_)), "{work:?}");
+            let ExternalIdentity { subject, claims, .. } = work_identity("1", &self.directory_entry);
+            WorkResult::Attested(DirectoryResponse::Person { subject, claims })
+        });
+        self.world.apply_cell_changes(changes.clone());
         self.changes = changes;
         answer
     }
 
     fn sign_in(&mut self, source: Source, claims: &Json) -> Session {
         let passed = match source {
-            Source::Provider => self.ask(LogInFromUpstream(account("1", claims))).expect("a valid account"),
+            Source::Provider => self.ask(LogInFromUpstream(work_identity("1", claims))).expect("a valid account"),
             Source::Directory => {
                 self.directory_entry = claims.clone();
-                self.ask(LogIn { username: "ada".into(), password: "hers".to_owned().into() }).expect("a valid entry")
+                self.ask(login("ada", "hers")).expect("a valid entry")
             }
         };
         passed.signed_in().expect("no second factor").session
@@ -211,7 +187,7 @@ fn linked_account_changes_no_profile_but_the_directory_does_on_that_sign_in() {
     for (source, expected) in [(Source::Provider, "a@x"), (Source::Directory, "moved@x")] {
         let mut server = Server::new();
         let session = server.sign_in(source, &ada_claims("a@x"));
-        let linked = account("2", &json!({ "name": "Other", "email": "other@x", "email_verified": true }));
+        let linked = work_identity("2", &json!({ "name": "Other", "email": "other@x", "email_verified": true }));
         server.ask(LinkUpstream { who: linked.clone(), session }).expect("the account is free");
         server.directory_entry = ada_claims("moved@x");
         server.ask(LogInFromUpstream(linked)).expect("the account is linked");
@@ -283,7 +259,7 @@ fn allowed_groups_apply_to_new_users_known_users_and_linking() {
     let session = server.sign_in(Source::Provider, &json!({ "groups": ["other/team"] }));
     let outsiders = [json!({}), json!({ "groups": ["other", "acme"] }), json!({ "hasgroups": true })];
     for (claims, subject) in outsiders.iter().flat_map(|claims| [(claims, "1"), (claims, "2")]) {
-        let who = account(subject, claims);
+        let who = work_identity(subject, claims);
         assert_eq!(server.ask(LogInFromUpstream(who.clone())).map(drop), Err(UpstreamFault::NotAllowed), "{claims}");
         assert_eq!(server.ask(LinkUpstream { who, session: session.clone() }), Err(UpstreamFault::NotAllowed));
     }

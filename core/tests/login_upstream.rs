@@ -1,12 +1,13 @@
 //! Tests upstream sign-ins while administrators concurrently add and delete users.
 
-use serde_json::{Value, json};
-use symbolon_core::admin::{AddUser, DeleteUser, EditGroup, SetDisabled};
+use serde_json::json;
+use symbolon_core::admin::{DeleteUser, SetDisabled};
 use symbolon_core::config::Upstream;
 use symbolon_core::login::*;
-use symbolon_core::request::{Question, downcast_answer, try_from_view};
+use symbolon_core::request::{Question, downcast_answer};
 
 use crate::common::cluster::{Cluster, FaultProfile};
+use crate::common::requests::{new_user, work_identity};
 
 fn two_nodes() -> Cluster {
     cluster_with_provider(2)
@@ -14,21 +15,18 @@ fn two_nodes() -> Cluster {
 
 fn cluster_with_provider(count: usize) -> Cluster {
     let mut cluster = Cluster::with_nodes(count);
-    for index in 0..count {
+    cluster.edit_configs(|config| {
         let work = Upstream { name: "work".into(), issuer: "https://work.example".into(), ..Upstream::default() };
-        let mut config = (*cluster.nodes[index].config).clone();
         let groups = vec![("all".into(), "staff".into())];
         config.upstreams = vec![Upstream { adds_users: true, groups_claim: "groups".into(), groups, ..work }];
-        cluster.reconfigure(index, config);
-    }
+    });
     cluster.run_ms(5_000);
     cluster
 }
 
 /// A sign-in of the upstream account `bob`.
 fn bob_login() -> LogInFromUpstream {
-    let Value::Object(claims) = json!({ "preferred_username": "bob", "groups": "all" }) else { panic!("an object") };
-    LogInFromUpstream(ExternalIdentity { upstream: "work".into(), subject: "1".into(), claims, authenticated: None })
+    LogInFromUpstream(work_identity("1", &json!({ "preferred_username": "bob", "groups": "all" })))
 }
 
 fn expect_session(answer: <LogInFromUpstream as Question>::Answer) -> IssuedSession {
@@ -38,12 +36,6 @@ fn expect_session(answer: <LogInFromUpstream as Question>::Answer) -> IssuedSess
 fn sign_in_bob(cluster: &mut Cluster, index: usize) -> IssuedSession {
     let answer = cluster.ask(index, bob_login());
     expect_session(answer)
-}
-
-fn is_session_valid(cluster: &Cluster, index: usize, cookie: &str) -> bool {
-    let node = &cluster.nodes[index];
-    try_from_view(&OpenSession { cookie: cookie.to_owned().into() }, &node.view, cluster.now(index), &node.crypto)
-        .is_some_and(|opened| opened.is_ok())
 }
 
 #[test]
@@ -56,7 +48,7 @@ fn upstream_user_does_not_take_over_concurrently_created_user() {
         cluster.weather = Some(faults);
         let coming = cluster.begin_request(0, bob_login(), None);
         cluster.run_ms(added_after_ms);
-        let given = AddUser { name: "bob".into(), profile: json!({}), groups: Default::default(), password: None };
+        let given = new_user("bob", &[], None);
         let given = cluster.ask(1, given).expect("nobody here has this name yet");
         cluster.run_ms(100);
         let (answer, _) = cluster.answers.remove(&coming).expect("he has an answer");
@@ -67,7 +59,7 @@ fn upstream_user_does_not_take_over_concurrently_created_user() {
         cluster.assert_converged();
         for index in 0..2 {
             assert_eq!(cluster.nodes[index].view.user("bob").expect("he is there").sub, given);
-            assert!(!is_session_valid(&cluster, index, &newcomer.cookie), "the name belongs to somebody else");
+            assert!(!cluster.is_session_valid(index, &newcomer.cookie), "the name belongs to somebody else");
         }
         let again = sign_in_bob(&mut cluster, 1).session;
         assert_eq!(again.user, "bob-2");
@@ -78,7 +70,7 @@ fn upstream_user_does_not_take_over_concurrently_created_user() {
 #[test]
 fn upstream_user_shares_no_password_or_groups_with_a_namesake() {
     let mut cluster = two_nodes();
-    cluster.ask(0, EditGroup { name: "staff".into(), fields: json!({}) }).expect("it is new");
+    cluster.add_group(0, "staff");
     let mut faults = FaultProfile::new(1, 0, 0, 0);
     faults.least_ms = 20;
     cluster.weather = Some(faults);
@@ -87,15 +79,12 @@ fn upstream_user_shares_no_password_or_groups_with_a_namesake() {
     let (answer, _) = cluster.answers.remove(&coming).expect("he has an answer");
     let session = expect_session(downcast_answer::<LogInFromUpstream>(answer.expect("it is decided"))).session;
     cluster.set_partitioned(0, 1, true);
-    let given = AddUser { name: "bob".into(), profile: json!({}), groups: Default::default(), password: None };
-    cluster.ask(1, given).expect("nobody here has this name yet");
+    cluster.ask(1, new_user("bob", &[], None)).expect("nobody here has this name yet");
     let password = || "the newcomer's own".to_owned().into();
     cluster.ask(0, ChangePassword { session, password: password() }).expect("he has just signed in");
     assert!(cluster.nodes[0].view.is_member("bob", "staff"));
 
-    cluster.set_partitioned(0, 1, false);
-    cluster.run_ms(5_000);
-    cluster.assert_converged();
+    cluster.heal(0, 1, 5_000);
     for index in 0..2 {
         let answer = cluster.ask(index, LogIn { username: "bob".into(), password: password() });
         assert_eq!(answer.map(|_| ()), Err(LoginFault::BadCredentials));
@@ -138,7 +127,7 @@ fn unlinked_account_is_treated_as_unknown() {
     cluster.ask(0, removes(&session.session, &own)).expect("he has a password");
     cluster.run_ms(1_000);
     assert_eq!(account(&cluster), None);
-    assert!(!is_session_valid(&cluster, 1, &session.cookie), "what the account had opened is over");
+    assert!(!cluster.is_session_valid(1, &session.cookie), "what the account had opened is over");
 
     let stranger = sign_in_bob(&mut cluster, 1).session;
     assert_eq!(stranger.user, "bob-2");

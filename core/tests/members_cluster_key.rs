@@ -101,8 +101,7 @@ fn node_with_inconsistent_cluster_keys_does_not_start() {
 #[test]
 fn node_that_never_had_a_cluster_key_starts_without_one() {
     let mut cluster = crate::common::cluster::Cluster::with_nodes(2);
-    cluster.kill(0);
-    cluster.boot(0).expect("peers were pinned by hand");
+    cluster.reboot(0);
     cluster.run_ms(5_000);
     assert!(cluster.nodes[0].view.roster.key().is_none() && cluster.converged());
 }

@@ -1,6 +1,5 @@
 //! Tests which signing keys of a former member still verify tokens, and for how long.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use symbolon_core::keys::MAX_ACCESS_TTL;
@@ -8,10 +7,6 @@ use symbolon_core::oauth::jwks;
 use symbolon_core::state::{Statement, StatementKind};
 
 use crate::members_common::{PublishStatements, World};
-
-fn signing_kid(world: &World, index: usize) -> Arc<str> {
-    world.cluster.nodes[index].view.signer.as_ref().expect("the node is ready").kid.clone()
-}
 
 /// Whether the JWK Set of node `index` has the key after `delay`. The list of keys must agree.
 fn is_published(world: &World, index: usize, kid: &str, delay: Duration) -> bool {
@@ -25,7 +20,7 @@ fn is_published(world: &World, index: usize, kid: &str, delay: Duration) -> bool
 #[test]
 fn keys_of_a_node_that_left_verify_for_one_token_lifetime() {
     let mut world = World::of(3);
-    let kid = signing_kid(&world, 2);
+    let kid = world.cluster.signing_kid(2);
     assert!(world.leave(2));
     world.cluster.reboot(1);
     let later = world.add_member(0);
@@ -41,7 +36,7 @@ fn expulsion_after_a_departure_invalidates_the_keys_of_the_node_and_of_its_invit
     let mut world = World::of(3);
     let invitee = world.add_member(2);
     world.settle();
-    let kids = [2, invitee].map(|index| signing_kid(&world, index));
+    let kids = [2, invitee].map(|index| world.cluster.signing_kid(index));
     assert!(world.leave(invitee) && world.leave(2));
     assert!(kids.iter().all(|kid| is_published(&world, 1, kid, Duration::ZERO)));
     world.expel(0, 2);
@@ -54,7 +49,7 @@ fn expulsion_invalidates_the_keys_of_a_departed_node_that_other_members_vouched_
     let mut world = World::of(3);
     let invented = world.add_member(2);
     world.settle();
-    let (kid, thief) = (signing_kid(&world, invented), world.cluster.nodes[2].keys.clone());
+    let (kid, thief) = (world.cluster.signing_kid(invented), world.cluster.nodes[2].keys.clone());
     let (request, now) = ((StatementKind::TakeOver, world.id(invented)), world.cluster.now(2).wall);
     let request = Statement::sign(thief.signer(), &world.key.public(), request, None, now);
     world.cluster.ask(2, PublishStatements(vec![request]));
@@ -69,7 +64,7 @@ fn expulsion_invalidates_the_keys_of_a_departed_node_that_other_members_vouched_
 fn key_published_after_the_first_departure_statement_does_not_verify() {
     let mut world = World::of(3);
     world.settle();
-    let (kid, keys) = (signing_kid(&world, 2), world.cluster.nodes[2].keys.clone());
+    let (kid, keys) = (world.cluster.signing_kid(2), world.cluster.nodes[2].keys.clone());
     let published = world.cluster.nodes[0].view.token_keys[&kid].published.published;
     let removal = (StatementKind::Remove, world.id(2));
     let times = [published.before(Duration::from_secs(1)), published.after(MAX_ACCESS_TTL)];

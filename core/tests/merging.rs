@@ -5,13 +5,14 @@ use rand_core::{Rng, SeedableRng};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use symbolon_core::admin::{AddUser, DeleteGroup, EditClient, EditGroup, ResolveConflict, SetMembership};
+use symbolon_core::admin::{DeleteGroup, EditClient, EditGroup, ResolveConflict, SetMembership};
 use symbolon_core::config::{Config, Policies};
 use symbolon_core::crdt::{Dot, VersionVector};
 use symbolon_core::request::Change;
 use symbolon_core::state::*;
 
 use crate::common::cluster::{Cluster, Write};
+use crate::common::requests::new_user;
 use crate::common::sample::sample_or_full;
 
 fn isolate(cluster: &mut Cluster, is_apart: bool) {
@@ -21,10 +22,6 @@ fn isolate(cluster: &mut Cluster, is_apart: bool) {
         cluster.run_ms(40_000);
         cluster.assert_converged();
     }
-}
-
-fn view(cluster: &Cluster, node: usize) -> &View {
-    &cluster.nodes[node].view
 }
 
 fn with_field(object: &Value, field: &str, value: &Value) -> Value {
@@ -216,12 +213,12 @@ fn check_random_history<T: CollectionValue>(
             .for_each(|(one, other)| cluster.set_partitioned(one, other, draw(4) > 0));
         for (id, case) in cases.iter().enumerate() {
             let (node, switches) = (draw(3), case.toggle_targets());
-            let Some(object) = read(view(&cluster, node), id) else { continue };
+            let Some(object) = read(cluster.view(node), id) else { continue };
             let (switch, cell) = (switches[draw(switches.len())], CellId::of::<T>(id.to_string()));
-            let (own, seen) = (view(&cluster, node).identity.node, view(&cluster, node).cells.vector().clone());
+            let (own, seen) = (cluster.view(node).identity.node, cluster.view(node).cells.vector().clone());
             cluster.ask(node, Write(vec![put(id, &parse(&case.toggle(&object, switch)))]));
             let dot =
-                view(&cluster, node).cells.get(&cell).and_then(|it| it.context().find(|it| it.replica.node == own));
+                cluster.view(node).cells.get(&cell).and_then(|it| it.context().find(|it| it.replica.node == own));
             histories[id].push(RecordedToggle {
                 switch,
                 is_on: !case.is_on(&object, switch),
@@ -233,7 +230,7 @@ fn check_random_history<T: CollectionValue>(
     }
     isolate(&mut cluster, false);
     for (id, case) in cases.iter().enumerate() {
-        let [merged, second, third] = [0, 1, 2].map(|node| read(view(&cluster, node), id));
+        let [merged, second, third] = [0, 1, 2].map(|node| read(cluster.view(node), id));
         assert_eq!([&merged, &merged], [&second, &third]);
         let Some(merged) = merged else {
             let keys = ["token_endpoint_auth", "jwks", "tls_client_auth", "issuer", "audience", "service_subject"];
@@ -272,7 +269,7 @@ fn check_merges<T: CollectionValue>(cases: &[MergeCase], parse: fn(&Value) -> T,
     cluster.reboot(2);
     for (id, case) in cases.iter().enumerate() {
         let [mut merged, second, rebooted] =
-            [0, 1, 2].map(|node| show(view(&cluster, node).get::<T>(&id.to_string()).expect("it exists")));
+            [0, 1, 2].map(|node| show(cluster.view(node).get::<T>(&id.to_string()).expect("it exists")));
         assert_eq!([&merged, &merged], [&second, &rebooted]);
         merged
             .as_object_mut()
@@ -281,7 +278,7 @@ fn check_merges<T: CollectionValue>(cases: &[MergeCase], parse: fn(&Value) -> T,
             .filter_map(Value::as_array_mut)
             .for_each(|it| it.sort_by_key(Value::to_string));
         assert_eq!(merged, show(&parse(&case.expected)));
-        let has_conflict = view(&cluster, 0).conflicts().any(|it| *it.cell.id == id.to_string());
+        let has_conflict = cluster.view(0).conflicts().any(|it| *it.cell.id == id.to_string());
         assert_eq!(has_conflict, case.writes.len() > 2, "{merged}");
     }
 }
@@ -352,9 +349,9 @@ fn first_edits_of_different_policies_do_not_conflict() {
         cluster.ask(node, Write(vec![put(0, &policies)]));
     }
     isolate(&mut cluster, false);
-    let merged = &view(&cluster, 2).get::<ClusterPolicies>("0").unwrap().policies;
+    let merged = &cluster.view(2).get::<ClusterPolicies>("0").unwrap().policies;
     assert_eq!(json!([merged.two_factor_grace_days, merged.min_password_length]), json!([90, 20]));
-    assert_eq!(view(&cluster, 2).conflicts().count(), 0);
+    assert_eq!(cluster.view(2).conflicts().count(), 0);
 }
 
 fn edit_client(cluster: &mut Cluster, node: usize, id: &str, profile: Value) {
@@ -371,20 +368,20 @@ fn rival_keys_suspend_an_app_until_a_version_is_chosen() {
     edit_client(&mut cluster, 0, &id, json!({ "jwks_uri": "https://one.example" }));
     edit_client(&mut cluster, 1, &id, json!({ "jwks_uri": "https://two.example", "audience": ["b"] }));
     isolate(&mut cluster, false);
-    assert!(view(&cluster, 2).get::<Client>(&id).unwrap().grants.is_empty());
+    assert!(cluster.view(2).get::<Client>(&id).unwrap().grants.is_empty());
     assert!(cluster.ask(2, EditClient { id: id.clone(), profile: json!({ "client_name": "New" }) }).is_err());
-    let conflict = view(&cluster, 2).conflicts().find(|it| it.is_suspended).unwrap().id();
+    let conflict = cluster.view(2).conflicts().find(|it| it.is_suspended).unwrap().id();
     let resolve = |version| ResolveConflict { object: format!("clients/{id}"), id: conflict.clone(), version };
     assert!(cluster.ask(2, resolve(None)).is_err());
     cluster.ask(2, resolve(Some(0))).unwrap();
     assert!(cluster.ask(2, resolve(Some(1))).is_err());
     cluster.run_ms(2_000);
-    let app = view(&cluster, 1).get::<Client>(&id).unwrap();
+    let app = cluster.view(1).get::<Client>(&id).unwrap();
     assert_eq!(
         json!([app.jwks_uri, app.audience, app.grants.is_empty()]),
         json!(["https://one.example", ["b"], false])
     );
-    assert_eq!(view(&cluster, 1).conflicts().count(), 0);
+    assert_eq!(cluster.view(1).conflicts().count(), 0);
 }
 
 #[test]
@@ -403,9 +400,9 @@ fn conflicting_claim_mappings_send_only_what_both_sides_send() {
     isolate(&mut cluster, false);
     let omitted = json!({ "source": "omit", "claim": "groups" });
     let narrowed = with_field(&with_field(&mapping, "scope", &json!("a")), "targets", &json!(["userinfo"]));
-    let merged = json!(view(&cluster, 2).get::<Client>(&id).unwrap().claim_mappings);
+    let merged = json!(cluster.view(2).get::<Client>(&id).unwrap().claim_mappings);
     assert_eq!(merged, json!({ "narrowed": narrowed, "rival": omitted, "contested": omitted }));
-    assert_eq!(view(&cluster, 2).conflicts().filter(|it| !it.is_suspended).count(), 1);
+    assert_eq!(cluster.view(2).conflicts().filter(|it| !it.is_suspended).count(), 1);
 }
 
 #[test]
@@ -422,9 +419,9 @@ fn merge_never_lifts_the_scope_limit_of_an_mcp_server() {
     cluster.run_ms(100);
     cluster.ask(2, servers(["r w", "r w", "", "r w x"]));
     isolate(&mut cluster, false);
-    let suspended = view(&cluster, 2).conflicts().filter(|it| it.is_suspended).map(|it| it.cell.id.to_string());
+    let suspended = cluster.view(2).conflicts().filter(|it| it.is_suspended).map(|it| it.cell.id.to_string());
     assert_eq!(Vec::from_iter(suspended), ["0", "2", "3"]);
-    assert_eq!(json!(view(&cluster, 2).get::<Client>("1").unwrap().scopes), json!(["r"]));
+    assert_eq!(json!(cluster.view(2).get::<Client>("1").unwrap().scopes), json!(["r"]));
 }
 
 #[test]
@@ -437,10 +434,10 @@ fn app_whose_merge_is_invalid_stays_readable_as_its_latest_version_without_grant
     edit_client(&mut cluster, 0, &id, json!({ "audience": audience(&[]) }));
     isolate(&mut cluster, true);
     (0..2).for_each(|node| edit_client(&mut cluster, node, &id, json!({ "audience": audience(&[300 + node]) })));
-    assert!(!view(&cluster, 1).get::<Client>(&id).unwrap().grants.is_empty());
+    assert!(!cluster.view(1).get::<Client>(&id).unwrap().grants.is_empty());
     isolate(&mut cluster, false);
-    assert!(view(&cluster, 2).conflicts().any(|it| it.is_suspended));
-    let app = view(&cluster, 2).get::<Client>(&id).unwrap();
+    assert!(cluster.view(2).conflicts().any(|it| it.is_suspended));
+    let app = cluster.view(2).get::<Client>(&id).unwrap();
     assert_eq!(json!([app.audience, app.grants]), json!([audience(&[301]), []]));
 }
 
@@ -453,7 +450,7 @@ fn resolving_an_unsafe_merge_keeps_the_other_restrictions() {
     edit_client(&mut cluster, 0, &id, json!({ "audience": ["a"], "consent_required": true }));
     edit_client(&mut cluster, 1, &id, json!({ "audience": ["b"], "access_token_ttl_s": 60 }));
     isolate(&mut cluster, false);
-    let versions = view(&cluster, 2).conflicts().find(|it| it.is_suspended).unwrap().versions();
+    let versions = cluster.view(2).conflicts().find(|it| it.is_suspended).unwrap().versions();
     let results = versions
         .iter()
         .map(|it| json!(["audience", "consent_required", "access_token_ttl_s"].map(|key| &it.result[key])));
@@ -472,13 +469,13 @@ fn correction_of_a_conflict_survives_an_edit_of_another_field() {
         edit_client(&mut cluster, 1, &id, other);
         isolate(&mut cluster, false);
     }
-    assert_eq!(view(&cluster, 2).get::<Client>(&id).unwrap().name, "Corrected");
+    assert_eq!(cluster.view(2).get::<Client>(&id).unwrap().name, "Corrected");
 }
 
 #[test]
 fn removal_survives_a_full_history_and_an_object_from_an_older_build() {
     let mut cluster = Cluster::with_nodes(3);
-    let current = Config::clone(&view(&cluster, 0).config);
+    let current = Config::clone(&cluster.view(0).config);
     let mut older = current.clone();
     older.without.capabilities.insert(Capability::FIELD_MERGE.0);
     cluster.reconfigure(0, older);
@@ -494,7 +491,7 @@ fn removal_survives_a_full_history_and_an_object_from_an_older_build() {
     edit_client(&mut cluster, 1, &id, json!({ "audience": ["b"] }));
     edit_client(&mut cluster, 1, &id, json!({ "client_name": "New", "audience": ["a", "b"] }));
     isolate(&mut cluster, false);
-    let app = view(&cluster, 2).get::<Client>(&id).unwrap();
+    let app = cluster.view(2).get::<Client>(&id).unwrap();
     assert_eq!(json!([app.name, app.audience]), json!(["New", ["b", "79"]]));
 }
 
@@ -508,7 +505,7 @@ fn edit_of_an_object_that_two_nodes_imported_survives() {
         cluster.ask(node, EditGroup { name: "staff".into(), fields }).unwrap();
     }
     isolate(&mut cluster, false);
-    assert_eq!(json!(view(&cluster, 2).get::<Group>("staff")), claims);
+    assert_eq!(json!(cluster.view(2).get::<Group>("staff")), claims);
 }
 
 #[test]
@@ -516,7 +513,7 @@ fn deletion_beats_concurrent_writes_and_its_marker_is_purged() {
     let mut cluster = Cluster::with_nodes(3);
     let group = |name: &str, text: &str| EditGroup { name: name.into(), fields: json!({ "description": text }) };
     let member = |belongs| SetMembership { user: "eva".into(), group: "staff".into(), belongs };
-    cluster.ask(0, AddUser { name: "eva".into(), profile: json!({}), groups: [].into(), password: None }).unwrap();
+    cluster.ask(0, new_user("eva", &[], None)).unwrap();
     ["staff", "old"].into_iter().for_each(|name| drop(cluster.ask(0, group(name, "")).unwrap()));
     isolate(&mut cluster, true);
     cluster.ask(0, DeleteGroup { name: "old".into() }).unwrap();
@@ -527,12 +524,12 @@ fn deletion_beats_concurrent_writes_and_its_marker_is_purged() {
     cluster.run_ms(3_700_000);
     isolate(&mut cluster, false);
     cluster.run_ms(100_000);
-    for view in [0, 1, 2].map(|node| view(&cluster, node)) {
+    for view in [0, 1, 2].map(|node| cluster.view(node)) {
         assert!(!view.is_member("eva", "staff") && view.get::<Group>("old").is_none());
         assert!(view.cells.get(&CellId::of::<Group>("old")).is_none_or(|cell| !cell.is_live()));
     }
     for belongs in [true, false, true] {
         cluster.ask(1, member(belongs)).unwrap();
-        assert_eq!(view(&cluster, 1).groups_of("eva").count(), usize::from(belongs));
+        assert_eq!(cluster.view(1).groups_of("eva").count(), usize::from(belongs));
     }
 }

@@ -2,7 +2,6 @@
 //! reveal nothing about them.
 
 use symbolon_core::oauth::{Authorization, GrantedTokens, Introspection, IssueToken, TokenReply};
-use symbolon_core::request::Outcome;
 use symbolon_core::state::{
     AppDenial, AppRule, Authenticator, Client, ClientAuthMethod, DenialReason, ExchangeRule, SecondFactor,
 };
@@ -69,12 +68,10 @@ fn app_requiring_second_factor_admits_users_who_have_one() {
 /// The app `web` exchanges its token for one for the payroll.
 fn exchange(flow: &Flow, token: &str) -> Result<TokenReply, &'static str> {
     let form = format!("grant_type={EXCHANGE_GRANT}&subject_token={token}&subject_token_type={ACCESS_TOKEN_TYPE}");
-    match flow.world.decide(&IssueToken(client_request(&basic("web", SECRET), &form))) {
-        Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => {
-            answer.map(GrantedTokens::sign).map_err(|error| error.error)
-        }
-        Outcome::Work(work) => panic!("{work:?}"),
-    }
+    flow.world
+        .answer(&IssueToken(client_request(&basic("web", SECRET), &form)))
+        .map(GrantedTokens::sign)
+        .map_err(|error| error.error)
 }
 
 #[test]
@@ -101,8 +98,7 @@ fn token_exchange_cannot_bypass_an_access_rule() {
 #[test]
 fn token_of_another_app_does_not_pass_the_rule_of_its_audience() {
     let mut flow = Flow::new();
-    let web = flow.world.view.get::<Client>("web").expect("it is registered").clone();
-    flow.world.register("web", Client { audience: vec!["payroll".into()], ..web });
+    flow.world.edit_client("web", |web| web.audience = vec!["payroll".into()]);
     flow.world.register("payroll", client(ClientAuthMethod::SecretBasic, &["read"]));
     let is_active = |flow: &Flow, token: &str| match flow
         .world

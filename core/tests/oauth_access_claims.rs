@@ -13,19 +13,13 @@ fn flow() -> Flow {
     for group in ["staff", "mq-admins"] {
         join_group(&mut flow, group);
     }
-    edit_client(&mut flow, |web| web.access_token_claims = Some(true));
+    flow.world.edit_client("web", |web| web.access_token_claims = Some(true));
     flow
 }
 
 fn join_group(flow: &mut Flow, group: &str) {
     flow.world.put(group, &Group::default());
     flow.world.put(&Membership::id("eva", group), &Membership::default());
-}
-
-fn edit_client(flow: &mut Flow, change: impl FnOnce(&mut Client)) {
-    let mut web = flow.world.view.get::<Client>("web").expect("it is registered").clone();
-    change(&mut web);
-    flow.world.register("web", web);
 }
 
 fn tokens(flow: &mut Flow, scope: &str) -> TokenReply {
@@ -57,7 +51,7 @@ fn tokens_and_introspection_have_only_the_claims_of_granted_scopes() {
         assert_eq!(identity_claims(&claims(&tokens.access_token)), expected, "{scope}");
         assert_eq!(identity_claims(&introspect(&flow, "web", &tokens)), expected, "{scope}");
     }
-    edit_client(&mut flow, |web| web.token_groups = Some(vec!["mq-*".into()]));
+    flow.world.edit_client("web", |web| web.token_groups = Some(vec!["mq-*".into()]));
     let refresh = tokens(&mut flow, "email+groups").refresh_token.expect("the client may refresh");
     let narrowed = flow.refresh(&basic("web", SECRET), &refresh, "&scope=groups").expect("she is signed in");
     assert_eq!(identity_claims(&claims(&narrowed.access_token)), json!([null, null, ["mq-admins"]]));
@@ -70,7 +64,7 @@ fn introspection_returns_current_values_until_the_setting_is_removed() {
     flow.world.put("eva", &Profile { email: Some("new@example.org".into()), ..Profile::default() });
     flow.world.remove::<Group>("mq-admins");
     assert_eq!(identity_claims(&introspect(&flow, "web", &before)), json!([null, "new@example.org", ["staff"]]));
-    edit_client(&mut flow, |web| web.access_token_claims = None);
+    flow.world.edit_client("web", |web| web.access_token_claims = None);
     let after = tokens(&mut flow, "email+groups");
     for claims in [introspect(&flow, "web", &before), claims(&after.access_token)] {
         assert_eq!(identity_claims(&claims), json!([null, null, null]));
@@ -92,7 +86,7 @@ fn pairwise_clients_learn_no_identifier_that_was_not_granted() {
     let mut flow = flow();
     let salt = symbolon_core::state::SubjectSalt { salt: [3; 32] };
     flow.world.put(symbolon_core::state::SubjectSalt::ID, &salt);
-    edit_client(&mut flow, |web| web.subject_type = Some("pairwise".into()));
+    flow.world.edit_client("web", |web| web.subject_type = Some("pairwise".into()));
     for (scope, username) in [("openid", Json::Null), ("openid+profile", json!("eva"))] {
         let tokens = tokens(&mut flow, scope);
         let (token, response) = (claims(&tokens.access_token), introspect(&flow, "web", &tokens));
@@ -121,7 +115,8 @@ fn groups_that_do_not_fit_are_left_to_introspection() {
     for (groups, audiences, fits) in [(80, 0, true), (150, 0, false), (80, 3, false)] {
         let mut flow = flow();
         (0..groups).for_each(|number| join_group(&mut flow, &format!("a-group-with-a-name-of-some-length-{number}")));
-        edit_client(&mut flow, |web| web.audience = (0..audiences).map(|at| format!("{at}").repeat(1000)).collect());
+        flow.world
+            .edit_client("web", |web| web.audience = (0..audiences).map(|at| format!("{at}").repeat(1000)).collect());
         let tokens = tokens(&mut flow, "profile+email+groups");
         assert!(tokens.access_token.len() < MAX_TOKEN_BYTES);
         let token = claims(&tokens.access_token);

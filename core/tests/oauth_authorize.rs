@@ -6,27 +6,17 @@ use symbolon_core::crdt::{Incarnation, NodeId, ReplicaId};
 use symbolon_core::oauth::{
     Authorization, Authorize, ConsentPrompt, GrantConsent, PushRequest, RevokeConsent, pkce_challenge,
 };
-use symbolon_core::request::{Change, Context, Outcome, Question, WorkResults};
+use symbolon_core::request::{Change, Outcome, Question, WorkResults};
 use symbolon_core::state::{Client, Consent, CutoffSubject, CutoffVector, DataKey};
 
 use crate::oauth_fixture::flow::{APP_REDIRECT_URI, EVA, Flow, VERIFIER, client_request, now_plus_s};
 use crate::oauth_fixture::*;
 
-/// Changes the profile of `web`.
-fn edit_client(flow: &mut Flow, change: impl FnOnce(&mut Client)) {
-    let mut web = flow.world.view.get::<Client>("web").expect("it is registered").clone();
-    change(&mut web);
-    flow.world.register("web", web);
-}
-
 /// Eva consents, and the authorization request continues.
 fn give_consent(flow: &mut Flow, prompt: &ConsentPrompt) -> Option<String> {
     let question = GrantConsent { request: prompt.request.clone(), cookie: flow.cookie.clone().into() };
     let Outcome::Done { answer, changes } = flow.world.decide(&question) else { panic!("nothing is missing") };
-    for change in changes {
-        let Change::Put(cell, value) = change else { panic!("{change:?}") };
-        flow.world.put_value(cell.collection, &cell.id, value);
-    }
+    flow.world.apply_puts(changes);
     answer
 }
 
@@ -39,18 +29,16 @@ fn consent_prompt(flow: &Flow, query: &str) -> ConsentPrompt {
 }
 
 fn push_request(flow: &Flow, who: &str, form: &str) -> Result<String, &'static str> {
-    match flow.world.decide(&PushRequest(client_request(who, form))) {
-        Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => {
-            answer.map(|pushed| pushed.request_uri).map_err(|error| error.error)
-        }
-        Outcome::Work(work) => panic!("{work:?}"),
-    }
+    flow.world
+        .answer(&PushRequest(client_request(who, form)))
+        .map(|pushed| pushed.request_uri)
+        .map_err(|error| error.error)
 }
 
 #[test]
 fn consent_is_requested_once_for_the_same_access() {
     let mut flow = Flow::new();
-    edit_client(&mut flow, |web| web.consent_required = Some(true));
+    flow.world.edit_client("web", |web| web.consent_required = Some(true));
     let query = flow.query("");
     assert_eq!(flow.redirect_params(&flow.query("&prompt=none"), true)[0].1, "consent_required");
     let prompt = consent_prompt(&flow, &query);
@@ -74,7 +62,7 @@ fn consent_is_requested_once_for_the_same_access() {
 #[test]
 fn consent_is_revoked_by_cutoff_and_bound_to_its_session() {
     let mut flow = Flow::new();
-    edit_client(&mut flow, |web| web.consent_required = Some(true));
+    flow.world.edit_client("web", |web| web.consent_required = Some(true));
     let query = flow.query("");
     let prompt = consent_prompt(&flow, &query);
     // Consent cannot be given without having seen the page, or from another session.
@@ -101,7 +89,7 @@ fn consent_is_revoked_by_cutoff_and_bound_to_its_session() {
 #[test]
 fn user_can_revoke_an_apps_access() {
     let mut flow = Flow::new();
-    edit_client(&mut flow, |web| web.consent_required = Some(true));
+    flow.world.edit_client("web", |web| web.consent_required = Some(true));
     let prompt = consent_prompt(&flow, &flow.query(""));
     give_consent(&mut flow, &prompt).expect("she saw the page");
     let clients = |flow: &Flow, user| flow.world.view.consents(user).map(|(id, _)| id.to_owned()).collect::<Vec<_>>();
@@ -114,8 +102,7 @@ fn user_can_revoke_an_apps_access() {
     // An app may hold tokens without having asked for consent.
     let mut known = WorkResults::default();
     known.record_not_found(flow.world.view.newer_lookup(DataKey::Consent(Consent::id("eva", "phone"))));
-    let world = &flow.world;
-    let on = Context { state: &world.view, known: &known, now: world.clock_reading(), crypto: &world.crypto };
+    let on = flow.world.context(&known);
     let Outcome::Done { changes, .. } = take_back("eva", "phone").decide(&on) else { panic!("it is an app") };
     assert!(matches!(changes[..], [Change::Remove(_), Change::CutOff(_), Change::Put(..)]), "{changes:?}");
 
@@ -190,7 +177,7 @@ fn a_pushed_request_gives_one_code_to_its_own_client() {
     assert_eq!(push_request(&flow, &web, &format!("{form}&request_uri=x")), Err("invalid_request"));
     assert_eq!(push_request(&flow, &web, &form.replace("app.example", "evil.example")), Err("invalid_request"));
     assert_eq!(push_request(&flow, &web, &form.replace("S256", "plain")), Err("invalid_request"));
-    edit_client(&mut flow, |web| web.require_pushed_authorization_requests = Some(true));
+    flow.world.edit_client("web", |web| web.require_pushed_authorization_requests = Some(true));
     assert_eq!(flow.redirect_params(&flow.query(""), true)[0].1, "invalid_request", "it has to push");
 }
 
@@ -243,7 +230,7 @@ fn only_authenticated_client_may_omit_pkce() {
     let challenge = format!("&code_challenge={}&code_challenge_method=S256", pkce_challenge(VERIFIER));
     let query = flow.query("").replace(&challenge, "");
     assert_eq!(flow.redirect_params(&query, true)[0].1, "invalid_request");
-    edit_client(&mut flow, |web| web.pkce_optional = Some(true));
+    flow.world.edit_client("web", |web| web.pkce_optional = Some(true));
     let code = flow.redirect_params(&query, true)[0].1.clone();
     let web = basic("web", SECRET);
     let stolen = format!("redirect_uri={APP_REDIRECT_URI}&code_verifier={VERIFIER}");
@@ -272,7 +259,7 @@ fn authorization_details_are_granted_as_requested() {
     let refused = flow.redirect_params(&query, true);
     assert_eq!(refused[0].1, "invalid_authorization_details", "its profile does not allow the type");
 
-    edit_client(&mut flow, |web| web.authorization_details_types = vec!["payment".to_owned()]);
+    flow.world.edit_client("web", |web| web.authorization_details_types = vec!["payment".to_owned()]);
     for wrong in ["{}", "[1]", r#"[{"type":"other"}]"#, r#"[{"to":"x"}]"#, BIDI_OVERRIDE, "no JSON"] {
         let refused = flow.redirect_params(&flow.query(&with(wrong)), true);
         assert_eq!(refused[0].1, "invalid_authorization_details", "{wrong}");
@@ -300,7 +287,7 @@ fn authorization_details_are_granted_as_requested() {
         assert!(none.expect("the same without").authorization_details.is_empty());
     }
     let code = flow.consented_code(&query);
-    edit_client(&mut flow, |web| web.authorization_details_types.clear());
+    flow.world.edit_client("web", |web| web.authorization_details_types.clear());
     let late = flow.redeem(&code, "").expect("the code is good");
     assert!(late.authorization_details.is_empty(), "its profile does not allow that any more");
 }
@@ -308,12 +295,12 @@ fn authorization_details_are_granted_as_requested() {
 #[test]
 fn logo_is_shown_only_for_trusted_apps() {
     let mut flow = Flow::new();
-    edit_client(&mut flow, |web| {
+    flow.world.edit_client("web", |web| {
         web.logo_uri = Some("https://app.example/logo.png".to_owned());
         web.consent_required = Some(true);
     });
     let query = flow.query("");
     assert_eq!(consent_prompt(&flow, &query).app.logo_uri.as_deref(), Some("https://app.example/logo.png"));
-    edit_client(&mut flow, |web| web.is_self_registered = Some(true));
+    flow.world.edit_client("web", |web| web.is_self_registered = Some(true));
     assert_eq!(consent_prompt(&flow, &query).app.logo_uri, None, "anybody may have registered it");
 }

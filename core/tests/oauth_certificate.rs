@@ -97,10 +97,7 @@ fn token_is_bound_to_client_certificate() {
     let token = tokens.access_token.clone();
     let response = |presented: Option<&Arc<ClientCertificate>>| {
         let question = UserInfo::new(token.clone()).with_certificate(presented.cloned());
-        match flow.world.decide(&question) {
-            Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => answer.map(drop),
-            Outcome::Work(_) => panic!("there is no work"),
-        }
+        flow.world.answer(&question).map(drop)
     };
     assert_eq!(response(Some(&own)), Ok(()));
     assert_eq!(response(Some(&other)), Err(BearerError::Unproven));

@@ -6,9 +6,8 @@ use symbolon_core::admin::{
     CreateApiToken, CreateScimToken, DEFAULT_TOKEN_LIFETIME, DeleteClient, EditClient, EditGroup, EditUser,
     OnBehalfOf, SaveSettings,
 };
-use symbolon_core::config::Config;
-use symbolon_core::oauth::{LogoutOutcome, MAX_MAPPED_TOKEN_BYTES, SignOut, TokenReply};
-use symbolon_core::request::{Actor, Change, Context, Decision, DecisionResult, Outcome, Refusal};
+use symbolon_core::oauth::{LogoutOutcome, MAX_MAPPED_TOKEN_BYTES, SignOut};
+use symbolon_core::request::{Actor, Change, Outcome, Refusal};
 use symbolon_core::state::{
     AppRule, Capability, Client, CollectionInfo, CollectionValue, ExchangeRule, Group, MAX_ATTRIBUTES,
     MAX_CLAIM_MAPPINGS, McpServerMark, Membership, Namespace, ObjectKind, Ownership, Permission, Profile,
@@ -16,7 +15,7 @@ use symbolon_core::state::{
 };
 use symbolon_core::testkit::USER;
 
-use crate::common::cluster::Cluster;
+use crate::common::cluster::{Cluster, Write};
 use crate::oauth_fixture::flow::{EVA, Flow};
 use crate::oauth_fixture::*;
 
@@ -49,13 +48,8 @@ fn flow(app: Json) -> Flow {
     flow
 }
 
-fn tokens(flow: &mut Flow) -> TokenReply {
-    let code = flow.code();
-    flow.redeem(&code, "").expect("the code is valid")
-}
-
 fn userinfo(flow: &mut Flow) -> Json {
-    let tokens = tokens(flow);
+    let tokens = flow.tokens();
     let mut claims = flow.userinfo(&tokens).expect("the token is valid");
     claims.as_object_mut().expect("an object").remove("sub");
     claims
@@ -100,9 +94,9 @@ fn mapped_roles_are_filtered_and_a_client_id_cannot_name_a_protected_claim() {
     let by_scope = json!({ "phone": ["admin"], "read": ["a.b:*"], "email": ["absent"] });
     edit_client(&mut flow, json!({ "keycloak_roles": ["viewer"], "keycloak_scope_roles": by_scope })).unwrap();
     assert_eq!(userinfo(&mut flow), json!({ "roles": ["viewer"], "a.b": ["read"] }));
-    assert_eq!(tokens(&mut flow).scope.as_deref(), Some("openid profile read"));
+    assert_eq!(flow.tokens().scope.as_deref(), Some("openid profile read"));
     edit_client(&mut flow, json!({ "keycloak_unlisted_scopes": ["read"] })).unwrap();
-    let access = claims(&tokens(&mut flow).access_token);
+    let access = claims(&flow.tokens().access_token);
     assert_eq!(json!([access["scope"], access["a.b"]]), json!(["openid profile", ["read"]]));
     assert_eq!(userinfo(&mut flow), json!({ "roles": ["viewer"] }));
 }
@@ -133,7 +127,7 @@ fn mapped_audience_excludes_mcp_servers_and_apps_that_the_user_may_not_use() {
     flow.world.put("phone", &AppRule { groups: Some([].into()), ..AppRule::default() });
     flow.world.put("tools", &parse::<Client>(json!({ "client_name": "Tools", "mcp_resource": url })));
     flow.world.put("tools", &McpServerMark {});
-    let tokens = tokens(&mut flow);
+    let tokens = flow.tokens();
     let hint = tokens.id_token.unwrap();
     assert_eq!(claims(&tokens.access_token)["aud"], "api");
     assert_eq!(json!([claims(&hint)["aud"], claims(&hint)["azp"]]), json!([["web", "api"], "web"]));
@@ -149,7 +143,7 @@ fn mapped_audience_excludes_mcp_servers_and_apps_that_the_user_may_not_use() {
 fn issuer_does_not_replace_a_withheld_audience_in_keycloaks_format() {
     let mut flow = flow(json!({ "keycloak_realm": "acme", "mapped_claims_only": true, "audience": ["phone"] }));
     flow.world.put("phone", &AppRule { groups: Some([].into()), ..AppRule::default() });
-    assert_eq!(claims(&tokens(&mut flow).access_token).get("aud"), None);
+    assert_eq!(claims(&flow.tokens().access_token).get("aud"), None);
 }
 
 #[test]
@@ -166,7 +160,7 @@ fn exchanged_token_has_neither_the_mapped_audience_nor_the_service_attributes() 
     flow.world.put("web", &parse::<ExchangeRule>(json!({ "audience": ["next"] })));
     let own = flow.request_token(&basic("web", SECRET), "grant_type=client_credentials", None).unwrap();
     assert_eq!(claims(&own.access_token)["unit"], "9");
-    for (token, unit) in [(tokens(&mut flow).access_token, json!("7")), (own.access_token, Json::Null)] {
+    for (token, unit) in [(flow.tokens().access_token, json!("7")), (own.access_token, Json::Null)] {
         let kind = "urn:ietf:params:oauth:token-type:access_token";
         let form = format!("grant_type={grant}&subject_token={token}&subject_token_type={kind}");
         let found = claims(&flow.request_token(&basic("web", SECRET), &form, None).unwrap().access_token);
@@ -196,7 +190,7 @@ fn token_has_hundreds_of_roles_or_omits_the_whole_claim() {
     for (count, fits) in [(400, true), (1024, false)] {
         let roles = Json::from_iter((0..count).map(|number| format!("view-report-{number:04}")));
         flow.world.put("eva", &parse::<Profile>(json!({ "attributes": { "realm_roles": roles } })));
-        let tokens = tokens(&mut flow);
+        let tokens = flow.tokens();
         for token in [&tokens.access_token, tokens.id_token.as_ref().unwrap()] {
             assert!(token.len() < MAX_MAPPED_TOKEN_BYTES);
             assert_eq!(claims(token).get("roles"), fits.then_some(&roles));
@@ -322,11 +316,7 @@ fn older_member_prevents_mappings_and_is_outdated_while_they_exist() {
         profile: json!({ "claim_mappings": { "a": { "source": "role_audience" } } }),
     };
     cluster.ask(0, map(&first)).expect("all members are current");
-    cluster.kill(1);
-    let mut config = Config::clone(&cluster.nodes[1].config);
-    config.without.capabilities = [Capability::CLAIM_MAPPINGS.0].into();
-    cluster.nodes[1].config = config.into();
-    cluster.boot(1).expect("an intact disk");
+    cluster.restart_without(1, &[Capability::CLAIM_MAPPINGS]);
     cluster.run_ms(120_000);
     cluster.reboot(0);
     cluster.run_ms(120_000);
@@ -435,26 +425,13 @@ fn identity_claim_from_a_scim_attribute_is_refused_when_saved() {
     assert_eq!(source.attributes()["scim_title"], json!(["Engineer"]));
 }
 
-/// Stores an app without the checks of this build.
-struct StoreApp(String, Client);
-
-impl Decision for StoreApp {
-    type Value = ();
-    type Fault = Refusal;
-
-    const NAME: &'static str = "store_app";
-
-    fn judge(&self, _: &Context<'_>) -> DecisionResult {
-        Ok(((), vec![Change::put(self.0.as_str(), &self.1)?]))
-    }
-}
-
 #[test]
 fn stored_identity_mapping_neither_blocks_a_scim_source_nor_receives_its_values() {
     let mut source = Source::new();
     let mut app = source.cluster.nodes[0].view.get::<Client>(&source.app).unwrap().clone();
     app.claim_mappings = parse(title_mappings("preferred_username"));
-    source.cluster.ask(0, StoreApp(source.app.clone(), app)).unwrap();
+    // Bypass the checks of this build.
+    source.cluster.ask(0, Write(vec![Change::put(source.app.as_str(), &app).unwrap()]));
     let rename = EditClient { id: source.app.clone(), profile: json!({ "client_name": "Renamed" }) };
     source.cluster.ask(0, rename).unwrap();
 

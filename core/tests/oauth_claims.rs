@@ -5,8 +5,8 @@ use symbolon_core::admin::{EditGroup, EditUser};
 #[cfg(feature = "mutants")]
 use symbolon_core::mutants::Mutant;
 use symbolon_core::oauth::{Authorization, TokenReply, discovery};
-use symbolon_core::request::{Change, Outcome, Question, Refusal};
-use symbolon_core::state::{Claims, Client, Group, Membership, Profile};
+use symbolon_core::request::{Outcome, Question, Refusal};
+use symbolon_core::state::{Claims, Group, Membership, Profile};
 
 #[cfg(feature = "mutants")]
 use crate::common::mutant_checks::assert_catches;
@@ -26,13 +26,6 @@ fn flow_with_groups() -> Flow {
     let profile = Profile { email: Some("eva@example.org".into()), claims: own("boss"), ..Profile::default() };
     flow.world.put("eva", &profile);
     flow
-}
-
-/// Changes the profile of `web`.
-fn edit_client(flow: &mut Flow, change: impl FnOnce(&mut Client)) {
-    let mut web = flow.world.view.get::<Client>("web").expect("it is registered").clone();
-    change(&mut web);
-    flow.world.register("web", web);
 }
 
 /// The tokens of `web` for these scopes and additional parameters.
@@ -90,7 +83,8 @@ fn token_groups_limits_the_visible_groups() {
         (&["*"], json!(["editors", "staff", "wiki-editors", "wiki-readers"])),
         (&[], json!([])),
     ] {
-        edit_client(&mut flow, |web| web.token_groups = Some(heard.iter().map(|name| (*name).to_owned()).collect()));
+        flow.world
+            .edit_client("web", |web| web.token_groups = Some(heard.iter().map(|name| (*name).to_owned()).collect()));
         assert_eq!(claim_values(&mut flow, "openid+groups", "", "groups")[0], expected, "{heard:?}");
     }
     assert_eq!(
@@ -103,7 +97,7 @@ fn token_groups_limits_the_visible_groups() {
 #[test]
 fn self_registered_app_receives_no_groups() {
     let mut flow = flow_with_groups();
-    edit_client(&mut flow, |web| web.is_self_registered = Some(true));
+    flow.world.edit_client("web", |web| web.is_self_registered = Some(true));
     let tokens = tokens(&mut flow, "openid+groups", "&claims=%7B%22userinfo%22%3A%7B%22groups%22%3Anull%7D%7D");
     assert_eq!(tokens.scope.as_deref(), Some("openid"));
     let payload = flow.userinfo(&tokens).expect("the token is good");
@@ -115,7 +109,7 @@ fn id_token_includes_userinfo_claims_if_configured() {
     let email = |flow: &mut Flow, scope: &str| claim_values(flow, scope, "", "email").map(|email| email.is_string());
     let mut flow = flow_with_groups();
     assert_eq!(email(&mut flow, "openid+email"), [true, false], "existing clients stay as they are");
-    edit_client(&mut flow, |web| web.id_token_claims = Some(true));
+    flow.world.edit_client("web", |web| web.id_token_claims = Some(true));
     assert_eq!(email(&mut flow, "openid+email"), [true, true]);
     assert_eq!(email(&mut flow, "openid"), [false, false], "nobody granted that");
     let [userinfo, id_token] = claim_values(&mut flow, "openid+profile+email+groups", "", "groups");
@@ -125,14 +119,14 @@ fn id_token_includes_userinfo_claims_if_configured() {
     let less = flow.refresh(&basic("web", SECRET), &refresh, "&scope=openid").expect("she is signed in");
     assert_eq!(claims(&less.id_token.expect("openid"))["email"], Json::Null, "it asked for less");
 
-    edit_client(&mut flow, |web| web.is_self_registered = Some(true));
+    flow.world.edit_client("web", |web| web.is_self_registered = Some(true));
     assert_eq!(email(&mut flow, "openid+email"), [true, false], "nobody vouches for it");
 }
 
 #[test]
 fn groups_that_are_too_long_for_an_id_token_are_left_to_userinfo() {
     let mut flow = flow_with_groups();
-    edit_client(&mut flow, |web| web.id_token_claims = Some(true));
+    flow.world.edit_client("web", |web| web.id_token_claims = Some(true));
     for number in 0..150 {
         let name = format!("a-group-with-a-name-of-some-length-{number}");
         flow.world.put(name.as_str(), &Group::default());
@@ -162,10 +156,7 @@ fn custom_claim(of_user: &[Json], of_group: &[Json]) -> Json {
 
 fn apply<T, Q: Question<Answer = Result<T, Refusal>>>(flow: &mut Flow, question: &Q) -> Result<(), Refusal> {
     let Outcome::Done { answer, changes } = flow.world.decide(question) else { panic!("nothing is missing") };
-    for change in changes {
-        let Change::Put(cell, value) = change else { panic!("{change:?}") };
-        flow.world.put_value(cell.collection, &cell.id, value);
-    }
+    flow.world.apply_puts(changes);
     answer.map(drop)
 }
 
@@ -213,7 +204,7 @@ fn reserved_names_are_rejected_as_custom_claims() {
     let claims = Some([("acr".to_owned(), vec!["2".to_owned()])].into());
     flow.world.put("eva", &Profile { claims, ..Profile::default() });
     apply(&mut flow, &edit(json!({ "name": "Eva", "claims": { "acr": ["2"] } }))).expect("only the name changes");
-    edit_client(&mut flow, |web| web.id_token_claims = Some(true));
+    flow.world.edit_client("web", |web| web.id_token_claims = Some(true));
     assert_eq!(claim_values(&mut flow, "openid+profile", "", "acr"), [Json::Null, json!("1")]);
 }
 

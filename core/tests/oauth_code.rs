@@ -2,9 +2,9 @@
 
 use serde_json::Value as Json;
 use symbolon_core::crdt::{Incarnation, NodeId, ReplicaId};
-use symbolon_core::login::{OpenSession, session};
+use symbolon_core::login::OpenSession;
 use symbolon_core::oauth::{Authorization, BearerError, ClientRequest, ConfirmSignIn, Form, Revoke, discovery};
-use symbolon_core::request::{Change, Context, Outcome, WorkResults};
+use symbolon_core::request::{Change, Outcome};
 use symbolon_core::state::{Client, CutoffSubject, CutoffVector, EntryId, EntryValue, Profile, Sub, status};
 use symbolon_core::time::Wall;
 
@@ -280,16 +280,7 @@ fn app_can_require_reauthentication() {
     assert!(asks(&flow, &aged, true) && !asks(&flow, &flow.query("&max_age=100"), true) && asks(&flow, &again, true));
 
     // The proof of a sign-in holds for this request and this session alone.
-    let session = {
-        let known = WorkResults::default();
-        let on = Context {
-            state: &flow.world.view,
-            known: &known,
-            now: flow.world.clock_reading(),
-            crypto: &flow.world.crypto,
-        };
-        session::issue_session(&on, "eva", EVA, &["pwd"]).expect("there is a wrapping key")
-    };
+    let session = flow.world.issue_session("eva", EVA, &["pwd"]);
     let confirm = ConfirmSignIn { query: again.clone(), session: session.1 };
     let Outcome::Done { answer: Some(proven), .. } = flow.world.decide(&confirm) else { panic!("it can sign") };
     assert!(asks(&flow, &proven, true), "the session from before is not that of the proof");

@@ -2,7 +2,7 @@
 
 use symbolon_core::crdt::{Incarnation, NodeId, ReplicaId};
 use symbolon_core::oauth::RevokeConsent;
-use symbolon_core::request::{Change, Context, Outcome, Question, WorkResults};
+use symbolon_core::request::{Change, Outcome, Question, WorkResults};
 use symbolon_core::state::{Client, ClientAuthMethod, CutoffSubject, CutoffVector, EntryId, ListedApp};
 
 use crate::oauth_fixture::flow::{Flow, now_plus_s};
@@ -51,8 +51,7 @@ fn app_with_offline_access_stays_listed_after_sign_out() {
     };
     let mut known = WorkResults::default();
     known.record_not_found(wanted);
-    let world = &flow.world;
-    let on = Context { state: &world.view, known: &known, now: world.clock_reading(), crypto: &world.crypto };
+    let on = flow.world.context(&known);
     let Outcome::Done { changes, .. } = question.decide(&on) else { panic!("it ends") };
     let cutoff = CutoffSubject::Access { user: "eva", client: "web" }.entry();
     assert!(changes.iter().any(|change| matches!(change, Change::CutOff(entry) if *entry == cutoff)));

@@ -3,7 +3,7 @@
 use serde_json::{Value as Json, json};
 use symbolon_core::admin::{CreateClient, EditClient};
 use symbolon_core::oauth::{Authorization, Authorize, AuthorizeDevice, FindDeviceRequest, PushRequest};
-use symbolon_core::request::{Change, Outcome, Refusal};
+use symbolon_core::request::{Outcome, Refusal};
 use symbolon_core::state::{Capability, Client, Scope};
 
 use crate::common::cluster::{Cluster, shop_client};
@@ -30,10 +30,7 @@ fn edit(flow: &mut Flow, profile: Json) -> Result<(), String> {
     let Outcome::Done { answer, changes } = flow.world.decide(&EditClient { id: "web".into(), profile }) else {
         panic!("the edit is not decided")
     };
-    for change in changes {
-        let Change::Put(cell, value) = change else { panic!("{change:?}") };
-        flow.world.put_value(cell.collection, &cell.id, value);
-    }
+    flow.world.apply_puts(changes);
     answer.map(drop).map_err(|refusal| match refusal {
         Refusal::Invalid(invalid) => invalid.field.into(),
         other => panic!("{other}"),

@@ -1,22 +1,21 @@
 //! Tests the device authorization grant (RFC 8628): device requests, user approval, and polling on any node.
 
 use symbolon_core::config::MAX_USER_CODES;
-use symbolon_core::login::{Session, session};
+use symbolon_core::login::Session;
 use symbolon_core::oauth::{
-    AuthorizeDevice, ClientRequest, DecideDeviceRequest, DeviceAuthorization, DeviceFault, FindDeviceRequest, Form,
-    GrantedTokens, IssueToken, PendingDeviceInfo, Revoke, TokenReply,
+    AuthorizeDevice, DecideDeviceRequest, DeviceAuthorization, DeviceFault, FindDeviceRequest, GrantedTokens,
+    IssueToken, PendingDeviceInfo, Revoke, TokenReply,
 };
-use symbolon_core::request::{Change, Context, Outcome, Question, WorkResults};
+use symbolon_core::request::{Outcome, Question};
 use symbolon_core::state::{
-    Client, ClientAuthMethod, DataKey, DeviceRequest, EntryId, EntryKind, EntryValue, Profile, Scope, Sub, UserCode,
+    Client, ClientAuthMethod, DataKey, DeviceRequest, EntryId, EntryKind, EntryValue, Profile, Scope, UserCode,
     status,
 };
-use symbolon_core::time::Wall;
 
+use crate::oauth_fixture::flow::{EVA, client_request, now_plus_s};
 use crate::oauth_fixture::*;
 
 const DEVICE_GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";
-const EVA: Sub = Sub([7; 16]);
 const STOCK: &str = "https://stock.example";
 const SHOP: &str = "https://shop.example";
 
@@ -40,25 +39,15 @@ impl Flow {
         world.put("read", &Scope { description: "Read orders".into() });
         world.put("eva", &Profile::default());
         world.put("eva", &EVA);
-        let session = Flow::sign_in(&world).1;
+        let session = world.issue_session("eva", EVA, &["pwd"]).1;
         Flow { world, session }
-    }
-
-    fn sign_in(world: &World) -> (String, Session) {
-        let known = WorkResults::default();
-        let on = Context { state: &world.view, known: &known, now: world.clock_reading(), crypto: &world.crypto };
-        let (cookie, session) = session::issue_session(&on, "eva", EVA, &["pwd"]).expect("there is a wrapping key");
-        (cookie.to_string(), session)
     }
 
     /// Decides a question, and applies its changes.
     fn ask<Q: Question>(&mut self, question: &Q) -> Result<Q::Answer, DataKey> {
         match self.world.decide(question) {
             Outcome::Done { answer, changes } => {
-                for change in changes {
-                    let Change::Enter { entry, value, expiry, .. } = change else { panic!("{change:?}") };
-                    self.world.view.entries.insert(expiry, entry, value);
-                }
+                self.world.apply_entries(changes);
                 Ok(answer)
             }
             Outcome::Missing(wanted, _) => Err(wanted.thing),
@@ -93,14 +82,6 @@ impl Flow {
         let (typed, client, session) = (typed.into(), client.into(), self.session.clone());
         self.ask(&DecideDeviceRequest { typed, client, session, allows }).expect("it is here")
     }
-}
-
-fn client_request(who: &str, form: &str) -> ClientRequest {
-    ClientRequest::new(Some(who).filter(|who| !who.is_empty()), Form::parse(form.as_bytes()).expect("a form"))
-}
-
-fn now_plus_s(seconds: u64) -> Wall {
-    Wall(NOW.0 + seconds * 1000)
 }
 
 #[test]

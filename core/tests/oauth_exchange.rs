@@ -19,57 +19,44 @@ const STOCK: &str = "https://stock.example";
 const BANK: &str = "https://bank.example";
 
 /// The app `web` calls the shop, which calls the stock, which calls the bank.
-struct ServiceChain {
-    flow: Flow,
+fn service_chain() -> Flow {
+    let mut flow = Flow::new();
+    let world = &mut flow.world;
+    world.edit_client("web", |web| web.audience = vec![SHOP.into()]);
+    for (id, own, next) in [("shop", SHOP, STOCK), ("stock", STOCK, BANK), ("bank", BANK, SHOP)] {
+        let grants = ["client_credentials", EXCHANGE_GRANT].map(str::to_owned).into();
+        let service = client(ClientAuthMethod::SecretBasic, &["read", "write"]);
+        world.register(id, Client { grants, audience: vec![own.into()], ..service });
+        world.put(id, &rule(&[next], &["read", "count", "email", "openid"]));
+    }
+    world.put("count", &Scope::default());
+    flow
 }
 
-impl ServiceChain {
-    fn new() -> ServiceChain {
-        let mut flow = Flow::new();
-        let world = &mut flow.world;
-        let web = world.view.get::<Client>("web").expect("it is registered").clone();
-        world.register("web", Client { audience: vec![SHOP.into()], ..web });
-        for (id, own, next) in [("shop", SHOP, STOCK), ("stock", STOCK, BANK), ("bank", BANK, SHOP)] {
-            let grants = ["client_credentials", EXCHANGE_GRANT].map(str::to_owned).into();
-            let service = client(ClientAuthMethod::SecretBasic, &["read", "write"]);
-            world.register(id, Client { grants, audience: vec![own.into()], ..service });
-            world.put(id, &rule(&[next], &["read", "count", "email", "openid"]));
+fn client_token(flow: &Flow, who: &str) -> String {
+    let form = "grant_type=client_credentials";
+    let Verdict::Done(reply) = flow.world.token(Some(&basic(who, SECRET)), form) else { panic!("{who}") };
+    reply.access_token
+}
+
+fn request_exchange(flow: &Flow, who: &str, form: &str) -> Result<TokenReply, (&'static str, Option<DataKey>)> {
+    let form = format!("grant_type={EXCHANGE_GRANT}{form}");
+    match flow.world.decide(&IssueToken(client_request(&basic(who, SECRET), &form))) {
+        Outcome::Done { answer, changes } => {
+            assert!(changes.is_empty(), "an exchange leaves nothing behind");
+            answer.map(GrantedTokens::sign).map_err(|error| (error.error, None))
         }
-        world.put("count", &Scope::default());
-        ServiceChain { flow }
+        Outcome::Missing(wanted, answer) => Err((answer.expect_err("it is refused").error, Some(wanted.thing))),
+        Outcome::Work(work) => panic!("{work:?}"),
     }
+}
 
-    /// What `web` gets for eva.
-    fn user_tokens(&mut self) -> TokenReply {
-        let code = self.flow.code();
-        self.flow.redeem(&code, "").expect("she is signed in")
-    }
+fn exchange(flow: &Flow, who: &str, token: &str, more: &str) -> Result<TokenReply, (&'static str, Option<DataKey>)> {
+    request_exchange(flow, who, &format!("&subject_token={token}&subject_token_type={ACCESS_TOKEN_TYPE}{more}"))
+}
 
-    fn client_token(&self, who: &str) -> String {
-        let form = "grant_type=client_credentials";
-        let Verdict::Done(reply) = self.flow.world.token(Some(&basic(who, SECRET)), form) else { panic!("{who}") };
-        reply.access_token
-    }
-
-    fn request_exchange(&self, who: &str, form: &str) -> Result<TokenReply, (&'static str, Option<DataKey>)> {
-        let form = format!("grant_type={EXCHANGE_GRANT}{form}");
-        match self.flow.world.decide(&IssueToken(client_request(&basic(who, SECRET), &form))) {
-            Outcome::Done { answer, changes } => {
-                assert!(changes.is_empty(), "an exchange leaves nothing behind");
-                answer.map(GrantedTokens::sign).map_err(|error| (error.error, None))
-            }
-            Outcome::Missing(wanted, answer) => Err((answer.expect_err("it is refused").error, Some(wanted.thing))),
-            Outcome::Work(work) => panic!("{work:?}"),
-        }
-    }
-
-    fn exchange(&self, who: &str, token: &str, more: &str) -> Result<TokenReply, (&'static str, Option<DataKey>)> {
-        self.request_exchange(who, &format!("&subject_token={token}&subject_token_type={ACCESS_TOKEN_TYPE}{more}"))
-    }
-
-    fn is_active(&self, token: &str) -> bool {
-        self.flow.world.introspect_json(token)["active"] == true
-    }
+fn is_active(flow: &Flow, token: &str) -> bool {
+    flow.world.introspect_json(token)["active"] == true
 }
 
 /// An action that ends the grant of the original token.
@@ -92,9 +79,9 @@ fn actor_params(token: &str) -> String {
 
 #[test]
 fn exchanged_token_keeps_the_user() {
-    let mut chain = ServiceChain::new();
-    let first = chain.user_tokens();
-    let reply = chain.exchange("shop", &first.access_token, "").expect("the rule says so");
+    let mut flow = service_chain();
+    let first = flow.tokens();
+    let reply = exchange(&flow, "shop", &first.access_token, "").expect("the rule says so");
     let json = serde_json::to_value(&reply).expect("JSON");
     assert_eq!((&json["issued_token_type"], &json["token_type"]), (&json!(ACCESS_TOKEN_TYPE), &json!("Bearer")));
     assert_eq!((&reply.refresh_token, &reply.id_token), (&None, &None));
@@ -105,32 +92,31 @@ fn exchanged_token_keeps_the_user() {
         assert_eq!(had[same], got[same], "{same}");
     }
     assert_eq!((&got["scope"], &got["act"]), (&json!("email openid read"), &Json::Null));
-    let info = chain.flow.world.introspect_json(&reply.access_token);
+    let info = flow.world.introspect_json(&reply.access_token);
     assert_eq!((&info["active"], &info["username"]), (&json!(true), &json!("eva")));
-    assert_eq!(chain.flow.userinfo(&reply).expect("openid")["email"], "eva@example.org");
+    assert_eq!(flow.userinfo(&reply).expect("openid")["email"], "eva@example.org");
 }
 
 #[test]
 fn actor_claims_are_nested() {
-    let mut chain = ServiceChain::new();
-    let first = chain.user_tokens().access_token;
-    let second = chain
-        .exchange("shop", &first, &actor_params(&chain.client_token("shop")))
+    let mut flow = service_chain();
+    let first = flow.tokens().access_token;
+    let second = exchange(&flow, "shop", &first, &actor_params(&client_token(&flow, "shop")))
         .expect("it shows who it is")
         .access_token;
     assert_eq!(claims(&second)["act"], json!({ "sub": "shop" }));
-    let kept = chain.exchange("stock", &second, "").expect("nobody new acts").access_token;
+    let kept = exchange(&flow, "stock", &second, "").expect("nobody new acts").access_token;
     assert_eq!(claims(&kept)["act"], json!({ "sub": "shop" }));
     let third =
-        chain.exchange("stock", &second, &actor_params(&chain.client_token("stock"))).expect("it may").access_token;
+        exchange(&flow, "stock", &second, &actor_params(&client_token(&flow, "stock"))).expect("it may").access_token;
     assert_eq!(claims(&third)["act"], json!({ "sub": "stock", "act": { "sub": "shop" } }));
-    assert_eq!(chain.flow.world.introspect_json(&third)["act"], claims(&third)["act"]);
+    assert_eq!(flow.world.introspect_json(&third)["act"], claims(&third)["act"]);
     assert_eq!(claims(&third)["origin"], "web");
 
     let mut token = first;
     let hands = ["shop", "stock", "bank"].iter().cycle();
     for (passed, who) in hands.enumerate() {
-        match chain.exchange(who, &token, &actor_params(&chain.client_token(who))) {
+        match exchange(&flow, who, &token, &actor_params(&client_token(&flow, who))) {
             Ok(reply) => token = reply.access_token,
             Err(error) => {
                 assert_eq!((passed, error), (8, ("invalid_request", None)), "a token stays short");
@@ -143,28 +129,28 @@ fn actor_claims_are_nested() {
 
 #[test]
 fn exchanged_token_expires_no_later_than_presented_tokens() {
-    let mut chain = ServiceChain::new();
-    let first = chain.user_tokens();
-    chain.flow.world.now = now_plus_s(first.expires_in - 10);
-    let reply = chain.exchange("shop", &first.access_token, "").expect("it is still good");
+    let mut flow = service_chain();
+    let first = flow.tokens();
+    flow.world.now = now_plus_s(first.expires_in - 10);
+    let reply = exchange(&flow, "shop", &first.access_token, "").expect("it is still good");
     assert_eq!(reply.expires_in, 10);
-    let fresh = chain.user_tokens();
-    let old = chain.exchange("shop", &fresh.access_token, "").expect("it is fresh");
+    let fresh = flow.tokens();
+    let old = exchange(&flow, "shop", &fresh.access_token, "").expect("it is fresh");
     assert!(old.expires_in > 10);
-    chain.flow.world.now = now_plus_s(first.expires_in);
-    assert_eq!(chain.exchange("shop", &first.access_token, "").map(|_| ()), Err(("invalid_request", None)));
-    assert!(!chain.is_active(&reply.access_token));
+    flow.world.now = now_plus_s(first.expires_in);
+    assert_eq!(exchange(&flow, "shop", &first.access_token, "").map(|_| ()), Err(("invalid_request", None)));
+    assert!(!is_active(&flow, &reply.access_token));
 }
 
 #[test]
 fn client_credentials_token_can_be_exchanged() {
-    let chain = ServiceChain::new();
-    let own = chain.client_token("shop");
-    let reply = chain.exchange("shop", &own, "").expect("its own token is its own");
+    let flow = service_chain();
+    let own = client_token(&flow, "shop");
+    let reply = exchange(&flow, "shop", &own, "").expect("its own token is its own");
     let got = claims(&reply.access_token);
     assert_eq!((&got["sub"], &got["scope"], &got["person"]), (&json!("shop"), &json!("read"), &Json::Null));
-    assert!(chain.is_active(&reply.access_token));
-    let next = chain.exchange("stock", &reply.access_token, "&scope=count").expect("it is meant for the stock");
+    assert!(is_active(&flow, &reply.access_token));
+    let next = exchange(&flow, "stock", &reply.access_token, "&scope=count").expect("it is meant for the stock");
     let got = claims(&next.access_token);
     assert_eq!((&got["sub"], &got["client_id"], &got["origin"]), (&json!("shop"), &json!("stock"), &json!("shop")));
 }
@@ -188,20 +174,20 @@ fn revoking_original_grant_revokes_exchanged_tokens() {
         ("own client deleted", &|flow, _| flow.world.delete_client("stock")),
     ];
     for (what, end) in ends {
-        let mut chain = ServiceChain::new();
-        let first = chain.user_tokens();
-        let second = chain.exchange("shop", &first.access_token, "").expect("the rule says so").access_token;
-        let third = chain.exchange("stock", &second, "").expect("the rule says so").access_token;
-        assert!(chain.is_active(&third), "{what}");
-        end(&mut chain.flow, &first);
-        assert!(!chain.is_active(&third), "{what}");
-        assert!(chain.exchange("bank", &third, "").is_err(), "{what}");
+        let mut flow = service_chain();
+        let first = flow.tokens();
+        let second = exchange(&flow, "shop", &first.access_token, "").expect("the rule says so").access_token;
+        let third = exchange(&flow, "stock", &second, "").expect("the rule says so").access_token;
+        assert!(is_active(&flow, &third), "{what}");
+        end(&mut flow, &first);
+        assert!(!is_active(&flow, &third), "{what}");
+        assert!(exchange(&flow, "bank", &third, "").is_err(), "{what}");
     }
 }
 
 #[test]
 fn cutoff_known_at_issuance_revokes_nothing() {
-    let mut chain = ServiceChain::new();
+    let mut flow = service_chain();
     let subjects = [
         CutoffSubject::Everybody,
         CutoffSubject::User("eva"),
@@ -209,24 +195,24 @@ fn cutoff_known_at_issuance_revokes_nothing() {
         CutoffSubject::Client("shop"),
     ];
     let accesses = ["web", "shop"].map(|client| CutoffSubject::Access { user: "eva", client });
-    subjects.into_iter().chain(accesses).for_each(|subject| revoke_subject(&mut chain.flow, subject));
-    let view = &chain.flow.world.view;
+    subjects.into_iter().chain(accesses).for_each(|subject| revoke_subject(&mut flow, subject));
+    let view = &flow.world.view;
     assert!(view.is_revoked_by_cutoff(&subjects, &KnownCutoffs::default()));
-    chain.flow.cookie = Flow::sign_in(&chain.flow.world);
-    let first = chain.user_tokens().access_token;
-    let second = chain.exchange("shop", &first, "").expect("she signed in after all that").access_token;
-    let third = chain.exchange("stock", &second, "").expect("the rule says so").access_token;
-    assert!(chain.is_active(&second) && chain.is_active(&third));
+    flow.cookie = Flow::sign_in(&flow.world);
+    let first = flow.tokens().access_token;
+    let second = exchange(&flow, "shop", &first, "").expect("she signed in after all that").access_token;
+    let third = exchange(&flow, "stock", &second, "").expect("the rule says so").access_token;
+    assert!(is_active(&flow, &second) && is_active(&flow, &third));
 }
 
 #[test]
 fn exchange_is_limited_by_its_rule() {
-    let mut chain = ServiceChain::new();
-    let first = chain.user_tokens().access_token;
-    let shop = |chain: &ServiceChain, more: &str| {
-        chain.exchange("shop", &first, more).map(|reply| claims(&reply.access_token)).map_err(|(error, _)| error)
+    let mut flow = service_chain();
+    let first = flow.tokens().access_token;
+    let shop = |flow: &Flow, more: &str| {
+        exchange(flow, "shop", &first, more).map(|reply| claims(&reply.access_token)).map_err(|(error, _)| error)
     };
-    assert_eq!(shop(&chain, "&scope=count").expect("the next service has scopes of its own")["scope"], "count");
+    assert_eq!(shop(&flow, "&scope=count").expect("the next service has scopes of its own")["scope"], "count");
     for (more, error) in [
         ("&scope=write", "invalid_scope"),
         ("&scope=read+write", "invalid_scope"),
@@ -235,29 +221,33 @@ fn exchange_is_limited_by_its_rule() {
         (&*format!("&audience={BANK}"), "invalid_target"),
         (&*format!("&resource={STOCK}&resource={SHOP}"), "invalid_target"),
     ] {
-        assert_eq!(shop(&chain, more).expect_err("it is not in the rule"), error, "{more}");
+        assert_eq!(shop(&flow, more).expect_err("it is not in the rule"), error, "{more}");
     }
-    chain.flow.world.put("shop", &rule(&[STOCK, BANK], &["read", "profile"]));
-    assert_eq!(shop(&chain, "").expect("both are allowed")["aud"], json!([BANK, STOCK]));
-    assert_eq!(shop(&chain, &format!("&audience={BANK}")).expect("one is, too")["aud"], BANK);
-    assert_eq!(shop(&chain, "&scope=profile").expect_err("web was not told that"), "invalid_scope");
+    flow.world.put("shop", &rule(&[STOCK, BANK], &["read", "profile"]));
+    assert_eq!(shop(&flow, "").expect("both are allowed")["aud"], json!([BANK, STOCK]));
+    assert_eq!(shop(&flow, &format!("&audience={BANK}")).expect("one is, too")["aud"], BANK);
+    assert_eq!(shop(&flow, "&scope=profile").expect_err("web was not told that"), "invalid_scope");
 
-    chain.flow.world.remove::<ExchangeRule>("shop");
+    flow.world.remove::<ExchangeRule>("shop");
     let lookup = Some(DataKey::Client("shop".into()));
     assert_eq!(
-        chain.exchange("shop", &first, "").map(|_| ()),
+        exchange(&flow, "shop", &first, "").map(|_| ()),
         Err(("unauthorized_client", lookup)),
         "peers are asked"
     );
-    let own = chain.client_token("app");
-    assert_eq!(chain.exchange("app", &own, "").map(|_| ()), Err(("unauthorized_client", None)), "it lacks the grant");
+    let own = client_token(&flow, "app");
+    assert_eq!(
+        exchange(&flow, "app", &own, "").map(|_| ()),
+        Err(("unauthorized_client", None)),
+        "it lacks the grant"
+    );
 }
 
 #[test]
 fn presented_token_must_be_valid_and_intended_for_the_caller() {
-    let mut chain = ServiceChain::new();
-    let first = chain.user_tokens();
-    let (token, own) = (first.access_token.clone(), chain.client_token("shop"));
+    let mut flow = service_chain();
+    let first = flow.tokens();
+    let (token, own) = (first.access_token.clone(), client_token(&flow, "shop"));
     let typed = |token: &str, kind: &str| format!("&subject_token={token}&subject_token_type={kind}");
     let good = typed(&token, ACCESS_TOKEN_TYPE);
     let id_token = first.id_token.expect("openid was asked for");
@@ -274,46 +264,46 @@ fn presented_token_must_be_valid_and_intended_for_the_caller() {
         ("an ID token", typed(&id_token, ACCESS_TOKEN_TYPE)),
         ("a refresh token", typed(&refresh, ACCESS_TOKEN_TYPE)),
         ("an altered token", typed(&altered, ACCESS_TOKEN_TYPE)),
-        ("a token for others", typed(&chain.client_token("stock"), ACCESS_TOKEN_TYPE)),
+        ("a token for others", typed(&client_token(&flow, "stock"), ACCESS_TOKEN_TYPE)),
         ("an actor without a type", format!("{good}&actor_token={own}")),
         ("a type without an actor", format!("{good}&actor_token_type={ACCESS_TOKEN_TYPE}")),
-        ("another one's actor", format!("{good}{}", actor_params(&chain.client_token("stock")))),
+        ("another one's actor", format!("{good}{}", actor_params(&client_token(&flow, "stock")))),
         ("an altered actor", format!("{good}{}", actor_params(&altered))),
         (
             "a wish for a refresh token",
             format!("{good}&requested_token_type=urn:ietf:params:oauth:token-type:refresh_token"),
         ),
     ] {
-        assert_eq!(chain.request_exchange("shop", &form).map(|_| ()), Err(("invalid_request", None)), "{what}");
+        assert_eq!(request_exchange(&flow, "shop", &form).map(|_| ()), Err(("invalid_request", None)), "{what}");
     }
     assert!(
-        chain
-            .request_exchange(
-                "shop",
-                &format!("{good}&requested_token_type={ACCESS_TOKEN_TYPE}{}", actor_params(&own))
-            )
-            .is_ok()
+        request_exchange(
+            &flow,
+            "shop",
+            &format!("{good}&requested_token_type={ACCESS_TOKEN_TYPE}{}", actor_params(&own))
+        )
+        .is_ok()
     );
 
     let jti = EntryId::token(jti(&token));
-    chain.flow.world.view.entries.insert(now_plus_s(3600), jti, EntryValue::default());
-    assert_eq!(chain.request_exchange("shop", &good).map(|_| ()), Err(("invalid_request", None)), "it was revoked");
+    flow.world.view.entries.insert(now_plus_s(3600), jti, EntryValue::default());
+    assert_eq!(request_exchange(&flow, "shop", &good).map(|_| ()), Err(("invalid_request", None)), "it was revoked");
 }
 
 #[test]
 fn missing_key_or_user_triggers_peer_lookup() {
-    let mut chain = ServiceChain::new();
-    let first = chain.user_tokens().access_token;
-    let kid = chain.flow.world.sign_with_new_key();
-    let newer = chain.user_tokens().access_token;
-    let key = chain.flow.world.view.token_keys.remove(&kid).expect("it was published");
+    let mut flow = service_chain();
+    let first = flow.tokens().access_token;
+    let kid = flow.world.sign_with_new_key();
+    let newer = flow.tokens().access_token;
+    let key = flow.world.view.token_keys.remove(&kid).expect("it was published");
     assert_eq!(
-        chain.exchange("shop", &newer, "").map(|_| ()),
+        exchange(&flow, "shop", &newer, "").map(|_| ()),
         Err(("invalid_request", Some(DataKey::TokenKey(kid.to_string()))))
     );
-    chain.flow.world.view.token_keys.insert(kid, key);
-    chain.flow.world.remove::<symbolon_core::state::Profile>("eva");
-    let missing = chain.exchange("shop", &first, "").map(|_| ());
+    flow.world.view.token_keys.insert(kid, key);
+    flow.world.remove::<symbolon_core::state::Profile>("eva");
+    let missing = exchange(&flow, "shop", &first, "").map(|_| ());
     assert_eq!(missing, Err(("invalid_request", Some(DataKey::User("eva".into())))));
 }
 

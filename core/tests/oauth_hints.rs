@@ -22,12 +22,6 @@ fn query(parameters: &[(&str, &str)]) -> String {
     serde_urlencoded::to_string(parameters).expect("pairs")
 }
 
-fn edit_web(flow: &mut Flow, edit: impl FnOnce(&mut Client)) {
-    let mut web = flow.world.view.get::<Client>("web").expect("it is registered").clone();
-    edit(&mut web);
-    flow.world.register("web", web);
-}
-
 #[test]
 fn a_hint_outlives_its_key_on_every_node_until_the_key_is_withdrawn() {
     let mut cluster = Cluster::with_nodes(2);
@@ -102,14 +96,11 @@ fn post_logout_uris_match_like_redirect_uris_and_rejections_name_the_uri() {
         ("https://app.example/bye?more", false, false),
         ("https://app.example:8443/bye", false, false),
     ] {
-        edit_web(&mut flow, |web| {
+        flow.world.edit_client("web", |web| {
             (web.post_logout_redirect_uris, web.fapi2) = (registered.to_vec(), is_fapi.then_some(true))
         });
         let query = query(&[("client_id", "web"), ("post_logout_redirect_uri", offered)]);
-        let found = match flow.world.decide(&FindLogoutRedirect { query: query.clone() }) {
-            Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => answer.map(|redirect| redirect.address),
-            Outcome::Work(work) => panic!("{work:?}"),
-        };
+        let found = flow.world.answer(&FindLogoutRedirect { query: query.clone() }).map(|redirect| redirect.address);
         assert_eq!(found.as_deref(), is_accepted.then_some(offered), "{offered}");
         let Outcome::Done { answer, .. } = flow.world.decide(&CheckLogoutRedirect { query }) else {
             panic!("{offered}")
@@ -130,7 +121,7 @@ fn session_state_is_the_sid_for_clients_with_back_channel_logout() {
     for logout_uri in [Some("https://app.example/out"), None] {
         let mut flow = Flow::new();
         let code = flow.code();
-        edit_web(&mut flow, |web| {
+        flow.world.edit_client("web", |web| {
             (web.post_logout_redirect_uris, web.backchannel_logout_uri) =
                 (vec![POST_LOGOUT_URI.into()], logout_uri.map(str::to_owned));
         });

@@ -21,11 +21,11 @@ fn flow(change: impl FnOnce(&mut Client)) -> Flow {
         ("base_url".to_owned(), SettingValue::Text("https://sso.example/auth".into())),
     ]);
     flow.world.put("keycloak", &section);
-    let mut web = flow.world.view.get::<Client>("web").expect("it is registered").clone();
-    web.keycloak_realm = Some("acme".into());
-    web.grants.insert("client_credentials".into());
-    change(&mut web);
-    flow.world.register("web", web);
+    flow.world.edit_client("web", |web| {
+        web.keycloak_realm = Some("acme".into());
+        web.grants.insert("client_credentials".into());
+        change(web);
+    });
     flow
 }
 

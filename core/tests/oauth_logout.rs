@@ -11,22 +11,17 @@ const POST_LOGOUT_URI: &str = "https://app.example/bye";
 
 fn with_logout_redirect() -> Flow {
     let mut flow = Flow::new();
-    let web = flow.world.view.get::<Client>("web").expect("it is registered").clone();
-    let backchannel_logout_uri = Some("https://app.example/heard".to_owned());
-    flow.world.register(
-        "web",
-        Client { post_logout_redirect_uris: vec![POST_LOGOUT_URI.into()], backchannel_logout_uri, ..web },
-    );
+    flow.world.edit_client("web", |web| {
+        web.post_logout_redirect_uris = vec![POST_LOGOUT_URI.into()];
+        web.backchannel_logout_uri = Some("https://app.example/heard".to_owned());
+    });
     flow
 }
 
 fn sign_out(flow: &Flow, parameters: &[(&str, &str)], is_signed_in: bool) -> LogoutOutcome {
     let query = serde_urlencoded::to_string(parameters).expect("pairs");
     let cookie = is_signed_in.then(|| flow.cookie.clone().into());
-    match flow.world.decide(&SignOut { query, cookie }) {
-        Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => answer,
-        Outcome::Work(work) => panic!("{work:?}"),
-    }
+    flow.world.answer(&SignOut { query, cookie })
 }
 
 /// Gets tokens for a code, and also records the app as a client of the session.
@@ -158,10 +153,7 @@ fn logout_without_matching_hint_can_return_to_the_app() {
     flow.cookie = Flow::sign_in(&flow.world);
     let back = |flow: &Flow, parameters: &[(&str, &str)]| {
         let query = serde_urlencoded::to_string(parameters).expect("pairs");
-        match flow.world.decide(&FindLogoutRedirect { query }) {
-            Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => answer.map(|redirect| redirect.address),
-            Outcome::Work(work) => panic!("{work:?}"),
-        }
+        flow.world.answer(&FindLogoutRedirect { query }).map(|redirect| redirect.address)
     };
     let (to, evil) =
         (("post_logout_redirect_uri", POST_LOGOUT_URI), ("post_logout_redirect_uri", "https://evil.example/"));

@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 use symbolon_core::admin::{ClientOptions, CreateClientWithOptions, DeleteClient, EditClient, Register, new_client};
 use symbolon_core::config::*;
 use symbolon_core::oauth::*;
-use symbolon_core::request::{Change, Context, Outcome, Question, Refusal, UrlSource, Work, WorkResult, WorkResults};
+use symbolon_core::request::{Change, Outcome, Question, Refusal, UrlSource, Work, WorkResult, WorkResults};
 use symbolon_core::state::{AppRule, Capability, Client, ClientAuthMethod, McpServerMark, mcp_client_key};
 
 use crate::oauth_fixture::flow::{APP_REDIRECT_URI, Flow, VERIFIER, client_request};
@@ -42,7 +42,7 @@ impl McpFixture {
     fn ask<Q: Question>(&mut self, question: Q) -> Q::Answer {
         let (world, mut known) = (&mut self.flow.world, WorkResults::default());
         let (answer, changes) = loop {
-            let on = Context { state: &world.view, known: &known, now: world.clock_reading(), crypto: &world.crypto };
+            let on = world.context(&known);
             match question.decide(&on) {
                 Outcome::Done { answer, changes } => break (answer, changes),
                 Outcome::Missing(_, answer) => return answer,

@@ -3,18 +3,17 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use symbolon_core::login::{Session, session};
+use symbolon_core::login::Session;
 use symbolon_core::oauth::{
     BearerError, ClaimRequest, ClientRequest, Form, GrantedTokens, IssueForLogin, OAuthError, RenewLogin, Revoke,
     TokenReply, UserInfo, UserInfoReply, pkeys,
 };
-use symbolon_core::request::{Change, Context, Outcome, WorkResults};
+use symbolon_core::request::Outcome;
 use symbolon_core::state::{ClientAuthMethod, Profile, Sub, status};
 use symbolon_core::time::Wall;
 
+use crate::oauth_fixture::flow::EVA;
 use crate::oauth_fixture::*;
-
-const EVA: Sub = Sub([7; 16]);
 
 /// A node where eva gets tokens of the client `direct`.
 struct Fixture {
@@ -45,9 +44,7 @@ impl Fixture {
         let claims = custom_claims(&[("role", &["reader", "writer"]), ("ship", &["acc"]), ("sub", &["root"])]);
         world.put("eva", &Profile { claims, ..Profile::default() });
         world.put("eva", &EVA);
-        let known = WorkResults::default();
-        let on = Context { state: &world.view, known: &known, now: world.clock_reading(), crypto: &world.crypto };
-        let (_, session) = session::issue_session(&on, "eva", EVA, &["pwd"]).expect("there is a wrapping key");
+        let (_, session) = world.issue_session("eva", EVA, &["pwd"]);
         Fixture { world, session }
     }
 
@@ -68,15 +65,8 @@ impl Fixture {
         outcome: Outcome<Result<GrantedTokens, OAuthError>>,
     ) -> Result<TokenReply, &'static str> {
         let Outcome::Done { answer, changes } = outcome else { return Err("missing") };
-        self.apply(changes);
+        self.world.apply_entries(changes);
         answer.map(GrantedTokens::sign).map_err(|error| error.error)
-    }
-
-    fn apply(&mut self, changes: Vec<Change>) {
-        for change in changes {
-            let Change::Enter { entry, value, expiry, .. } = change else { panic!("{change:?}") };
-            self.world.view.entries.insert(expiry, entry, value);
-        }
     }
 
     fn is_valid(&self, tokens: &TokenReply) -> bool {
@@ -192,7 +182,7 @@ fn what_ends_a_session_ends_the_tokens() {
     };
     assert!(changes.is_empty());
     let Outcome::Done { answer: Ok(()), changes } = direct.world.decide(&revoke("direct")) else { panic!("its own") };
-    direct.apply(changes);
+    direct.world.apply_entries(changes);
     assert!(!direct.is_valid(&tokens) && direct.renew(&tokens).is_err());
     for garbage in ["", "x", &tokens.access_token] {
         let Outcome::Done { answer, .. } = direct.world.decide(&RenewLogin { renewal: garbage.to_owned() }) else {

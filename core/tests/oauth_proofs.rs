@@ -232,8 +232,7 @@ fn a_code_can_be_bound_before_it_exists() {
 #[test]
 fn signed_request_ignores_unsigned_parameters() {
     let (mut flow, key) = (Flow::new(), ForeignSigner::new(40));
-    let web = flow.world.view.get::<Client>("web").expect("it is registered").clone();
-    flow.world.register("web", Client { jwks: Some(key.jwks()), ..web });
+    flow.world.edit_client("web", |web| web.jwks = Some(key.jwks()));
     let parameters = |other: Json| {
         let mut all: Json = serde_urlencoded::from_str::<Vec<(String, String)>>(&flow.query(""))
             .map(|pairs| pairs.into_iter().map(|(name, value)| (name, Json::from(value))).collect())

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 use symbolon_core::oauth::TokenReply;
-use symbolon_core::state::{Client, EntryId, KeyStage, View};
+use symbolon_core::state::{EntryId, KeyStage, View};
 use symbolon_core::time::Wall;
 
 use crate::oauth_fixture::flow::{Flow, VERIFIER, now_plus_s};
@@ -119,9 +119,9 @@ fn refresh_ignores_scopes_that_were_dropped_and_never_widens_the_grant() {
     let code = flow.redirect_params(&query, true)[0].1.clone();
     let token = refresh_token_of(&flow.redeem(&code, "").expect("the code is valid"));
     for allows_write in [false, true] {
-        let mut web = flow.world.view.get::<Client>("web").expect("it is registered").clone();
-        web.scopes.extend(allows_write.then(|| "write".to_owned()));
-        flow.world.register("web", web);
+        flow.world.edit_client("web", |web| {
+            web.scopes.extend(allows_write.then(|| "write".to_owned()));
+        });
         for (scope, expected) in [
             ("", Ok("email openid")),
             ("openid+email+write+unknown", Ok("email openid")),

@@ -16,10 +16,7 @@ fn redirect_result(flow: &Flow, query: &str) -> (String, String, Option<String>)
 }
 
 fn push_request(flow: &Flow, form: &str) -> Result<String, OAuthError> {
-    match flow.world.decide(&PushRequest(client_request(&basic("web", SECRET), form))) {
-        Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => answer.map(|pushed| pushed.request_uri),
-        Outcome::Work(work) => panic!("{work:?}"),
-    }
+    flow.world.answer(&PushRequest(client_request(&basic("web", SECRET), form))).map(|pushed| pushed.request_uri)
 }
 
 fn encode_param(name: &str, value: &str) -> String {
@@ -189,9 +186,9 @@ fn rejected_request_reports_cause_and_remedy_to_operators() {
     for query in [flow.query(""), flow.query("&prompt=none")] {
         assert_eq!(flow.authorize(&query, false).describe_refusal(), None, "{query}");
     }
-    let mut web = flow.world.view.get::<Client>("web").expect("it is registered").clone();
-    web.grants.clear();
-    flow.world.register("web", web);
+    flow.world.edit_client("web", |web| {
+        web.grants.clear();
+    });
     let why = flow.authorize(&flow.query(""), true).describe_refusal().expect("it is refused");
     assert!(why.contains("grant_types"), "{why}");
 }

@@ -63,10 +63,7 @@ impl FapiClient {
         let assertion = self.key.assertion(world, "bank", json!({}));
         let form = format!("{form}&client_assertion_type={ASSERTION_TYPE}&client_assertion={assertion}");
         let proof = proof.map(|key| DpopProof::new(key.dpop_proof(world, ("POST", "/par"), None, json!({}))));
-        match world.decide(&PushRequest(client_request("", &form).with_proof(proof))) {
-            Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => answer.map(|pushed| pushed.request_uri),
-            Outcome::Work(work) => panic!("{work:?}"),
-        }
+        world.answer(&PushRequest(client_request("", &form).with_proof(proof))).map(|pushed| pushed.request_uri)
     }
 
     /// Redeems the code of a pushed request, with a DPoP proof by this key.
@@ -193,10 +190,10 @@ fn client_can_be_required_to_sign_requests() {
     // The signature is also required of requests that come through the browser.
     let mut flow = Flow::new();
     let key = ForeignSigner::new(40);
-    let mut web = flow.world.view.get::<Client>("web").expect("it is registered").clone();
-    web.jwks = Some(key.jwks());
-    web.require_signed_request_object = Some(true);
-    flow.world.register("web", web);
+    flow.world.edit_client("web", |web| {
+        web.jwks = Some(key.jwks());
+        web.require_signed_request_object = Some(true);
+    });
     assert_eq!(flow.redirect_params(&flow.query(""), true)[0].1, "invalid_request");
     let pairs: Vec<(String, String)> = serde_urlencoded::from_str(&flow.query("")).expect("pairs");
     let parameters: Json = pairs.into_iter().map(|(name, value)| (name, Json::from(value))).collect();

@@ -12,14 +12,11 @@ use symbolon_core::state::{
 };
 use symbolon_core::time::Wall;
 
+use crate::oauth_fixture::flow::now_plus_s;
 use crate::oauth_fixture::*;
 
 fn inactive_response() -> serde_json::Value {
     json!({"active": false})
-}
-
-fn now_plus_s(seconds: u64) -> Wall {
-    Wall(NOW.0 + seconds * 1000)
 }
 
 /// The answer that `app` gets when it revokes this token.

@@ -10,13 +10,15 @@ use symbolon_core::login::{
     TrustBrowser, UpstreamFault, VerifySecondFactor,
 };
 use symbolon_core::oauth::*;
-use symbolon_core::request::{Change, Context, Outcome, Question, UpstreamRequest, Work, WorkResult, WorkResults};
+use symbolon_core::request::{Change, Outcome, Question, UpstreamRequest, Work, WorkResult, WorkResults};
 use symbolon_core::state::{
     AUTHENTICATOR_SECRET_BYTES, Authenticator, CellId, Collection, CollectionValue, Group, Membership, Profile,
     ScimMark, Sub, UpstreamIdentity, status,
 };
 use symbolon_core::time::Wall;
 
+use crate::common::requests::work_identity;
+use crate::oauth_fixture::flow::now_plus_s;
 use crate::oauth_fixture::foreign::ForeignSigner;
 use crate::oauth_fixture::*;
 
@@ -79,32 +81,19 @@ impl Fixture {
 
     /// Decides a question. The provider answers its requests, and no peer has newer data.
     fn decide<Q: Question>(&mut self, question: &Q, nonce: &str) -> (Q::Answer, Vec<Change>) {
-        let mut known = WorkResults::default();
-        for _ in 0..9 {
-            let on = Context {
-                state: &self.world.view,
-                known: &known,
-                now: self.world.clock_reading(),
-                crypto: &self.world.crypto,
+        let mut calls = Vec::new();
+        let decided = self.world.run(question, |work| {
+            let Work::Call(call) = work else { panic!("{work:?}") };
+            let text = match call.address.strip_prefix(PROVIDER_URL).expect("nobody else is called") {
+                "/token" => Some(self.tokens(nonce).to_string()),
+                path => self.responses.get(path).map(Json::to_string),
             };
-            match question.decide(&on) {
-                Outcome::Done { answer, changes } => return (answer, changes),
-                Outcome::Missing(wanted, answer) if known.is_not_found(&wanted) => return (answer, Vec::new()),
-                Outcome::Missing(wanted, _) => known.record_not_found(wanted),
-                Outcome::Work(Work::Call(call)) => {
-                    let path = call.address.strip_prefix(PROVIDER_URL).expect("nobody else is called").to_owned();
-                    let text = match path.as_str() {
-                        "/token" => Some(self.tokens(nonce).to_string()),
-                        path => self.responses.get(path).map(Json::to_string),
-                    };
-                    let address = call.address.clone();
-                    self.calls.push(call);
-                    known.record_result(WorkResult::Called { address, text: text.map(Arc::from), is_new: true });
-                }
-                Outcome::Work(work) => panic!("{work:?}"),
-            }
-        }
-        panic!("it never ends")
+            let address = call.address.clone();
+            calls.push(call);
+            WorkResult::Called { address, text: text.map(Arc::from), is_new: true }
+        });
+        self.calls.extend(calls);
+        decided
     }
 
     fn tokens(&self, nonce: &str) -> Json {
@@ -165,15 +154,6 @@ impl Fixture {
     fn count(&self, collection: Collection) -> usize {
         self.world.view.ids(collection, "").count()
     }
-}
-
-fn identity(subject: &str, claims: Json) -> ExternalIdentity {
-    let Json::Object(claims) = claims else { panic!("an object") };
-    ExternalIdentity { upstream: "work".into(), subject: subject.into(), claims, authenticated: None }
-}
-
-fn now_plus_s(seconds: u64) -> Wall {
-    Wall(NOW.0 + seconds * 1000)
 }
 
 #[test]
@@ -284,8 +264,7 @@ fn cached_keys_are_fetched_again_when_none_matches() {
             text: Some(text.into()),
             is_new,
         });
-        let (state, now) = (&fixture.world.view, fixture.world.clock_reading());
-        question.decide(&Context { state, known: &known, now, crypto: &fixture.world.crypto })
+        question.decide(&fixture.world.context(&known))
     };
     let metadata = fixture.responses["/.well-known/openid-configuration"].to_string();
     drop(learn("/.well-known/openid-configuration", metadata, false));
@@ -395,33 +374,33 @@ fn upstream_account_cannot_take_over_user_with_same_name() {
     let mut fixture = Fixture::new();
     fixture.world.put("ada", &Profile { email: Some("ada@example.org".into()), ..Profile::default() });
     fixture.world.put("ada", &Sub([7; 16]));
-    let who = identity("1", json!({ "preferred_username": "ada", "email": "ada@example.org" }));
+    let who = work_identity("1", &json!({ "preferred_username": "ada", "email": "ada@example.org" }));
     assert_eq!(fixture.log_in(&who).expect("a new user").session.user, "ada-2");
     assert_eq!(fixture.log_in(&who).expect("the same again").session.user, "ada-2");
-    let session = fixture.log_in(&identity("2", json!({ "preferred_username": "ada" }))).expect("new").session;
+    let session = fixture.log_in(&work_identity("2", &json!({ "preferred_username": "ada" }))).expect("new").session;
     assert_eq!(session.user, "ada-3");
-    assert_eq!(fixture.log_in(&identity("3", json!({ "email": "x@y.z" }))).expect("new").session.user, "x");
-    let session = fixture.log_in(&identity("4", json!({ "preferred_username": " " }))).expect("new").session;
+    assert_eq!(fixture.log_in(&work_identity("3", &json!({ "email": "x@y.z" }))).expect("new").session.user, "x");
+    let session = fixture.log_in(&work_identity("4", &json!({ "preferred_username": " " }))).expect("new").session;
     assert_eq!(session.user, "work");
     // A new user gets no name that looks like another user's.
     for look_alike in ["ADA", "X@y.z"] {
         let user = fixture
-            .log_in(&identity(look_alike, json!({ "preferred_username": look_alike })))
+            .log_in(&work_identity(look_alike, &json!({ "preferred_username": look_alike })))
             .expect("new")
             .session
             .user;
         assert_eq!(user, if look_alike == "ADA" { "ada-4" } else { "x-2" });
     }
     fixture.world.put("Root", &Sub([9; 16]));
-    let session = fixture.log_in(&identity("6", json!({ "preferred_username": "Root" }))).expect("new").session;
+    let session = fixture.log_in(&work_identity("6", &json!({ "preferred_username": "Root" }))).expect("new").session;
     assert_eq!(session.user, "root-2");
     // A new user does not inherit the memberships that a former user left behind.
     fixture.world.put(&Membership::id("root", "admins"), &Membership::default());
-    let heir = identity("5", json!({ "preferred_username": "root" }));
+    let heir = work_identity("5", &json!({ "preferred_username": "root" }));
     assert_eq!(fixture.log_in(&heir).expect("new").session.user, "root-3");
     // A provider's account no longer leads to a login name that now belongs to another person.
     fixture.world.put("x", &Sub([8; 16]));
-    assert_eq!(fixture.log_in(&identity("3", json!({ "email": "x@y.z" }))).expect("new").session.user, "x-3");
+    assert_eq!(fixture.log_in(&work_identity("3", &json!({ "email": "x@y.z" }))).expect("new").session.user, "x-3");
 }
 
 #[test]
@@ -439,7 +418,7 @@ fn email_address_becomes_login_name_only_for_its_owner() {
         let mut fixture = Fixture::new();
         let upstreams = vec![Upstream { trusts_email, ..upstream() }];
         fixture.world.view.config = Arc::new(symbolon_core::config::Config { upstreams, ..config() });
-        let session = fixture.log_in(&identity("1", claims.clone())).expect("a new user").session;
+        let session = fixture.log_in(&work_identity("1", &claims)).expect("a new user").session;
         assert_eq!(session.user, name, "{claims}");
     }
 }
@@ -447,13 +426,16 @@ fn email_address_becomes_login_name_only_for_its_owner() {
 #[test]
 fn disabled_and_unknown_users_are_denied() {
     let mut fixture = Fixture::new();
-    let who = identity("1", json!({ "preferred_username": "ada" }));
+    let who = work_identity("1", &json!({ "preferred_username": "ada" }));
     fixture.log_in(&who).expect("a new user");
     fixture.world.put_value(status::USERS, "ada", status::denied_value());
     assert_eq!(fixture.log_in(&who).expect_err("she is disabled"), UpstreamFault::Disabled);
     let closed = Upstream { adds_users: false, ..upstream() };
     fixture.world.view.config = Arc::new(symbolon_core::config::Config { upstreams: vec![closed], ..config() });
-    assert_eq!(fixture.log_in(&identity("2", json!({}))).expect_err("nobody knows them"), UpstreamFault::Stranger);
+    assert_eq!(
+        fixture.log_in(&work_identity("2", &json!({}))).expect_err("nobody knows them"),
+        UpstreamFault::Stranger
+    );
     fixture.world.view.config = Arc::new(config());
     assert_eq!(fixture.log_in(&who).expect_err("the provider is gone"), UpstreamFault::Unknown);
 }
@@ -461,7 +443,7 @@ fn disabled_and_unknown_users_are_denied() {
 #[test]
 fn second_factor_is_required_after_upstream_sign_in() {
     let mut fixture = Fixture::new();
-    let who = identity("1", json!({ "preferred_username": "ada" }));
+    let who = work_identity("1", &json!({ "preferred_username": "ada" }));
     let session = fixture.log_in(&who).expect("a new user").session;
     assert_eq!(session.amr, ["fed"]);
     fixture.world.put(
@@ -478,7 +460,7 @@ fn groups_follow_the_providers_claims() {
         fixture.world.put(group, &Group::default());
     }
     let mut groups = |claims: Json| {
-        let user = fixture.log_in(&identity("1", claims)).expect("she signs in").session.user;
+        let user = fixture.log_in(&work_identity("1", &claims)).expect("she signs in").session.user;
         fixture.world.put(&Membership::id(&user, "own"), &Membership::default());
         fixture.world.view.groups_of(&user).map(str::to_owned).collect::<Vec<_>>()
     };
@@ -500,7 +482,7 @@ fn groups_follow_the_providers_claims() {
 #[test]
 fn missing_group_is_created_for_its_first_member() {
     let mut fixture = Fixture::new();
-    fixture.log_in(&identity("1", json!({ "groups": ["all"] }))).expect("she signs in");
+    fixture.log_in(&work_identity("1", &json!({ "groups": ["all"] }))).expect("she signs in");
     assert_eq!(fixture.world.view.groups_of("work").collect::<Vec<_>>(), ["staff"]);
     assert!(fixture.world.view.get::<Group>("admins").is_none(), "nobody is in it");
 }
@@ -519,7 +501,8 @@ fn email_verified_is_accepted_in_each_representation() {
         let mut fixture = Fixture::new();
         let trusting = Upstream { trusts_email: true, ..upstream() };
         fixture.world.view.config = Arc::new(symbolon_core::config::Config { upstreams: vec![trusting], ..config() });
-        let who = identity("1", json!({ "preferred_username": "ada", "email": "a@b.c", "email_verified": said }));
+        let who =
+            work_identity("1", &json!({ "preferred_username": "ada", "email": "a@b.c", "email_verified": said }));
         fixture.log_in(&who).expect("a new user");
         let profile = fixture.world.view.get::<Profile>("ada").expect("a profile");
         assert_eq!(profile.email_verified, Some(is_verified), "{said}");
@@ -613,9 +596,9 @@ fn long_request_is_stored_in_cookie_to_keep_url_short() {
 #[test]
 fn account_is_linked_only_to_the_signed_in_user() {
     let mut fixture = Fixture::new();
-    let tom = fixture.log_in(&identity("tom", json!({ "preferred_username": "tom" }))).expect("a user").session;
-    let eva = fixture.log_in(&identity("eva", json!({ "preferred_username": "eva" }))).expect("a user").session;
-    let second = identity("tom-2", json!({}));
+    let tom = fixture.log_in(&work_identity("tom", &json!({ "preferred_username": "tom" }))).expect("a user").session;
+    let eva = fixture.log_in(&work_identity("eva", &json!({ "preferred_username": "eva" }))).expect("a user").session;
+    let second = work_identity("tom-2", &json!({}));
     let tie = |fixture: &mut Fixture, session| {
         let (answer, changes) = fixture.decide(&LinkUpstream { who: second.clone(), session }, "");
         fixture.apply(changes);

@@ -8,7 +8,7 @@ use serde_json::{Value as Json, json};
 use symbolon_core::config::{MAX_GITHUB_PAGES, Upstream, UpstreamAuthMethod, UpstreamProtocol};
 use symbolon_core::login::{ExternalIdentity, UpstreamFault};
 use symbolon_core::oauth::{Form, StartUpstreamSignIn, UpstreamCallback};
-use symbolon_core::request::{Context, Outcome, Question, UpstreamRequest, Work, WorkResult, WorkResults};
+use symbolon_core::request::{Outcome, Question, UpstreamRequest, Work, WorkResult, WorkResults};
 use symbolon_core::state::{Client, ClientAuthMethod};
 
 use crate::oauth_fixture::foreign::ForeignSigner;
@@ -142,7 +142,7 @@ impl Provider {
     fn decide<Q: Question>(&mut self, world: &World, question: &Q) -> Q::Answer {
         let mut known = WorkResults::default();
         loop {
-            let on = Context { state: &world.view, known: &known, now: world.clock_reading(), crypto: &world.crypto };
+            let on = world.context(&known);
             match question.decide(&on) {
                 Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => return answer,
                 Outcome::Work(Work::Call(call)) => {

@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 use symbolon_core::admin::Register;
 use symbolon_core::config::Registration;
 use symbolon_core::oauth::{Authorization, DpopProof, IssueToken, TokenReply};
-use symbolon_core::request::{Context, Outcome, Question, Work, WorkResult, WorkResults};
+use symbolon_core::request::{Outcome, Question, Work, WorkResult, WorkResults};
 use symbolon_core::state::{Client, ClientAuthMethod, TrustedIssuer};
 use symbolon_core::uri::{are_equivalent, encode};
 
@@ -65,12 +65,6 @@ fn token(world: &World, question: &IssueToken) -> Result<TokenReply, (&'static s
     answer.map(|issued| issued.sign()).map_err(|error| (error.error, error.description))
 }
 
-fn edit_client(flow: &mut Flow, id: &str, change: impl FnOnce(&mut Client)) {
-    let mut client = flow.world.view.get::<Client>(id).expect("it is registered").clone();
-    change(&mut client);
-    flow.world.register(id, client);
-}
-
 fn query(flow: &Flow, redirect_uri: &str) -> String {
     flow.query("").replace("https%3A%2F%2Fapp.example%2Fback", &encode(redirect_uri))
 }
@@ -91,7 +85,7 @@ fn redirect_uris_must_be_identical() {
     ];
     let mut flow = Flow::new();
     for (registered, received, _, difference) in URL_CASES.iter().chain(&loopback) {
-        edit_client(&mut flow, "web", |web| web.redirect_uris = vec![(*registered).into()]);
+        flow.world.edit_client("web", |web| web.redirect_uris = vec![(*registered).into()]);
         let refused = flow.authorize(&query(&flow, received), true);
         let Authorization::Broken { problem, .. } = &refused else { panic!("{received} is accepted") };
         assert_names_difference(problem, *difference, received);
@@ -118,7 +112,7 @@ fn equivalent_resources_get_the_registered_audience() {
     let mut flow = Flow::new();
     for (registered, received, is_equivalent, difference) in URL_CASES {
         for id in ["app", "web"] {
-            edit_client(&mut flow, id, |client| client.audience = vec!["other".into(), (*registered).into()]);
+            flow.world.edit_client(id, |client| client.audience = vec!["other".into(), (*registered).into()]);
         }
         for parameter in ["resource", "audience"] {
             let form = format!("grant_type=client_credentials&{parameter}={}", encode(received));
@@ -139,7 +133,7 @@ fn equivalent_resources_get_the_registered_audience() {
         }
     }
     let both = ["https://a.example", "https://a.example/"];
-    edit_client(&mut flow, "app", |app| app.audience = both.map(str::to_owned).to_vec());
+    flow.world.edit_client("app", |app| app.audience = both.map(str::to_owned).to_vec());
     for resource in both {
         assert_eq!(claims(&flow.world.issue_token(&format!("resource={resource}")).access_token)["aud"], resource);
     }
@@ -253,7 +247,7 @@ fn sector_lists_must_contain_identical_redirect_uris() {
             let Outcome::Work(Work::Fetch { address, .. }) = world.decide(&question) else { panic!("{uri}") };
             let text = Some(json!([listed]).to_string().into());
             let known = WorkResults::from(vec![WorkResult::Fetched { address, text, is_fresh: true }]);
-            let on = Context { state: &world.view, known: &known, now: world.clock_reading(), crypto: &world.crypto };
+            let on = world.context(&known);
             let Outcome::Done { answer, .. } = question.decide(&on) else { panic!("the list was fetched") };
             answer
         };

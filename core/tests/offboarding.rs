@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use serde_json::json;
 use symbolon_core::admin::*;
-use symbolon_core::config::Config;
 use symbolon_core::login::session;
 use symbolon_core::replica::Table;
 use symbolon_core::request::{Actor, Change, Context, Decision, Refusal, WorkResults};
@@ -145,10 +144,7 @@ fn token_without_a_grant_can_only_shorten_an_administrators_access() {
 #[test]
 fn older_member_prevents_scheduling_and_receives_the_result() {
     let mut cluster = cluster_with_schedule(2);
-    let mut config = Config::clone(&cluster.nodes[1].config);
-    config.without.capabilities = [Capability::OFFBOARDING.0].into();
-    cluster.nodes[1].config = config.into();
-    cluster.reboot(1);
+    cluster.restart_without(1, &[Capability::OFFBOARDING]);
     cluster.run_ms(20_000);
     assert_eq!(cluster.alarms(0), ["offboarding_unsupported"]);
     assert!(cluster.ask(0, offboard_in_s(&cluster, 600)).is_err());

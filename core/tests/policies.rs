@@ -1,19 +1,17 @@
 //! Policies on a cluster: how concurrent values and files combine, who must enrol and how, and older nodes.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use data_encoding::BASE32_NOPAD;
 use serde_json::{Value, json};
-use symbolon_core::admin::{
-    AddUser, EditClient, EditGroup, ExplainAccess, Password, ResetFactors, SetMembership, SetPolicies,
-};
+use symbolon_core::admin::{EditClient, ExplainAccess, ResetFactors, SetMembership, SetPolicies};
 use symbolon_core::config::{Config, Policies, TwoFactorScope, Without};
 use symbolon_core::login::*;
 use symbolon_core::request::{Actor, Refusal};
 use symbolon_core::state::{Capability, ClusterPolicies, CollectionValue, DenialReason, Enrolment};
 
 use crate::common::cluster::Cluster;
+use crate::common::requests::{link_token, login, new_user, plain};
 use crate::software_key::SoftwareKey;
 
 const PASSWORD: &str = "a long enough secret";
@@ -22,11 +20,9 @@ const DAY: Duration = Duration::from_secs(24 * 3600);
 /// Two nodes, with the user eva and the empty groups staff and helpdesk.
 fn cluster() -> Cluster {
     let mut cluster = Cluster::with_nodes(2);
-    let password = Some(Password::Plain(PASSWORD.to_owned().into()));
-    let eva = AddUser { name: "eva".into(), profile: json!({}), groups: Default::default(), password };
-    cluster.ask(0, eva).expect("a new user");
+    cluster.ask(0, new_user("eva", &[], plain(PASSWORD))).expect("a new user");
     for name in ["staff", "helpdesk"] {
-        cluster.ask(0, EditGroup { name: name.into(), fields: json!({}) }).expect("a valid group");
+        cluster.add_group(0, name);
     }
     cluster.run_ms(2_000);
     cluster
@@ -48,14 +44,8 @@ fn cluster_requiring_2fa(grace_days: u32) -> Cluster {
     cluster
 }
 
-fn heal(cluster: &mut Cluster) {
-    cluster.set_partitioned(0, 1, false);
-    cluster.run_ms(60_000);
-    cluster.assert_converged();
-}
-
 fn log_in(cluster: &mut Cluster, index: usize) -> FirstFactorResult {
-    cluster.ask(index, LogIn { username: "eva".into(), password: PASSWORD.to_owned().into() }).expect("her password")
+    cluster.ask(index, login("eva", PASSWORD)).expect("her password")
 }
 
 fn enrolment_proof(cluster: &mut Cluster, index: usize, link: Option<&Link>) -> EnrolmentProof {
@@ -63,10 +53,6 @@ fn enrolment_proof(cluster: &mut Cluster, index: usize, link: Option<&Link>) -> 
         panic!("the password alone opened a session")
     };
     EnrolmentProof { ticket, link: link.map(link_token) }
-}
-
-fn link_token(link: &Link) -> zeroize::Zeroizing<String> {
-    link.address.rsplit('/').next().expect("a value").to_owned().into()
 }
 
 fn enrol_app(cluster: &mut Cluster, index: usize, proof: EnrolmentProof) -> Result<EnrolmentResult, AccountFault> {
@@ -126,7 +112,7 @@ fn concurrent_policies_combine_to_the_stricter_result_until_the_next_change() {
     );
     let later = json!({ "two_factor": "off", "two_factor_groups": ["helpdesk"], "two_factor_grace_days": 1, "check_passwords": true });
     set_policies(&mut cluster, 1, later);
-    heal(&mut cluster);
+    cluster.heal(0, 1, 60_000);
     let expected = Policies {
         two_factor: TwoFactorScope::Everyone,
         two_factor_groups: ["helpdesk".to_owned(), "staff".to_owned()].into(),
@@ -157,8 +143,7 @@ fn file_tightens_on_its_node_and_its_grace_period_survives_a_restart() {
     assert_eq!((effective.min_password_length, effective.two_factor_grace_days), (20, 7));
     assert!(log_in(&mut cluster, 0).signed_in().is_some() && log_in(&mut cluster, 1).signed_in().is_none());
     let before = enrolment(&cluster, 1, Duration::ZERO);
-    cluster.kill(1);
-    cluster.boot(1).expect("an intact disk");
+    cluster.reboot(1);
     cluster.run_ms(60_000);
     assert!(matches!(before, Some(Enrolment::OpenUntil(_))));
     assert_eq!(enrolment(&cluster, 1, Duration::ZERO), before);
@@ -287,7 +272,7 @@ fn concurrent_first_enrolments_invalidate_each_other() {
     let own = enrolment_proof(&mut cluster, 0, None);
     enrol_app(&mut cluster, 0, own).expect("within the grace period");
     enrol_passkey(&mut cluster, 1, &mut SoftwareKey::new(7, "issuer.example"));
-    heal(&mut cluster);
+    cluster.heal(0, 1, 60_000);
     for index in [0, 1] {
         assert!(!cluster.nodes[index].view.is_enrolled("eva"));
         assert_eq!(enrolment(&cluster, index, Duration::ZERO), Some(Enrolment::AfterReset));
@@ -304,9 +289,7 @@ fn restart_with_build(cluster: &mut Cluster, is_older: bool) {
     let (capabilities, collections) = ([Capability::POLICIES.0].into(), [ClusterPolicies::COLLECTION.0].into());
     let without =
         if is_older { Without { capabilities, collections, ..Without::default() } } else { Without::default() };
-    cluster.kill(1);
-    cluster.nodes[1].config = Arc::new(Config { without, ..(*cluster.nodes[1].config).clone() });
-    cluster.boot(1).expect("an intact disk");
+    cluster.restart_with_build(1, without);
     cluster.run_ms(120_000);
 }
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
-use symbolon_core::admin::{EditGroup, SetMembership};
+use symbolon_core::admin::SetMembership;
 use symbolon_core::delivery::{OutboundRequest, OutboundResponse};
 use symbolon_core::provisioning::{
     AccountState, AccountSync, ApproveProvisioning, Batch, Comparison, ComparisonStep, GroupSync, Lane,
@@ -105,7 +105,7 @@ impl Sender {
     /// The app has the accounts `u0`, `u1` and so on, and an empty group.
     fn new(users: usize) -> Sender {
         let mut it = Fixture::new(users);
-        it.cluster.ask(0, EditGroup { name: "team".into(), fields: json!({}) }).expect("a group");
+        it.cluster.add_group(0, "team");
         it.configure(json!({ "groups": ["team"] }));
         it.approve(0);
         let mut sender = Sender { planner: it.planner(), it, app: App::default() };

@@ -4,25 +4,20 @@ use std::sync::Arc;
 
 use serde_json::json;
 use symbolon_core::admin::*;
-use symbolon_core::config::{Config, Upstream, Without};
-use symbolon_core::login::LogIn;
-use symbolon_core::request::{
-    Change, Context, DirectoryQuery, DirectoryResponse, Outcome, Question, Refusal, Work, WorkResult, WorkResults,
-};
+use symbolon_core::config::Upstream;
+use symbolon_core::request::{DirectoryQuery, DirectoryResponse, Outcome, Question, Refusal, Work, WorkResult};
 use symbolon_core::state::{
     Capability, Client, Group, MAX_ALIASES, Membership, NameCollision, Namespace, Profile, ProfileSource, UserIndex,
     UserRange, View,
 };
 
 use crate::common::cluster::Cluster;
+use crate::common::requests::{login, new_user, plain};
 use crate::oauth_fixture::flow::Flow;
 use crate::oauth_fixture::{SECRET, Verdict, basic, claims};
 
 fn add_user(cluster: &mut Cluster, index: usize, name: &str) -> Result<(), Refusal> {
-    let password = Some(Password::Plain(format!("of {name}").into()));
-    cluster
-        .ask(index, AddUser { name: name.into(), profile: json!({}), groups: Default::default(), password })
-        .map(drop)
+    cluster.ask(index, new_user(name, &[], plain(&format!("of {name}")))).map(drop)
 }
 
 fn add_group(cluster: &mut Cluster, index: usize, name: &str) -> Result<(), Refusal> {
@@ -55,9 +50,7 @@ fn cluster() -> Cluster {
 fn during_partition(cluster: &mut Cluster, changes: impl FnOnce(&mut Cluster)) {
     cluster.set_partitioned(0, 1, true);
     changes(cluster);
-    cluster.set_partitioned(0, 1, false);
-    cluster.run_ms(20_000);
-    cluster.assert_converged();
+    cluster.heal(0, 1, 20_000);
 }
 
 #[test]
@@ -72,7 +65,7 @@ fn every_name_finds_its_user_and_stays_reserved_until_deletion() {
     assert_eq!(renamed.user_name("eva"), "berta");
     for name in ["eva", "ANNA", "berta"] {
         assert_eq!(&*renamed.resolve_login_name(name), "eva", "{name} shares the rate limit");
-        let passed = cluster.ask(0, LogIn { username: name.into(), password: "of eva".to_owned().into() });
+        let passed = cluster.ask(0, login(name, "of eva"));
         assert_eq!(passed.expect("her password").signed_in().expect("one factor").session.user, "eva");
         assert!(matches!(add_user(&mut cluster, 0, name), Err(Refusal::Exists { .. })), "{name}");
         assert!(matches!(cluster.ask(0, rename_user("tom", name)), Err(Refusal::Exists { .. })), "{name}");
@@ -178,10 +171,7 @@ fn password_must_not_be_based_on_a_new_name() {
 fn renames_are_refused_while_a_member_lacks_the_capability() {
     let mut cluster = cluster();
     let id = cluster.create_client(0);
-    cluster.kill(1);
-    let without = Without { capabilities: [Capability::RENAMES.0].into(), ..Without::default() };
-    cluster.nodes[1].config = Arc::new(Config { without, ..(*cluster.nodes[1].config).clone() });
-    cluster.boot(1).expect("an intact disk");
+    cluster.restart_without(1, &[Capability::RENAMES]);
     cluster.run_ms(5_000);
     let switch = EditClient { id, profile: json!({ "current_names": true }) };
     let answers = [
@@ -197,14 +187,7 @@ fn renames_are_refused_while_a_member_lacks_the_capability() {
 
 fn apply(flow: &mut Flow, question: &impl Question) {
     let Outcome::Done { changes, .. } = flow.world.decide(question) else { panic!("it needs no work") };
-    apply_changes(flow, changes);
-}
-
-fn apply_changes(flow: &mut Flow, changes: Vec<Change>) {
-    for change in changes {
-        let Change::Put(cell, value) = change else { panic!("{change:?}") };
-        flow.world.put_value(cell.collection, &cell.id, value);
-    }
+    flow.world.apply_puts(changes);
 }
 
 #[test]
@@ -236,31 +219,15 @@ fn apps_receive_original_names_unless_they_are_switched() {
 
 /// Signs in while the directory has one person, with this name and ID, in the group crew. Returns the user's key.
 fn directory_sign_in(flow: &mut Flow, typed: &str, (name, id): (&str, &str)) -> Option<String> {
-    let (question, mut known) =
-        (LogIn { username: typed.into(), password: "hers".to_owned().into() }, WorkResults::default());
     let claims = json!({ "preferred_username": name, "symbolon:groups": ["crew"], "teams": ["fin"] });
     let person =
         DirectoryResponse::Person { subject: id.into(), claims: claims.as_object().expect("an object").clone() };
-    loop {
-        let world = &flow.world;
-        let on = Context { state: &world.view, known: &known, now: world.clock_reading(), crypto: &world.crypto };
-        match question.decide(&on) {
-            Outcome::Done { answer, changes } => {
-                apply_changes(flow, changes);
-                return Some(answer.ok()?.signed_in()?.session.user);
-            }
-            Outcome::Missing(wanted, _) if known.is_not_found(&wanted) => return None,
-            Outcome::Missing(wanted, _) => known.record_not_found(wanted),
-            Outcome::Work(Work::AskDirectory(DirectoryQuery::Password { username, .. })) => {
-                known.record_result(WorkResult::Attested(if username == name {
-                    person.clone()
-                } else {
-                    DirectoryResponse::Nobody
-                }));
-            }
-            Outcome::Work(work) => panic!("{work:?}"),
-        }
-    }
+    let (answer, changes) = flow.world.run(&login(typed, "hers"), |work| {
+        let Work::AskDirectory(DirectoryQuery::Password { username, .. }) = &work else { panic!("{work:?}") };
+        WorkResult::Attested(if username == name { person.clone() } else { DirectoryResponse::Nobody })
+    });
+    flow.world.apply_puts(changes);
+    Some(answer.ok()?.signed_in()?.session.user)
 }
 
 #[test]

@@ -1,19 +1,12 @@
 //! Tests the node allowlist. It matches nodes by ID, and also by name if this node has pinned their keys.
 
-use std::sync::Arc;
-
-use symbolon_core::admin::PinPeer;
-use symbolon_core::config::Config;
-use symbolon_core::replica::Event;
-
 use crate::common::cluster::Cluster;
 
 /// n1 and n2 know each other, n2 and n3 too; n1 has never met n3.
 fn three_node_chain() -> Cluster {
     let mut cluster = Cluster::unpinned(3);
     for (one, other) in [(0, 1), (1, 0), (1, 2), (2, 1)] {
-        let seed = cluster.peer_info(other);
-        cluster.ask(one, PinPeer(seed)).expect("it can be pinned");
+        cluster.pin(one, other);
     }
     cluster.run_ms(10_000);
     cluster
@@ -25,10 +18,8 @@ fn is_admitted(cluster: &Cluster, index: usize, owner: usize) -> bool {
 }
 
 fn set_allowlist(cluster: &mut Cluster, index: usize, listed: &[&str]) {
-    let allowed_nodes = listed.iter().map(|entry| (*entry).to_owned()).collect();
-    let config = Config { allowed_nodes, ..(*cluster.nodes[index].config).clone() };
-    cluster.nodes[index].config = Arc::new(config.clone());
-    cluster.handle(index, Event::Reconfigure(Arc::new(config)));
+    cluster
+        .edit_config(index, |config| config.allowed_nodes = listed.iter().map(|entry| (*entry).to_owned()).collect());
     cluster.run_ms(5_000);
 }
 

@@ -1,19 +1,15 @@
 //! Tests that an authorization code without PKCE is redeemed at most once, whether a quorum or the issuing node (the
 //! code's arbiter) enforces that.
 
-use std::collections::BTreeSet;
-use std::sync::Arc;
-
-use serde_json::json;
-use symbolon_core::admin::{AddUser, CreateClient, NewClientCredentials, Password};
+use symbolon_core::admin::{CreateClient, NewClientCredentials};
 use symbolon_core::config::{CLAIM_TIMEOUT, Config, MAX_FORWARDED_CLAIMS};
-use symbolon_core::login::LogIn;
 use symbolon_core::oauth::{Authorization, Authorize, ClientRequest, Form, IssueToken, UserInfo};
 use symbolon_core::replica::CallId;
 use symbolon_core::request::{Unavailable, downcast_answer, try_from_view};
 use symbolon_core::state::{Capability, Client};
 
 use crate::common::cluster::{Cluster, shop_client};
+use crate::common::requests::{new_user, plain};
 
 const TIMEOUT_MS: u64 = CLAIM_TIMEOUT.as_millis() as u64;
 const INVALID: Result<(), &str> = Err("invalid_grant");
@@ -37,11 +33,8 @@ impl Fixture {
             ..shop_client()
         };
         let NewClientCredentials { id, secret, .. } = cluster.ask(0, CreateClient(app)).expect("a valid client");
-        let password = Some(Password::Plain("secret".to_owned().into()));
-        let eva = AddUser { name: "eva".into(), password, profile: json!({}), groups: BTreeSet::new() };
-        cluster.ask(0, eva).expect("a new user");
-        let passed = cluster.ask(0, LogIn { username: "eva".into(), password: "secret".to_owned().into() });
-        let cookie = passed.expect("the right password").signed_in().expect("no second factor").cookie.to_string();
+        cluster.expect_ok(0, new_user("eva", &[], plain("secret")));
+        let cookie = cluster.sign_in(0, "eva", "secret").cookie.to_string();
         cluster.run_ms(5_000);
         Fixture { cluster, id, secret: secret.expect("a confidential client").to_string(), cookie }
     }
@@ -93,16 +86,8 @@ impl Fixture {
 
     /// Restarts a node with a changed configuration, and lets it rejoin.
     fn restart(&mut self, node: usize, change: impl FnOnce(&mut Config)) {
-        self.cluster.kill(node);
-        change(Arc::make_mut(&mut self.cluster.nodes[node].config));
-        self.cluster.boot(node).expect("an intact disk");
+        self.cluster.restart_with(node, change);
         self.cluster.run_ms(5_000);
-    }
-
-    /// Drops all messages to and from a node, without any error that its peers could notice.
-    fn drop_traffic(&mut self, node: usize) {
-        let others = (0..self.cluster.nodes.len()).filter(|other| *other != node);
-        self.cluster.silent.extend(others.flat_map(|other| [(node, other), (other, node)]));
     }
 }
 
@@ -115,7 +100,7 @@ fn either_of_two_nodes_signs_in_before_and_after_it_notices_the_loss_of_its_peer
     for (survivor, lost) in [(0, 1), (1, 0)] {
         let mut forge = Fixture::with_nodes(2);
         let earlier = forge.code(survivor);
-        forge.drop_traffic(lost);
+        forge.cluster.drop_traffic(lost);
         let began_ms = forge.cluster.elapsed_ms;
         assert_eq!((forge.redeem(survivor, &earlier), forge.sign_in(survivor)), (Ok(()), Ok(())));
         assert_eq!(forge.cluster.elapsed_ms, began_ms, "nothing waits for the peer");
@@ -170,7 +155,7 @@ fn unreachable_issuer_causes_503_and_leaves_the_code_unspent() {
     let code = forge.code(0);
     forge.cluster.set_partitioned(0, 1, true);
     assert_eq!(forge.redeem(1, &code), UNAVAILABLE);
-    forge.drop_traffic(0);
+    forge.cluster.drop_traffic(0);
     assert_eq!(forge.redeem(1, &code), UNAVAILABLE);
     assert_eq!(forge.redeem(0, &code), Ok(()));
 }
@@ -206,7 +191,7 @@ fn code_keeps_its_arbiter_when_the_cluster_grows() {
     forge.cluster.add("n3");
     forge.cluster.pin_all();
     forge.cluster.run_ms(10_000);
-    forge.drop_traffic(0);
+    forge.cluster.drop_traffic(0);
     assert_eq!(forge.redeem(0, &code), Ok(()));
     assert_eq!(forge.redeem(2, &code), UNAVAILABLE, "the new majority does not arbitrate it");
 }
@@ -225,7 +210,7 @@ fn three_connected_nodes_use_the_majority_so_a_code_outlives_its_issuer() {
 #[test]
 fn isolated_node_of_three_fails_one_sign_in_and_then_arbitrates_alone() {
     let mut forge = Fixture::with_nodes(3);
-    forge.drop_traffic(0);
+    forge.cluster.drop_traffic(0);
     assert_eq!(forge.sign_in(0), UNAVAILABLE);
     let code = forge.code(0);
     assert_eq!(forge.redeem(0, &code), Ok(()));
@@ -265,7 +250,7 @@ fn older_member_cannot_open_issuer_codes_and_none_are_issued_until_it_is_upgrade
 fn forwarded_claims_beyond_the_limit_are_answered_busy() {
     let mut forge = Fixture::with_nodes(2);
     let code = forge.code(0);
-    forge.drop_traffic(0);
+    forge.cluster.drop_traffic(0);
     let waiting: Vec<CallId> = (0..MAX_FORWARDED_CLAIMS).map(|_| forge.begin_redemption(1, &code)).collect();
     let excess = forge.begin_redemption(1, &code);
     assert!(matches!(forge.cluster.answers.remove(&excess), Some((Err(Unavailable::Busy), _))));

@@ -4,7 +4,7 @@
 use symbolon_core::admin::{AcceptDatabase, OnBehalfOf, PutItem, ResumeWithoutPeers, SetDisabled, SetMembership};
 use symbolon_core::config::{Config, MAX_SHORT_STOP};
 use symbolon_core::fault::Reject;
-use symbolon_core::login::{FirstFactorResult, LogIn, LoginFault, OpenSession, SessionFault};
+use symbolon_core::login::{FirstFactorResult, LoginFault, OpenSession, SessionFault};
 use symbolon_core::replica::{Event, Row, Table};
 use symbolon_core::request::{Actor, Unavailable};
 use symbolon_core::state::{Activity, DataKey, EntryId, EntryValue, Scope, StatementKind};
@@ -13,18 +13,15 @@ use symbolon_core::wire::message::WireEntry;
 use symbolon_core::wire::row::{self, MetaRow};
 
 use crate::common::cluster::{Cluster, Disk, ForceLookup, RevokeAll, config, scope};
+use crate::common::requests::login;
 use crate::members_common::{PublishStatements, World};
 
 const DAY_MS: u64 = 86_400_000;
 
-fn log_in(cluster: &mut Cluster, index: usize, user: &str, password: &str) -> Result<FirstFactorResult, LoginFault> {
-    cluster.ask(index, LogIn { username: user.into(), password: password.to_owned().into() })
-}
-
 #[track_caller]
 fn assert_serves(cluster: &mut Cluster, index: usize) {
     assert_eq!(cluster.unready_reasons(index), [""; 0]);
-    assert!(log_in(cluster, index, USER, PASSWORD).is_ok());
+    assert!(cluster.ask(index, login(USER, PASSWORD)).is_ok());
 }
 
 /// No password is checked, so none counts as a wrong guess.
@@ -32,7 +29,7 @@ fn assert_serves(cluster: &mut Cluster, index: usize) {
 fn assert_not_ready(cluster: &mut Cluster, index: usize, reason: &str) {
     assert!(cluster.unready_reasons(index).contains(&reason), "{:?}", cluster.unready_reasons(index));
     for password in [PASSWORD, "wrong"] {
-        assert_eq!(log_in(cluster, index, USER, password).err(), Some(LoginFault::NotReady));
+        assert_eq!(cluster.ask(index, login(USER, password)).err(), Some(LoginFault::NotReady));
     }
 }
 
@@ -40,10 +37,6 @@ fn three_members() -> World {
     let mut world = World::of(3);
     world.cluster.run_ms(10_000);
     world
-}
-
-fn drop_traffic(cluster: &mut Cluster, index: usize) {
-    cluster.silent.extend((0..cluster.nodes.len()).flat_map(|other| [(index, other), (other, index)]));
 }
 
 fn switch_all_off(cluster: &mut Cluster, duration_ms: u64) {
@@ -84,7 +77,7 @@ fn expelled_outvoted_or_unwritable_member_validates_no_session() {
     ];
     for fault in faults {
         let mut world = three_members();
-        let Ok(FirstFactorResult::In(signed)) = log_in(&mut world.cluster, 2, USER, PASSWORD) else {
+        let Ok(FirstFactorResult::In(signed)) = world.cluster.ask(2, login(USER, PASSWORD)) else {
             panic!("no session")
         };
         fault(&mut world);
@@ -98,7 +91,7 @@ fn expelled_outvoted_or_unwritable_member_validates_no_session() {
 #[test]
 fn lone_node_with_a_full_disk_keeps_validating() {
     let mut cluster = Cluster::with_nodes(1);
-    let Ok(FirstFactorResult::In(signed)) = log_in(&mut cluster, 0, USER, PASSWORD) else { panic!("no session") };
+    let Ok(FirstFactorResult::In(signed)) = cluster.ask(0, login(USER, PASSWORD)) else { panic!("no session") };
     cluster.handle(0, Event::WriteFailed { reason: "the disk is full".into() });
     assert!(cluster.ask(0, OpenSession { cookie: signed.cookie }).is_ok());
 }
@@ -107,14 +100,16 @@ fn lone_node_with_a_full_disk_keeps_validating() {
 fn wrong_password_is_refused_from_the_moment_that_a_peer_freezes() {
     for (count, user) in [(2, USER), (3, USER), (3, "unknown")] {
         let mut cluster = Cluster::with_nodes(count);
-        drop_traffic(&mut cluster, 1);
-        assert_eq!(log_in(&mut cluster, 0, user, "wrong").err(), Some(LoginFault::BadCredentials));
+        cluster.drop_traffic(1);
+        assert_eq!(cluster.ask(0, login(user, "wrong")).err(), Some(LoginFault::BadCredentials));
     }
 }
 
 #[test]
 fn lookup_does_not_wait_for_a_dead_peer() {
-    for (count, stop) in [(2, drop_traffic as fn(&mut Cluster, usize)), (2, Cluster::kill), (3, drop_traffic)] {
+    for (count, stop) in
+        [(2, Cluster::drop_traffic as fn(&mut Cluster, usize)), (2, Cluster::kill), (3, Cluster::drop_traffic)]
+    {
         let mut cluster = Cluster::with_nodes(count);
         stop(&mut cluster, 1);
         cluster.run_ms(65_000);
@@ -132,7 +127,7 @@ fn lookup_needs_no_answer_from_a_peer_that_refused_connections_and_is_now_silent
         let mut cluster = Cluster::with_nodes(count);
         cluster.kill(1);
         cluster.run_ms(65_000);
-        drop_traffic(&mut cluster, 1);
+        cluster.drop_traffic(1);
         assert_eq!(cluster.try_ask(0, ForceLookup(DataKey::Client("unknown".into()))), Ok(()));
         let key = cluster.try_ask(0, ForceLookup(DataKey::TokenKey("unknown".into())));
         assert_eq!(key.is_ok(), count == 3, "a token's key requires one answer");
@@ -148,11 +143,11 @@ fn changes_that_a_dead_peer_announced_turn_from_503_into_an_alarm() {
     cluster.bandwidth = Some(50);
     (0..40).for_each(|number| cluster.define_scope(1, &format!("s{number}")));
     cluster.run_ms(300);
-    drop_traffic(&mut cluster, 1);
+    cluster.drop_traffic(1);
     cluster.run_ms(20_000);
     let lookup = || ForceLookup(DataKey::User("unknown".into()));
     assert_eq!(cluster.try_ask(0, lookup()), Err(Unavailable::Unheard));
-    assert_eq!(log_in(&mut cluster, 0, USER, "wrong").err(), Some(LoginFault::BadCredentials));
+    assert_eq!(cluster.ask(0, login(USER, "wrong")).err(), Some(LoginFault::BadCredentials));
     cluster.run_ms(45_000);
     assert_eq!((cluster.try_ask(0, lookup()), cluster.alarms(0)), (Ok(()), vec!["changes_missing"]));
     cluster.silent.clear();
@@ -390,7 +385,7 @@ fn availability_mutants_are_caught() {
 fn restored_member_merges_no_revocation_before_it_has_verified_its_members() {
     let cluster = &mut three_members().cluster;
     let backup = cluster.nodes[0].disk.clone();
-    drop_traffic(cluster, 0);
+    cluster.drop_traffic(0);
     restore_on_new_machine(cluster, 0, backup);
     cluster.run_ms(1_000);
     let id = EntryId::session([1; 16]);

@@ -6,12 +6,10 @@ use std::time::Duration;
 use symbolon_core::admin::{PinPeer, RotateSigningKey};
 use symbolon_core::config::{MAX_PULLS, PULL_BURST, PULL_NEGATIVE_TTL, PULL_PEERS, PULL_TIMEOUT};
 use symbolon_core::replica::CallId;
-use symbolon_core::request::{
-    Actor, Change, Context, Outcome, Question, Receipt, RequiredAcks, Unavailable, WriteConcern,
-};
+use symbolon_core::request::{Actor, Change, Receipt, RequiredAcks, Unavailable, WriteConcern};
 use symbolon_core::state::{CellId, Client, DataKey, UserCode};
 
-use crate::common::cluster::{Cluster, ForceLookup, RevokeAll, scope, shop_client};
+use crate::common::cluster::{Cluster, ForceLookup, RevokeAll, Write, scope, shop_client};
 use crate::common::stall::first_stall;
 
 fn begin_write(cluster: &mut Cluster, holders: RequiredAcks, within_ms: u64) -> CallId {
@@ -301,24 +299,12 @@ fn lookup_succeeds_when_the_data_has_arrived_but_is_not_durable_at_the_timeout()
     assert!(matches!(cluster.answers.remove(&call), Some((Ok(_), _))));
 }
 
-/// Creates and removes a client, which leaves only a tombstone.
-struct LeaveTombstone(&'static str);
-
-impl Question for LeaveTombstone {
-    type Answer = ();
-
-    const NAME: &'static str = "leave_tombstone";
-
-    fn decide(&self, _: &Context<'_>) -> Outcome<()> {
-        let put = Change::put(self.0, &shop_client()).expect("a valid client");
-        Outcome::Done { answer: (), changes: vec![put, Change::remove::<Client>(self.0)] }
-    }
-}
-
 #[test]
 fn lookup_is_not_refused_as_busy_while_a_tombstone_is_being_dropped() {
     let mut cluster = Cluster::with_nodes(1);
-    cluster.ask(0, LeaveTombstone("gone"));
+    // Creating and removing a client leaves only a tombstone.
+    let put = Change::put("gone", &shop_client()).expect("a valid client");
+    cluster.ask(0, Write(vec![put, Change::remove::<Client>("gone")]));
     let has_tombstone = |cluster: &Cluster| cluster.nodes[0].view.cells.get(&CellId::of::<Client>("gone")).is_some();
     cluster.nodes[0].disk_blocked = true;
     cluster.run_ms(3_000);

@@ -8,24 +8,10 @@ use symbolon_core::admin::{
     ClientOptions, CreateClient, CreateClientWithOptions, DeleteClient, EditClient, RotateSecret, new_client,
 };
 use symbolon_core::fault::Invalid;
-use symbolon_core::request::{Change, Context, Outcome, Question, Refusal};
+use symbolon_core::request::{Change, Refusal};
 use symbolon_core::state::{Client, CutoffSubject};
 
-use crate::common::cluster::{Cluster, shop_client};
-
-/// Stores a profile that an older build would have accepted.
-struct PutUncheckedClient(String, Client);
-
-impl Question for PutUncheckedClient {
-    type Answer = ();
-
-    const NAME: &'static str = "put_client";
-
-    fn decide(&self, _: &Context<'_>) -> Outcome<()> {
-        let change = Change::put(self.0.as_str(), &self.1).expect("within its bounds");
-        Outcome::Done { answer: (), changes: vec![change] }
-    }
-}
+use crate::common::cluster::{Cluster, Write, shop_client};
 
 fn creation_error(cluster: &mut Cluster, client: Client) -> Option<(Cow<'static, str>, String)> {
     match cluster.ask(0, CreateClient(client)) {
@@ -194,7 +180,8 @@ fn existing_invalid_field_does_not_block_client_edits() {
     let known = cluster.nodes[0].view.get::<Client>(&id).expect("it is there").clone();
     let flawed = ["https://*.app.example/cb".to_owned()].into();
     let flawed = Client { redirect_uris: flawed, logo_uri: Some("http://app.example/logo".into()), ..known };
-    cluster.ask(0, PutUncheckedClient(id.clone(), flawed));
+    // An older build would have accepted this profile.
+    cluster.ask(0, Write(vec![Change::put(id.as_str(), &flawed).expect("within its bounds")]));
     let rename = |profile| EditClient { id: id.clone(), profile };
     assert!(cluster.ask(0, rename(json!({ "client_name": "Newer" }))).is_ok());
     assert!(cluster.ask(0, rename(json!({ "redirect_uris": ["https://*.other.example/cb"] }))).is_err());

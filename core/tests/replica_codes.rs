@@ -1,18 +1,15 @@
 //! Authorization codes whose use a majority must acknowledge: they yield tokens once, or not at all.
 
-use std::collections::BTreeSet;
-
-use serde_json::json;
-use symbolon_core::admin::{AddUser, CreateClient, NewClientCredentials, Password};
-use symbolon_core::login::LogIn;
+use symbolon_core::admin::{CreateClient, NewClientCredentials};
 use symbolon_core::oauth::{Authorization, Authorize, ClientRequest, Form, IssueToken, pkce_challenge};
 use symbolon_core::replica::{CallId, Table};
 use symbolon_core::request::{AnyResponse, Question, downcast_answer};
 use symbolon_core::state::{Client, ClientAuthMethod};
 
 use crate::common::cluster::*;
+use crate::common::requests::{new_user, plain};
+use crate::oauth_fixture::flow::VERIFIER;
 
-const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
 const REDIRECT_URI: &str = "https://app.example/back";
 
 struct App {
@@ -23,12 +20,7 @@ struct App {
 /// Three nodes with an app and a signed-in user.
 fn three_nodes(is_strict: bool) -> (Cluster, App) {
     let mut cluster = Cluster::with_nodes(3);
-    for index in 0..3 {
-        let mut config = config(&format!("n{}", index + 1));
-        config.name = cluster.nodes[index].view.config.name.clone();
-        config.tokens.strict_codes = is_strict;
-        cluster.reconfigure(index, config);
-    }
+    cluster.edit_configs(|config| config.tokens.strict_codes = is_strict);
     let app = Client {
         name: "App".into(),
         auth_method: ClientAuthMethod::None,
@@ -37,13 +29,9 @@ fn three_nodes(is_strict: bool) -> (Cluster, App) {
         ..Client::default()
     };
     let NewClientCredentials { id, .. } = cluster.ask(0, CreateClient(app)).expect("a good client");
-    let password = Some(Password::Plain("secret".to_owned().into()));
-    let eva = AddUser { name: "eva".into(), password, profile: json!({}), groups: BTreeSet::new() };
-    cluster.ask(0, eva).expect("a new user");
+    cluster.ask(0, new_user("eva", &[], plain("secret"))).expect("a new user");
     cluster.run_ms(5_000);
-    let log_in = LogIn { username: "eva".into(), password: "secret".to_owned().into() };
-    let passed = cluster.ask(0, log_in).expect("she is who she is");
-    let cookie = passed.signed_in().expect("she has no second factor").cookie.to_string();
+    let cookie = cluster.sign_in(0, "eva", "secret").cookie.to_string();
     (cluster, App { id, cookie })
 }
 

@@ -129,9 +129,7 @@ fn start_catching_up(scopes: usize) -> Cluster {
     define_scopes(&mut cluster, 0, 0..scopes);
     cluster.run_ms(1_000);
     for index in 0..2 {
-        let mut config = (*cluster.nodes[index].config).clone();
-        config.gossip.part_cells = 50;
-        cluster.reconfigure(index, config);
+        cluster.edit_config(index, |config| config.gossip.part_cells = 50);
     }
     cluster.weather = Some(FaultProfile::new(1, 0, 0, 100));
     cluster.boot(2).expect("its disk is intact");
@@ -223,9 +221,7 @@ fn delta_is_abandoned_and_rebuilt_when_its_receiver_disappears() {
     cluster.set_partitioned(0, 1, true);
     cluster.run_ms(300_000);
     define_scopes(&mut cluster, 0, 9_000..9_010);
-    cluster.set_partitioned(0, 1, false);
-    cluster.run_ms(60_000);
-    cluster.assert_converged();
+    cluster.heal(0, 1, 60_000);
 }
 
 #[test]
@@ -321,8 +317,7 @@ fn unknown_data_is_stored_and_relayed_unchanged() {
     cluster.kill(0);
     cluster.send_as(0, 1, message).expect("a later version may say more");
     cluster.run_ms(40_000);
-    cluster.kill(2);
-    cluster.boot(2).expect("its disk is sound");
+    cluster.reboot(2);
     cluster.run_ms(1_000);
     for (collection, raw) in raws {
         let view = &cluster.nodes[2].view;

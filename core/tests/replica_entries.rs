@@ -5,12 +5,11 @@ use std::time::Duration;
 use symbolon_core::admin::EndSessions;
 use symbolon_core::config::{CUTOFF_TTL, MAX_ARRIVALS_PER_FRAME, MAX_REDEEMED, MAX_VOIDED};
 use symbolon_core::crdt::{EPOCH_MS, MAX_ARRIVALS_AT_ONCE};
-use symbolon_core::login::{LogIn, OpenSession};
-use symbolon_core::request::{Change, Context, Outcome, Question, RequiredAcks, WriteConcern, try_from_view};
+use symbolon_core::request::{Change, RequiredAcks, WriteConcern};
 use symbolon_core::state::{CutoffSubject, EntryId, EntryValue, GrantId, Scope};
 use symbolon_core::time::Wall;
 
-use crate::common::cluster::{Cluster, RevokeAll};
+use crate::common::cluster::{Cluster, RevokeAll, Write};
 
 fn session_id(n: u64) -> EntryId {
     let mut id = [0; 16];
@@ -130,76 +129,57 @@ fn converged_nodes_stay_idle_while_revocations_expire() {
 #[test]
 fn all_sessions_of_a_user_end_and_the_next_one_begins() {
     let mut cluster = Cluster::with_nodes(2);
-    let login = |cluster: &mut Cluster, index| {
-        let password = "alice123".to_owned().into();
-        let passed = cluster.ask(index, LogIn { username: "alice".into(), password }).expect("the password is right");
-        passed.signed_in().expect("she has no second factor").cookie
-    };
-    let is_open = |cluster: &Cluster, index: usize, cookie: &str| {
-        let node = &cluster.nodes[index];
-        let question = OpenSession { cookie: cookie.to_owned().into() };
-        try_from_view(&question, &node.view, cluster.now(index), &node.crypto).is_some_and(|session| session.is_ok())
-    };
+
     cluster.run_ms(5_000);
     // The second node's clock runs ahead, within the budget.
     cluster.nodes[1].skew_ms = 8_000;
-    let before = login(&mut cluster, 1);
+    let before = cluster.sign_in(1, "alice", "alice123").cookie;
     cluster.run_ms(100);
-    assert!(is_open(&cluster, 1, &before));
+    assert!(cluster.is_session_valid(1, &before));
     cluster.ask(0, EndSessions { user: "alice".into() }).expect("a user");
     cluster.run_ms(100);
-    assert!(!is_open(&cluster, 1, &before), "a clock that runs ahead saves no session");
+    assert!(!cluster.is_session_valid(1, &before), "a clock that runs ahead saves no session");
     for index in 0..2 {
-        let after = login(&mut cluster, index);
-        assert!(is_open(&cluster, 0, &after) && is_open(&cluster, 1, &after), "a new one is good at once");
+        let after = cluster.sign_in(index, "alice", "alice123").cookie;
+        assert!(
+            cluster.is_session_valid(0, &after) && cluster.is_session_valid(1, &after),
+            "a new one is good at once"
+        );
     }
 }
-
-/// A question that revokes one entry that a client owns.
-struct RevokeOne(u64, Wall);
 
 const SHOP: CutoffSubject<'_> = CutoffSubject::Client("shop");
 
-impl Question for RevokeOne {
-    type Answer = ();
+const EVA: CutoffSubject<'_> = CutoffSubject::User("eva");
 
-    const NAME: &'static str = "void_one";
-
-    fn decide(&self, _: &Context<'_>) -> Outcome<()> {
-        let void = Change::Void { entry: session_id(self.0), expiry: self.1, owner: Some(SHOP.entry()) };
-        Outcome::Done { answer: (), changes: vec![void] }
-    }
+/// Revokes one entry that a client owns.
+fn revoke_one(n: u64, expiry: Wall) -> Write {
+    Write(vec![Change::Void { entry: session_id(n), expiry, owner: Some(SHOP.entry()) }])
 }
 
 /// Redeems codes for one user.
-struct RedeemAll(std::ops::Range<u32>, Wall);
-
-const EVA: CutoffSubject<'_> = CutoffSubject::User("eva");
-
-impl Question for RedeemAll {
-    type Answer = ();
-
-    const NAME: &'static str = "redeem_all";
-
-    fn decide(&self, _: &Context<'_>) -> Outcome<()> {
-        let entered = |n: u32| {
-            let mut id = [0; 16];
-            id[..4].copy_from_slice(&n.to_be_bytes());
-            let value = EntryValue::new(&[1; 8]);
-            Change::Enter { entry: GrantId(id).entry(), value, expiry: self.1, owner: Some(EVA.entry()) }
-        };
-        Outcome::Done { answer: (), changes: self.0.clone().map(entered).collect() }
-    }
+fn redeem_all(codes: std::ops::Range<u32>, expiry: Wall) -> Write {
+    let entered = |n: u32| {
+        let mut id = [0; 16];
+        id[..4].copy_from_slice(&n.to_be_bytes());
+        Change::Enter {
+            entry: GrantId(id).entry(),
+            value: EntryValue::new(&[1; 8]),
+            expiry,
+            owner: Some(EVA.entry()),
+        }
+    };
+    Write(codes.map(entered).collect())
 }
 
 #[test]
 fn user_exceeding_the_redemption_quota_is_signed_out() {
     let mut cluster = Cluster::with_nodes(1);
     let expiry = cluster.now(0).wall.after(Duration::from_secs(3_000));
-    cluster.ask(0, RedeemAll(0..MAX_REDEEMED, expiry));
+    cluster.ask(0, redeem_all(0..MAX_REDEEMED, expiry));
     let before = cluster.nodes[0].view.cutoffs(&[EVA]);
     assert!(before.is_empty());
-    cluster.ask(0, RedeemAll(MAX_REDEEMED..MAX_REDEEMED + 1, expiry));
+    cluster.ask(0, redeem_all(MAX_REDEEMED..MAX_REDEEMED + 1, expiry));
     assert!(cluster.nodes[0].view.is_revoked_by_cutoff(&[EVA], &before));
 }
 
@@ -209,12 +189,12 @@ fn client_exceeding_the_revocation_quota_is_cut_off() {
     let expiry = cluster.now(0).wall.after(Duration::from_secs(3_000));
     let many = u64::from(MAX_VOIDED);
     for n in 0..many {
-        cluster.ask(0, RevokeOne(n, expiry));
+        cluster.ask(0, revoke_one(n, expiry));
     }
     let before = cluster.nodes[1].view.cutoffs(&[SHOP]);
     assert!(before.is_empty(), "its other tokens are good");
     for n in many..2 * many {
-        cluster.ask(0, RevokeOne(n, expiry));
+        cluster.ask(0, revoke_one(n, expiry));
     }
     cluster.run_ms(1_000);
     assert_eq!(entry_counts(&cluster), [MAX_VOIDED as usize + 1; 2], "one entry stands for all that follow");

@@ -40,10 +40,6 @@ fn impersonation_reports(cluster: &Cluster, index: usize) -> (usize, u64) {
     (alarms, lost.sum())
 }
 
-fn alarms(cluster: &Cluster, index: usize) -> Vec<&'static str> {
-    cluster.nodes[index].view.readiness.alarms.iter().map(|(name, _)| *name).collect()
-}
-
 #[test]
 fn a_write_that_a_node_never_made_is_an_alarm() {
     let mut cluster = Cluster::with_nodes(3);
@@ -52,12 +48,12 @@ fn a_write_that_a_node_never_made_is_an_alarm() {
     forge_write(&mut cluster, 0, 1, now);
     cluster.run_ms(5_000);
     assert_eq!(impersonation_reports(&cluster, 0), (1, 0));
-    assert_eq!(alarms(&cluster, 0), ["impersonated"]);
+    assert_eq!(cluster.alarms(0), ["impersonated"]);
     assert!(cluster.nodes[0].view.readiness.is_ready(), "it serves on");
     assert_eq!(cluster.stats(0).impersonations, 1);
     for index in [1, 2] {
         assert_eq!(impersonation_reports(&cluster, index), (0, 0), "it is not about {index}");
-        assert!(alarms(&cluster, index).is_empty());
+        assert!(cluster.alarms(index).is_empty());
     }
 }
 
@@ -69,7 +65,7 @@ fn backdated_forged_write_is_treated_as_a_lost_write() {
     forge_write(&mut cluster, 0, 1, early);
     cluster.run_ms(5_000);
     assert_eq!(impersonation_reports(&cluster, 0), (0, 1), "the line in the log names both causes");
-    assert!(alarms(&cluster, 0).is_empty());
+    assert!(cluster.alarms(0).is_empty());
     assert_eq!(cluster.stats(0).restored_ops, 1);
 }
 
@@ -87,7 +83,7 @@ fn restored_database_raises_no_alarm() {
     cluster.run_ms(2 * BEYOND_SKEW_MS);
     let (alarmed, lost) = impersonation_reports(&cluster, 0);
     assert!(alarmed == 0 && lost > 0, "{alarmed} {lost}");
-    assert!(alarms(&cluster, 0).is_empty());
+    assert!(cluster.alarms(0).is_empty());
     cluster.begin_request(0, scope("later"), None);
     cluster.run_ms(5_000);
     cluster.assert_converged();

@@ -206,8 +206,7 @@ fn withdrawn_key_is_replaced_and_rejected_everywhere() {
 fn a_restart_keeps_the_keys() {
     let mut cluster = cluster(2);
     let before = JwsAlgorithm::ALL.map(|algorithm| signing_kid(&cluster, 0, algorithm).expect("it signs"));
-    cluster.kill(0);
-    cluster.boot(0).expect("its disk is sound");
+    cluster.reboot(0);
     cluster.run_ms(5_000);
     assert_eq!(JwsAlgorithm::ALL.map(|algorithm| signing_kid(&cluster, 0, algorithm).expect("it signs")), before);
     assert_eq!(algorithms(&cluster, 1).len(), 2 * JwsAlgorithm::ALL.len());

@@ -176,9 +176,7 @@ fn a_key_that_was_set_on_both_sides_of_a_split_has_one_age() {
     let (id, first) = (cluster.nodes[0].view.wrapping.keys[0].id, cluster.nodes[0].view.wrapping.keys[0].created);
     cluster.run_ms(2_000);
     set(&mut cluster, 1);
-    cluster.set_partitioned(0, 1, false);
-    cluster.run_ms(5_000);
-    cluster.assert_converged();
+    cluster.heal(0, 1, 5_000);
     for node in &cluster.nodes {
         let (_, named) = node.view.wrapping_keys().find(|(known, _)| *known == id).expect("it is named");
         assert_eq!(node.view.wrapping.get(id).map(|key| key.created), Some(named.created));

@@ -9,7 +9,7 @@ use symbolon_core::admin::{
 };
 use symbolon_core::config::{Config, Hosts, INVITATION_TTL, MAX_MEMBERS, MAX_STATEMENTS_AT_ONCE};
 use symbolon_core::crdt::NodeId;
-use symbolon_core::replica::{Event, Table};
+use symbolon_core::replica::Table;
 use symbolon_core::request::{Change, Context, Outcome, Question};
 use symbolon_core::state::{EntryId, EntryKind, EntryValue, Statement, StatementKind};
 use symbolon_core::wire::row;
@@ -134,8 +134,7 @@ fn member_that_lost_its_database_unpins_a_peer_whose_inviter_it_never_pinned() {
         let admission = Statement::sign(signer, &key, (StatementKind::Admit, world.id(subject)), None, now);
         world.cluster.ask(0, SubmitStatements(vec![admission])).expect("a member signed it");
     }
-    let seed = world.cluster.peer_info(invitee);
-    world.cluster.ask(0, PinPeer(seed)).expect("it can be pinned");
+    world.cluster.pin(0, invitee);
     world.cluster.kill(0);
     world.cluster.lose_disk(0);
     world.cluster.boot(0).expect("the node boots without its database");
@@ -288,9 +287,7 @@ fn directory_allowlist_rejects_unlisted_nodes() {
         let names = names.iter().map(|name| (*name).to_owned()).collect();
         let hosts = Some(Hosts { names, is_current });
         for index in [0, 1] {
-            let config = Config { directory_hosts: hosts.clone(), ..(*world.cluster.nodes[index].config).clone() };
-            world.cluster.nodes[index].config = Arc::new(config.clone());
-            world.cluster.handle(index, Event::Reconfigure(Arc::new(config)));
+            world.cluster.edit_config(index, |config| config.directory_hosts = hosts.clone());
         }
         world.settle();
     };
@@ -332,13 +329,6 @@ fn assert_refused(world: &mut World, newcomer: usize, host: &str, why: &str) {
     assert!(fault.contains(why), "{fault}");
 }
 
-fn configure(world: &mut World, change: impl Fn(&mut Config)) {
-    let mut config = (*world.cluster.nodes[0].config).clone();
-    change(&mut config);
-    world.cluster.nodes[0].config = Arc::new(config.clone());
-    world.cluster.handle(0, Event::Reconfigure(Arc::new(config)));
-}
-
 /// A new node on the host of another one.
 fn add_node_on_same_host(world: &mut World, former: usize) -> usize {
     let (next, address) = (world.add_unjoined(), world.cluster.nodes[former].config.address.clone());
@@ -351,13 +341,13 @@ fn listed_host_admits_one_node_at_a_time() {
     let mut world = World::of(2);
     let first = world.add_unjoined();
     assert_refused(&mut world, first, "n3", "in this cluster's realm");
-    configure(&mut world, |config| config.gossip.kerberos_realm = "OTHER".into());
+    world.cluster.edit_config(0, |config| config.gossip.kerberos_realm = "OTHER".into());
     assert_refused(&mut world, first, "n3", "in this cluster's realm");
-    configure(&mut world, |config| config.gossip.kerberos_realm = "REALM".into());
+    world.cluster.edit_config(0, |config| config.gossip.kerberos_realm = "REALM".into());
     assert_refused(&mut world, first, "n3", "not listed in gossip.allowed_nodes or in the directory");
-    configure(&mut world, |config| config.directory_hosts = Some(Hosts::default()));
+    world.cluster.edit_config(0, |config| config.directory_hosts = Some(Hosts::default()));
     assert_refused(&mut world, first, "n3", "the directory is unreachable");
-    configure(&mut world, |config| {
+    world.cluster.edit_config(0, |config| {
         config.directory_hosts = None;
         config.allowed_nodes = ["n2", "n3", "n4"].map(str::to_owned).into();
     });
@@ -383,7 +373,7 @@ fn listed_host_admits_one_node_at_a_time() {
 #[test]
 fn host_of_an_expelled_node_requires_an_invitation() {
     let mut world = World::of(2);
-    configure(&mut world, |config| {
+    world.cluster.edit_config(0, |config| {
         config.gossip.kerberos_realm = "REALM".into();
         config.allowed_nodes = ["n2", "n3"].map(str::to_owned).into();
     });

@@ -1,18 +1,16 @@
 //! Nodes of two versions side by side: the older node stores and relays data that it does not understand, even across
 //! its own edits and restarts.
 
-use std::sync::Arc;
-
 use serde_json::json;
-use symbolon_core::admin::{AddUser, EditClient, Password, SetDisabled};
-use symbolon_core::config::{Config, Without};
-use symbolon_core::login::{LogIn, OpenSession};
-use symbolon_core::request::{Change, Context, Outcome, Question, try_from_view};
+use symbolon_core::admin::{AddUser, EditClient, SetDisabled};
+use symbolon_core::config::Without;
+use symbolon_core::request::Change;
 use symbolon_core::state::{
     COLLECTIONS, CellId, Client, ClientAuthMethod, CollectionValue, EntryKind, Profile, Value,
 };
 
-use crate::common::cluster::{Cluster, shop_client};
+use crate::common::cluster::{Cluster, Write, shop_client};
+use crate::common::requests::{login, plain};
 
 /// An older build, which lacks everything that was added after clients and scopes.
 fn older_build() -> Without {
@@ -23,10 +21,7 @@ fn older_build() -> Without {
 
 /// Restarts a node as a different build.
 fn restart_with_build(cluster: &mut Cluster, index: usize, without: Without) {
-    cluster.kill(index);
-    let config = (*cluster.nodes[index].config).clone();
-    cluster.nodes[index].config = Arc::new(Config { without, ..config });
-    cluster.boot(index).expect("the disk of another version is sound");
+    cluster.restart_with_build(index, without);
     cluster.run_ms(5_000);
 }
 
@@ -39,21 +34,15 @@ fn mixed_version_chain() -> Cluster {
 }
 
 fn add_eva(cluster: &mut Cluster) {
-    let password = Some(Password::Plain("secret".to_owned().into()));
+    let password = plain("secret");
     let eva = AddUser { name: "eva".into(), profile: json!({ "name": "Eva" }), groups: Default::default(), password };
     cluster.ask(0, eva).expect("she is new");
     cluster.run_ms(5_000);
 }
 
 fn sign_in(cluster: &mut Cluster, index: usize) -> Option<String> {
-    let question = LogIn { username: "eva".into(), password: "secret".to_owned().into() };
+    let question = login("eva", "secret");
     cluster.ask(index, question).ok()?.signed_in().map(|logged_in| logged_in.cookie.to_string())
-}
-
-fn is_session_valid(cluster: &Cluster, index: usize, cookie: &str) -> bool {
-    let node = &cluster.nodes[index];
-    let question = OpenSession { cookie: cookie.to_owned().into() };
-    try_from_view(&question, &node.view, cluster.now(index), &node.crypto).is_some_and(|session| session.is_ok())
 }
 
 #[test]
@@ -62,10 +51,10 @@ fn users_and_the_end_of_their_sessions_pass_through_a_node_that_knows_neither() 
     add_eva(&mut cluster);
     assert!(cluster.nodes[1].view.user("eva").is_none(), "it cannot read her");
     let cookie = sign_in(&mut cluster, 2).expect("she came through");
-    assert!(is_session_valid(&cluster, 0, &cookie) && is_session_valid(&cluster, 2, &cookie));
+    assert!(cluster.is_session_valid(0, &cookie) && cluster.is_session_valid(2, &cookie));
     cluster.ask(0, SetDisabled { name: "eva".into(), disabled: true }).expect("she is there");
     cluster.run_ms(10_000);
-    assert!(!is_session_valid(&cluster, 2, &cookie) && sign_in(&mut cluster, 2).is_none());
+    assert!(!cluster.is_session_valid(2, &cookie) && sign_in(&mut cluster, 2).is_none());
     let root = |index: usize| cluster.nodes[index].view.cells.root();
     assert!(root(0) == root(1) && root(1) == root(2), "all hold the same, known or not");
 }
@@ -83,20 +72,6 @@ fn a_disk_that_an_older_build_had_for_a_while_has_lost_nothing() {
     cluster.assert_converged();
 }
 
-/// Puts a client as a newer build might have written it.
-struct PutNewerClient(Value);
-
-impl Question for PutNewerClient {
-    type Answer = ();
-
-    const NAME: &'static str = "put_newer";
-
-    fn decide(&self, _: &Context<'_>) -> Outcome<()> {
-        let put = Change::Put(CellId::of::<Client>("newer"), self.0.clone());
-        Outcome::Done { answer: (), changes: vec![put] }
-    }
-}
-
 #[test]
 fn an_edit_keeps_the_fields_that_it_does_not_know() {
     let mut cluster = Cluster::with_nodes(2);
@@ -105,7 +80,8 @@ fn an_edit_keeps_the_fields_that_it_does_not_know() {
     let unknown = [0x18, 99, 0x63, b'n', b'e', b'w']; // The field 99 with the text "new".
     bytes[0] += 1; // The map has one more field.
     bytes.extend(unknown);
-    cluster.ask(0, PutNewerClient(Value::from_bytes(&bytes)));
+    // A newer build might have written this client.
+    cluster.ask(0, Write(vec![Change::Put(CellId::of::<Client>("newer"), Value::from_bytes(&bytes))]));
     cluster.run_ms(1_000);
     let profile = serde_json::json!({ "client_name": "renamed" });
     cluster.ask(1, EditClient { id: "newer".into(), profile }).expect("it can be read");

@@ -1,10 +1,6 @@
 //! Tests of peers that become unreachable and come back, and of nodes that are cut off from their cluster.
 
-use std::sync::Arc;
-
-use symbolon_core::admin::PinPeer;
-use symbolon_core::config::Config;
-use symbolon_core::replica::{Event, Fact};
+use symbolon_core::replica::Fact;
 
 use crate::common::cluster::Cluster;
 
@@ -24,16 +20,9 @@ fn isolation_reason(cluster: &Cluster, index: usize) -> Option<&'static str> {
     readiness.apart.as_ref().map(|(name, _)| *name)
 }
 
-fn pin(cluster: &mut Cluster, index: usize, other: usize) {
-    let seed = cluster.peer_info(other);
-    cluster.ask(index, PinPeer(seed)).expect("it can be pinned");
-}
-
 fn set_allowed_nodes(cluster: &mut Cluster, index: usize, listed: &[&str]) {
-    let allowed_nodes = listed.iter().map(|entry| (*entry).to_owned()).collect();
-    let config = Arc::new(Config { allowed_nodes, ..(*cluster.nodes[index].config).clone() });
-    cluster.nodes[index].config = config.clone();
-    cluster.handle(index, Event::Reconfigure(config));
+    cluster
+        .edit_config(index, |config| config.allowed_nodes = listed.iter().map(|entry| (*entry).to_owned()).collect());
 }
 
 #[test]
@@ -98,10 +87,10 @@ fn node_is_isolated_while_removed_from_the_allowlists() {
 #[test]
 fn a_newcomer_is_part_of_the_cluster_as_soon_as_it_is_pinned_there() {
     let mut cluster = Cluster::unpinned(2);
-    pin(&mut cluster, 0, 1);
+    cluster.pin(0, 1);
     cluster.run_ms(60_000);
     assert_eq!((isolation_reason(&cluster, 0), isolation_reason(&cluster, 1)), (Some("not_admitted"), None));
-    pin(&mut cluster, 1, 0);
+    cluster.pin(1, 0);
     cluster.run_ms(1_000);
     assert_eq!((isolation_reason(&cluster, 0), isolation_reason(&cluster, 1)), (None, None));
 }
@@ -109,12 +98,9 @@ fn a_newcomer_is_part_of_the_cluster_as_soon_as_it_is_pinned_there() {
 #[test]
 fn a_node_that_no_round_succeeds_with_has_not_joined() {
     let mut cluster = Cluster::unpinned(2);
-    let config = Config { cluster: "other".into(), ..(*cluster.nodes[0].config).clone() };
-    cluster.kill(0);
-    cluster.nodes[0].config = Arc::new(config);
-    cluster.boot(0).expect("its disk is sound");
-    pin(&mut cluster, 0, 1);
-    pin(&mut cluster, 1, 0);
+    cluster.restart_with(0, |config| config.cluster = "other".into());
+    cluster.pin(0, 1);
+    cluster.pin(1, 0);
     cluster.run_ms(60_000);
     assert_eq!(isolation_reason(&cluster, 0), Some("not_joined"));
 }
@@ -126,8 +112,7 @@ fn lone_survivor_is_not_reported_as_isolated() {
     cluster.kill(2);
     cluster.run_ms(120_000);
     assert_eq!(isolation_reason(&cluster, 0), None);
-    cluster.kill(0);
-    cluster.boot(0).expect("its disk is sound");
+    cluster.reboot(0);
     cluster.run_ms(120_000);
     assert_eq!(isolation_reason(&cluster, 0), None);
 }

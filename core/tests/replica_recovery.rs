@@ -1,13 +1,11 @@
 //! Recovery: a lost or restored database and the users file never bring back what was revoked.
 
-use std::sync::Arc;
-
 use symbolon_core::admin::{
     AcceptDatabase, DeleteUser, DuringBootstrap, EditUser, Password, RecoveryReview, SetDisabled, WithdrawSigningKey,
 };
 use symbolon_core::config::{Config, StaticUser};
 use symbolon_core::delivery::CommitProgress;
-use symbolon_core::login::{FirstFactorResult, LogIn, LoginFault, OpenSession};
+use symbolon_core::login::{FirstFactorResult, LoginFault, OpenSession};
 use symbolon_core::oauth::jwks_is_complete;
 use symbolon_core::provisioning::{ApproveProvisioning, Comparison, Lane, Planner};
 use symbolon_core::replica::{Row, Table};
@@ -17,6 +15,7 @@ use symbolon_core::testkit::{self, ADMINS, PASSWORD, USER};
 use symbolon_core::wire::imports::{self, ImportRecord};
 
 use crate::common::cluster::{Cluster, Disk, config, scope};
+use crate::common::requests::login;
 use crate::members_common::World;
 use crate::settings_general::{save_section, start};
 
@@ -42,14 +41,9 @@ fn after_deleting_root(count: usize) -> (Cluster, Vec<Disk>) {
     (cluster, backups)
 }
 
-fn restart(cluster: &mut Cluster, index: usize) {
-    cluster.kill(index);
-    cluster.boot(index).expect("the disk is sound");
-}
-
 fn lose_database(cluster: &mut Cluster, index: usize) {
     cluster.lose_disk(index);
-    restart(cluster, index);
+    cluster.reboot(index);
 }
 
 fn restore(cluster: &mut Cluster, index: usize, backup: &Disk) {
@@ -58,7 +52,7 @@ fn restore(cluster: &mut Cluster, index: usize, backup: &Disk) {
     let meta: Row = testkit::disk_rows(&disk).find(|row| row.table == Table::Meta).expect("the node has booted");
     testkit::write(&mut disk, vec![meta.mark_restored(cluster.now(index).wall).expect("a meta row")]);
     cluster.nodes[index].disk = disk;
-    restart(cluster, index);
+    cluster.reboot(index);
 }
 
 #[track_caller]
@@ -84,17 +78,9 @@ fn has_root(cluster: &Cluster) -> bool {
     cluster.nodes.iter().any(|node| node.view.user("root").is_some())
 }
 
-fn login(user: &str, password: &str) -> LogIn {
-    LogIn { username: user.into(), password: password.to_owned().into() }
-}
-
 fn session(passed: Result<FirstFactorResult, LoginFault>) -> impl Fn() -> OpenSession {
     let Ok(FirstFactorResult::In(logged_in)) = passed else { panic!("the login failed") };
     move || OpenSession { cookie: logged_in.cookie.clone() }
-}
-
-fn signing_key(cluster: &Cluster, index: usize) -> Arc<str> {
-    cluster.nodes[index].view.signer.as_ref().expect("the node is ready").kid.clone()
 }
 
 /// Adds a node as `init --like` does.
@@ -103,7 +89,7 @@ fn add_joining(cluster: &mut Cluster, name: &str) -> usize {
     cluster.reconfigure(index, config_with_root());
     let record = ImportRecord { node: cluster.nodes[index].keys.node(), is_joining: true, users: [].into() };
     cluster.nodes[index].disk = [((Table::Imports, imports::KEY.to_vec()), record.to_bytes())].into();
-    restart(cluster, index);
+    cluster.reboot(index);
     cluster.run_ms(100);
     index
 }
@@ -115,10 +101,10 @@ fn member_with_lost_database_waits_for_its_peer_and_does_not_reimport() {
     lose_database(&mut cluster, 0);
     cluster.run_ms(PAST_PEER_TIMEOUT_MS);
     assert_unconfirmed(&cluster, 0, RecoveryMark::Lost);
-    restart(&mut cluster, 0);
+    cluster.reboot(0);
     cluster.run_ms(PAST_PEER_TIMEOUT_MS);
     assert_unconfirmed(&cluster, 0, RecoveryMark::Lost);
-    restart(&mut cluster, 1);
+    cluster.reboot(1);
     cluster.run_ms(5_000);
     assert_all_serve(&cluster);
     assert!(!has_root(&cluster));
@@ -129,7 +115,7 @@ fn intact_member_serves_without_peers_but_defers_new_imports() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.set_partitioned(0, 1, true);
     cluster.reconfigure(0, config_with_root());
-    restart(&mut cluster, 0);
+    cluster.reboot(0);
     // A node that restarts without peers signs nothing for two heartbeats.
     cluster.run_ms(2 * PAST_PEER_TIMEOUT_MS);
     assert!(cluster.nodes[0].view.readiness.is_ready(), "{:?}", cluster.nodes[0].view.readiness);
@@ -149,7 +135,7 @@ fn lone_node_with_lost_database_serves_only_after_acceptance_and_without_the_use
     let call = cluster.begin_as(0, Actor::Anonymous("192.0.2.1".into()), scope("read"), None);
     assert!(matches!(cluster.answers.remove(&call), Some((Err(Unavailable::Down(_)), _))));
     assert_eq!(cluster.ask(0, AcceptDatabase), Ok(RecoveryReview { administrators: vec![], providers: vec![] }));
-    restart(&mut cluster, 0);
+    cluster.reboot(0);
     cluster.run_ms(3_000);
     assert_all_serve(&cluster);
     assert!(!has_root(&cluster) && cluster.nodes[0].view.user(USER).is_none());
@@ -160,7 +146,7 @@ fn upgraded_node_writes_the_import_record_at_its_first_start() {
     let (mut cluster, _) = after_deleting_root(1);
     let key = (Table::Imports, imports::KEY.to_vec());
     let record = cluster.nodes[0].disk.remove(&key).expect("the record was written");
-    restart(&mut cluster, 0);
+    cluster.reboot(0);
     cluster.run_ms(100);
     assert_all_serve(&cluster);
     assert_eq!(cluster.nodes[0].disk[&key], record);
@@ -179,7 +165,7 @@ fn restored_member_is_confirmed_by_an_intact_peer_without_ending_sessions() {
     cluster.run_ms(PAST_PEER_TIMEOUT_MS);
     assert_unconfirmed(&cluster, 0, RecoveryMark::Restored);
     assert!(cluster.ask(0, login("root", "first")).is_err() && cluster.ask(0, alice()).is_err());
-    restart(&mut cluster, 1);
+    cluster.reboot(1);
     // The peer rejects a request from the millisecond of its start as stale, so the confirmation requires a retry.
     cluster.run_ms(5_000);
     assert_all_serve(&cluster);
@@ -189,7 +175,7 @@ fn restored_member_is_confirmed_by_an_intact_peer_without_ending_sessions() {
 #[test]
 fn restored_members_do_not_confirm_each_other_and_acceptance_revokes_sessions_and_keys() {
     let (mut cluster, backups) = after_deleting_root(2);
-    let (alice, keys) = (session(cluster.ask(0, login(USER, PASSWORD))), [0, 1].map(|at| signing_key(&cluster, at)));
+    let (alice, keys) = (session(cluster.ask(0, login(USER, PASSWORD))), [0, 1].map(|at| cluster.signing_kid(at)));
     (0..2).for_each(|index| cluster.kill(index));
     (0..2).for_each(|index| restore(&mut cluster, index, &backups[index]));
     cluster.run_ms(PAST_PEER_TIMEOUT_MS);
@@ -237,7 +223,7 @@ fn accepted_database_holds_activations_until_an_approval_follows_the_comparison(
 #[test]
 fn restored_member_revokes_keys_that_the_accepting_node_never_saw() {
     let (mut cluster, backups) = after_deleting_root(2);
-    let (kid, wrapping) = (signing_key(&cluster, 1), cluster.nodes[1].view.wrapping.keys[0].id);
+    let (kid, wrapping) = (cluster.signing_kid(1), cluster.nodes[1].view.wrapping.keys[0].id);
     cluster.kill(1);
     lose_database(&mut cluster, 0);
     cluster.run_ms(PAST_PEER_TIMEOUT_MS);
@@ -254,7 +240,7 @@ fn restored_member_revokes_keys_that_the_accepting_node_never_saw() {
 #[test]
 fn restoring_a_lone_node_does_not_revive_a_withdrawn_key() {
     let mut cluster = Cluster::with_nodes(1);
-    let (backup, kid) = (cluster.nodes[0].disk.clone(), signing_key(&cluster, 0));
+    let (backup, kid) = (cluster.nodes[0].disk.clone(), cluster.signing_kid(0));
     let wrapping = cluster.nodes[0].view.wrapping.keys[0].id;
     cluster.ask(0, WithdrawSigningKey { kid: kid.to_string() }).expect("the key exists");
     restore(&mut cluster, 0, &backup);

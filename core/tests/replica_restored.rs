@@ -71,8 +71,7 @@ fn a_lost_disk_and_a_crash_forget_no_key() {
     cluster.silent.extend([(1, 0), (2, 0)]);
     cluster.boot(0).expect("an empty disk boots");
     for other in [1, 2] {
-        let seed = cluster.peer_info(other);
-        cluster.ask(0, PinPeer(seed)).expect("it can be pinned");
+        cluster.pin(0, other);
     }
     cluster.run_ms(2_000);
     cluster.kill(0);
@@ -94,8 +93,7 @@ fn reboot_empty_without_inbound(cluster: &mut Cluster) {
     cluster.nodes[0].disk.clear();
     cluster.boot(0).expect("an empty disk boots");
     for other in 1..cluster.nodes.len() {
-        let seed = cluster.peer_info(other);
-        cluster.ask(0, PinPeer(seed)).expect("it can be pinned");
+        cluster.pin(0, other);
     }
     cluster.run_ms(6_000);
 }
@@ -112,8 +110,7 @@ fn former_incarnations_key_survives_peer_disk_loss_and_reaches_new_nodes() {
     reboot_empty_without_inbound(&mut cluster);
     assert!(is_retiring(&cluster, 1, &first) && is_retiring(&cluster, 2, &first), "its peers count it themselves");
     // One peer restarts, the other loses its disk, a fourth joins.
-    cluster.kill(1);
-    cluster.boot(1).expect("its disk boots");
+    cluster.reboot(1);
     cluster.run_ms(10);
     assert!(is_retiring(&cluster, 1, &first), "it lay on disk");
     cluster.kill(2);
@@ -149,8 +146,7 @@ fn keys_of_several_former_incarnations_are_kept() {
     cluster.boot(0).expect("an empty disk boots");
     let upcoming = cluster.nodes[0].view.nodes.values().next().expect("its own").token_keys[0].kid.to_string();
     for other in 1..3 {
-        let seed = cluster.peer_info(other);
-        cluster.ask(0, PinPeer(seed)).expect("it can be pinned");
+        cluster.pin(0, other);
     }
     cluster.silent.extend([(2, 0)]);
     cluster.run_ms(6_000);
@@ -198,8 +194,7 @@ fn recovered_key_waits_for_peer_confirmation() {
     assert_eq!(signing_kid(&cluster, 0), first);
     // If no peer answers for two heartbeats, the node goes on alone.
     cluster.silent.extend(all);
-    cluster.kill(0);
-    cluster.boot(0).expect("its disk boots");
+    cluster.reboot(0);
     cluster.run_ms(70_000);
     assert_eq!(signing_kid(&cluster, 0), first);
 }
@@ -336,8 +331,7 @@ fn key_newer_than_a_former_incarnation_stays_usable() {
     let own = cluster.nodes[0].view.nodes.get(&cluster.nodes[0].keys.node()).expect("it has a record");
     let minted = own.token_keys[0].kid.to_string();
     // The node loads the key from its disk, and only then learns of the incarnation that never had the key.
-    cluster.kill(0);
-    cluster.boot(0).expect("its disk boots");
+    cluster.reboot(0);
     cluster.silent.clear();
     cluster.run_ms(120_000);
     assert!((0..3).all(|index| is_retiring(&cluster, index, &before)));

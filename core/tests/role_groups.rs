@@ -2,7 +2,7 @@
 //! concurrent changes.
 
 use serde_json::json;
-use symbolon_core::admin::{AddUser, DeleteGroup, EditGroup, SetMembership, SetRoleGroups};
+use symbolon_core::admin::{AddUser, DeleteGroup, SetMembership, SetRoleGroups};
 use symbolon_core::config::Config;
 use symbolon_core::state::{Capability, RoleGroups};
 use symbolon_core::testkit::USER;
@@ -10,10 +10,7 @@ use symbolon_core::testkit::USER;
 use crate::common::cluster::Cluster;
 
 fn configure(cluster: &mut Cluster, index: usize, edit: impl FnOnce(&mut Config)) {
-    let mut config = Config::clone(&cluster.nodes[index].config);
-    edit(&mut config);
-    cluster.nodes[index].config = config.into();
-    cluster.reboot(index);
+    cluster.restart_with(index, edit);
     cluster.run_ms(20_000);
 }
 
@@ -22,7 +19,7 @@ fn help_desk_groups(cluster: &Cluster) -> Vec<&str> {
 }
 
 fn set_help_desk_group(cluster: &mut Cluster, index: usize, group: &str) -> bool {
-    cluster.ask(index, EditGroup { name: group.into(), fields: json!({}) }).expect("a valid group");
+    cluster.add_group(index, group);
     let answer = cluster.ask(index, SetRoleGroups { admin_group: None, helper_group: Some(group.into()) });
     cluster.run_ms(20_000);
     answer.is_ok()
@@ -80,7 +77,7 @@ fn change_requires_an_administrator_and_current_builds() {
     let mut cluster = two_node_cluster();
     let change = || SetRoleGroups { admin_group: Some("owners".into()), helper_group: None };
     let downgrade = |config: &mut Config| config.without.capabilities = [Capability::ROLE_GROUPS.0].into();
-    cluster.ask(0, EditGroup { name: "owners".into(), fields: json!({}) }).expect("a new group");
+    cluster.add_group(0, "owners");
     assert!(cluster.ask(0, change()).is_err() && !set_help_desk_group(&mut cluster, 0, "admins"));
     cluster.ask(0, SetMembership { user: USER.into(), group: "owners".into(), belongs: true }).expect("a user");
     configure(&mut cluster, 1, downgrade);
@@ -115,7 +112,7 @@ fn new_node_copies_the_groups_and_keeps_them_without_its_peer() {
 fn change_of_the_administrator_group_survives_concurrent_changes_of_the_help_desk_group() {
     let mut cluster = two_node_cluster();
     cluster.set_partitioned(0, 1, true);
-    cluster.ask(0, EditGroup { name: "owners".into(), fields: json!({}) }).expect("a new group");
+    cluster.add_group(0, "owners");
     cluster.ask(0, SetMembership { user: USER.into(), group: "owners".into(), belongs: true }).expect("a user");
     cluster
         .ask(0, SetRoleGroups { admin_group: Some("owners".into()), helper_group: None })
@@ -150,7 +147,7 @@ fn administrator_group_that_is_deleted_or_emptied_concurrently_is_reported() {
         let reports = |cluster: &Cluster| {
             (cluster.alarms(0).contains(&"role_groups"), cluster.nodes[0].view.is_chosen_admin_group_vacant())
         };
-        cluster.ask(0, EditGroup { name: "owners".into(), fields: json!({}) }).expect("a new group");
+        cluster.add_group(0, "owners");
         cluster.ask(0, membership(true)).expect("a user");
         cluster.run_ms(2_000);
         cluster.set_partitioned(0, 1, true);
@@ -188,7 +185,7 @@ fn missing_administrator_is_reported_only_after_the_group_has_existed() {
     cluster.ask(0, add("eva", &[])).expect("a new user");
     assert!(!is_raised(&cluster));
     for name in ["ada", "ben"] {
-        cluster.ask(0, EditGroup { name: "owners".into(), fields: json!({}) }).expect("a new group");
+        cluster.add_group(0, "owners");
         cluster.ask(0, add(name, &["owners"])).expect("a new user");
         assert!(!is_raised(&cluster));
         cluster.ask(0, DeleteGroup { name: "owners".into() }).expect("an unprotected group");

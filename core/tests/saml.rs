@@ -1,15 +1,11 @@
 //! SAML apps in the core: their profiles, and their certificates under concurrent changes and restores.
 
-use std::sync::Arc;
-
 use serde_json::{Value, json};
-use symbolon_core::admin::{
-    AcceptDatabase, AddUser, ClientOptions, CreateClientWithOptions, DeleteClient, EditClient, EditUser, new_client,
-};
+use symbolon_core::admin::{AcceptDatabase, AddUser, DeleteClient, EditClient, EditUser};
 use symbolon_core::apps::saml::CertificateStep::{Activate, Publish, Unpublish};
 use symbolon_core::apps::saml::*;
 use symbolon_core::config::{
-    Config, MAX_SAML_ACS_URLS, MAX_SAML_ATTRIBUTES, MAX_SAML_CERTIFICATES, MAX_SAML_REQUESTED_ATTRIBUTES, Without,
+    MAX_SAML_ACS_URLS, MAX_SAML_ATTRIBUTES, MAX_SAML_CERTIFICATES, MAX_SAML_REQUESTED_ATTRIBUTES, Without,
 };
 use symbolon_core::replica::Table;
 use symbolon_core::request::Refusal;
@@ -17,25 +13,18 @@ use symbolon_core::state::{Capability, SAML_EXPIRY_WARNING, SamlCertificate};
 use symbolon_core::testkit;
 
 use crate::common::cluster::Cluster;
-use crate::common::toy_jws::ToyJws;
+use crate::common::requests::invalid_field;
 
 pub(crate) fn cluster(nodes: usize) -> Cluster {
     let mut cluster = Cluster::with_nodes(nodes);
-    for index in 0..nodes {
-        cluster.kill(index);
-        cluster.nodes[index].crypto.jws = Arc::new(ToyJws::default());
-        cluster.boot(index).expect("an intact disk");
-    }
+    cluster.restart_with_toy_jws();
     cluster.run_ms(10_000);
     cluster
 }
 
 pub(crate) fn add_saml_app(cluster: &mut Cluster, index: usize, id: &str) {
-    let profile = json!({ "client_name": id, "saml_entity_id": "urn:sp", "saml_acs_urls": ["https://sp.example/a"] });
-    let given = ClientOptions { id: Some(id.into()), ..ClientOptions::default() };
-    cluster
-        .ask(index, CreateClientWithOptions(new_client(&profile).expect("a valid profile"), given))
-        .expect("a new app");
+    let profile = json!({ "saml_entity_id": "urn:sp", "saml_acs_urls": ["https://sp.example/a"] });
+    cluster.add_app(index, id, profile).expect("a new app");
 }
 
 fn step(step: CertificateStep, certificate: &str) -> SetAppCertificate {
@@ -48,13 +37,6 @@ fn certificate_ids(cluster: &Cluster, index: usize, app: &str) -> Vec<String> {
     let ids: Vec<String> = view.app_certificates(app).expect("a SAML app").ids().map(Into::into).collect();
     assert!(ids.iter().all(|id| view.get::<SamlCertificate>(id).is_some()), "{ids:?}");
     ids
-}
-
-fn invalid_field<T>(answer: Result<T, Refusal>) -> Option<String> {
-    match answer {
-        Err(Refusal::Invalid(invalid)) => Some(invalid.field.to_string()),
-        _ => None,
-    }
 }
 
 #[test]
@@ -169,9 +151,7 @@ fn concurrent_changes_leave_each_app_with_its_certificate() {
     cluster.run_ms(100);
     cluster.ask(1, DeleteSamlCertificate { id: new.clone() }).expect("it is unused on this side");
     cluster.ask(1, EditClient { id: "crm".into(), profile: json!({ "client_name": "CRM" }) }).expect("a valid edit");
-    cluster.set_partitioned(0, 1, false);
-    cluster.run_ms(40_000);
-    cluster.assert_converged();
+    cluster.heal(0, 1, 40_000);
     assert_eq!(certificate_ids(&cluster, 1, "crm")[0], new);
 }
 
@@ -180,11 +160,9 @@ fn key_is_encrypted_on_older_nodes_and_survives_accepting_a_backup() {
     let mut cluster = cluster(2);
     add_saml_app(&mut cluster, 0, "crm");
     let before = certificate_ids(&cluster, 0, "crm");
-    cluster.kill(1);
     let without =
         Without { capabilities: [Capability::SAML.0].into(), collections: [56, 57, 58].into(), ..Without::default() };
-    cluster.nodes[1].config = Arc::new(Config { without, ..(*cluster.nodes[1].config).clone() });
-    cluster.boot(1).expect("an intact disk");
+    cluster.restart_with_build(1, without);
     cluster.run_ms(40_000);
     assert_eq!(invalid_field(cluster.ask(0, CreateSamlCertificate)).as_deref(), Some("nodes"));
     let key = cluster.nodes[0].view.get::<SamlCertificate>(&before[0]).expect("it is stored").private_key.clone();
@@ -238,10 +216,7 @@ fn claim_as_name_id_excludes_older_members_while_it_is_in_use() {
     let mut cluster = cluster(2);
     add_saml_app(&mut cluster, 0, "crm");
     cluster.ask(0, set_name_id("claim:id")).expect("all members support it");
-    cluster.kill(1);
-    let without = Without { capabilities: [Capability::SAML_CLAIM_NAME_ID.0].into(), ..Without::default() };
-    cluster.nodes[1].config = Arc::new(Config { without, ..(*cluster.nodes[1].config).clone() });
-    cluster.boot(1).expect("an intact disk");
+    cluster.restart_without(1, &[Capability::SAML_CLAIM_NAME_ID]);
     cluster.run_ms(40_000);
     assert!(cluster.alarms(0).contains(&"outdated_node"));
     cluster.ask(0, set_name_id("sub")).expect("a valid edit");

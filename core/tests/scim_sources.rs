@@ -7,7 +7,7 @@ use symbolon_core::admin::apply::{self, ApplyRun, ApplySteps, DesiredObject};
 use symbolon_core::admin::scim::*;
 use symbolon_core::admin::*;
 use symbolon_core::config::Upstream;
-use symbolon_core::login::{ExternalIdentity, LinkUpstream, LogIn, LogInFromUpstream, UpstreamFault};
+use symbolon_core::login::{LinkUpstream, LogInFromUpstream, UpstreamFault};
 use symbolon_core::request::{Actor, Context, Question, Refusal, WorkResults};
 use symbolon_core::state::Namespace::{self, Groups, Users};
 use symbolon_core::state::{
@@ -16,6 +16,7 @@ use symbolon_core::state::{
 use symbolon_core::testkit::{ADMINS, PASSWORD, USER};
 
 use crate::common::cluster::Cluster;
+use crate::common::requests::{new_user, plain, work_identity};
 use crate::oauth_fixture::World;
 
 const SOURCE: &str = "hr";
@@ -44,12 +45,8 @@ fn input(mut attributes: ScimAttributes, fields: &Value) -> ScimInput {
 impl Fixture {
     fn new(nodes: usize) -> Fixture {
         let mut cluster = Cluster::with_nodes(nodes);
-        for index in 0..nodes {
-            let work = Upstream { name: "work".into(), issuer: "https://work.example".into(), ..Upstream::default() };
-            let mut config = (*cluster.nodes[index].config).clone();
-            config.upstreams = vec![Upstream { adds_users: true, ..work }];
-            cluster.reconfigure(index, config);
-        }
+        let work = Upstream { name: "work".into(), issuer: "https://work.example".into(), ..Upstream::default() };
+        cluster.edit_configs(|config| config.upstreams = vec![Upstream { adds_users: true, ..work.clone() }]);
         cluster.run_ms(5_000);
         let mut f = Fixture { cluster, token: Actor::Operator, node: 0 };
         f.save_source(&["IT = admins"]);
@@ -112,8 +109,7 @@ impl Fixture {
     }
 
     fn sign_in(&mut self, subject: &str, oid: &str) -> Result<String, UpstreamFault> {
-        let claims = json!({ "oid": oid, "preferred_username": "eva" }).as_object().expect("an object").clone();
-        let who = ExternalIdentity { upstream: "work".into(), subject: subject.into(), claims, authenticated: None };
+        let who = work_identity(subject, &json!({ "oid": oid, "preferred_username": "eva" }));
         Ok(self.ask(LogInFromUpstream(who))?.signed_in().expect("no second factor").session.user)
     }
 
@@ -125,9 +121,7 @@ impl Fixture {
             self.node = node;
             step(self);
         }
-        self.cluster.set_partitioned(0, 1, false);
-        self.cluster.run_ms(30_000);
-        self.cluster.assert_converged();
+        self.cluster.heal(0, 1, 30_000);
     }
 }
 
@@ -193,29 +187,12 @@ fn user_who_signed_in_before_provisioning_keeps_their_subject() {
 
 /// Provisions eva, who is also the user `local`, and returns her SCIM ID.
 fn hire_with_local_duplicate(f: &mut Fixture, has_role: bool) -> String {
-    let (id, password) = (f.hire().id, || PASSWORD.to_owned().into());
-    let user = AddUser {
-        name: "local".into(),
-        profile: json!({}),
-        groups: [].into(),
-        password: Some(Password::Plain(password())),
-    };
-    f.ask(user).expect("a user");
+    let id = f.hire().id;
+    f.ask(new_user("local", &[], plain(PASSWORD))).expect("a user");
     f.ask(SetMembership { user: "local".into(), group: ADMINS.into(), belongs: has_role }).expect("a user");
     assert!(f.view().unmanaged_leavers(SOURCE).is_empty());
-    let session = f
-        .ask(LogIn { username: "local".into(), password: password() })
-        .expect("a user")
-        .signed_in()
-        .expect("a session")
-        .session;
-    let who = ExternalIdentity {
-        upstream: "work".into(),
-        subject: "s1".into(),
-        claims: Default::default(),
-        authenticated: None,
-    };
-    f.ask(LinkUpstream { who, session }).expect("a link");
+    let session = f.cluster.sign_in(f.node, "local", PASSWORD).session;
+    f.ask(LinkUpstream { who: work_identity("s1", &json!({})), session }).expect("a link");
     assert_eq!(f.sign_in("s1", "e1").as_deref(), Ok("local"));
     id
 }
@@ -497,9 +474,7 @@ fn role_granted_concurrently_with_the_mappings_removal_is_withdrawn() {
 #[test]
 fn existing_user_is_linked_only_by_an_approval_that_still_names_them() {
     let mut f = Fixture::new(1);
-    let add = |f: &mut Fixture| {
-        f.ask(AddUser { name: "tom".into(), profile: json!({}), groups: [].into(), password: None }).unwrap()
-    };
+    let add = |f: &mut Fixture| f.ask(new_user("tom", &[], None)).unwrap();
     let create = |f: &mut Fixture| f.create(Users, json!({ "userName": "Tom", "externalId": "t1" }));
     add(&mut f);
     f.approve("tom", Some("tom"));

@@ -1,16 +1,15 @@
 //! Replicated settings: how concurrent changes combine, what a removal ends, and which changes are refused.
 
-use std::sync::Arc;
-
 use serde_json::{Value, json};
-use symbolon_core::admin::{RemoveSettings, SaveSettings, SectionUpdate, SetMembership};
+use symbolon_core::admin::{RemoveSettings, SaveSettings, SetMembership};
 use symbolon_core::config::{Config, MAX_LOCAL_SECTIONS, Upstream, Without};
-use symbolon_core::login::{ExternalIdentity, IssuedSession, LogInFromUpstream, OpenSession, UpstreamFault};
-use symbolon_core::request::{Refusal, try_from_view};
+use symbolon_core::login::{IssuedSession, LogInFromUpstream, UpstreamFault};
+use symbolon_core::request::Refusal;
 use symbolon_core::state::{Capability, MAX_PROVIDERS, SectionName, SectionSettings, SettingValue};
 use symbolon_core::testkit;
 
 use crate::common::cluster::Cluster;
+use crate::common::requests::work_identity;
 
 const SECRET: &str = "the provider's client secret";
 
@@ -37,11 +36,7 @@ fn provider(values: Value) -> SectionSettings {
 }
 
 fn request(cluster: &Cluster, index: usize, section: SectionName, settings: SectionSettings) -> SaveSettings {
-    let based_on = cluster.nodes[index].view.section(&section).map(|current| current.settings.clone());
-    SaveSettings {
-        updates: vec![SectionUpdate { section, settings, logo: None, dark_logo: None, based_on }],
-        same_users: false,
-    }
+    SaveSettings::section(cluster.view(index), section, settings)
 }
 
 /// Saves the provider `work`, confirming any change of its issuer.
@@ -73,32 +68,19 @@ fn with_provider() -> Cluster {
     cluster
 }
 
-fn heal(cluster: &mut Cluster) {
-    cluster.set_partitioned(0, 1, false);
-    cluster.run_ms(60_000);
-    cluster.assert_converged();
-}
-
 fn offered_providers(cluster: &Cluster, index: usize) -> Vec<Upstream> {
     cluster.nodes[index].view.upstreams().cloned().collect()
 }
 
 fn sign_in(cluster: &mut Cluster, index: usize, name: &str) -> Result<IssuedSession, UpstreamFault> {
-    let Value::Object(claims) = json!({ "preferred_username": name }) else { panic!("an object") };
-    let who = ExternalIdentity { upstream: "work".into(), subject: name.into(), claims, authenticated: None };
+    let who = work_identity(name, &json!({ "preferred_username": name }));
     cluster.ask(index, LogInFromUpstream(who)).map(|passed| passed.signed_in().expect("there is no second factor"))
-}
-
-fn is_session_valid(cluster: &Cluster, index: usize, signed_in: &IssuedSession) -> bool {
-    let (node, question) = (&cluster.nodes[index], OpenSession { cookie: signed_in.cookie.to_string().into() });
-    try_from_view(&question, &node.view, cluster.now(index), &node.crypto).is_some_and(|opened| opened.is_ok())
 }
 
 #[test]
 fn provider_works_on_every_node_and_after_a_restart_and_is_encrypted_on_disk() {
     let mut cluster = with_provider();
-    cluster.kill(1);
-    cluster.boot(1).expect("the disk is intact");
+    cluster.reboot(1);
     cluster.run_ms(5_000);
     for index in 0..2 {
         assert_eq!(*offered_providers(&cluster, index)[0].client_secret, SECRET);
@@ -135,7 +117,7 @@ fn concurrently_created_values_combine_to_the_stricter_result_in_either_order() 
             cluster.set_partitioned(0, 1, true);
             save(&mut cluster, 0, provider(first.clone()));
             save(&mut cluster, 1, provider(second.clone()));
-            heal(&mut cluster);
+            cluster.heal(0, 1, 60_000);
             for node in &cluster.nodes {
                 let merged = node.view.section(&work_section()).expect("it applies");
                 assert_eq!((&merged.settings, merged.is_contested), (&provider(expected.clone()), true));
@@ -156,7 +138,7 @@ fn provider_removes_members_after_concurrent_removals_of_all_mappings() {
     cluster.set_partitioned(0, 1, true);
     save(&mut cluster, 0, provider(json!({ "groups": ["it = admins"] })));
     save(&mut cluster, 1, provider(json!({ "groups": ["ops = admins"] })));
-    heal(&mut cluster);
+    cluster.heal(0, 1, 60_000);
     sign_in(&mut cluster, 0, "bob").unwrap();
     assert!(offered_providers(&cluster, 0)[0].groups.is_empty() && !cluster.nodes[0].view.is_admin("bob"));
 }
@@ -167,7 +149,7 @@ fn provider_without_a_common_allowed_group_is_not_offered() {
     cluster.set_partitioned(0, 1, true);
     save(&mut cluster, 0, provider(json!({ "allowed_groups": ["a"] })));
     save(&mut cluster, 1, provider(json!({ "allowed_groups": ["b"] })));
-    heal(&mut cluster);
+    cluster.heal(0, 1, 60_000);
     assert_eq!(sign_in(&mut cluster, 0, "bob").err(), Some(UpstreamFault::Unknown));
     save(&mut cluster, 0, provider(json!({ "allowed_groups": ["b"] })));
     assert_eq!(offered_providers(&cluster, 0)[0].allowed_groups, ["b"]);
@@ -180,7 +162,7 @@ fn concurrent_edits_never_combine_one_server_with_another_secret() {
     save(&mut cluster, 0, provider(json!({ "issuer": "https://other.example" })));
     let rotated = SectionSettings { secrets: [("client_secret".into(), "new".into())].into(), ..provider(json!({})) };
     save(&mut cluster, 1, rotated.clone());
-    heal(&mut cluster);
+    cluster.heal(0, 1, 60_000);
     assert_eq!(cluster.nodes[0].view.section(&work_section()).expect("it applies").settings, rotated);
 }
 
@@ -194,23 +176,23 @@ fn removal_beats_a_later_concurrent_edit_and_ends_sessions_on_both_sides() {
     cluster.set_partitioned(0, 1, true);
     assert!(cluster.nodes[0].view.user("eva").is_none());
     remove(&mut cluster, 0, work_section());
-    assert!(!is_session_valid(&cluster, 0, &before));
+    assert!(!cluster.is_session_valid(0, &before.cookie));
     assert_eq!(sign_in(&mut cluster, 0, "bob").err(), Some(UpstreamFault::Unknown));
 
     save(&mut cluster, 1, provider(json!({ "title": "Work" })));
     let known = sign_in(&mut cluster, 1, "bob").expect("this node has not received the removal");
-    assert!(is_session_valid(&cluster, 1, &newcomer));
-    heal(&mut cluster);
+    assert!(cluster.is_session_valid(1, &newcomer.cookie));
+    cluster.heal(0, 1, 60_000);
     for index in 0..2 {
         assert_eq!(offered_providers(&cluster, index), []);
-        assert!([&before, &known, &newcomer].iter().all(|session| !is_session_valid(&cluster, index, session)));
+        assert!([&before, &known, &newcomer].iter().all(|session| !cluster.is_session_valid(index, &session.cookie)));
     }
 
     save(&mut cluster, 1, provider(json!({})));
     let again = sign_in(&mut cluster, 1, "bob").expect("the provider was added again");
     cluster.run_ms(5_000);
     assert_eq!(again.session.sub, before.session.sub);
-    assert!(is_session_valid(&cluster, 0, &again) && !is_session_valid(&cluster, 0, &before));
+    assert!(cluster.is_session_valid(0, &again.cookie) && !cluster.is_session_valid(0, &before.cookie));
 }
 
 #[test]
@@ -220,7 +202,7 @@ fn edit_from_before_a_removal_loses_against_the_provider_that_replaced_it() {
     remove(&mut cluster, 0, work_section());
     save(&mut cluster, 0, provider(json!({ "issuer": "https://new.example" })));
     save(&mut cluster, 1, provider(json!({ "title": "Old" })));
-    heal(&mut cluster);
+    cluster.heal(0, 1, 60_000);
     assert_eq!(offered_providers(&cluster, 1)[0].issuer, "https://new.example");
 }
 
@@ -235,7 +217,7 @@ fn changed_issuer_requires_confirmation_and_keeps_the_accounts() {
     let after = sign_in(&mut cluster, 0, "bob").expect("the provider applies");
     assert_eq!(after.session.sub, before.session.sub);
     remove(&mut cluster, 0, work_section());
-    assert!(!is_session_valid(&cluster, 0, &after));
+    assert!(!cluster.is_session_valid(0, &after.cookie));
 }
 
 #[test]
@@ -285,11 +267,9 @@ fn secret_is_kept_only_for_its_server_and_account() {
 #[test]
 fn sources_of_users_are_refused_while_an_older_node_is_a_member() {
     let mut cluster = with_provider();
-    cluster.kill(1);
     let without =
         Without { collections: [30, 31].into(), capabilities: [Capability::SETTINGS.0].into(), ..Without::default() };
-    cluster.nodes[1].config = Arc::new(Config { without, ..Config::clone(&cluster.nodes[1].config) });
-    cluster.boot(1).expect("the disk is intact");
+    cluster.restart_with_build(1, without);
     cluster.run_ms(5_000);
     assert_eq!(offered_providers(&cluster, 1), []);
 
@@ -304,9 +284,7 @@ fn sources_of_users_are_refused_while_an_older_node_is_a_member() {
 fn keycloak_realms_are_refused_with_an_older_member_and_exclude_it_once_in_use() {
     let mut cluster = with_provider();
     let restart = |cluster: &mut Cluster, without: Without| {
-        cluster.kill(1);
-        cluster.nodes[1].config = Arc::new(Config { without, ..Config::clone(&cluster.nodes[1].config) });
-        cluster.boot(1).expect("the disk is intact");
+        cluster.restart_with_build(1, without);
         cluster.run_ms(120_000);
     };
     let older = || Without { capabilities: [Capability::KEYCLOAK.0].into(), ..Without::default() };

@@ -1,11 +1,9 @@
 //! The sections `accounts`, `lifetimes`, `backups` and `audit`: their effects, their merges and who may change them.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::{Value, json};
 use symbolon_core::admin::*;
-use symbolon_core::config::{Config, Without};
 use symbolon_core::login::*;
 use symbolon_core::replica::Fact;
 use symbolon_core::request::{Actor, Refusal};
@@ -16,6 +14,7 @@ use symbolon_core::testkit::USER;
 use symbolon_core::time::Wall;
 
 use crate::common::cluster::Cluster;
+use crate::common::requests::plain;
 
 const DAY: Duration = Duration::from_secs(86_400);
 const PASSWORD: &str = "a long enough password";
@@ -50,8 +49,7 @@ pub fn removal(name: &str) -> RemoveSettings {
 /// Two nodes with the user eva.
 pub fn start() -> Cluster {
     let mut cluster = Cluster::with_nodes(2);
-    let (profile, password) =
-        (json!({ "email": "eva@example.org" }), Some(Password::Plain(PASSWORD.to_owned().into())));
+    let (profile, password) = (json!({ "email": "eva@example.org" }), plain(PASSWORD));
     cluster
         .ask(0, AddUser { name: "eva".into(), profile, groups: Default::default(), password })
         .expect("a new user");
@@ -59,16 +57,8 @@ pub fn start() -> Cluster {
     cluster
 }
 
-fn sign_in(cluster: &mut Cluster, index: usize) -> Session {
-    let passed = cluster.ask(index, LogIn { username: "eva".into(), password: PASSWORD.to_owned().into() });
-    passed.expect("her password").signed_in().expect("one factor").session
-}
-
 pub fn restart_without(cluster: &mut Cluster, capabilities: &[Capability]) {
-    cluster.kill(1);
-    let without = Without { capabilities: capabilities.iter().map(|it| it.0).collect(), ..Without::default() };
-    cluster.nodes[1].config = Arc::new(Config { without, ..Config::clone(&cluster.nodes[1].config) });
-    cluster.boot(1).expect("the disk is intact");
+    cluster.restart_without(1, capabilities);
     cluster.run_ms(120_000);
 }
 
@@ -104,9 +94,9 @@ fn stricter_values_win_over_later_edits_and_removals_with_and_without_histories(
 fn sign_out_outlasts_a_session_from_a_longer_lifetime() {
     let cluster = &mut start();
     save_section(cluster, 0, "lifetimes", json!({ "session_minutes": u64::MAX }));
-    let long = sign_in(cluster, 1);
+    let long = cluster.sign_in(1, "eva", PASSWORD).session;
     save_section(cluster, 0, "lifetimes", json!({ "session_minutes": 5, "stay_signed_in_days": 0 }));
-    let short = sign_in(cluster, 1);
+    let short = cluster.sign_in(1, "eva", PASSWORD).session;
     assert_eq!([&long, &short].map(|it| it.expires.distance(it.began)), [DAY * 29, Duration::from_secs(300)]);
     assert!(!cluster.nodes[1].view.allows_stay_signed_in());
     cluster.ask(0, EndSession { sid: long.sid, expires: None }).unwrap();
@@ -116,7 +106,7 @@ fn sign_out_outlasts_a_session_from_a_longer_lifetime() {
 #[test]
 fn restricted_user_can_only_verify_the_current_address() {
     let cluster = &mut start();
-    let session = sign_in(cluster, 0);
+    let session = cluster.sign_in(0, "eva", PASSWORD).session;
     let request = |address: &str| RequestEmailChange { session: session.clone(), address: address.into() };
     let confirm = |sent: EmailConfirmation| ConfirmEmailChange {
         link: sent.link.address.rsplit('/').next().unwrap().to_owned().into(),

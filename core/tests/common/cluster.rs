@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
-use symbolon_core::admin::{CreateClient, NewClientCredentials, PeerInfo, PinPeer, PutItem};
+use symbolon_core::admin::{CreateClient, NewClientCredentials, PeerInfo, PutItem};
 use symbolon_core::config::Config;
 use symbolon_core::crdt::{NodeId, ReplicaId};
 use symbolon_core::crypto::Crypto;
@@ -318,8 +318,7 @@ impl Cluster {
     pub fn pin_all(&mut self) {
         for index in 0..self.nodes.len() {
             for other in (0..self.nodes.len()).filter(|other| *other != index) {
-                let seed = self.peer_info(other);
-                self.ask(index, PinPeer(seed)).expect("it can be pinned");
+                self.pin(index, other);
             }
         }
     }
@@ -552,12 +551,14 @@ impl Cluster {
 
     /// Gives a node a new configuration, which later incarnations keep.
     pub fn reconfigure(&mut self, index: usize, config: Config) {
-        let config = Config {
-            name: self.nodes[index].config.name.clone(),
-            address: self.nodes[index].config.address.clone(),
-            ..config
-        };
-        self.nodes[index].config = Arc::new(config);
+        self.edit_config(index, |own| {
+            *own = Config { name: own.name.clone(), address: own.address.clone(), ..config }
+        });
+    }
+
+    /// Changes the configuration of a running node. Later incarnations keep the change.
+    pub fn edit_config(&mut self, index: usize, edit: impl FnOnce(&mut Config)) {
+        edit(Arc::make_mut(&mut self.nodes[index].config));
         let config = self.nodes[index].config.clone();
         self.handle(index, Event::Reconfigure(config));
         self.deliver();

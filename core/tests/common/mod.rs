@@ -1,5 +1,6 @@
 //! Fixtures shared by the integration tests.
 
+mod actions;
 pub mod cluster;
 pub mod envelope;
 #[allow(dead_code, reason = "only the simulator forges signatures")]
@@ -9,6 +10,7 @@ mod fast_crypto;
 pub mod forger;
 #[cfg(feature = "mutants")]
 pub mod mutant_checks;
+pub mod requests;
 pub mod sample;
 pub mod stall;
 pub mod toy_jws;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
 use symbolon_core::admin::{
-    Invitation, Invite, Join, Leave, LeaveOutcome, PinPeer, RevokeEverything, SubmitStatements, join_message,
+    Invitation, Invite, Join, Leave, LeaveOutcome, RevokeEverything, SubmitStatements, join_message,
 };
 use symbolon_core::config::Config;
 use symbolon_core::crdt::NodeId;
@@ -129,8 +129,7 @@ impl World {
         let known = (0..self.cluster.nodes.len()).filter(|index| *index != newcomer);
         let known: Vec<usize> = known.filter(|index| view.roster.is_member(self.id(*index))).collect();
         for other in known {
-            let seed = self.cluster.peer_info(other);
-            self.cluster.ask(newcomer, PinPeer(seed)).expect("it can be pinned");
+            self.cluster.pin(newcomer, other);
         }
     }
 

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use serde_json::Value as Json;
-use symbolon_core::login::{OpenSession, Session, session};
+use symbolon_core::login::{OpenSession, Session};
 use symbolon_core::oauth::{
     Authorization, Authorize, BearerError, ClientCertificate, ClientRequest, DpopProof, Form, GrantConsent,
     GrantedTokens, IssueToken, OAuthError, Revoke, TokenReply, UserInfo, UserInfoReply, pkce_challenge,
 };
-use symbolon_core::request::{Change, Context, Outcome, Question, Work, WorkResult, WorkResults};
+use symbolon_core::request::{Change, Outcome, Question, Work, WorkResult, WorkResults};
 use symbolon_core::state::{Client, ClientAuthMethod, Profile, Sub};
 use symbolon_core::testkit;
 use symbolon_core::time::Wall;
@@ -50,9 +50,7 @@ impl Flow {
 
     /// The cookie of eva, who authenticated in these ways.
     pub fn sign_in_by(world: &World, amr: &[&str]) -> String {
-        let known = WorkResults::default();
-        let on = Context { state: &world.view, known: &known, now: world.clock_reading(), crypto: &world.crypto };
-        session::issue_session(&on, "eva", EVA, amr).expect("there is a wrapping key").0.to_string()
+        world.issue_session("eva", EVA, amr).0
     }
 
     pub fn query(&self, more: &str) -> String {
@@ -81,8 +79,7 @@ impl Flow {
 
     /// Decides a question again, with the result of the work that it asked for.
     fn decide_with_result<Q: Question>(&self, question: &Q, result: WorkResult) -> Outcome<Q::Answer> {
-        let (known, now) = (WorkResults::from(vec![result]), self.world.clock_reading());
-        question.decide(&Context { state: &self.world.view, known: &known, now, crypto: &self.world.crypto })
+        question.decide(&self.world.context(&WorkResults::from(vec![result])))
     }
 
     /// The parameters with which the browser comes back to the app.
@@ -101,6 +98,11 @@ impl Flow {
         back[0].1.clone()
     }
 
+    /// The tokens that `web` gets for eva with the default request.
+    pub fn tokens(&mut self) -> TokenReply {
+        self.redeem(&self.code(), "").expect("the code is valid")
+    }
+
     /// Redeems a code as `web`, and applies the resulting changes.
     pub fn redeem(&mut self, code: &str, more: &str) -> Result<TokenReply, &'static str> {
         self.redeem_as(
@@ -117,10 +119,7 @@ impl Flow {
     }
 
     pub fn apply(&mut self, changes: Vec<Change>) {
-        for change in changes {
-            let Change::Enter { entry, value, expiry, .. } = change else { panic!("{change:?}") };
-            self.world.view.entries.insert(expiry, entry, value);
-        }
+        self.world.apply_entries(changes);
     }
 
     pub fn refresh(&self, who: &str, token: &str, more: &str) -> Result<TokenReply, &'static str> {
@@ -187,10 +186,7 @@ impl Flow {
     /// Userinfo for a token that is bound to a key.
     pub fn userinfo_dpop(&self, token: &str, proof: &str) -> Result<(), BearerError> {
         let question = UserInfo::by_dpop(token.to_owned(), "GET", Some(DpopProof::new(proof)));
-        match self.world.decide(&question) {
-            Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => answer.map(drop),
-            Outcome::Work(_) => panic!("there is no work"),
-        }
+        self.world.answer(&question).map(drop)
     }
 
     pub fn revoke(&mut self, who: &str, token: &str) -> Result<(), &'static str> {
@@ -201,13 +197,10 @@ impl Flow {
     }
 
     pub fn userinfo(&self, token: &TokenReply) -> Result<Json, BearerError> {
-        match self.world.decide(&UserInfo::new(token.access_token.clone())) {
-            Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => answer.map(|reply| match reply {
-                UserInfoReply::Plain(claims) => claims,
-                UserInfoReply::Signed(token) => token.sign().into(),
-            }),
-            Outcome::Work(_) => panic!("there is no work"),
-        }
+        self.world.answer(&UserInfo::new(token.access_token.clone())).map(|reply| match reply {
+            UserInfoReply::Plain(claims) => claims,
+            UserInfoReply::Signed(token) => token.sign().into(),
+        })
     }
 }
 

@@ -1,7 +1,6 @@
 //! The LDAP app `mail`, with the users eva and jan in the group staff.
 
 use symbolon_core::apps::ldap::{Bind, BindFault, Binding, ConfirmBind, Dn};
-use symbolon_core::request::Outcome;
 use symbolon_core::state::{Client, ClientAuthMethod, Group, Membership, Profile, Sub};
 
 use super::{SECRET, World, client};
@@ -39,12 +38,6 @@ impl Directory {
 
 /// A bind that needs no password hash.
 pub fn bind(world: &World, dn: &str, password: &str) -> Result<Binding, BindFault> {
-    fn answer<T>(outcome: Outcome<T>) -> T {
-        match outcome {
-            Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => answer,
-            Outcome::Work(work) => panic!("{work:?}"),
-        }
-    }
     let bind = Bind { dn: Dn::parse(dn).expect("a valid DN"), password: password.to_owned().into() };
-    answer(world.decide(&ConfirmBind(answer(world.decide(&bind))?)))
+    world.answer(&ConfirmBind(world.answer(&bind)?))
 }

@@ -2,6 +2,7 @@
 //! wrapping key. It has no replica and no peers, so tests write their changes into the view.
 #![allow(dead_code, reason = "each test uses a part of it")]
 
+mod decisions;
 pub mod flow;
 pub mod foreign;
 pub mod ldap;
@@ -17,11 +18,12 @@ use symbolon_core::config::Config;
 use symbolon_core::crdt::{DottedStore, ExpiringMap, Hlc, Incarnation, NodeId, ReplicaId};
 use symbolon_core::crypto::{Crypto, JwsAlgorithm, soft};
 use symbolon_core::keys::signing::OwnKey;
+use symbolon_core::login::{Session, session};
 use symbolon_core::oauth::*;
-use symbolon_core::request::{Change, Context, Outcome, Question, WorkResults};
+use symbolon_core::request::{Change, Outcome, Question, WorkResults};
 use symbolon_core::state::{
     CellId, Client, ClientAuthMethod, ClientSecret, Collection, CollectionValue, DataKey, EntryId, Identity,
-    KeyStage, PublishedKey, Readiness, Scope, TokenKey, Value, View, WrappingKey, WrappingKeyId, WrappingKeys,
+    KeyStage, PublishedKey, Readiness, Scope, Sub, TokenKey, Value, View, WrappingKey, WrappingKeyId, WrappingKeys,
     status,
 };
 use symbolon_core::time::{Now, Tick, Wall};
@@ -175,6 +177,20 @@ impl World {
         self.put(id, &client);
     }
 
+    /// Changes a registered client.
+    pub fn edit_client(&mut self, id: &str, edit: impl FnOnce(&mut Client)) {
+        let mut client = self.view.get::<Client>(id).expect("the client is registered").clone();
+        edit(&mut client);
+        self.register(id, client);
+    }
+
+    /// The cookie and the session of a user who authenticated in these ways.
+    pub fn issue_session(&self, user: &str, sub: Sub, amr: &[&str]) -> (String, Session) {
+        let issued = session::issue_session(&self.context(&WorkResults::default()), user, sub, amr);
+        let (cookie, session) = issued.expect("there is a wrapping key");
+        (cookie.to_string(), session)
+    }
+
     pub fn delete_client(&mut self, id: &str) {
         self.put_value(status::CLIENTS, id, status::denied_value());
     }
@@ -228,22 +244,10 @@ impl World {
             is_fresh: true,
         };
         let known = WorkResults::from(vec![fetched]);
-        let on = Context { state: &self.view, known: &known, now: self.clock_reading(), crypto: &self.crypto };
-        match IssueToken(flow::client_request("", form)).decide(&on) {
+        match IssueToken(flow::client_request("", form)).decide(&self.context(&known)) {
             Outcome::Missing(_, Err(error)) => error,
             _ => panic!("the request must be refused after a lookup"),
         }
-    }
-
-    /// Decides a question on the view as it is.
-    pub fn decide<Q: Question>(&self, question: &Q) -> Outcome<Q::Answer> {
-        let known = WorkResults::default();
-        question.decide(&Context {
-            state: &self.view,
-            known: &known,
-            now: self.clock_reading(),
-            crypto: &self.crypto,
-        })
     }
 
     pub fn token(&self, authorization: Option<&str>, body: &str) -> Verdict<TokenReply> {

@@ -23,8 +23,8 @@ use symbolon_core::time::Wall;
 use self::Loss::*;
 use super::credentials::{self, CredentialPresenter, Response};
 use super::fixture::*;
+use crate::common::requests::{WithDirectoryResponse, login};
 use crate::common::toy_jws::ToyJws;
-use crate::login_recheck::WithDirectoryResponse;
 use crate::oauth_fixture::SECRET;
 use crate::saml::add_saml_app;
 use crate::settings_general::{removal, save_section};
@@ -69,7 +69,7 @@ fn directory_account() -> DirectoryResponse {
 }
 
 fn log_in() -> LogIn {
-    LogIn { username: "eva".into(), password: PASSWORD.to_owned().into() }
+    login("eva", PASSWORD)
 }
 
 fn set_member(f: &mut Fixture, user: &str, group: &str, belongs: bool) {
