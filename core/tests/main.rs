@@ -44,6 +44,7 @@ mod imported_factors;
 mod imported_hashes;
 mod imported_subjects;
 mod invitations;
+mod issuer_mismatch;
 mod keys_signing;
 mod ldap;
 mod link_handshake;

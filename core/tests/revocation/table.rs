@@ -193,7 +193,8 @@ fn deviations_after_isolation(event: Event, days: u64) -> Vec<String> {
 #[test]
 fn revocation_covers_credentials_from_a_node_that_returns_later() {
     let events = [ACCOUNT_EVENTS, APP_EVENTS, &[SignOutEverywhere, RevokePasswords, EndAllSessions]].concat();
-    let cases = events.into_iter().map(|event| (event, 90)).chain([(Disable, 0), (EndAllSessions, 0)]);
+    // After 90 days cutoffs are gone, but so are short-lived credentials, which only an immediate return tests.
+    let cases = events.into_iter().flat_map(|event| [(event, 0), (event, 90)]);
     let found: Vec<String> = cases.flat_map(|(event, days)| deviations_after_isolation(event, days)).collect();
     assert!(found.is_empty(), "{}", found.join("\n"));
 }
