@@ -10,7 +10,6 @@ stops Keycloak, starts Symbolon at the same origin, imports the export, and repe
 The binary is target/debug/symbolon, or SYMBOLON. Keycloak and the Python packages are installed below target/keycloak.
 Everything runs on loopback, and ends with this script."""
 
-import os
 import shutil
 import signal
 import sys
@@ -18,32 +17,24 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parents[1]
 HOME = HERE.parents[1] / "target/keycloak"
-DRIVER = HOME / "driver"
-
-
-def install() -> None:
-    """Continues with a Python that has the apps' libraries and Playwright."""
-    from harness.install import Home
-
-    home = Home(DRIVER)
-    home.pip("playwright>=1.50", "flask>=3", "authlib>=1.6", "requests>=2.32", "pyjwt[crypto]>=2.10")
-    os.execv(home.bin / "python3", [str(home.bin / "python3"), __file__, *sys.argv[1:]])
+PACKAGES = ["playwright>=1.50", "flask>=3", "authlib>=1.6", "requests>=2.32", "pyjwt[crypto]>=2.10"]
 
 
 def main() -> None:
-    symbolon = Path(os.environ.get("SYMBOLON", HERE.parents[1] / "target/debug/symbolon")).absolute()
+    from harness import SYMBOLON
+    from harness.install import Home
+
     export_only = "--export-only" in sys.argv
-    if not export_only and not symbolon.exists():
-        sys.exit(f"keycloak: {symbolon} not found; build it with `cargo build -p symbolon-node`")
+    if not export_only and not SYMBOLON.exists():
+        sys.exit(f"keycloak: {SYMBOLON} not found; build it with `cargo build -p symbolon-node`")
     chromium = next(filter(None, map(shutil.which, ["chromium", "chromium-browser", "google-chrome"])), None)
     if not chromium:
         sys.exit("keycloak: Chromium not found; install it with `sudo apt-get install chromium`")
-    if Path(sys.prefix) != DRIVER:
-        install()
+    Home(HOME / "driver").enter(*PACKAGES)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     from migration_steps import run_suite
 
-    run_suite(None if export_only else symbolon, chromium, HOME, reuse="--reuse" in sys.argv)
+    run_suite(None if export_only else SYMBOLON, chromium, HOME, reuse="--reuse" in sys.argv)
     print("keycloak: passed")
 
 
@@ -51,5 +42,5 @@ if __name__ == "__main__":
     if sys.argv[1:] not in ([], ["--reuse"], ["--export-only"]):
         sys.exit(__doc__)
     sys.dont_write_bytecode = True
-    sys.path += [str(HERE), str(HERE / "apps.d")]
+    sys.path.append(str(HERE))
     main()

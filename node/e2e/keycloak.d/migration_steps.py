@@ -2,10 +2,7 @@
 
 import hmac
 import json
-import os
 import shutil
-import socket
-import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
@@ -16,7 +13,8 @@ from urllib.parse import urlencode
 from urllib.request import Request, urlopen
 
 from harness.install import Home
-from harness.processes import run
+from harness.network import free_port
+from harness.processes import START_S, Program, run
 from migration_realm import PASSWORD, REALM, SECRETS, VERSION, java_environment, realm
 from migration_spa import check_adapters
 from playwright.sync_api import expect, sync_playwright
@@ -27,12 +25,6 @@ METHODS = {"ada": "password", "tom": "totp", "pia": "passkey", "wes": "security 
 # The claims that must not change.
 CLAIMS = ["iss", "sub", "azp", "preferred_username", "name", "given_name", "family_name", "email", "email_verified"]
 CLAIMS += ["groups", "team", "realm_access", "resource_access"]
-
-
-def free_port() -> int:
-    with socket.socket() as listener:
-        listener.bind(("127.0.0.1", 0))
-        return int(listener.getsockname()[1])
 
 
 def totp(secret: str, step: int) -> str:
@@ -50,25 +42,9 @@ def unordered(value: Any) -> Any:
 @contextmanager
 def server(command: list[str | Path], env: dict[str, str], log: Path, url: str) -> Iterator[None]:
     """Runs a server, and waits until `url` responds."""
-    with log.open("w") as output:
-        process = subprocess.Popen(command, env=os.environ | env, stdout=output, stderr=output, stdin=subprocess.DEVNULL)
-    try:
-        deadline = time.monotonic() + 600
-        while True:
-            assert process.poll() is None and time.monotonic() < deadline, log.read_text()[-2000:]
-            try:
-                urlopen(url, timeout=TIMEOUT_S).close()
-                break
-            except OSError:
-                time.sleep(0.3)
+    with Program(log, command, env) as program:
+        program.answers(url, 2 * START_S)
         yield
-    finally:
-        process.terminate()
-        try:
-            process.wait(60)
-        except subprocess.TimeoutExpired:
-            process.kill()
-            process.wait()
 
 
 class Migration:
