@@ -4,7 +4,6 @@
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
 
 use rustls::ClientConfig;
 use rustls_pki_types::{CertificateDer, ServerName};
@@ -18,7 +17,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use crate::common::{TEST_TIMEOUT, TestNode, free_address, init_node_dir, path_in, settings, symbolon};
+use crate::common::wait::wait_until;
+use crate::common::{TestNode, free_address, init_node_dir, path_in, settings, symbolon};
 
 const NAME: &str = "id.example.org";
 const ACME_ENABLED_CONFIG: &str =
@@ -54,12 +54,7 @@ async fn wait_for_alarm(world: &TestNode, name: &str) {
         let readiness = world.get("/readyz").await.json();
         readiness["alarms"].as_array().expect("a list").iter().any(|alarm| alarm["name"] == name)
     };
-    let waiting = async {
-        while !has_alarm().await {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(TEST_TIMEOUT, waiting).await.expect("the alarm is raised");
+    wait_until("the alarm is raised", has_alarm).await;
 }
 
 #[test]

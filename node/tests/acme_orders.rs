@@ -17,7 +17,8 @@ use tokio_rustls::TlsAcceptor;
 use x509_cert::der::Decode;
 use x509_cert::request::CertReq;
 
-use crate::common::{TEST_TIMEOUT, TestNode, free_address, init_node_dir, path_in, settings};
+use crate::common::wait::wait_until;
+use crate::common::{TestNode, free_address, init_node_dir, path_in, settings};
 
 const NAME: &str = "id.example.org";
 
@@ -142,12 +143,7 @@ impl MockCa {
 }
 
 async fn wait_for_metric(world: &TestNode, line: &str) {
-    let waiting = async {
-        while !String::from_utf8_lossy(&world.get("/metrics").await.body).contains(line) {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    };
-    tokio::time::timeout(TEST_TIMEOUT, waiting).await.expect(line);
+    wait_until(line, async || String::from_utf8_lossy(&world.get("/metrics").await.body).contains(line)).await;
 }
 
 const ISSUED_METRIC: &str = "symbolon_acme_orders_total{outcome=\"ok\"} 1";

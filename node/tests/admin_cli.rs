@@ -4,16 +4,12 @@ use std::process::Output;
 
 use serde_json::{Value, json};
 
+use crate::common::process::{run_with_input, split_args};
 use crate::common::solo::SingleNode;
-use crate::common::trio::run_with_input;
 use crate::common::{path_in, symbolon};
 
 /// A loopback URL for commands that must refuse it before they connect.
 const URL: &str = "https://127.0.0.1:1";
-
-fn split_args(line: &str) -> Vec<&str> {
-    line.split(' ').collect()
-}
 
 fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()

@@ -6,16 +6,9 @@ use http_body_util::Full;
 use hyper::Request;
 use serde_json::{Value, json};
 
-use crate::common::browser::{Browser, ISSUER, html};
+use crate::common::browser::html;
 use crate::common::solo::SingleNode;
-use crate::common::{TestNode, TestResponse, init_node_dir, path_in};
-
-async fn start_node() -> TestNode {
-    let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(init_node_dir(), &options).await;
-    world.login("alice", "alice123").await.expect(200);
-    world
-}
+use crate::common::{TestNode, TestResponse, path_in};
 
 pub(crate) async fn create(world: &TestNode, body: Value) -> String {
     let created = world.json("POST", "/api/admin/tokens", Some(body)).await.expect(201);
@@ -32,7 +25,7 @@ pub(crate) async fn call(world: &TestNode, token: &str, method: &str, path: &str
 
 #[tokio::test]
 async fn each_role_and_grant_opens_only_its_routes() {
-    let world = start_node().await;
+    let world = TestNode::start_with_admin(&[]).await;
     let tokens = [
         create(&world, json!({ "name": "reader", "role": "read-only" })).await,
         create(&world, json!({ "name": "desk", "role": "help-desk" })).await,
@@ -59,7 +52,7 @@ async fn each_role_and_grant_opens_only_its_routes() {
     call(&world, &tokens[3], "GET", "/api/auth/session", &Value::Null).await.expect_error(401, "no_session");
     assert!(!html(&call(&world, &tokens[3], "GET", "/ui/settings/tokens", &Value::Null).await).contains("/revoke"));
 
-    let log = world.json("GET", "/api/admin/audit?actor=token+plain", None).await.expect(200).json();
+    let log = world.admin_get("audit?actor=token+plain").await;
     let lines = log["lines"].as_array().expect("lines");
     assert!(lines.iter().any(|line| line["action"] == "edit_group"), "{log}");
     assert!(lines.iter().all(|line| line["actor"].as_str().is_some_and(|actor| actor.starts_with("token plain ("))));
@@ -72,7 +65,7 @@ async fn each_role_and_grant_opens_only_its_routes() {
 
 #[tokio::test]
 async fn rejected_tokens_are_rate_limited_without_blocking_valid_ones() {
-    let world = start_node().await;
+    let world = TestNode::start_with_admin(&[]).await;
     let token = create(&world, json!({ "name": "reader", "role": "read-only" })).await;
     let wrong = format!("{}{}", &token[..token.len() - 43], "x".repeat(43));
     let read = async |token: &str| call(&world, token, "GET", "/api/admin/users", &Value::Null).await;
@@ -89,10 +82,9 @@ async fn rejected_tokens_are_rate_limited_without_blocking_valid_ones() {
 
 #[tokio::test]
 async fn console_creates_transfers_and_revokes_a_token() {
-    let world = start_node().await;
+    let world = TestNode::start_with_admin(&[]).await;
     world.json("PUT", "/api/admin/users/bob/groups/admins", None).await.expect(204);
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await;
+    let mut alice = world.browser_for("alice").await;
     let form = |days| [("name", "nightly-sync"), ("role", "admin"), ("days", days), ("settings", "yes")];
     assert!(html(&alice.post("/ui/settings/tokens/new", &form("soon")).await.expect(400)).contains("aria-invalid"));
     let page = alice.post("/ui/settings/tokens/new", &form("7")).await.expect(200);

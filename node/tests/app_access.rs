@@ -1,21 +1,20 @@
 //! App access rules: administrators set them with commands, users see denials in the browser, and an app receives no
 //! information about users without access.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
-
 use data_encoding::BASE32_NOPAD;
 use serde_json::{Value, json};
 use symbolon_core::login::totp;
 use symbolon_core::oauth::pkce_challenge;
-use symbolon_core::time::Wall;
 
-use crate::common::browser::{Browser, ISSUER, form_value, html};
+use crate::common::app::VERIFIER;
+use crate::common::browser::{Browser, form_value, html};
+use crate::common::offset_clock::real_time;
 use crate::common::solo::SingleNode;
-use crate::common::{TEST_TIMEOUT, TestNode, WITH_RSA, init_node_dir, init_node_dir_with_rsa};
+use crate::common::wait::wait_until;
+use crate::common::{TestNode, WITH_RSA, init_node_dir_with_rsa};
 use crate::software_key::SoftwareKey;
 
 const APP: &str = "https://notes.example/back";
-const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
 
 #[test]
 fn commands_list_allowed_users_and_explain_denials() {
@@ -88,13 +87,8 @@ async fn register_notes_app(world: &TestNode, rule: Value) -> (String, String) {
 
 /// A world whose administrator is signed in, with the group `crew`.
 async fn start_node() -> TestNode {
-    let options = [
-        ("SYMBOLON_HTTP__PLAIN", "true"),
-        ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
-        ("SYMBOLON_PAGES__HELP", "Ada, room 7"),
-    ];
-    let world = TestNode::start_in(init_node_dir_with_rsa(), &options).await;
-    world.login("alice", "alice123").await.expect(200);
+    let world =
+        TestNode::start_with_admin_in(init_node_dir_with_rsa(), &[("SYMBOLON_PAGES__HELP", "Ada, room 7")]).await;
     world.json("PUT", "/api/admin/groups/crew", Some(json!({}))).await.expect(200);
     world
 }
@@ -129,19 +123,13 @@ async fn denied_user_sees_a_contact_and_can_return_to_the_app() {
         back.starts_with(APP) && parameter(&back, "error") == "access_denied" && parameter(&back, "state") == "s"
     );
     // The audit line of a refusal is written in the background, so it may come a moment later.
-    let told = async {
-        loop {
-            let audit_log = world.json("GET", "/api/admin/audit?subject=notes", None).await.expect(200).json();
-            let refused = |line: &Value| line["refused"] == "in_no_group" && line["actor"] == "user bob";
-            if audit_log["lines"].as_array().expect("lines").iter().any(refused) {
-                return;
-            }
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(TEST_TIMEOUT, told).await.expect("the refusal has a line");
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await.expect(200);
+    wait_until("the refusal is audited", async || {
+        let audit_log = world.admin_get("audit?subject=notes").await;
+        let refused = |line: &Value| line["refused"] == "in_no_group" && line["actor"] == "user bob";
+        audit_log["lines"].as_array().expect("lines").iter().any(refused)
+    })
+    .await;
+    let mut alice = world.browser_for("alice").await;
     let audit = html(&alice.get("/ui/audit?q=notes").await.expect(200));
     assert!(
         audit.contains("was not a member of any group with access") && audit.contains("<code>in_no_group</code>"),
@@ -161,18 +149,11 @@ async fn denied_user_sees_a_contact_and_can_return_to_the_app() {
     world.json("PUT", "/api/admin/clients/notes/denied/bob", None).await.expect(204);
     world.post_form("/token", None, &form).await.expect_error(400, "invalid_grant");
     browser.get(&path).await.expect(403);
-    let access = world.json("GET", "/api/admin/clients/notes/access/bob", None).await.expect(200).json();
+    let access = world.admin_get("clients/notes/access/bob").await;
     assert_eq!(
         (&access["may_use"], &access["reason"], &access["by"]),
         (&json!(false), &json!("denied"), &json!("user alice"))
     );
-}
-
-/// The code that an authenticator app shows now.
-#[allow(clippy::disallowed_methods, reason = "an app on a phone has a clock of its own")]
-fn totp_code(secret: &[u8]) -> String {
-    let now: Duration = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970");
-    totp::code(secret, Wall(now.as_millis() as u64))
 }
 
 #[tokio::test]
@@ -190,7 +171,7 @@ async fn user_without_second_factor_enrolls_and_continues_to_the_app() {
         url_after(&page, "Enter this key in the app: <code>").split('<').next().expect("it ends").replace(' ', "");
     let (secret, hidden) = (BASE32_NOPAD.decode(shown.as_bytes()).expect("base32"), form_value(&page, "hidden"));
     let request = form_value(&page, "request").replace("&#38;", "&");
-    let form = [("hidden", hidden.as_str()), ("request", &request), ("code", &totp_code(&secret))];
+    let form = [("hidden", hidden.as_str()), ("request", &request), ("code", &totp::code(&secret, real_time()))];
     let codes = html(&browser.post("/ui/account/authenticator/confirm", &form).await.expect(200));
     let back =
         browser.get(&url_after(&codes, "class=\"btn go\" href=\"")).await.expect(303).header("location").to_owned();
@@ -201,15 +182,13 @@ async fn user_without_second_factor_enrolls_and_continues_to_the_app() {
 async fn user_enables_passkey_as_second_factor_and_continues_to_the_app() {
     let world = start_node().await;
     let (_, query) = register_notes_app(&world, json!({ "second_factor": "required" })).await;
-    let mut browser = Browser::new(&world);
-    browser.password("bob").await.expect(200);
+    let mut browser = world.browser_for("bob").await;
     let mut key = SoftwareKey::new(7, "id.example");
     let options = browser.json("/ui/account/passkeys", json!({})).await.expect(200).json();
     let made = json!({ "name": "Laptop", "credential": key.create_json(&options) });
     browser.json("/ui/account/passkeys/answer", made).await.expect(200);
 
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await.expect(200);
+    let mut alice = world.browser_for("alice").await;
     let why = html(&alice.get("/ui/people/bob/why?app=notes").await.expect(200));
     assert!(why.contains("make their passkey a second factor"), "{why}");
 
@@ -231,8 +210,7 @@ async fn list_of_denied_users_is_truncated_and_searchable() {
         world.json("POST", "/api/admin/users", Some(json!({ "username": name }))).await.expect(201);
         world.json("PUT", &format!("/api/admin/clients/notes/denied/{name}"), None).await.expect(204);
     }
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await.expect(200);
+    let mut alice = world.browser_for("alice").await;
     let page = html(&alice.get("/ui/apps/notes/access").await.expect(200));
     let shown = |page: &str| page.matches("name=\"user\" value=\"guest").count();
     assert!(shown(&page) == 50 && page.contains("and 2 more") && !page.contains("guest61"), "{page}");
@@ -246,13 +224,7 @@ async fn list_of_denied_users_is_truncated_and_searchable() {
 async fn concurrent_rules_from_two_nodes_are_both_shown() {
     let node = async |groups: Value| {
         let listen = crate::common::free_address().to_string();
-        let options = [
-            ("SYMBOLON_HTTP__PLAIN", "true"),
-            ("SYMBOLON_HTTP__LISTEN", &*listen),
-            ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
-        ];
-        let world = TestNode::start_in(init_node_dir(), &options).await;
-        world.login("alice", "alice123").await.expect(200);
+        let world = TestNode::start_with_admin(&[("SYMBOLON_HTTP__LISTEN", &*listen)]).await;
         register_notes_app(&world, json!({ "for": groups })).await;
         world
     };
@@ -260,17 +232,12 @@ async fn concurrent_rules_from_two_nodes_are_both_shown() {
     one.pin_peer(&other).await;
     other.pin_peer(&one).await;
     let shown = async || one.json("GET", "/api/admin/clients/notes", None).await;
-    let has_both = async {
-        while shown().await.json()["for_each_of"] != json!([["admins"], ["staff"]]) {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(TEST_TIMEOUT, has_both).await.expect("the nodes meet");
+    wait_until("the nodes meet", async || shown().await.json()["for_each_of"] == json!([["admins"], ["staff"]]))
+        .await;
     one.wait_until_ready().await;
     let copied = one.json("PUT", "/api/admin/clients/notes", Some(shown().await.json())).await.expect(200).json();
     assert_eq!(copied["changed"], false, "a copy of the response keeps both rules");
-    let mut alice = Browser::new(&one);
-    alice.password("alice").await.expect(200);
+    let mut alice = one.browser_for("alice").await;
     let page = html(&alice.get("/ui/apps/notes/access").await.expect(200));
     assert!(page.contains("each of these lists: (admins) (staff)") && page.contains("both versions apply"), "{page}");
     assert!(!html(&alice.get("/ui/apps").await.expect(200)).contains(">disabled</span>"));
@@ -300,16 +267,12 @@ async fn console_keeps_the_rule_of_a_deleted_app_and_lifts_a_denial_for_all_clie
     let world = start_node().await;
     register_notes_app(&world, json!({ "for": ["crew"] })).await;
     world.json("DELETE", "/api/admin/clients/notes", None).await.expect(204);
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await.expect(200);
+    let mut alice = world.browser_for("alice").await;
     alice
         .post("/ui/apps/new", &[("kind", "web"), ("name", "Notes"), ("redirect_uris", APP), ("for", "")])
         .await
         .expect(200);
-    let may_use = async |app: &str| {
-        world.json("GET", &format!("/api/admin/clients/{app}/access/bob"), None).await.expect(200).json()["may_use"]
-            == true
-    };
+    let may_use = async |app: &str| world.admin_get(&format!("clients/{app}/access/bob")).await["may_use"] == true;
     assert!(!may_use("notes").await, "the rule of the deleted app stays in force");
 
     let argo = [("recipe", "argo-cd"), ("name", "Argo CD"), ("address", "https://argo.example")];
@@ -324,8 +287,7 @@ async fn console_keeps_the_rule_of_a_deleted_app_and_lifts_a_denial_for_all_clie
 async fn recreated_group_or_app_reports_what_it_inherits() {
     let world = start_node().await;
     register_notes_app(&world, json!({ "for": ["crew"] })).await;
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await.expect(200);
+    let mut alice = world.browser_for("alice").await;
     let save_group = async || world.json("PUT", "/api/admin/groups/crew", Some(json!({}))).await.expect(200).json();
     assert!(save_group().await["warning"].is_null(), "an edit inherits nothing");
     world.json("DELETE", "/api/admin/groups/crew", None).await.expect(204);

@@ -9,9 +9,9 @@ use symbolon_core::state::MAX_APP_LOGO_BYTES;
 use symbolon_server::recipes::built_in_recipe;
 use symbolon_server::setup::branding::Logo;
 
-use crate::common::browser::{Browser, ISSUER, html};
+use crate::common::browser::html;
 use crate::common::solo::SingleNode;
-use crate::common::{TestNode, TestResponse, init_node_dir, path_in};
+use crate::common::{TestNode, TestResponse, path_in};
 
 const PNG: &[u8] = b"\x89PNG\r\n\x1a\n and more";
 const LOGO_PATH: &str = "/api/admin/clients/wiki/logo";
@@ -37,12 +37,7 @@ async fn add_wiki(world: &TestNode) {
 }
 
 async fn start_node() -> TestNode {
-    let world = TestNode::start_in(
-        init_node_dir(),
-        &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)],
-    )
-    .await;
-    world.login("alice", "alice123").await.expect(200);
+    let world = TestNode::start_with_admin(&[]).await;
     add_wiki(&world).await;
     world
 }
@@ -143,8 +138,7 @@ async fn api_stores_a_logo_until_its_app_is_deleted() {
 #[tokio::test]
 async fn console_uploads_a_logo_that_pages_show() {
     let world = start_node().await;
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await;
+    let mut alice = world.browser_for("alice").await;
     for refused in [svg("<script/>"), svg(&" ".repeat(200_000)), String::new()] {
         let page = html(&alice.upload("/ui/apps/wiki/logo", &[], &refused).await.expect(400));
         assert!(page.contains(r#"class="err" id="logo-help""#) && logo_url(&page).is_none(), "{page}");

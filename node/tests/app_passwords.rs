@@ -4,21 +4,16 @@ use http_body_util::Full;
 use hyper::Request;
 use serde_json::{Value, json};
 
-use crate::common::browser::{Browser, ISSUER, html};
+use crate::common::TestNode;
+use crate::common::browser::{Browser, html};
+use crate::common::proxied::BOB_ON_HELP_DESK;
 use crate::common::solo::SingleNode;
-use crate::common::{TestNode, init_node_dir};
 
 const CREATE_PATH: &str = "/ui/account/app-passwords";
 
 /// A node with the administrator alice, the help desk member bob, and the user eva.
 async fn start_node() -> TestNode {
-    let options = [
-        ("SYMBOLON_HTTP__PLAIN", "true"),
-        ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
-        ("SYMBOLON_USERS__HELPER_GROUP", "staff"),
-    ];
-    let world = TestNode::start_in(init_node_dir(), &options).await;
-    world.login("alice", "alice123").await.expect(200);
+    let world = TestNode::start_with_admin(&[BOB_ON_HELP_DESK]).await;
     let eva = json!({ "username": "eva", "password": "alice123" });
     world.json("POST", "/api/admin/users", Some(eva)).await.expect(201);
     world
@@ -27,12 +22,6 @@ async fn start_node() -> TestNode {
 async fn add_app(world: &TestNode) {
     let app = json!({ "client_id": "mail", "client_name": "Mail", "ldap": true });
     world.json("POST", "/api/admin/clients", Some(app)).await.expect(201);
-}
-
-async fn signed_in<'a>(world: &'a TestNode, user: &str) -> Browser<'a> {
-    let mut browser = Browser::new(world);
-    browser.password(user).await;
-    browser
 }
 
 fn element_text(page: &str, id: &str) -> String {
@@ -46,14 +35,14 @@ async fn create(browser: &mut Browser<'_>, name: &str) -> String {
 }
 
 async fn list_app_passwords(world: &TestNode, user: &str) -> Vec<Value> {
-    let list = world.json("GET", &format!("/api/admin/users/{user}/app-passwords"), None).await.expect(200).json();
+    let list = world.admin_get(&format!("users/{user}/app-passwords")).await;
     list["app_passwords"].as_array().expect("a list").clone()
 }
 
 #[tokio::test]
 async fn account_page_shows_a_password_once_and_revokes_it() {
     let world = start_node().await;
-    let mut eva = signed_in(&world, "eva").await;
+    let mut eva = world.browser_for("eva").await;
     assert!(!html(&eva.get("/ui/account").await.expect(200)).contains(CREATE_PATH), "no app accepts one");
     add_app(&world).await;
     assert!(html(&eva.get("/ui/account").await.expect(200)).contains(CREATE_PATH));
@@ -83,9 +72,9 @@ async fn account_page_shows_a_password_once_and_revokes_it() {
     assert_eq!(warnings(&account), 4);
 
     let revoke = format!("{CREATE_PATH}/revoke");
-    signed_in(&world, "bob").await.post(&revoke, &[("revoke", id)]).await.expect(400);
+    world.browser_for("bob").await.post(&revoke, &[("revoke", id)]).await.expect(400);
     eva.post(&revoke, &[("revoke", id)]).await.expect(303);
-    let mut alice = signed_in(&world, "alice").await;
+    let mut alice = world.browser_for("alice").await;
     for (app, is_listed) in [("mail", true), ("mai", false)] {
         let history = html(&alice.get(&format!("/ui/audit/export?format=jsonl&app={app}")).await.expect(200));
         let listed = ["create_app_password", "revoke_app_passwords"].map(|action| history.contains(action));
@@ -101,8 +90,8 @@ async fn account_page_shows_a_password_once_and_revokes_it() {
 async fn help_desk_revokes_only_the_passwords_of_users_without_a_role() {
     let world = start_node().await;
     add_app(&world).await;
-    let (mut alice, mut bob) = (signed_in(&world, "alice").await, signed_in(&world, "bob").await);
-    let mut eva = signed_in(&world, "eva").await;
+    let (mut alice, mut bob) = (world.browser_for("alice").await, world.browser_for("bob").await);
+    let mut eva = world.browser_for("eva").await;
     let password = create(&mut eva, "phone").await;
     create(&mut eva, "laptop").await;
     create(&mut alice, "phone").await;

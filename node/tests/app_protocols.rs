@@ -6,9 +6,10 @@ use serde_json::{Value, json};
 use symbolon_core::state::AppProtocol;
 use symbolon_server::recipes::{built_in_recipe, protocols};
 
-use crate::common::browser::{Browser, ISSUER, html};
+use crate::common::browser::{ISSUER, html};
+use crate::common::process::split_args;
 use crate::common::solo::SingleNode;
-use crate::common::{TestNode, init_node_dir, path_in};
+use crate::common::{TestNode, path_in};
 
 fn metadata(acs_url: &str) -> String {
     format!(
@@ -30,10 +31,6 @@ fn serve_once(status: u16, body: String) -> String {
         write!(stream, "HTTP/1.1 {status} X\r\nContent-Length: {}\r\n\r\n{body}", body.len()).expect("it is read");
     });
     url
-}
-
-fn split_args(line: &str) -> Vec<&str> {
-    line.split(' ').collect()
 }
 
 #[test]
@@ -125,33 +122,17 @@ fn app_add_refuses_unusable_input_and_selects_recipes() {
 }
 
 async fn start_node() -> TestNode {
-    let world = TestNode::start_in(
-        init_node_dir(),
-        &[
-            ("SYMBOLON_HTTP__PLAIN", "true"),
-            ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
-            ("SYMBOLON_HTTP__ADDRESS", "http://127.0.0.1:8080"),
-        ],
-    )
-    .await;
-    world.login("alice", "alice123").await.expect(200);
-    world
-}
-
-async fn browser<'a>(world: &'a TestNode, user: &str) -> Browser<'a> {
-    let mut browser = Browser::new(world);
-    browser.password(user).await.expect(200);
-    browser
+    TestNode::start_with_admin(&[("SYMBOLON_HTTP__ADDRESS", "http://127.0.0.1:8080")]).await
 }
 
 async fn stored_app(world: &TestNode, id: &str) -> Value {
-    world.json("GET", &format!("/api/admin/clients/{id}"), None).await.expect(200).json()
+    world.admin_get(&format!("clients/{id}")).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn console_adds_each_kind_and_shows_only_what_applies() {
     let world = start_node().await;
-    let (mut alice, mut bob) = (browser(&world, "alice").await, browser(&world, "bob").await);
+    let (mut alice, mut bob) = (world.browser_for("alice").await, world.browser_for("bob").await);
     let chooser = html(&alice.get("/ui/apps/new").await.expect(200));
     let document = metadata("https://crm.example/acs");
     for (kind, id, fields, file, has_secret) in [
@@ -204,7 +185,7 @@ async fn console_and_api_change_only_the_edited_fields() {
         "token_groups": [],
     });
     world.json("POST", "/api/admin/clients", Some(profile)).await.expect(201);
-    let mut alice = browser(&world, "alice").await;
+    let mut alice = world.browser_for("alice").await;
     assert!(html(&alice.get("/ui/apps/wiki").await.expect(200)).contains(">[]</textarea>"));
     let form = [("name", "Notes"), ("origins", "notes.example"), ("current_names", "on"), ("token_groups", "[]")];
     alice.post("/ui/apps/wiki", &form).await.expect(303);

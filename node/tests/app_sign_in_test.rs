@@ -4,10 +4,10 @@ use hyper::Request;
 use serde_json::json;
 use symbolon_core::oauth::pkce_challenge;
 
-use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{FORM_CONTENT_TYPE, TestNode, init_node_dir};
+use crate::common::app::VERIFIER;
+use crate::common::browser::{Browser, html};
+use crate::common::{FORM_CONTENT_TYPE, TestNode};
 
-const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
 const TEST_PAGE_PATH: &str = "/ui/apps/wiki/trial";
 
 struct SignInTest<'a> {
@@ -19,8 +19,7 @@ struct SignInTest<'a> {
 impl SignInTest<'_> {
     /// An administrator, and an app with a secret.
     async fn new(world: &TestNode) -> SignInTest<'_> {
-        let mut alice = Browser::new(world);
-        alice.password("alice").await;
+        let alice = world.browser_for("alice").await;
         world.login("alice", "alice123").await.expect(200);
         let app =
             json!({ "client_id": "wiki", "client_name": "Wiki", "redirect_uris": ["https://wiki.example/back"] });
@@ -48,13 +47,8 @@ impl SignInTest<'_> {
     }
 
     async fn profile(&self) -> serde_json::Value {
-        self.world.json("GET", "/api/admin/clients/wiki", None).await.expect(200).json()
+        self.world.admin_get("clients/wiki").await
     }
-}
-
-async fn start_node() -> TestNode {
-    TestNode::start_in(init_node_dir(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)])
-        .await
 }
 
 /// A valid request of the app, except for these parameters, which come first.
@@ -76,7 +70,7 @@ fn request(overrides: &str) -> String {
 
 #[tokio::test]
 async fn rejected_redirect_uri_can_be_allowed_with_a_button() {
-    let world = start_node().await;
+    let world = TestNode::start_proxied(&[]).await;
     let mut trial = SignInTest::new(&world).await;
     trial.assert_shows(&["No sign-ins to Wiki yet", "must be able to reach https://id.example"]).await;
 
@@ -95,8 +89,7 @@ async fn rejected_redirect_uri_can_be_allowed_with_a_button() {
         .header("content-type", FORM_CONTENT_TYPE)
         .header("origin", "https://elsewhere.example");
     assert_eq!(trial.alice.send(foreign, format!("address={address}")).await.status, 403);
-    let mut bob = Browser::new(&world);
-    bob.password("bob").await;
+    let mut bob = world.browser_for("bob").await;
     bob.post(TEST_PAGE_PATH, &form).await.expect(403);
     assert_eq!(trial.profile().await["redirect_uris"], json!(["https://wiki.example/back"]));
 
@@ -111,7 +104,7 @@ async fn rejected_redirect_uri_can_be_allowed_with_a_button() {
 
 #[tokio::test]
 async fn each_common_mistake_is_shown_with_a_remedy() {
-    let world = start_node().await;
+    let world = TestNode::start_proxied(&[]).await;
     let mut trial = SignInTest::new(&world).await;
     trial.authorize("client_id=wikki&response_type=code").await;
     trial.assert_shows(&["No sign-ins to Wiki yet", "unknown client ID wikki", "set the client ID to wiki in"]).await;

@@ -2,26 +2,18 @@
 
 use serde_json::{Value, json};
 
-use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{TestNode, init_node_dir};
-
-async fn start_node() -> TestNode {
-    let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(init_node_dir(), &options).await;
-    world.login("alice", "alice123").await.expect(200);
-    world
-}
+use crate::common::TestNode;
+use crate::common::browser::{Browser, html};
 
 async fn latest_entry(world: &TestNode, action: &str) -> Value {
-    let log = world.json("GET", "/api/admin/audit", None).await.expect(200).json();
+    let log = world.admin_get("audit").await;
     log["lines"].as_array().expect("lines").iter().find(|line| line["action"] == action).expect(action).clone()
 }
 
 #[tokio::test]
 async fn changes_and_links_are_replicated_with_address_and_users() {
-    let world = start_node().await;
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await;
+    let world = TestNode::start_with_admin(&[]).await;
+    let mut alice = world.browser_for("alice").await;
     world.json("PUT", "/api/admin/groups/finance", Some(json!({}))).await.expect(200);
     alice.post("/ui/groups/finance/people", &[("add", "bob")]).await;
     world.json("POST", "/api/admin/users/bob/reset", None).await.expect(201);
@@ -35,7 +27,7 @@ async fn changes_and_links_are_replicated_with_address_and_users() {
 
 #[tokio::test]
 async fn sign_ins_stay_local_and_name_only_known_users() {
-    let world = start_node().await;
+    let world = TestNode::start_with_admin(&[]).await;
     let attempts = [("bob", "alice123", json!(["bob"])), ("bob", "no", json!(["bob"])), ("typo", "no", Value::Null)];
     for (user, password, users) in attempts {
         let form = [("request", "to=/ui/account"), ("username", user), ("password", password)];
@@ -53,7 +45,7 @@ async fn sign_ins_stay_local_and_name_only_known_users() {
 
 #[tokio::test]
 async fn revoking_a_session_by_id_names_its_user() {
-    let world = start_node().await;
+    let world = TestNode::start_with_admin(&[]).await;
     Browser::new(&world).password("bob").await;
     let path = format!("/api/admin/sessions/{}", latest_entry(&world, "login").await["session"].as_str().unwrap());
     assert!(world.json("DELETE", &path, None).await.status < 300);
@@ -63,9 +55,8 @@ async fn revoking_a_session_by_id_names_its_user() {
 
 #[tokio::test]
 async fn console_and_export_show_values_but_no_secrets() {
-    let world = start_node().await;
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await;
+    let world = TestNode::start_with_admin(&[]).await;
+    let mut alice = world.browser_for("alice").await;
     world.json("POST", "/api/admin/users", Some(json!({ "username": "eva", "name": "Eva Ek" }))).await.expect(201);
     let edit = json!({ "name": "Eva Berg", "password": "a long secret phrase" });
     world.json("PATCH", "/api/admin/users/eva", Some(edit)).await.expect(204);
@@ -78,7 +69,7 @@ async fn console_and_export_show_values_but_no_secrets() {
 
 #[tokio::test]
 async fn account_changes_are_limited_per_user_but_revocations_still_work() {
-    let world = start_node().await;
+    let world = TestNode::start_with_admin(&[]).await;
     let [mut bob, mut phone, mut alice] = [(); 3].map(|()| Browser::new(&world));
     bob.password("bob").await;
     phone.password("bob").await;
@@ -99,7 +90,7 @@ async fn account_changes_are_limited_per_user_but_revocations_still_work() {
 
 #[tokio::test]
 async fn console_shows_the_time_of_an_offboarding_in_the_readers_zone() {
-    let world = start_node().await;
+    let world = TestNode::start_with_admin(&[]).await;
     let at = latest_entry(&world, "login").await["at_ms"].as_u64().unwrap() / 1000 + 86_400;
     assert!(world.json("PUT", "/api/admin/users/bob/offboarding", Some(json!({ "at": at }))).await.status < 300);
     let page = html(&world.json("GET", "/ui/audit?q=bob", None).await.expect(200));
@@ -108,11 +99,11 @@ async fn console_shows_the_time_of_an_offboarding_in_the_readers_zone() {
 
 #[tokio::test]
 async fn change_of_the_retention_records_the_default() {
-    let world = start_node().await;
+    let world = TestNode::start_with_admin(&[]).await;
     for (old, new) in [(365, 730), (730, 365)] {
         let values = json!({ "values": { "retention_days": new } });
         assert!(world.json("PATCH", "/api/admin/settings/audit", Some(values)).await.status < 300);
-        let log = world.json("GET", "/api/admin/audit?subject=audit", None).await.expect(200).json();
+        let log = world.admin_get("audit?subject=audit").await;
         let change = &log["lines"][0]["changes"][0];
         assert!(change["old"] == old && change["new"] == new, "{log}");
     }
@@ -120,7 +111,7 @@ async fn change_of_the_retention_records_the_default() {
 
 #[tokio::test]
 async fn refused_authorization_records_its_message_id_but_no_possible_secret() {
-    let (world, secret) = (start_node().await, "s3cret".repeat(8));
+    let (world, secret) = (TestNode::start_with_admin(&[]).await, "s3cret".repeat(8));
     for (id, is_shown) in [("typo", true), (secret.as_str(), false)] {
         world.get(&format!("/authorize?client_id={id}")).await.expect(400);
         let entry = latest_entry(&world, "authorize").await;

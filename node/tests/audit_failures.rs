@@ -4,14 +4,14 @@ use serde_json::Value;
 use symbolon_core::time::Wall;
 use symbolon_core::wire::audit::AuditEntry;
 
-use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{TestNode, init_node_dir};
-use crate::password_link_flows::{self, command};
+use crate::common::TestNode;
+use crate::common::browser::html;
+use crate::password_link_flows;
 
 /// Stores 600 entries in the form of releases without message IDs. Returns the subjects of the failures, newest first.
 /// One block of the index has none.
 async fn fill_audit_log(world: &TestNode) -> Vec<String> {
-    let log = world.json("GET", "/api/admin/audit", None).await.expect(200).json();
+    let log = world.admin_get("audit").await;
     let now_ms = log["lines"][0]["at_ms"].as_u64().expect("a sign-in");
     let mut failures = Vec::new();
     for number in 0..600 {
@@ -35,11 +35,8 @@ fn subjects(text: &str) -> Vec<String> {
 
 #[tokio::test]
 async fn pages_of_the_api_the_console_and_the_export_have_each_failure_once() {
-    let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(init_node_dir(), &options).await;
-    world.login("alice", "alice123").await.expect(200);
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await.expect(200);
+    let world = TestNode::start_with_admin(&[]).await;
+    let mut alice = world.browser_for("alice").await;
     let failures = fill_audit_log(&world).await;
     for nodes in ["", "&nodes=all"] {
         let (mut next, mut found) = (Some(format!("/api/admin/audit?failures=true&limit=2{nodes}")), Vec::new());
@@ -50,7 +47,7 @@ async fn pages_of_the_api_the_console_and_the_export_have_each_failure_once() {
         }
         assert_eq!(found, failures, "{nodes}");
     }
-    let all = world.json("GET", "/api/admin/audit?failures=false", None).await.expect(200).json();
+    let all = world.admin_get("audit?failures=false").await;
     assert_eq!(all["lines"].as_array().expect("lines").len(), 100);
     world.json("GET", "/api/admin/audit?failures=perhaps", None).await.expect(400);
 
@@ -71,6 +68,6 @@ async fn audit_command_shows_only_failures() {
     let (world, _) = password_link_flows::start_node(Default::default()).await;
     world.login("bob", "a guess").await.expect(401);
     let lines: Vec<Value> =
-        serde_json::from_str(&command(&world, &["audit", "--failures", "--json"]).await).expect("a list");
+        serde_json::from_str(&world.run_ok(&["audit", "--failures", "--json"]).await).expect("a list");
     assert!(!lines.is_empty() && lines.iter().all(|line| line["refused"].is_string()), "{lines:?}");
 }

@@ -12,7 +12,8 @@ use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::ports::{AuditSearch, Storage};
 use symbolon_server::storage::store::SqliteStorage;
 
-use crate::common::trio::{TestCluster, eventually};
+use crate::common::trio::TestCluster;
+use crate::common::wait::eventually;
 
 #[test]
 fn entry_reaches_an_absent_node_and_a_new_database_through_a_third_node() {

@@ -5,7 +5,7 @@ use symbolon_core::time::Wall;
 
 use crate::common::TestNode;
 use crate::common::browser::html;
-use crate::password_link_flows::{self, command};
+use crate::password_link_flows;
 
 /// Stores an entry with this timestamp.
 async fn store(world: &TestNode, at_ms: u64, entry: Value) {
@@ -14,7 +14,7 @@ async fn store(world: &TestNode, at_ms: u64, entry: Value) {
 }
 
 async fn search(world: &TestNode, query: &str) -> Value {
-    world.json("GET", &format!("/api/admin/audit?nodes=all&{query}"), None).await.expect(200).json()
+    world.admin_get(&format!("audit?nodes=all&{query}")).await
 }
 
 /// The values of a field in a list, separated by spaces.
@@ -97,7 +97,7 @@ async fn the_command_prints_the_address_and_the_old_and_new_values() {
     for name in ["One", "Two"] {
         world.json("PATCH", "/api/admin/users/bob", Some(json!({ "name": name }))).await.expect(204);
     }
-    let table = command(&world, &["audit", "--user", "bob"]).await;
+    let table = world.run_ok(&["audit", "--user", "bob"]).await;
     assert!(table.contains("127.0.0.1") && table.contains("name: One -> Two"), "{table}");
 }
 
@@ -106,7 +106,7 @@ async fn former_name_and_address_find_a_deleted_user_but_not_the_next_owner_of_t
     let (world, _) = start_node().await;
     let eva = json!({ "username": "eva", "name": "Eva Berg", "email": "eva@example.org", "email_verified": true });
     world.json("POST", "/api/admin/users", Some(eva)).await.expect(201);
-    command(&world, &["user", "rename", "eva", "lind"]).await;
+    world.run_ok(&["user", "rename", "eva", "lind"]).await;
     world.json("DELETE", "/api/admin/users/lind", None).await.expect(204);
     world.json("POST", "/api/admin/users", Some(json!({ "username": "eva" }))).await.expect(201);
     for (query, accounts) in

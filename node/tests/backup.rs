@@ -9,93 +9,63 @@ use std::process::{Command, Output, Stdio};
 use rustix::process::{Pid, Signal, geteuid, kill_process};
 use symbolon_server::crypto::provider::production;
 use symbolon_server::storage::backup::{ArchiveWriter, Backup, BackupCipher, FORMAT, Manifest};
-use tempfile::TempDir;
 
 use crate::common::output::test_output;
-use crate::common::trio::{eventually, run_with_input};
-use crate::common::{ChildGuard, free_address, path_in, symbolon};
+use crate::common::process::run_with_input;
+use crate::common::wait::eventually;
+use crate::common::workdir::WorkDir;
+use crate::common::{free_address, symbolon, write_secret};
 use crate::settings_general::first_backup;
 
 const PASSPHRASE: &str = "correct horse battery";
 const REBUILD_WARNING: &str = "`symbolon backup full.tar`";
 
-/// A node, and the backups of it.
-struct BackupFixture(TempDir);
-
-impl BackupFixture {
-    fn new() -> BackupFixture {
-        let home = BackupFixture(tempfile::tempdir().expect("a directory"));
-        run_ok(&["init", &home.path_of("n1"), "--listen", &free_address().to_string()]);
-        for (name, text) in [("key", PASSPHRASE), ("other", "another horse battery")] {
-            fs::write(home.path_of(name), text).expect("our directory");
-            fs::set_permissions(home.path_of(name), fs::Permissions::from_mode(0o600)).expect("our file");
-        }
-        home
+/// A node that has never run, and the key files `key` and `other`.
+fn node_with_keys() -> WorkDir {
+    let home = WorkDir::with_node();
+    for (name, text) in [("key", PASSPHRASE), ("other", "another horse battery")] {
+        write_secret(home.path_of(name), text);
     }
+    home
+}
 
-    fn path_of(&self, name: &str) -> String {
-        path_in(self.0.path(), name)
-    }
+fn add_node_option(home: &WorkDir, line: &str) {
+    let config = fs::read_to_string(home.config()).expect("init wrote it");
+    fs::write(home.config(), config.replace("[node]", &format!("[node]\n{line}"))).expect("our file");
+}
 
-    fn config(&self) -> String {
-        self.path_of("n1/symbolon.toml")
-    }
+fn add_user(home: &WorkDir, user: &str) {
+    let added = run_with_input(&["--config", &home.config(), "user", "add", user], "correct horse battery\n");
+    assert!(added.status.success(), "{}", output_text(&added));
+}
 
-    /// Runs the node in this directory until the returned value is dropped.
-    fn serve(&self, dir: &str) -> ChildGuard {
-        let config = self.path_of(&format!("{dir}/symbolon.toml"));
-        let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
-        command.args(["serve", "--config", &config]).stdout(Stdio::null()).stderr(test_output());
-        let process = ChildGuard(command.spawn().expect("the binary runs"));
-        eventually("the node answers", || symbolon(&["--config", &config, "status"]).status.success());
-        process
-    }
+fn users(home: &WorkDir, dir: &str) -> String {
+    run_ok(&["--config", &home.path_of(&format!("{dir}/symbolon.toml")), "user", "list"])
+}
 
-    fn add_node_option(&self, line: &str) {
-        let config = fs::read_to_string(self.config()).expect("init wrote it");
-        fs::write(self.config(), config.replace("[node]", &format!("[node]\n{line}"))).expect("our file");
-    }
+/// A node that has run once, with one encrypted backup and one backup without the identity.
+fn backed_up() -> WorkDir {
+    let home = node_with_keys();
+    let running = home.serve("n1");
+    add_user(&home, "monday");
+    run_ok(&["--config", &home.config(), "backup", &home.path_of("whole.tar"), "--key-file", &home.path_of("key")]);
+    run_ok(&["--config", &home.config(), "backup", &home.path_of("nightly.tar"), "--without-identity"]);
+    add_user(&home, "tuesday");
+    drop(running);
+    home
+}
 
-    fn add_user(&self, user: &str) {
-        let added = run_with_input(&["--config", &self.config(), "user", "add", user], "correct horse battery\n");
-        assert!(added.status.success(), "{}", output_text(&added));
-    }
+fn restore(home: &WorkDir, file: &str, dir: &str, more: &[&str]) -> Output {
+    let (file, dir, key) = (home.path_of(file), home.path_of(dir), home.path_of("key"));
+    symbolon(&[&["restore", &file, &dir, "--key-file", &key], more].concat())
+}
 
-    fn users(&self, dir: &str) -> String {
-        run_ok(&["--config", &self.path_of(&format!("{dir}/symbolon.toml")), "user", "list"])
-    }
-
-    /// A node that has run once, with one encrypted backup and one backup without the identity.
-    fn backed_up() -> BackupFixture {
-        let home = BackupFixture::new();
-        let running = home.serve("n1");
-        home.add_user("monday");
-        run_ok(&[
-            "--config",
-            &home.config(),
-            "backup",
-            &home.path_of("whole.tar"),
-            "--key-file",
-            &home.path_of("key"),
-        ]);
-        run_ok(&["--config", &home.config(), "backup", &home.path_of("nightly.tar"), "--without-identity"]);
-        home.add_user("tuesday");
-        drop(running);
-        home
-    }
-
-    fn restore(&self, file: &str, dir: &str, more: &[&str]) -> Output {
-        let (file, dir, key) = (self.path_of(file), self.path_of(dir), self.path_of("key"));
-        symbolon(&[&["restore", &file, &dir, "--key-file", &key], more].concat())
-    }
-
-    #[track_caller]
-    fn assert_restore_fails(&self, file: &str, dir: &str, more: &[&str], expected: &str) {
-        let before = contents(self.0.path());
-        let output = self.restore(file, dir, more);
-        assert!(!output.status.success() && output_text(&output).contains(expected), "{}", output_text(&output));
-        assert_eq!(contents(self.0.path()), before, "nothing changes");
-    }
+#[track_caller]
+fn assert_restore_fails(home: &WorkDir, file: &str, dir: &str, more: &[&str], expected: &str) {
+    let before = contents(home.path());
+    let output = restore(home, file, dir, more);
+    assert!(!output.status.success() && output_text(&output).contains(expected), "{}", output_text(&output));
+    assert_eq!(contents(home.path()), before, "nothing changes");
 }
 
 fn output_text(output: &Output) -> String {
@@ -151,22 +121,22 @@ fn contains_bytes(bytes: &[u8], part: &[u8]) -> bool {
 
 #[test]
 fn node_is_restored_from_a_single_file() {
-    let home = BackupFixture::backed_up();
+    let home = backed_up();
     assert_eq!(fs::metadata(home.path_of("whole.tar")).expect("it is there").permissions().mode() & 0o777, 0o600);
     let bytes = fs::read(home.path_of("whole.tar")).expect("it is there");
     for secret in [&b"PRIVATE KEY"[..], b"symbolon-identity", b"SQLite format", b"[cluster]"] {
         assert!(!contains_bytes(&bytes, secret), "{} is not to be read", String::from_utf8_lossy(secret));
     }
 
-    let told = home.restore("whole.tar", "elsewhere", &[]);
+    let told = restore(&home, "whole.tar", "elsewhere", &[]);
     assert!(told.status.success(), "{}", output_text(&told));
     for words in ["Restored node", "all users must sign in again", "Two nodes must never run with the same identity"]
     {
         assert!(output_text(&told).contains(words), "{}", output_text(&told));
     }
-    for (path, before) in contents(&home.0.path().join("n1")) {
-        let file = path.strip_prefix(home.0.path().join("n1")).expect("it lies there");
-        let restored = home.0.path().join("elsewhere").join(file);
+    for (path, before) in contents(&home.path().join("n1")) {
+        let file = path.strip_prefix(home.path().join("n1")).expect("it lies there");
+        let restored = home.path().join("elsewhere").join(file);
         if !file.starts_with("data") && !file.ends_with("identity.peers") && !file.ends_with("identity.position") {
             assert_eq!(fs::read(&restored).expect("it is back"), before, "{}", restored.display());
             let mode = |path| fs::metadata(path).expect("it is there").permissions().mode();
@@ -174,7 +144,7 @@ fn node_is_restored_from_a_single_file() {
         }
     }
     let _running = home.serve("elsewhere");
-    let users = home.users("elsewhere");
+    let users = users(&home, "elsewhere");
     assert!(users.contains("monday") && !users.contains("tuesday"), "{users}");
     let config = home.path_of("elsewhere/symbolon.toml");
     assert!(run_ok(&["--config", &config, "audit"]).contains("restore_backup"));
@@ -183,40 +153,40 @@ fn node_is_restored_from_a_single_file() {
 #[test]
 fn scheduled_backups_restore_a_node_with_and_without_a_key() {
     for (option, target) in [("", "n1"), ("\nbackup_key_file = \"backup.key\"", "elsewhere")] {
-        let home = BackupFixture::new();
+        let home = node_with_keys();
         fs::copy(home.path_of("key"), home.path_of("n1/backup.key")).unwrap();
         let config = fs::read_to_string(home.config()).unwrap();
         fs::write(home.config(), config.replace("[node]", &format!("[node]{option}"))).unwrap();
         let running = home.serve("n1");
-        home.add_user("monday");
+        add_user(&home, "monday");
         run_ok(&["--config", &home.config(), "settings", "set", "backups", "interval_hours=24"]);
-        fs::copy(first_backup(&home.0.path().join("n1/data/backups")), home.path_of("scheduled.tar")).unwrap();
-        home.add_user("tuesday");
+        fs::copy(first_backup(&home.path().join("n1/data/backups")), home.path_of("scheduled.tar")).unwrap();
+        add_user(&home, "tuesday");
         drop(running);
 
-        let restored = home.restore("scheduled.tar", target, &["--force"]);
+        let restored = restore(&home, "scheduled.tar", target, &["--force"]);
         assert!(restored.status.success(), "{}", output_text(&restored));
         let _running = home.serve(target);
-        let users = home.users(target);
+        let users = users(&home, target);
         assert!(users.contains("monday") && !users.contains("tuesday"), "{users}");
     }
 }
 
 #[test]
 fn single_node_is_rebuilt_from_its_scheduled_backups_alone() {
-    let home = BackupFixture::new();
-    let (disk, key) = (home.0.path().join("disk"), home.path_of("n1/backup.key"));
+    let home = node_with_keys();
+    let (disk, key) = (home.path().join("disk"), home.path_of("n1/backup.key"));
     let command = |arguments: &[&str]| run_ok(&[&["--config", &home.config()], arguments].concat());
-    home.add_node_option(&format!("backup_dir = {disk:?}"));
+    add_node_option(&home, &format!("backup_dir = {disk:?}"));
     let running = home.serve("n1");
-    home.add_user("monday");
+    add_user(&home, "monday");
     assert!(command(&["settings", "set", "backups", "interval_hours=24"]).contains(REBUILD_WARNING));
     first_backup(&disk);
     drop(running);
 
     // The latest backup is not a day old, but omits the identity.
     fs::copy(home.path_of("key"), &key).unwrap();
-    home.add_node_option("backup_key_file = \"backup.key\"");
+    add_node_option(&home, "backup_key_file = \"backup.key\"");
     let running = home.serve("n1");
     assert!(!command(&["status"]).contains(REBUILD_WARNING));
     let full_backups = || {
@@ -232,13 +202,13 @@ fn single_node_is_rebuilt_from_its_scheduled_backups_alone() {
     assert!(restored.contains(&key), "{restored}");
     fs::copy(home.path_of("key"), &key).unwrap();
     let _running = home.serve("n1");
-    assert!(home.users("n1").contains("monday"));
+    assert!(users(&home, "n1").contains("monday"));
     command(&["settings", "test", "backups"]);
 }
 
 #[test]
 fn single_node_warns_until_a_full_backup_is_recorded() {
-    let home = BackupFixture::new();
+    let home = node_with_keys();
     let command = |arguments: &[&str]| run_ok(&[&["--config", &home.config()], arguments].concat());
     let warnings =
         || [&["status"][..], &["settings", "test", "backups"]].map(|it| command(it).contains(REBUILD_WARNING));
@@ -253,14 +223,14 @@ fn single_node_warns_until_a_full_backup_is_recorded() {
 
 #[test]
 fn restore_keeps_the_recording() {
-    let home = BackupFixture::new();
+    let home = node_with_keys();
     let config = fs::read_to_string(home.config()).unwrap();
     fs::write(home.config(), config + "\n[record]\nfile = \"record\"\n").unwrap();
     drop(home.serve("n1"));
     fs::write(home.path_of("n1/record"), "before the backup").unwrap();
     run_ok(&["--config", &home.config(), "backup", &home.path_of("whole.tar"), "--key-file", &home.path_of("key")]);
     fs::write(home.path_of("n1/record"), "the incident").unwrap();
-    assert!(home.restore("whole.tar", "n1", &["--force"]).status.success());
+    assert!(restore(&home, "whole.tar", "n1", &["--force"]).status.success());
     assert_eq!(fs::read_to_string(home.path_of("n1/record")).unwrap(), "the incident");
 }
 
@@ -270,13 +240,13 @@ fn files_restored_by_root_belong_to_the_node_user() {
     if !geteuid().is_root() {
         return eprintln!("SKIPPED: only root gives files away");
     }
-    let home = BackupFixture::new();
+    let home = node_with_keys();
     drop(home.serve("n1"));
-    contents(&home.0.path().join("n1"))
+    contents(&home.path().join("n1"))
         .iter()
         .for_each(|(path, _)| chown(path, Some(NOBODY_UID), None).expect("our file"));
     run_ok(&["--config", &home.config(), "backup", &home.path_of("whole.tar"), "--key-file", &home.path_of("key")]);
-    assert!(home.restore("whole.tar", "elsewhere", &[]).status.success());
+    assert!(restore(&home, "whole.tar", "elsewhere", &[]).status.success());
     for name in ["", "/identity.key", "/data", "/data/symbolon.db", "/data/symbolon.lock"] {
         let restored = fs::metadata(home.path_of("elsewhere") + name).expect("it is there");
         assert_eq!(restored.uid(), NOBODY_UID, "{name}");
@@ -285,7 +255,7 @@ fn files_restored_by_root_belong_to_the_node_user() {
 
 #[test]
 fn nightly_backup_restores_the_database() {
-    let home = BackupFixture::backed_up();
+    let home = backed_up();
     let names: Vec<String> =
         archive_entries(&home.path_of("nightly.tar")).into_iter().map(|(name, _)| name).collect();
     let expected = [
@@ -300,9 +270,9 @@ fn nightly_backup_restores_the_database() {
         "SHA256SUMS.signature",
     ];
     assert_eq!(names, expected, "nothing that signs or opens");
-    home.assert_restore_fails("nightly.tar", "empty", &[], "does not include the identity");
-    home.assert_restore_fails("nightly.tar", "n1", &[], "Pass --force to continue");
-    let told = home.restore("nightly.tar", "n1", &["--force"]);
+    assert_restore_fails(&home, "nightly.tar", "empty", &[], "does not include the identity");
+    assert_restore_fails(&home, "nightly.tar", "n1", &[], "Pass --force to continue");
+    let told = restore(&home, "nightly.tar", "n1", &["--force"]);
     assert!(
         told.status.success() && output_text(&told).contains("symbolon.db.before-restore"),
         "{}",
@@ -310,8 +280,8 @@ fn nightly_backup_restores_the_database() {
     );
     {
         let _running = home.serve("n1");
-        assert!(!home.users("n1").contains("tuesday"));
-        home.assert_restore_fails("nightly.tar", "n1", &["--force"], "stop it first");
+        assert!(!users(&home, "n1").contains("tuesday"));
+        assert_restore_fails(&home, "nightly.tar", "n1", &["--force"], "stop it first");
     }
 
     // The database that the restore moved aside is complete.
@@ -321,31 +291,31 @@ fn nightly_backup_restores_the_database() {
     fs::rename(home.path_of("n1/data/symbolon.db.before-restore"), home.path_of("n1/data/symbolon.db"))
         .expect("it is there");
     let _running = home.serve("n1");
-    assert!(home.users("n1").contains("tuesday"));
+    assert!(users(&home, "n1").contains("tuesday"));
 }
 
 #[test]
 fn modified_backup_is_rejected_and_changes_nothing() {
-    let home = BackupFixture::backed_up();
+    let home = backed_up();
     fs::copy(home.path_of("other"), home.path_of("key")).expect("our file");
-    home.assert_restore_fails("whole.tar", "new", &[], "was encrypted with a different passphrase or key file");
+    assert_restore_fails(&home, "whole.tar", "new", &[], "was encrypted with a different passphrase or key file");
     fs::write(home.path_of("key"), PASSPHRASE).expect("our file");
 
     let whole = fs::read(home.path_of("whole.tar")).expect("it is there");
     let mut damaged = whole.clone();
     damaged[whole.len() / 2] ^= 1;
     fs::write(home.path_of("damaged.tar"), damaged).expect("our directory");
-    home.assert_restore_fails("damaged.tar", "new", &[], "is damaged");
+    assert_restore_fails(&home, "damaged.tar", "new", &[], "is damaged");
     fs::write(home.path_of("cut.tar"), &whole[..whole.len() / 2]).expect("our directory");
-    home.assert_restore_fails("cut.tar", "new", &[], "is damaged");
-    home.assert_restore_fails("key", "new", &[], "is not a backup created by `symbolon backup`");
-    home.assert_restore_fails("nowhere", "new", &[], "No such file");
+    assert_restore_fails(&home, "cut.tar", "new", &[], "is damaged");
+    assert_restore_fails(&home, "key", "new", &[], "is not a backup created by `symbolon backup`");
+    assert_restore_fails(&home, "nowhere", "new", &[], "No such file");
 
     let mut newer = archive_entries(&home.path_of("whole.tar"));
     let manifest = String::from_utf8(newer[0].1.clone()).expect("text");
     newer[0].1 = manifest.replace("\"format\": 1", "\"format\": 2").replace("0.1.0", "7.0.0").into_bytes();
     repack(&home.path_of("newer.tar"), &newer);
-    home.assert_restore_fails("newer.tar", "new", &[], "was created by a newer version, symbolon 7.0.0");
+    assert_restore_fails(&home, "newer.tar", "new", &[], "was created by a newer version, symbolon 7.0.0");
 
     // An attacker with write access to the backup recomputes all its hashes.
     let mut changed = archive_entries(&home.path_of("nightly.tar"));
@@ -359,15 +329,15 @@ fn modified_backup_is_rejected_and_changes_nothing() {
     let text: String = changed[..sums].iter().map(|(name, bytes)| format!("{}  {name}\n", hash(bytes))).collect();
     changed[sums].1 = text.into_bytes();
     repack(&home.path_of("changed.tar"), &changed);
-    home.assert_restore_fails("changed.tar", "n1", &["--force"], "does not have a valid signature");
+    assert_restore_fails(&home, "changed.tar", "n1", &["--force"], "does not have a valid signature");
 
     run_ok(&["init", &home.path_of("n2"), "--listen", "127.0.0.1:0"]);
-    home.assert_restore_fails("whole.tar", "n2", &["--force"], "belongs to node ");
+    assert_restore_fails(&home, "whole.tar", "n2", &["--force"], "belongs to node ");
 }
 
 #[test]
 fn restore_refuses_another_nodes_backup_whatever_files_it_names() {
-    let home = BackupFixture::new();
+    let home = node_with_keys();
     drop(home.serve("n1"));
     run_ok(&["init", &home.path_of("n2"), "--listen", &free_address().to_string()]);
     let config = home.path_of("n2/symbolon.toml");
@@ -376,18 +346,18 @@ fn restore_refuses_another_nodes_backup_whatever_files_it_names() {
     fs::write(&config, text).expect("our file");
     drop(home.serve("n2"));
     run_ok(&["--config", &config, "backup", &home.path_of("n2.tar"), "--key-file", &home.path_of("key")]);
-    home.assert_restore_fails("n2.tar", "n1", &["--force"], "belongs to node ");
+    assert_restore_fails(&home, "n2.tar", "n1", &["--force"], "belongs to node ");
 
     // Without a configuration, the database still shows whose directory it is.
     fs::remove_file(home.config()).expect("init wrote it");
-    let output = home.restore("n2.tar", "n1", &["--force"]);
+    let output = restore(&home, "n2.tar", "n1", &["--force"]);
     assert!(!output.status.success() && output_text(&output).contains("symbolon.db belongs to node "));
     assert!(!Path::new(&home.path_of("n1/other.key")).exists());
 }
 
 #[test]
 fn unsealed_archive_cannot_choose_the_identity_that_verifies_it() {
-    let home = BackupFixture::new();
+    let home = node_with_keys();
     drop(home.serve("n1"));
     let path = Path::new;
     let keys = symbolon_server::crypto::identity::load(path(&home.path_of("n1/identity.key")), None, &production())
@@ -410,13 +380,13 @@ fn unsealed_archive_cannot_choose_the_identity_that_verifies_it() {
         writer.finish(&keys, 0).expect("our file");
     };
     pack("own.tar", &[("identity.key", "n1/identity.key"), ("symbolon.toml", "n1/symbolon.toml")]);
-    home.assert_restore_fails("own.tar", "new", &["--force"], "is not encrypted");
+    assert_restore_fails(&home, "own.tar", "new", &["--force"], "is not encrypted");
 
     let text = fs::read_to_string(home.config()).expect("init wrote it");
     fs::write(home.path_of("far.toml"), text.replace("identity.key", &home.path_of("n1/identity.key")))
         .expect("our directory");
     pack("far.tar", &[("symbolon.toml", "far.toml")]);
-    home.assert_restore_fails("far.tar", "new", &["--force"], "does not include the identity");
+    assert_restore_fails(&home, "far.tar", "new", &["--force"], "does not include the identity");
 
     // Files outside the directory are listed, and written only if the operator has named the directory.
     fs::write(home.config(), text.replace("users.toml", "../users.toml")).expect("our file");
@@ -424,12 +394,12 @@ fn unsealed_archive_cannot_choose_the_identity_that_verifies_it() {
     let unnamed = symbolon(&["restore", &home.path_of("outside.tar"), "--force"]);
     assert!(output_text(&unnamed).contains("pass the directory explicitly"), "{}", output_text(&unnamed));
     assert!(!Path::new(&home.path_of("users.toml")).exists());
-    home.assert_restore_fails("outside.tar", "n1", &[], "n1/../users.toml");
+    assert_restore_fails(&home, "outside.tar", "n1", &[], "n1/../users.toml");
 }
 
 #[test]
 fn oversized_tar_name_is_refused_without_reading_it() {
-    let home = BackupFixture::new();
+    let home = node_with_keys();
     let mut header = tar::Header::new_gnu();
     header.set_entry_type(tar::EntryType::GNULongName);
     header.set_size(7 << 30);
@@ -439,12 +409,12 @@ fn oversized_tar_name_is_refused_without_reading_it() {
     bytes.truncate(1024);
     bytes.extend(header.as_bytes());
     fs::write(home.path_of("huge.tar"), bytes).expect("our file");
-    home.assert_restore_fails("huge.tar", "new", &[], "an oversized or unsupported one");
+    assert_restore_fails(&home, "huge.tar", "new", &[], "an oversized or unsupported one");
 }
 
 #[test]
 fn backup_stages_its_plain_snapshot_in_the_data_directory() {
-    let home = BackupFixture::new();
+    let home = node_with_keys();
     drop(home.serve("n1"));
     // A directory under the former name of the snapshot would make the backup fail if it were still used.
     fs::create_dir(home.path_of("n1.tar.database")).expect("our directory");
@@ -456,7 +426,7 @@ fn backup_stages_its_plain_snapshot_in_the_data_directory() {
 
 #[test]
 fn backup_does_not_overwrite_other_files() {
-    let home = BackupFixture::new();
+    let home = node_with_keys();
     let backup = |more: &[&str]| symbolon(&[&["--config", &home.config(), "backup"], more].concat());
     let file = home.path_of("n1.tar");
     assert!(output_text(&backup(&[&file, "--without-identity"])).contains("start the node once"));
@@ -472,13 +442,13 @@ fn backup_does_not_overwrite_other_files() {
     fs::write(home.path_of("n1.tar.database"), "half").expect("our directory");
     let done = backup(&[&file, "--without-identity", "--force"]);
     assert!(done.status.success(), "{}", output_text(&done));
-    let left = contents(home.0.path()).into_iter().filter(|(path, _)| path.display().to_string().contains("n1.tar"));
+    let left = contents(home.path()).into_iter().filter(|(path, _)| path.display().to_string().contains("n1.tar"));
     assert_eq!(left.count(), 1);
 }
 
 #[test]
 fn interrupted_backup_leaves_no_partial_files() {
-    let home = BackupFixture::new();
+    let home = node_with_keys();
     drop(home.serve("n1"));
     // The command waits while another process has the database locked.
     let database = rusqlite::Connection::open(home.path_of("n1/data/symbolon.db")).expect("a database");
@@ -496,7 +466,7 @@ fn interrupted_backup_leaves_no_partial_files() {
         backup.try_wait().expect("it is our process").is_some()
     });
     assert_eq!(backup.wait().expect("it has ended").code(), Some(130));
-    let left = contents(home.0.path()).into_iter().filter(|(path, _)| path.display().to_string().contains("n1.tar"));
+    let left = contents(home.path()).into_iter().filter(|(path, _)| path.display().to_string().contains("n1.tar"));
     assert_eq!(left.count(), 0);
 }
 

@@ -10,7 +10,7 @@ use symbolon_server::storage::backup::destination::Destination;
 use tempfile::TempDir;
 
 use crate::common::solo::SingleNode;
-use crate::common::trio::eventually;
+use crate::common::wait::eventually;
 use crate::common::{init_node_dir, settings};
 use crate::settings_general::first_backup;
 

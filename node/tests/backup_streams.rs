@@ -3,75 +3,34 @@
 use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::path::Path;
-use std::process::{Command, Output, Stdio};
+use std::process::Command;
 
 use serde_json::Value;
-use tempfile::TempDir;
 
-use crate::common::output::test_output;
-use crate::common::trio::eventually;
-use crate::common::{ChildGuard, TEST_TIMEOUT, free_address, open_pty};
+use crate::common::workdir::WorkDir;
+use crate::common::{ChildGuard, free_address, open_pty};
 
 const PASSPHRASE: &[u8] = b"correct horse battery\n";
 const CONFIG: &str = "n1/symbolon.toml";
 
-/// The working directory of all commands, with a stopped node in `n1`.
-struct BackupFixture(TempDir);
+/// A stopped node that has run once.
+fn used_node() -> WorkDir {
+    let home = WorkDir::with_node();
+    drop(home.serve_ready("n1"));
+    home
+}
 
-impl BackupFixture {
-    fn new() -> BackupFixture {
-        let home = BackupFixture(tempfile::tempdir().expect("a directory"));
-        home.run_ok(&["init", "n1", "--listen", &free_address().to_string()], b"");
-        drop(home.serve("n1"));
-        home
-    }
+fn back_up(home: &WorkDir) -> Vec<u8> {
+    home.run_ok(&["--config", CONFIG, "backup", "-"], PASSPHRASE).stdout
+}
 
-    fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new("timeout");
-        command.arg("--foreground").arg(TEST_TIMEOUT.as_secs().to_string()).arg(env!("CARGO_BIN_EXE_symbolon"));
-        command.args(arguments).current_dir(self.0.path());
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        command
-    }
-
-    fn run(&self, arguments: &[&str], input: &[u8]) -> Output {
-        let mut child = self.command(arguments).spawn().expect("the binary runs");
-        // A command that refuses its input does not read all of it.
-        child.stdin.take().expect("it is piped").write_all(input).ok();
-        child.wait_with_output().expect("it ends")
-    }
-
-    #[track_caller]
-    fn run_ok(&self, arguments: &[&str], input: &[u8]) -> Output {
-        let output = self.run(arguments, input);
-        assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
-        output
-    }
-
-    fn serve(&self, dir: &str) -> ChildGuard {
-        let config = format!("{dir}/symbolon.toml");
-        let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
-        command.args(["serve", "--config", &config]).current_dir(self.0.path());
-        let process =
-            ChildGuard(command.stdout(Stdio::null()).stderr(test_output()).spawn().expect("the binary runs"));
-        eventually("the node is ready", || {
-            self.run(&["--config", &config, "status", "--check"], b"").status.success()
-        });
-        process
-    }
-
-    fn backup(&self) -> Vec<u8> {
-        self.run_ok(&["--config", CONFIG, "backup", "-"], PASSPHRASE).stdout
-    }
-
-    /// The names in a directory, without SQLite's journals.
-    fn names(&self, dir: &str) -> Vec<String> {
-        let entries = fs::read_dir(self.0.path().join(dir)).expect("a directory").flatten();
-        let mut names: Vec<_> = entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect();
-        names.retain(|name| !name.starts_with("symbolon.db-"));
-        names.sort();
-        names
-    }
+/// The names in a directory, without SQLite's journals.
+fn names(home: &WorkDir, dir: &str) -> Vec<String> {
+    let entries = fs::read_dir(home.path().join(dir)).expect("a directory").flatten();
+    let mut names: Vec<_> = entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect();
+    names.retain(|name| !name.starts_with("symbolon.db-"));
+    names.sort();
+    names
 }
 
 fn json(bytes: &[u8]) -> Value {
@@ -80,18 +39,18 @@ fn json(bytes: &[u8]) -> Value {
 
 #[test]
 fn a_node_is_backed_up_verified_and_restored_through_pipes() {
-    let home = BackupFixture::new();
+    let home = used_node();
     let written = home.run_ok(&["--config", CONFIG, "--json", "backup", "-", "--key-file", "-"], PASSPHRASE);
     assert_eq!(json(&written.stderr)["bytes"], written.stdout.len(), "standard output has only the archive");
-    assert_eq!(home.names("."), ["n1"]);
-    assert_eq!(home.names("n1/data"), ["last-backup", "last-full-backup", "symbolon.db", "symbolon.lock"]);
+    assert_eq!(names(&home, "."), ["n1"]);
+    assert_eq!(names(&home, "n1/data"), ["last-backup", "last-full-backup", "symbolon.db", "symbolon.lock"]);
 
     let stream = [PASSPHRASE, &written.stdout].concat();
     let verified = home.run_ok(&["--json", "backup", "--verify", "-", "--key-file", "-"], &stream);
     assert_eq!(json(&verified.stdout)["signature_verified"], true);
     home.run_ok(&["restore", "-", "n2", "--key-file", "-"], &stream);
-    assert_eq!(home.names("."), ["n1", "n2"]);
-    drop(home.serve("n2"));
+    assert_eq!(names(&home, "."), ["n1", "n2"]);
+    drop(home.serve_ready("n2"));
 
     let nightly = home.run_ok(&["--config", CONFIG, "backup", "-", "--without-identity"], b"").stdout;
     for (place, is_verified) in [(&["--config", CONFIG][..], true), (&[], false)] {
@@ -111,8 +70,8 @@ fn a_node_is_backed_up_verified_and_restored_through_pipes() {
 
 #[test]
 fn an_unusable_stream_is_refused_and_changes_nothing() {
-    let home = BackupFixture::new();
-    let backup = home.backup();
+    let home = used_node();
+    let backup = back_up(&home);
     let mut modified = backup.clone();
     modified[backup.len() / 2] ^= 1;
     let from_stdin: &[&str] = &["--key-file", "-"];
@@ -131,12 +90,12 @@ fn an_unusable_stream_is_refused_and_changes_nothing() {
             assert_eq!(output.status.code(), Some(code), "{case}: {command:?}: {output:?}");
         }
     }
-    assert_eq!(home.names("."), ["n1"]);
+    assert_eq!(names(&home, "."), ["n1"]);
 }
 
 #[test]
 fn terminals_closed_pipes_and_remote_urls_are_refused() {
-    let home = BackupFixture::new();
+    let home = used_node();
     let (_keyboard, screen) = open_pty();
     let screen = || screen.try_clone().expect("a descriptor");
     let backup = ["--config", CONFIG, "backup", "-", "--without-identity"];
@@ -147,7 +106,7 @@ fn terminals_closed_pipes_and_remote_urls_are_refused() {
     drop(reader);
     assert_eq!(code(home.command(&backup).stdout(writer)), Some(1));
 
-    let (url, n1) = (format!("http://{}", free_address()), home.0.path().join("n1"));
+    let (url, n1) = (format!("http://{}", free_address()), home.path().join("n1"));
     let local: [&[&str]; 6] = [
         &["backup", "../n1.tar", "--without-identity"],
         &["backup", "--verify", "../n1.tar"],
@@ -159,14 +118,14 @@ fn terminals_closed_pipes_and_remote_urls_are_refused() {
     for arguments in local {
         assert_eq!(code(home.command(arguments).args(["--url", &url]).current_dir(&n1)), Some(2), "{arguments:?}");
     }
-    assert_eq!(home.names("."), ["n1"]);
-    assert_eq!(home.names("n1/data"), ["symbolon.db", "symbolon.lock"]);
+    assert_eq!(names(&home, "."), ["n1"]);
+    assert_eq!(names(&home, "n1/data"), ["symbolon.db", "symbolon.lock"]);
 }
 
 #[test]
 fn restore_prompts_on_the_terminal_while_the_backup_comes_from_a_pipe() {
-    let home = BackupFixture::new();
-    let backup = home.backup();
+    let home = used_node();
+    let backup = back_up(&home);
     let (keyboard, screen) = open_pty();
     let mut keyboard = File::from(keyboard);
     let mut restore =
@@ -180,5 +139,5 @@ fn restore_prompts_on_the_terminal_while_the_backup_comes_from_a_pipe() {
     }
     keyboard.write_all(PASSPHRASE).expect("it reads the passphrase");
     assert!(restore.0.wait().expect("it ends").success());
-    assert!(Path::exists(&home.0.path().join("n2/identity.key")));
+    assert!(Path::exists(&home.path().join("n2/identity.key")));
 }

@@ -1,23 +1,15 @@
 //! The session of a browser: how long it lasts, and what its cookie can do once the sign-in is no longer recent.
 
-use std::sync::Arc;
-use std::sync::atomic::Ordering;
-
 use hyper::Request;
 use serde_json::json;
 use symbolon_core::config::MAX_STAY_TTL;
 
-use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::offset_clock::OffsetClock;
-use crate::common::{FORM_CONTENT_TYPE, TestNode, TestResponse, WriteGate, init_node_dir};
+use crate::common::browser::{Browser, html};
+use crate::common::proxied::BOB_ON_HELP_DESK;
+use crate::common::{FORM_CONTENT_TYPE, TestNode, TestResponse};
 use crate::factors::enroll_totp;
 use crate::software_key::SoftwareKey;
 
-const OPTIONS: [(&str, &str); 3] = [
-    ("SYMBOLON_HTTP__PLAIN", "true"),
-    ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
-    ("SYMBOLON_USERS__HELPER_GROUP", "staff"),
-];
 const UNTIL_BROWSER_CLOSES: Option<u64> = None;
 const STAY_SIGNED_IN_HOURS: Option<u64> = Some(MAX_STAY_TTL.as_secs() / 3600);
 
@@ -37,7 +29,7 @@ async fn sign_in_persistently(browser: &mut Browser<'_>, password: &str) -> Test
 
 #[tokio::test]
 async fn signing_in_again_keeps_the_choice_to_stay_signed_in() {
-    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
+    let world = TestNode::start_proxied(&[BOB_ON_HELP_DESK]).await;
     for stays in [true, false] {
         let mut bob = Browser::new(&world);
         let signed_in =
@@ -50,7 +42,7 @@ async fn signing_in_again_keeps_the_choice_to_stay_signed_in() {
 
 #[tokio::test]
 async fn stay_signed_in_applies_to_password_passkey_and_second_factor() {
-    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
+    let world = TestNode::start_proxied(&[BOB_ON_HELP_DESK]).await;
     let mut bob = Browser::new(&world);
     assert!(html(&bob.get("/ui/sign-in").await).contains(r#"name="stay">"#));
     assert!(html(&sign_in_persistently(&mut bob, "mistyped").await.expect(400)).contains(r#"name="stay" checked>"#));
@@ -85,7 +77,7 @@ async fn stay_signed_in_applies_to_password_passkey_and_second_factor() {
 
 #[tokio::test]
 async fn an_account_change_keeps_the_choice_to_stay_signed_in() {
-    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
+    let world = TestNode::start_proxied(&[BOB_ON_HELP_DESK]).await;
     let mut bob = Browser::new(&world);
     let change = [("new", "a much longer password")];
     bob.password("bob").await.expect(200);
@@ -99,8 +91,7 @@ async fn an_account_change_keeps_the_choice_to_stay_signed_in() {
 
 #[tokio::test]
 async fn operator_can_disable_stay_signed_in() {
-    let world =
-        TestNode::start_in(init_node_dir(), &[&OPTIONS[..], &[("SYMBOLON_TOKENS__STAY_TTL_S", "0")]].concat()).await;
+    let world = TestNode::start_proxied(&[BOB_ON_HELP_DESK, ("SYMBOLON_TOKENS__STAY_TTL_S", "0")]).await;
     let mut bob = Browser::new(&world);
     assert!(!html(&bob.get("/ui/sign-in").await.expect(200)).contains(r#"name="stay""#));
     assert_eq!(cookie_lifetime_hours(&sign_in_persistently(&mut bob, "alice123").await), UNTIL_BROWSER_CLOSES);
@@ -108,11 +99,7 @@ async fn operator_can_disable_stay_signed_in() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn browser_session_older_than_15_minutes_cannot_create_links() {
-    let clock = Arc::new(OffsetClock::default());
-    let own = clock.clone();
-    let world =
-        TestNode::spawn_with(init_node_dir(), &OPTIONS, WriteGate::default(), |ports| ports.clock = own).await;
-    world.wait_until_ready().await;
+    let (world, clock) = TestNode::start_with_clock(&[BOB_ON_HELP_DESK]).await;
     world.login("alice", "alice123").await.expect(200);
     world.json("POST", "/api/admin/users", Some(json!({ "username": "eva" }))).await.expect(201);
     let (page, route) = ("/ui/people/eva/link", "/api/admin/users/eva/reset");
@@ -120,12 +107,12 @@ async fn browser_session_older_than_15_minutes_cannot_create_links() {
     browsers[0].password("alice").await.expect(200);
     browsers[1].password("bob").await.expect(200);
 
-    clock.1.store(14, Ordering::SeqCst);
+    clock.set_minutes_ahead(14);
     for browser in &mut browsers {
         browser.post(page, &[]).await.expect(200);
         browser.json(route, json!({})).await.expect(201);
     }
-    clock.1.store(16, Ordering::SeqCst);
+    clock.set_minutes_ahead(16);
     for browser in &mut browsers {
         assert!(browser.post(page, &[]).await.expect(303).header("location").starts_with("/ui/sign-in"));
         browser.json(route, json!({})).await.expect_error(403, "sign_in_again");
@@ -141,9 +128,8 @@ async fn browser_session_older_than_15_minutes_cannot_create_links() {
 
 #[tokio::test]
 async fn no_form_of_the_console_works_from_another_site() {
-    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await.expect(200);
+    let world = TestNode::start_proxied(&[BOB_ON_HELP_DESK]).await;
+    let mut alice = world.browser_for("alice").await;
     alice.post("/ui/apps/new", &[("kind", "service"), ("name", "Shop")]).await.expect(200);
     for (path, form) in [
         ("/ui/apps/new", "kind=service&name=Other"),

@@ -1,23 +1,16 @@
 //! Bulk actions in the console and the CLI: invitations, safeguards, filters, exports and updates from a file.
 
-use std::sync::Arc;
-use std::sync::atomic::Ordering;
-
 use serde_json::{Value, json};
 
-use crate::common::browser::{Browser, ISSUER, form_value, html};
-use crate::common::offset_clock::OffsetClock;
+use crate::common::browser::{Browser, form_value, html};
 use crate::common::smtp::{PLAIN, Smtp, SmtpBehavior};
 use crate::common::solo::SingleNode;
-use crate::common::{TestNode, WriteGate, init_node_dir, path_in};
+use crate::common::{TestNode, init_node_dir, path_in};
 
-const OPTIONS: [(&str, &str); 2] = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-
+/// Logs alice in to the API, and returns a browser in which she is signed in too.
 async fn administrator(world: &TestNode) -> Browser<'_> {
     world.login("alice", "alice123").await.expect(200);
-    let mut browser = Browser::new(world);
-    browser.password("alice").await.expect(200);
-    browser
+    world.browser_for("alice").await
 }
 
 async fn import(alice: &mut Browser<'_>, file: &str) -> String {
@@ -46,7 +39,7 @@ fn outcomes(page: &str) -> Vec<&str> {
 }
 
 async fn user(world: &TestNode, name: &str) -> Value {
-    world.json("GET", &format!("/api/admin/bulk/users?user={name}"), None).await.expect(200).json()["users"][0].take()
+    world.admin_get(&format!("bulk/users?user={name}")).await["users"][0].take()
 }
 
 #[tokio::test]
@@ -55,7 +48,7 @@ async fn invitations_pause_when_deferred_and_are_emailed_once() {
     let mut server = Smtp::start(&dir.path().join("node/tls"), SmtpBehavior { puts_off: 1, ..PLAIN }).await;
     let url = server.url();
     let mail = [("SYMBOLON_MAIL__SERVER", url.as_str()), ("SYMBOLON_MAIL__FROM", "login@example.org")];
-    let world = TestNode::start_in(dir, &[OPTIONS, mail].concat()).await;
+    let world = TestNode::start_proxied_in(dir, &mail).await;
     let mut alice = administrator(&world).await;
     let imported = import(&mut alice, "username,email,disabled\neva,eva@example.org,no\nivo,,no\numa,,yes\n").await;
     let paused = run_bulk_job(&mut alice, &imported).await;
@@ -80,11 +73,7 @@ async fn invitations_pause_when_deferred_and_are_emailed_once() {
 
 #[tokio::test]
 async fn changes_exclude_roles_and_recreated_users_and_links_require_a_recent_sign_in() {
-    let clock = Arc::new(OffsetClock::default());
-    let world =
-        TestNode::spawn_with(init_node_dir(), &OPTIONS, WriteGate::default(), |ports| ports.clock = clock.clone())
-            .await;
-    world.wait_until_ready().await;
+    let (world, clock) = TestNode::start_with_clock(&[]).await;
     let mut alice = administrator(&world).await;
     let imported = import(&mut alice, "username\neva\n").await;
     let promote = confirmation(&mut alice, "add-group", "admins", "q=bob").await;
@@ -100,7 +89,7 @@ async fn changes_exclude_roles_and_recreated_users_and_links_require_a_recent_si
         alice.post("/ui/bulk", &[("action", "disable"), ("filter", filter), ("all", "yes")]).await.expect(400);
     }
 
-    clock.1.store(20, Ordering::SeqCst);
+    clock.set_minutes_ahead(20);
     alice.post("/ui/bulk", &[("job", &form_value(&imported, "job"))]).await.expect(303);
     let stale = alice.post("/ui/bulk", &[("action", "invite"), ("all", "yes")]).await.expect(303);
     assert!(stale.header("location").starts_with("/ui/sign-in"));
@@ -108,7 +97,7 @@ async fn changes_exclude_roles_and_recreated_users_and_links_require_a_recent_si
 
 #[tokio::test]
 async fn export_reads_back_unchanged_and_an_update_writes_only_previewed_differences() {
-    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
+    let world = TestNode::start_proxied(&[]).await;
     let mut alice = administrator(&world).await;
     import(&mut alice, "username,name,phone,groups\neva,\"=1+1, @x\",+49 30,\"[\"\"a,-b\"\"]\"\nivo,Ivo,,\n").await;
     let export = html(&alice.get("/ui/bulk/export").await.expect(200));
@@ -137,7 +126,7 @@ async fn export_reads_back_unchanged_and_an_update_writes_only_previewed_differe
 
 #[tokio::test]
 async fn large_lists_are_searched_in_parts_and_exported_whole() {
-    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
+    let world = TestNode::start_proxied(&[]).await;
     let mut alice = administrator(&world).await;
     let rows = String::from_iter((0..2500).map(|number| format!("u{number:04},N{}\n", 9999 - number)));
     import(&mut alice, &format!("username,name\n{rows}")).await;
@@ -180,7 +169,7 @@ fn commands_invite_update_and_report_each_failure() {
 
 #[tokio::test]
 async fn truncated_row_is_imported_but_rejected_in_an_update() {
-    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
+    let world = TestNode::start_proxied(&[]).await;
     let mut alice = administrator(&world).await;
     import(&mut alice, "username,name,groups\neva,Eva,crew\nivo,Ivo\n").await;
     for (file, status) in
@@ -194,7 +183,7 @@ async fn truncated_row_is_imported_but_rejected_in_an_update() {
 
 #[tokio::test]
 async fn preview_of_an_update_lists_only_the_claims_that_change() {
-    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
+    let world = TestNode::start_proxied(&[]).await;
     let mut alice = administrator(&world).await;
     import(&mut alice, "username,claims.site,claims.team,claims.desk\neva,Oslo,Payroll,Window\n").await;
     let file = "username,claims.site,claims.team,claims.floor\neva,Rome,Payroll,Top\n";
@@ -216,7 +205,7 @@ fn taking_over_a_disabling_from_apply_is_reported_as_a_change() {
 
 #[tokio::test]
 async fn known_address_neither_creates_a_duplicate_nor_loses_its_verification() {
-    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
+    let world = TestNode::start_proxied(&[]).await;
     let mut alice = administrator(&world).await;
     import(&mut alice, "username,email,email_verified\ntom,tom@example.org,yes\n").await;
     for (row, status, has_changes) in [("berg,Tom", 400, false), ("tom,Tom", 200, false), ("berg,berg", 200, true)] {

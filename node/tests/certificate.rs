@@ -10,16 +10,11 @@ use symbolon_server::pki::tls;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
-use crate::common::browser::{Browser, ISSUER, html};
+use crate::common::browser::{ISSUER, html};
+use crate::common::process::symbolon_ok;
 use crate::common::{self, TEST_TIMEOUT, TestNode, path_in, symbolon};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-
-#[track_caller]
-fn run(arguments: &[&str]) {
-    let output = symbolon(arguments);
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-}
 
 /// The certificate presented to a client that trusts this CA and requests this server name.
 async fn served_certificate(world: &TestNode, ca: &Path, name: &'static str) -> Option<CertificateDer<'static>> {
@@ -38,8 +33,8 @@ async fn running_node_loads_a_newly_issued_certificate() {
     let mut reloader = world.node.reloader(world.settings.clone());
     let before = served_certificate(&world, &own, "localhost").await.expect("init made it");
 
-    run(&["certificate", "authority", &ca]);
-    run(&["certificate", "issue", "--config", &config, "--ca", &ca, "--host", "id.example.org"]);
+    symbolon_ok(&["certificate", "authority", &ca]);
+    symbolon_ok(&["certificate", "issue", "--config", &config, "--ca", &ca, "--host", "id.example.org"]);
     assert_eq!(served_certificate(&world, &own, "localhost").await, Some(before), "nobody has looked yet");
     let renewed = tokio::time::timeout(TEST_TIMEOUT, reloader.reload_on_renewal(POLL_INTERVAL)).await;
     renewed.expect("it looks often").expect("the new one is right");
@@ -48,7 +43,7 @@ async fn running_node_loads_a_newly_issued_certificate() {
 
     // A renewal keeps the key, so each of the two files fits the other at any time.
     let key = fs::read(home.join("tls/server.key")).expect("our file");
-    run(&["certificate", "issue", "--config", &config, "--ca", &ca]);
+    symbolon_ok(&["certificate", "issue", "--config", &config, "--ca", &ca]);
     assert_eq!(fs::read(home.join("tls/server.key")).expect("our file"), key);
     reloader.reload_on_renewal(POLL_INTERVAL).await.expect("the new one is right");
     let second = served_certificate(&world, &other, "localhost").await.expect("it is served");
@@ -56,7 +51,7 @@ async fn running_node_loads_a_newly_issued_certificate() {
 
     // With a new key, key and certificate match only once both files are replaced.
     let cert = fs::read(home.join("tls/server.pem")).expect("our file");
-    run(&["certificate", "issue", "--config", &config, "--ca", &ca, "--new-key"]);
+    symbolon_ok(&["certificate", "issue", "--config", &config, "--ca", &ca, "--new-key"]);
     let whole = fs::read(home.join("tls/server.pem")).expect("our file");
     fs::write(home.join("tls/server.pem"), cert).expect("our file");
     let refused =
@@ -76,11 +71,11 @@ async fn running_node_loads_a_newly_issued_certificate() {
 fn ca_is_never_overwritten_and_limits_certificate_lifetimes() {
     let dir = tempfile::tempdir().expect("a directory");
     let (ca, home) = (path_in(dir.path(), "ca"), path_in(dir.path(), "n1"));
-    run(&["certificate", "authority", &ca]);
+    symbolon_ok(&["certificate", "authority", &ca]);
     let before = fs::read(Path::new(&ca).join("ca.key")).expect("it was made");
     assert_eq!(symbolon(&["certificate", "authority", &ca]).status.code(), Some(1));
     assert_eq!(fs::read(Path::new(&ca).join("ca.key")).expect("it is there"), before);
-    run(&["init", &home]);
+    symbolon_ok(&["init", &home]);
     let config = path_in(Path::new(&home), "symbolon.toml");
     for (days, code) in [("0", 2), ("826", 2), ("825", 0), ("1", 0)] {
         let issued = symbolon(&["certificate", "issue", "--config", &config, "--ca", &ca, "--days", days]);
@@ -94,7 +89,7 @@ fn ca_is_never_overwritten_and_limits_certificate_lifetimes() {
 fn commands_recognize_their_node_by_certificate_at_any_address() {
     let dir = tempfile::tempdir().expect("a directory");
     let home = dir.path().join("n1");
-    run(&["init", &home.display().to_string(), "--listen", "192.0.2.1:8443"]);
+    symbolon_ok(&["init", &home.display().to_string(), "--listen", "192.0.2.1:8443"]);
     let client =
         Client::with_trust(ServerTrust::Certificate(&home.join("tls/server.pem")), None).expect("it is there");
     assert!(client.check_origin("https://192.0.2.1:8443").is_ok());
@@ -111,8 +106,7 @@ async fn ca_certificate_can_be_downloaded_without_authentication() {
     world.login("alice", "alice123").await.expect(200);
     let client = serde_json::json!({ "client_name": "Notes", "redirect_uris": ["https://notes.example/back"] });
     let client = world.json("POST", "/api/admin/clients", Some(client)).await.expect(201).json();
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await;
+    let mut alice = world.browser_for("alice").await;
     let page = alice.get(&format!("/ui/apps/{}/settings", client["client_id"].as_str().expect("an id"))).await;
     assert!(html(&page).contains(&format!("href=\"{ISSUER}/ca.pem\"")), "{}", html(&page));
     TestNode::start_plain().await.get("/ca.pem").await.expect_error(404, "not_found");

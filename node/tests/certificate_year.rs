@@ -4,13 +4,11 @@
 use std::fs;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, ServerName};
 use serde_json::Value;
-use symbolon_core::time::{Now, Wall};
 use symbolon_server::cluster::join;
 use symbolon_server::cluster::members::PeerQueryError;
 use symbolon_server::net::client::{Client, ServerTrust};
@@ -19,60 +17,23 @@ use symbolon_server::pki::authority::{self, CertificateAuthority};
 use symbolon_server::pki::certificate::VALIDITY;
 use symbolon_server::pki::tls;
 use symbolon_server::pki::tls::{CertificateReport, ExpectedCertificate};
-use symbolon_server::runtime::clock::SystemClock;
-use symbolon_server::runtime::ports::Clock;
 use tempfile::TempDir;
 use tokio_rustls::TlsConnector;
 
-use crate::common::{TEST_TIMEOUT, TestNode, WriteGate, free_address, path_in, settings, symbolon};
+use crate::common::offset_clock::OffsetClock;
+use crate::common::process::symbolon_async;
+use crate::common::{TEST_TIMEOUT, TestNode, WriteGate, free_address, path_in, settings};
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// How long the test waits for a renewal at a node that has no member to ask.
 const RENEWAL_WAIT: Duration = Duration::from_millis(300);
 
-/// The wall clock and the monotonic clock, both moved ahead by `ahead_ms`.
-#[derive(Default)]
-struct OffsetClock {
-    real: SystemClock,
-    ahead_ms: AtomicU64,
-}
-
-impl OffsetClock {
-    fn advance(&self, time: Duration) {
-        self.ahead_ms.fetch_add(time.as_millis() as u64, Ordering::SeqCst);
-    }
-
-    fn wall(&self) -> Wall {
-        self.now().wall
-    }
-}
-
-impl Clock for OffsetClock {
-    fn now(&self) -> Now {
-        let (now, ahead) = (self.real.now(), Duration::from_millis(self.ahead_ms.load(Ordering::SeqCst)));
-        Now { tick: now.tick.after(ahead), wall: now.wall.after(ahead) }
-    }
-
-    fn micros(&self) -> u64 {
-        self.real.micros() + 1000 * self.ahead_ms.load(Ordering::SeqCst)
-    }
-}
-
-/// Runs a command without blocking the nodes in this process.
-async fn command(arguments: &[&str]) -> String {
-    let arguments: Vec<String> = arguments.iter().map(|argument| (*argument).to_owned()).collect();
-    let run = move || symbolon(&arguments.iter().map(String::as_str).collect::<Vec<_>>());
-    let output = tokio::task::spawn_blocking(run).await.expect("it ends");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout).expect("text")
-}
-
 /// A new node, made with these further arguments of `init`.
 async fn init_node(name: &str, extra_args: &[&str]) -> TempDir {
     let (dir, listen) = (tempfile::tempdir().expect("a directory"), free_address().to_string());
     let node_dir = path_in(dir.path(), "node");
-    command(&[&["init", &node_dir, "--name", name, "--listen", &listen], extra_args].concat()).await;
+    symbolon_async(&[&["init", &node_dir, "--name", name, "--listen", &listen], extra_args].concat()).await;
     dir
 }
 
@@ -105,7 +66,7 @@ async fn is_trusted_by_ca(ca: &Path, world: &TestNode) -> bool {
 
 /// A node that a member invited, before it serves.
 async fn init_invited_node(name: &str, inviter: &TestNode) -> TempDir {
-    let invited = command(&["--config", &config(inviter.dir.path()), "cluster", "invite"]).await;
+    let invited = symbolon_async(&["--config", &config(inviter.dir.path()), "cluster", "invite"]).await;
     let invitation =
         invited.split_whitespace().find(|word| join::parse_invitation(word).is_some()).expect("an invitation");
     let dir = init_node(name, &["--join", invitation]).await;
@@ -203,8 +164,8 @@ async fn node_without_a_reachable_ca_warns_before_expiry() {
     let clock = Arc::new(OffsetClock::default());
     let dir = init_node("n1", &[]).await;
     let ca = path_in(dir.path(), "stick");
-    command(&["certificate", "authority", &ca]).await;
-    command(&["certificate", "issue", "--ca", &ca, "--config", &config(dir.path())]).await;
+    symbolon_async(&["certificate", "authority", &ca]).await;
+    symbolon_async(&["certificate", "issue", "--ca", &ca, "--config", &config(dir.path())]).await;
     let offline = [("SYMBOLON_TLS__OFFLINE_CA", "true")];
     let world = TestNode::spawn_with(dir, &offline, WriteGate::default(), |ports| ports.clock = clock.clone()).await;
     let client = Client::with_trust(ServerTrust::Anybody, None).expect("no file is read");
@@ -279,13 +240,13 @@ async fn ca_key_is_copied_kept_missed_and_restored() {
 
     // The copy replaces a damaged file, and a member that has just joined keeps it.
     fs::write(&second_key, "damaged").expect("our directory");
-    command(&["--config", &config(first.dir.path()), "node", "copy-ca-key", "n2"]).await;
+    symbolon_async(&["--config", &config(first.dir.path()), "node", "copy-ca-key", "n2"]).await;
     let mut reloader = second.node.reloader(second.settings.clone());
     let checks = tokio::time::timeout(RENEWAL_WAIT, reloader.reload_on_renewal(POLL_INTERVAL));
     checks.await.expect_err("no certificate is due");
     assert_eq!(fs::read(&second_key).expect("the copy"), key);
     assert_eq!(fs::read(second_key.with_file_name("unused-ca-2/ca.key")).expect("no key is deleted"), b"damaged");
-    let log = command(&["--config", &config(first.dir.path()), "audit"]).await;
+    let log = symbolon_async(&["--config", &config(first.dir.path()), "audit"]).await;
     let recipient = format!("n2 ({})", second.node.handle.view().identity.node);
     assert!(log.lines().any(|line| line.contains("copy_ca_key") && line.contains(&recipient)), "{log}");
 
@@ -325,7 +286,7 @@ async fn lost_ca_files_raise_an_alarm_when_renewal_is_due() {
 async fn node_changes_to_the_ca_in_its_configured_directory() {
     let dir = init_node("n1", &[]).await;
     let (ca, own_key) = (path_in(dir.path(), "secret"), fs::read(dir.path().join("node/tls/ca.key")).expect("a key"));
-    command(&["certificate", "authority", &ca]).await;
+    symbolon_async(&["certificate", "authority", &ca]).await;
     let world = TestNode::start_in(dir, &[("SYMBOLON_TLS__CA_DIR", &ca)]).await;
     let trusted = Path::new(&ca).join("ca.pem");
     assert!(!is_trusted_by_ca(&trusted, &world).await);

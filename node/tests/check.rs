@@ -8,7 +8,9 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
 use crate::common;
-use crate::common::trio::{TestCluster, eventually, run_with_input};
+use crate::common::process::run_with_input;
+use crate::common::trio::TestCluster;
+use crate::common::wait::eventually;
 
 /// Runs a check at the first node. Returns its exit code, its report and its error output.
 fn check(cluster: &TestCluster, arguments: &[&str]) -> (Option<i32>, Value, String) {
@@ -94,7 +96,7 @@ fn sign_in_passes_under_the_strictest_policies() {
 #[ignore = "waits for a fixed timeout; FULL=1 runs it"]
 fn a_node_that_hangs_or_is_cut_off_is_named() {
     let cluster = TestCluster::start();
-    let third = Pid::from_child(&cluster.nodes[2].as_ref().expect("it runs").0);
+    let third = cluster.nodes[2].pid();
     kill_process(third, Signal::STOP).expect("it runs");
     let (code, told, output_text) = check(&cluster, &["golden"]);
     kill_process(third, Signal::CONT).expect("it is there");

@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Write;
-use std::process::{Command, Output};
+use std::process::Output;
 
 use serde_json::Value;
 use symbolon_node::cli;
 
+use crate::common::process::{bounded_command, stderr_text};
 use crate::common::solo::SingleNode;
-use crate::common::{TEST_TIMEOUT, open_pty, path_in, symbolon};
+use crate::common::{open_pty, path_in, symbolon};
 
 /// Every visible command below `parent`, with its full name.
 fn descendants(path: &str, parent: &clap::Command) -> Vec<(String, clap::Command)> {
@@ -35,13 +36,11 @@ fn run_in_terminal(config: &str, line: &str, typed: &str) -> Output {
     let (keyboard, screen) = open_pty();
     let mut keyboard = File::from(keyboard);
     keyboard.write_all(typed.as_bytes()).expect("the terminal is open");
-    let mut command = Command::new("timeout");
-    command.arg(TEST_TIMEOUT.as_secs().to_string()).arg(env!("CARGO_BIN_EXE_symbolon"));
-    command.args(["--config", config]).args(line.split(' ')).stdin(screen).output().expect("coreutils has timeout")
-}
-
-fn stderr(output: &Output) -> String {
-    String::from_utf8_lossy(&output.stderr).into_owned()
+    bounded_command(&["--config", config])
+        .args(line.split(' '))
+        .stdin(screen)
+        .output()
+        .expect("coreutils has timeout")
 }
 
 #[test]
@@ -122,7 +121,7 @@ fn flags_set_user_fields_and_conflict_with_the_same_field() {
     assert_eq!(run("user get tom")["email"], "tom@example.org");
 
     let both = solo.run(&["user", "set", "eva", "email=a@example.org", "--email", "b@example.org"], "");
-    assert_eq!(both.status.code(), Some(2), "{}", stderr(&both));
+    assert_eq!(both.status.code(), Some(2), "{}", stderr_text(&both));
     assert_eq!(run("user get eva")["email"], "eva@example.org");
 
     run("group create editors");
@@ -145,17 +144,17 @@ fn deleting_requires_confirmation_only_at_a_terminal() {
     // The last input is Ctrl-D.
     for typed in ["n\n", "\n", "yesterday\n", "\u{4}"] {
         let declined = run_in_terminal(&solo.config(), "group rm asked", typed);
-        assert_eq!(declined.status.code(), Some(1), "{typed:?}: {}", stderr(&declined));
+        assert_eq!(declined.status.code(), Some(1), "{typed:?}: {}", stderr_text(&declined));
         assert!(exists("asked"), "{typed:?}");
     }
     let confirmed = run_in_terminal(&solo.config(), "group rm asked", "y\n");
-    assert!(confirmed.status.success() && !exists("asked"), "{}", stderr(&confirmed));
+    assert!(confirmed.status.success() && !exists("asked"), "{}", stderr_text(&confirmed));
 
     let forced = run_in_terminal(&solo.config(), "group delete forced --yes", "n\n");
     let piped = solo.run(&["group", "delete", "piped"], "n\n");
     for (name, output) in [("forced", forced), ("piped", piped)] {
-        assert!(output.status.success() && !exists(name), "{}", stderr(&output));
-        assert!(!stderr(&output).contains("[y/N]"), "{name}");
+        assert!(output.status.success() && !exists(name), "{}", stderr_text(&output));
+        assert!(!stderr_text(&output).contains("[y/N]"), "{name}");
     }
 }
 
@@ -171,12 +170,12 @@ fn every_destructive_command_asks_and_names_its_target() {
     lines.extend(["user reset-factors target", "node leave", "node accept-database"].map(str::to_owned));
     for line in lines {
         let declined = run_in_terminal(&missing, &line, "n\n");
-        let prompt = stderr(&declined);
+        let prompt = stderr_text(&declined);
         assert!(declined.status.code() == Some(1) && prompt.contains("[y/N]"), "{line}: {prompt}");
         assert_eq!(prompt.contains("target"), line.ends_with("target"), "{line}: {prompt}");
         // With the flag, the command gets as far as reading the configuration.
         let skipped = run_in_terminal(&missing, &format!("{line} -y"), "n\n");
-        assert_eq!(skipped.status.code(), Some(2), "{line}: {}", stderr(&skipped));
+        assert_eq!(skipped.status.code(), Some(2), "{line}: {}", stderr_text(&skipped));
     }
-    assert!(!stderr(&run_in_terminal(&missing, "user disable target", "n\n")).contains("[y/N]"));
+    assert!(!stderr_text(&run_in_terminal(&missing, "user disable target", "n\n")).contains("[y/N]"));
 }

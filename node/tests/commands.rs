@@ -6,7 +6,9 @@ use serde_json::{Value, json};
 use symbolon_server::net::client::Client;
 
 use crate::common::output::test_output;
-use crate::common::trio::{TestCluster, eventually, run_with_input};
+use crate::common::process::run_with_input;
+use crate::common::trio::TestCluster;
+use crate::common::wait::eventually;
 use crate::common::{ChildGuard, TestNode, free_address, path_in, symbolon};
 
 #[test]

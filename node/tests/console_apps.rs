@@ -1,48 +1,23 @@
 //! The app pages: users find the apps that they may use, and administrators add, edit and delete apps.
 
-use std::sync::Arc;
-use std::sync::atomic::Ordering;
-
 use hyper::Request;
 use serde_json::{Value, json};
-use symbolon_core::oauth::pkce_challenge;
 
+use crate::common::app::TestApp;
 use crate::common::browser::{Browser, ISSUER, form_value, html};
-use crate::common::offset_clock::OffsetClock;
-use crate::common::{TestNode, WriteGate, free_address, init_node_dir, init_node_dir_with_rsa, path_in, symbolon};
-
-const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
+use crate::common::proxied::configure_for_commands;
+use crate::common::{TestNode, init_node_dir_with_rsa};
 
 /// A node whose pages browsers find at [`ISSUER`], and which commands reach by its configuration.
 async fn start_node() -> TestNode {
     let dir = init_node_dir_with_rsa();
-    let config = path_in(dir.path(), "node/symbolon.toml");
-    let text = std::fs::read_to_string(&config).expect("init wrote it");
-    let listen = free_address();
-    let text = text
-        .replace("127.0.0.1:0", &listen.to_string())
-        .replace("[http]\n", &format!("[http]\nplain = true\naddress = \"http://{listen}\"\n"))
-        .replace("[cluster]\n", &format!("[cluster]\nissuer = \"{ISSUER}\"\n"));
-    std::fs::write(&config, text).expect("our directory");
+    configure_for_commands(&dir);
     TestNode::start_in(dir, &[]).await
-}
-
-/// A browser in which this user is signed in.
-async fn signed_in_browser<'a>(world: &'a TestNode, user: &str) -> Browser<'a> {
-    let mut browser = Browser::new(world);
-    browser.password(user).await.expect(200);
-    browser
 }
 
 /// What a command of the operator prints as JSON.
 async fn run_json(world: &TestNode, arguments: &[&str]) -> Value {
-    let config = path_in(world.dir.path(), "node/symbolon.toml");
-    let arguments: Vec<String> =
-        ["--config", &config, "--json"].iter().chain(arguments).map(|one| (*one).to_owned()).collect();
-    let run = move || symbolon(&arguments.iter().map(String::as_str).collect::<Vec<_>>());
-    let output = tokio::task::spawn_blocking(run).await.expect("it ends");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    serde_json::from_slice(&output.stdout).expect("JSON")
+    serde_json::from_str(&world.run_ok(&[&["--json"], arguments].concat()).await).expect("JSON")
 }
 
 /// Escapes text as the HTML templates do.
@@ -55,7 +30,7 @@ fn html_escape(text: &str) -> String {
 async fn users_see_the_apps_that_a_browser_can_open() {
     let world = start_node().await;
     world.login("alice", "alice123").await.expect(200);
-    let mut bob = signed_in_browser(&world, "bob").await;
+    let mut bob = world.browser_for("bob").await;
     let empty = html(&bob.get("/ui/my-apps").await.expect(200));
     assert!(empty.contains("No apps yet") && !empty.contains("/ui/audit"), "{empty}");
 
@@ -85,8 +60,8 @@ async fn users_see_the_apps_that_a_browser_can_open() {
 #[tokio::test(flavor = "multi_thread")]
 async fn console_adds_an_app_like_the_cli() {
     let world = start_node().await;
-    signed_in_browser(&world, "bob").await.get("/ui/apps").await.expect(403);
-    let mut alice = signed_in_browser(&world, "alice").await;
+    world.browser_for("bob").await.get("/ui/apps").await.expect(403);
+    let mut alice = world.browser_for("alice").await;
     let found = html(&alice.get("/ui/apps/new?q=graf").await.expect(200));
     assert!(found.contains("recipe=grafana") && !found.contains("recipe=nextcloud"), "{found}");
     let form = html(&alice.get("/ui/apps/new?recipe=grafana").await.expect(200));
@@ -135,7 +110,7 @@ async fn console_adds_an_app_like_the_cli() {
 #[tokio::test(flavor = "multi_thread")]
 async fn app_without_a_recipe_gets_common_defaults() {
     let world = start_node().await;
-    let mut alice = signed_in_browser(&world, "alice").await;
+    let mut alice = world.browser_for("alice").await;
     let nothing = html(&alice.post("/ui/apps/new", &[("kind", "web")]).await.expect(400));
     assert!(
         nothing.contains("must contain letters or digits") && nothing.contains("requires a redirect URI"),
@@ -167,7 +142,7 @@ async fn app_without_a_recipe_gets_common_defaults() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_app_is_changed_gets_another_secret_and_is_deleted() {
     let world = start_node().await;
-    let mut alice = signed_in_browser(&world, "alice").await;
+    let mut alice = world.browser_for("alice").await;
     let typed = [("kind", "web"), ("name", "Shop"), ("redirect_uris", "https://shop.example/back")];
     alice.post("/ui/apps/new", &typed).await.expect(200);
     run_json(&world, &["scope", "set", "orders.read", "description=Read orders"]).await;
@@ -212,7 +187,7 @@ async fn an_app_is_changed_gets_another_secret_and_is_deleted() {
 #[tokio::test(flavor = "multi_thread")]
 async fn default_scopes_change_only_if_the_form_has_the_field() {
     let world = start_node().await;
-    let mut alice = signed_in_browser(&world, "alice").await;
+    let mut alice = world.browser_for("alice").await;
     register_wiki(&world).await;
     run_json(&world, &["scope", "set", "read", "description=Read pages"]).await;
     let released = [("name", "Wiki"), ("redirect_uris", "https://wiki.example/back"), ("scope", "read")];
@@ -227,7 +202,7 @@ async fn default_scopes_change_only_if_the_form_has_the_field() {
     ] {
         let page = html(&alice.post("/ui/apps/wiki", &[&released[..], &more].concat()).await.expect(status));
         assert_eq!(page.contains("class=\"err\" id=\"default_scopes-help\""), status == 400, "{page}");
-        let stored = world.json("GET", "/api/admin/clients/wiki", None).await.expect(200).json();
+        let stored = world.admin_get("clients/wiki").await;
         assert_eq!(stored["default_scopes"], expected, "{more:?}");
     }
 }
@@ -235,7 +210,7 @@ async fn default_scopes_change_only_if_the_form_has_the_field() {
 #[tokio::test(flavor = "multi_thread")]
 async fn app_page_starts_with_the_connection_and_opens_advanced_settings_for_their_errors() {
     let world = start_node().await;
-    let mut alice = signed_in_browser(&world, "alice").await;
+    let mut alice = world.browser_for("alice").await;
     register_wiki(&world).await;
     let page = html(&alice.get("/ui/apps/wiki").await.expect(200));
     let discovery = format!("{ISSUER}/.well-known/openid-configuration");
@@ -251,7 +226,7 @@ async fn app_page_starts_with_the_connection_and_opens_advanced_settings_for_the
 #[tokio::test(flavor = "multi_thread")]
 async fn access_rule_allows_all_users_some_groups_or_none() {
     let world = start_node().await;
-    let (mut alice, mut bob) = (signed_in_browser(&world, "alice").await, signed_in_browser(&world, "bob").await);
+    let (mut alice, mut bob) = (world.browser_for("alice").await, world.browser_for("bob").await);
     let typed = [("kind", "web"), ("name", "Wiki"), ("redirect_uris", "https://wiki.example/back")];
     let page = html(&alice.post("/ui/apps/new", &typed).await.expect(200));
     assert!(page.contains("href=\"/ui/apps/wiki/access\""), "{page}");
@@ -281,7 +256,7 @@ async fn access_rule_allows_all_users_some_groups_or_none() {
 #[tokio::test(flavor = "multi_thread")]
 async fn entering_a_group_restricts_access_despite_the_default_selection() {
     let world = start_node().await;
-    let mut alice = signed_in_browser(&world, "alice").await;
+    let mut alice = world.browser_for("alice").await;
     let typed = [("kind", "web"), ("name", "Wiki"), ("redirect_uris", "https://wiki.example/back")];
     alice.post("/ui/apps/new", &typed).await.expect(200);
     // The administrator enters a group, but leaves "everybody" selected.
@@ -299,7 +274,7 @@ async fn entering_a_group_restricts_access_despite_the_default_selection() {
 #[tokio::test(flavor = "multi_thread")]
 async fn adding_an_app_creates_its_access_group() {
     let world = start_node().await;
-    let mut alice = signed_in_browser(&world, "alice").await;
+    let mut alice = world.browser_for("alice").await;
     let grafana = [("recipe", "grafana"), ("name", "Grafana"), ("address", "grafana.example.org"), ("for", "crew")];
     let wiki =
         [("kind", "web"), ("name", "Wiki"), ("redirect_uris", "https://wiki.example/back"), ("for", "crew\r\nstaff")];
@@ -318,7 +293,7 @@ async fn adding_an_app_creates_its_access_group() {
 #[tokio::test(flavor = "multi_thread")]
 async fn trial_page_names_the_denied_user_and_links_to_the_reason() {
     let world = start_node().await;
-    let (mut alice, mut bob) = (signed_in_browser(&world, "alice").await, signed_in_browser(&world, "bob").await);
+    let (mut alice, mut bob) = (world.browser_for("alice").await, world.browser_for("bob").await);
     let typed =
         [("kind", "web"), ("name", "Wiki"), ("redirect_uris", "https://wiki.example/back"), ("for", "admins")];
     alice.post("/ui/apps/new", &typed).await.expect(200);
@@ -338,7 +313,7 @@ async fn trial_page_names_the_denied_user_and_links_to_the_reason() {
 #[tokio::test(flavor = "multi_thread")]
 async fn trial_page_reports_user_attributes_that_the_app_requires() {
     let world = start_node().await;
-    let mut alice = signed_in_browser(&world, "alice").await;
+    let mut alice = world.browser_for("alice").await;
     world.login("alice", "alice123").await.expect(200);
     world.json("PATCH", "/api/admin/users/alice", Some(json!({ "email": null }))).await.expect(204);
     let typed = [("recipe", "gitea"), ("name", "Gitea"), ("address", "https://git.example")];
@@ -350,13 +325,12 @@ async fn trial_page_reports_user_attributes_that_the_app_requires() {
     assert!(!page.contains("requires the email claim"), "{page}");
 }
 
-/// Registers an app at which people sign in, and returns its secret.
-async fn register_wiki(world: &TestNode) -> String {
+/// Registers an app at which people sign in.
+async fn register_wiki(world: &TestNode) -> TestApp {
     world.login("alice", "alice123").await.expect(200);
     let profile =
         json!({ "client_id": "wiki", "client_name": "Wiki", "redirect_uris": ["https://wiki.example/back"] });
-    let created = world.json("POST", "/api/admin/clients", Some(profile)).await.expect(201).json();
-    created["client_secret"].as_str().expect("it has one").to_owned()
+    TestApp::register(world, profile).await
 }
 
 /// The app's page, once the index of its users is built. On a busy machine, the first request does not wait that long.
@@ -371,30 +345,12 @@ async fn wiki_page_with_users(browser: &mut Browser<'_>) -> String {
     panic!("the index of signed-in users was not built");
 }
 
-/// Signs the browser's user in to the app, which receives a refresh token.
-async fn open_wiki(secret: &str, browser: &mut Browser<'_>) -> String {
-    let query = format!(
-        "client_id=wiki&redirect_uri=https://wiki.example/back&response_type=code&scope=openid&code_challenge={}\
-         &code_challenge_method=S256",
-        pkce_challenge(VERIFIER)
-    );
-    let back = browser.get(&format!("/authorize?{query}")).await.expect(303);
-    let (_, code) = back.header("location").split_once("?code=").expect("a code");
-    let code = code.split('&').next().expect("it ends");
-    let form = format!(
-        "grant_type=authorization_code&code={code}&redirect_uri=https://wiki.example/back&code_verifier={VERIFIER}\
-         &client_id=wiki&client_secret={secret}"
-    );
-    let tokens = browser.world.post_form("/token", None, &form).await.expect(200).json();
-    tokens["refresh_token"].as_str().expect("it may refresh").to_owned()
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn audit_log_names_the_user_for_whom_an_app_got_a_token() {
     let world = start_node().await;
-    let (mut alice, mut bob) = (signed_in_browser(&world, "alice").await, signed_in_browser(&world, "bob").await);
-    let secret = register_wiki(&world).await;
-    open_wiki(&secret, &mut bob).await;
+    let (mut alice, mut bob) = (world.browser_for("alice").await, world.browser_for("bob").await);
+    let wiki = register_wiki(&world).await;
+    wiki.open(&mut bob).await;
     let log = html(&alice.get("/ui/audit?who=Wiki").await.expect(200));
     assert!(log.contains("<td class=\"who\">Wiki<small>127.0.0.1</small></td>"), "{log}");
     assert!(
@@ -408,7 +364,7 @@ async fn audit_log_names_the_user_for_whom_an_app_got_a_token() {
 #[tokio::test(flavor = "multi_thread")]
 async fn numbers_use_the_decimal_separator_of_the_locale() {
     let world = start_node().await;
-    let mut alice = signed_in_browser(&world, "alice").await;
+    let mut alice = world.browser_for("alice").await;
     register_wiki(&world).await;
     let (path, minutes) = ("/ui/apps/wiki", "inputmode=\"decimal\" value=\"");
     alice
@@ -425,12 +381,12 @@ async fn numbers_use_the_decimal_separator_of_the_locale() {
 #[tokio::test(flavor = "multi_thread")]
 async fn app_page_lists_and_revokes_sign_ins() {
     let world = start_node().await;
-    let (mut alice, mut bob) = (signed_in_browser(&world, "alice").await, signed_in_browser(&world, "bob").await);
-    let secret = register_wiki(&world).await;
+    let (mut alice, mut bob) = (world.browser_for("alice").await, world.browser_for("bob").await);
+    let wiki = register_wiki(&world).await;
     let page = wiki_page_with_users(&mut alice).await;
     assert!(page.contains("No users are currently signed in"), "{page}");
-    open_wiki(&secret, &mut alice).await;
-    let token = open_wiki(&secret, &mut bob).await;
+    wiki.open(&mut alice).await;
+    let token = wiki.open(&mut bob).await;
     let page = html(&alice.get("/ui/apps/wiki").await.expect(200));
     for user in ["alice", "bob"] {
         assert!(page.contains(&format!("name=\"end\" value=\"{user}\"")), "{user}: {page}");
@@ -443,8 +399,7 @@ async fn app_page_lists_and_revokes_sign_ins() {
     let page = html(&alice.get(ended.header("location")).await.expect(200));
     assert!(page.contains("Access revoked.") && page.contains("value=\"alice\""), "{page}");
     assert!(!page.contains("name=\"end\" value=\"bob\"") && page.contains("<a href=\"#people\">1</a>"), "{page}");
-    let refresh = format!("grant_type=refresh_token&refresh_token={token}&client_id=wiki&client_secret={secret}");
-    world.post_form("/token", None, &refresh).await.expect_error(400, "invalid_grant");
+    wiki.refresh(&world, &token).await.expect_error(400, "invalid_grant");
     alice.post("/ui/apps/wiki/people", &[("end", "nobody")]).await.expect(303);
     bob.post("/ui/apps/wiki/people", &[("end", "alice")]).await.expect(403);
 }
@@ -452,13 +407,13 @@ async fn app_page_lists_and_revokes_sign_ins() {
 #[tokio::test(flavor = "multi_thread")]
 async fn signed_in_users_of_an_app_are_paginated() {
     let world = start_node().await;
-    let mut alice = signed_in_browser(&world, "alice").await;
-    let secret = register_wiki(&world).await;
+    let mut alice = world.browser_for("alice").await;
+    let wiki = register_wiki(&world).await;
     for number in 0..22 {
         let name = format!("p{number:02}");
         let body = json!({ "username": name, "password": "alice123" });
         world.json("POST", "/api/admin/users", Some(body)).await.expect(201);
-        open_wiki(&secret, &mut signed_in_browser(&world, &name).await).await;
+        wiki.open(&mut world.browser_for(&name).await).await;
     }
     let first = wiki_page_with_users(&mut alice).await;
     assert_eq!(first.matches("name=\"end\" value=\"p").count(), 20);
@@ -472,7 +427,7 @@ async fn signed_in_users_of_an_app_are_paginated() {
 #[tokio::test(flavor = "multi_thread")]
 async fn app_is_disabled_and_enabled_with_one_click() {
     let world = start_node().await;
-    let (mut alice, mut bob) = (signed_in_browser(&world, "alice").await, signed_in_browser(&world, "bob").await);
+    let (mut alice, mut bob) = (world.browser_for("alice").await, world.browser_for("bob").await);
     register_wiki(&world).await;
     alice.post("/ui/apps/wiki/access", &[("groups", "staff")]).await.expect(303);
     let page = html(&alice.get("/ui/apps/wiki/access").await.expect(200));
@@ -504,7 +459,7 @@ async fn app_is_disabled_and_enabled_with_one_click() {
 #[tokio::test(flavor = "multi_thread")]
 async fn page_of_app_without_secret_explains_why() {
     let world = start_node().await;
-    let mut alice = signed_in_browser(&world, "alice").await;
+    let mut alice = world.browser_for("alice").await;
     let typed = [("kind", "public"), ("name", "Phone"), ("redirect_uris", "https://phone.example/back")];
     alice.post("/ui/apps/new", &typed).await.expect(200);
     let page = html(&alice.get("/ui/apps/phone/secret").await.expect(200));
@@ -516,12 +471,9 @@ async fn page_of_app_without_secret_explains_why() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn app_form_keeps_its_input_across_reauthentication() {
-    let clock = Arc::new(OffsetClock::default());
-    let (own, place) = (clock.clone(), [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)]);
-    let world = TestNode::spawn_with(init_node_dir(), &place, WriteGate::default(), |ports| ports.clock = own).await;
-    world.wait_until_ready().await;
-    let mut alice = signed_in_browser(&world, "alice").await;
-    clock.1.store(20, Ordering::SeqCst);
+    let (world, clock) = TestNode::start_with_clock(&[]).await;
+    let mut alice = world.browser_for("alice").await;
+    clock.set_minutes_ahead(20);
     let grafana =
         [("recipe", "grafana"), ("name", "Graphs & more"), ("address", "https://graphs.example"), ("for", "crew")];
     let wiki =
@@ -548,7 +500,7 @@ async fn app_form_keeps_its_input_across_reauthentication() {
         for part in shown {
             assert!(page.contains(part), "{part}: {page}");
         }
-        clock.1.fetch_add(20, Ordering::SeqCst);
+        clock.advance(std::time::Duration::from_secs(20 * 60));
     }
     let apps = html(&alice.get("/ui/apps").await.expect(200));
     assert!(apps.contains("No apps connected yet"), "nothing is connected by coming back: {apps}");

@@ -1,27 +1,10 @@
 //! The audit log in the console: localized entries, search by name, the reader's time zone, and export to a file.
 
-use std::sync::Arc;
-use std::sync::atomic::Ordering;
-
 use hyper::Request;
 use serde_json::json;
-use symbolon_server::runtime::ports::Clock;
 
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::offset_clock::OffsetClock;
-use crate::common::{self, TestNode, TestResponse, WriteGate, init_node_dir};
-
-async fn start_node() -> TestNode {
-    TestNode::start_in(init_node_dir(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)])
-        .await
-}
-
-/// alice, who is an administrator and has just signed in.
-async fn admin_browser(world: &TestNode) -> Browser<'_> {
-    let mut alice = Browser::new(world);
-    alice.password("alice").await;
-    alice
-}
+use crate::common::{self, TestNode, TestResponse};
 
 async fn get_in_language(browser: &mut Browser<'_>, path: &str, language: &str) -> TestResponse {
     browser.send(Request::get(path).header("accept-language", language), String::new()).await.expect(200)
@@ -39,11 +22,11 @@ fn strip_tags(page: &str) -> String {
 
 #[tokio::test]
 async fn each_line_is_a_sentence_in_the_language_of_its_reader() {
-    let world = start_node().await;
+    let world = TestNode::start_proxied(&[]).await;
     Browser::new(&world)
         .post("/ui/sign-in", &[("request", "to=/ui/account"), ("username", "bob"), ("password", "no")])
         .await;
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     world.login("alice", "alice123").await.expect(200);
     world.json("PUT", "/api/admin/groups/editors", Some(json!({}))).await.expect(200);
     world.json("PUT", "/api/admin/groups/editors", Some(json!({ "description": "write" }))).await.expect(200);
@@ -78,8 +61,8 @@ async fn each_line_is_a_sentence_in_the_language_of_its_reader() {
 
 #[tokio::test]
 async fn disabled_account_is_revealed_to_administrators_but_not_its_owner() {
-    let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let world = TestNode::start_proxied(&[]).await;
+    let mut alice = world.browser_for("alice").await;
     world.login("alice", "alice123").await.expect(200);
     world.json("PUT", "/api/admin/users/bob/disabled", None).await.expect(204);
     let refused = Browser::new(&world)
@@ -93,8 +76,8 @@ async fn disabled_account_is_revealed_to_administrators_but_not_its_owner() {
 
 #[tokio::test]
 async fn a_link_has_a_line_for_the_password_and_one_for_the_sign_in() {
-    let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let world = TestNode::start_proxied(&[]).await;
+    let mut alice = world.browser_for("alice").await;
     world.login("alice", "alice123").await.expect(200);
     world.json("POST", "/api/admin/users", Some(json!({ "username": "mia" }))).await.expect(201);
     let created = world.json("POST", "/api/admin/users/mia/invitation", None).await.expect(201).json();
@@ -114,8 +97,8 @@ async fn a_link_has_a_line_for_the_password_and_one_for_the_sign_in() {
 
 #[tokio::test]
 async fn an_app_hides_no_lines_of_a_group_with_its_name() {
-    let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let world = TestNode::start_proxied(&[]).await;
+    let mut alice = world.browser_for("alice").await;
     world.login("alice", "alice123").await.expect(200);
     let client = json!({ "client_name": "notes", "redirect_uris": ["https://notes.example/back"] });
     world.json("POST", "/api/admin/clients", Some(client)).await.expect(201);
@@ -126,8 +109,8 @@ async fn an_app_hides_no_lines_of_a_group_with_its_name() {
 
 #[tokio::test]
 async fn entry_lists_the_changed_fields_of_an_app() {
-    let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let world = TestNode::start_proxied(&[]).await;
+    let mut alice = world.browser_for("alice").await;
     world.login("alice", "alice123").await.expect(200);
     let app = json!({ "client_id": "wiki", "client_name": "Wiki", "redirect_uris": ["https://wiki.example/back"] });
     world.json("POST", "/api/admin/clients", Some(app)).await.expect(201);
@@ -158,10 +141,10 @@ async fn entry_lists_the_changed_fields_of_an_app() {
 
 #[tokio::test]
 async fn sign_in_entry_shows_the_user_and_their_address() {
-    let world = start_node().await;
+    let world = TestNode::start_proxied(&[]).await;
     let wrong = [("request", "to=/ui/account"), ("username", "bob"), ("password", "no")];
     Browser::new(&world).post("/ui/sign-in", &wrong).await;
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     let log = html(&alice.get("/ui/audit").await.expect(200));
     assert!(log.contains("<td class=\"who\">alice<small>127.0.0.1</small></td>"), "{log}");
     assert!(log.contains("<td class=\"who\">127.0.0.1</td>"), "nobody proved to be bob: {log}");
@@ -173,8 +156,8 @@ async fn sign_in_entry_shows_the_user_and_their_address() {
 
 #[tokio::test]
 async fn dates_use_the_time_zone_of_the_reader() {
-    let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let world = TestNode::start_proxied(&[]).await;
+    let mut alice = world.browser_for("alice").await;
     let page = html(&alice.get("/ui/audit").await.expect(200));
     assert!(page.contains("are shown in UTC."), "{page}");
     // The most extreme time zones, whose dates differ for most of each day.
@@ -195,18 +178,15 @@ async fn dates_use_the_time_zone_of_the_reader() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_date_filter_excludes_older_entries_on_every_weekday() {
-    let clock = Arc::new(OffsetClock::default());
-    let (own, options) = (clock.clone(), [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)]);
-    let world =
-        TestNode::spawn_with(init_node_dir(), &options, WriteGate::default(), |ports| ports.clock = own).await;
+    let (world, clock) = TestNode::start_with_clock(&[]).await;
     // Start at noon, so that the test cannot cross midnight.
-    let noon = 36 * 60 - clock.now().wall.seconds() / 60 % (24 * 60);
+    let noon = 36 * 60 - clock.wall().seconds() / 60 % (24 * 60);
     for day in 0..8 {
-        clock.1.store(noon + day * 24 * 60, Ordering::SeqCst);
+        clock.set_minutes_ahead(noon + day * 24 * 60);
         // The node notices a clock jump at its next event, up to a second later.
         tokio::time::sleep(std::time::Duration::from_millis(1100)).await;
         world.wait_until_ready().await;
-        let mut alice = admin_browser(&world).await;
+        let mut alice = world.browser_for("alice").await;
         let all = html(&alice.get("/ui/audit").await.expect(200));
         assert!(all.matches("<h2 id=\"day-").count() > day as usize, "older entries exist: {all}");
         let (_, today) = all.split_once("/ui/audit?since=").expect("a link to today");
@@ -222,8 +202,8 @@ async fn the_date_filter_excludes_older_entries_on_every_weekday() {
 
 #[tokio::test]
 async fn export_is_complete_and_escapes_text() {
-    let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let world = TestNode::start_proxied(&[]).await;
+    let mut alice = world.browser_for("alice").await;
     world.login("alice", "alice123").await.expect(200);
     // Create enough audit lines for the export to span several pages.
     for number in 0..230 {
@@ -247,8 +227,7 @@ async fn export_is_complete_and_escapes_text() {
     assert!(row.contains("\"The group =1+1 was created\"") && row.contains(",\"'=1+1\","), "{sheet}");
     let sheet = html(&get_in_language(&mut alice, "/ui/audit/export?q=1%2B1", "de").await);
     assert!(sheet.contains("\"Die Gruppe =1+1 wurde angelegt\";"), "{sheet}");
-    let mut bob = Browser::new(&world);
-    bob.password("bob").await;
+    let mut bob = world.browser_for("bob").await;
     assert_eq!(bob.get("/ui/audit/export").await.status, 403);
 }
 
@@ -264,8 +243,8 @@ async fn history(browser: &mut Browser<'_>, query: &str) -> Vec<String> {
 
 #[tokio::test]
 async fn history_has_only_the_entries_of_its_object_also_after_a_rename() {
-    let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let world = TestNode::start_proxied(&[]).await;
+    let mut alice = world.browser_for("alice").await;
     world.login("alice", "alice123").await.expect(200);
     // A deleted user had the same name, and each kind has an object with the same name and one with a longer name.
     world.json("POST", "/api/admin/users", Some(json!({ "username": "dev" }))).await.expect(201);

@@ -2,7 +2,7 @@
 
 use symbolon_server::recipes::{built_in_recipes, protocols};
 
-use crate::common::browser::{Browser, ISSUER, html};
+use crate::common::browser::{Browser, html};
 use crate::common::{TestNode, init_node_dir_with_rsa};
 
 /// Whether the first test marker in this HTML says "tested", and the marker's content.
@@ -20,10 +20,8 @@ async fn listed_titles(browser: &mut Browser<'_>, query: &str) -> Vec<String> {
 
 #[tokio::test]
 async fn each_recipe_is_in_one_category_and_the_search_covers_all_protocols() {
-    let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(init_node_dir_with_rsa(), &options).await;
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await;
+    let world = TestNode::start_proxied_in(init_node_dir_with_rsa(), &[]).await;
+    let mut alice = world.browser_for("alice").await;
     let all = listed_titles(&mut alice, "category=all").await;
     assert_eq!(all.len(), built_in_recipes().len() + protocols::all_recipes().count());
     assert!(all.is_sorted_by_key(|title| title.to_lowercase()), "{all:?}");
@@ -53,10 +51,8 @@ async fn each_recipe_is_in_one_category_and_the_search_covers_all_protocols() {
 
 #[tokio::test]
 async fn the_catalog_and_the_settings_page_distinguish_tested_recipes() {
-    let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(init_node_dir_with_rsa(), &options).await;
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await;
+    let world = TestNode::start_proxied_in(init_node_dir_with_rsa(), &[]).await;
+    let mut alice = world.browser_for("alice").await;
     let catalog = html(&alice.get("/ui/apps/new?category=all").await.expect(200));
     let openid = built_in_recipes().iter().map(|(name, recipe)| (format!("?recipe={name}"), recipe.tried.as_str()));
     let others = protocols::all_recipes().map(|(protocol, recipe)| {
@@ -91,10 +87,8 @@ async fn the_catalog_and_the_settings_page_distinguish_tested_recipes() {
 
 #[tokio::test]
 async fn missing_ldap_listener_is_reported_once_above_the_settings() {
-    let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(init_node_dir_with_rsa(), &options).await;
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await;
+    let world = TestNode::start_proxied_in(init_node_dir_with_rsa(), &[]).await;
+    let mut alice = world.browser_for("alice").await;
     let page = html(&alice.post("/ui/apps/new/protocol?kind=ldap", &[("name", "Mail")]).await.expect(200));
     let (above, below) = page.split_once("ldaps://NODE").expect("a placeholder");
     assert!(

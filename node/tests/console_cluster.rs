@@ -9,21 +9,9 @@ use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use serde_json::{Value, json};
 
-use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{TEST_TIMEOUT, TestNode, free_address, init_node_dir};
-
-/// A lone node behind a proxy that speaks TLS.
-async fn start_node() -> TestNode {
-    TestNode::start_in(init_node_dir(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)])
-        .await
-}
-
-/// alice, who is an administrator and has just signed in.
-async fn admin_browser(world: &TestNode) -> Browser<'_> {
-    let mut alice = Browser::new(world);
-    alice.password("alice").await;
-    alice
-}
+use crate::common::browser::{Browser, html};
+use crate::common::wait::wait_until;
+use crate::common::{TEST_TIMEOUT, TestNode};
 
 /// An open event stream of the overview page.
 struct EventStream {
@@ -68,8 +56,8 @@ impl EventStream {
 
 #[tokio::test]
 async fn single_node_overview_suggests_next_steps() {
-    let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let world = TestNode::start_proxied(&[]).await;
+    let mut alice = world.browser_for("alice").await;
     let page = html(&alice.get("/ui/overview").await.expect(200));
     for next in ["/ui/apps/new", "/ui/people/new", "/ui/nodes/invite"] {
         assert!(page.contains(&format!("href=\"{next}\"")), "{next}: {page}");
@@ -86,7 +74,7 @@ async fn single_node_overview_suggests_next_steps() {
 
 #[tokio::test]
 async fn root_url_redirects_through_sign_in() {
-    let world = start_node().await;
+    let world = TestNode::start_proxied(&[]).await;
     let mut alice = Browser::new(&world);
     for door in ["/", "/ui", "/ui/"] {
         assert_eq!(alice.get(door).await.header("location"), "/ui/sign-in?to=/ui/", "{door}");
@@ -97,8 +85,8 @@ async fn root_url_redirects_through_sign_in() {
 
 #[tokio::test]
 async fn overview_lists_recent_changes_and_their_authors() {
-    let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let world = TestNode::start_proxied(&[]).await;
+    let mut alice = world.browser_for("alice").await;
     let form = [("scope", "notes.read"), ("description", "Read your <notes>")];
     assert_eq!(alice.post("/ui/advanced/scopes", &form).await.status, 303);
     let page = html(&alice.get("/ui/overview").await.expect(200));
@@ -109,7 +97,7 @@ async fn overview_lists_recent_changes_and_their_authors() {
 
 #[tokio::test]
 async fn only_administrators_see_the_cluster() {
-    let world = start_node().await;
+    let world = TestNode::start_proxied(&[]).await;
     let mut bob = Browser::new(&world);
     let paths =
         ["/ui/overview", "/ui/nodes", "/ui/nodes/replication", "/ui/nodes/invite", "/ui/audit", "/ui/advanced"];
@@ -129,8 +117,8 @@ async fn only_administrators_see_the_cluster() {
 
 #[tokio::test]
 async fn event_stream_reports_changes_until_sign_out() {
-    let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let world = TestNode::start_proxied(&[]).await;
+    let mut alice = world.browser_for("alice").await;
     let mut events = EventStream::open(&alice).await;
     events.read_until("event: pulse").await;
     let form = [("scope", "tea.make"), ("description", "Make tea")];
@@ -144,8 +132,8 @@ async fn event_stream_reports_changes_until_sign_out() {
 #[tokio::test]
 #[allow(clippy::disallowed_methods, reason = "how long a real node takes to stop")]
 async fn open_event_stream_does_not_delay_shutdown() {
-    let world = start_node().await;
-    let alice = admin_browser(&world).await;
+    let world = TestNode::start_proxied(&[]).await;
+    let alice = world.browser_for("alice").await;
     let mut events = EventStream::open(&alice).await;
     events.read_until("event: pulse").await;
     let began = Instant::now();
@@ -157,8 +145,8 @@ async fn open_event_stream_does_not_delay_shutdown() {
 
 #[tokio::test]
 async fn a_page_invites_a_node_once_there_is_a_cluster_key() {
-    let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let world = TestNode::start_proxied(&[]).await;
+    let mut alice = world.browser_for("alice").await;
     let page = html(&alice.get("/ui/nodes/invite").await.expect(200));
     assert!(page.contains("Other machines cannot reach this node"), "it listens on 127.0.0.1: {page}");
     let made = html(&alice.post("/ui/nodes/invite", &[]).await.expect(200));
@@ -170,8 +158,8 @@ async fn a_page_invites_a_node_once_there_is_a_cluster_key() {
 
 #[tokio::test]
 async fn audit_log_filters_by_user_and_object() {
-    let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let world = TestNode::start_proxied(&[]).await;
+    let mut alice = world.browser_for("alice").await;
     for scope in ["one", "two"] {
         assert_eq!(alice.post("/ui/advanced/scopes", &[("scope", scope), ("description", "x")]).await.status, 303);
     }
@@ -219,8 +207,8 @@ async fn audited_scopes(world: &TestNode, first: &str) -> Vec<String> {
 
 #[tokio::test]
 async fn invalid_scope_name_is_kept_in_the_form() {
-    let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let world = TestNode::start_proxied(&[]).await;
+    let mut alice = world.browser_for("alice").await;
     let page = alice.post("/ui/advanced/scopes", &[("scope", "two words"), ("description", "Be wrong")]).await;
     let page = html(&page.expect(400));
     assert!(page.contains("value=\"two words\"") && page.contains("value=\"Be wrong\""), "{page}");
@@ -228,8 +216,8 @@ async fn invalid_scope_name_is_kept_in_the_form() {
 
 #[tokio::test]
 async fn withdrawing_a_key_requires_confirmation() {
-    let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let world = TestNode::start_proxied(&[]).await;
+    let mut alice = world.browser_for("alice").await;
     let page = html(&alice.get("/ui/advanced").await.expect(200));
     let (_, path) = page.split_once("href=\"/ui/advanced/keys/").expect("a key");
     let path = format!("/ui/advanced/keys/{}", path.split('"').next().expect("an address"));
@@ -256,28 +244,21 @@ async fn the_overview_names_a_node_that_is_cut_off() {
 /// Waits until the overview and the Nodes page both show these statuses, which are in alphabetical order.
 async fn wait_for_statuses(world: &TestNode, expected: [&str; 2]) {
     for path in ["/ui/overview", "/ui/nodes"] {
-        let shown = async {
-            loop {
-                let page = html(&world.json("GET", path, None).await.expect(200));
-                let mut statuses: Vec<&str> =
-                    page.split("data-status=\"").skip(1).filter_map(|rest| rest.split('"').next()).collect();
-                statuses.sort_unstable();
-                assert!(!page.contains("class=\"st "), "digests appear only in the details: {page}");
-                if statuses == expected {
-                    return;
-                }
-                tokio::time::sleep(Duration::from_millis(100)).await;
-            }
-        };
-        tokio::time::timeout(TEST_TIMEOUT, shown).await.unwrap_or_else(|_| panic!("{path} never shows {expected:?}"));
+        wait_until(&format!("{path} shows {expected:?}"), async || {
+            let page = html(&world.json("GET", path, None).await.expect(200));
+            let mut statuses: Vec<&str> =
+                page.split("data-status=\"").skip(1).filter_map(|rest| rest.split('"').next()).collect();
+            statuses.sort_unstable();
+            assert!(!page.contains("class=\"st "), "digests appear only in the details: {page}");
+            statuses == expected
+        })
+        .await;
     }
 }
 
 #[tokio::test]
 async fn each_node_has_a_status_that_follows_its_readiness_and_reachability() {
-    let (one, other) = tokio::join!(TestNode::start_member(), TestNode::start_member());
-    one.pin_peer(&other).await;
-    other.pin_peer(&one).await;
+    let (one, other) = TestNode::start_pair(&[]).await;
     one.login("alice", "alice123").await.expect(200);
     wait_for_statuses(&one, ["healthy", "healthy"]).await;
     let details = html(&one.json("GET", "/ui/nodes/replication", None).await.expect(200));
@@ -302,8 +283,8 @@ async fn each_node_has_a_status_that_follows_its_readiness_and_reachability() {
 
 #[tokio::test]
 async fn a_change_of_status_reaches_an_open_overview() {
-    let world = start_node().await;
-    let alice = admin_browser(&world).await;
+    let world = TestNode::start_proxied(&[]).await;
+    let alice = world.browser_for("alice").await;
     let mut events = EventStream::open(&alice).await;
     events.read_until("event: statuses").await;
     events.read_until("data-status=\"healthy\"").await;
@@ -332,33 +313,16 @@ async fn nodes_with_the_same_name_are_distinguished_by_id() {
 
 /// Waits until the overview shows this headline.
 async fn wait_for_headline(world: &TestNode, headline: &str) {
-    let said = async {
-        while !html(&world.json("GET", "/ui/overview", None).await.expect(200)).contains(headline) {
-            tokio::time::sleep(Duration::from_millis(200)).await;
-        }
-    };
-    tokio::time::timeout(TEST_TIMEOUT, said).await.unwrap_or_else(|_| panic!("nobody says {headline:?}"));
+    wait_until(&format!("the overview shows {headline:?}"), async || {
+        html(&world.json("GET", "/ui/overview", None).await.expect(200)).contains(headline)
+    })
+    .await;
 }
 
 #[tokio::test]
 async fn saving_reports_replication_status() {
-    let node = async || {
-        let listen = free_address().to_string();
-        let environment = [
-            ("SYMBOLON_HTTP__PLAIN", "true"),
-            ("SYMBOLON_HTTP__DIRECT", "true"),
-            ("SYMBOLON_HTTP__LISTEN", &*listen),
-            ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
-        ];
-        let world = TestNode::start_in(init_node_dir(), &environment).await;
-        world.login("alice", "alice123").await.expect(200);
-        world
-    };
-    let (one, other) = tokio::join!(node(), node());
-    one.pin_peer(&other).await;
-    other.pin_peer(&one).await;
-    tokio::join!(one.wait_until_ready(), other.wait_until_ready());
-    let mut alice = admin_browser(&one).await;
+    let (one, other) = TestNode::start_pair(&[("SYMBOLON_HTTP__DIRECT", "true")]).await;
+    let mut alice = one.browser_for("alice").await;
     let form = html(&alice.get("/ui/groups/staff").await.expect(200));
     assert!(!form.contains("name=\"wait\""), "nobody has to choose: {form}");
     let mut save = async |form: &[(&str, &str)]| {
@@ -367,12 +331,10 @@ async fn saving_reports_replication_status() {
     };
     // Nodes that were just pinned take a moment to meet.
     let everywhere = "<b>Saved.</b> Replicated to all 2 nodes.";
-    let both_hold_it = async {
-        while !save(&[("description", "Who works here")]).await.contains(everywhere) {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    };
-    tokio::time::timeout(TEST_TIMEOUT, both_hold_it).await.expect("both hold it");
+    wait_until("the change is replicated", async || {
+        save(&[("description", "Who works here")]).await.contains(everywhere)
+    })
+    .await;
     let page = save(&[("description", "Crew"), ("wait", "all")]).await;
     assert!(page.contains(everywhere), "{page}");
     other.stop().await;
@@ -388,8 +350,8 @@ async fn saving_reports_replication_status() {
 #[tokio::test]
 #[allow(clippy::disallowed_methods, reason = "the node runs in real time")]
 async fn overview_shows_a_rollback_until_it_is_reviewed() {
-    let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let world = TestNode::start_proxied(&[]).await;
+    let mut alice = world.browser_for("alice").await;
     let has_notice = |page: &str| page.contains("data-restore-notice");
     assert!(!has_notice(&html(&alice.get("/ui/overview").await)));
     let (operator, request) = (symbolon_core::request::Actor::Operator, symbolon_core::admin::MarkRolledBack);

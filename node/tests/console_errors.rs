@@ -2,15 +2,13 @@
 
 use serde_json::json;
 
-use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{TestNode, init_node_dir};
+use crate::common::TestNode;
+use crate::common::browser::html;
 
 #[tokio::test]
 async fn field_errors_are_sentences_at_their_field_and_keep_their_prefix_in_json() {
-    let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(init_node_dir(), &options).await;
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await;
+    let world = TestNode::start_proxied(&[]).await;
+    let mut alice = world.browser_for("alice").await;
     let long = "x".repeat(5000);
     for (path, form, field) in [
         ("/ui/groups", [("name", "a\u{7}b"), ("description", "")], "name"),

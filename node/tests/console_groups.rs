@@ -2,14 +2,12 @@
 
 use serde_json::json;
 
-use crate::common::browser::{Browser, ISSUER, form_value, html};
-use crate::common::{TestNode, init_node_dir};
+use crate::common::TestNode;
+use crate::common::browser::{form_value, html};
 
 /// A node with the groups dispatch and night.
 async fn start_node() -> TestNode {
-    let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(init_node_dir(), &options).await;
-    world.login("alice", "alice123").await.expect(200);
+    let world = TestNode::start_with_admin(&[]).await;
     world.json("PUT", "/api/admin/groups/dispatch", Some(json!({}))).await.expect(200);
     world.json("PUT", "/api/admin/groups/night", Some(json!({ "description": "Late Shift" }))).await.expect(200);
     world
@@ -21,8 +19,7 @@ async fn group_search_matches_names_and_descriptions_on_every_page() {
     for number in 0..51 {
         world.json("PUT", &format!("/api/admin/groups/crew-{number:02}"), Some(json!({}))).await.expect(200);
     }
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await.expect(200);
+    let mut alice = world.browser_for("alice").await;
     alice.post("/ui/groups/dispatch/rename", &[("name", "drivers")]).await.expect(303);
     for (query, count, link) in [
         ("q=DRIV", 1, "/ui/groups/dispatch\""),
@@ -39,8 +36,7 @@ async fn group_search_matches_names_and_descriptions_on_every_page() {
 #[tokio::test]
 async fn mistyped_name_changes_nothing_and_offers_matches() {
     let world = start_node().await;
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await.expect(200);
+    let mut alice = world.browser_for("alice").await;
     for (path, form, offer) in [
         ("/ui/people/bob/groups", &[("join", "dispach")][..], "name=\"join\" value=\"dispatch\""),
         ("/ui/groups/dispatch/people", &[("add", "bobb")], "name=\"add\" value=\"bob\""),
@@ -64,8 +60,7 @@ async fn mistyped_name_changes_nothing_and_offers_matches() {
 #[tokio::test]
 async fn unknown_group_is_shown_again_after_another_error() {
     let world = start_node().await;
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await.expect(200);
+    let mut alice = world.browser_for("alice").await;
     let form = [("username", "bob"), ("group_typed", "dispach, night")];
     let page = html(&alice.post("/ui/people/new", &form).await.expect(400));
     assert!(form_value(&page, "group_typed") == "dispach" && page.contains("value=\"night\" checked"), "{page}");

@@ -4,14 +4,9 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::common::browser::{Browser, ISSUER, html};
+use crate::common::proxied::BOB_ON_HELP_DESK;
 use crate::common::smtp::{PLAIN, Smtp};
 use crate::common::{TestNode, init_node_dir};
-
-const HELP_DESK_ENV: [(&str, &str); 3] = [
-    ("SYMBOLON_HTTP__PLAIN", "true"),
-    ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
-    ("SYMBOLON_USERS__HELPER_GROUP", "staff"),
-];
 
 /// Pages of the console that are for administrators, of each kind one at least.
 const ADMIN_ONLY_PAGES: [&str; 24] = [
@@ -47,47 +42,36 @@ async fn start_node() -> TestNode {
 }
 
 async fn start_node_in(dir: TempDir, more: &[(&str, &str)]) -> TestNode {
-    let world = TestNode::start_in(dir, &[&HELP_DESK_ENV, more].concat()).await;
-    world.login("alice", "alice123").await.expect(200);
+    let world = TestNode::start_with_admin_in(dir, &[&[BOB_ON_HELP_DESK], more].concat()).await;
     let eva =
         json!({ "username": "eva", "name": "Eva <Morel>", "email": "eva@example.org", "phone_number": "+49 69 1" });
     world.json("POST", "/api/admin/users", Some(eva)).await.expect(201);
     world
 }
 
-async fn signed_in<'a>(world: &'a TestNode, name: &str) -> Browser<'a> {
-    let mut browser = Browser::new(world);
-    browser.password(name).await.expect(200);
-    browser
-}
-
-async fn get_html(browser: &mut Browser<'_>, path: &str) -> String {
-    html(&browser.get(path).await.expect(200))
-}
-
 #[tokio::test]
 async fn help_desk_starts_at_the_user_list_and_can_search() {
     let world = start_node().await;
     world.json("PUT", "/api/admin/groups/secret-project", Some(json!({}))).await.expect(200);
-    let mut bob = signed_in(&world, "bob").await;
+    let mut bob = world.browser_for("bob").await;
     for door in ["/", "/ui", "/ui/"] {
         assert_eq!(bob.get(door).await.expect(303).header("location"), "/ui/people", "{door}");
     }
-    let people = get_html(&mut bob, "/ui/people").await;
+    let people = bob.page("/ui/people").await;
     let (_, menu) = people.split_once("<nav").expect("a menu");
     let (menu, _) = menu.split_once("</nav>").expect("it ends");
     let entries: Vec<&str> = menu.split("href=\"").skip(1).filter_map(|rest| rest.split('"').next()).collect();
     assert_eq!(entries, ["/ui/people", "/ui/my-apps"]);
     assert!(!people.contains("/ui/people/new") && !people.contains("secret-project"), "{people}");
-    let found = get_html(&mut bob, "/ui/people?q=eva").await;
+    let found = bob.page("/ui/people?q=eva").await;
     assert!(found.contains("Eva &#60;Morel&#62;") && !found.contains("/ui/people/alice"), "{found}");
 }
 
 #[tokio::test]
 async fn help_desk_sees_profiles_but_not_activity() {
     let world = start_node().await;
-    let mut bob = signed_in(&world, "bob").await;
-    let eva = get_html(&mut bob, "/ui/people/eva").await;
+    let mut bob = world.browser_for("bob").await;
+    let eva = bob.page("/ui/people/eva").await;
     for told in [
         "Eva &#60;Morel&#62;",
         "eva@example.org",
@@ -99,7 +83,7 @@ async fn help_desk_sees_profiles_but_not_activity() {
         assert!(eva.contains(told), "{told}: {eva}");
     }
     assert!(!eva.contains("method=\"post\"") && !eva.contains("/ui/people/eva/edit"), "{eva}");
-    let alice = get_html(&mut bob, "/ui/people/alice").await;
+    let alice = bob.page("/ui/people/alice").await;
     assert!(alice.contains("Only administrators can create a link") && !alice.contains("alice/link"), "{alice}");
     bob.get("/ui/people/nobody").await.expect(404);
 }
@@ -107,8 +91,8 @@ async fn help_desk_sees_profiles_but_not_activity() {
 #[tokio::test]
 async fn user_signs_in_with_a_help_desk_link() {
     let world = start_node().await;
-    let mut bob = signed_in(&world, "bob").await;
-    assert!(get_html(&mut bob, "/ui/people/eva/link").await.contains("new invitation link for Eva"));
+    let mut bob = world.browser_for("bob").await;
+    assert!(bob.page("/ui/people/eva/link").await.contains("new invitation link for Eva"));
     let created = bob.post("/ui/people/eva/link", &[]).await.expect(200);
     assert_eq!(created.header("cache-control"), "no-store");
     let created = html(&created);
@@ -118,8 +102,8 @@ async fn user_signs_in_with_a_help_desk_link() {
     let mut eva = Browser::new(&world);
     eva.get(link.expect("a link")).await.expect(303);
     eva.post("/ui/link", &[("new", "a long new password")]).await.expect(303);
-    assert!(get_html(&mut eva, "/ui/account").await.contains("eva"));
-    assert!(get_html(&mut bob, "/ui/people/eva/link").await.contains("Reset the password for Eva"));
+    assert!(eva.page("/ui/account").await.contains("eva"));
+    assert!(bob.page("/ui/people/eva/link").await.contains("Reset the password for Eva"));
 }
 
 #[tokio::test]
@@ -128,7 +112,7 @@ async fn help_desk_link_is_emailed_if_mail_is_configured() {
     let mut server = Smtp::start(&dir.path().join("node/tls"), PLAIN).await;
     let (url, from) = (server.url(), ("SYMBOLON_MAIL__FROM", "login@example.org"));
     let world = start_node_in(dir, &[("SYMBOLON_MAIL__SERVER", &url), from]).await;
-    let mut bob = signed_in(&world, "bob").await;
+    let mut bob = world.browser_for("bob").await;
     let created = html(&bob.post("/ui/people/eva/link", &[]).await.expect(200));
     assert!(created.contains("<dd>eva@example.org</dd>"), "{created}");
     assert_eq!(server.next_mail().await.to, "TO:<eva@example.org>");
@@ -143,7 +127,7 @@ async fn help_desk_link_is_emailed_if_mail_is_configured() {
 async fn help_desk_cannot_create_links_for_privileged_users() {
     let world = start_node().await;
     world.json("PUT", "/api/admin/users/eva/groups/staff", None).await.expect(204);
-    let mut bob = signed_in(&world, "bob").await;
+    let mut bob = world.browser_for("bob").await;
     for person in ["alice", "eva", "bob"] {
         let path = format!("/ui/people/{person}/link");
         for answer in [bob.get(&path).await, bob.post(&path, &[]).await] {
@@ -151,7 +135,7 @@ async fn help_desk_cannot_create_links_for_privileged_users() {
             assert!(page.contains("You can’t create a link for") && !page.contains("/ui/link/"), "{page}");
         }
     }
-    let audit_log = world.json("GET", "/api/admin/audit", None).await.expect(200).json();
+    let audit_log = world.admin_get("audit").await;
     let is_refusal = |line: &&Value| line["action"] == "make_link" && line["refused"].is_string();
     assert_eq!(audit_log["lines"].as_array().expect("lines").iter().filter(is_refusal).count(), 3);
 }
@@ -162,8 +146,8 @@ async fn help_desk_cannot_open_other_console_pages() {
     let wiki =
         json!({ "client_id": "wiki-1", "client_name": "The wiki", "redirect_uris": ["https://wiki.example/back"] });
     world.json("POST", "/api/admin/clients", Some(wiki)).await.expect(201);
-    let mut alice = signed_in(&world, "alice").await;
-    let mut bob = signed_in(&world, "bob").await;
+    let mut alice = world.browser_for("alice").await;
+    let mut bob = world.browser_for("bob").await;
     for path in ADMIN_ONLY_PAGES {
         assert_ne!(alice.get(path).await.status, 404, "{path}");
         let refused = html(&bob.get(path).await.expect(403));
@@ -186,7 +170,7 @@ async fn help_desk_cannot_open_other_console_pages() {
     ] {
         bob.post(path, &[field]).await.expect(403);
     }
-    let eva = world.json("GET", "/api/admin/users/eva", None).await.expect(200).json();
+    let eva = world.admin_get("users/eva").await;
     assert_eq!((&eva["name"], &eva["disabled"], &eva["groups"]), (&json!("Eva <Morel>"), &json!(false), &json!([])));
 }
 
@@ -196,16 +180,16 @@ async fn help_desk_sees_sign_in_diagnosis_without_app_details() {
     let wiki = json!({ "client_id": "wiki-1", "client_name": "The wiki", "for": ["staff"],
                        "redirect_uris": ["https://wiki.example/back"] });
     world.json("POST", "/api/admin/clients", Some(wiki)).await.expect(201);
-    let mut bob = signed_in(&world, "bob").await;
-    let why = get_html(&mut bob, "/ui/people/eva/why").await;
+    let mut bob = world.browser_for("bob").await;
+    let why = bob.page("/ui/people/eva/why").await;
     assert!(why.contains("has no password yet") && why.contains("href=\"/ui/people/eva/link\""), "{why}");
-    assert_eq!(get_html(&mut bob, "/ui/people/eva/why?app=wiki-1").await, why);
+    assert_eq!(bob.page("/ui/people/eva/why?app=wiki-1").await, why);
     assert!(!why.contains("wiki"), "{why}");
-    let alice = get_html(&mut bob, "/ui/people/alice/why").await;
+    let alice = bob.page("/ui/people/alice/why").await;
     assert!(alice.contains("alice can sign in") && !alice.contains("alice/link"), "{alice}");
     world.json("PUT", "/api/admin/users/eva/disabled", None).await.expect(204);
     for path in ["/ui/people/eva", "/ui/people/eva/why"] {
-        let disabled = get_html(&mut bob, path).await;
+        let disabled = bob.page(path).await;
         assert!(disabled.contains("Only administrators can enable it"), "{disabled}");
         assert!(!disabled.contains("eva/link") && !disabled.contains("eva/enable"), "{disabled}");
     }
@@ -216,8 +200,8 @@ async fn help_desk_sees_sign_in_diagnosis_without_app_details() {
 #[tokio::test]
 async fn removal_from_help_desk_ends_access_immediately() {
     let world = start_node().await;
-    let mut bob = signed_in(&world, "bob").await;
-    get_html(&mut bob, "/ui/people").await;
+    let mut bob = world.browser_for("bob").await;
+    bob.page("/ui/people").await;
     world.json("DELETE", "/api/admin/users/bob/groups/staff", None).await.expect(204);
     for path in ["/ui/people", "/ui/people/eva", "/ui/people/eva/link", "/ui/people/eva/why"] {
         bob.get(path).await.expect(403);
@@ -229,7 +213,7 @@ async fn removal_from_help_desk_ends_access_immediately() {
 #[tokio::test]
 async fn url_cannot_preselect_the_help_desk_group() {
     let world = start_node().await;
-    let mut alice = signed_in(&world, "alice").await;
+    let mut alice = world.browser_for("alice").await;
     let page = html(&alice.get("/ui/people/new?typed=group%3Dstaff").await.expect(200));
     assert!(page.contains("value=\"staff\"") && !page.contains("value=\"staff\" checked"), "{page}");
 }

@@ -1,26 +1,16 @@
 //! The console's CSV import: preview, confirmation, limits and access.
 
-use std::sync::Arc;
-use std::sync::atomic::Ordering;
-
 use hyper::Request;
 use serde_json::json;
 use symbolon_import::InputFile;
 use symbolon_server::i18n::recognize;
 
-use crate::common::browser::{Browser, ISSUER, form_value, html};
-use crate::common::offset_clock::OffsetClock;
-use crate::common::{TestNode, WriteGate, init_node_dir};
+use crate::common::TestNode;
+use crate::common::browser::{Browser, form_value, html};
 
 const PAGE: &str = "/ui/import";
 const PASSWORD: &str = "violet harbor quartz 41";
 const HASH: &str = "{SSHA}7aODTXLj04k6pcYTZ1RoA6qz26rfQqNk";
-
-async fn signed_in<'a>(world: &'a TestNode, user: &str) -> Browser<'a> {
-    let mut browser = Browser::new(world);
-    browser.password(user).await.expect(200);
-    browser
-}
 
 fn names_command(page: &str) -> bool {
     page.contains(" --") || page.contains("symbolon ")
@@ -47,13 +37,8 @@ async fn check_refused_files(alice: &mut Browser<'_>) {
 
 #[tokio::test]
 async fn file_is_imported_only_after_its_uploader_confirms_the_preview() {
-    let clock = Arc::new(OffsetClock::default());
-    let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world =
-        TestNode::spawn_with(init_node_dir(), &options, WriteGate::default(), |ports| ports.clock = clock.clone())
-            .await;
-    world.wait_until_ready().await;
-    let mut alice = signed_in(&world, "alice").await;
+    let (world, clock) = TestNode::start_with_clock(&[]).await;
+    let mut alice = world.browser_for("alice").await;
     assert!(html(&alice.get("/ui/people").await.expect(200)).contains("href=\"/ui/import\""));
     alice.get(PAGE).await.expect(200);
     let example = html(&alice.get("/ui/import/example.csv").await.expect(200));
@@ -72,8 +57,8 @@ async fn file_is_imported_only_after_its_uploader_confirms_the_preview() {
     let upload = form_value(&preview, "upload");
     let form = [("upload", upload.as_str()), ("group", &form_value(&preview, "group")), ("join", "yes")];
 
-    signed_in(&world, "bob").await.post(PAGE, &form).await.expect(403);
-    signed_in(&world, "alice").await.post(PAGE, &form).await.expect(400);
+    world.browser_for("bob").await.post(PAGE, &form).await.expect(403);
+    world.browser_for("alice").await.post(PAGE, &form).await.expect(400);
     let cross_site = Request::post(PAGE).header("origin", "https://elsewhere.example");
     alice.send(cross_site, serde_urlencoded::to_string(form).expect("pairs")).await.expect(403);
     alice.post(PAGE, &[("upload", &upload[..upload.len() - 4]), form[1], form[2]]).await.expect(400);
@@ -88,7 +73,7 @@ async fn file_is_imported_only_after_its_uploader_confirms_the_preview() {
     assert!(html(&alice.post(PAGE, &form).await.expect(200)).contains("id=\"new-users\">0<"));
     assert!(!html(&alice.upload(PAGE, &[], &file).await.expect(200)).contains("name=\"upload\""));
 
-    clock.1.store(20, Ordering::SeqCst);
+    clock.set_minutes_ahead(20);
     for stale in [alice.get(PAGE).await, alice.upload(PAGE, &[], &file).await, alice.post(PAGE, &form).await] {
         assert!(stale.expect(303).header("location").starts_with("/ui/sign-in?to=/ui/import"));
     }
@@ -96,9 +81,8 @@ async fn file_is_imported_only_after_its_uploader_confirms_the_preview() {
 
 #[tokio::test]
 async fn addresses_without_a_status_are_verified_only_if_the_checkbox_is_checked() {
-    let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(init_node_dir(), &options).await;
-    let mut alice = signed_in(&world, "alice").await;
+    let world = TestNode::start_proxied(&[]).await;
+    let mut alice = world.browser_for("alice").await;
     // The user, their row's status, whether the box is offered, whether it is submitted, and the result.
     for (user, status, is_offered, is_checked, is_verified) in
         [("eva", None, true, true, true), ("ivo", None, true, false, false), ("uma", Some("no"), false, true, false)]

@@ -2,24 +2,16 @@
 
 use serde_json::{Value, json};
 
-use crate::common::browser::{Browser, ISSUER, html};
+use crate::common::browser::html;
 use crate::common::{TestNode, init_node_dir_with_rsa};
 
 /// A node with alice, who administers it, and bob.
 async fn start_node() -> TestNode {
-    let world = TestNode::start_in(
-        init_node_dir_with_rsa(),
-        &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)],
-    )
-    .await;
-    world.login("alice", "alice123").await.expect(200);
-    world
+    TestNode::start_with_admin_in(init_node_dir_with_rsa(), &[]).await
 }
 
 async fn get_html_as(world: &TestNode, reader: &str, path: &str) -> String {
-    let mut browser = Browser::new(world);
-    browser.password(reader).await.expect(200);
-    html(&browser.get(path).await.expect(200))
+    world.browser_for(reader).await.page(path).await
 }
 
 async fn add_app(world: &TestNode, id: &str, mut profile: Value) {
@@ -98,8 +90,7 @@ async fn denial_is_found_by_user_name_and_links_to_its_reason() {
     world.json("PUT", "/api/admin/groups/family", Some(json!({}))).await.expect(200);
     world.json("PATCH", "/api/admin/users/bob", Some(json!({ "name": "Bob Okafor" }))).await.expect(204);
     add_app(&world, "photos", json!({ "for": ["family"], "pkce_optional": true })).await;
-    let mut bob = Browser::new(&world);
-    bob.password("bob").await.expect(200);
+    let mut bob = world.browser_for("bob").await;
     let asked = "/authorize?client_id=photos&response_type=code&scope=openid&redirect_uri=https://app.example/back";
     assert!(html(&bob.get(asked).await.expect(403)).contains("Try again"));
 
@@ -116,8 +107,7 @@ async fn denial_is_found_by_user_name_and_links_to_its_reason() {
 #[tokio::test]
 async fn invitation_shows_access_from_groups_and_audit_log_names_them() {
     let world = start_node().await;
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await.expect(200);
+    let mut alice = world.browser_for("alice").await;
     let grafana =
         [("recipe", "grafana"), ("name", "Grafana"), ("address", "https://graphs.example"), ("for", "crew")];
     let connected = html(&alice.post("/ui/apps/new", &grafana).await.expect(200));

@@ -2,7 +2,8 @@
 
 use serde_json::{Value, json};
 
-use crate::common::browser::{Browser, ISSUER, form_value, html};
+use crate::common::browser::{Browser, form_value, html};
+use crate::common::proxied::BOB_ON_HELP_DESK;
 use crate::common::{TestNode, init_node_dir_with_rsa};
 
 const ACCESS_PAGE: &str = "/ui/apps/wiki/access";
@@ -11,13 +12,7 @@ const ALL_PATHS: [&str; 5] =
 
 /// A node where alice is an administrator, bob is on the help desk, and a user, a group and an app match "Zoë".
 async fn start_node() -> TestNode {
-    let options = [
-        ("SYMBOLON_HTTP__PLAIN", "true"),
-        ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
-        ("SYMBOLON_USERS__HELPER_GROUP", "staff"),
-    ];
-    let world = TestNode::start_in(init_node_dir_with_rsa(), &options).await;
-    world.login("alice", "alice123").await.expect(200);
+    let world = TestNode::start_with_admin_in(init_node_dir_with_rsa(), &[BOB_ON_HELP_DESK]).await;
     add_user(&world, "zmorel", "Zoë <b>Morel</b>").await;
     add_group(&world, "fans-of-Zo%C3%AB").await;
     let wiki = json!({ "client_id": "wiki", "client_name": "Zoë’s wiki", "redirect_uris": ["https://w.example/cb"] });
@@ -33,17 +28,6 @@ async fn add_group(world: &TestNode, segment: &str) {
     world.json("PUT", &format!("/api/admin/groups/{segment}"), Some(json!({}))).await.expect(200);
 }
 
-async fn patch(world: &TestNode, path: &str, body: Value) {
-    let answer = world.json("PATCH", &format!("/api/admin/{path}"), Some(body)).await;
-    assert!(answer.status < 300, "{answer:?}");
-}
-
-async fn signed_in<'a>(world: &'a TestNode, name: &str) -> Browser<'a> {
-    let mut browser = Browser::new(world);
-    browser.password(name).await.expect(200);
-    browser
-}
-
 /// One field of each suggestion.
 async fn suggest(browser: &mut Browser<'_>, request: &str, field: &str) -> Vec<String> {
     let answer = browser.get(&format!("/ui/search/{request}")).await.expect(200).json();
@@ -52,13 +36,13 @@ async fn suggest(browser: &mut Browser<'_>, request: &str, field: &str) -> Vec<S
 }
 
 async fn allowed_groups(world: &TestNode) -> Value {
-    world.json("GET", "/api/admin/clients/wiki", None).await.expect(200).json()["for"].clone()
+    world.admin_get("clients/wiki").await["for"].clone()
 }
 
 #[tokio::test]
 async fn search_ignores_case_spaces_and_normalization_form() {
     let world = start_node().await;
-    let mut alice = signed_in(&world, "alice").await;
+    let mut alice = world.browser_for("alice").await;
     for query in ["zo%C3%AB", "++ZO%C3%8B+", "Zoe%CC%88"] {
         for (kind, value) in [("users", "zmorel"), ("groups", "fans-of-Zoë"), ("apps", "wiki")] {
             assert_eq!(suggest(&mut alice, &format!("{kind}?q={query}"), "value").await, [value], "{query}");
@@ -77,7 +61,7 @@ async fn search_ignores_case_spaces_and_normalization_form() {
 #[tokio::test]
 async fn suggestions_are_ranked_bounded_and_current() {
     let world = start_node().await;
-    let mut alice = signed_in(&world, "alice").await;
+    let mut alice = world.browser_for("alice").await;
     for group in ["devcrew", "night-crew", "crews", "crew"] {
         add_group(&world, group).await;
     }
@@ -95,7 +79,7 @@ async fn suggestions_are_ranked_bounded_and_current() {
     assert!(suggest(&mut alice, "all?q=crew", "value").await.contains(&"night-crew".to_owned()));
     assert!(html(&alice.get("/ui/search?q=crew").await.expect(200)).contains("/ui/people?q=crew"));
 
-    patch(&world, "users/zmorel", json!({ "name": "Yuki Sato" })).await;
+    world.admin_ok("PATCH", "users/zmorel", json!({ "name": "Yuki Sato" })).await;
     assert_eq!(suggest(&mut alice, "users?q=sato", "value").await, ["zmorel"]);
     assert!(suggest(&mut alice, "users?q=zo%C3%AB", "value").await.is_empty());
 }
@@ -103,7 +87,7 @@ async fn suggestions_are_ranked_bounded_and_current() {
 #[tokio::test]
 async fn settings_are_found_in_the_readers_language() {
     let world = start_node().await;
-    let mut alice = signed_in(&world, "alice").await;
+    let mut alice = world.browser_for("alice").await;
     for (language, is_found) in [("de", true), ("en", false)] {
         let request = hyper::Request::get("/ui/search?q=benachrichtigungen").header("accept-language", language);
         let page = html(&alice.send(request, String::new()).await.expect(200));
@@ -116,7 +100,7 @@ async fn settings_are_found_in_the_readers_language() {
 #[tokio::test]
 async fn help_desk_finds_only_users_and_others_find_nothing() {
     let world = start_node().await;
-    let mut bob = signed_in(&world, "bob").await;
+    let mut bob = world.browser_for("bob").await;
     assert_eq!(suggest(&mut bob, "all?q=zo", "value").await, ["zmorel"]);
     assert!(suggest(&mut bob, "all?q=mail", "value").await.is_empty());
     let page = html(&bob.get("/ui/search?q=zo").await.expect(200));
@@ -124,7 +108,7 @@ async fn help_desk_finds_only_users_and_others_find_nothing() {
     for (path, status) in ALL_PATHS.into_iter().zip([200, 200, 200, 403, 403]) {
         bob.get(path).await.expect(status);
     }
-    patch(&world, "users/bob", json!({ "groups": [] })).await;
+    world.admin_ok("PATCH", "users/bob", json!({ "groups": [] })).await;
     assert!(!html(&bob.get("/ui/my-apps").await.expect(200)).contains("/ui/search"));
     for path in ALL_PATHS {
         bob.get(path).await.expect(403);
@@ -135,7 +119,7 @@ async fn help_desk_finds_only_users_and_others_find_nothing() {
 #[tokio::test]
 async fn overlong_query_is_refused() {
     let world = start_node().await;
-    let mut alice = signed_in(&world, "alice").await;
+    let mut alice = world.browser_for("alice").await;
     for path in ALL_PATHS {
         alice.get(&format!("{path}?q=+{}+", "%C3%A9".repeat(256))).await.expect(200);
         alice.get(&format!("{path}?q={}", "a".repeat(257))).await.expect(400);
@@ -145,7 +129,7 @@ async fn overlong_query_is_refused() {
 #[tokio::test]
 async fn group_picker_combines_tiles_typed_names_and_concurrent_edits() {
     let world = start_node().await;
-    let mut alice = signed_in(&world, "alice").await;
+    let mut alice = world.browser_for("alice").await;
     for number in 10..50 {
         add_group(&world, &format!("g{number}")).await;
     }
@@ -158,7 +142,7 @@ async fn group_picker_combines_tiles_typed_names_and_concurrent_edits() {
     assert!(!page.contains("g48"), "{page}");
 
     let theirs = json!({ "for": ["g10", "g11", "g20", "g49"] });
-    patch(&world, "clients/wiki", theirs).await;
+    world.admin_ok("PATCH", "clients/wiki", theirs).await;
     add_group(&world, "a,b").await;
     let shown = form_value(&page, "shown_values");
     let tiles = [("shown_values", &*shown), ("who", "groups"), ("groups", "g10"), ("groups", "g49")];
@@ -170,7 +154,7 @@ async fn group_picker_combines_tiles_typed_names_and_concurrent_edits() {
 #[tokio::test]
 async fn partly_typed_group_is_rejected_and_stays_in_the_search_field() {
     let world = start_node().await;
-    let mut alice = signed_in(&world, "alice").await;
+    let mut alice = world.browser_for("alice").await;
     add_group(&world, "grafana").await;
     let shown = form_value(&html(&alice.get(ACCESS_PAGE).await.expect(200)), "shown_values");
     let form = [("shown_values", &*shown), ("who", "all"), ("groups", "staff"), ("groups_typed", "graf")];
@@ -185,7 +169,7 @@ async fn partly_typed_group_is_rejected_and_stays_in_the_search_field() {
 #[tokio::test]
 async fn changed_radio_button_wins_over_checked_groups() {
     let world = start_node().await;
-    let mut alice = signed_in(&world, "alice").await;
+    let mut alice = world.browser_for("alice").await;
     for (stored, shown_who, who, expected) in [
         (Value::Null, "all", "nobody", json!([])),
         (json!([]), "nobody", "all", Value::Null),
@@ -193,7 +177,7 @@ async fn changed_radio_button_wins_over_checked_groups() {
         (json!([]), "groups", "nobody", json!([])),
         (Value::Null, "all", "all", json!(["staff"])),
     ] {
-        patch(&world, "clients/wiki", json!({ "for": stored })).await;
+        world.admin_ok("PATCH", "clients/wiki", json!({ "for": stored })).await;
         let shown = form_value(&html(&alice.get(ACCESS_PAGE).await.expect(200)), "shown_values");
         let form = [("shown_values", &*shown), ("shown_who", shown_who), ("who", who), ("groups", "staff")];
         alice.post(ACCESS_PAGE, &form).await.expect(303);
@@ -204,7 +188,7 @@ async fn changed_radio_button_wins_over_checked_groups() {
 #[tokio::test]
 async fn only_the_administrator_group_is_suggested_with_a_role_note() {
     let world = start_node().await;
-    let mut alice = signed_in(&world, "alice").await;
+    let mut alice = world.browser_for("alice").await;
     add_group(&world, "wiki-admins").await;
     let details = suggest(&mut alice, "groups?q=admins", "detail").await;
     assert_eq!(details, ["Members have full administrative access.", ""]);

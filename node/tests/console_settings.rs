@@ -1,30 +1,24 @@
 //! The console's forms for cluster-wide settings.
 
-use std::sync::Arc;
-use std::sync::atomic::Ordering;
-
 use serde_json::{Value, json};
 
 use crate::common::browser::{Browser, ISSUER, form_value, html};
-use crate::common::offset_clock::OffsetClock;
 use crate::common::smtp::{ACCOUNT, PLAIN, Smtp, SmtpBehavior};
-use crate::common::{TestNode, TestResponse, WriteGate, init_node_dir};
+use crate::common::{TestNode, TestResponse};
 
-const OPTIONS: [(&str, &str); 2] = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
 const MAIL: &str = "/ui/settings/mail";
 const PROVIDERS: &str = "/ui/settings/providers";
 const DIRECTORY: &str = "/ui/settings/directory";
 const LOGO: &str = r#"<svg xmlns="http://www.w3.org/2000/svg"/>"#;
 
+/// Logs alice in to the API, and returns a browser in which she is signed in too.
 async fn admin_browser(world: &TestNode) -> Browser<'_> {
     world.login("alice", "alice123").await.expect(200);
-    let mut alice = Browser::new(world);
-    alice.password("alice").await;
-    alice
+    world.browser_for("alice").await
 }
 
 async fn get_section(world: &TestNode, name: &str) -> Value {
-    world.json("GET", &format!("/api/admin/settings/{name}"), None).await.expect(200).json()
+    world.admin_get(&format!("settings/{name}")).await
 }
 
 /// The name of the control that is marked as invalid.
@@ -41,7 +35,7 @@ fn with_fields<'a>(form: &[(&'a str, &'a str)], more: &[(&'a str, &'a str)]) -> 
 
 #[tokio::test]
 async fn every_field_has_a_label_of_its_own() {
-    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
+    let world = TestNode::start_proxied(&[]).await;
     let mut alice = admin_browser(&world).await;
     let providers = ["?type=oidc", "?type=oauth2", "?preset=github"].map(|query| format!("{PROVIDERS}{query}"));
     let others = "mail directory policies accounts lifetimes backups audit keycloak notifications webhooks?add= \
@@ -64,7 +58,7 @@ async fn every_field_has_a_label_of_its_own() {
 #[tokio::test]
 async fn specialized_section_is_in_the_navigation_only_while_it_is_in_use() {
     const KEYCLOAK: &str = "/ui/settings/keycloak";
-    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
+    let world = TestNode::start_proxied(&[]).await;
     let mut alice = admin_browser(&world).await;
     let link = format!("href=\"{KEYCLOAK}\"");
     assert!(!html(&alice.get(MAIL).await.expect(200)).contains(&link));
@@ -75,7 +69,7 @@ async fn specialized_section_is_in_the_navigation_only_while_it_is_in_use() {
 
 #[tokio::test]
 async fn swatch_sets_the_accent_unless_a_color_was_typed() {
-    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
+    let world = TestNode::start_proxied(&[]).await;
     let mut alice = admin_browser(&world).await;
     for (swatch, typed, expected) in [
         ("#1d4ed8 ", "", json!("#1d4ed8")),
@@ -89,7 +83,7 @@ async fn swatch_sets_the_accent_unless_a_color_was_typed() {
 
 #[tokio::test]
 async fn policy_groups_come_from_checkboxes_or_from_lines() {
-    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
+    let world = TestNode::start_proxied(&[]).await;
     let mut alice = admin_browser(&world).await;
     let key = "two_factor_groups";
     for (form, expected) in [
@@ -104,7 +98,7 @@ async fn policy_groups_come_from_checkboxes_or_from_lines() {
 
 #[tokio::test]
 async fn secret_survives_a_test_without_appearing_in_a_page() {
-    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
+    let world = TestNode::start_proxied(&[]).await;
     let mut server =
         Smtp::start(&world.dir.path().join("node/tls"), SmtpBehavior { asks_password: true, ..PLAIN }).await;
     let mut alice = admin_browser(&world).await;
@@ -139,9 +133,9 @@ async fn secret_survives_a_test_without_appearing_in_a_page() {
 
 #[tokio::test]
 async fn errors_appear_at_their_field_and_nothing_is_saved() {
-    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
+    let world = TestNode::start_proxied(&[]).await;
     let mut alice = admin_browser(&world).await;
-    let before = world.json("GET", "/api/admin/settings", None).await.expect(200).json();
+    let before = world.admin_get("settings").await;
     let provider = [("name", "work"), ("issuer", "https://sso.example"), ("client_id", "a"), ("client_secret", "b")];
     for (path, form, (field, typed)) in [
         ("/ui/settings", &[][..], ("accent", "#ffcc00")),
@@ -165,7 +159,7 @@ async fn errors_appear_at_their_field_and_nothing_is_saved() {
 
 #[tokio::test]
 async fn site_logo_survives_a_test_and_stays_until_it_is_removed() {
-    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
+    let world = TestNode::start_proxied(&[]).await;
     let mut alice = admin_browser(&world).await;
     let name = ("name", "Kestrel");
     let tested = html(&alice.upload("/ui/settings", &[name, ("action", "test")], LOGO).await.expect(200));
@@ -183,7 +177,7 @@ async fn site_logo_survives_a_test_and_stays_until_it_is_removed() {
 
 #[tokio::test]
 async fn provider_is_added_edited_and_removed() {
-    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
+    let world = TestNode::start_proxied(&[]).await;
     let mut alice = admin_browser(&world).await;
     let google = html(&alice.get(&format!("{PROVIDERS}?preset=google")).await.expect(200));
     assert!(google.contains("https://accounts.google.com") && google.contains(&format!("{ISSUER}/ui/upstream/")));
@@ -208,7 +202,7 @@ async fn provider_is_added_edited_and_removed() {
 
 #[tokio::test]
 async fn changing_directory_servers_requires_confirmation() {
-    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
+    let world = TestNode::start_proxied(&[]).await;
     let mut alice = admin_browser(&world).await;
     let preset = html(&alice.get(&format!("{DIRECTORY}?preset=freeipa&parameter=corp.example")).await.expect(200));
     assert!(preset.contains("cn=users,cn=accounts,dc=corp,dc=example"), "{preset}");
@@ -223,8 +217,7 @@ async fn changing_directory_servers_requires_confirmation() {
 
 #[tokio::test]
 async fn section_from_the_environment_is_read_only() {
-    let world =
-        TestNode::start_in(init_node_dir(), &with_fields(&OPTIONS, &[("SYMBOLON_PAGES__NAME", "Local")])).await;
+    let world = TestNode::start_proxied(&[("SYMBOLON_PAGES__NAME", "Local")]).await;
     let mut alice = admin_browser(&world).await;
     let page = html(&alice.get("/ui/settings").await.expect(200));
     assert!(page.contains("symbolon settings adopt pages") && !page.contains("value=\"save\""), "{page}");
@@ -235,13 +228,9 @@ async fn section_from_the_environment_is_read_only() {
 
 #[tokio::test]
 async fn stale_session_signs_in_again_without_losing_input() {
-    let clock = Arc::new(OffsetClock::default());
-    let own = clock.clone();
-    let world =
-        TestNode::spawn_with(init_node_dir(), &OPTIONS, WriteGate::default(), |ports| ports.clock = own).await;
-    world.wait_until_ready().await;
+    let (world, clock) = TestNode::start_with_clock(&[]).await;
     let mut alice = admin_browser(&world).await;
-    clock.1.store(20, Ordering::SeqCst);
+    clock.set_minutes_ahead(20);
     assert_eq!(alice.get(MAIL).await.expect(303).header("location"), format!("/ui/sign-in?to={MAIL}"));
     let form = [("server", "smtps://127.0.0.1:1"), ("from", "login@example.org"), ("user", "login")];
     let page = html(&alice.post(MAIL, &with_fields(&form, &[("password", "typed-secret")])).await.expect(403));
@@ -253,7 +242,7 @@ async fn stale_session_signs_in_again_without_losing_input() {
     alice.password("alice").await;
     alice.post(MAIL, &save).await.expect(303);
     assert_eq!(get_section(&world, "mail").await["secrets"], json!(["password"]));
-    clock.1.store(51, Ordering::SeqCst);
+    clock.set_minutes_ahead(51);
     alice.password("alice").await;
     assert_eq!(invalid_field(&alice.post(MAIL, &save).await.expect(400)), "password");
 }

@@ -4,11 +4,10 @@ use serde_json::{Value, json};
 use symbolon_core::time::Wall;
 use symbolon_core::wire::audit::AuditEntry;
 
-use crate::common::browser::{Browser, ISSUER, html};
+use crate::common::browser::{Browser, html};
 use crate::common::smtp::{PLAIN, Smtp};
-use crate::common::{TEST_TIMEOUT, TestNode, init_node_dir};
-
-const OPTIONS: [(&str, &str); 2] = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
+use crate::common::wait::wait_until;
+use crate::common::{TestNode, init_node_dir};
 
 /// Audit entries around the clock changes of 2025 in Europe, in Unix seconds.
 const ENTRY_TIMES_S: [u64; 8] = [
@@ -41,7 +40,7 @@ fn time_cells(page: &str) -> Vec<String> {
 
 /// Starts a node whose audit log contains [`ENTRY_TIMES_S`].
 async fn start_node_with_entries() -> TestNode {
-    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
+    let world = TestNode::start_proxied(&[]).await;
     let entry = AuditEntry { actor: "user bob".into(), action: "use_link".into(), ..AuditEntry::default() };
     for at_s in ENTRY_TIMES_S {
         world.node.handle.write_audit_entry(&entry, Wall(at_s * 1000));
@@ -52,14 +51,11 @@ async fn start_node_with_entries() -> TestNode {
 #[tokio::test]
 async fn the_audit_log_and_its_exports_select_and_show_local_days() {
     let world = start_node_with_entries().await;
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await;
-    let stored = async {
-        while time_cells(&html(&alice.get("/ui/audit?who=bob").await)).len() < ENTRY_TIMES_S.len() {
-            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(TEST_TIMEOUT, stored).await.expect("the entries are stored");
+    let mut alice = world.browser_for("alice").await;
+    wait_until("the entries are stored", async || {
+        time_cells(&html(&alice.get("/ui/audit?who=bob").await)).len() >= ENTRY_TIMES_S.len()
+    })
+    .await;
     let cases: [(&str, &str, &str, &str, &[&str]); 8] = [
         // The name takes precedence over the offset, whichever season the browser is in.
         ("Europe/Berlin", "60", "Europe/Berlin", "2025-03-30", &["00:00:00", "23:59:59"]),
@@ -109,9 +105,8 @@ async fn the_audit_log_and_its_exports_select_and_show_local_days() {
 
 #[tokio::test]
 async fn an_invalid_date_is_reported_at_its_field() {
-    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await;
+    let world = TestNode::start_proxied(&[]).await;
+    let mut alice = world.browser_for("alice").await;
     let cases: [(&str, &[&str]); 6] = [
         ("since=2026-02-30", &["since"]),
         ("since=17.12.2026", &["since"]),
@@ -144,8 +139,7 @@ async fn mail_uses_the_zone_of_the_profile_or_else_of_the_browser() {
     let mut server = Smtp::start(&dir.path().join("node/tls"), PLAIN).await;
     let url = server.url();
     let mail = [("SYMBOLON_MAIL__SERVER", &*url), ("SYMBOLON_MAIL__FROM", "login@example.org")];
-    let world = TestNode::start_in(dir, &[OPTIONS, mail].concat()).await;
-    world.login("alice", "alice123").await.expect(200);
+    let world = TestNode::start_with_admin_in(dir, &mail).await;
     for (user, zoneinfo, browser_zone, expected) in [
         ("eva", Some("Asia/Kolkata"), "Europe/Berlin", "(Asia/Kolkata)"),
         ("ivo", Some("Mars/Olympus_Mons"), "Europe/Berlin", "(Europe/Berlin)"),

@@ -1,32 +1,16 @@
 //! User and group management in the console, and its effects as seen through the API.
 
-use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use serde_json::json;
 
 use crate::common::browser::{Browser, ISSUER, form_value, html};
-use crate::common::offset_clock::OffsetClock;
-use crate::common::{TestNode, WriteGate, init_node_dir, init_node_dir_with_rsa};
-
-const ENVIRONMENT: [(&str, &str); 2] = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
+use crate::common::proxied::BOB_ON_HELP_DESK;
+use crate::common::{TestNode, init_node_dir_with_rsa};
 
 /// A node with alice, who is signed in and administers it, and bob.
 async fn start_node() -> TestNode {
-    let world = TestNode::start_in(init_node_dir_with_rsa(), &ENVIRONMENT).await;
-    world.login("alice", "alice123").await.expect(200);
-    world
-}
-
-async fn admin_browser(world: &TestNode) -> Browser<'_> {
-    let mut alice = Browser::new(world);
-    alice.password("alice").await.expect(200);
-    alice
-}
-
-async fn get_user(world: &TestNode, name: &str) -> serde_json::Value {
-    world.json("GET", &format!("/api/admin/users/{name}"), None).await.expect(200).json()
+    TestNode::start_with_admin_in(init_node_dir_with_rsa(), &[]).await
 }
 
 /// The text of the first element after `mark` in the page.
@@ -38,13 +22,13 @@ fn text_after<'a>(html: &'a str, mark: &str) -> &'a str {
 #[tokio::test]
 async fn invited_user_signs_in_with_the_displayed_link() {
     let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     let form = [("name", "Eva Morel"), ("email", "eva.m@example.org"), ("group", "staff")];
     let created = alice.post("/ui/people/new", &form).await.expect(200);
     assert_eq!(created.header("cache-control"), "no-store");
     let page = html(&created);
     let link = text_after(&page, "<code>").strip_prefix(ISSUER).expect("it leads to the issuer").to_owned();
-    let eva = get_user(&world, "eva.m").await;
+    let eva = world.user("eva.m").await;
     assert_eq!(
         (&eva["name"], &eva["email"], &eva["groups"]),
         (&json!("Eva Morel"), &json!("eva.m@example.org"), &json!(["staff"]))
@@ -58,12 +42,12 @@ async fn invited_user_signs_in_with_the_displayed_link() {
 #[tokio::test]
 async fn taken_user_name_falls_back_to_the_email_address() {
     let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     alice.post("/ui/people/new", &[("email", "bob@example.org")]).await.expect(200);
-    assert_eq!(get_user(&world, "bob@example.org").await["email"], "bob@example.org");
+    assert_eq!(world.user("bob@example.org").await["email"], "bob@example.org");
     alice.post("/ui/people/new", &[("name", "Jörg Müller")]).await.expect(200);
     assert_eq!(
-        get_user(&world, "jörg.müller".replace('ö', "%C3%B6").replace('ü', "%C3%BC").as_str()).await["name"],
+        world.user("jörg.müller".replace('ö', "%C3%B6").replace('ü', "%C3%BC").as_str()).await["name"],
         "Jörg Müller"
     );
 }
@@ -71,7 +55,7 @@ async fn taken_user_name_falls_back_to_the_email_address() {
 #[tokio::test]
 async fn invitation_errors_appear_next_to_their_fields() {
     let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     for (form, field) in [
         (&[("username", "bob"), ("name", "<i>Bob</i>")][..], "username"),
         (&[("name", " ")], "username"),
@@ -95,7 +79,7 @@ async fn users_are_found_by_name_address_group_and_state() {
         world.json("POST", "/api/admin/users", Some(body)).await.expect(201);
     }
     world.json("PUT", "/api/admin/users/tom/disabled", None).await.expect(204);
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     for (query, found) in [
         ("", &["alice", "bob", "eva", "tom"][..]),
         ("?q=morel", &["eva"]),
@@ -117,7 +101,7 @@ async fn users_are_found_by_name_address_group_and_state() {
 #[tokio::test]
 async fn search_finds_a_newly_added_user() {
     let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     for number in 0..30 {
         let (name, words) = (format!("p{number}"), format!("Person No{number}"));
         let body = json!({ "username": name, "name": words, "groups": ["staff"] });
@@ -138,7 +122,7 @@ async fn a_long_list_has_pages() {
         let body = json!({ "username": format!("p{number:02}"), "groups": ["staff"] });
         world.json("POST", "/api/admin/users", Some(body)).await.expect(201);
     }
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     for first in ["/ui/people?q=p", "/ui/groups/staff"] {
         let (mut next, mut seen) = (first.to_owned(), 0);
         loop {
@@ -154,23 +138,23 @@ async fn a_long_list_has_pages() {
 #[tokio::test]
 async fn user_is_edited_disabled_and_deleted() {
     let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     let form = [("name", "Bob Ross"), ("email", "bob@example.org"), ("email_verified", "yes")];
     alice.post("/ui/people/bob/edit", &form).await.expect(303);
-    let bob = get_user(&world, "bob").await;
+    let bob = world.user("bob").await;
     assert_eq!((&bob["name"], &bob["email_verified"]), (&json!("Bob Ross"), &json!(true)));
     alice.post("/ui/people/bob/edit", &[("name", "Bob"), ("email", "b@example.org")]).await.expect(303);
-    assert_eq!(get_user(&world, "bob").await["email_verified"], json!(null), "a new address is not confirmed");
+    assert_eq!(world.user("bob").await["email_verified"], json!(null), "a new address is not confirmed");
     let page = html(&alice.post("/ui/people/bob/edit", &[("email", "b@")]).await.expect(400));
     assert!(page.contains("id=\"email-help\">Must be a single email address"), "{page}");
 
     let question = html(&alice.get("/ui/people/bob/disable").await.expect(200));
     assert!(question.contains("Disable Bob?") && !question.contains("This is the only administrator"), "{question}");
-    assert_eq!(get_user(&world, "bob").await["disabled"], false, "a question changes nothing");
+    assert_eq!(world.user("bob").await["disabled"], false, "a question changes nothing");
     alice.post("/ui/people/bob/disable", &[]).await.expect(303);
-    assert_eq!(get_user(&world, "bob").await["disabled"], true);
+    assert_eq!(world.user("bob").await["disabled"], true);
     alice.post("/ui/people/bob/enable", &[]).await.expect(303);
-    assert_eq!(get_user(&world, "bob").await["disabled"], false);
+    assert_eq!(world.user("bob").await["disabled"], false);
     alice.post("/ui/people/bob/delete", &[]).await.expect(303);
     world.json("GET", "/api/admin/users/bob", None).await.expect(404);
     alice.get("/ui/people/bob").await.expect(404);
@@ -179,16 +163,16 @@ async fn user_is_edited_disabled_and_deleted() {
 #[tokio::test]
 async fn membership_is_editable_on_user_and_group_pages() {
     let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     alice.post("/ui/groups", &[("name", "night/shift")]).await.expect(303);
     alice.post("/ui/people/bob/groups", &[("join", "night/shift")]).await.expect(303);
-    assert_eq!(get_user(&world, "bob").await["groups"], json!(["night/shift", "staff"]));
+    assert_eq!(world.user("bob").await["groups"], json!(["night/shift", "staff"]));
     assert!(html(&alice.get("/ui/groups/night%2Fshift").await.expect(200)).contains("href=\"/ui/people/bob\""));
     alice.post("/ui/groups/night%2Fshift/people", &[("remove", "bob")]).await.expect(303);
     alice.post("/ui/people/bob/groups", &[("leave", "staff")]).await.expect(303);
-    assert_eq!(get_user(&world, "bob").await["groups"], json!([]));
+    assert_eq!(world.user("bob").await["groups"], json!([]));
     alice.post("/ui/groups/staff/people", &[("add", " Bob ")]).await.expect(303);
-    assert_eq!(get_user(&world, "bob").await["groups"], json!(["staff"]));
+    assert_eq!(world.user("bob").await["groups"], json!(["staff"]));
     alice.post("/ui/groups/staff/people", &[("add", "nobody")]).await.expect(400);
     alice.post("/ui/people/bob/groups", &[("join", "nothing")]).await.expect(400);
     alice.post("/ui/groups/staff/delete", &[]).await.expect(303);
@@ -198,15 +182,15 @@ async fn membership_is_editable_on_user_and_group_pages() {
 #[tokio::test]
 async fn promotion_to_administrator_requires_confirmation() {
     let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     for (path, field) in [("/ui/people/bob/groups", ("join", "admins")), ("/ui/groups/admins/people", ("add", "bob"))]
     {
         let led = alice.post(path, &[field]).await.expect(303);
         assert_eq!(led.header("location"), "/ui/people/bob/administrator");
     }
-    assert_eq!(get_user(&world, "bob").await["groups"], json!(["staff"]));
+    assert_eq!(world.user("bob").await["groups"], json!(["staff"]));
     alice.post("/ui/people/bob/administrator", &[]).await.expect(303);
-    assert_eq!(get_user(&world, "bob").await["groups"], json!(["admins", "staff"]));
+    assert_eq!(world.user("bob").await["groups"], json!(["admins", "staff"]));
     alice.post("/ui/people/bob/dismiss", &[]).await.expect(303);
     let page = html(&alice.get("/ui/people/alice/delete").await.expect(200));
     assert!(page.contains("This is the only administrator"), "{page}");
@@ -229,13 +213,9 @@ async fn these_pages_are_for_administrators() {
 
 #[tokio::test]
 async fn links_and_promotions_require_recent_sign_in_and_keep_form_input() {
-    let clock = Arc::new(OffsetClock::default());
-    let own = clock.clone();
-    let world =
-        TestNode::spawn_with(init_node_dir(), &ENVIRONMENT, WriteGate::default(), |ports| ports.clock = own).await;
-    world.wait_until_ready().await;
-    let mut alice = admin_browser(&world).await;
-    clock.1.store(20, Ordering::SeqCst);
+    let (world, clock) = TestNode::start_with_clock(&[]).await;
+    let mut alice = world.browser_for("alice").await;
+    clock.set_minutes_ahead(20);
     alice.get("/ui/people/bob").await.expect(200);
     for path in ["/ui/people/new", "/ui/people/bob/link", "/ui/people/bob/administrator"] {
         assert_eq!(alice.get(path).await.expect(303).header("location"), format!("/ui/sign-in?to={path}"));
@@ -252,11 +232,11 @@ async fn links_and_promotions_require_recent_sign_in_and_keep_form_input() {
     assert!(page.contains("value=\"Eva &#38; Co\"") && page.contains("value=\"staff\" checked"), "{page}");
     assert!(!page.contains("value=\"admins\" checked"), "an address makes nobody an administrator");
     world.login("alice", "alice123").await.expect(200);
-    assert_eq!(get_user(&world, "bob").await["groups"], json!(["staff"]));
+    assert_eq!(world.user("bob").await["groups"], json!(["staff"]));
     world.json("GET", "/api/admin/users/eva", None).await.expect(404);
 
     let form = [("email", "bob@example.org"), ("email_verified", "yes")];
-    clock.1.store(40, Ordering::SeqCst);
+    clock.set_minutes_ahead(40);
     let led = alice.post("/ui/people/bob/edit", &form).await.expect(303);
     assert!(led.header("location").starts_with("/ui/sign-in?to=/ui/people/bob/edit?typed="), "{led:?}");
     let mut edit = async |query| html(&alice.get(&format!("/ui/people/bob/edit{query}")).await.expect(200));
@@ -268,16 +248,15 @@ async fn links_and_promotions_require_recent_sign_in_and_keep_form_input() {
     assert!(!first.contains("Your changes have not been saved"), "{first}");
     alice.post("/ui/people/bob/edit", &form[..1]).await.expect(303);
     alice.post("/ui/people/bob/edit", &[("name", "Bob Ross")]).await.expect(303);
-    let bob = get_user(&world, "bob").await;
+    let bob = world.user("bob").await;
     assert_eq!((&bob["email"], &bob["name"]), (&json!(null), &json!("Bob Ross")));
 }
 
 #[tokio::test]
 async fn sessions_are_listed_and_revoked_individually() {
     let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
-    let mut bob = Browser::new(&world);
-    bob.password("bob").await.expect(200);
+    let mut alice = world.browser_for("alice").await;
+    let mut bob = world.browser_for("bob").await;
     let session = loop {
         let page = html(&alice.get("/ui/people/bob").await.expect(200));
         match page.split_once("name=\"session\" value=\"") {
@@ -300,7 +279,7 @@ async fn sessions_are_listed_and_revoked_individually() {
 #[tokio::test]
 async fn page_explains_why_a_user_cannot_sign_in() {
     let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     world.json("POST", "/api/admin/users", Some(json!({ "username": "eva" }))).await.expect(201);
     let why = async |alice: &mut Browser<'_>, name: &str| {
         html(&alice.get(&format!("/ui/people/{name}/why")).await.expect(200))
@@ -347,7 +326,7 @@ async fn page_explains_why_a_user_cannot_sign_in() {
 #[tokio::test]
 async fn page_explains_and_fixes_denied_app_access() {
     let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     world.json("PUT", "/api/admin/groups/family", Some(json!({}))).await.expect(200);
     let wiki = json!({ "client_id": "wiki-1", "client_name": "The wiki", "for": ["family"],
                        "redirect_uris": ["https://wiki.example/back"] });
@@ -381,14 +360,14 @@ async fn page_explains_and_fixes_denied_app_access() {
 #[tokio::test]
 async fn creating_a_group_does_not_overwrite_one_with_the_same_name() {
     let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     alice.post("/ui/groups", &[("name", "crew"), ("description", "On board")]).await.expect(303);
     let again = alice.post("/ui/groups", &[("name", "crew")]).await.expect(400);
     assert!(html(&again).contains("already exists"), "{}", html(&again));
     let long = "x".repeat(2000);
     let refused = alice.post("/ui/groups", &[("name", "deck"), ("description", &long)]).await.expect(400);
     assert!(html(&refused).contains(r#"class="err" id="description-help""#));
-    assert_eq!(world.json("GET", "/api/admin/groups/crew", None).await.expect(200).json()["description"], "On board");
+    assert_eq!(world.admin_get("groups/crew").await["description"], "On board");
 }
 
 /// The address that a person reaches after signing in for this request.
@@ -434,7 +413,7 @@ const CLAIM_PAGES: [(&str, &str); 2] =
 #[tokio::test]
 async fn a_claim_is_changed_on_the_page_as_by_command() {
     let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     for (page, own) in CLAIM_PAGES {
         for (typed, value, kind) in [
             ("Night shift", json!(["Night shift"]), json!("text")),
@@ -460,14 +439,14 @@ async fn a_claim_is_changed_on_the_page_as_by_command() {
 #[tokio::test]
 async fn saving_an_unedited_claim_preserves_its_value() {
     let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     let claims = json!({
         "text": "Night shift", "comma": "Ott, Eva", "quoted": "say \"hi\"", "in quotes": "'x'", "digits": "5", "word": "true",
         "null": "null", "blank": " ", "brackets": "[x]", "markup": "<i>&amp;", "number": 5, "half": 1.5, "yes": true,
         "one": ["red"], "two": ["red", "blue"], "commas": ["a, b", "c"], "none": [], "of digits": ["5"],
     });
     world.json("PATCH", "/api/admin/users/bob", Some(json!({ "claims": claims }))).await.expect(204);
-    let before = get_user(&world, "bob").await;
+    let before = world.user("bob").await;
     let page = html(&alice.get("/ui/people/bob").await.expect(200));
     for name in claims.as_object().expect("an object").keys() {
         let (_, line) = page.split_once(&format!("name=\"claim\" value=\"{name}\"")).expect("it has a line");
@@ -476,14 +455,14 @@ async fn saving_an_unedited_claim_preserves_its_value() {
             shown = shown.replace(code, letter);
         }
         alice.post("/ui/people/bob/claims", &[("claim", name), ("value", &shown)]).await.expect(303);
-        assert_eq!(get_user(&world, "bob").await, before, "{name}: {shown}");
+        assert_eq!(world.user("bob").await, before, "{name}: {shown}");
     }
 }
 
 #[tokio::test]
 async fn claim_errors_appear_next_to_the_claim() {
     let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     let long = "x".repeat(2000);
     for (page, _) in CLAIM_PAGES {
         let path = format!("{page}/claims");
@@ -512,7 +491,7 @@ async fn group_member_is_added_by_displayed_name() {
         let body = json!({ "username": name, "name": called, "email": address });
         world.json("POST", "/api/admin/users", Some(body)).await.expect(201);
     }
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     for (typed, user) in [("eva morel", "eva.m"), ("TOM@example.org", "tom")] {
         alice.post("/ui/groups/staff/people", &[("add", typed)]).await.expect(303);
         assert_eq!(user_groups(&world, user).await, json!(["staff"]), "{typed}");
@@ -530,13 +509,13 @@ async fn group_member_is_added_by_displayed_name() {
 }
 
 async fn user_groups(world: &TestNode, name: &str) -> serde_json::Value {
-    get_user(world, name).await["groups"].clone()
+    world.user(name).await["groups"].clone()
 }
 
 #[tokio::test]
 async fn searching_for_a_group_links_to_its_members() {
     let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     alice.post("/ui/groups", &[("name", "Night shift")]).await.expect(303);
     for (typed, page_of_group) in [("Staff", "/ui/people?group=staff"), ("shift", "/ui/people?group=Night%20shift")] {
         let page = html(&alice.get(&format!("/ui/people?q={typed}")).await.expect(200));
@@ -549,7 +528,7 @@ async fn searching_for_a_group_links_to_its_members() {
 #[tokio::test]
 async fn pages_show_the_last_sign_in() {
     let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     let row =
         |page: &str| page.split_once("/ui/people/bob\"").expect("a line").1.split("</tr>").next().map(str::to_owned);
     let list = html(&alice.get("/ui/people").await.expect(200));
@@ -566,7 +545,7 @@ async fn pages_show_the_last_sign_in() {
 #[tokio::test]
 async fn user_page_shows_a_lockout_at_the_top() {
     let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     let page = html(&alice.get("/ui/people/bob").await.expect(200));
     assert!(page.contains("<span class=\"badge ok\">active</span>"), "{page}");
     for _ in 0..10 {
@@ -581,10 +560,9 @@ async fn user_page_shows_a_lockout_at_the_top() {
 #[tokio::test]
 async fn signed_in_users_are_listed() {
     let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     world.json("POST", "/api/admin/users", Some(json!({ "username": "eva", "groups": ["staff"] }))).await.expect(201);
-    let mut bob = Browser::new(&world);
-    bob.password("bob").await.expect(200);
+    world.browser_for("bob").await;
     // The session list is written in the background, so wait for it.
     while !html(&alice.get("/ui/people/bob").await.expect(200)).contains("name=\"session\"") {
         tokio::time::sleep(Duration::from_millis(20)).await;
@@ -614,7 +592,7 @@ async fn signed_in_users_are_listed() {
 #[tokio::test]
 async fn unverified_address_is_shown_with_a_sign_in_hint() {
     let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     let eva = json!({ "username": "eva", "email": "eva@example.org" });
     world.json("POST", "/api/admin/users", Some(eva)).await.expect(201);
     let until = "Until the address is verified";
@@ -627,7 +605,7 @@ async fn unverified_address_is_shown_with_a_sign_in_hint() {
 #[tokio::test]
 async fn a_group_shows_the_apps_that_it_opens() {
     let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     let form = [("recipe", "grafana"), ("name", "Grafana"), ("address", "grafana.example.org"), ("for", "staff")];
     let created = html(&alice.post("/ui/apps/new", &form).await.expect(200));
     let closed = "Members of grafana-admins, grafana-editors have a role in this app, but can sign in only if \
@@ -667,12 +645,7 @@ async fn a_group_shows_the_apps_that_it_opens() {
 
 #[tokio::test]
 async fn promoting_exposed_credentials_needs_confirmation_and_offers_a_reset() {
-    let world = TestNode::start_in(
-        init_node_dir(),
-        &[ENVIRONMENT[0], ENVIRONMENT[1], ("SYMBOLON_USERS__HELPER_GROUP", "staff")],
-    )
-    .await;
-    world.login("alice", "alice123").await.expect(200);
+    let world = TestNode::start_with_admin(&[BOB_ON_HELP_DESK]).await;
     world.json("POST", "/api/admin/users", Some(json!({ "username": "eva" }))).await.expect(201);
     world.login("bob", "alice123").await.expect(200);
     let created = world.json("POST", "/api/admin/users/eva/invitation", None).await.expect(201).json();
@@ -680,7 +653,7 @@ async fn promoting_exposed_credentials_needs_confirmation_and_offers_a_reset() {
     eva.get(created["link"].as_str().expect("a link").trim_start_matches(ISSUER)).await;
     eva.post("/ui/link", &[("new", "quiet maple harbor lantern")]).await.expect(303);
     world.login("alice", "alice123").await.expect(200);
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     for (path, field) in [("/ui/people/eva/groups", ("join", "staff")), ("/ui/groups/staff/people", ("add", "eva"))] {
         assert_eq!(alice.post(path, &[field]).await.expect(303).header("location"), "/ui/people/eva/help-desk");
     }
@@ -688,8 +661,8 @@ async fn promoting_exposed_credentials_needs_confirmation_and_offers_a_reset() {
         let page = html(&alice.get(path).await.expect(200));
         assert!(page.split_once("could have chosen").is_some_and(|(_, rest)| rest.contains("/eva/link")), "{page}");
     }
-    assert_eq!(get_user(&world, "eva").await["groups"], json!([]));
+    assert_eq!(world.user("eva").await["groups"], json!([]));
     alice.post("/ui/people/eva/help-desk", &[]).await.expect(303);
-    assert_eq!(get_user(&world, "eva").await["groups"], json!(["staff"]));
-    assert!(get_user(&world, "eva").await["role_withheld"].is_null());
+    assert_eq!(world.user("eva").await["groups"], json!(["staff"]));
+    assert!(world.user("eva").await["role_withheld"].is_null());
 }

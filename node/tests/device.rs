@@ -8,7 +8,7 @@ use hyper::Request;
 use serde_json::json;
 
 use crate::common::browser::Browser;
-use crate::common::{FORM_CONTENT_TYPE, TEST_TIMEOUT, TestNode, TestResponse, free_address, init_node_dir};
+use crate::common::{FORM_CONTENT_TYPE, TEST_TIMEOUT, TestNode, TestResponse, init_node_dir};
 
 const DEVICE_GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";
 /// The pause between two polls. Real devices wait longer.
@@ -75,7 +75,7 @@ async fn user_signs_in_and_approves_a_device() {
     let ask = Request::get("/userinfo").header("authorization", &bearer).body(Full::default()).expect("a request");
     assert_eq!(world.send(ask).await.expect(200).json()["preferred_username"], "bob");
 
-    let audit_log = world.json("GET", "/api/admin/audit", None).await.expect(200).json().to_string();
+    let audit_log = world.admin_get("audit").await.to_string();
     assert!(
         audit_log.contains("answer_device")
             && !audit_log.contains("authorization_pending")
@@ -134,29 +134,9 @@ async fn devices_and_guesses_are_bounded() {
     assert!(text(&page).contains("Too many incorrect codes"), "also a right one is not looked at");
 }
 
-/// Two nodes of one cluster that know each other.
-async fn start_two_nodes() -> (TestNode, TestNode) {
-    let node = async || {
-        let listen = free_address().to_string();
-        let environment = [
-            ("SYMBOLON_HTTP__PLAIN", "true"),
-            ("SYMBOLON_HTTP__LISTEN", &*listen),
-            ("SYMBOLON_CLUSTER__ISSUER", "https://id.example"),
-        ];
-        let world = TestNode::start_in(init_node_dir(), &environment).await;
-        world.login("alice", "alice123").await.expect(200);
-        world
-    };
-    let (one, other) = tokio::join!(node(), node());
-    one.pin_peer(&other).await;
-    other.pin_peer(&one).await;
-    tokio::join!(one.wait_until_ready(), other.wait_until_ready());
-    (one, other)
-}
-
 #[tokio::test]
 async fn device_polls_one_node_while_the_user_approves_at_another() {
-    let (one, other) = start_two_nodes().await;
+    let (one, other) = TestNode::start_pair(&[]).await;
     let id = register_tv(&one).await;
     let asked = format!("client_id={id}&scope=openid+profile");
     let mut browser = Browser::direct(&other);

@@ -1,7 +1,5 @@
 //! Rechecks of directory users against a real slapd, and connections to it without TLS.
 
-use std::time::Duration;
-
 use http_body_util::Full;
 use hyper::Request;
 use serde_json::{Value, json};
@@ -10,7 +8,8 @@ use symbolon_core::request::{DirectoryQuery, DirectoryResponse};
 use symbolon_server::directory::Ldap;
 
 use crate::common::slapd::{self, Slapd};
-use crate::common::{TEST_TIMEOUT, TestNode, free_address, init_node_dir, path_in, symbolon};
+use crate::common::wait::wait_until;
+use crate::common::{TestNode, free_address, init_node_dir, path_in, symbolon};
 
 const BASE: &str = "dc=example,dc=org";
 const LOCKED: &str = "pwdAccountLockedTime: 000001010000Z\n";
@@ -64,7 +63,7 @@ async fn sign_in(world: &TestNode, number: usize) -> String {
     let body = json!({ "username": format!("u{number}"), "password": "secret" });
     let request = Request::post("/api/auth/login").header("content-type", "application/json");
     let answer = world.send(request.body(Full::from(body.to_string())).expect("a request")).await.expect(200);
-    answer.header("set-cookie").split(';').next().expect("a cookie").to_owned()
+    answer.cookie()
 }
 
 /// The groups of each session's user, or `null` if the session has ended.
@@ -104,7 +103,7 @@ async fn users_who_are_removed_locked_or_filtered_out_lose_access_until_they_sig
         slapd.replace_entries(&(entries(&[1, 2]) + &entry));
         assert_eq!(recheck(&world, 0).await["revoked"], 1, "{entry}");
         assert_eq!(session_groups(&world, &cookies).await, json!([null, ["crew"]]), "{entry}");
-        let kept = world.json("GET", "/api/admin/users/u0", None).await.expect(200).json();
+        let kept = world.admin_get("users/u0").await;
         assert_eq!((&kept["groups"], &kept["disabled"]), (&json!([]), &json!(false)));
         let again = recheck(&world, 0).await;
         assert_eq!([&again["checked"], &again["revoked"], &again["updated"]], [1, 0, 0]);
@@ -192,12 +191,10 @@ async fn periodic_recheck_updates_groups_reports_missing_ones_and_revokes_access
     ];
     for (entries, expected, expected_alarms) in steps {
         slapd.replace_entries(&entries);
-        let applied = async {
-            while session_groups(&world, &cookies).await != expected || alarms(&world).await != expected_alarms {
-                tokio::time::sleep(Duration::from_millis(50)).await;
-            }
-        };
-        tokio::time::timeout(TEST_TIMEOUT, applied).await.unwrap_or_else(|_| panic!("expected {expected}"));
+        wait_until(&format!("the groups are {expected}"), async || {
+            session_groups(&world, &cookies).await == expected && alarms(&world).await == expected_alarms
+        })
+        .await;
     }
 }
 

@@ -3,7 +3,7 @@
 use hyper::Request;
 use serde_json::{Value, json};
 
-use crate::common::browser::{Browser, ISSUER, form_value, html};
+use crate::common::browser::{Browser, form_value, html};
 use crate::common::solo::SingleNode;
 use crate::common::{TestNode, TestResponse, init_node_dir_with_rsa};
 
@@ -15,27 +15,14 @@ fn uris(names: &str) -> Vec<String> {
 }
 
 async fn start_node() -> TestNode {
-    let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(init_node_dir_with_rsa(), &options).await;
-    world.login("alice", "alice123").await.expect(200);
+    let world = TestNode::start_with_admin_in(init_node_dir_with_rsa(), &[]).await;
     let wiki = json!({ "client_id": "wiki", "client_name": "Wiki", "redirect_uris": uris("abc") });
     world.json("POST", "/api/admin/clients", Some(wiki)).await.expect(201);
     world
 }
 
-async fn admin_browser(world: &TestNode) -> Browser<'_> {
-    let mut alice = Browser::new(world);
-    alice.password("alice").await;
-    alice
-}
-
 async fn get(world: &TestNode, path: &str) -> TestResponse {
     world.json("GET", &format!("/api/admin/{path}"), None).await.expect(200)
-}
-
-async fn patch(world: &TestNode, path: &str, body: Value) {
-    let answer = world.json("PATCH", &format!("/api/admin/{path}"), Some(body)).await;
-    assert!(answer.status < 300, "{answer:?}");
 }
 
 /// The hidden input of the first form with this action.
@@ -55,7 +42,7 @@ async fn conditional_patch(browser: &mut Browser<'_>, path: &str, (name, tag): (
 #[tokio::test]
 async fn stale_forms_keep_other_edits_and_report_a_conflict_once() {
     let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     let ldap = json!({ "client_id": "nas", "client_name": "NAS", "ldap": true });
     world.json("POST", "/api/admin/clients", Some(ldap)).await.expect(201);
     let redirects = uris("abc").join("\r\n");
@@ -74,9 +61,9 @@ async fn stale_forms_keep_other_edits_and_report_a_conflict_once() {
         let action = if action.is_empty() { page } else { action };
         let body = |text| pointer[1..].rsplit('/').fold(json!(text), |inner, key| json!({ key: inner }));
         let stored = async || get(&world, object).await.json().pointer(pointer).expect("it is set").to_string();
-        patch(&world, object, body("first")).await;
+        world.admin_ok("PATCH", object, body("first")).await;
         let basis = shown_values(&alice.get(page).await.expect(200), action);
-        patch(&world, object, body("theirs")).await;
+        world.admin_ok("PATCH", object, body("theirs")).await;
         for typed in ["first", "theirs"] {
             alice.post(action, &[more, (SHOWN_VALUES_FIELD, &basis), (field, typed)]).await.expect(303);
             assert!(stored().await.contains("theirs"), "{action}");
@@ -98,13 +85,13 @@ async fn stale_forms_keep_other_edits_and_report_a_conflict_once() {
 #[tokio::test]
 async fn lists_merge_by_element_unless_that_would_empty_them() {
     let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     for (theirs, mine, status, result) in
         [("bcd", "ace", 303, "cde"), ("cba", "abcd", 303, "cbad"), ("ab", "cba", 303, "ba"), ("a", "b", 409, "a")]
     {
-        patch(&world, WIKI, json!({ "redirect_uris": uris("abc") })).await;
+        world.admin_ok("PATCH", WIKI, json!({ "redirect_uris": uris("abc") })).await;
         let basis = open_form(&mut alice, "/ui/apps/wiki").await;
-        patch(&world, WIKI, json!({ "redirect_uris": uris(theirs) })).await;
+        world.admin_ok("PATCH", WIKI, json!({ "redirect_uris": uris(theirs) })).await;
         let form = [(SHOWN_VALUES_FIELD, &*basis), ("name", "Wiki"), ("redirect_uris", &uris(mine).join("\r\n"))];
         alice.post("/ui/apps/wiki", &form).await.expect(status);
         assert_eq!(get(&world, WIKI).await.json()["redirect_uris"], json!(uris(result)));
@@ -114,26 +101,26 @@ async fn lists_merge_by_element_unless_that_would_empty_them() {
 #[tokio::test]
 async fn edit_that_relies_on_a_changed_field_is_a_conflict() {
     let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     let (access, profile, mail) = ("/ui/apps/wiki/access", "/ui/people/bob/edit", "/ui/settings/mail");
-    patch(&world, WIKI, json!({ "for": ["a"] })).await;
+    world.admin_ok("PATCH", WIKI, json!({ "for": ["a"] })).await;
     let basis = open_form(&mut alice, access).await;
-    patch(&world, WIKI, json!({ "for": [], "second_factor": "required" })).await;
+    world.admin_ok("PATCH", WIKI, json!({ "for": [], "second_factor": "required" })).await;
     alice.post(access, &[(SHOWN_VALUES_FIELD, &basis), ("who", "groups"), ("groups", "a\nb")]).await.expect(409);
     alice.post(access, &[(SHOWN_VALUES_FIELD, &basis), ("who", "groups"), ("groups", "a")]).await.expect(303);
     let wiki = get(&world, WIKI).await.json();
     assert_eq!((&wiki["for"], &wiki["second_factor"]), (&json!([]), &json!("required")));
 
-    patch(&world, "users/bob", json!({ "email": "seen@example.org" })).await;
+    world.admin_ok("PATCH", "users/bob", json!({ "email": "seen@example.org" })).await;
     let basis = open_form(&mut alice, profile).await;
-    patch(&world, "users/bob", json!({ "email": "unseen@example.org" })).await;
+    world.admin_ok("PATCH", "users/bob", json!({ "email": "unseen@example.org" })).await;
     let form = [(SHOWN_VALUES_FIELD, &*basis), ("email", "seen@example.org"), ("email_verified", "yes")];
     alice.post(profile, &form).await.expect(409);
 
     let (server, from) = ("smtps://seen.example", "id@example.org");
-    patch(&world, "settings/mail", json!({ "values": { "server": server, "from": from } })).await;
+    world.admin_ok("PATCH", "settings/mail", json!({ "values": { "server": server, "from": from } })).await;
     let basis = open_form(&mut alice, mail).await;
-    patch(&world, "settings/mail", json!({ "values": { "server": "smtps://unseen.example" } })).await;
+    world.admin_ok("PATCH", "settings/mail", json!({ "values": { "server": "smtps://unseen.example" } })).await;
     let form =
         [(SHOWN_VALUES_FIELD, &*basis), ("server", server), ("from", from), ("user", "id"), ("password", "s3cr3t")];
     assert!(!html(&alice.post(mail, &form).await.expect(409)).contains("s3cr3t"));
@@ -142,7 +129,7 @@ async fn edit_that_relies_on_a_changed_field_is_a_conflict() {
 #[tokio::test]
 async fn simultaneous_forms_all_apply() {
     let world = start_node().await;
-    let (mut one, mut other) = (admin_browser(&world).await, admin_browser(&world).await);
+    let (mut one, mut other) = (world.browser_for("alice").await, world.browser_for("alice").await);
     let basis = open_form(&mut one, "/ui/apps/wiki").await;
     let save = async |browser: &mut Browser<'_>, names| {
         let form = [(SHOWN_VALUES_FIELD, &*basis), ("name", "Wiki"), ("redirect_uris", &uris(names).join("\n"))];
@@ -160,7 +147,7 @@ async fn simultaneous_forms_all_apply() {
 #[tokio::test]
 async fn etag_permits_one_change() {
     let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     for path in ["groups/ops", "scopes/s"] {
         let body = json!({ "description": "old" });
         assert_eq!(conditional_patch(&mut alice, path, ("if-match", "*"), &body).await, 412);
@@ -194,7 +181,7 @@ async fn etag_depends_on_neither_the_node_nor_a_secret() {
         let world = start_node().await;
         let values =
             json!({ "server": "smtps://a.example", "from": "a@a.example", "user": "a", "password": password });
-        patch(&world, "settings/mail", json!({ "values": values })).await;
+        world.admin_ok("PATCH", "settings/mail", json!({ "values": values })).await;
         tags.push(get(&world, "settings/mail").await.header("etag").to_owned());
     }
     assert!(!tags[0].is_empty() && tags[0] == tags[1]);
@@ -232,11 +219,11 @@ fn parallel_list_commands_all_apply() {
 #[tokio::test]
 async fn additional_client_keeps_its_stricter_rule() {
     let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     let argo = [("recipe", "argo-cd"), ("name", "Argo CD"), ("address", "https://argo.example")];
     alice.post("/ui/apps/new", &argo).await.expect(200);
     for own in [json!([]), json!(["a"])] {
-        patch(&world, "clients/argo-cd-cli", json!({ "for": own, "second_factor": "required" })).await;
+        world.admin_ok("PATCH", "clients/argo-cd-cli", json!({ "for": own, "second_factor": "required" })).await;
         for form in [("who", "all"), ("groups", "a\nb")] {
             alice.post("/ui/apps/argo-cd/access", &[form]).await.expect(303);
             let cli = get(&world, "clients/argo-cd-cli").await.json();
@@ -252,7 +239,7 @@ async fn additional_client_keeps_its_stricter_rule() {
 #[tokio::test]
 async fn stale_page_does_not_lift_a_newer_restriction() {
     let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     let access = "/ui/apps/wiki/access";
     for (before, page, action, field, status, after) in [
         (json!([]), "/ui/apps/wiki", "/ui/apps/wiki/use", ("for", "all"), 409, json!(["a"])),
@@ -260,9 +247,9 @@ async fn stale_page_does_not_lift_a_newer_restriction() {
         (Value::Null, access, access, ("groups", "b"), 409, json!(["a"])),
         (json!(["a", "b"]), access, access, ("who", "nobody"), 303, json!([])),
     ] {
-        patch(&world, WIKI, json!({ "for": before })).await;
+        world.admin_ok("PATCH", WIKI, json!({ "for": before })).await;
         let basis = shown_values(&alice.get(page).await, action);
-        patch(&world, WIKI, json!({ "for": ["a"] })).await;
+        world.admin_ok("PATCH", WIKI, json!({ "for": ["a"] })).await;
         alice.post(action, &[(SHOWN_VALUES_FIELD, &basis), field]).await.expect(status);
         assert_eq!(get(&world, WIKI).await.json()["for"], after);
     }
@@ -271,7 +258,7 @@ async fn stale_page_does_not_lift_a_newer_restriction() {
 #[tokio::test]
 async fn stale_confirmation_does_not_apply_to_a_recreated_app() {
     let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     for (path, status) in [("/ui/apps/wiki/secret", 200), ("/ui/apps/wiki/delete", 303)] {
         let basis = open_form(&mut alice, path).await;
         world.json("DELETE", "/api/admin/clients/wiki", None).await;
@@ -288,7 +275,7 @@ async fn stale_confirmation_does_not_apply_to_a_recreated_app() {
 #[tokio::test]
 async fn stale_page_does_not_apply_to_a_recreated_user() {
     let world = start_node().await;
-    let mut alice = admin_browser(&world).await;
+    let mut alice = world.browser_for("alice").await;
     let create =
         async || world.json("POST", "/api/admin/users", Some(json!({ "username": "ida" }))).await.expect(201);
     create().await;

@@ -2,7 +2,7 @@
 
 use std::io::Write;
 use std::process::{Command, Stdio};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use data_encoding::{BASE32_NOPAD, BASE64URL_NOPAD};
 use http_body_util::Full;
@@ -11,19 +11,12 @@ use serde_json::{Value, json};
 use symbolon_core::crypto::JwsAlgorithm;
 use symbolon_core::login::totp;
 use symbolon_core::oauth::pkce_challenge;
-use symbolon_core::time::Wall;
 
 use crate::common::browser::{Browser, ISSUER, form_value, html};
+use crate::common::offset_clock::real_time;
 use crate::common::smtp::{PLAIN, Smtp};
 use crate::common::{self, FORM_CONTENT_TYPE, TestNode, TestResponse};
 use crate::software_key::SoftwareKey;
-
-/// The code that an authenticator app shows now.
-#[allow(clippy::disallowed_methods, reason = "an app on a phone has a clock of its own")]
-fn current_totp_code(secret: &[u8]) -> String {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970");
-    totp::code(secret, Wall(now.as_millis() as u64))
-}
 
 /// Enrolls an authenticator app for bob, and returns the TOTP secret and the recovery codes.
 pub async fn enroll_totp(browser: &mut Browser<'_>) -> (Vec<u8>, Vec<String>) {
@@ -37,7 +30,7 @@ pub async fn enroll_totp(browser: &mut Browser<'_>) -> (Vec<u8>, Vec<String>) {
     let hidden = form_value(&page, "hidden");
     let wrong = browser.post("/ui/account/authenticator/confirm", &[("hidden", &hidden), ("code", "12")]).await;
     assert!(html(&wrong.expect(400)).contains("The code is incorrect"));
-    let form = [("hidden", hidden.as_str()), ("code", &current_totp_code(&secret))];
+    let form = [("hidden", hidden.as_str()), ("code", &totp::code(&secret, real_time()))];
     let codes = html(&browser.post("/ui/account/authenticator/confirm", &form).await.expect(200));
     let (_, codes) = codes.split_once("<pre id=\"codes\">").expect("recovery codes");
     let codes: Vec<String> = codes.split("</pre>").next().expect("it ends").lines().map(str::to_owned).collect();
@@ -95,15 +88,13 @@ async fn password_alone_is_insufficient_after_totp_enrollment() {
     assert!(!String::from_utf8_lossy(&shown.body).contains(&text));
     world.json("DELETE", "/api/admin/users/bob/factors", None).await.expect(204);
     assert_eq!(other.get("/ui/account").await.expect(303).header("location"), "/ui/sign-in?to=/ui/account");
-    let mut again = Browser::new(&world);
-    again.password("bob").await.expect(200);
+    world.browser_for("bob").await;
 }
 
 #[tokio::test]
 async fn wrong_codes_count_like_wrong_passwords() {
     let world = TestNode::start_plain().await;
-    let mut browser = Browser::new(&world);
-    browser.password("bob").await.expect(200);
+    let mut browser = world.browser_for("bob").await;
     enroll_totp(&mut browser).await;
     let wrong = |code: &str| json!({ "username": "bob", "password": "alice123", "code": code });
     for _ in 0..9 {
@@ -115,8 +106,7 @@ async fn wrong_codes_count_like_wrong_passwords() {
 
 #[tokio::test]
 async fn a_passkey_is_added_and_signs_in() {
-    let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(common::init_node_dir(), &environment).await;
+    let world = TestNode::start_proxied(&[]).await;
     let mut browser = Browser::new(&world);
     let page = browser.get("/ui/sign-in?to=/ui/account").await.expect(200);
     assert!(html(&page).contains("data-passkey"));
@@ -151,8 +141,7 @@ async fn a_passkey_is_added_and_signs_in() {
 
 /// Bob adds a passkey and signs in with it.
 async fn use_passkey(world: &TestNode, key: &mut SoftwareKey, forged: Option<&SoftwareKey>) {
-    let mut browser = Browser::new(world);
-    browser.password("bob").await.expect(200);
+    let mut browser = world.browser_for("bob").await;
     let options = browser.json("/ui/account/passkeys", json!({})).await.expect(200).json();
     let made = json!({ "name": "", "credential": key.create_json(&options) });
     browser.json("/ui/account/passkeys/answer", made).await.expect(200);
@@ -168,8 +157,7 @@ async fn use_passkey(world: &TestNode, key: &mut SoftwareKey, forged: Option<&So
 
 #[tokio::test]
 async fn passkeys_with_real_keys_of_each_algorithm_sign_in() {
-    let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(common::init_node_dir(), &environment).await;
+    let world = TestNode::start_proxied(&[]).await;
     let crypto = symbolon_server::crypto::provider::production();
     for (fill, algorithm) in [(1, JwsAlgorithm::EdDsa), (2, JwsAlgorithm::Rs256)] {
         let mut keys = Vec::new();
@@ -239,8 +227,7 @@ async fn app_learns_of_both_factors_and_can_lose_access() {
          &code_challenge={}&code_challenge_method=S256",
         pkce_challenge(VERIFIER)
     );
-    let mut browser = Browser::new(&world);
-    browser.password("bob").await.expect(200);
+    let mut browser = world.browser_for("bob").await;
     let (_, codes) = enroll_totp(&mut browser).await;
 
     // The second step keeps the app's request, and the app learns that a second factor was used.
@@ -299,8 +286,7 @@ async fn app_learns_of_both_factors_and_can_lose_access() {
 #[tokio::test]
 async fn the_command_asks_for_the_code() {
     let world = TestNode::start_plain().await;
-    let mut browser = Browser::new(&world);
-    browser.password("alice").await.expect(200);
+    let mut browser = world.browser_for("alice").await;
     let (_, codes) = enroll_totp(&mut browser).await;
     let (url, home) = (format!("http://{}", world.node.address), world.dir.path().to_owned());
     let log_in = async |input: String| {
@@ -325,8 +311,7 @@ async fn the_command_asks_for_the_code() {
 async fn password_grant_is_limited_to_users_without_a_second_factor() {
     let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_TOKENS__PASSWORD_LOGIN", "a-client")];
     let world = TestNode::start_in(common::init_node_dir(), &environment).await;
-    let mut browser = Browser::new(&world);
-    browser.password("bob").await.expect(200);
+    let mut browser = world.browser_for("bob").await;
     enroll_totp(&mut browser).await;
     let body = json!({ "username": "bob", "password": "alice123" });
     world.json("POST", "/api/login", Some(body)).await.expect_error(401, "second_factor_required");
@@ -364,8 +349,7 @@ async fn each_factor_change_sends_one_email_and_a_sign_in_sends_none() {
     let settings = json!({ "values": { "notify_credential_changes": true } });
     world.json("PATCH", "/api/admin/settings/accounts", Some(settings)).await.expect(200);
 
-    let mut bob = Browser::new(&world);
-    bob.password("bob").await.expect(200);
+    let mut bob = world.browser_for("bob").await;
     let (_, codes) = enroll_totp(&mut bob).await;
     expect_notification(&mut server, &["app was set up", "recovery codes were created"]).await;
 

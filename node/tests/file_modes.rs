@@ -11,7 +11,8 @@ use symbolon_server::storage::permissions::{
 };
 use tempfile::TempDir;
 
-use crate::common::trio::eventually;
+use crate::common::process::serve_command;
+use crate::common::wait::eventually;
 use crate::common::{ChildGuard, free_address, path_in, symbolon};
 
 const SECRET: &str = "c2l4dGVlbiBieXRlcyBhbmQgc2l4dGVlbiBtb3JlIQ";
@@ -38,10 +39,9 @@ fn stopped_node() -> TempDir {
 
 /// Starts the node with its log in the file `log`.
 fn start(dir: &TempDir, environment: &[(&str, &str)]) -> ChildGuard {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
-    command.args(["serve", "--config", &path_in(dir.path(), "node/symbolon.toml")]).envs(environment.iter().copied());
+    let mut command = serve_command(&path_in(dir.path(), "node/symbolon.toml"));
     let log = File::create(dir.path().join("log")).expect("our directory");
-    ChildGuard(command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log).spawn().expect("the binary runs"))
+    ChildGuard::spawn(command.envs(environment.iter().copied()).stdin(Stdio::null()).stderr(log))
 }
 
 fn serve(dir: &TempDir, environment: &[(&str, &str)]) -> ChildGuard {

@@ -8,23 +8,25 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use http_body_util::{BodyExt, Full};
+use http_body_util::Full;
 use hyper::Request;
 use hyper::body::Bytes;
-use hyper::client::conn::http1;
 use hyper::header::{ACCEPT, CONTENT_TYPE, COOKIE, HOST};
-use hyper_util::rt::TokioIo;
 use rustix::thread::{CapabilitySet, CapabilitySets, capabilities, set_capabilities};
 use symbolon_core::time::Wall;
 use symbolon_server::crypto::provider as crypto;
 use symbolon_server::setup::deployment::{InstallMethod, SYSTEM_DIRS};
 use symbolon_server::setup::first_start::link::{SetupLinkKey, SetupLock};
 use tempfile::TempDir;
-use tokio::net::TcpStream;
 
+use crate::common::browser::html;
 use crate::common::output::test_output;
-use crate::common::trio::{eventually, run_with_input};
-use crate::common::{ChildGuard, FORM_CONTENT_TYPE, TEST_TIMEOUT, TestResponse, free_address, path_in, symbolon};
+use crate::common::process::run_with_input;
+use crate::common::wait::{eventually, wait_until};
+use crate::common::{
+    ChildGuard, FORM_CONTENT_TYPE, TestResponse, connect_to, free_address, http_exchange, path_in, symbolon,
+    write_secret,
+};
 
 const PASSWORD: &str = "correct horse 7";
 const AFTER_SETUP_PATH: &str = "/ui/sign-in?to=/ui/?done=setup";
@@ -91,15 +93,7 @@ impl SetupFixture {
     }
 
     async fn send(&self, request: Request<Full<Bytes>>) -> TestResponse {
-        let exchange = async {
-            let stream = TcpStream::connect(self.listen).await.expect("it listens");
-            let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.expect("HTTP");
-            tokio::spawn(connection);
-            let (head, body) = sender.send_request(request).await.expect("an answer").into_parts();
-            let body = body.collect().await.expect("a body").to_bytes();
-            TestResponse { status: head.status.as_u16(), headers: head.headers, body }
-        };
-        tokio::time::timeout(TEST_TIMEOUT, exchange).await.expect("in time")
+        http_exchange(connect_to(self.listen, None), request).await
     }
 
     fn request(&self, method: &str, path: &str) -> hyper::http::request::Builder {
@@ -124,7 +118,7 @@ impl SetupFixture {
         let fields = [("address", address), ("name", " Eva "), ("password", PASSWORD)];
         let answer = self.submit_setup_form(&token, &fields).await.expect(303);
         self.wait_until_ready().await;
-        first_cookie(&answer)
+        answer.cookie()
     }
 
     async fn get_with_cookie(&self, path: &str, cookie: &str) -> TestResponse {
@@ -144,12 +138,7 @@ impl SetupFixture {
     }
 
     async fn wait_until_ready(&self) {
-        let ready = async {
-            while self.get("/readyz").await.status != 200 {
-                tokio::time::sleep(std::time::Duration::from_millis(100)).await;
-            }
-        };
-        tokio::time::timeout(TEST_TIMEOUT, ready).await.expect("a lone node gets ready");
+        wait_until("the node is ready", async || self.get("/readyz").await.status == 200).await;
     }
 
     fn issuer(&self) -> String {
@@ -163,14 +152,6 @@ fn token_from_link(link: &str) -> String {
     link.split_once(SETUP_LINK_PREFIX).expect("a link").1.trim().to_owned()
 }
 
-fn first_cookie(answer: &TestResponse) -> String {
-    answer.header("set-cookie").split(';').next().unwrap_or_default().to_owned()
-}
-
-fn body_text(answer: &TestResponse) -> String {
-    String::from_utf8_lossy(&answer.body).into_owned()
-}
-
 #[tokio::test]
 async fn setup_link_creates_a_node_on_the_same_port() {
     let mut fixture = SetupFixture::new(&[]);
@@ -178,13 +159,13 @@ async fn setup_link_creates_a_node_on_the_same_port() {
     fixture.get("/livez").await.expect(200);
     let ready = fixture.get("/readyz").await.expect(503).json();
     assert_eq!(ready["reasons"][0]["name"], "not_set_up", "{ready}");
-    assert!(body_text(&fixture.get("/").await.expect(503)).contains("symbolon setup"));
+    assert!(html(&fixture.get("/").await.expect(503)).contains("symbolon setup"));
     let program = Request::get("/.well-known/openid-configuration").header(HOST, "localhost");
     fixture.send(program.body(Full::default()).expect("a request")).await.expect_error(503, "not_set_up");
     let (code, told) = fixture.run(&["user", "list"]);
     assert!(code == Some(1) && told.contains("open the link that `symbolon setup` prints"), "{told}");
 
-    let page = body_text(&fixture.get(&format!("{SETUP_LINK_PREFIX}{token}")).await.expect(200));
+    let page = html(&fixture.get(&format!("{SETUP_LINK_PREFIX}{token}")).await.expect(200));
     assert!(page.contains(&format!("value=\"{}\"", fixture.own_address())), "{page}");
     assert!(!fixture.home().join("identity.key").exists(), "nothing can be signed yet");
 
@@ -202,14 +183,14 @@ async fn setup_link_creates_a_node_on_the_same_port() {
         ([("address", &address), ("name", "admin"), ("password", PASSWORD), ("again", "other")], "do not match"),
     ];
     for (fields, why) in wrong {
-        let page = body_text(&fixture.submit_setup_form(&token, &fields).await.expect(400));
+        let page = html(&fixture.submit_setup_form(&token, &fields).await.expect(400));
         assert!(page.contains(why) && !page.contains(PASSWORD), "{why}: {page}");
     }
     let right = [("address", &*address), ("name", " Eva "), ("password", PASSWORD)];
     let answer = fixture.submit_setup_form(&token, &right).await.expect(303);
     assert_eq!(answer.header("location"), "sign-in?to=/ui/?done=setup");
     for (to, is_first) in [("/ui/?done=setup", true), ("/ui/", false)] {
-        let page = body_text(&fixture.get(&format!("/ui/sign-in?to={to}")).await.expect(200));
+        let page = html(&fixture.get(&format!("/ui/sign-in?to={to}")).await.expect(200));
         assert_eq!(page.contains("This server is set up."), is_first, "{page}");
     }
     fixture.wait_until_ready().await;
@@ -218,7 +199,7 @@ async fn setup_link_creates_a_node_on_the_same_port() {
     assert!(fixture.run(&["user", "list"]).1.contains("eva"), "commands find the node");
     assert_eq!(fixture.run(&["config", "check"]).0, Some(0), "this one, too");
     // The setup link is no longer valid, even in a browser that has the page open.
-    let page = body_text(&fixture.get(&format!("{SETUP_LINK_PREFIX}{token}")).await.expect(410));
+    let page = html(&fixture.get(&format!("{SETUP_LINK_PREFIX}{token}")).await.expect(410));
     assert!(!page.contains("class=\"problem\""), "a completed setup is not an error: {page}");
     fixture.submit_setup_form(&token, &right).await.expect(410);
     assert!(fixture.run(&["setup"]).1.contains("already set up"));
@@ -242,9 +223,9 @@ async fn setup_signs_in_only_the_browser_with_the_ticket_and_only_once() {
     fixture.get(PASSKEY_PATH).await.expect(303);
     let signed_in = fixture.get_with_cookie(AFTER_SETUP_PATH, &ticket).await.expect(303);
     assert_eq!(signed_in.header("location"), PASSKEY_PATH);
-    let offer = fixture.get_with_cookie(PASSKEY_PATH, &first_cookie(&signed_in)).await.expect(200);
-    assert!(body_text(&offer).contains("data-passkey-add"));
-    assert_eq!(first_cookie(&fixture.get_with_cookie(AFTER_SETUP_PATH, &ticket).await.expect(200)), "");
+    let offer = fixture.get_with_cookie(PASSKEY_PATH, &signed_in.cookie()).await.expect(200);
+    assert!(html(&offer).contains("data-passkey-add"));
+    assert_eq!(fixture.get_with_cookie(AFTER_SETUP_PATH, &ticket).await.expect(200).cookie(), "");
 }
 
 #[tokio::test]
@@ -253,18 +234,18 @@ async fn setup_for_an_ip_address_signs_in_there_and_explains_the_lack_of_passkey
     let address = format!("http://{}", fixture.listen);
     let cookie = fixture.set_up_at(&address).await;
     let ticket = cookie.split_once('=').expect("a cookie").1;
-    let page = body_text(&fixture.get_with_cookie(AFTER_SETUP_PATH, &cookie).await.expect(200));
+    let page = html(&fixture.get_with_cookie(AFTER_SETUP_PATH, &cookie).await.expect(200));
     assert!(page.contains(&format!("action=\"{address}/ui/setup/sign-in\"")) && page.contains(ticket), "{page}");
     let submit = async |ticket: &str| {
         let request = fixture.request("POST", "/ui/setup/sign-in").header(CONTENT_TYPE, FORM_CONTENT_TYPE);
         let request = request.header("sec-fetch-site", "cross-site").body(Full::from(format!("ticket={ticket}")));
-        first_cookie(&fixture.send(request.expect("a request")).await.expect(303))
+        fixture.send(request.expect("a request")).await.expect(303).cookie()
     };
     assert_eq!(submit("").await, "");
     let session = submit(ticket).await;
     assert_eq!(submit(ticket).await, "");
     for path in [PASSKEY_PATH, "/ui/account"] {
-        let page = body_text(&fixture.get_with_cookie(path, &session).await.expect(200));
+        let page = html(&fixture.get_with_cookie(path, &session).await.expect(200));
         assert!(page.contains("data-obstacle=\"address\"") && page.contains("/ui/advanced/address"), "{page}");
         assert!(!page.contains("data-passkey-add"), "{page}");
     }
@@ -343,7 +324,7 @@ async fn setup_page_requires_a_valid_link() {
     let later = format!("f{}", &token[1..]);
     for bad in ["", "x", "ä", &expired, &altered, &later, &token[8..]] {
         let bad = serde_urlencoded::to_string([("", bad)]).expect("text").trim_start_matches('=').to_owned();
-        let page = body_text(&fixture.get(&format!("{SETUP_LINK_PREFIX}{bad}")).await.expect(403));
+        let page = html(&fixture.get(&format!("{SETUP_LINK_PREFIX}{bad}")).await.expect(403));
         assert!(page.contains("This link has expired"), "{bad}: {page}");
         let filled = [("address", "https://id.example"), ("name", "thief"), ("password", PASSWORD)];
         fixture.submit_setup_form(&bad, &filled).await.expect(403);
@@ -429,7 +410,7 @@ async fn interrupted_setup_recovers_after_restart() {
 async fn setup_keeps_the_address_from_the_environment() {
     let mut fixture = SetupFixture::new(&[("SYMBOLON_ISSUER", "https://id.example.org")]);
     let token = fixture.serve();
-    let page = body_text(&fixture.get(&format!("{SETUP_LINK_PREFIX}{token}")).await.expect(200));
+    let page = html(&fixture.get(&format!("{SETUP_LINK_PREFIX}{token}")).await.expect(200));
     assert!(page.contains("value=\"https://id.example.org\"") && page.contains("readonly"), "{page}");
     let fields = [("address", "https://other.example"), ("name", "eva"), ("password", PASSWORD)];
     fixture.submit_setup_form(&token, &fields).await.expect(303);
@@ -445,7 +426,7 @@ async fn setup_takes_the_address_from_a_reverse_proxy() {
     let mut fixture = SetupFixture::new(&[("SYMBOLON_HTTP__PROXIES", "127.0.0.1")]);
     let token = fixture.serve();
     let request = self::proxied_request(&fixture, &token);
-    let page = body_text(&fixture.send(request).await.expect(200));
+    let page = html(&fixture.send(request).await.expect(200));
     assert!(page.contains("value=\"https://id.example.org\""), "{page}");
     assert!(page.contains("href=\"../ui/assets/symbolon.css?v=") && page.contains("action=\"setup?token="), "{page}");
     fixture.get("/ui/assets/symbolon.css").await.expect(200);
@@ -496,8 +477,7 @@ async fn offline_commands_refuse_a_directory_while_a_server_waits_for_setup_in_i
     let mut fixture = SetupFixture::new(&[]);
     let (home, backup) = (path_in(fixture.dir.path(), "node"), path_in(fixture.dir.path(), "node.tar"));
     let key = path_in(fixture.dir.path(), "key");
-    std::fs::write(&key, "a passphrase for the backup").expect("our directory");
-    std::fs::set_permissions(&key, Permissions::from_mode(0o600)).expect("our file");
+    write_secret(&key, "a passphrase for the backup");
     let token = fixture.serve();
     let address = fixture.own_address();
     fixture
@@ -621,7 +601,7 @@ async fn commands_copied_from_the_page_add_a_second_node() {
     let open = async |method: &str, path: &str| {
         let request = first.request(method, path).header("cookie", &cookies).header("origin", &address);
         let request = request.header(CONTENT_TYPE, FORM_CONTENT_TYPE).body(Full::default()).expect("a request");
-        body_text(&first.send(request).await.expect(200))
+        html(&first.send(request).await.expect(200))
     };
     let page = async |method: &str| open(method, "/ui/nodes/invite").await;
     let has_open_invitation = async || open("GET", "/ui/nodes").await.contains("id=\"invitations\"");
@@ -667,10 +647,8 @@ async fn commands_copied_from_the_page_add_a_second_node() {
     // A node that leaves stays listed, in the console as in `symbolon status`.
     assert_eq!(second.run(&["node", "leave", "--yes"]).0, Some(0));
     eventually("its status is `left`", || first.run(&["status", "--json"]).1.contains("\"health\": \"left\""));
-    let listed = async {
-        while open("GET", "/ui/nodes").await.matches("data-status=\"left\"").count() != 1 {
-            tokio::time::sleep(std::time::Duration::from_millis(100)).await;
-        }
-    };
-    tokio::time::timeout(TEST_TIMEOUT, listed).await.expect("the Nodes page lists it once");
+    wait_until("the Nodes page lists it once", async || {
+        open("GET", "/ui/nodes").await.matches("data-status=\"left\"").count() == 1
+    })
+    .await;
 }

@@ -1,7 +1,5 @@
 //! Forward auth over HTTP, as a proxy and a browser see it.
 
-use std::time::Duration;
-
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use http_body_util::Full;
@@ -11,7 +9,8 @@ use symbolon_core::login::{CreateAppPassword, OpenSession};
 use symbolon_core::request::Actor;
 
 use crate::common::browser::{Browser, ISSUER, form_value, html};
-use crate::common::{TEST_TIMEOUT, TestNode, TestResponse, init_node_dir};
+use crate::common::wait::wait_until;
+use crate::common::{TestNode, TestResponse, init_node_dir};
 
 const CHECK: &str = "/forward-auth/wiki/check";
 const WIKI: &str = "https://wiki.example";
@@ -59,10 +58,6 @@ async fn check_outcome(world: &TestNode, cookie: &str, headers: &[(&str, &str)])
     format!("{} {}", answer.status, answer.header("symbolon-result"))
 }
 
-fn cookie(answer: &TestResponse) -> String {
-    answer.header("set-cookie").split(';').next().expect("a pair").to_owned()
-}
-
 fn location_after<'a>(answer: &'a TestResponse, prefix: &str) -> &'a str {
     answer.header("location").strip_prefix(prefix).unwrap_or_else(|| panic!("{answer:?}"))
 }
@@ -77,11 +72,11 @@ async fn signed_in(world: &TestNode) -> Browser<'_> {
 async fn obtain_site_cookie(browser: &mut Browser<'_>) -> String {
     let started = proxy_request(browser.world, CHECK, "", &[NAVIGATE]).await.expect(303);
     let back = browser.get(location_after(&started, ISSUER)).await.expect(303);
-    cookie(&proxy_request(browser.world, location_after(&back, WIKI), &cookie(&started), &[]).await.expect(303))
+    proxy_request(browser.world, location_after(&back, WIKI), &started.cookie(), &[]).await.expect(303).cookie()
 }
 
 async fn count_audit_entries(world: &TestNode, is_wanted: impl Fn(&Value) -> bool) -> usize {
-    let log = world.json("GET", "/api/admin/audit", None).await.expect(200).json();
+    let log = world.admin_get("audit").await;
     log["lines"].as_array().expect("lines").iter().filter(|line| is_wanted(line)).count()
 }
 
@@ -107,11 +102,11 @@ async fn user_signs_in_on_the_issuer_with_a_path_and_reaches_the_app_under_her_n
     let page = html(&eva.get("/ui/sign-in/expired?site=https://evil.example").await.expect(400));
     assert!(!page.contains("evil"), "{page}");
 
-    let done = proxy_request(&world, location_after(&back, WIKI), &cookie(&started), &[]).await.expect(303);
+    let done = proxy_request(&world, location_after(&back, WIKI), &started.cookie(), &[]).await.expect(303);
     assert_eq!(location_after(&done, WIKI), "/page?a=1");
     let set = done.header("set-cookie");
     assert!(set.starts_with("__Host-symbolon_site=") && set.ends_with("; Secure; Path=/"), "{set}");
-    let admitted = proxy_request(&world, &format!("{CHECK}/page?a=1"), &format!("ü=ü; {}", cookie(&done)), &[])
+    let admitted = proxy_request(&world, &format!("{CHECK}/page?a=1"), &format!("ü=ü; {}", done.cookie()), &[])
         .await
         .expect(200);
     for (name, expected) in [("user", "eva"), ("name", "Éva 李"), ("email", "eva@example.org"), ("groups", "crew")]
@@ -119,15 +114,10 @@ async fn user_signs_in_on_the_issuer_with_a_path_and_reaches_the_app_under_her_n
         assert_eq!(admitted.headers[format!("remote-{name}")].as_bytes(), expected.as_bytes());
     }
 
-    let listed = async {
-        while count_audit_entries(&world, |line| line["action"] == "forward_auth" && line["actor"] == "user eva")
-            .await
-            == 0
-        {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(TEST_TIMEOUT, listed).await.expect("the sign-in is recorded");
+    wait_until("the sign-in is recorded", async || {
+        count_audit_entries(&world, |line| line["action"] == "forward_auth" && line["actor"] == "user eva").await > 0
+    })
+    .await;
     assert!(html(&eva.get("/ui/account").await.expect(200)).contains("Wiki"));
 }
 
@@ -294,9 +284,9 @@ async fn ingress_signs_in_at_the_site_and_reads_only_the_original_url_of_the_rou
     let started =
         proxy_request(&world, "/.symbolon/sign-in?rd=%2Fa%3Fb%3D%252F%26c", "", &[NAVIGATE]).await.expect(303);
     let back = signed_in(&world).await.get(location_after(&started, ISSUER)).await.expect(303);
-    let done = proxy_request(&world, location_after(&back, WIKI), &cookie(&started), &[]).await.expect(303);
+    let done = proxy_request(&world, location_after(&back, WIKI), &started.cookie(), &[]).await.expect(303);
     assert_eq!(location_after(&done, WIKI), "/a?b=%2F&c");
-    proxy_request(&world, &format!("{CHECK}/..%2f..%2f..%2f.symbolon/a"), &cookie(&done), &[]).await.expect(404);
+    proxy_request(&world, &format!("{CHECK}/..%2f..%2f..%2f.symbolon/a"), &done.cookie(), &[]).await.expect(404);
 
     for (host, headers, expected) in [
         ("wiki.example", &[url, get, ("x-forwarded-host", "other.example")][..], "session"),
@@ -310,7 +300,7 @@ async fn ingress_signs_in_at_the_site_and_reads_only_the_original_url_of_the_rou
         ("", &[url, get], "bad_request"),
     ] {
         let answer =
-            proxy_request(&world, &format!("/forward-auth/wiki/ingress/{host}"), &cookie(&done), headers).await;
+            proxy_request(&world, &format!("/forward-auth/wiki/ingress/{host}"), &done.cookie(), headers).await;
         assert_eq!(answer.header("symbolon-result"), expected, "{host} {headers:?}");
     }
 }

@@ -8,6 +8,7 @@ use symbolon_core::config::MAX_FRAME_BYTES;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 
+use crate::common::wait::wait_until;
 use crate::common::{TEST_TIMEOUT, TestNode};
 
 /// Peers get through within a second. Busy machines that run tests get more time.
@@ -94,12 +95,10 @@ async fn gossip_continues_during_stalled_uploads() {
     one.pin_peer(&other).await;
     other.pin_peer(&one).await;
     one.json("PUT", "/api/admin/scopes/read", Some(json!({ "description": "reads" }))).await.expect(200);
-    let arrives = async {
-        while !String::from_utf8_lossy(&other.json("GET", "/api/admin/scopes", None).await.body).contains("reads") {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(TEST_TIMEOUT, arrives).await.expect("in time");
+    wait_until("the scope is replicated", async || {
+        String::from_utf8_lossy(&other.json("GET", "/api/admin/scopes", None).await.body).contains("reads")
+    })
+    .await;
     assert!(begun.elapsed() < GOSSIP_TIMEOUT, "{:?}", begun.elapsed());
     drop(stalled);
     tokio::join!(one.stop(), other.stop());
@@ -109,12 +108,8 @@ async fn gossip_continues_during_stalled_uploads() {
 async fn node_rejected_by_its_peers_reports_it_and_admits_an_administrator() {
     let (one, other) = tokio::join!(TestNode::start_member(), TestNode::start_member());
     one.pin_peer(&other).await;
-    let refused = async {
-        while one.get("/readyz").await.status == 200 {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(TEST_TIMEOUT, refused).await.expect("the other node does not know it");
+    wait_until("the node that its peer does not know is unready", async || one.get("/readyz").await.status != 200)
+        .await;
     let answer = one.get("/readyz").await.expect(503).json();
     assert_eq!(answer["reasons"][0]["name"], "not_admitted", "{answer}");
     one.login("alice", "alice123").await.expect(200);

@@ -12,32 +12,15 @@ use symbolon_server::runtime::ports::{BlockingPool, BoxFuture, DeliveryError, Ma
 
 use crate::common::browser::{Browser, ISSUER, form_value, html};
 use crate::common::offset_clock::OffsetClock;
-use crate::common::{TestNode, WriteGate, init_node_dir};
+use crate::common::proxied::BOB_ON_HELP_DESK;
+use crate::common::{TestNode, init_node_dir};
 use crate::factors::enroll_totp;
-
-const OPTIONS: [(&str, &str); 3] = [
-    ("SYMBOLON_HTTP__PLAIN", "true"),
-    ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
-    ("SYMBOLON_USERS__HELPER_GROUP", "staff"),
-];
 
 /// A node with the administrator alice, who is signed in through the API, and the help desk member bob.
 async fn start_node(change: impl FnOnce(&mut Ports)) -> TestNode {
-    let world = TestNode::spawn_with(init_node_dir(), &OPTIONS, WriteGate::default(), change).await;
-    world.wait_until_ready().await;
+    let world = TestNode::start_with_ports(init_node_dir(), &[BOB_ON_HELP_DESK], change).await;
     world.login("alice", "alice123").await.expect(200);
     world
-}
-
-async fn signed_in_browser<'a>(world: &'a TestNode, user: &str) -> Browser<'a> {
-    let mut browser = Browser::new(world);
-    browser.password(user).await.expect(200);
-    browser
-}
-
-async fn add_user(world: &TestNode, name: &str) {
-    let user = json!({ "username": name, "email": format!("{name}@example.org"), "email_verified": true });
-    world.json("POST", "/api/admin/users", Some(user)).await.expect(201);
 }
 
 async fn get(world: &TestNode, path: &str) -> Value {
@@ -126,7 +109,7 @@ async fn refused_hashing_postpones_an_upgrade_but_fails_a_new_password() {
 #[tokio::test]
 async fn only_the_browser_that_changed_the_password_stays_known() {
     let world = start_node(|_| ()).await;
-    let (mut own, mut other) = (signed_in_browser(&world, "bob").await, signed_in_browser(&world, "bob").await);
+    let (mut own, mut other) = (world.browser_for("bob").await, world.browser_for("bob").await);
     own.post("/ui/account/password", &[("new", "a long new password")]).await.expect(303);
     for _ in 0..10 {
         world.login("bob", "wrong").await.expect(401);
@@ -139,14 +122,12 @@ async fn only_the_browser_that_changed_the_password_stays_known() {
 #[tokio::test]
 async fn wrong_device_codes_of_one_user_do_not_lock_out_another() {
     for direct in ["false", "true"] {
-        let world =
-            TestNode::start_in(init_node_dir(), &[&OPTIONS[..], &[("SYMBOLON_HTTP__DIRECT", direct)]].concat()).await;
-        world.login("alice", "alice123").await.expect(200);
+        let world = TestNode::start_with_admin(&[BOB_ON_HELP_DESK, ("SYMBOLON_HTTP__DIRECT", direct)]).await;
         let grant = "urn:ietf:params:oauth:grant-type:device_code";
         let tv = json!({ "client_id": "tv", "client_name": "TV", "token_endpoint_auth_method": "none", "grant_types": [grant] });
         world.json("POST", "/api/admin/clients", Some(tv)).await.expect(201);
         let begun = world.post_form("/device_authorization", None, "client_id=tv").await.expect(200).json();
-        let (mut alice, mut bob) = (signed_in_browser(&world, "alice").await, signed_in_browser(&world, "bob").await);
+        let (mut alice, mut bob) = (world.browser_for("alice").await, world.browser_for("bob").await);
         for _ in 0..55 {
             bob.post("/ui/device/confirm", &[("user_code", "BBBB-BBBB")]).await.expect(400);
         }
@@ -160,12 +141,12 @@ async fn console_requires_a_fresh_sign_in_for_factors_roles_and_addresses() {
     let clock = Arc::new(OffsetClock::default());
     let world = start_node(|ports| ports.clock = clock.clone()).await;
     for name in ["eva", "tom"] {
-        add_user(&world, name).await;
+        world.add_verified_user(name).await;
     }
-    enroll_totp(&mut signed_in_browser(&world, "bob").await).await;
+    enroll_totp(&mut world.browser_for("bob").await).await;
     world.json("PUT", "/api/admin/users/bob/disabled", None).await.expect(204);
-    let mut alice = signed_in_browser(&world, "alice").await;
-    clock.1.store(16, Ordering::SeqCst);
+    let mut alice = world.browser_for("alice").await;
+    clock.set_minutes_ahead(16);
     let forms = [
         ("/ui/people/bob/factors", ("wait", "")),
         ("/ui/people/bob/enable", ("wait", "")),
@@ -200,8 +181,8 @@ async fn app_forms_require_a_fresh_sign_in_only_for_guarded_changes() {
     {
         world.json("POST", apps, Some(app)).await.expect(201);
     }
-    let mut alice = signed_in_browser(&world, "alice").await;
-    clock.1.store(16, Ordering::SeqCst);
+    let mut alice = world.browser_for("alice").await;
+    clock.set_minutes_ahead(16);
     let crm =
         |source| vec![("name", "Sales"), ("saml_entity_id", "crm"), ("saml_acs_urls", url), ("saml_name_id", source)];
     let renamed = alice.post("/ui/apps/crm", &crm("claim:id")).await.expect(303);
@@ -233,9 +214,9 @@ async fn roles_that_an_app_receives_as_groups_require_a_fresh_sign_in() {
         "claim_mappings": { "roles": { "source": "realm_roles", "claim": "groups" } },
     });
     world.json("POST", "/api/admin/clients", Some(app)).await.expect(201);
-    add_user(&world, "ben").await;
-    let mut alice = signed_in_browser(&world, "alice").await;
-    clock.1.store(16, Ordering::SeqCst);
+    world.add_verified_user("ben").await;
+    let mut alice = world.browser_for("alice").await;
+    clock.set_minutes_ahead(16);
     for is_fresh in [false, true] {
         for (name, is_refused) in [("realm_roles", !is_fresh), ("unit", false)] {
             let fields = [("claim", name), ("value", "staff"), ("attribute", "yes")];
@@ -249,8 +230,8 @@ async fn roles_that_an_app_receives_as_groups_require_a_fresh_sign_in() {
 #[tokio::test]
 async fn prefilled_checkbox_does_not_verify_a_new_address() {
     let world = start_node(|_| ()).await;
-    add_user(&world, "eva").await;
-    let mut alice = signed_in_browser(&world, "alice").await;
+    world.add_verified_user("eva").await;
+    let mut alice = world.browser_for("alice").await;
     let steps =
         [("eva@example.org", json!(true)), ("new@example.org", json!(null)), ("new@example.org", json!(true))];
     for (email, verified) in steps {
@@ -264,9 +245,9 @@ async fn prefilled_checkbox_does_not_verify_a_new_address() {
 async fn help_desk_never_sees_a_link_that_should_be_mailed() {
     let world = start_node(|ports| ports.mail = Arc::new(StalledMail)).await;
     for name in ["eva", "tom"] {
-        add_user(&world, name).await;
+        world.add_verified_user(name).await;
     }
-    let mut bob = signed_in_browser(&world, "bob").await;
+    let mut bob = world.browser_for("bob").await;
     for _ in 0..10 {
         assert!(bob.json("/api/admin/users/tom/reset", json!({})).await.expect(201).json()["link"].is_null());
     }
@@ -283,7 +264,7 @@ async fn help_desk_never_sees_a_link_that_should_be_mailed() {
 #[tokio::test]
 async fn link_with_a_second_factor_signs_in_only_when_it_is_used() {
     let world = start_node(|_| ()).await;
-    let (_, codes) = enroll_totp(&mut signed_in_browser(&world, "bob").await).await;
+    let (_, codes) = enroll_totp(&mut world.browser_for("bob").await).await;
     let made = world.json("POST", "/api/admin/users/bob/reset", None).await.expect(201).json();
     let mut bob = Browser::new(&world);
     bob.get(made["link"].as_str().and_then(|link| link.strip_prefix(ISSUER)).expect("a link")).await.expect(303);
@@ -334,7 +315,7 @@ async fn unknown_client_id_stays_readable_only_if_it_is_too_short_for_a_secret()
 #[tokio::test]
 async fn app_that_is_connected_again_keeps_the_rule_of_the_deleted_one() {
     let world = start_node(|_| ()).await;
-    let mut alice = signed_in_browser(&world, "alice").await;
+    let mut alice = world.browser_for("alice").await;
     for (typed, group) in [("staff", "staff"), ("", "staff"), ("admins", "admins")] {
         let form = [("name", "Shop"), ("redirect_uris", "https://shop.example/back"), ("for", typed)];
         let page = html(&alice.post("/ui/apps/new", &form).await.expect(200));

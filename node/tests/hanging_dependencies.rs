@@ -223,7 +223,7 @@ impl Caller {
     }
 
     fn with_cookie_of(&self, response: &TestResponse) -> Caller {
-        let cookie = response.header("set-cookie").split(';').next().expect("a pair").to_owned();
+        let cookie = response.cookie();
         Caller { cookie, ..self.clone() }
     }
 

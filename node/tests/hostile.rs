@@ -13,6 +13,7 @@ use symbolon_server::net::write_timeout::WriteTimeout;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 
+use crate::common::wait::wait_until;
 use crate::common::{
     self, ChildGuard, FORM_CONTENT_TYPE, TEST_TIMEOUT, TestNode, free_address, init_node_dir, path_in,
 };
@@ -87,7 +88,7 @@ async fn invalid_request_gets_a_named_error() {
         world.json("PUT", "/api/admin/scopes/read", Some(json!(["by position"]))).await.expect_error(400, "invalid");
     assert_eq!(message(array), "the request body must be a JSON object");
 
-    let cookie = login.header("set-cookie").split(';').next().expect("a pair").to_owned();
+    let cookie = login.cookie();
     let host = world.node.address;
     let logout = |origins: &[&str], cookie: &str| {
         let mut request = Request::post("/api/auth/logout").header(COOKIE, cookie);
@@ -360,12 +361,10 @@ async fn expect_gossip_span(caller: &RawHttpClient, cookie_line: &str, log: &std
     let span = format!("gossip{{peer={} round=", seed["node_id"].as_str().expect("an ID"));
     let pinned = caller.send_json("POST", "/api/admin/nodes/seed", cookie_line, Some(seed)).await;
     assert!(pinned.starts_with("HTTP/1.0 20"), "{pinned}");
-    let logged = async {
-        while !std::fs::read_to_string(log).expect("our file").contains(&span) {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(TEST_TIMEOUT, logged).await.expect("a line has the span of the round");
+    wait_until("a line has the span of the round", async || {
+        std::fs::read_to_string(log).expect("our file").contains(&span)
+    })
+    .await;
 }
 
 /// Starts a node that writes its log to the file `log`, and waits until it is ready.
@@ -378,12 +377,10 @@ async fn start_with_log(dir: &tempfile::TempDir, level: &str) -> (ChildGuard, Ra
     command.env("SYMBOLON_LOG__LEVEL", level).stderr(log.try_clone().expect("a file")).stdout(log);
     let process = ChildGuard(command.spawn().expect("it runs"));
     let caller = RawHttpClient { address };
-    let ready = async {
-        while !caller.send_json("GET", "/readyz", "", None).await.starts_with("HTTP/1.0 200") {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(TEST_TIMEOUT, ready).await.expect("it gets ready");
+    wait_until("the node is ready", async || {
+        caller.send_json("GET", "/readyz", "", None).await.starts_with("HTTP/1.0 200")
+    })
+    .await;
     (process, caller)
 }
 

@@ -3,125 +3,108 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
-use std::process::{Command, Output, Stdio};
+use std::path::Path;
+use std::process::{Output, Stdio};
 
 use symbolon_core::crypto::Crypto;
 use symbolon_core::replica::IdentityKeys;
 use symbolon_server::crypto::identity::{self, IdentityError, ProtectionKey};
 use symbolon_server::crypto::provider::production;
-use tempfile::TempDir;
 
-use crate::common::{TEST_TIMEOUT, init_node_dir, path_in};
+use crate::common::process::stderr_text;
+use crate::common::workdir::WorkDir;
 
 const OLD_PASSPHRASE: &str = "correct horse battery";
 const NEW_PASSPHRASE: &str = "another horse, another battery";
 
-/// A node that does not run, and commands on it.
-struct StoppedNode(TempDir);
-
-impl StoppedNode {
-    fn new() -> StoppedNode {
-        StoppedNode(init_node_dir())
-    }
-
-    fn path(&self, name: &str) -> PathBuf {
-        self.0.path().join("node").join(name)
-    }
-
-    /// A file with a key, outside of the node's directory.
-    fn write_key_file(&self, name: &str, text: &str) -> String {
-        let path = self.0.path().join(name);
-        fs::write(&path, format!("{text}\n")).expect("our directory");
-        fs::set_permissions(&path, fs::Permissions::from_mode(0o600)).expect("our file");
-        path.display().to_string()
-    }
-
-    /// Runs a command on this node in this environment.
-    fn run(&self, arguments: &[&str], environment: &[(&str, &str)]) -> Output {
-        let mut command = Command::new("timeout");
-        command.arg(TEST_TIMEOUT.as_secs().to_string()).arg(env!("CARGO_BIN_EXE_symbolon")).args(arguments);
-        command.arg("--config").arg(self.path("symbolon.toml")).envs(environment.iter().copied());
-        command.stdin(Stdio::null()).output().expect("coreutils has timeout")
-    }
-
-    #[track_caller]
-    fn assert_succeeds(&self, arguments: &[&str], environment: &[(&str, &str)]) {
-        let output = self.run(arguments, environment);
-        assert!(output.status.success(), "{}", output_text(&output));
-    }
-
-    #[track_caller]
-    fn assert_fails(&self, arguments: &[&str], environment: &[(&str, &str)], expected: &str) {
-        let output = self.run(arguments, environment);
-        assert!(!output.status.success() && output_text(&output).contains(expected), "{}", output_text(&output));
-    }
+/// Runs a command on the stopped node in this environment.
+fn run(home: &WorkDir, arguments: &[&str], environment: &[(&str, &str)]) -> Output {
+    let mut command = home.command(arguments);
+    command.args(["--config", &home.config()]).envs(environment.iter().copied());
+    command.stdin(Stdio::null()).output().expect("coreutils has timeout")
 }
 
-fn output_text(output: &Output) -> String {
-    String::from_utf8_lossy(&output.stderr).into_owned()
+#[track_caller]
+fn assert_succeeds(home: &WorkDir, arguments: &[&str], environment: &[(&str, &str)]) {
+    let output = run(home, arguments, environment);
+    assert!(output.status.success(), "{}", stderr_text(&output));
+}
+
+#[track_caller]
+fn assert_fails(home: &WorkDir, arguments: &[&str], environment: &[(&str, &str)], expected: &str) {
+    let output = run(home, arguments, environment);
+    assert!(!output.status.success() && stderr_text(&output).contains(expected), "{}", stderr_text(&output));
 }
 
 const CHECK: [&str; 2] = ["config", "check"];
 
 #[test]
 fn protected_identity_requires_its_key_from_any_source() {
-    let home = StoppedNode::new();
+    let home = WorkDir::with_node();
     let (old, new) = (home.write_key_file("old", OLD_PASSPHRASE), home.write_key_file("new", NEW_PASSPHRASE));
-    home.assert_succeeds(&["identity", "protect", "--key-file", &old], &[]);
-    assert!(identity::is_protected(&home.path("identity.key")));
+    assert_succeeds(&home, &["identity", "protect", "--key-file", &old], &[]);
+    assert!(identity::is_protected(&home.path().join("n1/identity.key")));
 
-    home.assert_fails(&CHECK, &[], "no key was provided: set node.identity_key_file");
-    home.assert_fails(&["serve"], &[], "no key was provided: set node.identity_key_file");
-    home.assert_succeeds(&CHECK, &[("SYMBOLON_NODE__IDENTITY_KEY_FILE", &old)]);
-    home.assert_succeeds(&CHECK, &[("SYMBOLON_IDENTITY_KEY", OLD_PASSPHRASE)]);
-    home.assert_fails(
+    assert_fails(&home, &CHECK, &[], "no key was provided: set node.identity_key_file");
+    assert_fails(&home, &["serve"], &[], "no key was provided: set node.identity_key_file");
+    assert_succeeds(&home, &CHECK, &[("SYMBOLON_NODE__IDENTITY_KEY_FILE", &old)]);
+    assert_succeeds(&home, &CHECK, &[("SYMBOLON_IDENTITY_KEY", OLD_PASSPHRASE)]);
+    assert_fails(
+        &home,
         &CHECK,
         &[("SYMBOLON_IDENTITY_KEY", NEW_PASSPHRASE)],
         "cannot be decrypted with the provided key",
     );
-    let credentials = path_in(home.0.path(), "credentials");
+    let credentials = home.path_of("credentials");
     fs::create_dir(&credentials).expect("our directory");
-    home.assert_fails(&CHECK, &[("CREDENTIALS_DIRECTORY", &credentials)], "no key was provided");
+    assert_fails(&home, &CHECK, &[("CREDENTIALS_DIRECTORY", &credentials)], "no key was provided");
     fs::copy(&old, format!("{credentials}/symbolon-identity-key")).expect("our directory");
-    home.assert_succeeds(&CHECK, &[("CREDENTIALS_DIRECTORY", &credentials)]);
+    assert_succeeds(&home, &CHECK, &[("CREDENTIALS_DIRECTORY", &credentials)]);
 
     // The key is replaced by another one, and then removed.
-    home.assert_succeeds(&["identity", "protect", "--key-file", &new], &[("SYMBOLON_IDENTITY_KEY", OLD_PASSPHRASE)]);
-    home.assert_fails(&CHECK, &[("SYMBOLON_IDENTITY_KEY", OLD_PASSPHRASE)], "cannot be decrypted");
-    home.assert_fails(
+    assert_succeeds(
+        &home,
+        &["identity", "protect", "--key-file", &new],
+        &[("SYMBOLON_IDENTITY_KEY", OLD_PASSPHRASE)],
+    );
+    assert_fails(&home, &CHECK, &[("SYMBOLON_IDENTITY_KEY", OLD_PASSPHRASE)], "cannot be decrypted");
+    assert_fails(
+        &home,
         &["identity", "unprotect"],
         &[("SYMBOLON_IDENTITY_KEY", OLD_PASSPHRASE)],
         "cannot be decrypted",
     );
-    home.assert_succeeds(&["identity", "unprotect"], &[("SYMBOLON_IDENTITY_KEY", NEW_PASSPHRASE)]);
-    home.assert_succeeds(&CHECK, &[]);
+    assert_succeeds(&home, &["identity", "unprotect"], &[("SYMBOLON_IDENTITY_KEY", NEW_PASSPHRASE)]);
+    assert_succeeds(&home, &CHECK, &[]);
 }
 
 #[test]
 fn keys_that_protect_nothing_are_refused() {
-    let home = StoppedNode::new();
-    let before = fs::read(home.path("identity.key")).expect("init made it");
-    home.assert_fails(
+    let home = WorkDir::with_node();
+    let before = fs::read(home.path().join("n1/identity.key")).expect("init made it");
+    assert_fails(
+        &home,
         &["identity", "protect", "--key-file", &home.write_key_file("short", "12345678901")],
         &[],
         "at least 12 bytes",
     );
-    home.assert_fails(
+    assert_fails(
+        &home,
         &["identity", "protect", "--key-file", &home.write_key_file("empty", "")],
         &[],
         "1 to 1024 bytes",
     );
-    home.assert_fails(
+    assert_fails(
+        &home,
         &["identity", "protect", "--key-file", &home.write_key_file("long", &"x".repeat(1025))],
         &[],
         "larger than 1024",
     );
-    home.assert_fails(&["identity", "protect", "--key-file", "/nowhere"], &[], "--key-file: /nowhere: ");
+    assert_fails(&home, &["identity", "protect", "--key-file", "/nowhere"], &[], "--key-file: /nowhere: ");
     let open = home.write_key_file("open", OLD_PASSPHRASE);
     fs::set_permissions(&open, fs::Permissions::from_mode(0o644)).expect("our file");
-    home.assert_fails(&["identity", "protect", "--key-file", &open], &[], "chmod 600");
-    assert_eq!(fs::read(home.path("identity.key")).expect("it is there"), before, "nothing was changed");
+    assert_fails(&home, &["identity", "protect", "--key-file", &open], &[], "chmod 600");
+    assert_eq!(fs::read(home.path().join("n1/identity.key")).expect("it is there"), before, "nothing was changed");
 }
 
 fn key(text: &str) -> ProtectionKey {

@@ -3,13 +3,13 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Output;
 
 use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject;
 use symbolon_server::config::{self, Settings};
 use symbolon_server::crypto::{identity, provider as crypto};
 
+use crate::common::process::{stderr_text, symbolon_ok};
 use crate::common::{path_in, symbolon};
 
 fn settings(home: &str) -> Settings {
@@ -18,13 +18,7 @@ fn settings(home: &str) -> Settings {
 
 #[track_caller]
 fn init(arguments: &[&str]) -> String {
-    let output = symbolon(&[&["init"], arguments].concat());
-    assert!(output.status.success(), "{}", stderr_text(&output));
-    String::from_utf8_lossy(&output.stdout).into_owned()
-}
-
-fn stderr_text(output: &Output) -> String {
-    String::from_utf8_lossy(&output.stderr).into_owned()
+    symbolon_ok(&[&["init"], arguments].concat())
 }
 
 /// Whether the certificate of this node names a host. Host names stand in it as plain bytes.

@@ -2,22 +2,16 @@
 
 use serde_json::{Value, json};
 
-use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{TestNode, init_node_dir};
-use crate::password_link_flows::{self, command};
+use crate::common::TestNode;
+use crate::common::browser::{Browser, ISSUER, between, html};
+use crate::password_link_flows;
 
 const PASSWORD: &str = "violet harbor quartz 41";
 
 async fn start_node() -> TestNode {
-    let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(init_node_dir(), &options).await;
-    world.login("alice", "alice123").await.expect(200);
+    let world = TestNode::start_with_admin(&[]).await;
     world.json("PUT", "/api/admin/groups/class", Some(json!({}))).await.expect(200);
     world
-}
-
-async fn admin_get(world: &TestNode, path: &str) -> Value {
-    world.json("GET", &format!("/api/admin/{path}"), None).await.expect(200).json()
 }
 
 /// Creates an invitation, and returns its ID and the path of its link.
@@ -26,10 +20,6 @@ async fn create_invitation(world: &TestNode, body: Value) -> (String, String) {
     assert_eq!(created.header("cache-control"), "no-store");
     let text = |field: &str| created.json()[field].as_str().expect("a string").replace(ISSUER, "");
     (text("id"), text("link"))
-}
-
-fn between<'a>(page: &'a str, before: &str, after: &str) -> &'a str {
-    page.split_once(before).and_then(|(_, rest)| rest.split_once(after)).expect(page).0
 }
 
 #[tokio::test]
@@ -55,12 +45,12 @@ async fn visitor_creates_an_account_and_only_that_counts_as_a_use() {
     assert!(eva.post(&link, &form).await.expect(303).header("location").starts_with("/ui/my-apps"));
     eva.get("/ui/my-apps").await.expect(200);
     eva.get("/ui/invitations").await.expect(403);
-    let user = admin_get(&world, "users/eva").await;
+    let user = world.admin_get("users/eva").await;
     assert_eq!(json!([user["name"], user["email_verified"], user["groups"]]), json!(["Eva Morel", false, ["class"]]));
     Browser::new(&world).get(&link).await.expect(410);
     Browser::new(&world).post(&link, &[("username", "ivo"), ("password", PASSWORD)]).await.expect(410);
 
-    let (list, log) = (admin_get(&world, "invitations").await, admin_get(&world, "audit").await);
+    let (list, log) = (world.admin_get("invitations").await, world.admin_get("audit").await);
     let listed = &list["invitations"][0];
     let shown = json!([listed["id"], listed["status"], listed["created_by"], listed["users"][0]["username"]]);
     assert_eq!(shown, json!([id, "used_up", "alice", "eva"]));
@@ -87,8 +77,7 @@ async fn attempts_are_rate_limited_and_unknown_links_do_not_block_valid_ones() {
 #[tokio::test]
 async fn console_creates_lists_and_revokes_links_and_node_invitations() {
     let world = start_node().await;
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await.expect(200);
+    let mut alice = world.browser_for("alice").await;
     for page in ["/ui/people", "/ui/people/new"] {
         assert!(html(&alice.get(page).await.expect(200)).contains("href=\"/ui/invitations"), "{page}");
     }
@@ -114,7 +103,7 @@ async fn console_creates_lists_and_revokes_links_and_node_invitations() {
     assert!(html(&alice.get("/ui/nodes").await.expect(200)).contains(&revoke));
     alice.post(&revoke, &[]).await.expect(303);
     assert!(!html(&alice.get("/ui/nodes").await.expect(200)).contains(&revoke));
-    assert_eq!(admin_get(&world, "members/invitations").await["invitations"][0]["status"], "revoked");
+    assert_eq!(world.admin_get("members/invitations").await["invitations"][0]["status"], "revoked");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -126,16 +115,16 @@ async fn commands_create_list_and_revoke_by_id_or_by_the_invitation_itself() {
     let revoke = [["invitation", "revoke"], ["node", "revoke-invitation"]];
     for ((create, list), revoke) in create.into_iter().zip(list).zip(revoke) {
         let listed = async || -> Vec<Value> {
-            serde_json::from_str(&command(&world, &[list[0], list[1], "--json"]).await).expect("a list")
+            serde_json::from_str(&world.run_ok(&[list[0], list[1], "--json"]).await).expect("a list")
         };
-        let secret = command(&world, create).await;
-        command(&world, create).await;
-        command(&world, &[revoke[0], revoke[1], secret.trim()]).await;
+        let secret = world.run_ok(create).await;
+        world.run_ok(create).await;
+        world.run_ok(&[revoke[0], revoke[1], secret.trim()]).await;
         let open: Vec<Value> = listed().await.into_iter().filter(|one| one["status"] == "open").collect();
         let [open] = &open[..] else { panic!("{open:?}") };
         let id = open["id"].as_str().expect("an ID");
-        assert!(command(&world, &list).await.contains(id));
-        command(&world, &[revoke[0], revoke[1], id]).await;
+        assert!(world.run_ok(&list).await.contains(id));
+        world.run_ok(&[revoke[0], revoke[1], id]).await;
         assert!(listed().await.iter().all(|one| one["status"] == "revoked"));
     }
 }

@@ -12,9 +12,9 @@ use symbolon_core::request::Actor;
 use symbolon_core::testkit::kerberos::TokenFraming;
 use symbolon_server::runtime::ports::{AcceptError, Acceptor, BoxFuture, Ports, VerifiedTicket};
 
-use crate::common::browser::{Browser, ISSUER, html};
+use crate::common::browser::{Browser, html};
 use crate::common::slapd::{self, BIND_CREDENTIALS, Slapd};
-use crate::common::{TestNode, TestResponse, WriteGate, init_node_dir, path_in, symbolon};
+use crate::common::{TestNode, TestResponse, init_node_dir, path_in, symbolon};
 
 const BASE: &str = "dc=example,dc=org";
 const PAGE: &str = "/ui/sign-in";
@@ -96,10 +96,8 @@ async fn start() -> (Slapd, TestNode) {
     let schema = include_str!("common/freeipa.schema");
     let slapd = Slapd::start(&dir.path().join("node/tls"), schema, &(domain_ldif() + &rule("all", ALLOW_ALL)));
     let ca = std::fs::read_to_string(dir.path().join("node/tls/ca.pem")).expect("init wrote it");
-    let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
     let with_acceptor = |ports: &mut Ports| ports.acceptor = Some(Arc::new(TestAcceptor));
-    let world = TestNode::spawn_with(dir, &environment, WriteGate::default(), with_acceptor).await;
-    world.wait_until_ready().await;
+    let world = TestNode::start_with_ports(dir, &[], with_acceptor).await;
     world.login("alice", "alice123").await.expect(200);
     let values = json!({
         "urls": [slapd.ldaps], "ca": ca, "bind_dn": BIND_CREDENTIALS.0, "password": BIND_CREDENTIALS.1, "recheck_interval_s": 0,
@@ -162,7 +160,7 @@ async fn ticket_signs_in_only_its_own_active_directory_user_and_others_get_the_f
         assert_eq!(html(&page).contains("name=\"password\""), user.is_none(), "case {index}");
         assert_eq!(page.headers.contains_key("www-authenticate"), user.is_some(), "case {index}");
     }
-    let log = world.json("GET", "/api/admin/audit", None).await.expect(200).json();
+    let log = world.admin_get("audit").await;
     let lines = log["lines"].as_array().expect("lines").iter();
     let lines: Vec<&Value> = lines.filter(|line| line["action"] == "login_kerberos").collect();
     assert_eq!(lines.iter().filter(|line| line["session"].is_string()).count(), 3);

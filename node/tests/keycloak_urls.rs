@@ -9,14 +9,14 @@ use hyper::Request;
 use serde_json::{Value, json};
 use symbolon_core::oauth::{MAX_FORM_BYTES, pkce_challenge};
 
+use crate::common::app::VERIFIER;
 use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{FORM_CONTENT_TYPE, TEST_TIMEOUT, TestNode, TestResponse, init_node_dir};
+use crate::common::{FORM_CONTENT_TYPE, TEST_TIMEOUT, TestNode, TestResponse};
 
 const SETTINGS: &str = "/api/admin/settings/keycloak";
 const REALM: &str = "https://id.example/realms/acme";
 const DISCOVERY: &str = "/realms/acme/.well-known/openid-configuration";
 const SHOP: &str = "https://shop.example";
-const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
 const API_CREDENTIALS: &str = "client_id=api&client_secret=a-secret-that-an-administrator-gave";
 
 fn endpoint(name: &str) -> String {
@@ -79,13 +79,7 @@ async fn introspect(world: &TestNode, path: &str, tokens: &Value) -> Value {
 
 /// A node with the public app `shop` from Keycloak, the native service `api`, and roles for bob.
 async fn start_node() -> TestNode {
-    let options = [
-        ("SYMBOLON_HTTP__PLAIN", "true"),
-        ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
-        ("SYMBOLON_TOKENS__ID_TOKEN_ALGORITHMS", "ES256,RS256"),
-    ];
-    let world = TestNode::start_in(init_node_dir(), &options).await;
-    world.login("alice", "alice123").await.expect(200);
+    let world = TestNode::start_with_admin(&[("SYMBOLON_TOKENS__ID_TOKEN_ALGORITHMS", "ES256,RS256")]).await;
     let shop = json!({
         "client_id": "shop",
         "client_name": "Shop",
@@ -109,7 +103,7 @@ async fn start_node() -> TestNode {
 async fn wait_for_rsa_key(world: &TestNode) {
     let is_usable = |key: &Value| key["alg"] == "RS256" && key["stage"] == "active";
     loop {
-        let list = world.json("GET", "/api/admin/keys", None).await.expect(200).json();
+        let list = world.admin_get("keys").await;
         if list["keys"].as_array().is_some_and(|keys| keys.iter().any(is_usable)) {
             return;
         }
@@ -213,11 +207,9 @@ async fn realm_urls_serve_an_unchanged_app_until_they_are_turned_off() {
     for values in [json!({ "realms": ["a/b"] }), json!({ "realms": too_many }), json!({ "base_url": REALM })] {
         world.json("PUT", SETTINGS, Some(json!({ "values": values }))).await.expect(400);
     }
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await.expect(200);
+    let mut alice = world.browser_for("alice").await;
     alice.post("/ui/settings/keycloak", &[("realms", "acme"), ("action", "save")]).await.expect(303);
-    let mut bob = Browser::new(&world);
-    bob.password("bob").await.expect(200);
+    let mut bob = world.browser_for("bob").await;
     verify_documents(&world).await;
     for page in ["/ui/apps/shop", "/ui/apps/shop/settings"] {
         assert!(html(&alice.get(page).await.expect(200)).contains("acme"), "{page}");

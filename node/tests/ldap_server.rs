@@ -19,6 +19,7 @@ use symbolon_server::pki::tls;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
+use crate::common::wait::wait_until;
 use crate::common::{TEST_TIMEOUT, TestNode, free_address, init_node_dir};
 
 const BASE: &str = "dc=mail,dc=symbolon";
@@ -266,7 +267,7 @@ async fn binds_require_tls_access_and_the_dn_of_the_entry() {
         assert_eq!(find(ldap, other, Scope::Base, MATCH_ALL).await.0, 32);
     }
 
-    let audit = server.world.json("GET", "/api/admin/audit", None).await.expect(200).json();
+    let audit = server.world.admin_get("audit").await;
     let entries = audit["lines"].as_array().expect("a list");
     let count = |action: &str, actor: &str| {
         entries.iter().filter(|entry| entry["action"] == action && entry["actor"] == actor).count()
@@ -365,12 +366,7 @@ async fn single_node_with_a_failed_disk_answers_searches_and_one_with_a_peer_doe
         }
         world.gate.block_writes();
         world.gate.report_disk_failure();
-        let failed = async {
-            while !world.node.handle.is_down() {
-                tokio::time::sleep(Duration::from_millis(10)).await;
-            }
-        };
-        tokio::time::timeout(TEST_TIMEOUT, failed).await.expect("the store is reported as failed");
+        wait_until("the store is reported as failed", async || world.node.handle.is_down()).await;
         let expected = if has_peer { (52, String::new()) } else { (0, "eva".to_owned()) };
         assert_eq!(find(&mut open, PEOPLE, Scope::Subtree, "(uid=eva)").await, expected);
         if !has_peer {

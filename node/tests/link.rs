@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use common::wait::wait_until;
 use common::{TEST_TIMEOUT, TestNode, free_address, init_node_dir, path_in, settings, symbolon};
 use http_body_util::Full;
 use hyper::Request;
@@ -113,15 +114,6 @@ async fn connect_link(keys: &IdentityKeys, to: &Member) -> std::io::Result<TlsSt
     let name = rustls_pki_types::ServerName::try_from("link").expect("a name");
     let stream = TcpStream::connect(to.port()).await?;
     TlsConnector::from(Identity::new(keys.shared_signer()).client_config(key)).connect(name, stream).await
-}
-
-async fn wait_until(what: &str, mut condition: impl AsyncFnMut() -> bool) {
-    let waiting = async {
-        while !condition().await {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    assert!(tokio::time::timeout(TEST_TIMEOUT, waiting).await.is_ok(), "not in time: {what}");
 }
 
 /// Makes members know each other, and waits until each has links with all others.

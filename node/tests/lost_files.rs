@@ -2,7 +2,6 @@
 //! missing file never causes a node to trust all peers.
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 
 use symbolon_core::replica::IdentityKeys;
 use symbolon_core::state::{PinnedPeer, Statement, StatementKind};
@@ -15,8 +14,8 @@ use symbolon_server::runtime::node::{Node, production_ports};
 use symbolon_server::storage::store::write_peers;
 use tempfile::TempDir;
 
-use crate::common::output::test_output;
-use crate::common::trio::eventually;
+use crate::common::process::serve_command;
+use crate::common::wait::eventually;
 use crate::common::{ChildGuard, TestNode, WriteGate, init_node_dir, path_in, settings, symbolon};
 
 const PLAIN_HTTP: [(&str, &str); 1] = [("SYMBOLON_HTTP__PLAIN", "true")];
@@ -111,12 +110,7 @@ fn expired_invitation_does_not_prevent_recovery_from_peers() {
     let peer = simulate_join(&settings);
     let over = format!("http://127.0.0.1:1/{}", "A".repeat(43));
     let config = path_in(dir.path(), "node/symbolon.toml");
-    let serve = || {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
-        command.args(["serve", "--config", &config, "--join", &over]).envs(PLAIN_HTTP);
-        command.stdout(Stdio::null()).stderr(test_output());
-        ChildGuard(command.spawn().expect("the binary runs"))
-    };
+    let serve = || ChildGuard::spawn(serve_command(&config).args(["--join", &over]).envs(PLAIN_HTTP));
     let mut alone = serve();
     assert_eq!(alone.0.wait().expect("it ends").code(), Some(1), "who never had peers needs a good invitation");
     write_peers(&settings.peers_file(), [(peer.node.0.to_vec(), row::encode_pinned(&peer))]).expect("our directory");

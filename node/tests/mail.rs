@@ -1,7 +1,5 @@
 //! Outgoing mail requires TLS except on loopback, is retried, and escapes user input.
 
-use std::fs::Permissions;
-use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +14,8 @@ use symbolon_server::telemetry::Metrics;
 
 use crate::common::smtp::{ACCOUNT, PLAIN, ReceivedMail, Smtp, SmtpBehavior, Tls};
 use crate::common::solo::SingleNode;
-use crate::common::{self, TestNode, init_node_dir, path_in, settings, symbolon};
+use crate::common::wait::wait_until;
+use crate::common::{TestNode, init_node_dir, path_in, settings, symbolon, write_secret};
 
 const WITH_PASSWORD: SmtpBehavior = SmtpBehavior { tls: Tls::FromTheStart, asks_password: true, ..PLAIN };
 
@@ -106,12 +105,10 @@ async fn deferred_mail_is_retried() {
     let mailer = mailer.with_retry_delays(&[Duration::from_millis(1); 2]);
     mailer.send_in_background(message("eva@example.org"));
     assert_eq!(server.next_mail().await.to, "TO:<eva@example.org>");
-    let sent = async {
-        while !meters.render_recorded().contains("symbolon_mails_total{outcome=\"sent\"} 1") {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(common::TEST_TIMEOUT, sent).await.expect("it is counted");
+    wait_until("it is counted", async || {
+        meters.render_recorded().contains("symbolon_mails_total{outcome=\"sent\"} 1")
+    })
+    .await;
 }
 
 /// The clock is paused and skips idle time, so the test does not really wait for the server.
@@ -214,8 +211,7 @@ fn the_check_of_the_configuration_reads_the_password_too() {
     let message =
         || String::from_utf8_lossy(&symbolon(&["config", "check", "--config", &config]).stderr).into_owned();
     assert!(message().contains("mail.password_file: ") && message().contains("No such file"), "{}", message());
-    std::fs::write(dir.path().join("node/mail.password"), "\n").expect("our directory");
-    std::fs::set_permissions(dir.path().join("node/mail.password"), Permissions::from_mode(0o600)).expect("our file");
+    write_secret(dir.path().join("node/mail.password"), "\n");
     assert!(message().contains("is empty"), "{}", message());
 }
 

@@ -14,7 +14,7 @@ use symbolon_server::mail::Mailer;
 use symbolon_server::telemetry::Metrics;
 
 use crate::common::smtp::{ACCOUNT, EndOfDataAction, PLAIN, Smtp, SmtpBehavior, Tls};
-use crate::common::{TEST_TIMEOUT, TestNode, init_node_dir, path_in, symbolon};
+use crate::common::{TEST_TIMEOUT, TestNode, init_node_dir, path_in, symbolon, write_secret};
 use crate::mail::{mailer, message};
 
 /// Writes a self-signed certificate that is marked as a CA, as `openssl req -x509` does.
@@ -183,10 +183,8 @@ async fn token_endpoint(responses: Vec<(u16, Value)>) -> (String, Arc<Mutex<Vec<
 }
 
 fn oauth_mailer(dir: &Path, server: &Smtp, url: &str, more: &[(&str, &str)]) -> Mailer {
-    use std::os::unix::fs::PermissionsExt;
     let file = dir.join("node/mail.secret");
-    std::fs::write(&file, "client&secret\n").expect("a file");
-    std::fs::set_permissions(&file, std::fs::Permissions::from_mode(0o600)).expect("a file");
+    write_secret(file, "client&secret\n");
     let options = [
         ("SYMBOLON_MAIL__USER", ACCOUNT.0),
         ("SYMBOLON_MAIL__OAUTH_TOKEN_URL", url),

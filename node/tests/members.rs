@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::process::Command;
+use std::time::{Duration, Instant};
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -12,19 +12,15 @@ use serde_json::{Value, json};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::login::operator::{self, Request};
 use symbolon_core::state::{Statement, StatementKind};
-use symbolon_core::time::Wall;
 use symbolon_server::config;
 use symbolon_server::crypto::{identity, provider as crypto};
 use symbolon_server::net::client::{Client, ServerTrust};
 use tempfile::TempDir;
 use zeroize::Zeroizing;
 
-use crate::common::{ChildGuard, TEST_TIMEOUT, free_address, path_in, symbolon};
-
-#[allow(clippy::disallowed_methods, reason = "real processes take real time")]
-fn now() -> Wall {
-    Wall(SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_millis() as u64)
-}
+use crate::common::offset_clock::real_time;
+use crate::common::process::{run_with_input, serve_command, symbolon_ok};
+use crate::common::{ChildGuard, TEST_TIMEOUT, free_address, path_in, symbolon, write_secret};
 
 /// A directory with nodes, each served by a process.
 struct Cluster {
@@ -49,9 +45,7 @@ impl Cluster {
 
     fn init(&self, name: &str, address: SocketAddr) -> String {
         let (node_dir, listen) = (path_in(self.dir.path(), name), address.to_string());
-        let output = symbolon(&["init", &node_dir, "--listen", &listen, "--issuer", &self.issuer]);
-        assert!(output.status.success(), "{output:?}");
-        String::from_utf8(output.stdout).expect("text")
+        symbolon_ok(&["init", &node_dir, "--listen", &listen, "--issuer", &self.issuer])
     }
 
     fn config(&self, name: &str) -> String {
@@ -74,12 +68,26 @@ impl Cluster {
 
     fn start(&mut self, name: &str, invitation: Option<&str>) {
         let log = std::fs::File::create(self.log(name)).expect("our directory");
-        let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
-        command.args(["serve", "--config", &self.config(name)]).stdout(Stdio::null()).stderr(log);
+        let mut command = serve_command(&self.config(name));
+        command.stderr(log);
         if let Some(invitation) = invitation {
             command.args(["--join", invitation]);
         }
-        self.running.push(ChildGuard(command.spawn().expect("the binary runs")));
+        self.running.push(ChildGuard::spawn(&mut command));
+    }
+
+    /// Starts a node that must exit with an error, and returns its log.
+    fn start_failing(&mut self, name: &str, invitation: Option<&str>) -> String {
+        self.start(name, invitation);
+        assert!(!self.running.last_mut().expect("it was started").0.wait().expect("it ends").success());
+        std::fs::read_to_string(self.log(name)).expect("its log")
+    }
+
+    /// Creates a node, and lets it join with an invitation from `inviter`.
+    fn add_member(&mut self, name: &str, inviter: &str) {
+        self.init(name, free_address());
+        let invitation = self.invite(inviter);
+        self.serve(name, Some(&invitation));
     }
 
     /// What a command prints as JSON; `null` if it fails.
@@ -91,13 +99,7 @@ impl Cluster {
 
     /// Runs a command that asks for the cluster key.
     fn run_with_key(&self, name: &str, command: &[&str]) -> std::process::Output {
-        use std::io::Write;
-        let mut process = Command::new(env!("CARGO_BIN_EXE_symbolon"));
-        process.args(["--config", &self.config(name)]).args(command);
-        let process = process.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
-        let mut process = process.expect("the binary runs");
-        writeln!(process.stdin.take().expect("a pipe"), "{}", self.key).expect("it listens");
-        process.wait_with_output().expect("it ends")
+        run_with_input(&[&["--config", &self.config(name)], command].concat(), &format!("{}\n", self.key))
     }
 
     /// Submits statements to a node as its operator, who can read its identity file.
@@ -109,7 +111,7 @@ impl Cluster {
         let (target, body) = ("/api/admin/members/statements", json!({ "statements": said }));
         let bytes = body.to_string();
         let request = Request { node: keys.node().0, method: "POST", target, body: bytes.as_bytes() };
-        let right = operator::sign(&request, keys.signer(), now(), *crypto.bytes::<16>());
+        let right = operator::sign(&request, keys.signer(), real_time(), *crypto.bytes::<16>());
         let client = Client::with_trust(ServerTrust::Anybody, None).expect("it needs no file");
         let origin = format!("https://{}", settings.listen);
         let headers = [("authorization", right.as_str())];
@@ -121,10 +123,8 @@ impl Cluster {
 
     /// Gives a node a port for links, and this secret.
     fn enable_link(&self, name: &str, secret: &[u8]) {
-        use std::os::unix::fs::PermissionsExt;
         let file = self.dir.path().join(name).join("link.secret");
-        std::fs::write(&file, secret).expect("our directory");
-        std::fs::set_permissions(&file, std::fs::Permissions::from_mode(0o600)).expect("our file");
+        write_secret(file, secret);
         let text = std::fs::read_to_string(self.config(name)).expect("init made it");
         let listen = free_address();
         let link = format!("\n[link]\nlisten = \"{listen}\"\nmode = \"required\"\nsecret_file = \"link.secret\"\n");
@@ -172,10 +172,7 @@ fn nodes_join_by_invitation_and_leave_by_command() {
     cluster.wait_until("n1 knows n2", |cluster| cluster.members("n1") == ["n1", "n2"]);
 
     // An invitation is single-use.
-    cluster.start("n3", Some(&invitation));
-    let process = cluster.running.last_mut().expect("it was started");
-    assert!(!process.0.wait().expect("it ends").success());
-    let said = std::fs::read_to_string(cluster.log("n3")).expect("its log");
+    let said = cluster.start_failing("n3", Some(&invitation));
     assert!(said.contains("already used the invitation") && said.contains("symbolon node invite"), "{said}");
 
     // Any member can invite, and all members learn of it.
@@ -229,9 +226,7 @@ fn nodes_join_by_invitation_and_leave_by_command() {
 fn renewal_on_a_node_that_missed_an_expulsion_does_not_undo_it() {
     let mut cluster = Cluster::with_first_node();
     for name in ["n2", "n3"] {
-        cluster.init(name, free_address());
-        let invitation = cluster.invite("n1");
-        cluster.serve(name, Some(&invitation));
+        cluster.add_member(name, "n1");
     }
     cluster.wait_until("n2 knows n3", |cluster| cluster.members("n2") == ["n1", "n2", "n3"]);
     cluster.running.truncate(1);
@@ -252,9 +247,7 @@ fn renewal_on_a_node_that_missed_an_expulsion_does_not_undo_it() {
 fn expulsion_on_a_rolled_back_node_does_not_readmit_an_expelled_node() {
     let mut cluster = Cluster::with_first_node();
     for name in ["n3", "n4", "n2"] {
-        cluster.init(name, free_address());
-        let invitation = cluster.invite("n1");
-        cluster.serve(name, Some(&invitation));
+        cluster.add_member(name, "n1");
     }
     let run = |cluster: &Cluster, name: &str, command: &[&str]| {
         let output = cluster.run_with_key(name, command);
@@ -285,16 +278,14 @@ fn expulsion_on_a_rolled_back_node_does_not_readmit_an_expelled_node() {
 #[test]
 fn expulsion_lasts_despite_statements_from_a_fast_clock() {
     let mut cluster = Cluster::with_first_node();
-    cluster.init("n2", free_address());
-    let invitation = cluster.invite("n1");
-    cluster.serve("n2", Some(&invitation));
+    cluster.add_member("n2", "n1");
     let secret: [u8; 32] = URL_SAFE_NO_PAD.decode(&cluster.key).unwrap().try_into().unwrap();
     let key = crypto::production().ecdsa.signing_key(&secret).unwrap();
     let list = cluster.run_json("n1", &["node", "list"]);
     let ahead = |kind, name: &str, seconds| {
         let member = list.as_array().unwrap().iter().find(|member| member["name"] == name).unwrap();
         let node: NodeId = member["node_id"].as_str().unwrap().parse().unwrap();
-        Statement::sign(&*key, &key.public(), (kind, node), None, now().after(Duration::from_secs(seconds)))
+        Statement::sign(&*key, &key.public(), (kind, node), None, real_time().after(Duration::from_secs(seconds)))
     };
     let reset = ahead(StatementKind::Reset, "n1", 300);
     let (first, second) = (ahead(StatementKind::Admit, "n1", 300), ahead(StatementKind::Admit, "n2", 600));
@@ -309,19 +300,15 @@ fn expulsion_lasts_despite_statements_from_a_fast_clock() {
 #[test]
 fn repeated_expulsion_keeps_a_member_that_the_first_one_missed() {
     let mut cluster = Cluster::with_first_node();
-    cluster.init("n2", free_address());
-    let invitation = cluster.invite("n1");
-    cluster.serve("n2", Some(&invitation));
-    cluster.init("n3", free_address());
-    let invitation = cluster.invite("n2");
-    cluster.serve("n3", Some(&invitation));
+    cluster.add_member("n2", "n1");
+    cluster.add_member("n3", "n2");
     cluster.wait_until("n1 knows n3", |cluster| cluster.members("n1") == ["n1", "n2", "n3"]);
     let secret: [u8; 32] = URL_SAFE_NO_PAD.decode(&cluster.key).unwrap().try_into().unwrap();
     let key = crypto::production().ecdsa.signing_key(&secret).unwrap();
     let list = cluster.run_json("n1", &["node", "list"]);
     let member = list.as_array().unwrap().iter().find(|member| member["name"] == "n2").unwrap();
     let subject = (StatementKind::Remove, member["node_id"].as_str().unwrap().parse().unwrap());
-    cluster.submit_statements("n1", &[Statement::sign(&*key, &key.public(), subject, None, now())]);
+    cluster.submit_statements("n1", &[Statement::sign(&*key, &key.public(), subject, None, real_time())]);
     let is_member = || {
         let list = cluster.run_json("n1", &["node", "list"]);
         list.as_array().unwrap().iter().any(|member| member["name"] == "n3" && member["member"] == true)
@@ -337,9 +324,7 @@ fn repeated_expulsion_keeps_a_member_that_the_first_one_missed() {
 fn compromise_response_also_expels_the_nodes_that_left() {
     let mut cluster = Cluster::with_first_node();
     for name in ["n2", "n3"] {
-        cluster.init(name, free_address());
-        let invitation = cluster.invite("n1");
-        cluster.serve(name, Some(&invitation));
+        cluster.add_member(name, "n1");
     }
     assert_eq!(cluster.run_json("n2", &["node", "leave"])["state"], "left");
     cluster.wait_until("n2 has left", |cluster| cluster.members("n1") == ["n1", "n3"]);
@@ -352,9 +337,7 @@ fn compromise_response_also_expels_the_nodes_that_left() {
 #[test]
 fn last_node_with_the_ca_key_is_warned_when_it_leaves() {
     let mut cluster = Cluster::with_first_node();
-    cluster.init("n2", free_address());
-    let invitation = cluster.invite("n1");
-    cluster.serve("n2", Some(&invitation));
+    cluster.add_member("n2", "n1");
     assert!(cluster.run_with_key("n1", &["node", "renew", "--keep-history"]).status.success());
     let left = symbolon(&["--config", &cluster.config("n1"), "node", "leave"]);
     assert!(left.status.success() && String::from_utf8_lossy(&left.stderr).contains("tls/ca.key"), "{left:?}");
@@ -415,9 +398,7 @@ fn lost_member_is_not_mistaken_for_the_node_that_took_its_address() {
 fn changes_are_listed_after_a_node_compromise() {
     let mut cluster = Cluster::with_first_node();
     for name in ["n2", "n3"] {
-        cluster.init(name, free_address());
-        let invitation = cluster.invite("n1");
-        cluster.serve(name, Some(&invitation));
+        cluster.add_member(name, "n1");
     }
     for (name, scope) in [("n2", "honest"), ("n3", "stolen")] {
         let set = ["scope", "set", scope, "description=x", "--wait", "all", "--timeout", "20"];
@@ -452,9 +433,7 @@ fn changes_are_listed_after_a_node_compromise() {
 fn compromise_response_completes_under_policies_and_a_dead_peer_and_can_be_repeated() {
     let mut cluster = Cluster::with_first_node();
     for name in ["n2", "n3"] {
-        cluster.init(name, free_address());
-        let invitation = cluster.invite("n1");
-        cluster.serve(name, Some(&invitation));
+        cluster.add_member(name, "n1");
     }
     let policies =
         ["two_factor=everyone", "two_factor_grace_days=0", "min_password_length=128", "check_passwords=true"];
@@ -480,8 +459,9 @@ fn members_are_expelled_by_id_and_many_can_be_kept() {
     let key = crypto.ecdsa.signing_key(&scalar).expect("a key");
     let settings = config::read(Path::new(&cluster.config("n1")), []).expect("init wrote it");
     let own = identity::load(&settings.identity_file, None, &crypto).expect("init made it");
-    let by_key = |node| Statement::sign(&*key, &key.public(), (StatementKind::Admit, node), None, now());
-    let by_node = |node| Statement::sign(own.signer(), &key.public(), (StatementKind::Admit, node), None, now());
+    let by_key = |node| Statement::sign(&*key, &key.public(), (StatementKind::Admit, node), None, real_time());
+    let by_node =
+        |node| Statement::sign(own.signer(), &key.public(), (StatementKind::Admit, node), None, real_time());
     let known: Vec<Statement> = (1..=16).map(|number| by_key(NodeId([number; 16]))).collect();
     cluster.submit_statements("n1", &known);
     let [bad, good] = [NodeId([0xbb; 16]), NodeId([0xaa; 16])];
@@ -514,10 +494,7 @@ fn joining_requires_the_link_secret() {
     cluster.serve("n1", None);
     cluster.init("n2", free_address());
     let invitation = cluster.invite("n1");
-    cluster.start("n2", Some(&invitation));
-    let process = cluster.running.last_mut().expect("it was started");
-    assert!(!process.0.wait().expect("it ends").success());
-    let said = std::fs::read_to_string(cluster.log("n2")).expect("its log");
+    let said = cluster.start_failing("n2", Some(&invitation));
     assert!(said.contains("auth_required"), "{said}");
 
     cluster.enable_link("n2", &secret);
@@ -541,10 +518,7 @@ fn rejected_node_does_not_join_and_its_invitation_stays_valid() {
     // No issuer is given, so the node uses its own address as the issuer.
     let (node_dir, listen) = (path_in(cluster.dir.path(), "n2"), free_address().to_string());
     assert!(symbolon(&["init", &node_dir, "--listen", &listen]).status.success());
-    cluster.start("n2", Some(&invitation));
-    let process = cluster.running.last_mut().expect("it was started");
-    assert!(!process.0.wait().expect("it ends").success());
-    let said = std::fs::read_to_string(cluster.log("n2")).expect("its log");
+    let said = cluster.start_failing("n2", Some(&invitation));
     assert!(said.contains("cluster.issuer") && said.contains(&cluster.issuer), "{said}");
     assert_eq!(cluster.members("n1"), ["n1"]);
 
@@ -600,9 +574,7 @@ fn a_node_that_is_made_to_join_never_begins_a_cluster_of_its_own() {
         assert!(!cluster.dir.path().join("n3/data/symbolon.db").exists(), "it has not served");
     }
     std::fs::remove_file(&kept).expect("it is there");
-    cluster.start("n3", None);
-    assert!(!cluster.running.last_mut().expect("it was started").0.wait().expect("it ends").success());
-    let said = std::fs::read_to_string(cluster.log("n3")).expect("its log");
+    let said = cluster.start_failing("n3", None);
     assert!(said.contains("has no cluster and no users") && said.contains("identity.invitation"), "{said}");
 
     let invitation = cluster.invite("n1");
@@ -666,9 +638,7 @@ fn removing_the_last_administrator_prints_recovery_advice() {
 fn expelled_node_rejects_requests_and_is_listed_as_expelled() {
     let mut cluster = Cluster::with_first_node();
     for name in ["n2", "n3"] {
-        cluster.init(name, free_address());
-        let invitation = cluster.invite("n1");
-        cluster.serve(name, Some(&invitation));
+        cluster.add_member(name, "n1");
     }
     cluster.wait_until("all know all", |cluster| cluster.members("n2") == ["n1", "n2", "n3"]);
     let expelled = cluster.run_with_key("n1", &["cluster", "expel", "n3", "--keep", "n2"]);

@@ -11,8 +11,8 @@ use symbolon_core::time::Wall;
 use symbolon_core::wire::audit::AuditEntry;
 use symbolon_server::i18n::{Messages, english_messages, message_record, recognize};
 
-use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{TestNode, init_node_dir};
+use crate::common::TestNode;
+use crate::common::browser::html;
 
 /// One message, as the catalog's files have it.
 #[derive(Deserialize)]
@@ -213,11 +213,9 @@ fn record_is_preferred_unless_it_is_unusable() {
 
 #[tokio::test]
 async fn audit_log_records_message_ids_and_translates_entries_without_one() {
-    let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(init_node_dir(), &options).await;
-    world.login("alice", "alice123").await.expect(200);
+    let world = TestNode::start_with_admin(&[]).await;
     let error = world.json("PUT", "/api/admin/users/bob/groups/absent", None).await.expect(404).json();
-    let log = world.json("GET", "/api/admin/audit", None).await.expect(200).json();
+    let log = world.admin_get("audit").await;
     let line = log["lines"].as_array().expect("lines").iter().find(|line| line["refused"].is_string());
     let (line, entry) = (line.expect("a refusal"), entry_by_released_text("there is no {what} \"{name}\""));
     let arguments = json!({ "what": entry_by_released_text("group").en, "name": "absent" });
@@ -238,8 +236,7 @@ async fn audit_log_records_message_ids_and_translates_entries_without_one() {
     stored.details.insert("message".into(), json!({ "id": by_id.id }));
     world.node.handle.write_audit_entry(&stored, at);
 
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await;
+    let mut alice = world.browser_for("alice").await;
     for (language, sentences) in [("en", [&old.en, &by_id.en]), ("de", [&old.de, &by_id.de])] {
         let request = Request::get("/ui/audit").header("accept-language", language);
         let page = html(&alice.send(request, String::new()).await.expect(200));

@@ -1,8 +1,7 @@
 //! Tests the Prometheus metrics for sign-ins, tokens, capacity and failed disk writes.
 
-use std::time::Duration;
-
-use crate::common::{self, TestNode};
+use crate::common::TestNode;
+use crate::common::wait::wait_for;
 
 /// A sample of the Prometheus text, by its name with all labels.
 struct MetricSamples(String);
@@ -26,16 +25,11 @@ impl MetricSamples {
 
 /// Polls the metrics until the condition holds, and returns them.
 async fn eventually(world: &TestNode, condition: impl Fn(&MetricSamples) -> bool) -> MetricSamples {
-    let polling = async {
-        loop {
-            let now = MetricSamples::scrape(world).await;
-            if condition(&now) {
-                break now;
-            }
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(common::TEST_TIMEOUT, polling).await.expect("in time")
+    wait_for("the metrics meet the condition", async || {
+        let now = MetricSamples::scrape(world).await;
+        condition(&now).then_some(now)
+    })
+    .await
 }
 
 #[tokio::test]

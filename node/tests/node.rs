@@ -6,6 +6,7 @@ use rustls_pki_types::pem::PemObject;
 use serde_json::json;
 use symbolon_core::request::Work;
 
+use crate::common::wait::wait_until;
 use crate::common::{TEST_TIMEOUT, TestNode, WriteGate, init_node_dir, path_in, symbolon};
 
 #[tokio::test]
@@ -26,7 +27,7 @@ async fn single_node_serves_over_tls_and_persists_its_state() {
     world.post_form("/revoke", None, &question).await.expect(200);
     assert_eq!(world.post_form("/introspect", None, &question).await.expect(200).json(), json!({ "active": false }));
 
-    let page = world.json("GET", "/api/admin/clients?limit=5", None).await.expect(200).json();
+    let page = world.admin_get("clients?limit=5").await;
     assert_eq!(page["clients"][0]["client_id"], json!(id));
     let renamed = json!({ "client_name": "renamed", "token_endpoint_auth_method": "client_secret_post" });
     let path = format!("/api/admin/clients/{id}");
@@ -42,7 +43,7 @@ async fn single_node_serves_over_tls_and_persists_its_state() {
         "a revocation outlives the process"
     );
     world.login("alice", "alice123").await.expect(200);
-    let scopes = world.json("GET", "/api/admin/scopes", None).await.expect(200).json();
+    let scopes = world.admin_get("scopes").await;
     assert_eq!(scopes, json!({ "scopes": [{ "id": "read", "description": "to read" }] }));
     world.json("DELETE", &path, None).await.expect(204);
     world.json("GET", &path, None).await.expect_error(404, "not_found");
@@ -77,7 +78,7 @@ async fn a_blocked_disk_stops_writes_and_nothing_else() {
         assert_eq!(world.post_form("/introspect", None, &question).await.expect(200).json()["active"], true);
     }
     assert!(began.elapsed() < Duration::from_secs(10), "{:?}", began.elapsed());
-    let scopes = world.json("GET", "/api/admin/scopes", None).await.expect(200).json();
+    let scopes = world.admin_get("scopes").await;
     assert_eq!(scopes, json!({ "scopes": [] }), "what is not durable is not shown");
 
     world.gate.release_writes();
@@ -99,13 +100,11 @@ async fn disk_failure_is_reported_and_the_replica_restarts() {
     assert_eq!(world.get("/readyz").await.expect(503).json()["ready"], false);
     world.gate.discard_writes();
 
-    let back = async {
-        while world.json("PUT", "/api/admin/scopes/after", scope()).await.status != 200 {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    };
-    tokio::time::timeout(TEST_TIMEOUT, back).await.expect("it boots anew");
-    let scopes = world.json("GET", "/api/admin/scopes", None).await.expect(200).json();
+    wait_until("the node has restarted", async || {
+        world.json("PUT", "/api/admin/scopes/after", scope()).await.status == 200
+    })
+    .await;
+    let scopes = world.admin_get("scopes").await;
     let names: Vec<_> =
         scopes["scopes"].as_array().expect("a list").iter().map(|scope| scope["id"].clone()).collect();
     assert_eq!(names, ["after", "before"], "what was refused is not there");
@@ -126,14 +125,7 @@ async fn while_the_disk_stays_broken_readers_see_what_was_durable() {
 
     world.gate.block_writes();
     world.gate.report_disk_failure();
-    let next_incarnation = async {
-        while world.gate.blocked_writes() == 0 {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(TEST_TIMEOUT, next_incarnation)
-        .await
-        .expect("the next incarnation asks for its first write");
+    wait_until("the next incarnation asks for its first write", async || world.gate.blocked_writes() > 0).await;
     let ready = world.get("/readyz").await.expect(503).json();
     assert!(ready["reasons"].to_string().contains("store_failed"), "{ready}");
     assert_eq!(world.get("/jwks").await.expect(200).json(), keys);
@@ -144,7 +136,7 @@ async fn while_the_disk_stays_broken_readers_see_what_was_durable() {
     refused.expect("whoever asks is told at once").expect_error(503, "unavailable");
     world.gate.release_writes();
     world.wait_until_ready().await;
-    let scopes = world.json("GET", "/api/admin/scopes", None).await.expect(200).json();
+    let scopes = world.admin_get("scopes").await;
     assert_eq!(scopes, json!({ "scopes": [] }), "nothing is done that somebody was told is not");
     world.stop().await;
 }

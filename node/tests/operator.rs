@@ -2,14 +2,14 @@
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
-use std::time::Duration;
 
 use serde_json::{Value, json};
 use symbolon_core::login::operator::{Request, sign};
 use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::ports::Clock;
 
-use crate::common::{TEST_TIMEOUT, TestNode, path_in, symbolon};
+use crate::common::wait::wait_for;
+use crate::common::{TestNode, path_in, symbolon};
 
 #[tokio::test]
 async fn the_identity_file_is_enough_to_administer_a_node() {
@@ -40,7 +40,7 @@ async fn the_identity_file_is_enough_to_administer_a_node() {
     world.login("alice", "alice123").await.expect(200);
     let founding = Some(json!({ "statement": "" }));
     world.json("POST", "/api/admin/members/found", founding).await.expect_error(403, "not_the_operator");
-    let lines = world.json("GET", "/api/admin/audit", None).await.expect(200).json()["lines"].clone();
+    let lines = world.admin_get("audit").await["lines"].clone();
     let has = |actor: &str, action: &str, refused: bool| {
         let is = |line: &Value| {
             line["actor"] == actor && line["action"] == action && line["refused"].is_string() == refused
@@ -60,16 +60,11 @@ async fn audit_log_names_sessions_but_omits_passwords_entered_as_names() {
     world.login(" ALICE", "wrong").await.expect_error(401, "bad_credentials");
     world.login("alice", "alice123").await.expect(200);
     // The audit lines of log-ins are written in the background, so they may come a moment later.
-    let polling = async {
-        loop {
-            let lines = world.json("GET", "/api/admin/audit", None).await.expect(200).json()["lines"].clone();
-            if lines.as_array().expect("lines").iter().any(|line| line["session"].is_string()) {
-                return lines;
-            }
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    let lines = tokio::time::timeout(TEST_TIMEOUT, polling).await.expect("a log-in has its session");
+    let lines = wait_for("a log-in is audited with its session", async || {
+        let lines = world.admin_get("audit").await["lines"].clone();
+        lines.as_array().expect("lines").iter().any(|line| line["session"].is_string()).then_some(lines)
+    })
+    .await;
     let all = lines.to_string().to_lowercase();
     assert!(!all.contains("horse") && !all.contains("another"), "{all}");
     let refused = lines.as_array().expect("lines").iter().filter(|line| line["refused"].is_string());

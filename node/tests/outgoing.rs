@@ -15,6 +15,7 @@ use tokio::net::{TcpListener, TcpStream};
 
 use crate::common::TestNode;
 use crate::common::receiver::{MockReceiver, Received, Reply};
+use crate::common::wait::wait_until;
 
 /// The value of `Proxy-Authorization` for `user:p%40ss`.
 const CREDENTIALS: &str = "proxy-authorization: Basic dXNlcjpwQHNz";
@@ -203,14 +204,11 @@ async fn a_node_uses_its_proxy_for_providers_but_not_for_peers() {
     world.login("alice", "alice123").await.expect(200);
     world.pin_peer(&peer).await;
     peer.pin_peer(&world).await;
-    let replicated = async {
-        while world.json("PUT", "/api/admin/groups/shared", Some(serde_json::json!({}))).await.status >= 300
-            || peer.node.handle.view().get::<symbolon_core::state::Group>("shared").is_none()
-        {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    };
-    tokio::time::timeout(crate::common::TEST_TIMEOUT, replicated).await.expect("the change reaches the peer");
+    wait_until("the change reaches the peer", async || {
+        world.json("PUT", "/api/admin/groups/shared", Some(serde_json::json!({}))).await.status < 300
+            && peer.node.handle.view().get::<symbolon_core::state::Group>("shared").is_some()
+    })
+    .await;
     assert_eq!(proxy.take_requests(), [""; 0]);
 }
 

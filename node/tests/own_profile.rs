@@ -6,11 +6,10 @@ use crate::common::browser::{Browser, ISSUER, form_value, html};
 use crate::common::smtp::{PLAIN, Smtp};
 use crate::common::{TestNode, init_node_dir};
 
-const OPTIONS: [(&str, &str); 2] = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
 const EMAIL_PATH: &str = "/ui/account/email";
 
 async fn stored_profile(world: &TestNode) -> Value {
-    let bob = world.json("GET", "/api/admin/users/bob", None).await.expect(200).json();
+    let bob = world.admin_get("users/bob").await;
     json!([bob["email"], bob["email_verified"]])
 }
 
@@ -20,8 +19,7 @@ async fn address_changes_only_by_posting_the_mailed_link() {
     let mut server = Smtp::start(&dir.path().join("node/tls"), PLAIN).await;
     let url = server.url();
     let mail = [("SYMBOLON_MAIL__SERVER", &*url), ("SYMBOLON_MAIL__FROM", "login@example.org")];
-    let world = TestNode::start_in(dir, &[OPTIONS, mail].concat()).await;
-    world.login("alice", "alice123").await.expect(200);
+    let world = TestNode::start_with_admin_in(dir, &mail).await;
     let profile = json!({ "email": "old@example.org", "email_verified": true });
     world.json("PATCH", "/api/admin/users/bob", Some(profile)).await.expect(204);
     let (mut bob, mut reader) = (Browser::new(&world), Browser::new(&world));
@@ -53,7 +51,7 @@ async fn address_changes_only_by_posting_the_mailed_link() {
 
 #[tokio::test]
 async fn display_name_needs_no_mail_server_and_adds_no_one_to_a_group_unchecked() {
-    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
+    let world = TestNode::start_proxied(&[]).await;
     let (mut alice, mut bob) = (Browser::new(&world), Browser::new(&world));
     alice.password("alice").await;
     bob.password("bob").await;

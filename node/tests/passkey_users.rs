@@ -2,16 +2,16 @@
 
 use serde_json::json;
 
+use crate::common::TestNode;
 use crate::common::browser::{Browser, html};
-use crate::common::{TestNode, init_node_dir};
 use crate::factors::enroll_totp;
 use crate::password_link_flows::authorize_query;
-use crate::shared_browser::{OPTIONS, create_passkey, invite, open_link, start_node};
+use crate::shared_browser::{create_passkey, invite, open_link};
 use crate::software_key::SoftwareKey;
 
 #[tokio::test]
 async fn passkey_only_user_opens_an_app_that_requires_two_factors() {
-    let world = start_node().await;
+    let world = TestNode::start_with_admin(&[]).await;
     let back = "https://notes.example/back";
     let app =
         json!({ "client_id": "notes", "client_name": "Notes", "redirect_uris": [back], "second_factor": "required" });
@@ -27,23 +27,21 @@ async fn passkey_only_user_opens_an_app_that_requires_two_factors() {
 
 #[tokio::test]
 async fn pages_name_the_way_to_recover_after_the_host_name_has_changed() {
-    let world = start_node().await;
+    let world = TestNode::start_with_admin(&[]).await;
     let mut eva = Browser::new(&world);
     open_link(&mut eva, &invite(&world, "eva").await).await;
     create_passkey(&mut eva, "/ui/link/passkey", "", &mut SoftwareKey::new(7, "id.example")).await;
-    let mut bob = Browser::new(&world);
-    bob.password("bob").await.expect(200);
+    let mut bob = world.browser_for("bob").await;
     create_passkey(&mut bob, "/ui/account/passkeys", "", &mut SoftwareKey::new(8, "id.example")).await;
     bob.post("/ui/account/recovery-codes", &[]).await.expect(200);
 
-    let moved = [OPTIONS[0], ("SYMBOLON_CLUSTER__ISSUER", "https://new.example")];
+    let moved = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", "https://new.example")];
     let world = TestNode::start_in(world.stop().await, &moved).await;
     let mut bob = Browser::new(&world);
     let redirect = bob.password("bob").await.expect(303);
     let page = html(&bob.get(redirect.header("location")).await.expect(200));
     assert!(page.contains("name=\"recovers\"") && !page.contains("data-passkey"), "{page}");
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await.expect(200);
+    let mut alice = world.browser_for("alice").await;
     for (user, remedy) in [("eva", "link"), ("bob", "factors")] {
         let why = html(&alice.get(&format!("/ui/people/{user}/why")).await.expect(200));
         assert!(why.contains("another host name") && why.contains(&format!("/ui/people/{user}/{remedy}")), "{why}");
@@ -54,8 +52,7 @@ async fn pages_name_the_way_to_recover_after_the_host_name_has_changed() {
 #[tokio::test]
 async fn other_sessions_end_only_with_changes_that_announce_it() {
     let (before, after) = ("signs out your other sessions", "other sessions were signed out");
-    let world =
-        TestNode::start_in(init_node_dir(), &[OPTIONS[0], OPTIONS[1], ("SYMBOLON_PAGES__NAME", "Acme: Staff")]).await;
+    let world = TestNode::start_proxied(&[("SYMBOLON_PAGES__NAME", "Acme: Staff")]).await;
     let (mut own, mut other) = (Browser::new(&world), Browser::new(&world));
     own.password("bob").await.expect(200);
     other.password("bob").await.expect(200);
@@ -75,7 +72,7 @@ async fn other_sessions_end_only_with_changes_that_announce_it() {
 
 #[tokio::test]
 async fn signing_in_again_asks_for_a_password_only_if_the_user_has_one() {
-    let world = start_node().await;
+    let world = TestNode::start_with_admin(&[]).await;
     let (mut eva, mut bob, mut visitor) = (Browser::new(&world), Browser::new(&world), Browser::new(&world));
     open_link(&mut eva, &invite(&world, "eva").await).await;
     create_passkey(&mut eva, "/ui/link/passkey", "", &mut SoftwareKey::new(7, "id.example")).await;

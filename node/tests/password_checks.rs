@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use crate::common::TestNode;
 use crate::common::browser::{Browser, html};
-use crate::shared_browser::{invite, open_link, start_node};
+use crate::shared_browser::{invite, open_link};
 
 const WEAK_PASSWORDS: [&str; 3] = ["password1234", "torvund-2026!", "abababababab"];
 const STRONG_PASSWORD: &str = "kettle orbit mango";
@@ -20,7 +20,7 @@ async fn assign_password(world: &TestNode, password: &str, status: u16) -> Value
 
 #[tokio::test]
 async fn pages_refuse_each_kind_of_weak_password_with_its_own_reason() {
-    let world = start_node().await;
+    let world = TestNode::start_with_admin(&[]).await;
     let mut browser = Browser::new(&world);
     let id = open_link(&mut browser, &invite(&world, "torvund").await).await;
     let mut pages = Vec::new();
@@ -41,7 +41,7 @@ async fn pages_refuse_each_kind_of_weak_password_with_its_own_reason() {
 
 #[tokio::test]
 async fn the_admin_api_warns_without_a_policy_and_refuses_with_one() {
-    let world = start_node().await;
+    let world = TestNode::start_with_admin(&[]).await;
     let body = json!({ "username": "torvund", "password": "short" });
     assert!(world.json("POST", "/api/admin/users", Some(body)).await.expect(201).json()["warning"].is_string());
     assert!(assign_password(&world, STRONG_PASSWORD, 200).await["warning"].is_null());

@@ -2,15 +2,14 @@
 //! signing in to an app.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use serde_json::{Value, json};
-use symbolon_core::oauth::pkce_challenge;
 
 use crate::common::browser::{Browser, ISSUER, form_value, html};
 use crate::common::offset_clock::OffsetClock;
+use crate::common::proxied::configure_for_commands;
 use crate::common::smtp::{PLAIN, Smtp};
-use crate::common::{TestNode, TestResponse, WriteGate, free_address, init_node_dir, path_in, symbolon};
+use crate::common::{TestNode, TestResponse, WriteGate, init_node_dir, path_in, symbolon};
 use crate::factors::enroll_totp;
 use crate::shared_browser::{NEW_PASSWORD, create_link, create_passkey, invite, open_link};
 use crate::software_key::SoftwareKey;
@@ -20,17 +19,7 @@ const APP_START_URL: &str = "https://notes.example/start";
 
 /// The query of an authorization request.
 pub fn authorize_query(client: &str) -> String {
-    let challenge = pkce_challenge("a-verifier-of-forty-three-characters-or-more-1");
-    let (kind, method) = (("response_type", "code"), ("code_challenge_method", "S256"));
-    let query = [
-        ("client_id", client),
-        ("redirect_uri", REDIRECT_URI),
-        kind,
-        ("scope", "openid"),
-        ("code_challenge", &challenge),
-        method,
-    ];
-    serde_urlencoded::to_string(query).expect("pairs")
+    crate::common::app::authorize_query(client, REDIRECT_URI)
 }
 
 /// A node with a mail server and the app `notes`. Alice is signed in through the API, and bob is on the help desk.
@@ -43,37 +32,13 @@ pub async fn start_node(clock: Arc<OffsetClock>) -> (TestNode, Smtp) {
         ("SYMBOLON_MAIL__FROM", "login@example.org"),
         ("SYMBOLON_USERS__HELPER_GROUP", "staff"),
     ];
-    // Commands find the node by the address in its file.
-    let config = dir.path().join("node/symbolon.toml");
-    let text = std::fs::read_to_string(&config).expect("init wrote it");
-    let listen = free_address();
-    let text = text
-        .replace("127.0.0.1:0", &listen.to_string())
-        .replace("[http]\n", &format!("[http]\nplain = true\naddress = \"http://{listen}\"\n"))
-        .replace("[cluster]\n", &format!("[cluster]\nissuer = \"{ISSUER}\"\n"));
-    std::fs::write(config, text).expect("our directory");
+    configure_for_commands(&dir);
     let world = TestNode::spawn_with(dir, &options, WriteGate::default(), |ports| ports.clock = clock).await;
     world.wait_until_ready().await;
     world.login("alice", "alice123").await.expect(200);
     let app = json!({ "client_id": "notes", "client_name": "Notes", "redirect_uris": [REDIRECT_URI], "client_uri": APP_START_URL });
     world.json("POST", "/api/admin/clients", Some(app)).await.expect(201);
     (world, server)
-}
-
-/// Runs a command that must succeed at the node of [`start_node`], and returns its output.
-pub async fn command(world: &TestNode, arguments: &[&str]) -> String {
-    let config = path_in(world.dir.path(), "node/symbolon.toml");
-    let arguments: Vec<String> = ["--config", &config].iter().chain(arguments).map(|one| (*one).to_owned()).collect();
-    let run = move || symbolon(&arguments.iter().map(String::as_str).collect::<Vec<_>>());
-    let output = tokio::task::spawn_blocking(run).await.expect("it ends");
-    assert!(output.status.success(), "{output:?}");
-    String::from_utf8(output.stdout).expect("text")
-}
-
-/// Adds a user with a verified address and no password.
-async fn add_user(world: &TestNode, user: &str) {
-    let body = json!({ "username": user, "email": format!("{user}@example.org"), "email_verified": true });
-    world.json("POST", "/api/admin/users", Some(body)).await.expect(201);
 }
 
 /// The path of the link in the next mail.
@@ -123,7 +88,7 @@ async fn change_address(admin: &mut Browser<'_>, interface: &str, user: &str, em
             let ticked = form_value(&html(&admin.get(&path).await), "email_verified");
             admin.post(&path, &[("email", email), ("email_verified", &ticked)]).await.expect(303);
         }
-        "cli" => drop(command(world, &["user", "set", user, &format!("email={email}")]).await),
+        "cli" => drop(world.run_ok(&["user", "set", user, &format!("email={email}")]).await),
         method => {
             let path = format!("/api/admin/users/{user}");
             assert!(world.json(&method.to_uppercase(), &path, Some(json!({ "email": email }))).await.status < 300);
@@ -139,7 +104,7 @@ async fn every_way_to_change_an_address_unverifies_it_and_invalidates_every_mail
     helper.password("bob").await.expect(200);
     for interface in ["patch", "put", "console", "cli"] {
         let user = format!("eva-{interface}");
-        add_user(&world, &user).await;
+        world.add_verified_user(&user).await;
         let mut mailed = vec![ask_for_link(&mut Browser::new(&world), &mut server, &user, "").await];
         for maker in [&mut admin, &mut helper] {
             for purpose in ["invitation", "reset"] {
@@ -188,7 +153,7 @@ fn users_file_cannot_set_an_address() {
 async fn link_continues_the_request_in_the_browser_that_made_it() {
     let (world, mut server) = start_node(Arc::default()).await;
     for (user, more) in [("ann", ""), ("ben", "&prompt=login"), ("cleo", "&max_age=0")] {
-        add_user(&world, user).await;
+        world.add_verified_user(user).await;
         let (mut browser, request) = (Browser::new(&world), authorize_query("notes") + more);
         browser.get(&format!("/ui/forgot-password?{request}")).await.expect(200);
         let link = ask_for_link(&mut browser, &mut server, user, &request).await;
@@ -218,8 +183,7 @@ async fn link_continues_the_request_in_the_browser_that_made_it() {
 #[tokio::test]
 async fn reset_with_a_second_factor_reviews_the_sign_in_methods_and_then_continues() {
     let (world, _) = start_node(Arc::default()).await;
-    let mut own = Browser::new(&world);
-    own.password("bob").await.expect(200);
+    let mut own = world.browser_for("bob").await;
     let (_, codes) = enroll_totp(&mut own).await;
     let mut browser = Browser::new(&world);
     browser.get(&format!("/authorize?{}", authorize_query("notes"))).await.expect(303);
@@ -239,7 +203,7 @@ async fn link_offers_the_start_url_if_the_request_cannot_be_continued() {
     let clock = Arc::new(OffsetClock::default());
     let (world, mut server) = start_node(clock.clone()).await;
     for user in ["ann", "ben", "cleo", "dora", "eva"] {
-        add_user(&world, user).await;
+        world.add_verified_user(user).await;
     }
     world.json("PUT", "/api/admin/clients/notes/denied/eva", None).await.expect(204);
     let request = authorize_query("notes");
@@ -260,7 +224,7 @@ async fn link_offers_the_start_url_if_the_request_cannot_be_continued() {
         browser.get(&format!("/authorize?{request}")).await.expect(303);
         late.push((browser, create_link(&world, user, purpose).await));
     }
-    clock.1.store(61, Ordering::SeqCst);
+    clock.set_minutes_ahead(61);
     for (mut browser, link) in late {
         assert!(links_to_app(&set_password(&mut browser, &link).await.expect(200)));
     }
@@ -277,7 +241,7 @@ async fn link_never_leads_to_an_unregistered_address() {
     ];
     for (number, request) in requests.iter().enumerate() {
         let (user, mut browser) = (format!("user{number}"), Browser::new(&world));
-        add_user(&world, &user).await;
+        world.add_verified_user(&user).await;
         browser.get(&format!("/ui/forgot-password?{request}")).await.expect(200);
         let link = ask_for_link(&mut browser, &mut server, &user, request).await;
         assert!(!html(&set_password(&mut browser, &link).await.expect(200)).contains("evil.example"), "{request}");

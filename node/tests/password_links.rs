@@ -12,9 +12,7 @@ const NEW_PASSWORD: &str = "a long new password";
 
 /// A node where alice administers, and eva has no password yet.
 async fn start_node() -> TestNode {
-    let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(common::init_node_dir(), &environment).await;
-    world.login("alice", "alice123").await.expect(200);
+    let world = TestNode::start_with_admin(&[]).await;
     let eva = json!({ "username": "eva", "given_name": "Eva <3" });
     world.json("POST", "/api/admin/users", Some(eva)).await.expect(201);
     world

@@ -1,10 +1,7 @@
 //! Kubernetes pods join with a service account token. A mock server replaces the Kubernetes API.
 
-use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::http::HeaderMap;
 use axum::routing::post;
@@ -18,7 +15,8 @@ use symbolon_server::runtime::ports::{PodTokenError, PodVerifier, Ports};
 use tempfile::TempDir;
 
 use crate::common::output::test_output;
-use crate::common::{ChildGuard, TEST_TIMEOUT, TestNode, WriteGate, free_address, init_node_dir, path_in, settings};
+use crate::common::wait::wait_until;
+use crate::common::{ChildGuard, TestNode, WriteGate, free_address, init_node_dir, path_in, settings, write_secret};
 
 const SECRET: &str = "c2l4dGVlbiBieXRlcyBhbmQgc2l4dGVlbiBtb3JlIQ";
 
@@ -44,14 +42,9 @@ async fn mock_api(dir: &TempDir) -> KubernetesClient {
     let origin = format!("http://{}", listener.local_addr().expect("bound"));
     let router = Router::new().route("/apis/authentication.k8s.io/v1/tokenreviews", post(token_review));
     tokio::spawn(async move { axum::serve(listener, router).await });
-    write_secret(&dir.path().join("token"), "token-of-the-member\n");
+    write_secret(dir.path().join("token"), "token-of-the-member\n");
     std::fs::copy(dir.path().join("node/tls/ca.pem"), dir.path().join("ca.crt")).expect("our directory");
     KubernetesClient { account: "auth/symbolon".into(), origin, files: dir.path().to_owned() }
-}
-
-fn write_secret(path: &Path, text: &str) {
-    std::fs::write(path, text).expect("our directory");
-    std::fs::set_permissions(path, std::fs::Permissions::from_mode(0o600)).expect("our file");
 }
 
 /// A member that lets pods join, if `with_pods` gives it a Kubernetes API.
@@ -79,7 +72,7 @@ async fn start_member_at(listen: &str, with_pods: bool, link_mode: &str) -> Test
 async fn join_with_token(member: &TestNode, token: &str, secret: &[(&str, &str)]) -> Result<(), String> {
     let (dir, listen) = (init_node_dir(), free_address().to_string());
     let file = path_in(dir.path(), "token");
-    write_secret(Path::new(&file), token);
+    write_secret(&file, token);
     let mut environment = vec![
         ("SYMBOLON_HTTP__PLAIN", "true"),
         ("SYMBOLON_HTTP__LISTEN", &*listen),
@@ -109,9 +102,9 @@ async fn a_pod_joins_by_a_token_of_its_account() {
     join_with_token(&member, " right\n", &knows).await.expect("it joins");
 
     member.login("alice", "alice123").await.expect(200);
-    let members = member.json("GET", "/api/admin/members", None).await.expect(200).json();
+    let members = member.admin_get("members").await;
     assert_eq!(members["members"].as_array().map(Vec::len), Some(2), "{members}");
-    let audit_log = member.json("GET", "/api/admin/audit", None).await.expect(200).json().to_string();
+    let audit_log = member.admin_get("audit").await.to_string();
     assert!(
         audit_log.contains("pod symbolon-1") && audit_log.contains("is not the service account auth/symbolon"),
         "{audit_log}"
@@ -158,7 +151,7 @@ impl Pod {
     fn start(name: &str, service: &str, token: &str) -> Pod {
         let dir = tempfile::tempdir().expect("a directory");
         let (listen, health) = (free_address().to_string(), free_address().to_string());
-        write_secret(&dir.path().join("token"), token);
+        write_secret(dir.path().join("token"), token);
         let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
         command.arg("serve").envs([
             ("SYMBOLON_DIR", &*path_in(dir.path(), "node")),
@@ -193,15 +186,6 @@ async fn get(origin: &str, path: &str) -> Option<(u16, Value)> {
     Some((response.status, response.body))
 }
 
-async fn wait_until(what: &str, is_met: impl AsyncFn() -> bool) {
-    let waiting = async {
-        while !is_met().await {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    };
-    tokio::time::timeout(TEST_TIMEOUT, waiting).await.expect(what);
-}
-
 #[tokio::test]
 async fn pods_that_start_before_the_cluster_wait_and_then_join_it() {
     let service = free_address().to_string();
@@ -224,7 +208,7 @@ async fn pods_that_start_before_the_cluster_wait_and_then_join_it() {
 
     // A pod that is refused keeps trying.
     member.login("alice", "alice123").await.expect(200);
-    let audit_log = async || member.json("GET", "/api/admin/audit", None).await.expect(200).json();
+    let audit_log = async || member.admin_get("audit").await;
     let is_refusal = |line: &Value| line["subject"] == "a pod" && line["refused"].is_string();
     wait_until("the token is refused", async || {
         audit_log().await["lines"].as_array().is_some_and(|lines| lines.iter().any(is_refusal))
@@ -233,7 +217,7 @@ async fn pods_that_start_before_the_cluster_wait_and_then_join_it() {
     second.wait_for_readiness(Some("waiting_to_join")).await;
     write_secret(&second.dir.path().join("token"), "right");
     second.wait_for_readiness(None).await;
-    let members = member.json("GET", "/api/admin/members", None).await.expect(200).json();
+    let members = member.admin_get("members").await;
     assert_eq!(members["members"].as_array().map(Vec::len), Some(3), "{members}");
     member.stop().await;
 }

@@ -1,18 +1,16 @@
 //! Required two-factor authentication over HTTP: the enrolment pages, links, and the APIs that take a password.
 
-use std::time::{SystemTime, UNIX_EPOCH};
-
 use data_encoding::BASE32_NOPAD;
 use serde_json::{Value, json};
 use symbolon_core::admin::SetPolicies;
 use symbolon_core::login::totp;
 use symbolon_core::request::Actor;
-use symbolon_core::time::Wall;
 
 use crate::common::browser::{Browser, form_value, html};
-use crate::common::{TestNode, TestResponse, init_node_dir};
+use crate::common::offset_clock::real_time;
+use crate::common::{TestNode, TestResponse};
 use crate::password_link_flows::authorize_query;
-use crate::shared_browser::{NEW_PASSWORD, OPTIONS, create_link, create_passkey, invite, open_link, start_node};
+use crate::shared_browser::{NEW_PASSWORD, create_link, create_passkey, invite, open_link};
 use crate::software_key::SoftwareKey;
 
 async fn set_policies(world: &TestNode, values: Value, author: Option<&str>) {
@@ -51,13 +49,12 @@ async fn enrolment_page(browser: &mut Browser<'_>, user: &str) -> TestResponse {
 }
 
 /// Sets up an authenticator app from the enrolment page, and returns the address at which the user continues.
-#[allow(clippy::disallowed_methods, reason = "an authenticator app has its own clock")]
 async fn enrol(browser: &mut Browser<'_>, page: &TestResponse) -> String {
     let request = form_value(&html(page), "request").replace("&#38;", "&");
     let page = html(&browser.post("/ui/sign-in/enroll/authenticator", &[("request", &request)]).await.expect(200));
     let key = page.split("<code>").nth(1).and_then(|rest| rest.split('<').next()).expect("the key");
     let secret = BASE32_NOPAD.decode(key.replace(' ', "").as_bytes()).expect("base32");
-    let now = Wall(SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_millis() as u64);
+    let now = real_time();
     let (hidden, code, path) =
         (form_value(&page, "hidden"), totp::code(&secret, now), "/ui/sign-in/enroll/authenticator/confirm");
     browser.post(path, &[("request", &request), ("hidden", &hidden), ("code", "12")]).await.expect(400);
@@ -76,11 +73,11 @@ async fn add_notes(world: &TestNode) {
 
 #[tokio::test]
 async fn user_enrols_on_the_way_to_an_app_and_the_ticket_opens_nothing_else() {
-    let world = start_node().await;
+    let world = TestNode::start_with_admin(&[]).await;
     add_notes(&world).await;
     require_2fa(&world, "bob", 7).await;
     world.login("bob", "alice123").await.expect_error(403, "enrollment_required");
-    let why = world.json("GET", "/api/admin/clients/notes/access/bob", None).await.expect(200).json();
+    let why = world.admin_get("clients/notes/access/bob").await;
     assert_eq!(why["reason"], "no_second_factor");
 
     let (mut bob, query) = (Browser::new(&world), authorize_query("notes"));
@@ -99,9 +96,8 @@ async fn user_enrols_on_the_way_to_an_app_and_the_ticket_opens_nothing_else() {
 
 #[tokio::test]
 async fn administrator_who_saves_a_policy_is_led_to_enrol_with_a_passkey() {
-    let world = start_node().await;
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await.expect(200);
+    let world = TestNode::start_with_admin(&[]).await;
+    let mut alice = world.browser_for("alice").await;
     set_policies(&world, json!({ "two_factor": "administrators", "two_factor_grace_days": 0 }), Some("alice")).await;
     world.json("GET", "/api/admin/users", None).await.expect(401);
     let redirect = alice.get("/ui/people").await.expect(303);
@@ -116,7 +112,7 @@ async fn administrator_who_saves_a_policy_is_led_to_enrol_with_a_passkey() {
 
 #[tokio::test]
 async fn after_the_grace_period_only_an_administrators_link_permits_enrolment() {
-    let world = start_node().await;
+    let world = TestNode::start_with_admin(&[]).await;
     require_2fa(&world, "bob", 0).await;
     let (mut alice, mut bob) = (Browser::new(&world), Browser::new(&world));
     enrolment_page(&mut bob, "bob").await.expect(403);
@@ -136,7 +132,7 @@ async fn after_the_grace_period_only_an_administrators_link_permits_enrolment() 
 
 #[tokio::test]
 async fn invitation_and_reset_link_continue_with_the_enrolment() {
-    let world = start_node().await;
+    let world = TestNode::start_with_admin(&[]).await;
     let (eva, ann) = (invite(&world, "eva").await, invite(&world, "ann").await);
     for user in ["eva", "ann", "bob"] {
         require_2fa(&world, user, 0).await;
@@ -157,7 +153,7 @@ async fn invitation_and_reset_link_continue_with_the_enrolment() {
 
 #[tokio::test]
 async fn link_from_a_help_desk_token_permits_no_enrolment_even_if_an_administrator_owns_it() {
-    let world = start_node().await;
+    let world = TestNode::start_with_admin(&[]).await;
     require_2fa(&world, "bob", 0).await;
     for (role, status) in [("help-desk", 403), ("admin", 200)] {
         let body = json!({ "name": role, "role": role });
@@ -175,11 +171,7 @@ async fn link_from_a_help_desk_token_permits_no_enrolment_even_if_an_administrat
 
 #[tokio::test]
 async fn configuration_requires_two_factors_without_a_cluster_policy() {
-    let world = TestNode::start_in(
-        init_node_dir(),
-        &[OPTIONS[0], OPTIONS[1], ("SYMBOLON_POLICIES__TWO_FACTOR", "administrators")],
-    )
-    .await;
+    let world = TestNode::start_proxied(&[("SYMBOLON_POLICIES__TWO_FACTOR", "administrators")]).await;
     world.login("alice", "alice123").await.expect_error(403, "enrollment_required");
     world.login("bob", "alice123").await.expect(200);
     enrolment_page(&mut Browser::new(&world), "alice").await.expect(200);
@@ -187,7 +179,7 @@ async fn configuration_requires_two_factors_without_a_cluster_policy() {
 
 #[tokio::test]
 async fn prompt_login_offers_only_the_passkey_to_a_passkey_only_user() {
-    let world = start_node().await;
+    let world = TestNode::start_with_admin(&[]).await;
     add_notes(&world).await;
     let mut eva = Browser::new(&world);
     open_link(&mut eva, &invite(&world, "eva").await).await;
@@ -204,8 +196,7 @@ async fn prompt_login_offers_only_the_passkey_to_a_passkey_only_user() {
 #[tokio::test]
 async fn settings_api_tests_saves_and_deletes_the_policies() {
     let file = ("SYMBOLON_POLICIES__MIN_PASSWORD_LENGTH", "20");
-    let world = TestNode::start_in(init_node_dir(), &[OPTIONS[0], OPTIONS[1], file]).await;
-    world.login("alice", "alice123").await.expect(200);
+    let world = TestNode::start_with_admin(&[file]).await;
     let (path, body) = ("/api/admin/settings/policies", json!({ "values": { "two_factor_groups": ["staff"] } }));
     let tested = world.json("POST", &format!("{path}/test"), Some(body.clone())).await.expect(200).json();
     let detail = tested["nodes"][0]["detail"].as_str().expect("a result for this node");

@@ -7,11 +7,11 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use crate::common::browser::{Browser, ISSUER, form_value, html};
+use crate::common::TestNode;
+use crate::common::browser::{Browser, form_value, html};
 use crate::common::receiver::{MockReceiver, Received, Reply};
 use crate::common::solo::SingleNode;
-use crate::common::trio::eventually;
-use crate::common::{TestNode, init_node_dir};
+use crate::common::wait::eventually;
 
 const STATUS: &str = "clients/crm/provisioning";
 const APPROVE: &str = "clients/crm/provisioning/approve";
@@ -54,7 +54,7 @@ async fn start_app(is_locked: Arc<AtomicBool>) -> MockReceiver {
 }
 
 async fn api(world: &TestNode, method: &str, path: &str, body: Value, status: u16) -> Value {
-    let answer = world.json(method, &format!("/api/admin/{path}"), Some(body).filter(|body| !body.is_null())).await;
+    let answer = world.admin_call(method, path, &body).await;
     serde_json::from_slice(&answer.expect(status).body).unwrap_or_default()
 }
 
@@ -72,9 +72,7 @@ async fn wait_for_state(world: &TestNode, state: &str) -> Value {
 
 /// The app crm admits all users, alice and bob, and its first run is waiting for approval.
 async fn start_node(app: &MockReceiver) -> TestNode {
-    let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(init_node_dir(), &options).await;
-    world.login("alice", "alice123").await.expect(200);
+    let world = TestNode::start_with_admin(&[]).await;
     let client = json!({
         "client_id": "crm", "client_name": "CRM",
         "saml_entity_id": "https://crm.example", "saml_acs_urls": ["https://crm.example/acs"],

@@ -113,14 +113,14 @@ impl Fixture {
         });
         let it = Fixture { server: server.await, node: TestNode::start().await, app };
         it.node.login("alice", "alice123").await.expect(200);
-        it.api("PUT", "groups/sales", json!({})).await;
+        it.node.admin_ok("PUT", "groups/sales", json!({})).await;
         let client = json!({
             "client_id": "crm", "client_name": "CRM", "for": ["sales"],
             "saml_entity_id": "https://crm.example", "saml_acs_urls": ["https://crm.example/acs"],
         });
-        it.api("POST", "clients", client).await;
+        it.node.admin_ok("POST", "clients", client).await;
         let values = json!({ "values": { "url": it.server.url, "token": "s3cret" } });
-        it.api("PUT", "settings/provisioning.crm", values).await;
+        it.node.admin_ok("PUT", "settings/provisioning.crm", values).await;
         for name in users {
             it.hire(name).await;
         }
@@ -131,25 +131,18 @@ impl Fixture {
         self.app.lock().expect("no panic")
     }
 
-    async fn api(&self, method: &str, path: &str, body: Value) -> Value {
-        let answer = self.node.json(method, &format!("/api/admin/{path}"), Some(body).filter(Value::is_object)).await;
-        let body: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
-        assert!(answer.status < 300, "{method} {path}: {body}");
-        body
-    }
-
     async fn hire(&self, name: &str) {
-        self.api("POST", "users", json!({ "username": name, "groups": ["sales"] })).await;
+        self.node.admin_ok("POST", "users", json!({ "username": name, "groups": ["sales"] })).await;
     }
 
     async fn request(&self, action: &str) {
-        self.api("POST", &format!("{STATUS}/{action}"), Value::Null).await;
+        self.node.admin_ok("POST", &format!("{STATUS}/{action}"), Value::Null).await;
     }
 
     async fn wait_for(&self, is_reached: impl Fn(&Value) -> bool) -> Value {
         let start = Instant::now();
         loop {
-            let status = self.api("GET", STATUS, Value::Null).await;
+            let status = self.node.admin_ok("GET", STATUS, Value::Null).await;
             if is_reached(&status) {
                 return status;
             }
@@ -172,7 +165,7 @@ async fn account_follows_its_user_and_never_passes_to_a_namesake() {
     assert_eq!(it.synchronized_accounts().await, ["eva+", "tom+"]);
 
     let before = it.server.requests().len();
-    it.api("PATCH", "users/eva", json!({ "name": "Eva Example" })).await;
+    it.node.admin_ok("PATCH", "users/eva", json!({ "name": "Eva Example" })).await;
     it.synchronized_accounts().await;
     let sent = it.server.requests().split_off(before);
     let writes = Vec::from_iter(sent.iter().filter(|request| request.method != "GET"));
@@ -182,13 +175,13 @@ async fn account_follows_its_user_and_never_passes_to_a_namesake() {
     );
     assert_eq!(it.app().user("eva")["name"], json!({ "givenName": "Eva", "familyName": "Example" }));
 
-    it.api("DELETE", "users/eva/groups/sales", Value::Null).await;
+    it.node.admin_ok("DELETE", "users/eva/groups/sales", Value::Null).await;
     assert_eq!(it.synchronized_accounts().await, ["tom+"]);
     assert_eq!(it.app().members.len(), 1);
-    it.api("PUT", "users/eva/groups/sales", Value::Null).await;
+    it.node.admin_ok("PUT", "users/eva/groups/sales", Value::Null).await;
     assert_eq!(it.synchronized_accounts().await, ["eva+", "tom+"]);
 
-    it.api("DELETE", "users/eva", Value::Null).await;
+    it.node.admin_ok("DELETE", "users/eva", Value::Null).await;
     it.hire("eva").await;
     it.wait_for(|status| status["failing"] == 1 && status["pending"] == 1).await;
     assert_eq!(it.app().active(), ["tom+"]);
@@ -201,7 +194,7 @@ async fn comparison_repairs_managed_accounts_beyond_the_first_page() {
     let it = Fixture::start(&["ada", "eva", "ida", "tom"]).await;
     it.request("approve").await;
     it.synchronized_accounts().await;
-    it.api("DELETE", "users/tom", Value::Null).await;
+    it.node.admin_ok("DELETE", "users/tom", Value::Null).await;
     it.synchronized_accounts().await;
     it.app().create("/Users", json!({ "userName": "owner", "active": true }));
     it.app().user("ada")["active"] = json!(false);
@@ -225,7 +218,7 @@ async fn unconfirmed_account_of_a_deleted_user_is_deactivated_after_retry_after(
         Some(|request| (request.target == "/Users").then(|| Reply::status(503).header("retry-after", "2")));
     it.request("approve").await;
     let creation = it.server.wait_for(|request| request.target == "/Users").await;
-    it.api("DELETE", "users/eva", Value::Null).await;
+    it.node.admin_ok("DELETE", "users/eva", Value::Null).await;
     assert!(it.synchronized_accounts().await.is_empty());
     let next = it.server.wait_for(|request| request.at > creation.at).await;
     assert!(next.at - creation.at >= Duration::from_millis(1990));
@@ -237,10 +230,10 @@ async fn new_section_deactivates_users_who_left_in_the_meantime() {
     it.request("approve").await;
     it.synchronized_accounts().await;
     for path in ["settings/provisioning.crm", "users/ada", "users/eva/groups/sales"] {
-        it.api("DELETE", path, Value::Null).await;
+        it.node.admin_ok("DELETE", path, Value::Null).await;
     }
     let values = json!({ "values": { "url": it.server.url, "token": "s3cret" } });
-    it.api("PUT", "settings/provisioning.crm", values).await;
+    it.node.admin_ok("PUT", "settings/provisioning.crm", values).await;
     it.request("approve").await;
     assert_eq!(it.synchronized_accounts().await, ["tom+"]);
 }
@@ -250,13 +243,15 @@ async fn first_run_spares_accounts_that_another_provider_may_manage() {
     let it = Fixture::start(&[]).await;
     let uuid = "5f0c1c1e-8a5b-4c57-9d53-0a4be1f0c001";
     let users = json!([{ "name": "ada", "sub": uuid }, { "name": "eva", "sub": "42", "disabled": true }]);
-    it.api("POST", "import", json!({ "options": { "source": "test" }, "records": { "users": users } })).await;
+    it.node
+        .admin_ok("POST", "import", json!({ "options": { "source": "test" }, "records": { "users": users } }))
+        .await;
     for (name, id) in [("ada", uuid), ("owner", "42")] {
         it.app().create("/Users", json!({ "userName": name, "externalId": id, "active": true }));
     }
     it.request("approve").await;
     assert_eq!(it.synchronized_accounts().await, ["ada", "owner"]);
-    it.api("PUT", "users/ada/offboarding", json!({})).await;
+    it.node.admin_ok("PUT", "users/ada/offboarding", json!({})).await;
     it.request("sync").await;
     assert_eq!(it.synchronized_accounts().await, ["owner"]);
 }
@@ -270,7 +265,7 @@ async fn rapid_series_of_removals_is_held() {
     it.request("approve").await;
     it.synchronized_accounts().await;
     for number in 0..22 {
-        it.api("DELETE", &format!("users/u{number}"), Value::Null).await;
+        it.node.admin_ok("DELETE", &format!("users/u{number}"), Value::Null).await;
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     it.wait_for(|status| status["state"] == "removals_held").await;
@@ -283,7 +278,7 @@ async fn proxy_that_returns_404_confirms_no_deactivation() {
     it.request("approve").await;
     it.synchronized_accounts().await;
     it.app().fault = Some(|_| Some(Reply::status(404)));
-    it.api("DELETE", "users/eva", Value::Null).await;
+    it.node.admin_ok("DELETE", "users/eva", Value::Null).await;
     assert_eq!(it.wait_for(|status| status["error"].is_string()).await["plan"]["deactivate"], 1);
 }
 
@@ -304,8 +299,8 @@ async fn rejected_user_and_held_removals_block_no_other_user() {
     it.request("sync").await;
     it.wait_for(|status| status["pending"] == 1 && it.app().members.len() == 101).await;
 
-    it.api("PATCH", "clients/crm", json!({ "for": [] })).await;
-    it.api("DELETE", "users/u7", Value::Null).await;
+    it.node.admin_ok("PATCH", "clients/crm", json!({ "for": [] })).await;
+    it.node.admin_ok("DELETE", "users/u7", Value::Null).await;
     let status = it.wait_for(|status| status["pending"] == 101).await;
     assert_eq!((status["state"].as_str(), it.app().active().len()), (Some("removals_held"), 100));
     it.request("approve").await;
@@ -323,7 +318,7 @@ async fn rejected_removal_of_a_non_member_never_empties_the_group() {
         reads_group.then(|| Reply::json(200, &json!({ "members": [{ "value": "owner" }] })))
     });
     let before = it.server.requests().len();
-    it.api("DELETE", "users/eva", Value::Null).await;
+    it.node.admin_ok("DELETE", "users/eva", Value::Null).await;
     assert!(it.synchronized_accounts().await.is_empty());
     let sent = it.server.requests().split_off(before);
     assert!(!sent.iter().any(|request| request.body.contains(r#""members""#)), "{sent:?}");
@@ -346,7 +341,7 @@ async fn visible_member_is_removed_by_list_only_if_the_app_rejects_the_path() {
     assert_eq!(it.app().user("eva")["id"], "2");
 
     it.app().fault = Some(|request| reject(request, "mutability"));
-    it.api("DELETE", "users/eva", Value::Null).await;
+    it.node.admin_ok("DELETE", "users/eva", Value::Null).await;
     let status = it.wait_for(|status| status["failing"] == 1 && it.app().active().is_empty()).await;
     assert!(status["items"].to_string().contains("cannot remove"), "{status}");
     assert_eq!(it.app().members.len(), 1);
@@ -370,8 +365,10 @@ async fn attribute_that_the_app_returns_empty_is_not_sent_again() {
 async fn unrelated_account_with_an_imported_subject_is_neither_adopted_nor_deactivated() {
     let it = Fixture::start(&[]).await;
     let users = json!([{ "name": "eva", "sub": "42" }]);
-    it.api("POST", "import", json!({ "options": { "source": "test" }, "records": { "users": users } })).await;
-    it.api("PUT", "users/eva/groups/sales", Value::Null).await;
+    it.node
+        .admin_ok("POST", "import", json!({ "options": { "source": "test" }, "records": { "users": users } }))
+        .await;
+    it.node.admin_ok("PUT", "users/eva/groups/sales", Value::Null).await;
     it.app().create("/Users", json!({ "userName": "owner", "externalId": "42", "active": true }));
     it.request("approve").await;
     it.wait_for(|status| status["failing"] == 1).await;
@@ -406,7 +403,7 @@ async fn group_that_exceeds_the_response_limit_gains_and_loses_members() {
     });
     it.request("approve").await;
     assert_eq!(it.synchronized_accounts().await, ["eva+"]);
-    it.api("DELETE", "users/eva", Value::Null).await;
+    it.node.admin_ok("DELETE", "users/eva", Value::Null).await;
     it.synchronized_accounts().await;
     assert!(it.app().members.is_empty());
 }
@@ -440,7 +437,7 @@ async fn removal_stays_pending_until_the_app_shows_it() {
     it.synchronized_accounts().await;
     for (number, (action, quirk)) in ignoring.into_iter().enumerate() {
         it.app().quirk = Some(quirk);
-        it.api("DELETE", &format!("users/u{number}"), Value::Null).await;
+        it.node.admin_ok("DELETE", &format!("users/u{number}"), Value::Null).await;
         assert_eq!(it.wait_for(|status| status["failing"] == 1).await["items"][0]["action"], action);
         it.app().quirk = None;
         it.request("sync").await;
@@ -455,16 +452,16 @@ async fn removal_stays_pending_until_the_app_shows_it() {
         app.members.retain(|_| !request.body.contains("remove"));
         show_members(app, request)
     });
-    it.api("DELETE", "users/u3", Value::Null).await;
+    it.node.admin_ok("DELETE", "users/u3", Value::Null).await;
     assert_eq!(it.synchronized_accounts().await, ["u4+", "u5+"]);
-    assert_eq!(it.api("GET", STATUS, Value::Null).await["unverified_removals"], 0);
+    assert_eq!(it.node.admin_ok("GET", STATUS, Value::Null).await["unverified_removals"], 0);
 
     it.app().quirk = Some(|_, request| {
         (request.method == "GET" && request.target.starts_with("/Users/")).then(|| Reply::status(405))
     });
-    it.api("PUT", "users/u4/offboarding", json!({})).await;
+    it.node.admin_ok("PUT", "users/u4/offboarding", json!({})).await;
     it.wait_for(|status| status["state"] == "in_sync" && status["unverified_removals"] == 1).await;
-    let offboarding = it.api("GET", "users/u4/offboarding", Value::Null).await;
+    let offboarding = it.node.admin_ok("GET", "users/u4/offboarding", Value::Null).await;
     let crm = offboarding["apps"].as_array().unwrap().iter().find(|app| app["client_id"] == "crm").unwrap();
     assert!(crm["provisioning"]["state"] == "deactivated" && crm["provisioning"]["unverified"] == true, "{crm}");
 }
@@ -472,7 +469,7 @@ async fn removal_stays_pending_until_the_app_shows_it() {
 #[tokio::test]
 async fn account_that_caused_a_conflict_is_deactivated_or_reported() {
     let it = Fixture::start(&["eva"]).await;
-    it.api("PATCH", "users/eva", json!({ "email": "eva@example.org", "email_verified": true })).await;
+    it.node.admin_ok("PATCH", "users/eva", json!({ "email": "eva@example.org", "email_verified": true })).await;
     for name in ["a", "b", "c"] {
         let emails = json!([{ "value": if name == "c" { "eva@example.org" } else { "other@example.org" } }]);
         it.app().create("/Users", json!({ "userName": name, "emails": emails, "active": true }));
@@ -480,7 +477,7 @@ async fn account_that_caused_a_conflict_is_deactivated_or_reported() {
     it.app().quirk = Some(|_, request| (request.target == "/Users").then(|| Reply::status(409)));
     it.request("approve").await;
     it.wait_for(|status| status["failing"] == 1).await;
-    it.api("DELETE", "users/eva", Value::Null).await;
+    it.node.admin_ok("DELETE", "users/eva", Value::Null).await;
     // The app lists only two accounts.
     it.wait_for(|status| status["failing"] == 1 && status["items"][0]["error"].to_string().contains("lists")).await;
     it.app().resources.remove("/Users/1");
@@ -491,7 +488,7 @@ async fn account_that_caused_a_conflict_is_deactivated_or_reported() {
 #[tokio::test]
 async fn placeholder_is_no_drift_and_a_rejected_attribute_blocks_no_other() {
     let it = Fixture::start(&["eva"]).await;
-    it.api("PATCH", "users/eva", json!({ "email": "eva@example.org", "email_verified": true })).await;
+    it.node.admin_ok("PATCH", "users/eva", json!({ "email": "eva@example.org", "email_verified": true })).await;
     it.app().quirk = Some(|app, request| {
         if request.target == "/Users" {
             let mut user = request.json();
@@ -505,14 +502,14 @@ async fn placeholder_is_no_drift_and_a_rejected_attribute_blocks_no_other() {
     assert!(
         !it.server.requests().iter().any(|request| request.method == "PATCH" && request.target.contains("Users"))
     );
-    it.api("PATCH", "users/eva", json!({ "name": "Eva Holm" })).await;
+    it.node.admin_ok("PATCH", "users/eva", json!({ "name": "Eva Holm" })).await;
     assert_eq!(it.synchronized_accounts().await, ["eva@example.org+"]);
     assert_eq!(it.app().user("eva@example.org")["displayName"], "Eva Holm");
 
     it.app().quirk = Some(|_, request| (request.method == "PATCH").then(|| Reply::status(204)));
-    it.api("PATCH", "users/eva", json!({ "name": "Eva Lind" })).await;
+    it.node.admin_ok("PATCH", "users/eva", json!({ "name": "Eva Lind" })).await;
     it.wait_for(|status| status["failing"] == 1).await;
-    it.api("PATCH", "settings/provisioning.crm", json!({ "values": { "preset": "django-scim2" } })).await;
+    it.node.admin_ok("PATCH", "settings/provisioning.crm", json!({ "values": { "preset": "django-scim2" } })).await;
     it.synchronized_accounts().await;
 }
 
@@ -527,7 +524,7 @@ async fn app_that_reveals_no_members_loses_none() {
     it.request("sync").await;
     it.synchronized_accounts().await;
     assert_eq!(it.server.requests().iter().filter(|request| request.body.contains(r#""add""#)).count(), 1);
-    it.api("DELETE", "users/eva", Value::Null).await;
+    it.node.admin_ok("DELETE", "users/eva", Value::Null).await;
     it.wait_for(|status| status["state"] == "in_sync" && status["unverified_removals"] == 1).await;
     assert!(it.app().members.is_empty());
 }
@@ -542,7 +539,7 @@ async fn app_that_stops_supporting_the_member_search_loses_no_member_and_confirm
     it.request("sync").await;
     assert_eq!(it.synchronized_accounts().await, ["eva+"]);
     assert_eq!(it.server.requests().iter().filter(|request| request.body.contains(r#""add""#)).count(), 1);
-    it.api("DELETE", "users/eva", Value::Null).await;
+    it.node.admin_ok("DELETE", "users/eva", Value::Null).await;
     it.wait_for(|status| status["state"] == "in_sync" && status["unverified_removals"] == 1).await;
     assert!(it.app().members.is_empty());
 }
@@ -571,12 +568,12 @@ async fn chosen_name_adopts_an_account_only_after_an_approval() {
     it.synchronized_accounts().await;
     for name in ["boss", "eva"] {
         it.app().create("/Users", json!({ "userName": name, "active": true }));
-        let invitation = it.api("POST", "invitations", json!({ "groups": ["sales"] })).await;
+        let invitation = it.node.admin_ok("POST", "invitations", json!({ "groups": ["sales"] })).await;
         let link = invitation["link"].as_str().unwrap().replace(ISSUER, "");
         Browser::new(&it.node).post(&link, &[("username", name), ("password", "quiet maple harbor lantern")]).await;
     }
     let both = it.wait_for(|status| status["adoptions"] == json!(["boss", "eva"])).await;
-    it.api("DELETE", "users/boss", Value::Null).await;
+    it.node.admin_ok("DELETE", "users/boss", Value::Null).await;
     let one = it.wait_for(|status| status["pending"] == 1).await;
     assert_eq!(it.app().active(), ["boss", "eva"]);
 
@@ -584,7 +581,7 @@ async fn chosen_name_adopts_an_account_only_after_an_approval() {
     it.node.json("POST", &approve, Some(json!({ "plan_id": both["plan_id"] }))).await.expect(409);
     it.node.json("POST", &approve, Some(json!({ "plan_id": one["plan_id"] }))).await.expect(204);
     assert_eq!(it.synchronized_accounts().await, ["boss", "eva+"]);
-    assert!(it.api("GET", "audit", Value::Null).await.to_string().contains(r#""adoptions":["eva"]"#));
+    assert!(it.node.admin_ok("GET", "audit", Value::Null).await.to_string().contains(r#""adoptions":["eva"]"#));
 }
 
 #[tokio::test]
@@ -598,8 +595,8 @@ async fn account_that_reuses_a_remote_id_is_left_alone() {
         let user = app.user(name);
         (user["userName"], user["externalId"]) = (json!(other), json!(other));
     }
-    it.api("DELETE", "users/ada", Value::Null).await;
-    it.api("PATCH", "users/eva", json!({ "name": "Eva Example" })).await;
+    it.node.admin_ok("DELETE", "users/ada", Value::Null).await;
+    it.node.admin_ok("PATCH", "users/eva", json!({ "name": "Eva Example" })).await;
     it.request("sync").await;
     assert_eq!(it.synchronized_accounts().await, ["eva+", "tom+", "x", "y", "z"]);
 }
@@ -609,16 +606,16 @@ async fn account_created_at_sign_in_is_deactivated_even_after_a_new_url() {
     let it = Fixture::start(&[]).await;
     let configure =
         |url: String, paused: bool| json!({ "values": { "url": url, "token": "s3cret", "paused": paused } });
-    it.api("PUT", "settings/provisioning.crm", configure(format!("{}/old", it.server.url), false)).await;
+    it.node.admin_ok("PUT", "settings/provisioning.crm", configure(format!("{}/old", it.server.url), false)).await;
     it.request("approve").await;
-    it.api("PUT", "settings/provisioning.crm", configure(format!("{}/old", it.server.url), true)).await;
+    it.node.admin_ok("PUT", "settings/provisioning.crm", configure(format!("{}/old", it.server.url), true)).await;
     it.hire("eva").await;
     it.wait_for(|status| status["plan"]["create"] == 1).await;
     it.app().create("/Users", json!({ "userName": "eva", "active": true }));
-    it.api("DELETE", "users/eva", Value::Null).await;
+    it.node.admin_ok("DELETE", "users/eva", Value::Null).await;
     it.wait_for(|status| status["plan"]["deactivate"] == 1).await;
 
-    it.api("PUT", "settings/provisioning.crm", configure(it.server.url.to_string(), false)).await;
+    it.node.admin_ok("PUT", "settings/provisioning.crm", configure(it.server.url.to_string(), false)).await;
     it.wait_for(|status| status["plan"]["deactivate"] == 1).await;
     it.request("approve").await;
     assert!(it.synchronized_accounts().await.is_empty());
@@ -654,7 +651,7 @@ async fn token_that_cannot_read_still_deactivates() {
     it.request("approve").await;
     it.synchronized_accounts().await;
     it.app().quirk = Some(|_, request| (request.method == "GET").then(|| Reply::status(403)));
-    it.api("PUT", "users/eva/offboarding", json!({})).await;
+    it.node.admin_ok("PUT", "users/eva/offboarding", json!({})).await;
     it.wait_for(|status| status["unverified_removals"] == 1).await;
     assert_eq!(it.app().active(), ["tom+"]);
 }
@@ -665,7 +662,7 @@ async fn removal_of_an_unlisted_account_fails_until_an_administrator_confirms_it
     it.app().quirk = Some(|_, request| (request.target == "/Users").then(|| Reply::status(409)));
     it.request("approve").await;
     it.wait_for(|status| status["failing"] == 1).await;
-    it.api("DELETE", "users/eva", Value::Null).await;
+    it.node.admin_ok("DELETE", "users/eva", Value::Null).await;
     let status = it.wait_for(|status| status["manual_removals"] == json!(["eva"])).await;
     assert_eq!((&status["state"], &status["adoptions"]), (&json!("failing"), &Value::Null));
     it.request("approve").await;

@@ -2,8 +2,9 @@
 
 use std::process::Command;
 
-use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{self, TestNode, free_address, init_node_dir, path_in, settings, symbolon};
+use crate::common::browser::{ISSUER, html};
+use crate::common::wait::wait_for;
+use crate::common::{TestNode, free_address, init_node_dir, path_in, settings, symbolon};
 
 /// The text of an element with commands, as a browser copies it.
 fn commands(page: &str) -> String {
@@ -22,8 +23,7 @@ async fn the_commands_change_the_file_of_a_node() {
         std::fs::write(&config, text.replace("[cluster]\n", &format!("[cluster]\n{line}"))).expect("our directory");
         let address = ("SYMBOLON_HTTP__ADDRESS", ISSUER);
         let world = TestNode::start_in(dir, &[("SYMBOLON_HTTP__PLAIN", "true"), address]).await;
-        let mut alice = Browser::new(&world);
-        alice.password("alice").await;
+        let mut alice = world.browser_for("alice").await;
         let page = html(&alice.get("/ui/advanced").await.expect(200));
         assert!(page.contains("Issuer URL") && page.contains("<code>https://id.example</code>"), "{page}");
         let page = html(&alice.get("/ui/advanced/address").await.expect(200));
@@ -52,18 +52,12 @@ async fn each_node_reports_where_its_address_is_configured() {
     let (one, other) = (world(ISSUER).await, world("https://former.example").await);
     one.pin_peer(&other).await;
     other.pin_peer(&one).await;
-    let mut alice = Browser::new(&one);
-    alice.password("alice").await;
-    let polling = async {
-        loop {
-            let page = html(&alice.get("/ui/advanced/address?new=https://login.example.org/a").await.expect(200));
-            if page.contains("https://former.example") {
-                return page;
-            }
-            tokio::time::sleep(std::time::Duration::from_millis(100)).await;
-        }
-    };
-    let page = tokio::time::timeout(common::TEST_TIMEOUT, polling).await.expect("the other node tells");
+    let mut alice = one.browser_for("alice").await;
+    let page = wait_for("the page shows the former issuer", async || {
+        let page = html(&alice.get("/ui/advanced/address?new=https://login.example.org/a").await.expect(200));
+        page.contains("https://former.example").then_some(page)
+    })
+    .await;
     assert!(page.contains("The nodes have different issuer URLs"), "{page}");
     assert_eq!(page.matches("Environment variable SYMBOLON_ISSUER").count(), 2, "{page}");
     assert_eq!(commands(&page), "SYMBOLON_ISSUER=https://login.example.org/a");
@@ -77,8 +71,7 @@ async fn each_node_reports_where_its_address_is_configured() {
 async fn node_with_a_public_address_offers_the_steps_for_other_machines() {
     let settings = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_HTTP__ADDRESS", ISSUER)];
     let world = TestNode::start_in(init_node_dir(), &settings).await;
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await;
+    let mut alice = world.browser_for("alice").await;
     let page = html(&alice.post("/ui/nodes/invite", &[]).await.expect(200));
     for way in ["sudo systemctl restart symbolon<", "docker compose up -d<", ":8443 --join ", ":8444 --join "] {
         assert!(page.contains(way), "{way}: {page}");

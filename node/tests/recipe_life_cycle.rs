@@ -9,13 +9,13 @@ use symbolon_server::recipes::{
     Demotion, Recipe, RecipeValues, RenderContext, all, built_in_recipe, docs, read, registrations, values,
 };
 
+use crate::common::app::VERIFIER;
 use crate::common::browser::{Browser, ISSUER, html};
 use crate::common::solo::SingleNode;
 use crate::common::{TestNode, WITH_RSA, init_node_dir_with_rsa};
 
 const HTTPS: &str = "https://app.example";
 const HTTP: &str = "http://app.example:8080";
-const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
 
 fn recipe(name: &str) -> &'static Recipe {
     built_in_recipe(name).unwrap_or_else(|| panic!("{name} is built in"))
@@ -253,22 +253,13 @@ fn app_add_names_users_whose_address_is_not_verified() {
 
 /// A node whose pages browsers find at [`ISSUER`], with an API session of an administrator.
 async fn start_node() -> TestNode {
-    let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(init_node_dir_with_rsa(), &options).await;
-    world.login("alice", "alice123").await.expect(200);
-    world
-}
-
-async fn signed_in<'a>(world: &'a TestNode, user: &str) -> Browser<'a> {
-    let mut browser = Browser::new(world);
-    browser.password(user).await.expect(200);
-    browser
+    TestNode::start_with_admin_in(init_node_dir_with_rsa(), &[]).await
 }
 
 #[tokio::test]
 async fn console_limits_access_to_the_roles_unless_a_rule_is_given_or_inherited() {
     let world = start_node().await;
-    let mut alice = signed_in(&world, "alice").await;
+    let mut alice = world.browser_for("alice").await;
     let default = json!(["homebox-users"]);
     for (typed, rule, is_inherited) in [
         ("", &default, false),
@@ -280,7 +271,7 @@ async fn console_limits_access_to_the_roles_unless_a_rule_is_given_or_inherited(
         let page = html(&alice.post("/ui/apps/new", &form).await.expect(200));
         assert_eq!(page.contains("its access rule now applies to this app"), is_inherited, "{typed:?}");
         assert!(page.contains("their next sign-in through Symbolon"), "the demotion is explained: {page}");
-        let app = world.json("GET", "/api/admin/clients/homebox", None).await.expect(200).json();
+        let app = world.admin_get("clients/homebox").await;
         assert_eq!(&app["for"], rule, "{typed:?}");
         world.json("DELETE", "/api/admin/clients/homebox", None).await.expect(204);
     }
@@ -325,7 +316,7 @@ async fn immich_receives_a_role_at_every_sign_in_that_is_admitted() {
     let world = start_node().await;
     // The users' group sorts first, and so would decide a single-valued claim.
     let form = [("recipe", "immich"), ("address", HTTPS), ("chosen-admin", "it"), ("chosen-user", "family")];
-    signed_in(&world, "alice").await.post("/ui/apps/new", &form).await.expect(200);
+    world.browser_for("alice").await.post("/ui/apps/new", &form).await.expect(200);
     for (method, group, role) in [
         ("PUT", "family", Some(json!(["user"]))),
         ("PUT", "it", Some(json!(["user", "admin"]))),
@@ -334,7 +325,7 @@ async fn immich_receives_a_role_at_every_sign_in_that_is_admitted() {
     ] {
         let changed = world.json(method, &format!("/api/admin/users/bob/groups/{group}"), None).await;
         assert!((200..300).contains(&changed.status), "{method} {group}");
-        let claims = userinfo(&mut signed_in(&world, "bob").await, "immich", "").await;
+        let claims = userinfo(&mut world.browser_for("bob").await, "immich", "").await;
         assert_eq!(claims.map(|claims| claims["immich_role"].clone()), role, "{method} {group}");
     }
 }
@@ -342,7 +333,7 @@ async fn immich_receives_a_role_at_every_sign_in_that_is_admitted() {
 #[tokio::test]
 async fn wiki_js_receives_groups_without_the_groups_scope() {
     let world = start_node().await;
-    let mut alice = signed_in(&world, "alice").await;
+    let mut alice = world.browser_for("alice").await;
     alice.post("/ui/apps/new", &[("recipe", "wiki-js"), ("address", HTTPS), ("chosen-key", "k")]).await.expect(200);
     let text = settings("wiki-js", HTTPS);
     let query = text.lines().find_map(|line| line.split_once("/authorize?")).expect("a query").1;

@@ -1,27 +1,18 @@
 //! Renames through the admin API, the console and the command line.
 
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::common::browser::{Browser, ISSUER, html};
+use crate::common::browser::{Browser, html};
 use crate::common::solo::SingleNode;
-use crate::common::{TestNode, WITH_RSA, init_node_dir};
+use crate::common::{TestNode, WITH_RSA};
 
 /// A node on which alice is signed in, and bob is in the group staff.
 async fn start_node() -> TestNode {
-    let world = TestNode::start_in(
-        init_node_dir(),
-        &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)],
-    )
-    .await;
-    world.login("alice", "alice123").await.expect(200);
+    let world = TestNode::start_with_admin(&[]).await;
     world.json("PUT", "/api/admin/groups/staff", Some(json!({}))).await.expect(200);
     let bob = json!({ "groups": ["staff"] });
     world.json("PATCH", "/api/admin/users/bob", Some(bob)).await.expect(204);
     world
-}
-
-async fn admin_get(world: &TestNode, path: &str) -> Value {
-    world.json("GET", &format!("/api/admin/{path}"), None).await.expect(200).json()
 }
 
 #[tokio::test]
@@ -37,7 +28,7 @@ async fn api_accepts_new_names_and_keeps_original_ones_in_released_fields() {
     ] {
         world.json("PUT", &format!("/api/admin/{path}/name"), Some(body)).await.expect(status);
     }
-    let (user, group) = (admin_get(&world, "users/robert").await, admin_get(&world, "groups/crew").await);
+    let (user, group) = (world.admin_get("users/robert").await, world.admin_get("groups/crew").await);
     let names = ["username", "current_username", "aliases", "groups", "current_groups"].map(|field| &user[field]);
     assert_eq!(json!(names), json!(["bob", "robert", ["robert"], ["staff"], ["crew"]]));
     assert_eq!(json!([group["name"], group["current_name"]]), json!(["staff", "crew"]));
@@ -46,20 +37,19 @@ async fn api_accepts_new_names_and_keeps_original_ones_in_released_fields() {
         let answer = world.json("PUT", &format!("/api/admin/{path}?wait=all"), Some(body)).await.expect(200).json();
         assert_eq!(answer["changed"], false, "{path}: {answer}");
     }
-    let log = admin_get(&world, "audit?subject=robert").await;
+    let log = world.admin_get("audit?subject=robert").await;
     let lines = log["lines"].as_array().expect("lines");
     let line = lines.iter().find(|line| line["action"] == "rename_user" && line["refused"].is_null());
     assert_eq!(line.expect("an entry")["details"], json!({ "former_name": "bob", "name": "robert" }));
 
     world.json("DELETE", "/api/admin/users/robert/groups/crew", None).await.expect(204);
-    assert_eq!(admin_get(&world, "groups/crew/members").await["members"], json!([]));
+    assert_eq!(world.admin_get("groups/crew/members").await["members"], json!([]));
 }
 
 #[tokio::test]
 async fn console_renames_and_pages_show_the_new_names() {
     let world = start_node().await;
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await;
+    let mut alice = world.browser_for("alice").await;
     alice.post("/ui/people/bob/rename", &[("name", "alice")]).await.expect(400);
     for (page, name) in [("people/bob", "robert"), ("groups/staff", "crew"), ("groups/admins", "operators")] {
         alice.get(&format!("/ui/{page}/rename")).await.expect(200);

@@ -8,21 +8,16 @@ use hyper::Request;
 use serde_json::{Value, json};
 use symbolon_core::config::{MAX_RELAY_STATE_BYTES, MAX_SAML_ID_BYTES};
 use symbolon_core::login::totp;
-use symbolon_core::time::Wall;
 use x509_cert::Certificate;
 use x509_cert::der::{Decode, Encode};
 
-use crate::common::browser::{Browser, ISSUER, form_value, html};
-use crate::common::{FORM_CONTENT_TYPE, TestNode, TestResponse, init_node_dir};
+use crate::common::browser::{Browser, between, form_value, html};
+use crate::common::offset_clock::real_time;
+use crate::common::{FORM_CONTENT_TYPE, TestNode, TestResponse};
 use crate::saml_documents::{ENTITY_ID, authn_request, deflated, metadata};
 
 const APP_PATH: &str = "/api/admin/clients/crm";
 const LOGIN_PATH: &str = "/saml/crm/login";
-
-fn between<'a>(text: &'a str, before: &str, after: &str) -> &'a str {
-    let (_, rest) = text.split_once(before).unwrap_or_else(|| panic!("{before} is missing: {text}"));
-    rest.split_once(after).expect("it ends").0
-}
 
 fn sso_url(xml: &str, relay_state: &str) -> String {
     let query = serde_urlencoded::to_string([("SAMLRequest", &*deflated(xml)), ("RelayState", relay_state)]);
@@ -92,12 +87,7 @@ async fn edit(world: &TestNode, path: &str, fields: Value) {
 /// Generating RSA keys is slow, so all cases share one node.
 #[tokio::test]
 async fn sign_ins_follow_the_request_the_profile_and_the_access_rule() {
-    let world = TestNode::start_in(
-        init_node_dir(),
-        &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)],
-    )
-    .await;
-    world.login("alice", "alice123").await.expect(200);
+    let world = TestNode::start_with_admin(&[]).await;
     let document = metadata(&[("POST", "acs", "index='1'"), ("POST", "other", "index='7'")]);
     let app = json!({ "client_id": "crm", "client_name": "Customers", "saml_metadata": document });
     world.json("POST", "/api/admin/clients", Some(app)).await.expect(201);
@@ -120,7 +110,7 @@ async fn sign_ins_follow_the_request_the_profile_and_the_access_rule() {
     assert!(!saml_response(bob.get(LOGIN_PATH).await).contains("InResponseTo"));
     let forced = sign_in(&mut bob, &sso_url(&authn_request("ForceAuthn='true'", ""), "")).await;
     assert_eq!(status(&saml_response(forced)), "Success");
-    let sessions = world.json("GET", "/api/admin/users/bob/sessions", None).await.expect(200).json();
+    let sessions = world.admin_get("users/bob/sessions").await;
     assert!(sessions.to_string().contains("\"crm\""), "{sessions}");
 
     post_binding_continues_with_the_cookie(&mut bob).await;
@@ -236,11 +226,10 @@ async fn name_id_claim_needs_the_administrators_grant(bob: &mut Browser<'_>) {
 }
 
 /// First right after setting up the factor, and then in a trusted browser.
-#[allow(clippy::disallowed_methods, reason = "an authenticator app has its own clock")]
 async fn request_for_two_factors_steps_up(bob: &mut Browser<'_>) {
     let page = html(&bob.post("/ui/account/authenticator", &[]).await.expect(200));
     let secret = data_encoding::BASE32_NOPAD.decode(between(&page, "<code>", "<").replace(' ', "").as_bytes());
-    let now = Wall(std::time::UNIX_EPOCH.elapsed().expect("after 1970").as_millis() as u64);
+    let now = real_time();
     let (hidden, code) = (form_value(&page, "hidden"), totp::code(&secret.expect("Base32"), now));
     let page = html(&bob.post("/ui/account/authenticator/confirm", &[("hidden", &hidden), ("code", &code)]).await);
     let class = "https://refeds.org/profile/mfa";
@@ -267,8 +256,7 @@ async fn rollover_changes_the_signer(bob: &mut Browser<'_>) {
     let old = signer(&saml_response(bob.get(LOGIN_PATH).await));
     let created = world.json("POST", "/api/admin/saml-certificates", None).await.expect(201).json();
     let id = created["id"].as_str().expect("an ID");
-    let mut alice = Browser::new(world);
-    alice.password("alice").await;
+    let mut alice = world.browser_for("alice").await;
     assert!(html(&alice.get("/ui/apps/crm/certificate").await.expect(200)).contains(id));
     alice.post("/ui/apps/crm/certificate", &[("unpublish", "unknown")]).await.expect(400);
     alice.post("/ui/apps/crm/certificate", &[("activate", id)]).await.expect(303);
@@ -285,7 +273,7 @@ async fn denied_user_gets_no_assertion(bob: &mut Browser<'_>) {
     let page = html(&bob.get(&sso_url(&authn_request("", ""), "")).await.expect(403));
     let back = between(&page, "id=\"refuse\" href=\"", "\"").replace("&#38;", "&").replace("&amp;", "&");
     assert_eq!(status(&saml_response(follow_redirects(bob, &back).await)), "RequestDenied");
-    let log = bob.world.json("GET", "/api/admin/audit", None).await.expect(200).json();
+    let log = bob.world.admin_get("audit").await;
     let lines = log["lines"].as_array().expect("lines").iter();
     let lines: Vec<_> = lines.filter(|line| line["action"] == "authorize" && line["actor"] == "user bob").collect();
     assert!([true, false].iter().all(|refused| lines.iter().any(|line| line["refused"].is_string() == *refused)));

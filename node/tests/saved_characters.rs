@@ -1,8 +1,7 @@
 //! Invisible characters, typographic quotes and other encodings in hand-edited input: each gives the intended result,
 //! or a message with the character and its location.
 
-use std::fs::{self, Permissions};
-use std::os::unix::fs::PermissionsExt;
+use std::fs;
 use std::path::{Path, PathBuf};
 
 use symbolon_server::config::{self, Settings};
@@ -10,7 +9,8 @@ use symbolon_server::crypto::secret_text;
 use symbolon_server::i18n::Languages;
 use symbolon_server::recipes;
 
-use crate::common::trio::run_with_input;
+use crate::common::process::run_with_input;
+use crate::common::write_secret;
 
 const HASH: &str =
     "$argon2id$v=19$m=19456,t=2,p=1$MLfyeNuoPSBn+0iqlxcWEA$BQ6p0j/nLLCHDbPXDJSFZDl3DHvy4rk+vqv7zujHTPk";
@@ -18,8 +18,7 @@ const UPSTREAM: &str = "[[upstream]]\nname = \"work\"\nissuer = \"https://a.exam
 
 fn save(dir: &Path, name: &str, bytes: impl AsRef<[u8]>) -> PathBuf {
     let path = dir.join(name);
-    fs::write(&path, bytes).expect("the directory is writable");
-    fs::set_permissions(&path, Permissions::from_mode(0o600)).expect("the file exists");
+    write_secret(&path, bytes);
     path
 }
 

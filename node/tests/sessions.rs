@@ -2,38 +2,17 @@
 
 use hyper::Request;
 use serde_json::json;
-use symbolon_core::oauth::pkce_challenge;
 
+use crate::common::app::TestApp;
 use crate::common::browser::{Browser, ISSUER, form_value, html};
-use crate::common::trio::{TestCluster, eventually};
-use crate::common::{self, FORM_CONTENT_TYPE, TEST_TIMEOUT, TestNode, free_address, init_node_dir};
+use crate::common::trio::TestCluster;
+use crate::common::wait::{eventually, wait_for};
+use crate::common::{FORM_CONTENT_TYPE, TEST_TIMEOUT, TestNode};
 
 const REDIRECT_URI: &str = "https://app.example/back";
-const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
 const FIREFOX: &str = "Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0";
 const IPHONE: &str = "Mozilla/5.0 (iPhone; CPU iPhone OS 18_1 like Mac OS X) AppleWebKit/605.1.15 (KHTML, like Gecko) Version/18.1 \
                       Mobile/15E148 Safari/604.1";
-
-/// Two nodes of one cluster, with alice signed in at both.
-async fn two_nodes() -> (TestNode, TestNode) {
-    let node = async || {
-        let listen = free_address().to_string();
-        let environment = [
-            ("SYMBOLON_HTTP__PLAIN", "true"),
-            ("SYMBOLON_HTTP__DIRECT", "true"),
-            ("SYMBOLON_HTTP__LISTEN", &*listen),
-            ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
-        ];
-        let world = TestNode::start_in(init_node_dir(), &environment).await;
-        world.login("alice", "alice123").await.expect(200);
-        world
-    };
-    let (one, other) = tokio::join!(node(), node());
-    one.pin_peer(&other).await;
-    other.pin_peer(&one).await;
-    tokio::join!(one.wait_until_ready(), other.wait_until_ready());
-    (one, other)
-}
 
 /// bob signs in with a browser that sends this `User-Agent`.
 async fn sign_in<'a>(world: &'a TestNode, agent: &str) -> Browser<'a> {
@@ -45,64 +24,24 @@ async fn sign_in<'a>(world: &'a TestNode, agent: &str) -> Browser<'a> {
     browser
 }
 
-/// An app that needs no consent.
-struct TrustedApp {
-    id: String,
-    secret: String,
-}
-
-impl TrustedApp {
-    async fn register(world: &TestNode) -> TrustedApp {
-        let profile = json!({ "client_name": "Orders Desk", "redirect_uris": [REDIRECT_URI] });
-        let created = world.json("POST", "/api/admin/clients", Some(profile)).await.expect(201).json();
-        let text = |name: &str| created[name].as_str().expect("it has one").to_owned();
-        TrustedApp { id: text("client_id"), secret: text("client_secret") }
-    }
-
-    /// Opens the app in a browser, and returns the app's refresh token.
-    async fn open(&self, browser: &mut Browser<'_>) -> String {
-        let query = format!(
-            "client_id={}&redirect_uri=https%3A%2F%2Fapp.example%2Fback&response_type=code&scope=openid&code_challenge={}\
-             &code_challenge_method=S256",
-            self.id,
-            pkce_challenge(VERIFIER)
-        );
-        let back = browser.get(&format!("/authorize?{query}")).await.expect(303);
-        let (_, code) = back.header("location").split_once("?code=").expect("a code");
-        let code = code.split('&').next().expect("it ends");
-        let grant =
-            format!("grant_type=authorization_code&code={code}&redirect_uri={REDIRECT_URI}&code_verifier={VERIFIER}");
-        let tokens = self.token(browser.world, &grant).await.expect(200).json();
-        tokens["refresh_token"].as_str().expect("it may refresh").to_owned()
-    }
-
-    async fn refresh(&self, world: &TestNode, token: &str) -> common::TestResponse {
-        self.token(world, &format!("grant_type=refresh_token&refresh_token={token}")).await
-    }
-
-    async fn token(&self, world: &TestNode, grant: &str) -> common::TestResponse {
-        world.post_form("/token", None, &format!("{grant}&client_id={}&client_secret={}", self.id, self.secret)).await
-    }
+/// Registers an app that needs no consent.
+async fn register_app(world: &TestNode) -> TestApp {
+    TestApp::register(world, json!({ "client_name": "Orders Desk", "redirect_uris": [REDIRECT_URI] })).await
 }
 
 /// Waits until the account page contains these words, and returns it.
 async fn wait_for_page_text(browser: &mut Browser<'_>, text: &str) -> String {
-    let shown = async {
-        loop {
-            let page = html(&browser.get("/ui/account").await.expect(200));
-            if page.contains(text) {
-                return page;
-            }
-            tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-        }
-    };
-    tokio::time::timeout(TEST_TIMEOUT, shown).await.unwrap_or_else(|_| panic!("the page never says {text:?}"))
+    wait_for(&format!("the page shows {text:?}"), async || {
+        let page = html(&browser.get("/ui/account").await.expect(200));
+        page.contains(text).then_some(page)
+    })
+    .await
 }
 
 #[tokio::test]
 async fn one_browser_signs_another_out_at_all_nodes_and_nothing_else_ends() {
-    let (one, other) = two_nodes().await;
-    let app = TrustedApp::register(&one).await;
+    let (one, other) = TestNode::start_pair(&[("SYMBOLON_HTTP__DIRECT", "true")]).await;
+    let app = register_app(&one).await;
     let (mut laptop, mut phone) = (sign_in(&one, FIREFOX).await, sign_in(&other, IPHONE).await);
     let (of_laptop, of_phone) = (app.open(&mut laptop).await, app.open(&mut phone).await);
 
@@ -127,13 +66,11 @@ async fn one_browser_signs_another_out_at_all_nodes_and_nothing_else_ends() {
 
 #[tokio::test]
 async fn user_cannot_revoke_unknown_or_foreign_sessions() {
-    let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(init_node_dir(), &environment).await;
-    world.login("alice", "alice123").await.expect(200);
+    let world = TestNode::start_with_admin(&[]).await;
     let mut bob = sign_in(&world, FIREFOX).await;
     let of_alice = async {
         loop {
-            let open = world.json("GET", "/api/admin/users/alice/sessions", None).await.expect(200).json();
+            let open = world.admin_get("users/alice/sessions").await;
             if let Some(id) = open["sessions"][0]["id"].as_str() {
                 return id.to_owned();
             }
@@ -153,10 +90,8 @@ async fn user_cannot_revoke_unknown_or_foreign_sessions() {
 
 #[tokio::test]
 async fn app_without_consent_can_have_its_access_revoked() {
-    let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(init_node_dir(), &environment).await;
-    world.login("alice", "alice123").await.expect(200);
-    let app = TrustedApp::register(&world).await;
+    let world = TestNode::start_with_admin(&[]).await;
+    let app = register_app(&world).await;
     let mut browser = sign_in(&world, FIREFOX).await;
     let token = app.open(&mut browser).await;
     let page = wait_for_page_text(&mut browser, "Orders Desk").await;
@@ -170,9 +105,7 @@ async fn app_without_consent_can_have_its_access_revoked() {
 #[tokio::test]
 async fn a_device_is_listed_and_loses_its_access_by_a_button() {
     const DEVICE_GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";
-    let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(init_node_dir(), &environment).await;
-    world.login("alice", "alice123").await.expect(200);
+    let world = TestNode::start_with_admin(&[]).await;
     let grants = [DEVICE_GRANT, "refresh_token"];
     let profile = json!({ "client_name": "Wallboard", "token_endpoint_auth_method": "none", "grant_types": grants });
     let created = world.json("POST", "/api/admin/clients", Some(profile)).await.expect(201).json();

@@ -3,8 +3,6 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -17,7 +15,8 @@ use crate::common::browser::html;
 use crate::common::offset_clock::OffsetClock;
 use crate::common::slapd::{self, BIND_CREDENTIALS, Slapd};
 use crate::common::smtp::{ACCOUNT, PLAIN, Smtp, SmtpBehavior, Tls};
-use crate::common::{self, TEST_TIMEOUT, TestNode, TestResponse, WriteGate, init_node_dir};
+use crate::common::wait::wait_until;
+use crate::common::{self, TestNode, TestResponse, WriteGate, init_node_dir};
 
 const PLAIN_HTTP: (&str, &str) = ("SYMBOLON_HTTP__PLAIN", "true");
 const SECRET: &str = "a-secret-that-no-response-contains";
@@ -30,10 +29,6 @@ async fn start(dir: tempfile::TempDir, environment: &[(&str, &str)]) -> TestNode
 
 async fn write_section(world: &TestNode, method: &str, section: &str, values: Value) -> TestResponse {
     world.json(method, &format!("/api/admin/settings/{section}"), Some(json!({ "values": values }))).await
-}
-
-async fn admin_get(world: &TestNode, path: &str) -> Value {
-    world.json("GET", &format!("/api/admin/{path}"), None).await.expect(200).json()
 }
 
 async fn send_mail(world: &TestNode) -> TestResponse {
@@ -62,7 +57,7 @@ async fn invalid_change_names_its_key_and_leaves_the_stored_value() {
     for (section, values) in [("mail", mail()), ("directory", ldap()), ("upstream.work", provider())] {
         write_section(&world, "PUT", section, values).await.expect(200);
     }
-    let before = admin_get(&world, "settings").await;
+    let before = world.admin_get("settings").await;
     let cases = [
         ("mail", json!({ "server": "mail.example.org", "password": "new" }), "server"),
         ("mail", json!({ "server": "smtps://other.example.org" }), "password"),
@@ -96,7 +91,7 @@ async fn invalid_change_names_its_key_and_leaves_the_stored_value() {
     let moved = json!({ "urls": ["ldaps://other.example.org"], "password": "new" });
     write_section(&world, "PATCH", "directory", moved).await.expect_error(409, "same_users_required");
     write_section(&world, "PUT", "upstream.Work", provider()).await.expect_error(404, "not_found");
-    assert_eq!(admin_get(&world, "settings").await, before);
+    assert_eq!(world.admin_get("settings").await, before);
 }
 
 #[tokio::test]
@@ -107,7 +102,7 @@ async fn secrets_are_kept_but_never_returned_audited_or_stored_in_clear() {
     assert_eq!(unchanged["changed"], false, "{unchanged}");
     let edited = write_section(&world, "PATCH", "mail", json!({ "from": "id@example.org", "plain": false })).await;
     assert_eq!(edited.expect(200).json()["secrets"], json!(["password"]));
-    let (list, audit) = (admin_get(&world, "settings").await, admin_get(&world, "audit").await);
+    let (list, audit) = (world.admin_get("settings").await, world.admin_get("audit").await);
     assert_eq!(list["cluster_secrets"], json!(["mail.password"]));
     let lines = audit["lines"].as_array().expect("lines").iter().filter(|line| line["action"] == "save_settings");
     let keys: Vec<&Value> = lines.map(|line| &line["details"]["keys"]).collect();
@@ -153,12 +148,7 @@ async fn branding_and_providers_apply_on_a_node_that_joins_later() {
     let second = TestNode::start_member().await;
     first.pin_peer(&second).await;
     second.pin_peer(&first).await;
-    let arrived = async {
-        while second.node.handle.view().upstreams().next().is_none() {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(TEST_TIMEOUT, arrived).await.expect("the settings are replicated");
+    wait_until("the settings are replicated", async || second.node.handle.view().upstreams().next().is_some()).await;
     assert_eq!(second.get("/ui/assets/logo").await.expect(200).body, logo);
     assert!(html(&second.get("/ui/assets/accent.css").await.expect(200)).contains("#1d4ed8"));
 }
@@ -202,7 +192,7 @@ async fn directory_applies_at_once_and_its_removal_signs_its_users_out() {
     (values["bind_dn"], values["password"]) = (json!(bind_dn), json!(password));
     write_section(&world, "PUT", "directory", values).await.expect(200);
     let signed_in = world.login("ada", "lovelace").await.expect(200);
-    let cookie = signed_in.header("set-cookie").split(';').next().expect("a cookie").to_owned();
+    let cookie = signed_in.cookie();
 
     world.login("alice", "alice123").await.expect(200);
     let recheck = world.json("POST", "/api/admin/directory/recheck", Some(json!({}))).await.expect(200).json();
@@ -227,19 +217,18 @@ async fn own_section_overrides_the_cluster_and_can_be_adopted_with_its_files() {
         ("SYMBOLON_UPSTREAM__WORK__ISSUER", "https://work.example"),
     ];
     let world = start(dir, &own).await;
-    let (pages, work) =
-        (admin_get(&world, "settings/pages").await, admin_get(&world, "settings/upstream.work").await);
+    let (pages, work) = (world.admin_get("settings/pages").await, world.admin_get("settings/upstream.work").await);
     assert_eq!((&pages["source"], &work["secrets"]), (&json!("file"), &json!(["client_secret"])));
     write_section(&world, "PATCH", "pages", json!({ "name": "Osprey" })).await.expect_error(409, "overridden");
     world.json("DELETE", "/api/admin/settings/upstream.work", None).await.expect_error(409, "overridden");
     let adopt = async |body| world.json("POST", "/api/admin/settings/adopt", Some(body)).await;
     adopt(json!({ "sections": ["mail"] })).await.expect_error(400, "invalid");
     assert!(!adopt(json!({})).await.expect(200).json().to_string().contains(SECRET));
-    assert_eq!(admin_get(&world, "status").await["warnings"], Value::Null, "the file and the cluster are equal");
+    assert_eq!(world.admin_get("status").await["warnings"], Value::Null, "the file and the cluster are equal");
 
     let world = start(world.stop().await, &[]).await;
     for before in [pages, work] {
-        let after = admin_get(&world, &format!("settings/{}", before["section"].as_str().expect("a name"))).await;
+        let after = world.admin_get(&format!("settings/{}", before["section"].as_str().expect("a name"))).await;
         assert_eq!(after["source"], "cluster");
         assert_eq!((&after["values"], &after["secrets"]), (&before["values"], &before["secrets"]));
     }
@@ -247,13 +236,11 @@ async fn own_section_overrides_the_cluster_and_can_be_adopted_with_its_files() {
     let other =
         common::settings(world.dir.path(), &[PLAIN_HTTP, own[2], own[3], (own[4].0, "https://other.example")]);
     world.node.reloader(world.settings.clone()).reload(&other).await.expect("it is valid");
-    let warned = async {
-        while admin_get(&world, "status").await["warnings"][0]["name"] != "settings_differ" {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(TEST_TIMEOUT, warned).await.expect("the difference is reported");
-    assert_eq!(admin_get(&world, "settings/upstream.work").await["values"]["issuer"], "https://other.example");
+    wait_until("the difference is reported", async || {
+        world.admin_get("status").await["warnings"][0]["name"] == "settings_differ"
+    })
+    .await;
+    assert_eq!(world.admin_get("settings/upstream.work").await["values"]["issuer"], "https://other.example");
 }
 
 #[tokio::test]
@@ -265,8 +252,8 @@ async fn change_requires_a_recent_sign_in_of_a_script_too() {
     .await;
     world.wait_until_ready().await;
     world.login("alice", "alice123").await.expect(200);
-    clock.1.store(16, Ordering::SeqCst);
-    admin_get(&world, "settings").await;
+    clock.set_minutes_ahead(16);
+    world.admin_get("settings").await;
     write_section(&world, "PUT", "mail", mail()).await.expect_error(403, "sign_in_again");
     world.json("DELETE", "/api/admin/settings/mail", None).await.expect_error(403, "sign_in_again");
 }

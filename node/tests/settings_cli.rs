@@ -16,7 +16,8 @@ use symbolon_server::runtime::ports::{BoxFuture, Connector, Ports};
 use crate::common::slapd::{self, BIND_CREDENTIALS, Slapd};
 use crate::common::smtp::{ACCOUNT, PLAIN, Smtp, SmtpBehavior, Tls};
 use crate::common::solo::SingleNode;
-use crate::common::trio::{TestCluster, eventually};
+use crate::common::trio::TestCluster;
+use crate::common::wait::eventually;
 use crate::common::{TestNode, WriteGate, free_address, init_node_dir, path_in, symbolon};
 
 const CLIENT_SECRET: &str = "the secret of the client";

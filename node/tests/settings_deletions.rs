@@ -7,9 +7,9 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde_json::{Value, json};
 
-use crate::common::browser::{Browser, ISSUER, html};
+use crate::common::browser::html;
 use crate::common::trio::TestCluster;
-use crate::common::{TestNode, init_node_dir, open_pty};
+use crate::common::{TestNode, open_pty};
 use crate::settings_general::first_backup;
 
 const DAY_MS: i64 = 86_400_000;
@@ -55,9 +55,7 @@ fn lowering_keep_counts_the_backups_of_all_nodes() {
 #[tokio::test]
 #[allow(clippy::disallowed_methods, reason = "the entries are dated by the node's real clock")]
 async fn shortening_the_retention_counts_the_entries_and_the_console_asks() {
-    let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
-    let world = TestNode::start_in(init_node_dir(), &options).await;
-    world.login("alice", "alice123").await.expect(200);
+    let world = TestNode::start_with_admin(&[]).await;
     let (api, form) = ("/api/admin/settings/audit", "/ui/settings/audit");
     let retention = |days: u32| Some(json!({ "values": { "retention_days": days } }));
     assert!(world.json("PATCH", api, retention(730)).await.expect(200).json()["warning"].is_null());
@@ -72,8 +70,7 @@ async fn shortening_the_retention_counts_the_entries_and_the_console_asks() {
     let saved = world.json("PATCH", api, retention(90)).await.expect(200).json();
     assert!(saved["warning"].as_str().unwrap().contains("deletes 1 of"), "{saved}");
 
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await;
+    let mut alice = world.browser_for("alice").await;
     for confirmed in ["", "1"] {
         let asked = alice.post(form, &[("retention_days", "30"), ("confirm_deletion", confirmed)]).await.expect(409);
         assert!(html(&asked).contains("name=\"confirm_deletion\" value=\"2\""));

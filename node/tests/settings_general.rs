@@ -1,15 +1,14 @@
 //! Scheduled backups on a real node, and the general sections in `apply`.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use crate::common::browser::{ISSUER, html};
+use crate::common::browser::html;
 use crate::common::solo::SingleNode;
-use crate::common::trio::eventually;
-use crate::common::{TestNode, init_node_dir, path_in};
+use crate::common::wait::eventually;
+use crate::common::{TestNode, init_node_dir, path_in, write_secret};
 
 fn files(directory: &Path) -> Vec<PathBuf> {
     fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path()).collect()
@@ -55,8 +54,7 @@ fn missing_key_raises_the_alarm_until_a_full_backup_succeeds() {
     solo.run_failing(&["settings", "test", "backups"]);
 
     let key = solo.dir.path().join("solo/backup.key");
-    fs::write(&key, "correct horse battery\n").unwrap();
-    fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).unwrap();
+    write_secret(&key, "correct horse battery\n");
     solo.run_json(&["settings", "set", "backups", "interval_hours=12"], "");
     let backup = first_backup(&solo.dir.path().join("solo/copies"));
     eventually("the alarm ends", || !has_backup_alarm(&solo));
@@ -69,8 +67,7 @@ fn missing_key_raises_the_alarm_until_a_full_backup_succeeds() {
 fn unusable_backup_is_replaced_but_not_in_a_loop() {
     let solo = SingleNode::start_with(|text, _| text.replace("[node]", "[node]\nbackup_key_file = \"backup.key\""));
     let (directory, key) = (solo.dir.path().join("solo/data/backups"), solo.dir.path().join("solo/backup.key"));
-    fs::write(&key, "correct horse battery\n").unwrap();
-    fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).unwrap();
+    write_secret(&key, "correct horse battery\n");
     let backups =
         || Vec::from_iter(files(&directory).into_iter().filter(|it| it.extension() == Some("tar".as_ref())));
     let truncate_latest = || fs::write(backups().iter().max().unwrap(), "").unwrap();
@@ -102,15 +99,8 @@ fn unusable_backup_is_replaced_but_not_in_a_loop() {
 async fn overview_warns_of_full_backups_in_the_default_directory() {
     let dir = init_node_dir();
     let key = path_in(dir.path(), "backup.key");
-    fs::write(&key, "correct horse battery\n").unwrap();
-    fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).unwrap();
-    let options = [
-        ("SYMBOLON_HTTP__PLAIN", "true"),
-        ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
-        ("SYMBOLON_NODE__BACKUP_KEY_FILE", &key),
-    ];
-    let world = TestNode::start_in(dir, &options).await;
-    world.login("alice", "alice123").await.expect(200);
+    write_secret(&key, "correct horse battery\n");
+    let world = TestNode::start_with_admin_in(dir, &[("SYMBOLON_NODE__BACKUP_KEY_FILE", &key)]).await;
     for hours in [24, 0] {
         let body = json!({ "values": { "interval_hours": hours } });
         world.json("PATCH", "/api/admin/settings/backups", Some(body)).await.expect(200);

@@ -5,26 +5,20 @@ use std::fs;
 
 use serde_json::json;
 
-use crate::common::browser::{Browser, ISSUER, html};
+use crate::common::browser::html;
 use crate::common::solo::SingleNode;
-use crate::common::{TestNode, init_node_dir, path_in};
+use crate::common::{TestNode, path_in};
 
 const SECRET: &str = "whsec_c2lnbmluZy1zZWNyZXQtb2YtYS10ZXN0";
 
 #[tokio::test]
 async fn forms_add_and_remove_integrations_and_invalid_values_name_their_key() {
-    let world = TestNode::start_in(
-        init_node_dir(),
-        &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)],
-    )
-    .await;
-    world.login("alice", "alice123").await.expect(200);
+    let world = TestNode::start_with_admin(&[]).await;
     world
         .json("POST", "/api/admin/clients", Some(json!({ "client_id": "crm", "client_name": "CRM" })))
         .await
         .expect(201);
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await;
+    let mut alice = world.browser_for("alice").await;
     let lists = ["provisioning", "webhooks", "scim"].map(|kind| format!("/ui/settings/{kind}"));
     let form =
         [("name", "crm"), ("url", "https://crm.example"), ("token", SECRET), ("secret", SECRET), ("paused", "on")];
@@ -64,7 +58,7 @@ async fn forms_add_and_remove_integrations_and_invalid_values_name_their_key() {
     for list in &lists {
         alice.post(&format!("{list}/crm/remove"), &[]).await.expect(303);
     }
-    assert!(!world.json("GET", "/api/admin/settings", None).await.expect(200).json().to_string().contains("crm"));
+    assert!(!world.admin_get("settings").await.to_string().contains("crm"));
     world.stop().await;
 }
 

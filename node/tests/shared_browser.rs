@@ -2,20 +2,12 @@
 
 use serde_json::{Value, json};
 
+use crate::common::TestNode;
 use crate::common::browser::{Browser, ISSUER, form_value, html};
-use crate::common::{TestNode, init_node_dir};
 use crate::factors::enroll_totp;
 use crate::software_key::SoftwareKey;
 
-pub const OPTIONS: [(&str, &str); 2] = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
 pub const NEW_PASSWORD: &str = "a long new password";
-
-/// A node on which alice is signed in through the API.
-pub async fn start_node() -> TestNode {
-    let world = TestNode::start_in(init_node_dir(), &OPTIONS).await;
-    world.login("alice", "alice123").await.expect(200);
-    world
-}
 
 /// Creates an `invitation` or `reset` link without emailing it, and returns its path.
 pub async fn create_link(world: &TestNode, user: &str, purpose: &str) -> String {
@@ -43,17 +35,13 @@ pub async fn create_passkey(browser: &mut Browser<'_>, path: &str, query: &str, 
     added["next"].as_str().expect("an address").to_owned()
 }
 
-async fn user(world: &TestNode, name: &str) -> Value {
-    world.json("GET", &format!("/api/admin/users/{name}"), None).await.expect(200).json()
-}
-
 async fn signed_in_user(browser: &mut Browser<'_>) -> Value {
     browser.get("/api/auth/session").await.expect(200).json()["user"].take()
 }
 
 #[tokio::test]
 async fn each_tab_uses_its_own_link() {
-    let world = start_node().await;
+    let world = TestNode::start_with_admin(&[]).await;
     let mut browser = Browser::new(&world);
     let ann = open_link(&mut browser, &invite(&world, "ann").await).await;
     let ben = open_link(&mut browser, &invite(&world, "ben").await).await;
@@ -74,7 +62,7 @@ async fn each_tab_uses_its_own_link() {
     create_passkey(&mut browser, "/ui/link/passkey", &format!("link={ben}"), &mut key).await;
     assert_eq!(signed_in_user(&mut browser).await, "ben");
     for (name, has_password, passkeys) in [("ann", true, 0), ("ben", false, 1), ("cleo", false, 0)] {
-        let user = user(&world, name).await;
+        let user = world.user(name).await;
         assert_eq!((&user["has_password"], &user["passkeys"]), (&json!(has_password), &json!(passkeys)), "{name}");
     }
     assert!(!browser.cookies.contains_key("symbolon_earlier_links"));
@@ -82,7 +70,7 @@ async fn each_tab_uses_its_own_link() {
 
 #[tokio::test]
 async fn oldest_open_link_is_dropped_when_the_cookie_is_full() {
-    let world = start_node().await;
+    let world = TestNode::start_with_admin(&[]).await;
     let (mut browser, mut ids) = (Browser::new(&world), Vec::new());
     for _ in 0..30 {
         ids.push(open_link(&mut browser, &create_link(&world, "bob", "reset").await).await);
@@ -94,9 +82,8 @@ async fn oldest_open_link_is_dropped_when_the_cookie_is_full() {
 
 #[tokio::test]
 async fn account_forms_are_refused_after_another_user_has_signed_in() {
-    let world = start_node().await;
-    let mut browser = Browser::new(&world);
-    browser.password("bob").await.expect(200);
+    let world = TestNode::start_with_admin(&[]).await;
+    let mut browser = world.browser_for("bob").await;
     create_passkey(&mut browser, "/ui/account/passkeys", "shown_user=bob", &mut SoftwareKey::new(7, "id.example"))
         .await;
     for page in [
@@ -140,11 +127,10 @@ async fn account_forms_are_refused_after_another_user_has_signed_in() {
 
 #[tokio::test]
 async fn second_factor_page_does_not_complete_the_sign_in_of_another_user() {
-    let world = start_node().await;
+    let world = TestNode::start_with_admin(&[]).await;
     let (mut key, mut codes) = (SoftwareKey::new(7, "id.example"), Vec::new());
     for name in ["bob", "alice"] {
-        let mut own = Browser::new(&world);
-        own.password(name).await.expect(200);
+        let mut own = world.browser_for(name).await;
         if name == "alice" {
             create_passkey(&mut own, "/ui/account/passkeys", "", &mut key).await;
         }
@@ -171,7 +157,7 @@ async fn second_factor_page_does_not_complete_the_sign_in_of_another_user() {
 
 #[tokio::test]
 async fn consent_and_device_approval_are_refused_after_another_user_has_signed_in() {
-    let world = start_node().await;
+    let world = TestNode::start_with_admin(&[]).await;
     let app = json!({
         "client_id": "notes",
         "client_name": "Notes",
@@ -181,8 +167,7 @@ async fn consent_and_device_approval_are_refused_after_another_user_has_signed_i
         "consent_required": true,
     });
     world.json("POST", "/api/admin/clients", Some(app)).await.expect(201);
-    let mut browser = Browser::new(&world);
-    browser.password("bob").await.expect(200);
+    let mut browser = world.browser_for("bob").await;
     let consent = html(
         &browser
             .get(&format!("/ui/consent?{}", crate::password_link_flows::authorize_query("notes")))

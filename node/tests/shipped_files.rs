@@ -18,7 +18,7 @@ use symbolon_server::setup::deployment::SYSTEM_DIRS;
 use tempfile::TempDir;
 
 use crate::common::output::test_output;
-use crate::common::trio::eventually;
+use crate::common::wait::eventually;
 use crate::common::{ChildGuard, FORM_CONTENT_TYPE, TEST_TIMEOUT, free_address, path_in};
 
 const PROGRAM: &str = "/usr/bin/symbolon";

@@ -5,10 +5,10 @@ use hyper::Request;
 use serde_json::json;
 use symbolon_core::oauth::pkce_challenge;
 
+use crate::common::app::VERIFIER;
 use crate::common::browser::Browser;
 use crate::common::{FORM_CONTENT_TYPE, TestNode};
 
-const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
 const REDIRECT_URI: &str = "https://app.example/back";
 const POST_LOGOUT_URI: &str = "https://app.example/bye";
 
@@ -204,7 +204,7 @@ async fn rejected_request_is_audited_with_a_remedy() {
     assert!(refused.header("location").contains("error=invalid_request"));
     let mut lines = json!([]);
     for _ in 0..100 {
-        let audit_log = world.json("GET", &format!("/api/admin/audit?subject={id}"), None).await.expect(200).json();
+        let audit_log = world.admin_get(&format!("audit?subject={id}")).await;
         lines = audit_log["lines"].clone();
         if lines.to_string().contains("authorize") {
             break;

@@ -1,33 +1,30 @@
 //! Sign-ins in the audit log: one entry each, attributed to the user.
 
-use std::time::{SystemTime, UNIX_EPOCH};
-
 use serde_json::{Value, json};
 use symbolon_core::login::totp;
 use symbolon_core::time::Wall;
 
 use crate::common::TestNode;
 use crate::common::browser::{Browser, html};
+use crate::common::offset_clock::real_time;
 use crate::factors::enroll_totp;
-use crate::password_link_flows::{self, command};
-use crate::shared_browser::{NEW_PASSWORD, create_passkey, start_node};
+use crate::password_link_flows;
+use crate::shared_browser::{NEW_PASSWORD, create_passkey};
 use crate::software_key::SoftwareKey;
 
 async fn entries(world: &TestNode, query: &str) -> Vec<Value> {
-    let log = world.json("GET", &format!("/api/admin/audit?{query}"), None).await.expect(200).json();
+    let log = world.admin_get(&format!("audit?{query}")).await;
     log["lines"].as_array().expect("lines").clone()
 }
 
 /// The code that an authenticator app shows next. The current one was used to set the app up.
-#[allow(clippy::disallowed_methods, reason = "an app on a phone has a clock of its own")]
 fn next_code(secret: &[u8]) -> String {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970");
-    totp::code(secret, Wall::from_seconds(now.as_secs() + totp::TIME_STEP_S))
+    totp::code(secret, Wall::from_seconds(real_time().seconds() + totp::TIME_STEP_S))
 }
 
 #[tokio::test]
 async fn sign_in_with_a_code_or_passkey_has_one_entry_that_names_the_user() {
-    let world = start_node().await;
+    let world = TestNode::start_with_admin(&[]).await;
     let (mut browser, mut key) = (Browser::new(&world), SoftwareKey::new(7, "id.example"));
     browser.password("bob").await.expect(200);
     create_passkey(&mut browser, "/ui/account/passkeys", "", &mut key).await;
@@ -69,13 +66,13 @@ async fn sign_in_with_a_code_or_passkey_has_one_entry_that_names_the_user() {
 async fn audit_command_shows_the_user_as_the_actor_of_a_sign_in() {
     let (world, _) = password_link_flows::start_node(Default::default()).await;
     world.login("bob", "alice123").await.expect(200);
-    let table = command(&world, &["audit", "--actor", "user bob"]).await;
+    let table = world.run_ok(&["audit", "--actor", "user bob"]).await;
     assert!(table.contains("user bob at 127.0.0.1") && !table.contains("anonymous"), "{table}");
 }
 
 #[tokio::test]
 async fn attempt_with_an_unverified_address_is_explained_to_administrators_only() {
-    let world = start_node().await;
+    let world = TestNode::start_with_admin(&[]).await;
     let tom = json!({ "username": "tom", "email": "tom@example.org", "password": NEW_PASSWORD });
     world.json("POST", "/api/admin/users", Some(tom)).await.expect(201);
     let mut pages = Vec::new();
@@ -88,8 +85,7 @@ async fn attempt_with_an_unverified_address_is_explained_to_administrators_only(
     assert_eq!((&attempt["action"], &attempt["subject"]), (&json!("login"), &json!("tom")));
     assert_eq!(attempt["details"]["message"]["id"], "sign_in_address_unverified");
 
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await.expect(200);
+    let mut alice = world.browser_for("alice").await;
     assert!(html(&alice.get("/ui/audit?q=tom").await.expect(200)).contains("href=\"/ui/people/tom/why\""));
     for is_verified in [false, true] {
         world.json("PATCH", "/api/admin/users/tom", Some(json!({ "email_verified": is_verified }))).await;

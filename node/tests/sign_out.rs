@@ -1,31 +1,24 @@
 //! One sign-out ends everything that a browser had, however often its user signed in again.
 
-use std::time::Duration;
-
 use serde_json::{Value, json};
 use symbolon_core::oauth::{LogoutSchedule, pkce_challenge};
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpListener;
 
-use crate::common::browser::{Browser, ISSUER, html};
-use crate::common::{TEST_TIMEOUT, TestNode, init_node_dir};
+use crate::common::TestNode;
+use crate::common::app::VERIFIER;
+use crate::common::browser::{Browser, html};
+use crate::common::wait::wait_for;
 use crate::factors::enroll_totp;
 use crate::shared_browser::{NEW_PASSWORD, create_link, open_link};
 use crate::software_key::SoftwareKey;
 
-const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
 const POST_LOGOUT_URI: &str = "https://wiki.example/bye";
 const SECRET: &str = "a-secret-that-an-administrator-gave";
 
 /// A node with the app `wiki`, which also owns the tokens of `/api/login`.
 async fn start_node() -> TestNode {
-    let options = [
-        ("SYMBOLON_HTTP__PLAIN", "true"),
-        ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
-        ("SYMBOLON_TOKENS__PASSWORD_LOGIN", "wiki"),
-    ];
-    let world = TestNode::start_in(init_node_dir(), &options).await;
-    world.login("alice", "alice123").await.expect(200);
+    let world = TestNode::start_with_admin(&[("SYMBOLON_TOKENS__PASSWORD_LOGIN", "wiki")]).await;
     let app = json!({
         "client_id": "wiki",
         "client_secret": SECRET,
@@ -80,8 +73,7 @@ async fn assert_session_continues(browser: &mut Browser<'_>, sign_in: impl Async
 #[tokio::test]
 async fn every_sign_in_method_continues_the_session() {
     let world = start_node().await;
-    let mut bob = Browser::new(&world);
-    bob.password("bob").await.expect(200);
+    let mut bob = world.browser_for("bob").await;
     assert_session_continues(&mut bob, async |bob| drop(bob.password("bob").await.expect(200))).await;
 
     bob.password("bob").await.expect(200);
@@ -114,8 +106,7 @@ async fn every_sign_in_method_continues_the_session() {
 #[tokio::test]
 async fn only_a_successful_sign_in_that_replaces_the_cookie_ends_another_users_session() {
     let world = start_node().await;
-    let mut browser = Browser::new(&world);
-    browser.password("bob").await.expect(200);
+    let mut browser = world.browser_for("bob").await;
     let (tokens, mut bob) = (open_app(&mut browser).await, browser.clone());
     browser.post("/ui/sign-in", &[("username", "alice"), ("password", "mistyped")]).await.expect(400);
     browser.json("/api/login", credentials("alice")).await.expect(200);
@@ -128,8 +119,7 @@ async fn only_a_successful_sign_in_that_replaces_the_cookie_ends_another_users_s
 #[tokio::test]
 async fn password_tokens_end_with_the_session_whose_cookie_came_with_them() {
     let world = start_node().await;
-    let mut bob = Browser::new(&world);
-    bob.password("bob").await.expect(200);
+    let mut bob = world.browser_for("bob").await;
     let tied = bob.json("/api/login", credentials("bob")).await.expect(200).json();
     let separate = Browser::new(&world).json("/api/login", credentials("bob")).await.expect(200).json();
     bob.post("/ui/sign-out", &[]).await.expect(200);
@@ -149,16 +139,11 @@ async fn a_rejected_post_logout_uri_is_audited_and_can_be_allowed_in_the_console
     let request = format!("/ui/sign-out?id_token_hint={hint}&post_logout_redirect_uri={offered}");
     bob.get(&request).await.expect(200);
 
-    let audited = async {
-        loop {
-            let lines = world.json("GET", "/api/admin/audit", None).await.expect(200).json()["lines"].clone();
-            match lines.as_array().expect("lines").iter().find(|line| line["action"] == "post_logout_redirect") {
-                Some(line) => return line.clone(),
-                None => tokio::time::sleep(Duration::from_millis(20)).await,
-            }
-        }
-    };
-    let line = tokio::time::timeout(TEST_TIMEOUT, audited).await.expect("the rejection is audited");
+    let line = wait_for("the rejection is audited", async || {
+        let log = world.admin_get("audit").await;
+        log["lines"].as_array().expect("lines").iter().find(|line| line["action"] == "post_logout_redirect").cloned()
+    })
+    .await;
     assert_eq!(line["subject"], "wiki");
     assert_eq!(line["details"]["message"]["id"], "post_logout_redirect_uri_not_registered");
     assert!(line["refused"].as_str().is_some_and(|why| why.contains(&offered)), "{line}");
@@ -168,7 +153,7 @@ async fn a_rejected_post_logout_uri_is_audited_and_can_be_allowed_in_the_console
     assert!(page.contains(&button) && !page.contains("name=\"address\""), "{page}");
     alice.post(trial, &[("after_sign_out", &offered)]).await.expect(303);
     assert!(!html(&alice.get(trial).await.expect(200)).contains(&button));
-    let profile = world.json("GET", "/api/admin/clients/wiki", None).await.expect(200).json();
+    let profile = world.admin_get("clients/wiki").await;
     assert_eq!(profile["post_logout_redirect_uris"], json!([POST_LOGOUT_URI, offered]));
     assert_eq!(bob.get(&request).await.header("location"), offered);
 }

@@ -2,44 +2,38 @@
 //! if the issuer URL leads to only one of them. Failover counts only once it was observed or confirmed.
 
 use std::net::SocketAddr;
-use std::process::{Command, Stdio};
 use std::sync::{Arc, Mutex};
 
-use http_body_util::{BodyExt, Full};
+use http_body_util::Full;
 use hyper::body::Bytes;
-use hyper::client::conn::http1;
 use hyper::{Request, header};
-use hyper_util::rt::TokioIo;
-use rustls_pki_types::ServerName;
 use serde_json::{Value, json};
 use symbolon_server::pki::tls;
-use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
-use tokio_rustls::{TlsAcceptor, TlsConnector};
+use tokio_rustls::TlsAcceptor;
 
 use crate::common::browser::html;
-use crate::common::output::test_output;
-use crate::common::trio::{eventually, run_with_input};
-use crate::common::{ChildGuard, TEST_TIMEOUT, TestResponse, free_address, path_in, symbolon};
+use crate::common::process::{stderr_text, stdout_text};
+use crate::common::trio::TestCluster;
+use crate::common::wait::wait_for;
+use crate::common::{TestResponse, connect_to, http_exchange};
 
 const PASSWORD: &str = "correct horse battery";
 const DOCS_PATH: &str = "docs/operate/issuer-url.md";
 
-/// The processes n1 and n2, and the session of an administrator.
+/// The nodes n1 and n2, and the session of an administrator.
 struct NodePair {
-    dir: TempDir,
-    addresses: [SocketAddr; 2],
-    processes: [Option<ChildGuard>; 2],
+    cluster: TestCluster,
     cookie: String,
 }
 
 impl NodePair {
     /// Starts n1 alone, with these further arguments of `init`.
     async fn start_first(arguments: &[&str]) -> NodePair {
-        let (dir, addresses) = (tempfile::tempdir().expect("a directory"), [free_address(), free_address()]);
-        let mut pair = NodePair { dir, addresses, processes: [None, None], cookie: String::new() };
-        pair.init(0, arguments);
+        let mut pair = NodePair { cluster: TestCluster::empty(), cookie: String::new() };
+        pair.cluster.add_node(arguments);
+        pair.serve(0);
         pair.run(0, &["user", "add", "eva"]);
         pair.run(0, &["group", "join", "admins", "eva"]);
         pair.sign_in().await;
@@ -49,7 +43,7 @@ impl NodePair {
     async fn sign_in(&mut self) {
         let login = json!({ "username": "eva", "password": PASSWORD }).to_string();
         let answer = self.send(0, "/api/auth/login", Some(("application/json", login))).await.expect(200);
-        self.cookie = answer.header("set-cookie").split(';').next().expect("a cookie").to_owned();
+        self.cookie = answer.cookie();
     }
 
     async fn submit(&self, path: &str, form: &str) -> TestResponse {
@@ -58,16 +52,12 @@ impl NodePair {
 
     /// Waits until a node's overview shows this failover status, and its checklist agrees.
     async fn expect_failover(&self, node: usize, status: &str) {
-        let shown = async {
-            loop {
-                let page = html(&self.send(node, "/ui/overview", None).await.expect(200));
-                if page.contains(&format!("data-failover=\"{status}\"")) {
-                    return page.contains("data-step=\"failover\" class=\"done\"");
-                }
-                tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-            }
-        };
-        let is_done = tokio::time::timeout(TEST_TIMEOUT, shown).await.unwrap_or_else(|_| panic!("never {status}"));
+        let is_done = wait_for(&format!("the failover status is {status}"), async || {
+            let page = html(&self.send(node, "/ui/overview", None).await.expect(200));
+            page.contains(&format!("data-failover=\"{status}\""))
+                .then(|| page.contains("data-step=\"failover\" class=\"done\""))
+        })
+        .await;
         assert_eq!(is_done, matches!(status, "verified" | "confirmed"));
     }
 
@@ -75,58 +65,38 @@ impl NodePair {
     fn add_second_node(&mut self) -> String {
         let (invitation, warnings) = self.run(0, &["node", "invite"]);
         assert_eq!(invitation.lines().count(), 1, "{invitation}");
-        self.init(1, &["--join", invitation.trim()]);
+        self.cluster.add_node(&["--join", invitation.trim()]);
+        self.serve(1);
         warnings
     }
 
-    fn init(&mut self, node: usize, arguments: &[&str]) {
-        let (name, listen) = (format!("n{}", node + 1), self.addresses[node].to_string());
-        let home = path_in(self.dir.path(), &name);
-        let output = symbolon(&[&["init", &home, "--name", &name, "--listen", &listen], arguments].concat());
-        assert!(output.status.success(), "{output:?}");
-        self.serve(node);
+    fn addresses(&self) -> Vec<SocketAddr> {
+        self.cluster.nodes.iter().map(|node| node.address).collect()
     }
 
-    fn config(&self, node: usize) -> String {
-        path_in(self.dir.path(), &format!("n{}/symbolon.toml", node + 1))
-    }
-
+    /// Starts a node, and waits until it is ready.
     fn serve(&mut self, node: usize) {
-        let (config, mut command) = (self.config(node), Command::new(env!("CARGO_BIN_EXE_symbolon")));
-        command.args(["serve", "--config", &config]).stdout(Stdio::null()).stderr(test_output());
-        self.processes[node] = Some(ChildGuard(command.spawn().expect("the binary runs")));
-        eventually("the node is ready", || symbolon(&["--config", &config, "status", "--check"]).status.success());
+        self.cluster.nodes[node].serve_until(&["status", "--check"]);
     }
 
     /// Runs a command that must succeed. Returns its standard output and its error output.
     fn run(&self, node: usize, arguments: &[&str]) -> (String, String) {
-        let output =
-            run_with_input(&[&["--config", &self.config(node)], arguments].concat(), &format!("{PASSWORD}\n"));
+        let output = self.cluster.nodes[node].run(arguments, &format!("{PASSWORD}\n"));
         assert!(output.status.success(), "{arguments:?}: {output:?}");
-        (String::from_utf8_lossy(&output.stdout).into(), String::from_utf8_lossy(&output.stderr).into())
+        (stdout_text(&output), stderr_text(&output))
     }
 
     /// Sends a GET request, or a POST request with this content type and body.
     async fn send(&self, node: usize, path: &str, body: Option<(&str, String)>) -> TestResponse {
-        let address = self.addresses[node];
+        let address = self.cluster.nodes[node].address;
         let request = Request::builder().uri(path).header(header::HOST, address.to_string());
         let request = request.header(header::COOKIE, &self.cookie);
         let request = match body {
             Some((kind, body)) => request.method("POST").header(header::CONTENT_TYPE, kind).body(Full::from(body)),
             None => request.body(Full::<Bytes>::default()),
         };
-        let trust = tls::node_client_config(Some(&self.dir.path().join("n1/tls/ca.pem"))).expect("the cluster's CA");
-        let exchange = async {
-            let stream = TcpStream::connect(address).await.expect("the node listens");
-            let stream = TlsConnector::from(trust).connect(ServerName::from(address.ip()), stream).await;
-            let (mut sender, connection) = http1::handshake(TokioIo::new(stream.expect("TLS"))).await.expect("HTTP");
-            tokio::spawn(connection);
-            let (head, body) =
-                sender.send_request(request.expect("a request")).await.expect("a response").into_parts();
-            let body = body.collect().await.expect("a body").to_bytes();
-            TestResponse { status: head.status.as_u16(), headers: head.headers, body }
-        };
-        tokio::time::timeout(TEST_TIMEOUT, exchange).await.expect("a response in time")
+        let ca = self.cluster.nodes[0].ca();
+        http_exchange(connect_to(address, Some(ca.as_ref())), request.expect("a request")).await
     }
 
     async fn code(&self, node: usize, client: &Value) -> String {
@@ -172,7 +142,7 @@ async fn app_without_pkce_signs_in_with_either_node_killed() {
         pair.redeem(killed, &client, &code).await.expect_error(400, "invalid_grant");
 
         let orphan = pair.code(killed, &client).await;
-        pair.processes[killed] = None;
+        pair.cluster.stop(killed);
         let code = pair.code(survivor, &client).await;
         assert!(pair.redeem(survivor, &client, &code).await.expect(200).json()["id_token"].is_string());
         pair.redeem(survivor, &client, &orphan).await.expect_error(503, "temporarily_unavailable");
@@ -190,7 +160,7 @@ async fn issuer_url_of_one_node_causes_warnings_that_leave_standard_output_parse
     let mut pair = NodePair::start_first(&[]).await;
     assert_eq!(pair.run(0, &["status"]).1, "", "a single node is not warned");
     assert_eq!(pair.console_warnings(0).await, [false, false, false, true]);
-    let issuer = format!("https://{}", pair.addresses[0]);
+    let issuer = format!("https://{}", pair.addresses()[0]);
     let is_warning = |text: &str| text.contains(&issuer) && text.contains("n1") && text.contains(DOCS_PATH);
     assert!(is_warning(&pair.add_second_node()));
 
@@ -210,6 +180,18 @@ async fn issuer_url_of_one_node_causes_warnings_that_leave_standard_output_parse
 }
 
 #[tokio::test]
+async fn node_whose_address_has_the_issuers_name_is_advised_to_change_its_address() {
+    let named = ["--issuer", "https://id.example.org", "--address", "https://id.example.org"];
+    for (arguments, is_advised) in [(&named[..], true), (&named[..2], false), (&[], false)] {
+        let pair = NodePair::start_first(arguments).await;
+        for page in ["/ui/nodes/invite", "/ui/nodes/failover"] {
+            let text = html(&pair.send(0, page, None).await.expect(200));
+            assert_eq!(text.contains("first set http.address"), is_advised, "{page} with {arguments:?}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn shared_issuer_url_causes_no_warning() {
     let mut pair = NodePair::start_first(&["--issuer", "https://id.example.org"]).await;
     assert_eq!(pair.add_second_node(), "");
@@ -224,7 +206,7 @@ async fn load_balancer_for_one_machine_gets_a_port_that_no_node_has() {
     pair.add_second_node();
     let page = html(&pair.send(0, "/ui/nodes/failover", None).await.expect(200));
     assert!(page.contains("bind 127.0.0.1:9443") && page.contains("127.0.0.1%3A9443#change"), "{page}");
-    assert!(pair.addresses.iter().all(|address| page.contains(&format!(" {address}\n"))), "{page}");
+    assert!(pair.addresses().iter().all(|address| page.contains(&format!(" {address}\n"))), "{page}");
     assert!(!page.contains("send-proxy") && !page.contains("id=\"records\""), "{page}");
 
     let (pair, _, issuer) = pair_behind_balancer().await;
@@ -236,17 +218,18 @@ async fn load_balancer_for_one_machine_gets_a_port_that_no_node_has() {
 async fn config_check_knows_what_a_joined_node_gets_from_its_peers() {
     let mut pair = NodePair::start_first(&[]).await;
     pair.add_second_node();
-    let config = std::fs::read_to_string(pair.config(1)).expect("init wrote it");
-    let config = config.replace(&format!("https://{}", pair.addresses[0]), "https://id.example.org");
+    let config = std::fs::read_to_string(pair.cluster.config(1)).expect("init wrote it");
+    let config = config.replace(&format!("https://{}", pair.addresses()[0]), "https://id.example.org");
     let check = |config: &str| {
-        std::fs::write(pair.config(1), config).expect("our directory");
+        std::fs::write(pair.cluster.config(1), config).expect("our directory");
         pair.run(1, &["config", "check"]).0
     };
     let report = check(&config);
     assert!(report.contains("will request a new certificate") && !report.contains("users.file"), "{report}");
 
-    let users = std::fs::read_to_string(pair.dir.path().join("n1/users.toml")).expect("init wrote it");
-    std::fs::write(pair.dir.path().join("n2/users.toml"), users.replace("admins", "staff")).expect("our directory");
+    let users = std::fs::read_to_string(pair.cluster.dir.path().join("n1/users.toml")).expect("init wrote it");
+    std::fs::write(pair.cluster.dir.path().join("n2/users.toml"), users.replace("admins", "staff"))
+        .expect("our directory");
     let report = check(&config.replace("[tls]\n", "[tls]\noffline_ca = true\n"));
     assert!(report.contains("its certificate has problems") && report.contains("users.file"), "{report}");
 }
@@ -279,7 +262,7 @@ impl Balancer {
 
 /// Starts a server that answers like a node of another cluster. It uses the certificate of n2, so that it is trusted.
 async fn foreign_node(pair: &NodePair) -> SocketAddr {
-    let [cert, key] = ["n2/tls/server.pem", "n2/tls/server.key"].map(|file| pair.dir.path().join(file));
+    let [cert, key] = ["n2/tls/server.pem", "n2/tls/server.key"].map(|file| pair.cluster.dir.path().join(file));
     let acceptor = TlsAcceptor::from(tls::load_server_tls(&cert, &key).expect("TLS").config.clone());
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let address = listener.local_addr().expect("an address");
@@ -304,7 +287,7 @@ async fn pair_behind_balancer() -> (NodePair, Arc<Balancer>, String) {
     let issuer = format!("https://{}", listener.local_addr().expect("an address"));
     let mut pair = NodePair::start_first(&["--issuer", &issuer]).await;
     let balancer = Arc::new(Balancer::default());
-    balancer.route_to(&pair.addresses[..1]);
+    balancer.route_to(&pair.addresses()[..1]);
     tokio::spawn(balancer.clone().serve(listener));
     pair.submit("/ui/nodes/failover/confirm", "tested=on").await.expect(400);
     pair.add_second_node();
@@ -322,11 +305,11 @@ async fn failover_is_verified_only_while_the_latest_test_reached_two_nodes() {
     assert!(page.contains("n1 answered") && page.contains("No answer came from n2"), "{page}");
     pair.expect_failover(0, "not-verified").await;
 
-    balancer.route_to(&pair.addresses);
+    balancer.route_to(&pair.addresses());
     pair.submit("/ui/nodes/failover", "").await.expect(303);
     pair.expect_failover(1, "verified").await;
 
-    balancer.route_to(&pair.addresses[1..]);
+    balancer.route_to(&pair.addresses()[1..]);
     pair.submit("/ui/nodes/failover", "").await.expect(200);
     pair.expect_failover(1, "not-verified").await;
 }
@@ -334,13 +317,13 @@ async fn failover_is_verified_only_while_the_latest_test_reached_two_nodes() {
 #[tokio::test]
 async fn local_trial_is_verified_with_a_note_and_degraded_while_a_node_is_down() {
     let (mut pair, balancer, _) = pair_behind_balancer().await;
-    balancer.route_to(&pair.addresses);
+    balancer.route_to(&pair.addresses());
     pair.submit("/ui/nodes/failover", "").await.expect(303);
     pair.expect_failover(0, "verified").await;
     let page = html(&pair.send(0, "/ui/nodes/failover", None).await.expect(200));
     assert!(page.contains("share one machine") && page.contains("id=\"test-limits\""), "{page}");
 
-    pair.processes[1] = None;
+    pair.cluster.stop(1);
     pair.expect_failover(0, "degraded").await;
     pair.serve(1);
     pair.expect_failover(0, "verified").await;
@@ -351,7 +334,7 @@ async fn passed_failover_test_still_shows_a_failing_backend() {
     let (pair, balancer, _) = pair_behind_balancer().await;
     // This backend closes every connection. It comes last, because a probe stops at the first failure.
     let broken = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-    balancer.route_to(&[broken.local_addr().expect("an address"), pair.addresses[0], pair.addresses[1]]);
+    balancer.route_to(&[broken.local_addr().expect("an address"), pair.addresses()[0], pair.addresses()[1]]);
     tokio::spawn(async move { while broken.accept().await.is_ok() {} });
     let page = html(&pair.submit("/ui/nodes/failover", "").await.expect(200));
     assert!(page.contains("id=\"findings\"") && page.contains("the request failed"), "{page}");
@@ -366,7 +349,7 @@ async fn foreign_node_withdraws_a_failover_confirmation_but_a_standby_node_does_
     pair.expect_failover(0, "confirmed").await;
 
     let foreign = foreign_node(&pair).await;
-    balancer.route_to(&[pair.addresses[0], foreign]);
+    balancer.route_to(&[pair.addresses()[0], foreign]);
     let page = html(&pair.submit("/ui/nodes/failover", "").await.expect(200));
     assert!(page.contains("a node of another cluster answered"), "{page}");
     pair.expect_failover(0, "not-verified").await;
@@ -375,11 +358,10 @@ async fn foreign_node_withdraws_a_failover_confirmation_but_a_standby_node_does_
 #[tokio::test]
 async fn node_with_another_issuer_fails_the_failover_test_and_withdraws_a_confirmation() {
     let (mut pair, balancer, issuer) = pair_behind_balancer().await;
-    balancer.route_to(&pair.addresses);
+    balancer.route_to(&pair.addresses());
     pair.submit("/ui/nodes/failover/confirm", "tested=on").await.expect(303);
-    pair.processes[1] = None;
-    let config = std::fs::read_to_string(pair.config(1)).expect("init wrote it");
-    std::fs::write(pair.config(1), config.replace(&issuer, "https://127.0.0.1")).expect("our directory");
+    pair.cluster.stop(1);
+    pair.cluster.nodes[1].edit_config(|config| config.replace(&issuer, "https://127.0.0.1"));
     pair.serve(1);
     let page = html(&pair.submit("/ui/nodes/failover", "").await.expect(200));
     assert!(page.contains("n2 uses a different issuer URL"), "{page}");
@@ -399,9 +381,8 @@ async fn failover_confirmation_is_replicated_and_audited_and_lapses_with_the_iss
     assert!(audit.contains("confirm_failover") && audit.contains("withdraw_failover_confirmation"), "{audit}");
 
     pair.submit("/ui/nodes/failover/confirm", "tested=on").await.expect(303);
-    pair.processes[0] = None;
-    let config = std::fs::read_to_string(pair.config(0)).expect("init wrote it");
-    std::fs::write(pair.config(0), config.replace(&issuer, &format!("{issuer}/new"))).expect("our directory");
+    pair.cluster.stop(0);
+    pair.cluster.nodes[0].edit_config(|config| config.replace(&issuer, &format!("{issuer}/new")));
     pair.serve(0);
     pair.sign_in().await;
     pair.expect_failover(0, "not-verified").await;

@@ -6,10 +6,10 @@ use std::fmt::Write as _;
 use serde_json::json;
 use symbolon_core::oauth::pkce_challenge;
 
+use crate::common::app::{TestApp, VERIFIER};
 use crate::common::browser::Browser;
 use crate::common::{TestNode, TestResponse, free_address, init_node_dir};
 
-const VERIFIER: &str = "a-verifier-of-forty-three-characters-or-more-1";
 const REDIRECT_URI: &str = "https://app.example/back";
 
 /// Follows redirects until a page is returned or the browser leaves for the app.
@@ -58,18 +58,15 @@ async fn server(more: &str) -> TestNode {
     world
 }
 
-async fn register_app(world: &TestNode, redirect_uri: &str) -> (String, String) {
-    let profile = json!({ "client_name": "App", "redirect_uris": [redirect_uri] });
-    let created = world.json("POST", "/api/admin/clients", Some(profile)).await.expect(201).json();
-    let text = |name: &str| created[name].as_str().expect("it has one").to_owned();
-    (text("client_id"), text("client_secret"))
+async fn register_app(world: &TestNode, redirect_uri: &str) -> TestApp {
+    TestApp::register(world, json!({ "client_name": "App", "redirect_uris": [redirect_uri] })).await
 }
 
 /// Both servers, and the query with which an app redirects users to the second one.
 async fn servers() -> (TestNode, TestNode, String) {
     let there = server("").await;
     // The provider needs this server's redirect URI, and this server needs the client id from the provider.
-    let (id, secret) = register_app(&there, "http://127.0.0.1:1/ui/upstream/head-office/back").await;
+    let TestApp { id, secret, .. } = register_app(&there, "http://127.0.0.1:1/ui/upstream/head-office/back").await;
     let here = server(&format!(
         "\n[[upstream]]\nname = \"head-office\"\ntitle = \"Head <office>\"\nissuer = \"{}\"\nclient_id = \"{id}\"\nclient_secret = \"{secret}\"\n",
         there.settings.issuer
@@ -78,16 +75,8 @@ async fn servers() -> (TestNode, TestNode, String) {
     let back = format!("{}/ui/upstream/head-office/back", here.settings.issuer);
     let edit = json!({ "redirect_uris": [back] });
     there.json("PATCH", &format!("/api/admin/clients/{id}"), Some(edit)).await.expect(200);
-    let (id, _) = register_app(&here, REDIRECT_URI).await;
-    let query = [
-        ("client_id", id.as_str()),
-        ("redirect_uri", REDIRECT_URI),
-        ("response_type", "code"),
-        ("scope", "openid"),
-        ("code_challenge", &pkce_challenge(VERIFIER)),
-        ("code_challenge_method", "S256"),
-    ];
-    (there, here, serde_urlencoded::to_string(query).expect("pairs"))
+    let query = register_app(&here, REDIRECT_URI).await.authorize_query();
+    (there, here, query)
 }
 
 #[tokio::test]
@@ -139,7 +128,7 @@ async fn sign_in_that_changes_the_user_has_one_sign_in_entry_and_one_sync_entry(
         there.json("PATCH", "/api/admin/users/bob", Some(json!({ "name": name }))).await.expect(204);
         browser.clear_cookies(&here);
         assert!(follow_redirects(&mut browser, &start).await.0.starts_with(REDIRECT_URI));
-        let log = here.json("GET", "/api/admin/audit", None).await.expect(200).json();
+        let log = here.admin_get("audit").await;
         let lines = log["lines"].as_array().expect("lines");
         let of = |action: &str| lines.iter().filter(|line| line["action"] == action).collect::<Vec<_>>();
         let (signed_in, synced) = (of("login_upstream"), of("sync_user"));
@@ -199,7 +188,7 @@ async fn provider_failure_leaves_other_sign_in_methods_available() {
         "\n[[upstream]]\nname = \"x\"\nissuer = \"http://{nobody}\"\nclient_id = \"c\"\nclient_secret = \"s\"\n"
     ))
     .await;
-    let (id, _) = register_app(&here, REDIRECT_URI).await;
+    let TestApp { id, .. } = register_app(&here, REDIRECT_URI).await;
     let challenge = pkce_challenge(VERIFIER);
     let query = format!("client_id={id}&response_type=code&code_challenge={challenge}&code_challenge_method=S256");
     let page = here.get(&format!("/ui/upstream/x?{query}")).await.expect(400);

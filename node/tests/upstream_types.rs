@@ -15,7 +15,7 @@ use symbolon_server::config::{self, ConfigProblem, Settings};
 use symbolon_server::runtime::node;
 use symbolon_server::storage::backup::node_files;
 
-use crate::common::browser::{Browser, ISSUER};
+use crate::common::browser::Browser;
 use crate::common::{FORM_CONTENT_TYPE, TestNode, TestResponse, init_node_dir};
 
 type FormParams = BTreeMap<String, String>;
@@ -68,9 +68,7 @@ async fn start(fields: &str, account: &Account) -> (TestNode, String) {
     let text = std::fs::read_to_string(&file).expect("init made it");
     let table = "[[upstream]]\nname = \"mock\"\nclient_id = \"us\"\nclient_secret_file = \"mock.secret\"";
     std::fs::write(&file, format!("{text}\n{table}\n{}", fields.replace("URL", &url))).expect("our directory");
-    let world =
-        TestNode::start_in(dir, &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)]).await;
-    world.login("alice", "alice123").await.expect(200);
+    let world = TestNode::start_with_admin_in(dir, &[]).await;
     (world, url)
 }
 
@@ -117,7 +115,7 @@ async fn github_admits_members_and_maps_teams_from_all_pages() {
     let (world, url) = start(fields, &account).await;
     let issuer = format!("{url}/login/oauth");
     let shown = async || {
-        let user = world.json("GET", "/api/admin/users/octo", None).await.expect(200).json();
+        let user = world.admin_get("users/octo").await;
         json!([user["email"], user["email_verified"], user["groups"]])
     };
     let change = |name: &str, value: Value| account.lock().expect("no panic")[name] = value;

@@ -10,10 +10,10 @@ use serde_json::{Value, json};
 
 use crate::api_tokens::{call, create};
 use crate::common::TestNode;
-use crate::common::browser::{Browser, html};
+use crate::common::browser::html;
 use crate::common::receiver::{MockReceiver, Received, Reply};
 use crate::common::solo::SingleNode;
-use crate::common::trio::eventually;
+use crate::common::wait::eventually;
 
 fn is_signed_with(request: &Received, secret: &Value) -> bool {
     let key = STANDARD.decode(secret.as_str().and_then(|it| it.strip_prefix("whsec_")).expect("a secret"));
@@ -102,8 +102,7 @@ async fn filter_matches_each_way_of_disabling_despite_rejected_messages() {
     // A retry follows the commit of the first attempt.
     let first = receiver.requests().remove(0);
     receiver.wait_for(|it: &Received| it.body == first.body && it.at > first.at).await;
-    let mut alice = Browser::new(&world);
-    alice.password("alice").await;
+    let mut alice = world.browser_for("alice").await;
     let page = html(&alice.get("/ui/settings/webhooks/hr/deliveries").await.expect(200));
     let redeliver = format!("/ui/settings/webhooks/hr/deliveries/{}/redeliver", first.header("webhook-id"));
     assert!(page.contains(&redeliver) && !page.contains("whsec_"), "{page}");

@@ -95,6 +95,11 @@ impl<'a> Browser<'a> {
         self.send(Request::get(path), String::new()).await
     }
 
+    /// The HTML of a page that must exist.
+    pub async fn page(&mut self, url: &str) -> String {
+        html(&self.get(url).await.expect(200))
+    }
+
     pub async fn post(&mut self, url: &str, form: &[(&str, &str)]) -> TestResponse {
         let request = self.post_request(url, FORM_CONTENT_TYPE);
         self.send(request, serde_urlencoded::to_string(form).expect("pairs")).await
@@ -139,4 +144,11 @@ pub fn html(answer: &TestResponse) -> String {
 pub fn form_value(html: &str, name: &str) -> String {
     let (_, rest) = html.split_once(&format!("name=\"{name}\" value=\"")).expect("the field is there");
     rest.split('"').next().expect("it ends").to_owned()
+}
+
+/// The text between the first `before` and the next `after`.
+#[track_caller]
+pub fn between<'a>(text: &'a str, before: &str, after: &str) -> &'a str {
+    let (_, rest) = text.split_once(before).unwrap_or_else(|| panic!("{before} is missing: {text}"));
+    rest.split_once(after).unwrap_or_else(|| panic!("{after} is missing: {rest}")).0
 }

@@ -2,19 +2,25 @@
 //! ephemeral loopback ports.
 #![allow(dead_code, reason = "each test program uses a part of it")]
 
+pub mod app;
 pub mod browser;
 pub mod offset_clock;
 pub mod output;
 mod ports;
+pub mod process;
+pub mod proxied;
 pub mod receiver;
 pub mod slapd;
 pub mod smtp;
 pub mod solo;
 pub mod trio;
+pub mod wait;
+pub mod workdir;
 
+use std::net::SocketAddr;
 use std::os::fd::OwnedFd;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -41,6 +47,7 @@ use tokio::sync::mpsc;
 use tokio_rustls::TlsConnector;
 
 pub use ports::free_address;
+pub use process::{ChildGuard, symbolon};
 
 pub const TEST_TIMEOUT: Duration = Duration::from_secs(30);
 pub const FORM_CONTENT_TYPE: &str = "application/x-www-form-urlencoded";
@@ -91,21 +98,10 @@ pub fn path_in(dir: &Path, name: &str) -> String {
     dir.join(name).display().to_string()
 }
 
-/// Runs the real command; one that does not end is killed, so that a test fails instead of hanging.
-pub fn symbolon(arguments: &[&str]) -> std::process::Output {
-    let mut command = Command::new("timeout");
-    command.arg(TEST_TIMEOUT.as_secs().to_string()).arg(env!("CARGO_BIN_EXE_symbolon")).args(arguments);
-    command.output().expect("coreutils has timeout")
-}
-
-/// A node running as a child process, which is killed on drop.
-pub struct ChildGuard(pub Child);
-
-impl Drop for ChildGuard {
-    fn drop(&mut self) {
-        self.0.kill().ok();
-        self.0.wait().ok();
-    }
+/// Writes a file that only its owner can read.
+pub fn write_secret(path: impl AsRef<Path>, content: impl AsRef<[u8]>) {
+    std::fs::write(&path, content).expect("our directory");
+    std::fs::set_permissions(path, std::fs::Permissions::from_mode(0o600)).expect("our file");
 }
 
 /// A pseudo-terminal: the user's end, and the program's end.
@@ -140,7 +136,36 @@ pub struct TestResponse {
     pub body: Bytes,
 }
 
+/// Sends one request over a new connection.
+pub async fn http_exchange(
+    connect: impl Future<Output = Box<dyn Stream>>,
+    request: Request<Full<Bytes>>,
+) -> TestResponse {
+    let exchange = async {
+        let (mut sender, connection) = http1::handshake(TokioIo::new(connect.await)).await.expect("HTTP");
+        tokio::spawn(connection);
+        let (head, body) = sender.send_request(request).await.expect("an answer").into_parts();
+        let body = body.collect().await.expect("a body").to_bytes();
+        TestResponse { status: head.status.as_u16(), headers: head.headers, body }
+    };
+    tokio::time::timeout(TEST_TIMEOUT, exchange).await.expect("in time")
+}
+
+/// Connects to a node on 127.0.0.1, over TLS if a CA certificate is given.
+pub async fn connect_to(address: SocketAddr, ca: Option<&Path>) -> Box<dyn Stream> {
+    let stream = TcpStream::connect(address).await.expect("it listens");
+    let Some(ca) = ca else { return Box::new(stream) };
+    let trust = tls::node_client_config(Some(ca)).expect("the CA of init");
+    let name = ServerName::try_from("127.0.0.1").expect("an address");
+    Box::new(TlsConnector::from(trust).connect(name, stream).await.expect("a handshake"))
+}
+
 impl TestResponse {
+    /// The name and value of the first cookie that the response sets.
+    pub fn cookie(&self) -> String {
+        self.header(SET_COOKIE.as_str()).split(';').next().unwrap_or_default().to_owned()
+    }
+
     pub fn json(&self) -> Value {
         serde_json::from_slice(&self.body).unwrap_or_else(|e| panic!("{e}: {self:?}"))
     }
@@ -212,12 +237,7 @@ impl TestNode {
     }
 
     pub async fn wait_until_ready(&self) {
-        let ready = async {
-            while self.get("/readyz").await.status != 200 {
-                tokio::time::sleep(Duration::from_millis(20)).await;
-            }
-        };
-        tokio::time::timeout(TEST_TIMEOUT, ready).await.expect("a lone node gets ready");
+        wait::wait_until("the node is ready", async || self.get("/readyz").await.status == 200).await;
     }
 
     /// Pins another node here, as an administrator who is logged in.
@@ -245,27 +265,13 @@ impl TestNode {
     }
 
     pub async fn connect(&self) -> Box<dyn Stream> {
-        let stream = TcpStream::connect(self.node.address).await.expect("it listens");
-        if self.settings.plain {
-            return Box::new(stream);
-        }
-        let trust = tls::node_client_config(Some(&self.ca_path())).expect("the CA of init");
-        let name = ServerName::try_from("127.0.0.1").expect("an address");
-        Box::new(TlsConnector::from(trust).connect(name, stream).await.expect("a handshake"))
+        connect_to(self.node.address, (!self.settings.plain).then(|| self.ca_path()).as_deref()).await
     }
 
     pub async fn send(&self, mut request: Request<Full<Bytes>>) -> TestResponse {
-        let exchange = async {
-            let (mut sender, connection) = http1::handshake(TokioIo::new(self.connect().await)).await.expect("HTTP");
-            tokio::spawn(connection);
-            let host = self.node.address.to_string();
-            request.headers_mut().entry(HOST).or_insert(host.parse().expect("a host"));
-            let response = sender.send_request(request).await.expect("an answer");
-            let (head, body) = response.into_parts();
-            let body = body.collect().await.expect("a body").to_bytes();
-            TestResponse { status: head.status.as_u16(), headers: head.headers, body }
-        };
-        tokio::time::timeout(TEST_TIMEOUT, exchange).await.expect("in time")
+        let host = self.node.address.to_string();
+        request.headers_mut().entry(HOST).or_insert(host.parse().expect("a host"));
+        http_exchange(self.connect(), request).await
     }
 
     pub async fn get(&self, path: &str) -> TestResponse {
@@ -297,13 +303,17 @@ impl TestNode {
         self.send(request.body(body).expect("a request")).await
     }
 
+    /// The session cookie of the last log-in.
+    pub fn session_cookie(&self) -> String {
+        self.cookie.lock().expect("no panic").clone().expect("a user is logged in")
+    }
+
     /// Logs in, and keeps the cookie.
     pub async fn login(&self, user: &str, password: &str) -> TestResponse {
         let answer =
             self.json("POST", "/api/auth/login", Some(json!({ "username": user, "password": password }))).await;
         if answer.status == 200 {
-            let cookie = answer.header(SET_COOKIE.as_str()).split(';').next().expect("a pair").to_owned();
-            *self.cookie.lock().expect("no panic") = Some(cookie);
+            *self.cookie.lock().expect("no panic") = Some(answer.cookie());
         }
         answer
     }

@@ -1,18 +1,17 @@
 //! A single real node in its own process, with helpers for running commands against it.
 
-use std::process::{Command, Output, Stdio};
+use std::process::Output;
 
 use serde_json::Value;
 use tempfile::TempDir;
 
-use super::output::test_output;
-use super::trio::{eventually, run_with_input};
-use super::{ChildGuard, disable_rsa, free_address, init_node_dir, path_in, symbolon};
+use super::process::NodeProcess;
+use super::{disable_rsa, init_node_dir};
 
 /// One node.
 pub struct SingleNode {
     pub dir: TempDir,
-    process: Option<ChildGuard>,
+    pub node: NodeProcess,
 }
 
 impl SingleNode {
@@ -29,31 +28,22 @@ impl SingleNode {
     /// Starts a node after editing its configuration. `edit` also receives the node's address.
     pub fn start_with(edit: impl FnOnce(&str, &str) -> String) -> SingleNode {
         let dir = init_node_dir();
-        let (home, listen, like) =
-            (path_in(dir.path(), "solo"), free_address().to_string(), path_in(dir.path(), "node"));
-        let output = symbolon(&["init", &home, "--listen", &listen, "--like", &like]);
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        let mut node = NodeProcess::init_like(dir.path(), "solo");
         // Without its import record, the node starts a cluster of its own instead of waiting to join one.
-        std::fs::remove_file(dir.path().join("solo/identity.imports")).expect("init wrote it");
-        let mut solo = SingleNode { dir, process: None };
-        let config = solo.config();
-        let text = std::fs::read_to_string(&config).expect("init wrote it");
-        std::fs::write(&config, edit(&text, &listen)).expect("it can be written");
-        disable_rsa(&config);
-        let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
-        command.args(["serve", "--config", &config]).stdout(Stdio::null()).stderr(test_output());
-        solo.process = Some(ChildGuard(command.spawn().expect("the binary runs")));
-        eventually("the node answers", || solo.run(&["status"], "").status.success());
-        solo
+        std::fs::remove_file(node.home.join("identity.imports")).expect("init wrote it");
+        node.edit_config(|text| edit(&text, &node.address.to_string()));
+        disable_rsa(node.config());
+        node.serve();
+        SingleNode { dir, node }
     }
 
     pub fn config(&self) -> String {
-        path_in(self.dir.path(), "solo/symbolon.toml")
+        self.node.config()
     }
 
     /// Runs a command at the node.
     pub fn run(&self, arguments: &[&str], input: &str) -> Output {
-        run_with_input(&[&["--config", &self.config()], arguments].concat(), input)
+        self.node.run(arguments, input)
     }
 
     /// Runs a command that must succeed, and returns its output as JSON.
