@@ -20,14 +20,16 @@ from urllib.parse import urlencode, urlsplit
 
 from . import PATIENCE_S
 
+# A request that stalls for longer fails, also during a failover.
+REQUEST_S = 30
+
 
 def trusting(ca: Path | None) -> ssl.SSLContext:
     """A client's TLS settings. Without a CA, certificates are not verified."""
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     if ca:
-        context.load_verify_locations(ca)
-    else:
-        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        return ssl.create_default_context(cafile=ca)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     return context
 
 
@@ -55,7 +57,7 @@ class Endpoint:
     source: str = "127.0.0.1"
 
     def connect(self) -> Any:
-        connection = socket.create_connection(("127.0.0.1", self.port), PATIENCE_S, None if self.source == "127.0.0.1" else (self.source, 0))
+        connection = socket.create_connection(("127.0.0.1", self.port), REQUEST_S, None if self.source == "127.0.0.1" else (self.source, 0))
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         return self.trust.wrap_socket(connection, server_hostname=self.host) if self.trust else connection
 
