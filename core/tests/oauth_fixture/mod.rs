@@ -16,7 +16,7 @@ use serde_json::Value as Json;
 use sha2::{Digest, Sha256};
 use symbolon_core::config::Config;
 use symbolon_core::crdt::{DottedStore, ExpiringMap, Hlc, Incarnation, NodeId, ReplicaId};
-use symbolon_core::crypto::{Crypto, JwsAlgorithm, soft};
+use symbolon_core::crypto::{Crypto, soft};
 use symbolon_core::keys::signing::OwnKey;
 use symbolon_core::login::{Session, session};
 use symbolon_core::oauth::*;
@@ -202,24 +202,6 @@ impl World {
         let kid = signer.kid.clone();
         self.publish_key(&key, KeyStage::Active);
         self.view.signer = Some(signer);
-        self.keys.push(key);
-        kid
-    }
-
-    /// Signs with a fresh key of another algorithm too, once the crypto provider has made one.
-    #[allow(clippy::disallowed_methods, reason = "the key is made in another thread, in real time")]
-    pub fn add_signing_algorithm(&mut self, algorithm: JwsAlgorithm) -> Arc<str> {
-        let key = loop {
-            match OwnKey::generate(algorithm, &self.crypto, self.now) {
-                Some(key) => break key,
-                None => std::thread::sleep(std::time::Duration::from_millis(10)),
-            }
-        };
-        let (signer, others) = (key.jws_signer(), self.view.further_signers.to_vec());
-        let kid = signer.kid.clone();
-        self.publish_key(&key, KeyStage::Active);
-        self.view.further_signers =
-            others.into_iter().filter(|other| other.algorithm != algorithm).chain([signer]).collect();
         self.keys.push(key);
         kid
     }
