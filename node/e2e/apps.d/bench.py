@@ -4,7 +4,6 @@ import json
 import os
 import re
 import shutil
-import subprocess
 import tempfile
 import time
 import tomllib
@@ -15,19 +14,22 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any, Self
 
+from harness import ROOT
+from harness.flows import PASSWORD as PASSWORD
 from harness.install import Home
 from harness.network import free_port as free_port
 from harness.processes import Program as Program
-from harness.processes import run
+from harness.processes import attempt, run
 from playwright.sync_api import APIResponse, Error, Page, sync_playwright
 
-RECIPES = Path(__file__).resolve().parents[3] / "node/web/recipes"
-PASSWORD = "correct horse battery"
+RECIPES = ROOT / "node/web/recipes"
 NAME, EMAIL = "Eva Example", "eva@example.org"
 PATIENCE_S = int(os.environ.get("TIMEOUT", "60"))
 BROWSER = ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"]
 # Pages of some apps load fonts, images or release notes from the internet.
 BROWSER += ["--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost"]
+# Identifies Symbolon's "access denied" page. The sign-in page has a link with the same ID, but not as a button.
+ACCESS_DENIED = "a.btn#refuse"
 
 
 class Server:
@@ -63,10 +65,8 @@ class Server:
 
     def command(self, *arguments: str, text: str = "") -> Any:
         """A command of the operator; gives what it prints."""
-        parts = [str(self.symbolon), "--config", str(self.node / "symbolon.toml"), "--json", *arguments]
-        done = subprocess.run(parts, input=text, capture_output=True, text=True, timeout=PATIENCE_S * 2)
-        assert done.returncode == 0, f"symbolon {' '.join(arguments)}: {done.stderr or done.stdout}"
-        return json.loads(done.stdout) if done.stdout.strip() else {}
+        output = run(self.symbolon, "--config", self.node / "symbolon.toml", "--json", *arguments, typed=text)
+        return json.loads(output.strip() or "{}")
 
 
 class Bench:
@@ -195,7 +195,7 @@ class Bench:
         options = ["-h", "127.0.0.1", "-p", str(port), "-k", ""]
         program = self.start("postgres", home.bin / "postgres", "-D", data, *options, "-F", user=user)
         create: list[str | Path] = [home.bin / "createdb", "-h", "127.0.0.1", "-p", str(port), "-U", name, name]
-        until(lambda: subprocess.run(create, capture_output=True).returncode == 0, program.said)
+        until(lambda: attempt(*create).returncode == 0, program.said)
         return port
 
     # The browser.
@@ -210,7 +210,7 @@ class Bench:
         self.page.fill("input[name=username]", "eva")
         self.page.fill("input[name=password]", PASSWORD)
         self.page.press("input[name=password]", "Enter")
-        has_result = "issuer => location.origin !== issuer || location.pathname === '/ui/consent' || !!document.querySelector('a#refuse')"
+        has_result = f"issuer => location.origin !== issuer || location.pathname === '/ui/consent' || !!document.querySelector('{ACCESS_DENIED}')"
         self.page.wait_for_function(has_result, arg=self.server.issuer)
         if "/ui/consent" in self.page.url:
             # Symbolon asks for consent before it redirects to a program on the user's machine.

@@ -4,7 +4,7 @@ import time
 from collections.abc import Callable
 
 from app import App, User
-from bench import EMAIL
+from bench import ACCESS_DENIED, EMAIL
 from pair import NAMES, Pair
 
 
@@ -135,7 +135,7 @@ class LifeCycle:
         if app.refusal:
             bench.wait(app.is_refused, "the app did not refuse the user")
         else:
-            bench.page.locator("a#refuse").wait_for()
+            bench.page.locator(ACCESS_DENIED).wait_for()
         assert app.user() is None, "the refused user has a session"
         return "refused by the app" if app.refusal else "refused by Symbolon"
 

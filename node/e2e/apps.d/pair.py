@@ -1,7 +1,6 @@
 """Two nodes behind a TCP load balancer, for apps that are tested with either node killed."""
 
 import itertools
-import select
 import shutil
 import socket
 import socketserver
@@ -13,6 +12,7 @@ from pathlib import Path
 from typing import Self
 
 from bench import PATIENCE_S, Program, Server, free_port, until
+from harness.network import relay
 from harness.processes import run
 
 NAMES = ("n1", "n2")
@@ -36,11 +36,7 @@ class Balancer(socketserver.ThreadingTCPServer):
             except ConnectionRefusedError:
                 continue
             with node, suppress(OSError):
-                while True:
-                    source = select.select([request, node], [], [])[0][0]
-                    if not (data := source.recv(65536)):
-                        break
-                    (node if source is request else request).sendall(data)
+                relay(request, node)
             return
 
 
