@@ -164,7 +164,7 @@ impl Peer {
     /// Compares the digests after a merge. Returns true if the peer holds different cells under an equal version vector.
     pub fn compare_digests(&mut self, local: &LocalState<'_>, comparison: &PeerDigests) -> bool {
         let view = local.view;
-        if comparison.requests_resync {
+        if trigger(Mutant::ContestedRedemptionOmitted, comparison.requests_resync) {
             // While this request waited for the disk, the reply to a duplicate may have advanced the cursor again.
             self.known.arrivals = self.known.arrivals_acked;
         }
