@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
-use symbolon_core::state::{CredentialKind, EntryId, EntryKind, View, WrappingKeyId};
+use symbolon_core::state::{CredentialKind, CutoffVector, EntryId, EntryKind, View, WrappingKeyId};
 use symbolon_core::time::{Now, Tick, Wall};
 
 use super::credential::{Condition, Credential, RevocationScope};
@@ -318,13 +318,7 @@ impl Model {
             }
             Observation::Published { before, after, .. } => {
                 let now = Wall(self.conditions.calendar_ms(at_ms)).max(after.read.wall);
-                let is_renewed = |(expiry, id, value): (Wall, &EntryId, _)| {
-                    id.kind == EntryKind::CUTOFF
-                        && before.entries.expiry(id).is_some_and(|former| {
-                            former.0 + DAY_MS < expiry.0 && (former < now || before.entries.get(id) == Some(value))
-                        })
-                };
-                self.has_renewals |= after.entries.iter().any(is_renewed);
+                self.has_renewals |= renews_cutoff(before, after, now, self.conditions.has_clock_fault_since(0));
                 let state =
                     |view: &View| (view.is_caught_up, Vec::from_iter(view.readiness.reasons.iter().map(|it| it.0)));
                 self.nodes[node].epoch += u64::from(state(before) != state(after));
@@ -663,4 +657,21 @@ impl Model {
         });
         (at.received, at.wall_ms.end) = (throughout.collect(), now.wall.0);
     }
+}
+
+/// Whether a node has extended a cutoff, in a way that the documented exception covers.
+fn renews_cutoff(before: &View, after: &View, now: Wall, has_clock_fault: bool) -> bool {
+    let mut cutoffs = after.entries.iter().filter(|(_, id, _)| id.kind == EntryKind::CUTOFF);
+    cutoffs.any(|(expiry, id, value): (Wall, &EntryId, _)| {
+        let Some((former_expiry, former)) = before.entries.expiry(id).zip(before.entries.get(id)) else {
+            return false;
+        };
+        // A node that receives a cutoff has reached a peer, so only a doubtful clock excuses keeping the expired one.
+        let is_received = || {
+            let [old, new] = [former, value].map(|it| CutoffVector::read(it).unwrap_or_default().0);
+            new.iter().any(|(author, number)| after.pinned.contains_key(&author.node) && old.get(author) < number)
+        };
+        former_expiry.0 + DAY_MS < expiry.0
+            && (former == value || former_expiry < now && (has_clock_fault || !is_received()))
+    })
 }
