@@ -280,8 +280,19 @@ pub(super) fn keys_help() -> String {
             1,
         ))
     };
-    let fixed = ["mail", "directory", "pages", "policies", "accounts", "lifetimes", "backups", "audit"]
-        .map(|section| (section, section));
+    let fixed = [
+        "mail",
+        "directory",
+        "pages",
+        "policies",
+        "accounts",
+        "lifetimes",
+        "backups",
+        "audit",
+        "keycloak",
+        "notifications",
+    ]
+    .map(|section| (section, section));
     let named = [
         ("upstream.any", "upstream.NAME"),
         ("provisioning.any", "provisioning.APP"),
