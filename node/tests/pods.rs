@@ -215,7 +215,7 @@ async fn pods_that_start_before_the_cluster_wait_and_then_join_it() {
     })
     .await;
     second.wait_for_readiness(Some("waiting_to_join")).await;
-    write_secret(&second.dir.path().join("token"), "right");
+    write_secret(second.dir.path().join("token"), "right");
     second.wait_for_readiness(None).await;
     let members = member.admin_get("members").await;
     assert_eq!(members["members"].as_array().map(Vec::len), Some(3), "{members}");
