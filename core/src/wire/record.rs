@@ -128,21 +128,19 @@ fn write(e: &mut VecEncoder<'_>, record: &NodeRecord) -> EncodeResult {
         e.u8(10)?.array(other_keys.len() as u64)?;
         other_keys.into_iter().try_for_each(|key| write_tagged_key(e, key))?;
     }
-    if !link.is_empty() {
-        e.u8(11)?.str(link)?;
-    }
+    write_text(e, 11, link)?;
     write_numbers(e, 12, obeys.iter().map(|collection| collection.0))?;
     write_numbers(e, 13, capabilities.iter().map(|capability| capability.0))?;
     unconfirmed.iter().try_for_each(|mark| e.u8(14)?.u8(recovery_mark_code(*mark))?.ok())?;
     supersedes.iter().try_for_each(|other| e.u8(15)?.u64(other.0)?.ok())?;
     write_local_sections(e, local_sections)?;
-    if let Some(groups) = role_groups {
-        write_role_groups(e, groups)?;
-    }
-    if !ldap_url.is_empty() {
-        e.u8(78)?.str(ldap_url)?;
-    }
+    role_groups.iter().try_for_each(|groups| write_role_groups(e, groups))?;
+    write_text(e, 78, ldap_url)?;
     issuer_fingerprint.iter().try_for_each(|fingerprint| e.u8(79)?.u32(*fingerprint)?.ok())
+}
+
+fn write_text(e: &mut VecEncoder<'_>, key: u8, text: &str) -> EncodeResult {
+    if text.is_empty() { Ok(()) } else { e.u8(key)?.str(text)?.ok() }
 }
 
 fn write_numbers(e: &mut VecEncoder<'_>, key: u8, mut numbers: impl ExactSizeIterator<Item = u8>) -> EncodeResult {
