@@ -116,7 +116,7 @@ packages: tools ## build archives, .deb files and container images for x86-64 an
 bench: PROFILE = dist
 bench: tools ## run the benchmarks; prints a table and writes target/bench/summary.json
 	$(BUILD)
-	$(CARGO) bench --locked --profile $(PROFILE) -p symbolon-core
+	$(CARGO) bench --locked --profile $(PROFILE) -p symbolon-core-tests --features bench
 	$(SIM) bench
 
 .PHONY: mutants
