@@ -1,4 +1,4 @@
-//! Every Rust path that was public at bd046471 still resolves. Do not rename anything here.
+//! Every Rust path that was public at 5d571e724 still resolves. Do not rename anything here.
 
 #![allow(unused_imports)]
 
@@ -18,7 +18,7 @@ TracesCommand UsageError exit main read_text text_of to_exit_code }
 resolves! { symbolon_engine::cluster: Act Action CallOf Check Cluster Conditions Deed DiskOf Effect Event FaultMix
 FaultProfile Liveness Machine Nodes Request Schedule Scheduled ScheduledStep Script ScriptAction ScriptStep Simulation
 System Trigger Weather }
-resolves! { symbolon_engine::debugger: page render_page }
+resolves! { symbolon_engine::debugger: Baseline page render_interactive_page render_page }
 resolves! { symbolon_engine::event_queue: Agenda EventQueue }
 resolves! { symbolon_engine::explain: Effort ExplainBudget Explained Explanation Point ReseedPoint explain }
 resolves! { symbolon_engine::faults: Backups Clock Commit CommitOutcome Crash Delivery Link LinkFaults MessageKeys
@@ -37,16 +37,16 @@ resolves! { symbolon_engine::panics: quietly take take_first_panic without_panic
 resolves! { symbolon_engine::report: CommandOutput Out OutputClosed Unread causes describe html is_output_closed
 is_unread out overview print_note remark skipped story timeline words }
 resolves! { symbolon_engine::report::causes: Causes Tracer }
-resolves! { symbolon_engine::report::describe: entry fate letter message moment outcome partition partition_sides
-seconds sides span state_label timestamp wall }
+resolves! { symbolon_engine::report::describe: EXCLUDED_PREFIX NOT_READY_PREFIX READY TIME_SKIP_PREFIX entry fate
+letter message moment outcome partition partition_sides seconds sides span state_label timestamp wall }
 resolves! { symbolon_engine::report::html: Page page render_page }
 resolves! { symbolon_engine::report::overview: overview }
 resolves! { symbolon_engine::report::skipped: MAX_LISTED PREFIX folded history_summary reason summary }
 resolves! { symbolon_engine::report::story: Sentence explain_failure story }
 resolves! { symbolon_engine::report::timeline: Detail DetailLevel is_shown_by_default is_usual renumber_states
 timeline }
-resolves! { symbolon_engine::report::words: entry fate letter message moment outcome partition partition_sides seconds
-sides span state_label timestamp wall }
+resolves! { symbolon_engine::report::words: EXCLUDED_PREFIX NOT_READY_PREFIX READY TIME_SKIP_PREFIX entry fate letter
+message moment outcome partition partition_sides seconds sides span state_label timestamp wall }
 resolves! { symbolon_engine::search: Branch CrashPoint Exploration Explorer Moment Outline PlanOutline find_mutant
 fingerprint hunt }
 resolves! { symbolon_engine::seed_runner: STEPS_MISSING_TARGET STEPS_TOTAL Seeds command command_line named quietly
@@ -142,40 +142,41 @@ inspect join join_cluster play run run_in_mode run_planted run_with_check run_wi
 resolves! { symbolon_sim::mutant_search: Catch Detection Hunt SearchOutcome find_mutant hunt }
 resolves! { symbolon_sim::mutants: CATALOGUE CatalogueEntry DetectionMethod Directed DirectedScenario
 MUTANTS_NOT_BUILT NOT_BUILT Noticed }
-resolves! { symbolon_sim::plan: Act Activity CallerSettings Callers Chance ClientExpectation ClientIs ClockError
-ClockShift CodePolicy Codes DurationRange Expect FaultProfile Gossip GossipSettings InitialMembership
-IntrospectingClient KeyedRng Link LinkSetting MAX_ACTS MAX_NODES MAX_PLAN_ENTRIES MEET_MS NodeSelector On Plan
-PlanEntry PlanError PlanItem Presence Pulse RECONNECT_MS Range ScopeExpectation ScopeIs SessionExpectation SessionIs
-SessionLiveness Shift Slow SlowMessages Span Start Step StepAction TokenActivity TokenExpectation TokenIs
-TokenSettings Tokens VERSION Vantage Verb Weather What action branch branch_plan draw draw_busy draw_busy_for
-draw_candidate draw_codes draw_everyday draw_everyday_http draw_for draw_orderly patterns verb }
+resolves! { symbolon_sim::plan: Act Activity AlarmExpectation AlarmState ApiExpectation CallerSettings Callers Chance
+ClientExpectation ClientIs ClockError ClockShift CodePolicy Codes DurationRange Expect FaultProfile Gossip
+GossipSettings InitialMembership IntrospectingClient KeyedRng Link LinkSetting MAX_ACTS MAX_NODES MAX_PLAN_ENTRIES
+MEET_MS NodeSelector On Plan PlanEntry PlanError PlanItem Presence Promise Pulse RECONNECT_MS Range ScopeExpectation
+ScopeIs SessionExpectation SessionIs SessionLiveness Shift Slow SlowMessages Span Start StatusExpectation Step
+StepAction TokenActivity TokenExpectation TokenIs TokenSettings Tokens UserExpectation UserStatus VERSION Vantage Verb
+Weather What action branch branch_plan draw draw_busy draw_busy_for draw_candidate draw_codes draw_everyday
+draw_everyday_http draw_for draw_orderly patterns verb }
 resolves! { symbolon_sim::plan::action: AcceptClock AcceptDatabase Action ActionKind AddFactor AddUser Admission
 AllowApp AnswerDevice App AppDown Applicant Auth Authorize Backup BootClock BootTime CLOCK_FAULTS_UNSUPPORTED Clog
 Clone CreateClient CreateClients Cut DefineScope DeleteClient DeleteUser DenyApp Describe Device DeviceCall
-DeviceCodes DisableUser EditClient EnableUser EndEverything EndSessions Equivocate Errand Expel FailDisk FillDisk
-Forge ForgeDots Forgery FreezeClock Heal Introspect Intrude Invite InviteNode Join Kill Kind Leave LieAboutTime Login
-Logout LoseDisk LoseFile LoseSecret LostSecret MAX_DISK_DELAY MOST_SLOW Name NodeInvitation OpenLink Partition
-PasswordLink PasswordLinkCall Pause Perform PollDevice Put REAL_CLOCKS Redeem Refresh Relay Remove RemoveScope Replay
-Reset Restart Restore RestoreBackup RestrictApp Resume ResumeNode Revoke RevokeNodeInvitation RollSecret RotateKey
-RotateSecret ScriptUser SeedAll SetClusterKey SetPassword Silence SilenceMode SkipTime SlowDisk SlowLink StepAction
-StepClock Stop TakeBack Task TearDisk Token Traffic TrueFlag TrustFile UseLink Verb Wait WithdrawKey Yes flip
-polling }
+DeviceCodes DisableUser EditClient EditObjects EnableUser EndEverything EndSessions Equivocate Errand Expel FailDisk
+FillDisk Forge ForgeDots Forgery FreezeClock Heal InspectObjects Introspect Intrude Invite InviteNode Join Kill Kind
+Leave LieAboutTime Login Logout LoseDisk LoseFile LoseSecret LostSecret MAX_DISK_DELAY MOST_SLOW Name NodeInvitation
+OpenLink Partition PasswordLink PasswordLinkCall Pause Perform PollDevice Put REAL_CLOCKS Redeem Refresh Relay Remove
+RemoveScope Replay Reset Restart Restore RestoreBackup RestrictApp Resume ResumeNode Revoke RevokeNodeInvitation
+RollSecret RotateKey RotateSecret ScriptUser SeedAll SetClusterKey SetPassword Silence SilenceMode SkipTime SlowDisk
+SlowLink StepAction StepClock Stop TakeBack Task TearDisk Token Traffic TrueFlag TrustFile UseLink Verb Wait
+WithdrawKey Yes flip polling }
 resolves! { symbolon_sim::plan::patterns: Origin PlanOrigin is_pattern matches unmatched unmatched_name }
 resolves! { symbolon_sim::plan::verb: AcceptClock AcceptDatabase Action ActionKind AddFactor AddUser Admission
 AllowApp AnswerDevice App AppDown Applicant Auth Authorize Backup BootClock BootTime CLOCK_FAULTS_UNSUPPORTED Clog
 Clone CreateClient CreateClients Cut DefineScope DeleteClient DeleteUser DenyApp Describe Device DeviceCall
-DeviceCodes DisableUser EditClient EnableUser EndEverything EndSessions Equivocate Errand Expel FailDisk FillDisk
-Forge ForgeDots Forgery FreezeClock Heal Introspect Intrude Invite InviteNode Join Kill Kind Leave LieAboutTime Login
-Logout LoseDisk LoseFile LoseSecret LostSecret MAX_DISK_DELAY MOST_SLOW Name NodeInvitation OpenLink Partition
-PasswordLink PasswordLinkCall Pause Perform PollDevice Put REAL_CLOCKS Redeem Refresh Relay Remove RemoveScope Replay
-Reset Restart Restore RestoreBackup RestrictApp Resume ResumeNode Revoke RevokeNodeInvitation RollSecret RotateKey
-RotateSecret ScriptUser SeedAll SetClusterKey SetPassword Silence SilenceMode SkipTime SlowDisk SlowLink StepAction
-StepClock Stop TakeBack Task TearDisk Token Traffic TrueFlag TrustFile UseLink Verb Wait WithdrawKey Yes flip
-polling }
+DeviceCodes DisableUser EditClient EditObjects EnableUser EndEverything EndSessions Equivocate Errand Expel FailDisk
+FillDisk Forge ForgeDots Forgery FreezeClock Heal InspectObjects Introspect Intrude Invite InviteNode Join Kill Kind
+Leave LieAboutTime Login Logout LoseDisk LoseFile LoseSecret LostSecret MAX_DISK_DELAY MOST_SLOW Name NodeInvitation
+OpenLink Partition PasswordLink PasswordLinkCall Pause Perform PollDevice Put REAL_CLOCKS Redeem Refresh Relay Remove
+RemoveScope Replay Reset Restart Restore RestoreBackup RestrictApp Resume ResumeNode Revoke RevokeNodeInvitation
+RollSecret RotateKey RotateSecret ScriptUser SeedAll SetClusterKey SetPassword Silence SilenceMode SkipTime SlowDisk
+SlowLink StepAction StepClock Stop TakeBack Task TearDisk Token Traffic TrueFlag TrustFile UseLink Verb Wait
+WithdrawKey Yes flip polling }
 resolves! { symbolon_sim::report: ActRecord CoverageReport EntryRecord Failed FailureRecord NodeRecord RunReport
 Screen Simulated SimulationRecord TerminalReport out print_note remark }
 resolves! { symbolon_sim::runner: AppOutages CoreCall FaultEnd HttpCall IssuedCredential Links NameBindings Nodes
-PlanEntryResult RunState SimulatedCluster StepRequest Verdict actions byzantine node_snapshot snapshot }
+PlanEntryResult ReplySlot RunState SimulatedCluster StepRequest Verdict actions byzantine node_snapshot snapshot }
 resolves! { symbolon_sim::runner::actions: Action ActionDefinition CLOCK_FAULTS_UNSUPPORTED NameRef flip_bit }
 resolves! { symbolon_sim::runner::byzantine: Claim ForgedFrame ForgeryLog ForgerySpec Member MemberSecrets Said Sealed
 broadcast_forgery send_forgery spare_incarnation tell tell_all unused_past_incarnation }

@@ -223,9 +223,20 @@ def fill_integrations(node, url, left):
             "audit?subject=leo"]
 
 
+def fill_defaults(node, top):
+    """Adds the default scopes and the background image, which exist since 5d571e724, and returns new paths in the admin API."""
+    node("app", "add", "till", "https://till.example/cb", "scope=openid orders.read orders.write", "default_scopes=orders.read")
+    with open(os.path.join(top, "background.svg"), "w") as out:
+        out.write('<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 4 3"><rect width="4" height="3"/></svg>')
+    node("settings", "set", "pages", f"background=@{out.name}")
+    return ["clients/till"]
+
+
 def record_objects(url, left, paths):
-    bearer = {"Authorization": "Bearer " + left["api_tokens"]["valid"][0]}
-    left["objects"] = {path: json.loads(Browser(url).ask("/api/admin/" + path, headers=bearer)[0]) for path in paths}
+    # The tests read them in an administrator's session too. An API token gets redacted webhook URLs.
+    ada = Browser(url)
+    ada.sign_in("to=/ui/account", "ada", left["ada"]["password"])
+    left["objects"] = {path: json.loads(ada.ask("/api/admin/" + path)[0]) for path in paths}
     assert not any("error" in shown for shown in left["objects"].values()), left["objects"]
 
 
@@ -286,7 +297,7 @@ def main():
         node = functools.partial(run, "--config", config)
         left = fill(node, url)
         use(url, left)
-        record_objects(url, left, fill_more(node, url, left, top) + fill_integrations(node, url, left))
+        record_objects(url, left, fill_more(node, url, left, top) + fill_integrations(node, url, left) + fill_defaults(node, top))
         people = json.loads(run("--config", config, "user", "list", "--json"))
         left["eva"]["sub"] = next(user["sub"] for user in people if user["username"] == "eva")
         interface = names(json.loads(Browser(url).ask("/api/openapi.json")[0]))

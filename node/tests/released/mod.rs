@@ -7,8 +7,10 @@
 
 mod migration;
 mod names;
+#[macro_use]
 mod public_paths;
 mod rust_paths;
+mod server_paths;
 mod stores;
 
 use std::os::unix::fs::PermissionsExt;
@@ -21,7 +23,7 @@ use tempfile::TempDir;
 /// A store of version 1.
 const V1_STORE_COMMIT: &str = "fe771d8";
 /// The released builds, oldest first. `released/leave.py` creates the directory for another one.
-const RELEASES: &[&str] = &["12b34a1", "12eaf8d", "e7f74b7", "bd046471"];
+const RELEASES: &[&str] = &["12b34a1", "12eaf8d", "e7f74b7", "bd046471", "5d571e724"];
 
 fn release_dir(commit: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(commit)

@@ -1,4 +1,4 @@
-//! Every Rust path that was public at bd046471 still resolves. Do not rename anything here.
+//! Every Rust path that was public at 5d571e724 still resolves. Do not rename anything here.
 
 #![allow(unused_imports)]
 
@@ -30,8 +30,8 @@ ImportedPasskey ImportedScope ImportedTotp ImportedUser Note Notice Records }
 resolves! { symbolon_api::invitations: CreatedInvitation InvitationBody InvitationResponse JoinedUser }
 resolves! { symbolon_api::keys: KeyList NewWrappingKey SigningKeyInfo WrappingKeyInfo }
 resolves! { symbolon_api::mail: TestMailBody TestMailResult }
-resolves! { symbolon_api::members: Founding LeaveResult ListedNodeInvitation Member MemberList NodeInvitation
-NodeInvitationList Statements }
+resolves! { symbolon_api::members: CaKeyHolders CaKeyRecipient Founding LeaveResult ListedNodeInvitation Member
+MemberList NodeInvitation NodeInvitationList Statements }
 resolves! { symbolon_api::names: NameConflict NewName }
 resolves! { symbolon_api::nodes: KnownNode NodeList Peer }
 resolves! { symbolon_api::offboarding: CompletedOffboarding OffboardingApp OffboardingRequest OffboardingStatus
@@ -43,11 +43,11 @@ resolves! { symbolon_api::provisioning: AppProvisioning ProvisionedAccount Provi
 ProvisioningList ProvisioningPlan }
 resolves! { symbolon_api::readiness: Condition Readiness }
 resolves! { symbolon_api::receipt: Receipt WithReceipt }
-resolves! { symbolon_api::recovery: DatabaseReview ResumeRequest }
+resolves! { symbolon_api::recovery: DatabaseReview ResumeRequest RollbackResult }
 resolves! { symbolon_api::saml: SamlCertificateInfo }
-resolves! { symbolon_api::scim: NewScimToken ScimSourceInfo }
+resolves! { symbolon_api::scim: NewScimToken ScimLink ScimSourceInfo }
 resolves! { symbolon_api::sessions: AuthorizedApp BrowserSession RevokedSessions SessionList }
-resolves! { symbolon_api::settings: AdoptBody NodeTestResult SettingsBody SettingsList SettingsSection
+resolves! { symbolon_api::settings: AdoptBody NodeTestResult PendingDeletion SettingsBody SettingsList SettingsSection
 SettingsTestBody SettingsTestResult }
 resolves! { symbolon_api::statistics: MemberAddress PeerCounts Statistics }
 resolves! { symbolon_api::status: ClusterStatus NodeStatus PeerStatus }
@@ -56,28 +56,31 @@ resolves! { symbolon_api::webhooks: WebhookDeliveries WebhookDelivery WebhookLis
 resolves! { symbolon_core: IS_DEV_BUILD admin admission apps ask characters config crdt crypto delivery dn envelope
 fault gossip keys link login mutants oauth provisioning query replica request state testkit time uri wire }
 resolves! { symbolon_core::admin: API_TOKEN_PREFIX AcceptDatabase AccessExplanation AddGroup AddUser ApiTokenFault
-AuthenticateApiToken BulkEdit BulkStep CancelOffboarding ClientOptions Conditional CreateApiToken CreateClient
-CreateClientWithOptions CreateGiven CreateInvitation CreateScimToken Created CreatedApiToken DEFAULT_TOKEN_LIFETIME
-DeleteClient DeleteGroup DeleteUser Departure DuringBootstrap EditClient EditGroup EditTarget EditUser EndAppAccess
-EndEverything EndListedSession EndSession EndSessions ExplainAccess FinishGroupDeletion Found FoundCluster Given
-HostFault INVITATION_PATH Invitation InvitationFault Invite Join JoinByHost Leave LeaveOutcome ListedInvitation
-MAX_ACTIVE_TOKENS MAX_INACTIVE_TOKENS MAX_OFFBOARDINGS MAX_RECENTLY_EXPIRED_TOKENS Manage ManageRegistration
-NewClientCredentials NewInvitation OffboardUser OnBehalfOf Password PeerInfo PinPeer Precondition PreconditionFailed
-PrepareGroupDeletion Principal PutItem PutPlain REGISTRATION_SCOPE ReadInvitation RecheckOnBehalfOf RecoveryReview
-Register RegistrationAction RemoveAppLogo RemoveItem RemovePlain RemoveSettings RenameGroup RenameUser ResetFactors
-ResolveConflict ResumeWithoutPeers Review RevokeApiToken RevokeEverything RevokeInvitation RevokeNodeInvitation
-RotateSecret RotateSigningKey SaveSettings ScheduleOffboarding SectionUpdate SetAppLogo SetDenial SetDisabled
-SetMembership SetPolicies SetRoleGroups SetWrappingKey SharedClusterSettings SignInObstacle SubmitStatements
-TellRoster Terms TransferApiToken UpdateUser UseInvitation UserStatus Verdict Why WithdrawSigningKey api_token_id
-apply authorize bootstrap_view fingerprint import import_users_file join_message joining new_client node_invitations
-open_invitations scim selected_user take_up welcome_message welcoming }
+AuthenticateApiToken BulkEdit BulkStep CancelOffboarding ClearClone ClientOptions CompleteReview Conditional
+ConfirmFailover CreateApiToken CreateClient CreateClientWithOptions CreateGiven CreateInvitation CreateScimToken
+Created CreatedApiToken DEFAULT_TOKEN_LIFETIME DeleteClient DeleteGroup DeleteUser Departure DuringBootstrap
+EditClient EditGroup EditTarget EditUser EndAppAccess EndEverything EndListedSession EndSession EndSessions
+ExplainAccess FinishGroupDeletion Found FoundCluster Given HostFault INVITATION_PATH Invitation InvitationFault Invite
+Join JoinByHost Leave LeaveOutcome ListedInvitation MAX_ACTIVE_TOKENS MAX_INACTIVE_TOKENS MAX_OFFBOARDINGS
+MAX_RECENTLY_EXPIRED_TOKENS Manage ManageRegistration MarkRolledBack NewClientCredentials NewInvitation OffboardUser
+OnBehalfOf Password PeerInfo PinPeer Precondition PreconditionFailed PrepareGroupDeletion Principal PutItem PutPlain
+REGISTRATION_SCOPE ReadInvitation RecheckOnBehalfOf RecordFailoverTest RecoveryReview Register RegistrationAction
+RemoveAppLogo RemoveItem RemovePlain RemoveSettings RenameGroup RenameUser ResetFactors ResolveConflict
+ResumeWithoutPeers Review RevokeApiToken RevokeEverything RevokeInvitation RevokeNodeInvitation RotateSecret
+RotateSigningKey SaveSettings ScheduleOffboarding SectionUpdate SetAppLogo SetDenial SetDisabled SetMembership
+SetPolicies SetRoleGroups SetWrappingKey SharedClusterSettings SignInObstacle SubmitStatements TellRoster Terms
+TransferApiToken UpdateUser UseInvitation UserStatus Verdict Why WithdrawFailoverConfirmation WithdrawSigningKey
+api_token_id apply authorize bootstrap_view fingerprint import import_users_file join_message joining leftovers
+new_client node_invitations open_invitations scim selected_user take_up welcome_message welcoming }
 resolves! { symbolon_core::admin::apply: Action ApplyProblem ApplyRun ApplySteps DENIED_APPS_FIELD DENIED_AT
 DesiredObject FieldChange Fields MAX_BATCH_STEPS MAX_OBJECTS MAX_PROBLEMS Object Plan PlanStep
 PreparePlannedGroupDeletion Problem ReleaseObjects ReleaseSelection Run Step export export_objects managed_by plan }
 resolves! { symbolon_core::admin::import: AppRecord Consequence Consistency ConsistencyChecker Counts GroupRecord
 Import Notice Options PasskeyRecord RecordError Records Report Selection TotpRecord UserRecord }
-resolves! { symbolon_core::admin::scim: CreateScimResource DeleteScimResource MemberEdit ReadScimResource
-ScimAttributes ScimEdit ScimInput ScimLookup ScimResource UpdateScimResource }
+resolves! { symbolon_core::admin::leftovers: apps_naming_group inherited_by_group inherited_by_provider
+inherited_denials token_offboardings }
+resolves! { symbolon_core::admin::scim: ApproveScimLink CreateScimResource DeleteScimResource MemberEdit
+ReadScimResource ScimAttributes ScimEdit ScimInput ScimLookup ScimResource UpdateScimResource }
 resolves! { symbolon_core::admission: Standing is_allowed is_listed judge may_sign_tokens may_speak outsider sender
 standing }
 resolves! { symbolon_core::apps: AppIdentity forward_auth has_field is_foreign_field ldap mcp protocol_fields saml }
@@ -126,11 +129,12 @@ spki_der_ml_kem spki_der_p256 subject_key_id }
 resolves! { symbolon_core::crypto::keys: KeyId hkdf32 is_low_s kem_key_id ml_kem_from_spki_der node_id normalize_s
 p256_from_spki_der signature_from_der signature_to_der spki_der_ml_kem spki_der_p256 subject_key_id }
 resolves! { symbolon_core::crypto::soft: KEM_EXPANDED_KEY_BYTES SeededRandom crypto expand_kem_seed public_point }
-resolves! { symbolon_core::delivery: Backoff CommitProgress DeliverySchedule Failure Freshness MAX_RESPONSE_BYTES
-OutboundRequest OutboundResponse Pending RetryAfter RetryState SendResult TAKEOVER_DELAY Verdict clear_failure
-obsolete_records record_activity record_failure sender_rank webhook }
-resolves! { symbolon_core::delivery::webhook: AttemptOutcome Backlog WebhookBatch WebhookMessage WebhookQueue
-is_unsent obsolete_records search_range }
+resolves! { symbolon_core::delivery: AlarmMonitor AlarmNotice AlarmRecipient Backoff CommitProgress DeliverySchedule
+Failure Freshness MAX_RESPONSE_BYTES NotificationSettings OutboundRequest OutboundResponse PeerObservation Pending
+RetryAfter RetryState SendResult TAKEOVER_DELAY Verdict clear_failure obsolete_records record_activity record_failure
+sender_rank webhook }
+resolves! { symbolon_core::delivery::webhook: AttemptOutcome Backlog TextMessage WebhookBatch WebhookMessage
+WebhookQueue first_deliverable is_unsent obsolete_records search_range }
 resolves! { symbolon_core::dn: DnAttribute DnSyntax Rdn }
 resolves! { symbolon_core::envelope: Cms Envelope ExpectedPacket Frame MAX_BODY_BYTES MAX_OVERHEAD_BYTES Packet
 Purpose ReplayWindow SealError Sealed VerifiedFrame seal }
@@ -198,13 +202,15 @@ VerifiedToken WaitingDevice challenge current_discovery discovery fresh_nonce gr
 jwks_max_age pkce_challenge pkeys probe_upstream quotable realm_discovery realm_info sanitize_realm verify }
 resolves! { symbolon_core::oauth::grants: ALL Grant }
 resolves! { symbolon_core::provisioning: AccountState AccountStatus AccountSync ApproveProvisioning Batch Comparison
-ComparisonSchedule ComparisonStep GroupSync Lane MAX_STATUS_ITEMS MemberAdditions PendingAction PendingItem PlanCounts
-Planner ProvisioningState ProvisioningStatus RecordUpdate ScimError ScimRequest ScimResult StatusScan SyncProvisioning
-TargetMark check_connection destination may_concern_one_item obsolete_records parse_response user_accounts }
+ComparisonSchedule ComparisonStep GroupSync Lane MAX_STATUS_ITEMS MemberAdditions PendingAction PendingAdoption
+PendingItem PlanCounts Planner Preset ProvisioningState ProvisioningStatus RecordUpdate ScimError ScimRequest
+ScimResult StatusScan StatusTracker SyncProvisioning TargetMark UnconfirmedRemoval check_connection destination
+may_concern_one_item obsolete_records parse_response user_accounts warns_of_name_id }
 resolves! { symbolon_core::query: MAX_ANSWER_BYTES MAX_QUERY_BYTES MAX_QUESTION_BYTES Query QueryParty }
 resolves! { symbolon_core::replica: Audit Auditor BootError CallId ClusterKeyError Content DecodedRow Destination
 Doubt Effect Effects Endpoint Event ExchangeId Fact IDENTITY_BYTES IdentityKeys Recovered RecoveredRows Replica Row
-RowStream StoreCheck StoreVerifier Table WakeReason WriteId cluster_key recording resolve_cluster_key }
+RowStream StoreCheck StoreVerifier Table WakeReason WriteId cluster_key condition_message recording
+resolve_cluster_key }
 resolves! { symbolon_core::replica::recording: Head Line RecordedEvent RecordingHeader RecordingLine VERSION What }
 resolves! { symbolon_core::request: Actor AnyAnswer AnyQuestion AnyResponse ArbiterReply ArbiterRequest Attested
 AuditDetails Call Change Context Decided Decision DecisionResult Details DirectoryQuery DirectoryResponse EarlyExit
@@ -215,31 +221,32 @@ AppAccess AppCertificates AppDenial AppIndex AppLine AppLogo AppOrigin AppPasswo
 AppliedMark Authenticator BackupSchedule Barred COLLECTIONS Capability CellId ClaimMapping ClaimSource ClaimStatus
 ClaimTarget ClaimType ClaimTypes Claims CleanupApp Client ClientAuthMethod ClientSecret ClusterPolicies CodeClaim
 Collection CollectionInfo CollectionValue ConflictRule ConflictVersion Consent Credential CredentialKind
-CrudCollection CrudOperations CustomClaims CutoffSubject CutoffVector DataKey DeliveryFailure DeliveryRecord
+CrudCollection CrudOperations CustomClaims CutoffSubject CutoffVector DataKey DataLoss DeliveryFailure DeliveryRecord
 DenialReason Destination DeviceRequest EditConflict EmailChange Enrolment Enrolments EntryId EntryKind EntryValue
-ExchangeRule Exposure FactorResets FilePolicyStart FormerSecret FormerSubjects GeneralSection GeneralSettingKey
-GrantId Group Guard Identity ImportMarker ImportedPassword ImportedSecret InvitationCreator InvitationDelivery
-InvitationStatus InvitationUse JwsSigner KeyStage Kind KnownCutoffs KnownWrites ListedApp ListedSession LookupQuorum
-MAX_ACCESS_TTL_S MAX_ALIASES MAX_APP_LOGO_BYTES MAX_APP_PASSWORD_NAME_BYTES MAX_ATTRIBUTES MAX_ATTRIBUTE_VALUES
-MAX_CLAIM_MAPPINGS MAX_ENTRY_BYTES MAX_IMPORTED_HASH_BYTES MAX_INTEGRATIONS MAX_LISTED MAX_LISTED_PER_USER
-MAX_PASSKEYS MAX_PROVIDERS MAX_RECOVERY_CODES MAX_SCIM_ATTRIBUTE_BYTES MAX_SESSION_CLIENTS MAX_SITE_LOGO_BYTES
-MAX_SUBJECT_BYTES MAX_TOKEN_OWNERS MAX_UNKNOWN_VALUES McpClientKind McpServerMark Member Membership MergeIndex
-MergedSection MissingData NameClaimError NameClaimant NameCollision Names Namespace NodeRecord ObjectKind
-OffboardingRecord OffboardingSchedule Origin OwnClaims Ownership Passkey PasskeyHandle PasskeyLockout PeopleIndex
-PeopleSlice Permission PinnedPeer Plain PlainKind PolicyAuthor PreviousSecret PreviousSigningSecret Profile
-ProfileSource ProvisionedGroup ProvisionedGroups ProvisionedUser ProvisioningMark ProvisioningTarget ProxyOrigin
-PublishedKey REALM_ENDPOINTS REALM_PROTOCOL_PATH REDEMPTION_BYTES RESTRICTING_COLLECTIONS RESTRICTIONS Readiness
-RealmEndpoint RecentAuditEntries RecoveryCodes RecoveryMark RefreshRotation RefreshTokenListing Release ReplayCache
-ReplayStatus ResetCounts RevocationMarks RoleGroups RoleStatus Roster Rotation SAML_EXPIRY_WARNING SamlCertificate
-ScimAttributes ScimLookup ScimMark ScimRecord ScimResource ScimSource Scope SecondFactor SectionName SectionSettings
-Seen SentInvitation SessionClients SettingValue SettingsIndex SharedSecrets Signer SiteFault SiteLogo SiteLookupError
-SiteOrigin Statement StatementKind StoredSection Sub Subject SubjectOwner SubjectOwnership SubjectSalt SubjectUse
-TABLE TAG_BYTES TOKEN_CLAIMS Thing TimedAuditEntry TokenAccess TokenDenial TokenGrant TokenKey TokenOwner TokenRole
-TokenStatus TotpAlgorithm TotpKey TrustedIssuer Unconfirmed UpstreamIdentity User UserCode UserIndex UserInvitation
-UserNameIndex UserNameSource UserRange UsersFileMarker Value View WEBHOOK_EVENTS Wanted Webhook WebhookAttempt
-WebhookLog WebhookProgress Word WrappingKey WrappingKeyId WrappingKeyMeta WrappingKeys WriteKind
-canonical_mcp_resource check_event_pattern is_public_path list_entry_expiry list_entry_id list_of listed_until
-mcp_client_key name normalized_origin schema_of status text }
+ExchangeRule Exposure FactorResets FailoverEvidence FailoverRecord FilePolicyStart FormerSecret FormerSubjects
+GeneralSection GeneralSettingKey GrantId Group Guard Identity ImportMarker ImportedPassword ImportedSecret
+InvitationCreator InvitationDelivery InvitationStatus InvitationUse JwsSigner KeyStage Kind KnownCutoffs KnownWrites
+ListedApp ListedSession LookupQuorum MAX_ACCESS_TTL_S MAX_ALIASES MAX_APP_LOGO_BYTES MAX_APP_PASSWORD_NAME_BYTES
+MAX_ATTRIBUTES MAX_ATTRIBUTE_VALUES MAX_CLAIM_MAPPINGS MAX_ENTRY_BYTES MAX_IMPORTED_HASH_BYTES MAX_INTEGRATIONS
+MAX_LISTED MAX_LISTED_PER_USER MAX_PASSKEYS MAX_PROVIDERS MAX_RECOVERY_CODES MAX_SCIM_ATTRIBUTE_BYTES
+MAX_SESSION_CLIENTS MAX_SITE_LOGO_BYTES MAX_SUBJECT_BYTES MAX_TOKEN_OWNERS MAX_UNKNOWN_VALUES McpClientKind
+McpServerMark Member Membership MergeIndex MergedSection MissingData NameClaimError NameClaimant NameCollision Names
+Namespace NodeRecord ObjectKind OffboardingRecord OffboardingSchedule Origin OwnClaims Ownership Passkey PasskeyHandle
+PasskeyLockout PendingReview PeopleIndex PeopleSlice Permission PinnedPeer Plain PlainKind PolicyAuthor PreviousSecret
+PreviousSigningSecret Profile ProfileSource ProvisionedGroup ProvisionedGroups ProvisionedUser ProvisioningMark
+ProvisioningTarget ProxyOrigin PublishedKey REALM_ENDPOINTS REALM_PROTOCOL_PATH REDEMPTION_BYTES
+RESTRICTING_COLLECTIONS RESTRICTIONS Readiness RealmEndpoint RecentAuditEntries RecoveryCodes RecoveryMark
+RefreshRotation RefreshTokenListing Release ReplayCache ReplayStatus ResetCounts RevocationMarks RoleGroups RoleStatus
+Roster Rotation SAML_EXPIRY_WARNING SamlCertificate ScimAttributes ScimLookup ScimMark ScimRecord ScimResource
+ScimSource Scope SecondFactor SectionName SectionSettings Seen SentInvitation SessionClients SettingValue
+SettingsIndex SharedSecrets Signer SiteFault SiteLogo SiteLookupError SiteOrigin Statement StatementKind StoredSection
+Sub Subject SubjectOwner SubjectOwnership SubjectSalt SubjectUse TABLE TAG_BYTES TOKEN_CLAIMS Thing TimedAuditEntry
+TokenAccess TokenDenial TokenGrant TokenKey TokenOwner TokenRole TokenStatus TotpAlgorithm TotpKey TrustedIssuer
+Unconfirmed UpstreamIdentity User UserCode UserIndex UserInvitation UserNameIndex UserNameSource UserRange
+UsersFileMarker Value View WEBHOOK_EVENTS Wanted Webhook WebhookAttempt WebhookLog WebhookOptions WebhookProgress Word
+WrappingKey WrappingKeyId WrappingKeyMeta WrappingKeys WriteKind canonical_mcp_resource check_event_pattern
+is_public_path list_entry_expiry list_entry_id list_of listed_until mcp_client_key name normalized_origin schema_of
+status text }
 resolves! { symbolon_core::state::name: display_form email_address form new_login_name normalize_name
 normalize_password password_form spelled }
 resolves! { symbolon_core::state::status: API_TOKENS APP_PASSWORDS CLIENTS INVITATIONS KEYS SAML_CERTIFICATES USERS
@@ -253,7 +260,7 @@ resolves! { symbolon_core::time: Now Tick Wall }
 resolves! { symbolon_core::uri: are_equivalent authority encode host is_loopback_or_private_scheme is_on_this_machine
 normalize_url normalized query with_query without_default_port without_scheme }
 resolves! { symbolon_core::wire: WireFault audit audit_copy cell_size claim compression former imports mark message
-packet query record row upgrade }
+packet position presentation query record row upgrade }
 resolves! { symbolon_core::wire::audit: AuditEntry FieldChange MAX_ENTRIES MAX_ENTRY_BYTES REDACTED key key_time
 truncate_text written }
 resolves! { symbolon_core::wire::audit_copy: AuditKey stored_form }
@@ -268,6 +275,8 @@ WireEntry decode decode_wrapping_answer decode_wrapping_key_request decode_wrapp
 decode_wrapping_question encode encode_compressed_message encode_message encode_wrapping_answer
 encode_wrapping_key_request encode_wrapping_key_response encode_wrapping_question }
 resolves! { symbolon_core::wire::packet: Packet Purpose VERSION decode encode }
+resolves! { symbolon_core::wire::position: WritePosition }
+resolves! { symbolon_core::wire::presentation: is_presentation }
 resolves! { symbolon_core::wire::query: decode_answer decode_question decode_request decode_response encode_answer
 encode_question encode_request encode_response }
 resolves! { symbolon_core::wire::record: MAX_RECORD_BYTES decode peek_node_id sign subject verify }
@@ -311,7 +320,7 @@ Sessions Slots TlsSessions exporter exporter_secret is_member }
 resolves! { symbolon_server::cluster::members: Members PeerQueryClient PeerQueryError Silence }
 resolves! { symbolon_server::cluster::new_pod: HealthServer Member MemberPod PodService }
 resolves! { symbolon_server::cluster::peer_http: FRAME_CONTENT_TYPE FRAME_HEADER FRAME_TYPE HttpNet NODE_ID_HEADER
-QUERY_PATH SECRET_HEADER }
+QUERY_PATH RECIPIENT_HEADER SECRET_HEADER }
 resolves! { symbolon_server::config: Accent ConfigProblem DirectorySettings ENV_PREFIX IMPORTS_EXTENSION
 IssuerLocation IssuerPlace LdapSettings LinkSettings MAX_LANGUAGES MAX_SECRET_BYTES MailOAuth MailServer MailSettings
 PREFIX Problem ProblemLocation ProxySettings SecretError Settings UsersError acme claim cluster_file decode_text docs
@@ -346,9 +355,27 @@ verify_standard_input }
 resolves! { symbolon_server::driver: Driver End ExitReason }
 resolves! { symbolon_server::http: ApiError Front HttpOptions JUST_BEGUN Responder STILL_STARTING SetupResponder
 report_shared_emails route_list split_import users_csv }
-resolves! { symbolon_server::i18n: BUILT_IN ENGLISH Languages MAX_PREFERRED_LANGUAGES MAX_TEXTS_BYTES MAX_WISHES
-Messages RecognizedMessage TextsError english_messages message_record messages recognize to_translate
-translation_template }
+resolves! { symbolon_server::i18n: AccessReviewTexts AccountTexts ActionsTexts AdvancedTexts ApiTokenEventsTexts
+ApiTokensTexts AppAccessTexts AppDeleteTexts AppFieldsTexts AppKindsTexts AppListTexts AppPasswordEventsTexts
+AppPasswordsTexts AppSecretTexts AppSettingsTexts AppTrialTexts AppTroubleTexts AppsTexts AuditChangesTexts
+AuthenticatorTexts BUILT_IN BackTexts BackupStatusTexts BarredTexts BulkTexts CatalogTexts ClaimsTexts ClusterTexts
+CommonTexts ConfirmEmailTexts ConflictsTexts ConsentTexts ConsoleTexts DatesTexts DeliveryAlarmsTexts DeviceTexts
+ENGLISH EnrolmentTexts FailoverTexts ForgotTexts GroupTexts GroupsTexts HandedOutTexts HelpingTexts ImportTexts
+InvitationsTexts InviteTexts JoinTexts KerberosTexts Languages LinkTexts LogoTexts MAX_PREFERRED_LANGUAGES
+MAX_TEXTS_BYTES MAX_WISHES MailTexts ManagedTexts MappingsTexts Messages MyAppsTexts NameAuditTexts NewAppTexts
+NoPasskeysTexts NodeStatusTexts NodesTexts OffboardingTexts OneAppTexts OverviewTexts OwnProfileTexts PasskeysTexts
+PasswordTexts PeopleTexts PersonEditTexts PersonQuestionsTexts PersonTexts PlaceholderValue ProblemTexts
+ProvisioningTexts PublicAddressTexts RecipeTestTexts RecognizedMessage RecoveryCodesTexts RefusalsTexts RemediesTexts
+RenameTexts ReplicationTexts RestoreNoticeTexts SafeHtml SamlEventsTexts SamlTexts SaveBarTexts ScimSourceTexts
+ScopesTexts SearchTexts SecondStepTexts SecondStepsTexts SecurityMailTexts SessionsTexts SettingsDirectoryTexts
+SettingsGeneralTexts SettingsIntegrationTexts SettingsKeycloakTexts SettingsMailTexts SettingsNotificationsTexts
+SettingsPoliciesTexts SettingsProviderTexts SettingsSiteTexts SettingsTabsTexts SettingsTexts SettingsTopicsTexts
+SetupTexts SignInTexts SignOutTexts Texts TextsError TrailTexts UpstreamsTexts WaysInTexts WebhooksTexts WhyTexts
+catalog english_messages languages message_record messages recognize sentence to_translate translation_template }
+resolves! { symbolon_server::i18n::catalog: RecognizedMessage message_record recognize }
+resolves! { symbolon_server::i18n::languages: Languages MAX_PREFERRED_LANGUAGES }
+resolves! { symbolon_server::i18n::messages: Messages english_messages translation_template }
+resolves! { symbolon_server::i18n::sentence: PlaceholderValue SafeHtml Sentence }
 resolves! { symbolon_server::join: JoinResponse JoinTransport JoiningNode Newcomer Transport Welcome forget_invitation
 inviter_origin is_for_pods join kept_invitation member parse_invitation read remove_invitation request_pod_invitation
 stored_invitation }
@@ -357,13 +384,16 @@ resolves! { symbolon_server::ldap::request: Operation Request decode message_len
 resolves! { symbolon_server::mail: MAX_NOTIFICATIONS MAX_QUEUED MAX_WAITING MailConfigError MailError Mailer NotSent
 Smtp SmtpRelay SubmitError mask_address masked message }
 resolves! { symbolon_server::mail::message: Message Sender is_address is_email_address }
-resolves! { symbolon_server::net: callers client dial fetch listeners server tcp urls write_timeout }
+resolves! { symbolon_server::net: callers client dial fetch issuer_probe listeners resolver server tcp urls
+write_timeout }
 resolves! { symbolon_server::net::callers: Callers NOBODY_BEHIND Network PROXY_UNKNOWN_HEADER TrustedProxies
 client_network named parse_proxy_header }
 resolves! { symbolon_server::net::client: Client NodeResponse ServerTrust Trust }
 resolves! { symbolon_server::net::dial: BalancerDial Connection Dial Dialler ProxyProtocolDial Stream Target TcpDial }
 resolves! { symbolon_server::net::fetch: DeliveryClient Fetcher is_link_local }
+resolves! { symbolon_server::net::issuer_probe: IssuerProbe RESPONDER_HEADER }
 resolves! { symbolon_server::net::listeners: HEALTH_CONNECTIONS Listeners MAX_HEALTH_CONNECTIONS }
+resolves! { symbolon_server::net::resolver: Resolver ResolverLimits resolve resolve_uncached }
 resolves! { symbolon_server::net::server: DRAIN DRAIN_TIMEOUT Listen ListenError Respond Server affordable call_router
 clamp_to_file_limit listen }
 resolves! { symbolon_server::net::tcp: MAX_ATTEMPTS connect race_connections }
@@ -378,8 +408,9 @@ Http01Responder QUERY_KIND READINESS_QUERY Renewer watch_peers }
 resolves! { symbolon_server::pki::authority: Authority CA_CERT_FILE CA_KEY_FILE CA_WARNING_PERIOD CERTIFICATE
 CertificateAuthority KEY LIFETIME MAX_LENGTH MAX_LIFETIME MAX_REQUESTED_LIFETIME P256 P256PublicKey Validity from_now
 hosts hosts_for_origins hosts_of new_key node_hosts read_key validity_from_now }
-resolves! { symbolon_server::pki::certificate: CertificateFiles CertificateOwner CertificateRequest Issued
-IssuedCertificate QUERY_KIND Renewal RenewalState SignedCertificateRequest VALIDITY keep_warning monitor_certificate
+resolves! { symbolon_server::pki::certificate: CA_KEY_MISSING_ALARM CA_KEY_QUERY CA_QUERY CaAlarms CaReport
+CertificateFiles CertificateOwner CertificateRequest Issued IssuedCertificate QUERY_KIND RENEWAL_FAILED_ALARM Renewal
+RenewalState SignedCertificateRequest VALIDITY WRONG_CA_ALARM ca_key_holders keep_warning monitor_certificate
 request_signing_input wishing }
 resolves! { symbolon_server::pki::dn: Dn common_name folded normalize_value parent }
 resolves! { symbolon_server::pki::tls: ACME_TLS ACME_TLS_ALPN AcmeCertificate AcmeState AcmeStatus AnnounceOutcome
@@ -390,14 +421,17 @@ for_peers is_signed_by load_server_tls mail_client_config mtls_server_config nod
 peer_client_config pinned_client provider server server_for_clients server_from_settings server_of }
 resolves! { symbolon_server::recipes: AddressCount Addresses Demotion EMAIL_VERIFIED FilledSetting Filling Mistake
 Recipe RecipeClient RecipeError RecipeParameter RecipeSetting RecipeValues RenderContext Role SettingCondition Values
-When all all_known built_in_recipe built_in_recipes connect docs find known lacks_claim nearest protocols quote read
-registrations roles suggest_name values wanted }
+When all all_known built_in_recipe built_in_recipes connect docs fill find known lacks_claim nearest protocols quote
+read registrations roles suggest_name values wanted }
 resolves! { symbolon_server::recipes::connect: ACCESS_RULE_FIELDS ConnectRequest RULE RecipeValues Values WantedApp
 id_and_prefix leave_out_uncallable normalize_origin of_suffix origin slug slugify with_defaults }
 resolves! { symbolon_server::recipes::docs: markdown render_markdown }
+resolves! { symbolon_server::recipes::fill: FilledSetting RenderContext registrations }
 resolves! { symbolon_server::recipes::protocols: AppRequest ConnectedApp Connection Format METADATA_FIELD NewApp
 ProtocolRecipe ProtocolSetup SettingsFormat add_metadata address all_recipes find_format find_recipe format_named
-merge_metadata normalize_address protocol_from_fields saml_recipes selected_by setup setup_for }
+merge_metadata normalize_address protocol_from_fields request saml_recipes selected_by setup setup_for }
+resolves! { symbolon_server::recipes::protocols::request: AppRequest METADATA_FIELD add_metadata all_recipes
+find_recipe merge_metadata normalize_address protocol_from_fields recipe_of }
 resolves! { symbolon_server::recipes::quote: QuoteContext Syntax Within }
 resolves! { symbolon_server::recipes::roles: Demotion admitted_groups missing_groups }
 resolves! { symbolon_server::recipes::values: NO_RANDOM NO_SECRET RANDOM_KEY_PLACEHOLDER SECRET_PLACEHOLDER
@@ -415,35 +449,40 @@ resolves! { symbolon_server::runtime::node: Node NodeError NodeSetup Reloader Se
 load_cluster_file load_upstreams load_users production production_ports upstreams users users_with_warnings }
 resolves! { symbolon_server::runtime::ports: AUTHENTICATING_ACTIONS AcceptError Accepted AcceptedTicket Acceptor
 AuditEntryKind AuditExtent AuditLog AuditPosition AuditSearch Authors BY_SUBJECT BlockingPool BoxFuture Clock
-Connector DeliveryError Directory DirectoryScan DiskSpace Entropy Kerberos Mail Net NetError NetFault NoopConnector
-NoopObserver Observer OriginFilter Outgoing OwnPorts Past Payload PeerRequest Pending PendingBatch PodVerifier Pods
-Ports ProbeReport Relay Report SUPPRESSED_REFUSALS SearchableEntry SignOnce Storage Store StoreError StoreReport
-Survey Ticket TicketReply Unsent Unwatched VerifiedTicket }
+Connector DeliveryError Directory DirectoryScan DiskSpace Entropy IssuerAnswer Kerberos Mail Net NetError NetFault
+NoopConnector NoopObserver Observer OriginFilter Outgoing OwnPorts Past Payload PeerRequest Pending PendingBatch
+PodTokenError PodVerifier Pods Ports ProbeReport Relay Report SUPPRESSED_REFUSALS SearchableEntry SignOnce Storage
+Store StoreError StoreReport Survey Ticket TicketReply Unsent Unwatched VerifiedTicket Workload }
 resolves! { symbolon_server::runtime::shutdown: wait_for_stop }
 resolves! { symbolon_server::runtime::systemd: Manager ServiceManager leads_to reaches_socket socket
 take_activated_socket }
 resolves! { symbolon_server::runtime::task: client_address request_id spawn with_request_context }
-resolves! { symbolon_server::saml: Binding ParseError REQUESTED_FIELDS parse_metadata parse_request }
+resolves! { symbolon_server::saml: Binding ParseError REQUESTED_FIELDS metadata parse_metadata parse_request }
+resolves! { symbolon_server::saml::metadata: REQUESTED_FIELDS parse_metadata }
 resolves! { symbolon_server::settings: Candidate Field LiveSettings Mode NetworkConnector SectionCandidate
-SectionField UpdateMode Upload UploadKind fields }
+SectionField UpdateMode Upload UploadKind candidate fields }
+resolves! { symbolon_server::settings::candidate: SectionCandidate UpdateMode }
 resolves! { symbolon_server::setup: branding deployment first_start new_node own_command }
 resolves! { symbolon_server::setup::branding: Branding BrandingError Logo MAX_LOGO_BYTES }
-resolves! { symbolon_server::setup::deployment: Deployment InstallMethod Installed OF_MACHINE SYSTEM_DIRS }
+resolves! { symbolon_server::setup::deployment: Deployment InstallMethod Installed OF_MACHINE SYSTEM_DIRS own_program
+same_machine_join_command }
 resolves! { symbolon_server::setup::first_start: CONFIG CONFIG_FILE Environment NodeDirectory PendingSetup SetupServer
-Vacant another_link inspect_dir link look_at new_setup_link }
+Vacant another_link inspect_dir link look_at new_setup_link read_settings state }
 resolves! { symbolon_server::setup::first_start::link: FILE GOOD_FOR_S KEY_FILE LINK_LIFETIME_S LinkKey PATH
 SetupLinkKey SetupLock is_locked }
+resolves! { symbolon_server::setup::first_start::state: SetupError SetupForm SetupState parse_issuer }
 resolves! { symbolon_server::setup::new_node: Basics CLUSTER DEFAULT_CLUSTER_NAME EMPTY_USERS_FILE InitialConfig
 NO_USERS Pems TlsFiles conflicting_entry in_the_way users_toml }
-resolves! { symbolon_server::setup::own_command: Deployment InstallMethod Installed OF_MACHINE SYSTEM_DIRS }
+resolves! { symbolon_server::setup::own_command: Deployment InstallMethod Installed OF_MACHINE SYSTEM_DIRS own_program
+same_machine_join_command }
 resolves! { symbolon_server::storage: backup backup_job permissions recording store }
 resolves! { symbolon_server::storage::backup: ArchiveEntry ArchiveWriter Backup BackupCipher BackupError CONFIGURATION
-DATABASE FORMAT FileOwner IDENTITY Manifest NodeFile Seal destination node_files parts }
-resolves! { symbolon_server::storage::backup::destination: Destination check_space last_backup record_backup
-scheduled_key }
+DATABASE FORMAT FileOwner IDENTITY Manifest NodeFile Seal destination destination_changed node_files parts }
+resolves! { symbolon_server::storage::backup::destination: Destination check_space is_identity_backed_up last_backup
+record_backup record_full_backup scheduled_key }
 resolves! { symbolon_server::storage::backup_job: BackupJob Snapshot }
 resolves! { symbolon_server::storage::permissions: GROUP_AND_OTHERS GROUP_AND_OTHERS_WRITE OTHERS OTHERS_BITS
-RestrictOutcome Restriction SHARED_WRITE restrict restrict_permissions }
+RestrictOutcome Restriction SHARED_WRITE describe_write_error restrict restrict_permissions }
 resolves! { symbolon_server::storage::recording: Recording }
 resolves! { symbolon_server::storage::store: Database LockedDatabase SqliteStorage Stopped check copy copy_database
 has_peers is_unconfirmed keep link_with_suffix verify_copy write_peers }
