@@ -1,9 +1,9 @@
 //! Removes excess permissions from private files. Kubernetes, for example, gives the pod's `fsGroup` access to every
 //! file on a volume.
 
-use std::fs::{self, Permissions};
+use std::fs::{self, DirBuilder, Permissions};
 use std::io;
-use std::os::unix::fs::{MetadataExt, PermissionsExt};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
 use std::path::Path;
 
 /// All permissions of the group and of other users.
@@ -55,6 +55,15 @@ pub fn restrict_permissions(path: &Path, excess: u32) -> io::Result<RestrictOutc
     }
     fs::set_permissions(path, Permissions::from_mode(mode & !excess))?;
     Ok(RestrictOutcome::Tightened { from: mode & 0o777, to: mode & !excess & 0o777 })
+}
+
+/// Creates a directory for a node's files, and its missing parents. Only the owner can write to them, whatever the
+/// umask permits. Existing directories keep their modes.
+///
+/// # Errors
+/// An error of the file system.
+pub fn create_node_dir(path: &Path) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(0o755).create(path)
 }
 
 /// Describes a failure to write `path`, which is the node's directory `dir` or a file in it. If permission was denied,

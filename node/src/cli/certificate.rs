@@ -1,6 +1,5 @@
 //! `symbolon certificate`: creates a CA in a directory of the operator's choice, and signs node certificates with it.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -12,6 +11,7 @@ use symbolon_server::date::date_time;
 use symbolon_server::pki::authority::{self, CA_CERT_FILE, CA_KEY_FILE, CertificateAuthority};
 use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::ports::Clock as _;
+use symbolon_server::storage::permissions::create_node_dir;
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 /// The longest validity of a certificate, in days. Some browsers reject longer ones.
@@ -75,7 +75,7 @@ fn generation_error(e: rcgen::Error) -> Failure {
 /// Creates a CA. The key is written first, which fails if a key exists, so nothing is overwritten.
 fn create_ca(dir: &Path) -> Result<(), Failure> {
     let ca = CertificateAuthority::generate_at(SystemClock::default().now().wall).map_err(generation_error)?;
-    fs::create_dir_all(dir).map_err(io_failure(dir))?;
+    create_node_dir(dir).map_err(io_failure(dir))?;
     for (name, text, mode) in [(CA_KEY_FILE, &*ca.key(), 0o600), (CA_CERT_FILE, &ca.certificate, 0o644)] {
         let path = dir.join(name);
         write_new(&path, text.as_bytes(), mode).map_err(io_failure(&path))?;
@@ -149,5 +149,5 @@ fn issue_certificate(
 }
 
 fn create_parent(path: &Path) -> Result<(), Failure> {
-    path.parent().map_or(Ok(()), |parent| fs::create_dir_all(parent).map_err(io_failure(parent)))
+    path.parent().map_or(Ok(()), |parent| create_node_dir(parent).map_err(io_failure(parent)))
 }

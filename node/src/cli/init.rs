@@ -1,7 +1,6 @@
 //! `symbolon init`: creates a node directory that is ready to serve. It generates secrets, prints one password once,
 //! and overwrites nothing.
 
-use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -30,6 +29,7 @@ use symbolon_server::runtime::ports::Clock as _;
 use symbolon_server::setup::new_node::{
     DEFAULT_CLUSTER_NAME, EMPTY_USERS_FILE, InitialConfig, TlsFiles, conflicting_entry, users_toml,
 };
+use symbolon_server::storage::permissions::create_node_dir;
 
 /// The characters of a generated password: none that look alike.
 const PASSWORD_ALPHABET: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
@@ -100,7 +100,7 @@ pub(super) fn run(args: &InitArgs, as_json: bool) -> Result<(), Failure> {
     let config = render_config_file(args, &name, &shared) + &acme.section.to_toml();
     let settings = config::parse(&dir.join("symbolon.toml"), &config, []).map_err(config_failure)?;
     shared.note += &args.acme.check(&settings)?;
-    fs::create_dir_all(dir.join("tls")).map_err(failed(dir))?;
+    create_node_dir(&dir.join("tls")).map_err(failed(dir))?;
     acme.write_files(dir)?;
     let crypto = crypto::production();
     let write = |name: &str, text: &str, mode: u32| {

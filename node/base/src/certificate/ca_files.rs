@@ -11,6 +11,7 @@ use zeroize::Zeroizing;
 use super::issuing::CertificateFiles;
 use crate::cluster::members::PeerQueryClient;
 use crate::crypto::identity::{write_atomically, write_new};
+use crate::permissions::create_node_dir;
 use crate::pki::authority::{self, CA_CERT_FILE, CA_KEY_FILE, CertificateAuthority};
 
 /// The kind of the query that delivers the CA key, in PEM, to a member.
@@ -46,7 +47,7 @@ impl CertificateFiles {
         let (cert, key) = (self.directory().join(CA_CERT_FILE), self.ca_key_path());
         let mut candidates = (1..=u16::MAX).map(|number| self.directory().join(format!("unused-ca-{number}")));
         let aside = candidates.find(|dir| !dir.join(CA_KEY_FILE).exists()).ok_or("too many unused CAs")?;
-        fs::create_dir_all(&aside).map_err(path_error(&aside))?;
+        create_node_dir(&aside).map_err(path_error(&aside))?;
         if cert.exists() {
             fs::copy(&cert, aside.join(CA_CERT_FILE)).map_err(path_error(&cert))?;
         }

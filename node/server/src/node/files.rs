@@ -4,12 +4,13 @@ use symbolon_core::config::StaticUser;
 use symbolon_core::state::Roster;
 use symbolon_server_base::config::cluster_file::ClusterFile;
 use symbolon_server_base::config::{self, Settings, UsersError};
+use symbolon_server_base::permissions::create_node_dir;
 
 use super::NodeError;
 
 pub(super) fn create_data_dir(settings: &Settings) -> Result<(), NodeError> {
     let failed = |source| NodeError::Io { key: "node.data_dir", path: settings.data_dir.clone(), source };
-    std::fs::create_dir_all(&settings.data_dir).map_err(failed)
+    create_node_dir(&settings.data_dir).map_err(failed)
 }
 
 /// The upstream providers, with the secrets from their files.

@@ -21,6 +21,7 @@ use symbolon_server::runtime::ports::StoreError;
 use symbolon_server::storage::backup::{
     ArchiveEntry, Backup, BackupCipher, CONFIGURATION, DATABASE, FileOwner, IDENTITY, Manifest, NodeFile, node_files,
 };
+use symbolon_server::storage::permissions::create_node_dir;
 use symbolon_server::storage::store::{self, LockedDatabase};
 
 /// The suffix of a former file after a restored one took its place.
@@ -297,7 +298,7 @@ impl StagedFiles {
         let to_failure = |problem: io::Error| Failure::Failed(format!("{}: {problem}", next.display()));
         let above = parent_dir(path).ancestors().take_while(|dir| !dir.as_os_str().is_empty() && !dir.exists());
         let missing: Vec<PathBuf> = above.map(Path::to_owned).collect();
-        fs::create_dir_all(parent_dir(path)).map_err(to_failure)?;
+        create_node_dir(parent_dir(path)).map_err(to_failure)?;
         match fs::remove_file(&next) {
             Err(problem) if problem.kind() != io::ErrorKind::NotFound => return Err(to_failure(problem)),
             _ => self.files.push(next.clone()),

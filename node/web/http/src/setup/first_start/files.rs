@@ -14,6 +14,7 @@ use symbolon_server_base::config::options::{self, OptionValue};
 use symbolon_server_base::config::{self, Settings};
 use symbolon_server_base::crypto::identity::{self, write_atomically, write_new};
 use symbolon_server_base::formats::urls::origin_of;
+use symbolon_server_base::permissions::create_node_dir;
 use symbolon_server_base::pki::authority::{CA_KEY_FILE, CertificateAuthority, node_hosts};
 use symbolon_server_base::ports::Clock as _;
 use symbolon_server_base::runtime::clock::SystemClock;
@@ -212,7 +213,7 @@ fn move_into_place(from: &Path, to: &Path) -> Result<(), String> {
         return Ok(());
     }
     if let Some(parent) = to.parent() {
-        fs::create_dir_all(parent).map_err(path_error(parent))?;
+        create_node_dir(parent).map_err(path_error(parent))?;
     }
     let is_certificate = from.ends_with("server.pem");
     if (is_certificate || !to.exists()) && fs::rename(from, to).is_ok() {

@@ -20,7 +20,7 @@ use symbolon_server_base::config::{self, ConfigProblem, Settings};
 use symbolon_server_base::crypto::provider as crypto;
 use symbolon_server_base::net::listeners::{Listeners, MAX_HEALTH_CONNECTIONS};
 use symbolon_server_base::net::server::{Respond, Server, clamp_to_file_limit};
-use symbolon_server_base::permissions::describe_write_error;
+use symbolon_server_base::permissions::{create_node_dir, describe_write_error};
 use symbolon_server_base::pki::tls;
 use symbolon_server_base::ports::Clock as _;
 use symbolon_server_base::runtime::clock::SystemClock;
@@ -203,7 +203,7 @@ impl PendingSetup {
             }
             Some(_) => {}
         }
-        std::fs::create_dir_all(&self.dir).map_err(|problem| describe_write_error(&self.dir, &self.dir, &problem))?;
+        create_node_dir(&self.dir).map_err(|problem| describe_write_error(&self.dir, &self.dir, &problem))?;
         let listeners = Listeners::open(&self.settings).await.map_err(|e| e.to_string())?;
         let port = listeners.callers.local_addr().map_or(self.settings.listen.port(), |address| address.port());
         let lock = SetupLock::acquire(&self.dir, self.likely_origin(port), &self.crypto)?;
@@ -242,7 +242,7 @@ impl PendingSetup {
     /// # Errors
     /// Messages: the configuration does not fit, or the directory cannot be written.
     pub fn create_joining_node(&self, cluster: &str, issuer: &str, invitation: &str) -> Result<(), String> {
-        std::fs::create_dir_all(&self.dir).map_err(|problem| describe_write_error(&self.dir, &self.dir, &problem))?;
+        create_node_dir(&self.dir).map_err(|problem| describe_write_error(&self.dir, &self.dir, &problem))?;
         // The lock keeps other processes from making a node in this directory meanwhile.
         let _lock = SetupLock::acquire(&self.dir, self.likely_origin(self.settings.listen.port()), &self.crypto)?;
         self.make_certificate()?;
