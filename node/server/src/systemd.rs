@@ -3,6 +3,7 @@
 
 use std::io;
 use std::net::{SocketAddr, TcpListener};
+#[cfg(target_os = "linux")]
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr as UnixAddr, UnixDatagram};
 use std::sync::Arc;
@@ -30,7 +31,10 @@ impl ServiceManager {
     pub fn from_address(address: Option<&str>) -> io::Result<ServiceManager> {
         let Some(address) = address else { return Ok(ServiceManager(None)) };
         let to = match address.strip_prefix('@') {
+            #[cfg(target_os = "linux")]
             Some(name) => UnixAddr::from_abstract_name(name)?,
+            #[cfg(not(target_os = "linux"))]
+            Some(_) => return Err(io::Error::new(io::ErrorKind::Unsupported, "abstract sockets require Linux")),
             None => UnixAddr::from_pathname(address)?,
         };
         let socket = UnixDatagram::unbound()?;

@@ -155,9 +155,8 @@ impl<L: Listen> Server<L> {
 /// could neither connect to its peers nor reopen its database.
 /// `spare` descriptors are left for other sockets.
 pub fn clamp_to_file_limit(connections: usize, spare: usize) -> usize {
-    let limits = std::fs::read_to_string("/proc/self/limits").unwrap_or_default();
-    let open_files = limits.lines().find_map(|line| line.strip_prefix("Max open files"));
-    let soft = open_files.and_then(|numbers| numbers.split_whitespace().next()?.parse::<usize>().ok());
+    let open_files = rustix::process::getrlimit(rustix::process::Resource::Nofile);
+    let soft = open_files.current.and_then(|limit| usize::try_from(limit).ok());
     let room = soft.map_or(usize::MAX, |soft| soft.saturating_sub(RESERVED_DESCRIPTORS + spare).max(1));
     if room < connections {
         tracing::warn!(
