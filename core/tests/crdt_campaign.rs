@@ -20,7 +20,7 @@ fn first_detecting_seed(mistake: InjectedBug) -> Option<u64> {
 }
 
 #[test]
-#[ignore = "slow; FULL=1 runs it"]
+#[ignore = "slow; SLOW=1 runs it"]
 fn a_harness_that_leaves_out_a_rule_is_caught() {
     let mistakes = [
         InjectedBug::NoFullSync,

@@ -2,7 +2,7 @@
 //! no code with Symbolon.
 //!
 //! These tests need `python3` with `cryptography` 50 or newer (`PYTHON` names another interpreter). Without it they
-//! are skipped with a notice, or fail if `SYMBOLON_REQUIRE_PYTHON` is set.
+//! are skipped.
 
 use std::io::Write;
 use std::process::{Command, Stdio};
@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use symbolon_core::wire::packet;
 
 use crate::common::envelope::{Node, node};
+use crate::common::skip::skip;
 
 const READER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/independent/reader.py");
 
@@ -22,12 +23,8 @@ fn python() -> Command {
 fn is_reader_available() -> bool {
     let probe = "from cryptography.hazmat.primitives.asymmetric.mlkem import MLKEM768PrivateKey as K; K.generate()";
     let here = python().args(["-c", probe]).stderr(Stdio::null()).status().is_ok_and(|status| status.success());
-    assert!(
-        here || std::env::var_os("SYMBOLON_REQUIRE_PYTHON").is_none(),
-        "python3 with cryptography >= 50 is required here: pip install 'cryptography>=50'"
-    );
     if !here {
-        println!("SKIPPED: no python3 with cryptography >= 50 (pip install 'cryptography>=50')");
+        skip("requires python3 with cryptography 50 or later; run `make deps`");
     }
     here
 }

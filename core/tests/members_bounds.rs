@@ -117,7 +117,7 @@ fn fake_nodes_cannot_crowd_out_members() {
 }
 
 #[test]
-#[ignore = "slow; FULL=1 runs it"]
+#[ignore = "slow; SLOW=1 runs it"]
 fn twenty_nodes_join_at_once_through_three_members() {
     let mut world = World::of(3);
     let invitations: Vec<_> = (0..20).map(|at| (at % 3, world.invite(at % 3).expect("it may invite"))).collect();

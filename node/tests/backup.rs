@@ -12,6 +12,7 @@ use symbolon_server::storage::backup::{ArchiveWriter, Backup, BackupCipher, FORM
 
 use crate::common::output::test_output;
 use crate::common::process::run_with_input;
+use crate::common::skip::skip;
 use crate::common::wait::eventually;
 use crate::common::workdir::WorkDir;
 use crate::common::{free_address, symbolon, write_secret};
@@ -238,7 +239,7 @@ fn restore_keeps_the_recording() {
 fn files_restored_by_root_belong_to_the_node_user() {
     const NOBODY_UID: u32 = 65_534;
     if !geteuid().is_root() {
-        return eprintln!("SKIPPED: only root gives files away");
+        return skip("requires root, to change the owner of files");
     }
     let home = node_with_keys();
     drop(home.serve("n1"));

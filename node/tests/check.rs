@@ -93,7 +93,7 @@ fn sign_in_passes_under_the_strictest_policies() {
 }
 
 #[test]
-#[ignore = "waits for a fixed timeout; FULL=1 runs it"]
+#[ignore = "waits for a fixed timeout; SLOW=1 runs it"]
 fn a_node_that_hangs_or_is_cut_off_is_named() {
     let cluster = TestCluster::start();
     let third = cluster.nodes[2].pid();

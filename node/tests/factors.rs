@@ -1,7 +1,5 @@
 //! Second factors and passkeys over HTTP, using the requests that a browser or the CLI would send.
 
-use std::io::Write;
-use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use data_encoding::{BASE32_NOPAD, BASE64URL_NOPAD};
@@ -14,6 +12,7 @@ use symbolon_core::oauth::pkce_challenge;
 
 use crate::common::browser::{Browser, ISSUER, form_value, html};
 use crate::common::offset_clock::real_time;
+use crate::common::process::{bounded_command, output_with_input};
 use crate::common::smtp::{PLAIN, Smtp};
 use crate::common::{self, FORM_CONTENT_TYPE, TestNode, TestResponse};
 use crate::software_key::SoftwareKey;
@@ -290,14 +289,9 @@ async fn the_command_asks_for_the_code() {
     let (_, codes) = enroll_totp(&mut browser).await;
     let (url, home) = (format!("http://{}", world.node.address), world.dir.path().to_owned());
     let log_in = async |input: String| {
-        let mut command = Command::new("timeout");
-        command.args(["30", env!("CARGO_BIN_EXE_symbolon"), "login", "--user", "alice", "--url", &url]);
-        command.env("XDG_STATE_HOME", &home).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let run = move || {
-            let mut child = command.spawn().expect("coreutils has timeout");
-            child.stdin.take().expect("it is piped").write_all(input.as_bytes()).expect("it reads");
-            child.wait_with_output().expect("it ends")
-        };
+        let mut command = bounded_command(&["login", "--user", "alice", "--url", &url]);
+        command.env("XDG_STATE_HOME", &home);
+        let run = move || output_with_input(&mut command, input.as_bytes());
         let output = tokio::task::spawn_blocking(run).await.expect("it ends");
         (output.status.success(), String::from_utf8_lossy(&output.stderr).into_owned())
     };

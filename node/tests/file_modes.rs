@@ -12,6 +12,7 @@ use symbolon_server::storage::permissions::{
 use tempfile::TempDir;
 
 use crate::common::process::serve_command;
+use crate::common::skip::skip;
 use crate::common::wait::eventually;
 use crate::common::{ChildGuard, free_address, path_in, symbolon};
 
@@ -103,6 +104,28 @@ fn serve_tightens_and_logs_every_private_file_that_was_widened() {
 }
 
 #[test]
+fn new_directories_are_writable_only_by_their_owner_with_any_umask() {
+    for (umask, expected) in [("000", 0o755), ("002", 0o755), ("077", 0o700)] {
+        let dir = tempfile::tempdir().expect("a directory");
+        let with_umask = |arguments: &[&str]| {
+            let mut command = Command::new("sh");
+            command.args(["-c", r#"umask "$0" && exec "$@""#, umask, env!("CARGO_BIN_EXE_symbolon")]);
+            command.args(arguments).current_dir(dir.path()).stdin(Stdio::null());
+            command
+        };
+
+        let init = with_umask(&["init", "node", "--listen", &free_address().to_string()]).output().expect("a shell");
+        assert!(init.status.success(), "{init:?}");
+        assert_eq!(mode(dir.path().join("node/tls")), expected, "umask {umask}");
+
+        let mut serve = with_umask(&["serve", "--config", "node/symbolon.toml"]);
+        let _running = ChildGuard::spawn(serve.stdout(Stdio::null()).stderr(Stdio::null()));
+        eventually("the data directory exists", || dir.path().join("node/data").exists());
+        assert_eq!(["node", "node/data"].map(|name| mode(dir.path().join(name))), [expected; 2], "umask {umask}");
+    }
+}
+
+#[test]
 fn files_outside_the_node_directory_keep_their_group_access() {
     let dir = stopped_node();
     let (key, secret) = (path_in(dir.path(), "shared.key"), path_in(dir.path(), "shared.secret"));
@@ -122,7 +145,7 @@ fn files_outside_the_node_directory_keep_their_group_access() {
 #[test]
 fn files_of_another_user_may_be_shared_with_a_group_but_not_with_everyone() {
     if !geteuid().is_root() {
-        return; // Only root can give a file away.
+        return skip("requires root, to change the owner of files");
     }
     let dir = stopped_node();
     let files = ["node/identity.key", "node/data/symbolon.db"].map(|name| dir.path().join(name));

@@ -12,6 +12,7 @@ use http_body_util::Full;
 use hyper::Request;
 use hyper::body::Bytes;
 use hyper::header::{ACCEPT, CONTENT_TYPE, COOKIE, HOST};
+#[cfg(target_os = "linux")]
 use rustix::thread::{CapabilitySet, CapabilitySets, capabilities, set_capabilities};
 use symbolon_core::time::Wall;
 use symbolon_server::crypto::provider as crypto;
@@ -252,6 +253,7 @@ async fn setup_for_an_ip_address_signs_in_there_and_explains_the_lack_of_passkey
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 fn unwritable_directory_is_reported_with_the_user_id_and_the_remedy() {
     let dir = tempfile::tempdir().expect("a directory");
     let acquire = |dir: &Path| SetupLock::acquire(dir, String::new(), &crypto::production()).err();

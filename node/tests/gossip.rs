@@ -46,6 +46,7 @@ async fn upload_invalid_frame(from: &str, to: SocketAddr) -> String {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "requires several loopback addresses")]
 async fn upload_reserves_memory_only_for_received_bytes() {
     let world = TestNode::start_plain().await;
     let mut stalled = Vec::new();
@@ -68,6 +69,7 @@ async fn upload_reserves_memory_only_for_received_bytes() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "requires several loopback addresses")]
 async fn uploads_that_exhaust_frame_memory_are_evicted() {
     let world = TestNode::start_plain().await;
     let mut stalled = Vec::new();

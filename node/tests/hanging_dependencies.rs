@@ -2,6 +2,7 @@
 //!
 //! The test runs itself in private network and mount namespaces, in which it is the only name server. Where the system
 //! does not permit that, it skips the name server with a notice; the other dependencies have loopback addresses.
+#![cfg(target_os = "linux")]
 
 use std::fs::{self, File};
 use std::net::{TcpListener, UdpSocket};
@@ -19,6 +20,7 @@ use tokio::task::JoinSet;
 
 use crate::common::output::test_output;
 use crate::common::receiver::{MockReceiver, Received, Reply};
+use crate::common::skip::skip;
 use crate::common::smtp::{EndOfDataAction, PLAIN, Smtp, SmtpBehavior};
 use crate::common::{
     ChildGuard, FORM_CONTENT_TYPE, TEST_TIMEOUT, TestResponse, free_address, init_node_dir, path_in,
@@ -355,7 +357,7 @@ async fn local_sign_in_token_and_forward_auth_work_while_a_dependency_hangs() {
     // The ACME server is first, because the node contacts it at startup.
     for dependency in [AcmeServer, Directory, Mail, Provider, ScimApp, WebhookReceiver, Dns, BackupDisk] {
         if dependency == Dns && !is_isolated {
-            println!("SKIPPED: a silent name server requires unshare, ip and unprivileged user namespaces");
+            skip("a silent name server requires unshare, ip and unprivileged user namespaces");
             continue;
         }
         hangs.push((dependency, dependency.hang(dir.path()).await));

@@ -134,6 +134,7 @@ async fn send_raw(stream: &mut TcpStream, request: &str) -> Option<String> {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "requires several loopback addresses")]
 async fn one_client_cannot_occupy_all_connections() {
     const MAX_CONNECTIONS: usize = 8;
     const FLOODER_IP: [u8; 4] = [127, 0, 0, 9];
@@ -187,6 +188,7 @@ async fn one_client_cannot_occupy_all_connections() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "requires several loopback addresses")]
 async fn proxy_header_is_trusted_only_from_a_load_balancer() {
     const BALANCER_IP: [u8; 4] = [127, 0, 0, 7];
     let environment = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_HTTP__BALANCERS", "127.0.0.7,10.0.0.0/8")];
@@ -261,7 +263,7 @@ async fn stalled_write_times_out() {
 }
 
 #[tokio::test]
-#[ignore = "waits for a fixed timeout; FULL=1 runs it"]
+#[ignore = "waits for a fixed timeout; SLOW=1 runs it"]
 async fn client_that_never_reads_is_disconnected() {
     let world = TestNode::start_plain().await;
     let mut stream = TcpStream::connect(world.node.address).await.expect("it listens");
@@ -272,7 +274,7 @@ async fn client_that_never_reads_is_disconnected() {
 }
 
 #[tokio::test]
-#[ignore = "waits for a fixed timeout; FULL=1 runs it"]
+#[ignore = "waits for a fixed timeout; SLOW=1 runs it"]
 async fn slow_client_is_disconnected() {
     let (plain, over_tls) = tokio::join!(TestNode::start_plain(), TestNode::start());
     let began = tokio::time::Instant::now();
@@ -299,6 +301,7 @@ async fn slow_client_is_disconnected() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "requires /proc")]
 async fn connections_wait_when_file_descriptors_run_out() {
     let dir = init_node_dir();
     let log = std::fs::File::create(dir.path().join("log")).expect("our directory");

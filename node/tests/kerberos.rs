@@ -42,8 +42,7 @@ impl Realm {
     /// Starts the realm. Returns `None` and prints a notice if no KDC is installed.
     fn start() -> Option<Realm> {
         if !std::path::Path::new(KDC).exists() {
-            assert!(std::env::var_os("SYMBOLON_REQUIRE_KDC").is_none(), "{KDC} is required here");
-            println!("SKIPPED: no {KDC} (apt-get install krb5-kdc krb5-admin-server)");
+            common::skip::skip("requires MIT Kerberos; run `make deps`");
             return None;
         }
         let (dir, kdc) = (tempfile::tempdir().expect("a directory"), free_address());

@@ -440,8 +440,12 @@ fn resident_bytes() -> usize {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "requires /proc")]
 async fn members_are_served_despite_garbage_and_idle_connections() {
     let files = getrlimit(Resource::Nofile);
+    if files.maximum.is_some_and(|maximum| maximum < OPEN_FILE_LIMIT) {
+        return common::skip::skip(&format!("requires a hard limit of {OPEN_FILE_LIMIT} open files"));
+    }
     setrlimit(Resource::Nofile, Rlimit { current: files.maximum.or(Some(OPEN_FILE_LIMIT)), ..files })
         .expect("its own limit");
     let mut members = start_three("required", Some(SECRET)).await;

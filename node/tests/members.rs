@@ -243,7 +243,7 @@ fn renewal_on_a_node_that_missed_an_expulsion_does_not_undo_it() {
 }
 
 #[test]
-#[ignore = "slow; FULL=1 runs it"]
+#[ignore = "slow; SLOW=1 runs it"]
 fn expulsion_on_a_rolled_back_node_does_not_readmit_an_expelled_node() {
     let mut cluster = Cluster::with_first_node();
     for name in ["n3", "n4", "n2"] {

@@ -15,6 +15,7 @@ fn commands(page: &str) -> String {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "requires GNU sed")]
 async fn the_commands_change_the_file_of_a_node() {
     for line in ["issuer = \"https://id.example\"\n", ""] {
         let dir = init_node_dir();

@@ -94,7 +94,7 @@ fn lone_node_detects_a_rollback_by_its_position_file() {
 }
 
 #[test]
-#[ignore = "slow; FULL=1 runs it"]
+#[ignore = "slow; SLOW=1 runs it"]
 fn lone_node_learns_of_a_rollback_from_a_command_or_a_backup() {
     let dir = init_node_dir();
     let mut node = NodeProcess::first(dir.path());
@@ -118,7 +118,7 @@ fn lone_node_learns_of_a_rollback_from_a_command_or_a_backup() {
 }
 
 #[test]
-#[ignore = "slow; FULL=1 runs it"]
+#[ignore = "slow; SLOW=1 runs it"]
 fn late_backup_disk_reveals_a_rollback_and_keeps_the_newer_backup() {
     let dir = init_node_dir();
     let mut node = NodeProcess::first(dir.path());

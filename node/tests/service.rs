@@ -1,5 +1,6 @@
 //! A node as systemd runs it: socket activation, status notifications, a port for probes, and a stop that callers do
 //! not notice.
+#![cfg(target_os = "linux")]
 
 use std::fs;
 use std::io::{Read, Write};

@@ -63,7 +63,7 @@ fn missing_key_raises_the_alarm_until_a_full_backup_succeeds() {
 }
 
 #[test]
-#[ignore = "slow; FULL=1 runs it"]
+#[ignore = "slow; SLOW=1 runs it"]
 fn unusable_backup_is_replaced_but_not_in_a_loop() {
     let solo = SingleNode::start_with(|text, _| text.replace("[node]", "[node]\nbackup_key_file = \"backup.key\""));
     let (directory, key) = (solo.dir.path().join("solo/data/backups"), solo.dir.path().join("solo/backup.key"));

@@ -13,7 +13,7 @@ use symbolon_sim::report::CoverageReport;
 use symbolon_sim::scripts::Task;
 use symbolon_sim::simulation::SimulationMode;
 
-use crate::common::sample::{is_full_run, sample_every, sample_or_full};
+use crate::common::sample::sample_or_full;
 
 /// The gate runs the core seeds below this. In turmoil mode it runs each operation that seeds can generate on a healthy
 /// cluster, so that a change of the generator does not change which routes it reaches.
@@ -130,7 +130,7 @@ fn coverage(name: &str, plan: &Plan, world: SimulationMode) -> Coverage {
 }
 
 #[test]
-#[ignore = "slow; FULL=1 runs it"]
+#[ignore = "slow; SLOW=1 runs it"]
 fn random_seeds_reach_all_situations_without_a_plan_of_their_own() {
     let all: Vec<Coverage> =
         (0..SEEDS).map(|seed| coverage(&format!("seed {seed}"), &generate(seed), SimulationMode::Quick)).collect();
@@ -197,13 +197,14 @@ fn scripts() -> impl Iterator<Item = (String, String)> {
 }
 
 #[test]
+#[ignore = "slow; SLOW=1 runs it"]
 fn fixed_seeds_exercise_every_route_collection_and_credential_kind() {
     let mut report = CoverageReport::new(true);
-    (0..sample_or_full(4, GATE_CORE_SEEDS))
+    (0..GATE_CORE_SEEDS)
         .for_each(|seed| report.add(&core_mode::run(&SimulationMode::Quick.with_mutant(None).draw(seed))));
     assert!(report.failed_seeds.is_empty(), "core seeds {:?} fail", report.failed_seeds);
     let verdicts = report.verdicts.clone();
-    for (name, steps) in sample_every(20, operations().into_iter().chain(scripts())) {
+    for (name, steps) in operations().into_iter().chain(scripts()) {
         let text = format!("{HEALTHY_PLAN}\nstep = [{steps}]");
         let plan = Plan { forgiving: true, ..Plan::parse(&name, &text).unwrap_or_else(|error| panic!("{error}")) };
         let verdict = turmoil_mode::run(&plan).verdict;
@@ -213,10 +214,7 @@ fn fixed_seeds_exercise_every_route_collection_and_credential_kind() {
         let has_succeeded = report.outcomes.contains_key(&format!("{name} succeeded"));
         assert!(has_succeeded || !is_procedure(&name), "{name} does not complete: {results:?}");
     }
-    // A sample shows only that its plans pass.
-    if !is_full_run() {
-        return;
-    }
+
     assert!(verdicts["either"] * 3 <= verdicts.values().sum(), "too few definite verdicts: {verdicts:?}");
     let mut missed = Vec::new();
     for (group, counts) in
@@ -229,7 +227,11 @@ fn fixed_seeds_exercise_every_route_collection_and_credential_kind() {
         missed.retain(|name| !pattern.strip_suffix('*').map_or(name == pattern, |prefix| name.starts_with(prefix)));
     }
     missed.sort();
-    assert!(missed.is_empty(), "add operations for these, or list them in EXEMPT:\n{}", missed.join("\n"));
+    assert!(
+        missed.is_empty(),
+        "add operations for these, or list them in COVERAGE_EXEMPTIONS:\n{}",
+        missed.join("\n")
+    );
 }
 
 #[test]

@@ -1,8 +1,10 @@
 //! Tests the layout of a run's HTML report in a real browser: each event's text is shown in full, and does not
-//! overlap the message diagram. Without Chromium, the test prints a notice and passes.
+//! overlap the message diagram. Without Chromium, the test is skipped.
 
 use std::path::Path;
 use std::process::Command;
+
+use crate::common::skip::skip;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 /// A run with long texts and many messages, and one that failed.
@@ -37,6 +39,9 @@ fn title_in_browser(page: &Path, width: u32) -> Option<String> {
         "--headless",
         "--no-sandbox",
         "--disable-gpu",
+        "--disable-background-networking",
+        "--disable-component-update",
+        "--no-first-run",
         "--dump-dom",
         &format!("--window-size={width},900"),
     ]);
@@ -58,8 +63,7 @@ fn texts_are_shown_in_full_and_beside_the_lanes() {
         std::fs::write(&file, format!("{}{LAYOUT_CHECK}{}", &page[..end], &page[end..])).expect("there is room");
         for width in WIDTHS {
             let Some(title) = title_in_browser(&file, width) else {
-                println!("skipped: there is no Chromium here, so nobody looks at the page");
-                return;
+                return skip("requires Chromium; run `make deps`");
             };
             assert!(title.ends_with(" texts are fine"), "{run} at {width} pixels: {title}");
         }

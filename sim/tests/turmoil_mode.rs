@@ -191,7 +191,7 @@ fn reseeding_takes_effect_at_the_given_time() {
 }
 
 #[test]
-#[ignore = "slow; FULL=1 runs it"]
+#[ignore = "slow; SLOW=1 runs it"]
 fn generated_plans_have_client_load() {
     let answered: Vec<u64> = (1..3).map(|seed| run(&generate_with_load_for(seed, 3)).answered).collect();
     assert!(answered.iter().sum::<u64>() >= 2 * 200, "{answered:?}");

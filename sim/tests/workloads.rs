@@ -23,7 +23,7 @@ fn percent_without_target(verdicts: impl Iterator<Item = Verdict>) -> u32 {
 }
 
 #[test]
-#[ignore = "slow; FULL=1 runs it"]
+#[ignore = "slow; SLOW=1 runs it"]
 fn at_most_15_percent_of_generated_steps_lack_a_target() {
     let core = percent_without_target((0..20).map(|seed| core_mode::run(&generate(seed))));
     let on_nodes = percent_without_target((0..2).map(|seed| turmoil_mode::run(&generate_with_load(seed)).verdict));

@@ -12,5 +12,6 @@ pub mod forger;
 pub mod mutant_checks;
 pub mod requests;
 pub mod sample;
+pub mod skip;
 pub mod stall;
 pub mod toy_jws;

@@ -10,6 +10,8 @@ mod ports;
 pub mod process;
 pub mod proxied;
 pub mod receiver;
+#[path = "../../../core/tests/common/skip.rs"]
+pub mod skip;
 pub mod slapd;
 pub mod smtp;
 pub mod solo;
@@ -30,7 +32,8 @@ use hyper::client::conn::http1;
 use hyper::header::{CONTENT_TYPE, COOKIE, HOST, SET_COOKIE};
 use hyper::{HeaderMap, Request};
 use hyper_util::rt::TokioIo;
-use rustix::pty::{OpenptFlags, grantpt, ioctl_tiocgptpeer, openpt, unlockpt};
+use rustix::fs::{Mode, OFlags};
+use rustix::pty::{grantpt, ptsname, unlockpt};
 use rustls_pki_types::ServerName;
 use serde_json::{Value, json};
 use symbolon_core::replica::{RecoveredRows, Row, StoreVerifier, WriteId};
@@ -106,11 +109,12 @@ pub fn write_secret(path: impl AsRef<Path>, content: impl AsRef<[u8]>) {
 
 /// A pseudo-terminal: the user's end, and the program's end.
 pub fn open_pty() -> (OwnedFd, OwnedFd) {
-    let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
-    let user_end = openpt(flags).expect("a terminal");
+    let flags = OFlags::RDWR | OFlags::NOCTTY | OFlags::CLOEXEC;
+    let user_end = rustix::fs::open("/dev/ptmx", flags, Mode::empty()).expect("a terminal");
     grantpt(&user_end).expect("it is ours");
     unlockpt(&user_end).expect("it is ours");
-    let programs = ioctl_tiocgptpeer(&user_end, flags).expect("its other end");
+    let name = ptsname(&user_end, Vec::new()).expect("the name of its other end");
+    let programs = rustix::fs::open(name, flags, Mode::empty()).expect("its other end");
     (user_end, programs)
 }
 

@@ -31,15 +31,21 @@ impl Drop for ChildGuard {
 
 /// A command that is killed if it does not end, so that a test fails instead of hanging.
 pub fn bounded_command(arguments: &[&str]) -> Command {
-    let mut command = Command::new("timeout");
-    command.arg("--foreground").arg(TEST_TIMEOUT.as_secs().to_string()).arg(env!("CARGO_BIN_EXE_symbolon"));
+    // macOS lacks `timeout`, but includes Perl. An alarm survives `exec`.
+    let wrapper: &[&str] = if cfg!(target_os = "macos") {
+        &["perl", "-e", "alarm shift; exec { $ARGV[0] } @ARGV or die $!"]
+    } else {
+        &["timeout", "--foreground"]
+    };
+    let mut command = Command::new(wrapper[0]);
+    command.args(&wrapper[1..]).arg(TEST_TIMEOUT.as_secs().to_string()).arg(env!("CARGO_BIN_EXE_symbolon"));
     command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     command
 }
 
 /// Writes the standard input of a [`bounded_command`], and waits for its output.
 pub fn output_with_input(command: &mut Command, input: &[u8]) -> Output {
-    let mut child = command.spawn().expect("coreutils has timeout");
+    let mut child = command.spawn().expect("the command starts");
     // A command that rejects its arguments or its input does not read all of it.
     child.stdin.take().expect("it is piped").write_all(input).ok();
     child.wait_with_output().expect("it ends")
@@ -47,7 +53,7 @@ pub fn output_with_input(command: &mut Command, input: &[u8]) -> Output {
 
 /// Runs a command without standard input.
 pub fn symbolon(arguments: &[&str]) -> Output {
-    bounded_command(arguments).stdin(Stdio::null()).output().expect("coreutils has timeout")
+    bounded_command(arguments).stdin(Stdio::null()).output().expect("the command starts")
 }
 
 /// Runs a command with this standard input.

@@ -1,6 +1,6 @@
 //! A real LDAP server on loopback: slapd of OpenLDAP, in a directory of its own and at free ports. It ends with the test.
 //!
-//! Where slapd is missing the test is skipped with a notice, or fails if `SYMBOLON_REQUIRE_SLAPD` is set.
+//! Where slapd is missing the test is skipped.
 
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 
+use super::skip::skip;
 use super::{ChildGuard, TEST_TIMEOUT, free_address, path_in};
 
 const SLAPD: &str = "/usr/sbin/slapd";
@@ -29,12 +30,8 @@ pub struct Slapd {
 /// Returns whether tests with a directory can run here, and prints a notice otherwise.
 pub fn is_available() -> bool {
     let is_here = Path::new(SLAPD).exists();
-    assert!(
-        is_here || std::env::var_os("SYMBOLON_REQUIRE_SLAPD").is_none(),
-        "{SLAPD} is required here: apt-get install slapd"
-    );
     if !is_here {
-        println!("SKIPPED: no {SLAPD} (apt-get install slapd)");
+        skip("requires slapd; run `make deps`");
     }
     is_here
 }

@@ -8,6 +8,8 @@
 
 #[path = "../../../core/tests/common/sample.rs"]
 pub mod sample;
+#[path = "../../../core/tests/common/skip.rs"]
+pub mod skip;
 
 use std::future::Future;
 use std::time::{Duration, Instant};

@@ -78,3 +78,26 @@ fn only_the_core_uses_debug_assertions() {
     }
     uphold("binaries::only_the_core_uses_debug_assertions", &findings);
 }
+
+#[test]
+fn libraries_with_unit_tests_do_not_disable_them() {
+    let mut findings = Vec::new();
+    for manifest in source::project() {
+        let Some(dir) = manifest.path.strip_suffix("/Cargo.toml") else { continue };
+        let table: toml::Table = manifest.text.parse().expect("the manifest is valid TOML");
+        if table.get("lib").and_then(|lib| lib.get("test")?.as_bool()) != Some(false) {
+            continue;
+        }
+
+        let prefix = format!("{dir}/src/");
+        if source::project().iter().any(|file| file.path.starts_with(&prefix) && file.code.contains("#[cfg(test)]")) {
+            findings.push(Finding::new(
+                &manifest.path,
+                1,
+                "`make test` omits its unit tests",
+                "no `test = false` in [lib]",
+            ));
+        }
+    }
+    uphold("binaries::libraries_with_unit_tests_do_not_disable_them", &findings);
+}

@@ -6,6 +6,7 @@
 mod binaries;
 mod determinism;
 mod docs;
+mod features;
 mod hooks;
 mod imports;
 mod limits;
