@@ -26,15 +26,15 @@ TARGET = $(or $(CARGO_TARGET_DIR),target)
 BINARIES = --workspace --bins --test scenarios
 BUILD = $(CARGO) build --locked --profile $(PROFILE) $(if $(filter dev,$(PROFILE)),$(BINARIES),--bins)
 # The test binaries of `make test`. AREA names one of them, or `unit` for the unit tests of all libraries.
-TESTS = $(if $(filter unit,$(AREA)),--lib,$(if $(AREA),--test $(AREA),--tests $(if $(call on,$(FULL)),--lib)))
+TESTS = $(if $(filter unit,$(AREA)),--lib,$(if $(AREA),--test $(AREA),--tests))
 MUTANTS = --features mutants
 # The raft-rs example and the mutation tool are separate workspaces.
 RAFT = --manifest-path sim/engine/examples/raft/Cargo.toml
 MUTATION = --manifest-path sim/mutation/Cargo.toml
 MUTATION_BUILD = --locked $(MUTATION) --target-dir $(TARGET)/mutation/tool
 
-# The suites of `make e2e` and of the nightly `e2e` workflow. Each is a script in node/e2e.
-SUITES = acme alerts apps availability browser clients company debugger docker forward-auth forward-auth-apps helm kerberos keycloak keycloak-claims lab ldap ldap-server lifecycle mcp migrate notifications openapi packages porcupine proxies saml scim upgrade
+# The suites of `make e2e` and `make nightly`. Each is a script in node/e2e.
+SUITES = acme alerts apps availability browser clients company convergence debugger docker forward-auth forward-auth-apps helm kerberos keycloak keycloak-claims lab ldap ldap-server lifecycle mcp migrate notifications openapi packages porcupine proxies saml scim upgrade
 
 # The scenarios whose debugger pages the manual includes, each with the exit code of its replay. In the built site, links
 # to these scenarios lead to their pages.
@@ -50,7 +50,7 @@ help: ## list the targets
 	@sed -nE 's/^([a-z0-9]+):[^#]*## (.*)/  make \1|\2/p' $(MAKEFILE_LIST) | while IFS='|' read -r verb what; do printf '%-14s %s\n' "$$verb" "$$what"; done
 
 .PHONY: deps
-deps: ## install the optional test dependencies: Debian packages such as slapd, Python packages and linters
+deps: ## install the optional test dependencies: Debian packages such as slapd and Chromium, Python packages and linters
 	@PYTHON_HOME='$(PYTHON_HOME)' LINTERS_HOME='$(LINTERS_HOME)' .ci/deps
 
 .PHONY: build
@@ -59,21 +59,32 @@ build: tools ## build `symbolon` and `symbolon-sim` in release mode; NODE_ONLY=1
 	$(if $(call on,$(NODE_ONLY)),$(CARGO) build --locked --profile $(PROFILE) --package symbolon-node,$(BUILD))
 
 .PHONY: demo
-demo: tools ## run three real nodes through a kill and a partition, then simulate both; SHORT=1 is quick, INTERACTIVE=1 leaves them up, PROFILE=release is optimized
+demo: tools ## run three real nodes through a power cut and a partition, then simulate both under turmoil; SHORT=1 is quick, INTERACTIVE=1 leaves them up, PROFILE=release is optimized
 	$(BUILD)
 	$(SIM) run scenarios/demo.toml --world live $(DEMO_FLAGS)
 ifeq ($(call on,$(INTERACTIVE)),)
-	@$(SIM) replay scenarios/demo-simulated.toml --html $(TARGET)/demo.html
+	@$(SIM) replay scenarios/demo-simulated.toml --world turmoil --html $(TARGET)/demo.html
 	@printf '\nNext, try:\n'; printf '  %-54s# %s\n' \
 	    'make replay SEED=scenarios/tour/gone-too-early.toml' 'see how the simulator explains a failure' \
 	    'make sim SEEDS=0..100 PROFILE=dev' 'test 100 clusters with random faults' \
 	    'make demo SHORT=1 INTERACTIVE=1' 'keep the three nodes running, and send your own requests'
 endif
 
+# Parallel tests share one limit on open files, which is often only 1,024 in a login shell.
 .PHONY: test
-test: tools ## run the tests; AREA=core ONLY=oauth_token selects some, and FULL=1 adds the slow ones and runs every case
+test: tools ## run the tests; AREA=core ONLY=oauth_token selects some, SLOW=1 adds the slow ones, and FULL=1 also runs every case of each loop
 	@if $(CARGO) nextest --version >/dev/null 2>&1; then run='nextest run'; else run=test; fi; \
-	set -x; $(if $(call on,$(FULL)),SYMBOLON_FULL_TESTS=1) $(CARGO) $$run --locked --workspace --no-fail-fast $(TESTS) -- $(ONLY) $(if $(call on,$(FULL)),--include-ignored)
+	{ [ "$$(ulimit -Sn)" -ge 10240 ] || ulimit -Sn 10240 || ulimit -Sn hard || true; } 2>/dev/null; \
+	set -x; $(if $(call on,$(FULL)),SYMBOLON_FULL_TESTS=1) $(CARGO) $$run --locked --workspace --no-fail-fast $(TESTS) -- $(ONLY) $(if $(call on,$(SLOW) $(FULL)),--include-ignored)
+
+.PHONY: raft
+raft: tools ## run the tests of the engine's raft-rs example
+	$(CARGO) test --locked $(RAFT) --target-dir $(TARGET)/raft --config profile.dev.debug=false --no-fail-fast --tests
+
+.PHONY: nightly
+unexport PARTS SKIP FRESH LIST
+nightly: ## run or resume all that .ci/run omits, which takes hours: make nightly [PARTS='fuzz e2e-*'] [SKIP=e2e-docker] [FRESH=1] [LIST=1]
+	@exec .ci/nightly --parts '$(or $(PARTS),*)' --skip '$(SKIP)' $(if $(call on,$(FRESH)),--fresh) $(if $(call on,$(LIST)),--list)
 
 .PHONY: e2e
 e2e: tools ## run an end-to-end suite of node/e2e: make e2e SUITE=browser [ARGS='consent passkey']; without SUITE, list the suites
@@ -86,7 +97,7 @@ check: lint features ## run `make lint` and `make features`
 
 .PHONY: features
 features: tools ## run the tests of the features `kerberos` and `mutants`, and of the mutation tool
-	CARGO='$(CARGO)' .ci/kerberos $(MUTANTS) --no-fail-fast --test mutants --test example
+	CARGO='$(CARGO)' .ci/kerberos $(MUTANTS) --no-fail-fast --test mutants
 	CARGO='$(CARGO)' .ci/kerberos $(MUTANTS) --no-fail-fast --test core --test sim mutant
 	$(CARGO) test $(MUTATION_BUILD)
 
@@ -129,9 +140,9 @@ mutation: tools ## measure how many automatic mutations the seeds catch, which i
 
 .PHONY: sim
 sim: PROFILE = release
-sim: tools ## run many seeds: make sim SEEDS=0..1000 [WORLD=] [JOBS=] [SHARD=1/4] [BUDGET=] [KEEP=] [PROFILE=dev]; or any simulator command, ARGS='run …'
+sim: tools ## run many seeds: make sim SEEDS=0..1000 [WORLD=] [BUG=] [JOBS=] [SHARD=1/4] [BUDGET=] [KEEP=] [PROFILE=dev]; or any simulator command, ARGS='run …'
 	$(BUILD)
-	$(SIM) $(if $(SEEDS),fuzz --seeds $(SEEDS) $(FLEET),$(or $(ARGS),--help))
+	$(SIM) $(if $(SEEDS),fuzz --seeds $(SEEDS) $(FLEET),$(or $(ARGS),--help)) $(call flag,bug,$(BUG))
 
 .PHONY: coverage
 coverage: tools ## report the lines, routes and pairs of operation and fault that seeds reach: make coverage [SEEDS=0..1000] [TURMOIL_SEEDS=0..100]
@@ -143,9 +154,9 @@ fuzz: tools ## fuzz the parsers: make fuzz TIME=60 [TARGETS="message form"] [KEE
 
 .PHONY: replay
 replay: HTML = $(TARGET)/replay.html
-replay: $(if $(SEED),tools,$(if $(filter replay,$(MAKECMDGOALS)),$(error a seed is missing, as in `make replay SEED=91`))) ## replay a seed or a scenario to get its timeline and debugger page: make replay SEED=91 [WORLD=] [HTML=] [PROFILE=release]
+replay: $(if $(SEED),tools,$(if $(filter replay,$(MAKECMDGOALS)),$(error a seed is missing, as in `make replay SEED=91`))) ## replay a seed or a scenario to get its timeline and debugger page: make replay SEED=91 [WORLD=] [BUG=] [HTML=] [PROFILE=release]
 	$(BUILD)
-	$(SIM) replay $(SEED) $(call flag,world,$(WORLD)) $(call flag,html,$(HTML))
+	$(SIM) replay $(SEED) $(call flag,world,$(WORLD)) $(call flag,bug,$(BUG)) $(call flag,html,$(HTML))
 
 .PHONY: lab
 lab: tools ## inject faults into a simulated cluster from a browser, and save the result in target/lab: make lab [SEED=91] [PORT=]

@@ -22,4 +22,4 @@ jobs:
           init-shell: none
       - run: micromamba create -y -p "$RUNNER_TEMP/tools" --override-channels -c conda-forge cargo-deny
       - run: rustup toolchain install
-      - run: '"$RUNNER_TEMP/tools/bin/cargo-deny" --locked check advisories'
+      - run: PATH="$RUNNER_TEMP/tools/bin:$PATH" make nightly PARTS=advisories

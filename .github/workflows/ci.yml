@@ -14,10 +14,10 @@ jobs:
   test:
     runs-on: ubuntu-latest
     timeout-minutes: 120
-    # `make deps` installs the LDAP and Kerberos servers only as root.
+    # `make deps` installs the LDAP and Kerberos servers only as root, and one test creates namespaces.
     container:
       image: rust:1-bookworm
-      options: --init
+      options: --init --privileged
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -36,3 +36,21 @@ jobs:
           name: failures
           path: target/failures
           if-no-files-found: ignore
+  # The README's commands, as an ordinary user without `make deps`.
+  user:
+    strategy:
+      fail-fast: false
+      matrix:
+        system: [ubuntu-latest, macos-latest]
+    runs-on: ${{ matrix.system }}
+    # macOS is untested, so it cannot block a change.
+    continue-on-error: ${{ matrix.system == 'macos-latest' }}
+    timeout-minutes: 120
+    env:
+      CARGO_INCREMENTAL: "0"
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install
+      - run: umask 002 && make demo && make test

@@ -54,6 +54,12 @@ jobs:
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
         with:
           init-shell: none
-      - run: .ci/e2e "$SUITE"
+      - run: make nightly PARTS="e2e-$SUITE"
         env:
           SUITE: ${{ matrix.suite }}
+          SYMBOLON_INSTALL_TOOLS: "1"
+      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        if: ${{ !cancelled() }}
+        with:
+          name: e2e-${{ matrix.suite }}
+          path: target/nightly

@@ -12,22 +12,24 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: ["test FULL=1", "features"]
+        part: [tests, features]
     runs-on: ubuntu-latest
     timeout-minutes: 120
-    # `make deps` installs the LDAP and Kerberos servers only as root.
+    # `make deps` installs the LDAP and Kerberos servers only as root, and one test creates namespaces.
     container:
       image: rust:1-bookworm
-      options: --init
+      options: --init --privileged
     env:
-      INSTA_UPDATE: "no"
-      SYMBOLON_REQUIRE_KDC: "1"
-      SYMBOLON_REQUIRE_PYTHON: "1"
-      SYMBOLON_REQUIRE_SLAPD: "1"
+      SYMBOLON_FORBID_SKIPS: "1"
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup toolchain install
-      - run: make deps ${{ matrix.target }}
+      - run: make nightly PARTS=${{ matrix.part }}
+      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        if: ${{ !cancelled() }}
+        with:
+          name: ${{ matrix.part }}
+          path: target/nightly

@@ -5,7 +5,9 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
 
-const NIGHTLY_SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../.ci/nightly");
+use crate::common::skip::skip;
+
+const SEEDS_SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../.ci/seeds");
 /// A fake `gh` that stores each issue as a file, and lists their titles.
 const FAKE_GH: &str = r#"#!/usr/bin/env python3
 import json, os, pathlib, sys
@@ -17,14 +19,15 @@ elif sys.argv[1:3] == ["issue", "create"]:
     (issues / str(len(list(issues.iterdir())))).write_text(json.dumps({"title": title, "body": sys.stdin.read()}))
 "#;
 
-/// Runs a night of seeds with this `fuzz` command, and returns what it printed.
+/// Runs a night of seeds with a `fuzz` command that fails, and returns what it printed.
 fn run_nightly(dir: &Path, fuzz: &[&str]) -> String {
     let mut command = Command::new("python3");
-    command.args([NIGHTLY_SCRIPT, "--budget", "20s", "--"]).args(fuzz);
+    command.args([SEEDS_SCRIPT, "--budget", "20s", "--"]).args(fuzz);
+    command.current_dir(dir).env("SYMBOLON_OPEN_ISSUES", "1");
     let path = format!("{}:{}", dir.display(), std::env::var("PATH").unwrap_or_default());
     let output = command.env("PATH", path).env("ISSUES", dir.join("issues")).env("FIRST", "1").output();
     let output = output.expect("there is a Python");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    assert_eq!(output.status.code(), Some(1), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).expect("it prints text")
 }
 
@@ -38,8 +41,7 @@ exit 3"#;
 #[test]
 fn a_failure_opens_one_issue() {
     if Command::new("python3").arg("--version").output().is_err() {
-        println!("skipped: there is no Python here");
-        return;
+        return skip("requires python3");
     }
     let dir = tempfile::tempdir().expect("there is room");
     std::fs::create_dir(dir.path().join("issues")).expect("there is room");
