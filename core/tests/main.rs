@@ -38,6 +38,7 @@ mod envelope_python;
 mod envelope_replay;
 mod forward_auth;
 mod gossip_compression;
+mod gossip_probes;
 mod gossip_rounds;
 mod group_mappings;
 mod imported_factors;

@@ -100,7 +100,8 @@ fn reachable_concern_waits_for_a_peer_that_returned_before_a_lost_round_timed_ou
     cluster.run_ms(3_000);
     cluster.silent.insert((0, 1));
     cluster.define_scope(0, "lost");
-    cluster.run_ms(1_000);
+    // The peer returns after the round's last probe, which would restart the round.
+    cluster.run_ms(4_500);
     cluster.silent.clear();
     cluster.reboot(1);
     let failed = cluster.stats(0).rounds_failed;

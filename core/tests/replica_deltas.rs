@@ -72,7 +72,8 @@ fn denials_and_removals_survive_a_returning_peer() {
             for index in 0..2 {
                 cluster.reconfigure(index, config.clone());
             }
-            cluster.run_ms(120_000);
+            // A delta that was computed before the purge still has the tombstones, until it is abandoned.
+            cluster.run_ms(300_000);
             assert_eq!(tombstones(&cluster, 0), 0, "dropped by the horizon");
             assert!(!cluster.nodes[0].view.cells.floor().is_empty());
         } else {

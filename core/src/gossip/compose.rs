@@ -57,6 +57,8 @@ pub struct SentSummary {
     pub listed: bool,
     /// The number of the last audit entry in the message, or 0.
     pub audit: u64,
+    /// True if the message is a request that belongs to a large transfer in either direction, so that it may be slow.
+    pub is_bulk: bool,
 }
 
 impl Peer {
@@ -69,10 +71,14 @@ impl Peer {
         }
         self.refresh_outgoing(local);
         let is_pulled = self.known.outgoing.as_ref().is_some_and(|outgoing| outgoing.is_pulled(local.now));
-        let (mut message, sent) = self.compose_message(local, is_pulled);
+        let (mut message, mut sent) = self.compose_message(local, is_pulled);
         // Lookups must not restart a transfer in progress, or a stream of them could keep it from finishing.
         let is_receiving = self.is_staging() || self.known.has_more_arrivals;
         message.resync |= self.known.resync_due_since.take().is_some() && !is_receiving;
+        message.resync |= std::mem::take(&mut self.known.has_missed_reply);
+
+        let is_sending_delta = self.known.outgoing.as_ref().is_some_and(|delta| delta.is_large() || !delta.is_sent());
+        sent.is_bulk = is_receiving || is_sending_delta || message.has_more_arrivals;
         (message, sent)
     }
 
@@ -163,7 +169,7 @@ impl Peer {
         };
         self.known.epochs_sent |= message.epochs.is_some();
         let audit = message.audit_entries.last().map_or(0, |(number, _)| *number);
-        (message, SentSummary { arrivals, since, records: sent, listed, audit })
+        (message, SentSummary { arrivals, since, records: sent, listed, audit, is_bulk: false })
     }
 
     /// Assumes that a reply arrives, since nothing acknowledges it. If it is lost, the peer's retry or the next heartbeat

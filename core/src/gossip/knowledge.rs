@@ -25,6 +25,9 @@ pub(super) struct PeerKnowledge {
     /// True if the peer's last message was relative to a vector that we do not remember. The peer must then send its
     /// whole vector.
     pub needs_full_vector: bool,
+    /// True if the peer may have sent a reply that this node did not read, although no round failed. Our next request
+    /// then sets `resync`.
+    pub has_missed_reply: bool,
     /// Since when a lookup has waited for an expiring entry, so that our next request sets `resync`.
     pub resync_due_since: Option<Tick>,
     /// The number of the peer's last audit entry that is durable here.

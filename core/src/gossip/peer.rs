@@ -7,7 +7,9 @@ use std::time::Duration;
 use super::PeerStats;
 use super::compose::SentSummary;
 use super::delta::{AbortedTransfer, OutgoingDelta};
+use super::hedge::Hedge;
 use super::knowledge::PeerKnowledge;
+use super::probe::ProbeState;
 use super::reachability::Reachability;
 use crate::config::{MAX_FRAMES_OF_PEER, MAX_PART_CELLS};
 use crate::crdt::{ArrivalCursor, Digest, Incarnation, MAX_SEQ, NodeId, ReplicaId, VersionVector};
@@ -43,6 +45,8 @@ pub struct Peer {
     pub(super) diverged: bool,
     /// The open round that this replica started.
     pub(super) open_round: Option<OpenRound>,
+    pub(super) hedge: Hedge,
+    pub(super) probe: ProbeState,
     /// The time of the last message from the peer.
     pub last_exchange: Option<Tick>,
     /// No round starts before this time. It is set after a failure.
@@ -93,6 +97,15 @@ pub struct OpenRound {
     pub(super) contents: SentSummary,
     /// Our durable view when the request was sent.
     pub(super) view: Arc<View>,
+    /// True if the peer may have answered a hedged request first, and omits the entries of that reply from this one.
+    pub(super) may_be_overtaken: bool,
+}
+
+impl OpenRound {
+    /// Returns true if the reply has arrived, and waits for the disk.
+    pub(super) fn has_reply(&self) -> bool {
+        self.until == Tick(u64::MAX)
+    }
 }
 
 /// The parameters of the last delta computed for a peer. Deltas from one view differ if their base vectors or part
@@ -160,6 +173,8 @@ impl Peer {
             next_record_offset: 0,
             diverged: false,
             open_round: None,
+            hedge: Hedge::None,
+            probe: ProbeState::new(now),
             last_exchange: None,
             not_before: now,
             earliest_retry: now,
@@ -372,6 +387,16 @@ impl Peer {
         let ours = view.cells.vector().changes_since(&known);
         let written = ours.into_iter().filter(|(_, seq)| *seq < MAX_SEQ);
         written.map(|(replica, seq)| seq.saturating_sub(known.get(replica))).sum()
+    }
+
+    /// The number of changes to our expiring entries that the peer has not acknowledged.
+    pub(crate) fn entry_lag(&self, view: &View) -> u64 {
+        view.entries.arrivals_end().0.saturating_sub(self.known.arrivals_acked.0)
+    }
+
+    /// Returns true if the peer has acknowledged all ops and expiring entries of this view.
+    pub(crate) fn has_acknowledged_view(&self, view: &View) -> bool {
+        self.has_acknowledged(view.cells.vector(), view.entries.arrivals_end())
     }
 
     /// Returns true while the peer is receiving a full sync or a large delta from this node. A peer that has stopped

@@ -1,6 +1,6 @@
 //! Processes a gossip message from a peer: updates the per-peer state, and returns the data for the replica to merge.
 
-use super::compose::{LocalState, expiring_digest};
+use super::compose::{LocalState, SentSummary, expiring_digest};
 use super::delta::{IncomingDelta, PartOutcome, ReceivedDelta};
 use super::joint;
 use super::peer::{OpenRound, Peer, REMEMBERED_VECTORS};
@@ -102,6 +102,7 @@ impl Peer {
             is_outdated = trigger(Mutant::OutdatedDeltaConfirms, message.part.take().is_some());
             (message.your_record, message.audit_stored) = (0, 0);
         }
+        self.withhold_overtaking_cells(&mut message);
         let audit_entries = self.receive_audit_entries(&message);
         self.receive_summaries(&message);
         let vector = self.receive_vector(&message);
@@ -338,6 +339,14 @@ impl Peer {
     }
 
     fn receive_acknowledgement(&mut self, message: &Message, now: Tick) {
+        // An expulsion notice completes the round, but its sender has discarded the data in the request.
+        let is_notice = message.base == u64::MAX;
+        if let Some(round) =
+            self.open_round.as_mut().filter(|round| is_notice && message.answers == Some(round.nonce))
+        {
+            round.contents = SentSummary::default();
+        }
+
         if self.known.sent_vectors.iter().any(|(sent_number, _)| *sent_number == message.heard) {
             self.known.acked_vector_number = self.known.acked_vector_number.max(message.heard);
         }

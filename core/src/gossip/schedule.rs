@@ -13,7 +13,9 @@ use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
 
 use super::compose::SentSummary;
+use super::hedge::Hedge;
 use super::peer::{OpenRound, Peer};
+use super::probe::ProbeBudget;
 use super::{ExchangeId, Stats};
 use crate::compact::CompactSort;
 use crate::config::GossipConfig;
@@ -50,6 +52,8 @@ pub enum WakeReason {
     ClaimTimeout,
     /// Periodic maintenance is due, such as key rotation and purging.
     Upkeep,
+    /// A peer that does not respond must be probed.
+    Probe,
 }
 
 /// All peers, and the schedule of rounds with them.
@@ -58,6 +62,7 @@ pub struct Gossip {
     pub peers: BTreeMap<NodeId, Peer>,
     /// Counters for all peers together.
     pub stats: Stats,
+    pub(super) probe_budget: ProbeBudget,
     next_interval: Tick,
     push_at: Option<Tick>,
     next_exchange: u64,
@@ -70,6 +75,7 @@ impl Gossip {
         let mut gossip = Gossip {
             peers: BTreeMap::new(),
             stats: Stats::default(),
+            probe_budget: ProbeBudget::default(),
             next_interval: now,
             push_at: None,
             next_exchange: 0,
@@ -107,7 +113,8 @@ impl Gossip {
         let push = self.push_at.map(|at| (at, WakeReason::Push));
         let timeouts =
             self.peers.values().filter_map(|peer| Some((peer.open_round.as_ref()?.until, WakeReason::RoundTimeout)));
-        timeouts.chain(push).chain([interval]).min_by_key(|(at, _)| *at).unwrap_or(interval)
+        let probe = self.next_probe().map(|(at, _)| (at, WakeReason::Probe));
+        timeouts.chain(push).chain(probe).chain([interval]).min_by_key(|(at, _)| *at).unwrap_or(interval)
     }
 
     /// Returns true if no round has to be opened or ended now, which is the case after most events.
@@ -161,7 +168,15 @@ impl Gossip {
         if let Some(peer) = self.peers.get_mut(&node) {
             peer.urgent = false;
             let until = now.after(view.config.gossip.round_timeout);
-            peer.open_round = Some(OpenRound { exchange, sent: now, until, nonce, contents, view: view.clone() });
+            peer.open_round = Some(OpenRound {
+                exchange,
+                sent: now,
+                until,
+                nonce,
+                contents,
+                view: view.clone(),
+                may_be_overtaken: false,
+            });
         }
         exchange
     }
@@ -181,6 +196,7 @@ impl Gossip {
     /// Records that the reply to an open round has arrived. Returns the peer, the nonce of our request and the time when it was
     /// sent. From now on the round cannot time out, however long the disk takes.
     pub fn record_reply(&mut self, exchange: ExchangeId) -> Option<(NodeId, Nonce, Tick)> {
+        self.peers.values_mut().for_each(|peer| peer.resolve_hedge(exchange));
         let node = self.in_flight(exchange)?;
         let round = self.peers.get_mut(&node)?.open_round.as_mut()?;
         round.until = Tick(u64::MAX);
@@ -198,6 +214,7 @@ impl Gossip {
         if peer.known.outgoing.is_none() {
             peer.known.window.record_ack(now); // The parts of a delta are acknowledged individually.
         }
+        peer.probe.record_successful_round(now.since(round.sent));
         peer.stats.failures = 0;
         peer.stats.round_trip = Some(now.since(round.sent));
         peer.not_before = now;
@@ -218,18 +235,19 @@ impl Gossip {
             if failures >= 2 { Duration::from_secs(3600) } else { self.add_jitter(backoff) }
         });
         if let Some(peer) = self.peers.get_mut(&node) {
-            let waited = peer.open_round.take().map_or(Duration::ZERO, |round| now.since(round.sent));
+            let sent = peer.open_round.take().map_or(now, |round| round.sent);
+            let waited = now.since(sent);
+            peer.hedge = Hedge::None;
+            peer.probe.record_failed_round(sent, waited > config.round_timeout / 2);
             peer.record_failure_duration(waited, now);
             // Only a slow failure suggests that the message was too large for the link.
             if waited > config.round_timeout / 2 {
                 peer.known.window.shrink();
             }
             peer.urgent |= std::mem::take(&mut peer.push_again);
-            // The lost message may have carried the list of record versions.
-            peer.known.record_list_sent = false;
             peer.stats.failures = failures.saturating_add(1);
             (peer.not_before, peer.earliest_retry) = (now.after(backoff), now.after(config.interval));
-            peer.rewind_outgoing(now);
+            peer.assume_request_lost(now);
         }
     }
 
@@ -350,6 +368,9 @@ impl Gossip {
                 || peer.is_confirmation_due
                 // Only a reply can show that an idle peer's backlog has ended.
                 || peer.has_more_arrivals()
+                // Data sent in a reply counts as lag, and a failure is reported, until a round succeeds.
+                || !peer.has_acknowledged_view(view)
+                || !peer.is_reachable()
                 || !peer.has_contact_since_doubt()
                 || peer.is_behind_one_way_link()
         };
@@ -390,7 +411,10 @@ impl Peer {
         self.open_round.is_none() && self.not_before <= now
     }
 
-    fn rewind_outgoing(&mut self, now: Tick) {
+    /// Makes the next request repeat the contents of the last one.
+    pub(super) fn assume_request_lost(&mut self, now: Tick) {
+        // The lost message may have carried the list of record versions.
+        self.known.record_list_sent = false;
         if let Some(outgoing) = self.known.outgoing.as_mut().filter(|outgoing| !outgoing.is_pulled(now)) {
             outgoing.rewind_last_part();
         }

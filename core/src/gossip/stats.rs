@@ -83,6 +83,8 @@ pub struct PeerStats {
     pub round_trip: Option<Duration>,
     /// The number of our ops that the peer has not acknowledged.
     pub lag_ops: u64,
+    /// The number of changes to expiring entries, such as token revocations, that the peer has not acknowledged.
+    pub lag_entries: u64,
     /// The number of buckets, of 256, that differ while there is a divergence alarm. `None` until the peer has sent
     /// its own.
     pub diverging_buckets: Option<usize>,
@@ -91,6 +93,13 @@ pub struct PeerStats {
     pub state: Option<Digest>,
     /// Rounds that failed since the last message from the peer.
     pub failures_unheard: u32,
+}
+
+impl PeerStats {
+    /// The number of changes that the peer has not acknowledged: ops and expiring entries together.
+    pub fn lag_changes(&self) -> u64 {
+        self.lag_ops.saturating_add(self.lag_entries)
+    }
 }
 
 /// One digest of all that a node holds.

@@ -7,6 +7,7 @@ use crate::gossip::Stats;
 use crate::replica::{CallId, Destination, ExchangeId, Fact, WriteId};
 use crate::request::{AnyResponse, Receipt, Unavailable, Work};
 use crate::state::View;
+use crate::time::Tick;
 
 /// A request of the replica to its environment.
 #[derive(Debug)]
@@ -63,6 +64,14 @@ pub enum Effect {
     },
     /// Something worth a line in a timeline, a log or a metric.
     Note(Fact),
+    /// Test on a new connection whether the peer is running. If it is, report [`super::Event::ProbeAnswered`], and use
+    /// that connection for the next frame. A failure is not reported.
+    Probe {
+        /// The peer.
+        to: Destination,
+        /// The current time, which the report repeats.
+        sent: Tick,
+    },
 }
 
 /// The HTTP endpoint of a peer to which an exchange is addressed.

@@ -6,6 +6,7 @@ use crate::config::Config;
 use crate::crdt::NodeId;
 use crate::gossip::ExchangeId;
 use crate::request::{Actor, AnyQuestion, WorkResult, WriteConcern};
+use crate::time::Tick;
 
 /// Names a caller's question until its answer; unique among the open ones, chosen by the driver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -83,6 +84,13 @@ pub enum Event {
     Scrubbed {
         /// Whether they agree.
         sound: bool,
+    },
+    /// A peer has answered an [`super::Effect::Probe`].
+    ProbeAnswered {
+        /// The peer.
+        peer: NodeId,
+        /// The time in the effect.
+        sent: Tick,
     },
 }
 

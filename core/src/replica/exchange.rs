@@ -15,6 +15,9 @@ use crate::time::{Tick, Wall};
 use crate::wire::message::{self, Body, FrameRefusal, Message, Nonce};
 use crate::wire::presentation;
 
+/// A larger request may take seconds on a slow link, so its delay is no sign of a loss.
+const BULK_REQUEST_BYTES: usize = 8 << 10;
+
 impl Replica {
     /// Handles a frame from a peer: a round, a request for wrapping keys, or the claim of a code.
     pub(super) fn on_frame(&mut self, call: CallId, bytes: &[u8]) {
@@ -169,11 +172,15 @@ impl Replica {
         replied_at < earliest || replied_at > self.clock.wall().after(budget)
     }
 
-    pub(super) fn on_exchange_failed(&mut self, exchange: ExchangeId, reason: Option<Reject>) {
+    pub(super) fn on_exchange_failed(&mut self, exchange: ExchangeId, status: Option<u16>, reason: Option<Reject>) {
         if self.wrapping.is_key_fetch(exchange) {
             self.abort_wrapping_fetch(exchange);
         } else if let Some(peer) = self.gossip.in_flight(exchange) {
             self.on_round_failed(peer, reason);
+            // A server error without a reason comes from a proxy that cannot reach the peer.
+            if reason.is_none() && status.is_none_or(|status| status >= 500) {
+                self.gossip.start_probing(peer);
+            }
             if reason == Some(Reject::UnknownSender) {
                 self.present_to_peer(peer);
             }
@@ -364,6 +371,7 @@ impl Replica {
         }
         for node in self.gossip.timed_out_peers(self.clock.tick()) {
             self.on_round_failed(node, None);
+            self.gossip.start_probing(node);
         }
         let view = self.journal.durable().clone();
         let awaited = self.questions.awaits_acks();
@@ -381,19 +389,25 @@ impl Replica {
             false => self
                 .with_local_state(|replica, local| Some(replica.gossip.peers.get_mut(&node)?.compose_request(local))),
         };
-        let Some((message, sent_summary)) = half else {
+        let Some((message, mut sent_summary)) = half else {
             return;
         };
         let durable = self.journal.durable().clone();
-        let wants_pause = self.gossip.should_pause_delta(node, &durable, self.clock.tick());
-        let message = Message { wants_pause, is_absent: self.withholds_confirmation(node), ..message };
-        let sealed = self.encrypt_message(node, Purpose::Sync, &message);
+        let sealed = self.seal_request(node, message);
         let Some(((frame, nonce), to)) = sealed.zip(self.destination(node)) else {
             return self.on_round_failed(node, None);
         };
+        sent_summary.is_bulk |= frame.len() > BULK_REQUEST_BYTES;
         let exchange = self.gossip.start_round(node, sent_summary, nonce, &durable, self.clock.tick());
         self.count_sent_frame(node, frame.len());
         self.out.push(Effect::Send { exchange, to, endpoint: Endpoint::Sync, frame });
+    }
+
+    /// Completes and encrypts the request of a round.
+    pub(super) fn seal_request(&self, node: NodeId, message: Message) -> Option<(Vec<u8>, Nonce)> {
+        let wants_pause = self.gossip.should_pause_delta(node, self.journal.durable(), self.clock.tick());
+        let message = Message { wants_pause, is_absent: self.withholds_confirmation(node), ..message };
+        self.encrypt_message(node, Purpose::Sync, &message)
     }
 
     pub(super) fn destination(&self, node: NodeId) -> Option<Destination> {

@@ -29,6 +29,7 @@ mod offboarding;
 mod parts;
 mod policies;
 mod presentation;
+mod probes;
 mod pull;
 mod reachability;
 mod readiness;
@@ -124,7 +125,8 @@ impl Replica {
         match event {
             Event::Frame { call, bytes } => self.on_frame(call, &bytes),
             Event::Returned { exchange, bytes } => self.on_reply(exchange, &bytes),
-            Event::Failed { exchange, status: _, reason } => self.on_exchange_failed(exchange, reason),
+            Event::Failed { exchange, status, reason } => self.on_exchange_failed(exchange, status, reason),
+            Event::ProbeAnswered { peer, sent } => self.on_probe_answered(peer, sent),
             Event::Ask { call, actor, question, concern } => self.handle_call(call, actor, question, concern),
             Event::Report { call } => {
                 let stats = Box::new(self.stats());
@@ -175,6 +177,7 @@ impl Replica {
             self.submit_pending_write(); // Questions that waited for a round which has just been merged.
         }
         self.open_due_rounds();
+        self.send_due_probes();
         self.out.extend(self.journal.take_republished().map(Effect::Publish));
         Effects(std::mem::take(&mut self.out))
     }

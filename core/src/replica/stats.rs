@@ -13,8 +13,10 @@ impl Replica {
         for peer in self.gossip.peers.values() {
             let mut peer_stats = peer.stats.clone();
             peer_stats.lag_ops = peer.lag(view);
+            peer_stats.lag_entries = peer.entry_lag(view);
             peer_stats.failures_unheard = peer.failures_since_contact();
-            if peer.is_equal(view, self.journal.record_digest()) {
+            // `is_equal` presumes that our last reply has arrived, which is not enough to report the peer as in sync.
+            if peer.is_equal(view, self.journal.record_digest()) && peer.has_acknowledged_view(view) {
                 peer_stats.state = Some(stats.state);
             }
             if let Some(record) = view.nodes.get(&peer.node) {

@@ -133,6 +133,7 @@ impl FaultProfile {
 /// A message in flight.
 #[derive(Clone)]
 enum NetworkMessage {
+    ProbeAnswer { to: usize, peer: NodeId, sent: Tick },
     Request { from: usize, to: usize, exchange: ExchangeId, frame: Vec<u8> },
     Response { to: usize, exchange: ExchangeId, outcome: Result<Vec<u8>, Option<Reject>> },
 }
@@ -156,6 +157,8 @@ pub struct Cluster {
     pub frames: Vec<(usize, usize, Vec<u8>)>,
     pub outcomes: Vec<Result<usize, Reject>>,
     /// Effects that wait for their turn: a driver carries them out in order.
+    /// The sender and the target of each probe.
+    pub probes: Vec<(usize, usize)>,
     effects: VecDeque<(usize, Effect)>,
     carrying_out: bool,
     /// The messages in flight, by arrival time and then in the order of sending.
@@ -201,6 +204,7 @@ impl Cluster {
             withholding: BTreeSet::new(),
             frames: Vec::new(),
             outcomes: Vec::new(),
+            probes: Vec::new(),
             effects: VecDeque::new(),
             carrying_out: false,
             messages_in_flight: BTreeMap::new(),
@@ -468,6 +472,7 @@ impl Cluster {
                 self.frames.push((index, to, frame.clone()));
                 self.send((index, to), NetworkMessage::Request { from: index, to, exchange, frame });
             }
+            Effect::Probe { to, sent } => self.probe(index, to.node, sent),
             Effect::Reply { call, outcome } => {
                 if let Some((from, to, exchange)) = self.open_exchanges.remove(&call) {
                     self.outcomes.push(outcome.as_ref().map(Vec::len).map_err(|reject| *reject));
@@ -492,12 +497,22 @@ impl Cluster {
         }
     }
 
+    fn probe(&mut self, from: usize, peer: NodeId, sent: Tick) {
+        let Some(to) = self.index_of(peer) else { return };
+        self.probes.push((from, to));
+
+        let is_blocked = [(from, to), (to, from)].iter().any(|it| self.cut.contains(it) || self.silent.contains(it));
+        if !is_blocked && self.nodes[to].replica.is_some() {
+            self.send((to, from), NetworkMessage::ProbeAnswer { to: from, peer, sent });
+        }
+    }
+
     fn send(&mut self, link: (usize, usize), message: NetworkMessage) {
         let bytes = match &message {
             NetworkMessage::Request { frame, .. } | NetworkMessage::Response { outcome: Ok(frame), .. } => {
                 frame.len() as u64
             }
-            NetworkMessage::Response { .. } => 0,
+            NetworkMessage::Response { .. } | NetworkMessage::ProbeAnswer { .. } => 0,
         };
         let mut arrivals = vec![self.elapsed_ms + self.bandwidth.map_or(0, |bandwidth| bytes / bandwidth)];
         if let Some(faults) = self.weather.as_mut() {
@@ -523,6 +538,9 @@ impl Cluster {
             self.messages_in_flight.first_entry().filter(|first| first.key().0 <= self.elapsed_ms)
         {
             match message.remove() {
+                NetworkMessage::ProbeAnswer { to, peer, sent } => {
+                    self.handle(to, Event::ProbeAnswered { peer, sent });
+                }
                 NetworkMessage::Request { from, to, exchange, frame } => {
                     if self.cut.contains(&(from, to)) || self.nodes[to].replica.is_none() {
                         self.handle(from, Event::Failed { exchange, status: None, reason: None });

@@ -13,6 +13,7 @@ use symbolon_core::replica::{
     CallId, Destination, Effect, Effects, Endpoint, Event, ExchangeId, Fact, Replica, WriteId,
 };
 use symbolon_core::request::{Receipt, Unavailable};
+use symbolon_core::time::Tick;
 use symbolon_server_base::ports::{NetError, Payload, PeerRequest, Ports, Store, StoreReport};
 use symbolon_server_base::runtime::handle::{DriverInput, ReplicaResponse, SharedState};
 use symbolon_server_base::runtime::shutdown::wait_for_stop;
@@ -248,6 +249,7 @@ impl Driver {
                     self.shared.publish(view);
                 }
                 Effect::Send { exchange, to, endpoint, frame } => self.send(exchange, to, endpoint, frame),
+                Effect::Probe { to, sent } => self.probe(to, sent),
                 Effect::Reply { call, outcome } => reply_to_peer(self.waiters.remove(&call), outcome),
                 Effect::Answer { call, answer, receipt } => {
                     answer_caller(self.waiters.remove(&call), (answer, receipt))
@@ -290,6 +292,17 @@ impl Driver {
                 }
             };
             done.send((event, span)).ok();
+        });
+    }
+
+    fn probe(&self, to: Destination, sent: Tick) {
+        let peer = to.node;
+        let is_answered = self.ports.net.probe(self.replica.view().identity.node, peer, to.address);
+        let done = self.completions.0.clone();
+        task::spawn(async move {
+            if is_answered.await {
+                done.send((Event::ProbeAnswered { peer, sent }, Span::none())).ok();
+            }
         });
     }
 

@@ -12,6 +12,7 @@ use hyper::body::{Bytes, Incoming};
 use hyper::{HeaderMap, Request, Response, header};
 use rustls::ClientConfig;
 use symbolon_core::config::MAX_PEERS;
+use symbolon_core::crdt::NodeId;
 use symbolon_core::fault::Reject;
 use symbolon_core::link::HandshakeStatus;
 
@@ -37,6 +38,10 @@ const MAX_REFUSAL_BYTES: usize = 1024;
 /// Pooled connections are not used after this idle time. It is shorter than the server's timeout, because a request
 /// on a connection that the peer is closing would fail.
 const MAX_IDLE_TIME: Duration = Duration::from_secs(60);
+/// Every release answers this request without authentication, and without involving its replica.
+const PROBE_PATH: &str = "/livez";
+/// Allows for a probe's three round trips on a satellite link, and limits the connections to a dead peer to two.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Exchanges frames with peers over HTTP.
 pub struct HttpNet {
@@ -66,6 +71,17 @@ impl Net for HttpNet {
         })
     }
 
+    fn probe(&self, sender: NodeId, _peer: NodeId, origin: Arc<str>) -> BoxFuture<bool> {
+        let inner = self.inner.clone();
+        Box::pin(async move {
+            let Ok(Some(connection)) = tokio::time::timeout(PROBE_TIMEOUT, inner.probe(sender, &origin)).await else {
+                return false;
+            };
+            inner.store_idle(&origin, connection);
+            true
+        })
+    }
+
     fn trust(&self, tls: Arc<ClientConfig>) {
         self.inner.dialler.set_tls_config(tls);
     }
@@ -85,6 +101,21 @@ impl PeerConnectionPool {
         let response =
             fresh.send_request(build_request(request, &target)?).await.map_err(|e| net_error(e.to_string()))?;
         self.read_response(request, fresh, response).await
+    }
+
+    /// Returns a new connection on which the peer has answered. Errors are discarded, because rounds report the same.
+    async fn probe(&self, sender: NodeId, origin: &str) -> Option<Connection> {
+        let target = Target::parse(origin).ok()?;
+        let request = Request::get(PROBE_PATH)
+            .header(header::HOST, &target.authority)
+            .header(NODE_ID_HEADER, sender.to_string())
+            .body(Full::default())
+            .ok()?;
+
+        let mut connection = self.dialler.connect(&target).await.ok()?;
+        let (head, body) = connection.send_request(request).await.ok()?.into_parts();
+        Limited::new(body, MAX_REFUSAL_BYTES).collect().await.ok()?;
+        head.status.is_success().then_some(connection)
     }
 
     async fn read_response(

@@ -82,6 +82,12 @@ pub trait Net: Send + Sync {
     /// Sends one request. Returns the body of the response if its status is a success.
     fn exchange(&self, request: PeerRequest) -> BoxFuture<Result<Vec<u8>, NetError>>;
 
+    /// Tests on a new connection whether a peer is running. After a success, the next request avoids the older
+    /// connections, which may be dead. Without probes, a node finds a returning peer only after its backoff.
+    fn probe(&self, _sender: NodeId, _peer: NodeId, _origin: Arc<str>) -> BoxFuture<bool> {
+        Box::pin(std::future::ready(false))
+    }
+
     /// Replaces the certificates by which peers are verified, for new connections. A network without TLS has none.
     fn trust(&self, _tls: Arc<ClientConfig>) {}
 }

@@ -55,6 +55,8 @@ struct OpenExchanges {
     is_closing: bool,
     /// The peer has announced that it will send no more requests.
     is_peer_closing: bool,
+    /// A response is overdue, so the connection may be dead.
+    is_suspended: bool,
     /// The number of the peer's requests whose responses are not queued yet.
     inbound_pending: u32,
     last_request_number: u32,
@@ -62,9 +64,9 @@ struct OpenExchanges {
 }
 
 impl OpenExchanges {
-    /// Assigns a number to a request, unless the link is closing or the peer would refuse another request.
+    /// Assigns a number to a request, unless the link is closing or suspended, or the peer would refuse another one.
     fn register_request(&mut self, response: oneshot::Sender<Result<Vec<u8>, Option<Reject>>>) -> Option<u32> {
-        if self.is_closing || self.is_peer_closing || self.waiting.len() >= MAX_IN_FLIGHT {
+        if self.is_closing || self.is_peer_closing || self.is_suspended || self.waiting.len() >= MAX_IN_FLIGHT {
             return None;
         }
         self.last_request_number = self.last_request_number.wrapping_add(1);
@@ -109,6 +111,12 @@ impl Link {
             self.closing.notify_one();
             self.enqueue(with_header(CLOSE, 0, &[]));
         }
+    }
+
+    /// Accepts no request until a pending one is answered, so that requests use HTTP instead of queuing behind it.
+    pub(super) fn suspend_if_waiting(&self) {
+        let mut open = self.lock_exchanges();
+        open.is_suspended = !open.waiting.is_empty();
     }
 
     /// Queues a message that must not be dropped, and ends the link if it cannot be queued.
@@ -243,7 +251,11 @@ impl Link {
 
     fn complete_request(&self, number: u32, response: Result<Vec<u8>, Option<Reject>>) {
         // A response whose request is no longer pending came too late, and is ignored.
-        let waiting = self.lock_exchanges().waiting.remove(&number);
+        let waiting = {
+            let mut open = self.lock_exchanges();
+            open.is_suspended = false;
+            open.waiting.remove(&number)
+        };
         if let Some(waiting) = waiting {
             waiting.send(response).ok();
         }

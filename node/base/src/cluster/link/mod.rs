@@ -172,6 +172,13 @@ impl Net for Links {
         })
     }
 
+    fn probe(&self, sender: NodeId, peer: NodeId, origin: Arc<str>) -> BoxFuture<bool> {
+        if let Some(link) = self.link_to(peer) {
+            link.suspend_if_waiting();
+        }
+        self.http.probe(sender, peer, origin)
+    }
+
     fn trust(&self, tls: Arc<ClientConfig>) {
         self.http.trust(tls);
     }

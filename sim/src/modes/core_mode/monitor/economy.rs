@@ -136,7 +136,7 @@ impl GossipMonitor {
         let sender = match input {
             Input::Request { hash, .. } => self.frames.get(&hash).map(|frame| frame.from),
             Input::Call | Input::Written(_) => None,
-            Input::Reply { .. } | Input::Failure(_) | Input::Other => return,
+            Input::Reply { .. } | Input::Failure(_) | Input::ProbeAnswer | Input::Other => return,
         };
         for (peer, link) in self.processes[scene.node].links.iter_mut().enumerate() {
             link.copies.futile.take_if(|_| sender != Some(peer));

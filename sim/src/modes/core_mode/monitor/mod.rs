@@ -2,8 +2,10 @@
 //! `promptness` and `economy`. Nodes converge despite most faults in gossip, so only these reveal them.
 
 mod economy;
+mod lag;
 mod promptness;
 mod reports;
+mod retries;
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -41,6 +43,7 @@ pub(super) enum Input {
     Request { call: CallId, hash: u64 },
     Reply { exchange: ExchangeId, hash: u64 },
     Failure(ExchangeId),
+    ProbeAnswer,
     Call,
     Written(WriteId),
     Other,
@@ -81,6 +84,7 @@ struct Link {
     counts: reports::LinkCounts,
     backlog: promptness::Backlog,
     copies: economy::Copies,
+    retries: retries::Retries,
 }
 
 #[derive(Default)]
@@ -116,6 +120,7 @@ impl Input {
             Event::Frame { call, bytes } => Input::Request { call: *call, hash: frame_hash(bytes) },
             Event::Returned { exchange, bytes } => Input::Reply { exchange: *exchange, hash: frame_hash(bytes) },
             Event::Failed { exchange, .. } => Input::Failure(*exchange),
+            Event::ProbeAnswered { .. } => Input::ProbeAnswer,
             Event::Ask { .. } | Event::Worked { .. } => Input::Call,
             Event::Written(id) => Input::Written(*id),
             _ => Input::Other,
@@ -202,10 +207,12 @@ impl GossipMonitor {
             self.record_durable_changes(scene, written);
         }
         for effect in effects {
-            if let Effect::Note(Fact::RoundFailed { with, .. }) = effect
+            if let Effect::Note(Fact::RoundFailed { with, reason }) = effect
                 && let Some(peer) = self.index_of(*with)
             {
                 self.check_failure(scene, peer, failed_peer)?;
+                let has_response = reason.is_some() || matches!(input, Input::Reply { .. });
+                self.processes[scene.node].links[peer].retries.record_failure(scene, has_response);
             }
             self.record_effect(scene, input, effect)?;
         }
@@ -215,6 +222,9 @@ impl GossipMonitor {
 
     /// Returns the peer whose round the event makes fail.
     fn record_input(&mut self, scene: &Scene<'_>, input: Input, is_rejected: bool) -> Option<usize> {
+        if let Input::Reply { exchange, .. } = input {
+            self.resolve_hedge(scene, exchange);
+        }
         let links = &self.processes[scene.node].links;
         let peer_of =
             |exchange| links.iter().position(|link| link.round.as_ref().is_some_and(|it| it.exchange == exchange));
@@ -222,7 +232,7 @@ impl GossipMonitor {
             Input::Request { hash, .. } => (hash, None),
             Input::Reply { exchange, hash } => (hash, peer_of(exchange)),
             Input::Failure(exchange) => return peer_of(exchange),
-            Input::Call | Input::Written(_) | Input::Other => return None,
+            Input::Call | Input::Written(_) | Input::ProbeAnswer | Input::Other => return None,
         };
         let Some(frame) = self.frames.get(&hash).filter(|frame| frame.to == scene.node).cloned() else {
             return round_peer;
@@ -278,12 +288,11 @@ impl GossipMonitor {
                 if let Some(request) =
                     request.filter(|it| it.message.is_some() && it.view.pinned.contains_key(&to.node))
                 {
-                    let round = Round { exchange: *exchange, sent_ms: scene.at_ms, request };
-                    let process = &mut self.processes[scene.node];
-                    if process.links[peer].round.replace(round).is_some() && !process.counts.has_removed_peer {
-                        return Err(("economy", format!("two rounds with {} are open at once", scene.name(peer))));
-                    }
+                    self.record_request(scene, input, Round { exchange: *exchange, sent_ms: scene.at_ms, request })?;
                 }
+            }
+            Effect::Probe { to, .. } => {
+                return self.index_of(to.node).map_or(Ok(()), |peer| self.check_probe(scene, peer));
             }
             Effect::Reply { call, outcome } => {
                 let (Some(request), Ok(frame)) = (process.requests.remove(call), outcome) else { return Ok(()) };

@@ -13,6 +13,7 @@ use symbolon_core::replica::{Effect, Fact, Row, Table};
 use symbolon_core::state::View;
 use symbolon_core::time::Wall;
 
+use super::lag::EntryLag;
 use super::{GossipMonitor, Input, Link, Process, Round, Scene, SentFrame, Violation};
 
 /// Manual: "`peer is unreachable` is logged once a peer has been silent for one heartbeat and three gossip rounds
@@ -68,6 +69,7 @@ pub(super) struct LinkCounts {
     announced: VersionVector,
     /// The vector in the peer's latest messages, and the number of replies among them.
     repeated: (VersionVector, u32),
+    entry_lag: EntryLag,
     is_reported_lost: bool,
     /// Whether the failure in the current event must be reported as the peer's loss.
     is_loss_due: bool,
@@ -136,6 +138,7 @@ impl LinkCounts {
         (self.failures_since_contact.least, self.contact_ms.most) = (0, scene.at_ms);
         let vector = frame.view.cells.vector();
         self.announced.join(vector);
+        self.entry_lag.record_arrival(frame, message.is_some());
         // An expulsion notice has no vector, and one from a restarted sender voids its earlier acknowledgments.
         let is_notice = !frame.view.pinned.contains_key(&scene.nodes[frame.to].keys.node());
         let is_current = !is_notice && message.is_some_and(|message| message.part.is_none());
@@ -149,6 +152,7 @@ impl LinkCounts {
 
     pub(super) fn record_success(&mut self, scene: &Scene<'_>, round: &Round) {
         self.completed_rounds += 1;
+        self.entry_lag.record_success(&round.request);
         (self.failures, self.last_round_ms) = (0, Some((round.sent_ms, scene.at_ms)));
     }
 
@@ -212,6 +216,7 @@ impl LinkCounts {
         let own = own_replica(view);
         let unacknowledged = view.cells.vector().get(own).saturating_sub(self.announced.get(own));
         expect_within("lag_ops", stats.lag_ops, unacknowledged..=if is_acknowledged { 0 } else { u64::MAX })?;
+        expect_within("lag_entries", stats.lag_entries, self.entry_lag.bounds(view))?;
         ensure(!self.is_reported_lost || self.failures > 0, || "its return was not logged".into())
     }
 }
