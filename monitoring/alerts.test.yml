@@ -107,6 +107,57 @@ tests:
               description: "Renew the certificate now. A running node loads the new file within a minute."
               runbook: docs/operate/alerts.md#certificate-problem
 
+  - name: lag includes revocations, and a small lag alerts only while replication fails
+    interval: 1m
+    input_series:
+      - series: 'symbolon_peer_info{job="symbolon", instance="n1", peer="failing", name="failing"}'
+        values: '1x15'
+      - series: 'symbolon_peer_lag_ops{job="symbolon", instance="n1", peer="failing"}'
+        values: '0x15'
+      - series: 'symbolon_peer_lag_changes{job="symbolon", instance="n1", peer="failing"}'
+        values: '7x15'
+      - series: 'symbolon_peer_consecutive_failures{job="symbolon", instance="n1", peer="failing"}'
+        values: '3x15'
+      - series: 'symbolon_peer_info{job="symbolon", instance="n1", peer="backlog", name="backlog"}'
+        values: '1x15'
+      - series: 'symbolon_peer_lag_ops{job="symbolon", instance="n1", peer="backlog"}'
+        values: '0x15'
+      - series: 'symbolon_peer_lag_changes{job="symbolon", instance="n1", peer="backlog"}'
+        values: '120x15'
+      - series: 'symbolon_peer_consecutive_failures{job="symbolon", instance="n1", peer="backlog"}'
+        values: '0x15'
+      - series: 'symbolon_peer_info{job="symbolon", instance="n1", peer="older", name="older"}'
+        values: '1x15'
+      - series: 'symbolon_peer_lag_ops{job="symbolon", instance="n1", peer="older"}'
+        values: '120x15'
+      - series: 'symbolon_peer_info{job="symbolon", instance="n1", peer="busy", name="busy"}'
+        values: '1x15'
+      - series: 'symbolon_peer_lag_ops{job="symbolon", instance="n1", peer="busy"}'
+        values: '0x15'
+      - series: 'symbolon_peer_lag_changes{job="symbolon", instance="n1", peer="busy"}'
+        values: '7x15'
+      - series: 'symbolon_peer_consecutive_failures{job="symbolon", instance="n1", peer="busy"}'
+        values: '0x15'
+    alert_rule_test:
+      - alertname: SymbolonPeerBehind
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {job: symbolon, instance: n1, peer: failing, name: failing, severity: warning}
+            exp_annotations:
+              summary: "failing is 7 changes behind n1"
+              description: "Until failing catches up, it may accept revoked tokens, or reject users that n1 accepts. If the nodes can reach each other, check the log of failing to see why it rejects the changes."
+              runbook: docs/operate/alerts.md#peer-unreachable-or-behind
+          - exp_labels: {job: symbolon, instance: n1, peer: backlog, name: backlog, severity: warning}
+            exp_annotations:
+              summary: "backlog is 120 changes behind n1"
+              description: "Until backlog catches up, it may accept revoked tokens, or reject users that n1 accepts. If the nodes can reach each other, check the log of backlog to see why it rejects the changes."
+              runbook: docs/operate/alerts.md#peer-unreachable-or-behind
+          - exp_labels: {job: symbolon, instance: n1, peer: older, name: older, severity: warning}
+            exp_annotations:
+              summary: "older is 120 changes behind n1"
+              description: "Until older catches up, it may accept revoked tokens, or reject users that n1 accepts. If the nodes can reach each other, check the log of older to see why it rejects the changes."
+              runbook: docs/operate/alerts.md#peer-unreachable-or-behind
+
   - name: failing ACME orders alert after an hour, but not if a retry succeeds
     interval: 1m
     input_series:

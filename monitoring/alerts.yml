@@ -126,13 +126,18 @@ groups:
           runbook: docs/operate/alerts.md#peer-unreachable-or-behind
 
       - alert: SymbolonPeerBehind
-        expr: symbolon_peer_lag_ops * on (job, instance, peer) group_left (name) symbolon_peer_info > 100
+        # Older nodes export only symbolon_peer_lag_ops, which excludes token revocations.
+        expr: >-
+          (
+            (symbolon_peer_lag_changes or symbolon_peer_lag_ops) > 100
+            or (symbolon_peer_lag_changes > 0 and symbolon_peer_consecutive_failures > 0)
+          ) * on (job, instance, peer) group_left (name) symbolon_peer_info
         for: 10m
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.name }} is {{ $value }} changes behind {{ $labels.instance }}"
-          description: "Until {{ $labels.name }} catches up, it may reject users that {{ $labels.instance }} accepts. If the nodes can reach each other, check the log of {{ $labels.name }} to see why it rejects the changes."
+          description: "Until {{ $labels.name }} catches up, it may accept revoked tokens, or reject users that {{ $labels.instance }} accepts. If the nodes can reach each other, check the log of {{ $labels.name }} to see why it rejects the changes."
           runbook: docs/operate/alerts.md#peer-unreachable-or-behind
 
       - alert: SymbolonDiverged

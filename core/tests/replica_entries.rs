@@ -5,6 +5,7 @@ use std::time::Duration;
 use symbolon_core::admin::EndSessions;
 use symbolon_core::config::{CUTOFF_TTL, MAX_ARRIVALS_PER_FRAME, MAX_REDEEMED, MAX_VOIDED};
 use symbolon_core::crdt::{EPOCH_MS, MAX_ARRIVALS_AT_ONCE};
+use symbolon_core::gossip::PeerStats;
 use symbolon_core::request::{Change, RequiredAcks, WriteConcern};
 use symbolon_core::state::{CutoffSubject, EntryId, EntryValue, GrantId, Scope};
 use symbolon_core::time::Wall;
@@ -51,6 +52,51 @@ fn an_epoch_larger_than_a_frame_arrives_whole_after_losses() {
     cluster.silent.clear();
     cluster.run_ms(120_000);
     assert_eq!(entry_counts(&cluster), [many as usize + 5; 2]);
+}
+
+/// The first node's statistics about the second, and whether it reports their states as equal.
+fn replication_report(cluster: &mut Cluster) -> (PeerStats, bool) {
+    let stats = cluster.stats(0);
+    let peer = stats.peers[&cluster.nodes[1].view.identity.node].clone();
+    let is_in_sync = peer.state == Some(stats.state);
+    (peer, is_in_sync)
+}
+
+#[test]
+fn lag_counts_revocations_until_the_peer_acknowledges_them() {
+    let mut cluster = Cluster::with_nodes(2);
+    cluster.run_ms(5_000);
+
+    // The second node's requests still arrive, so the revocations also leave in replies, which are lost.
+    cluster.silent.insert((0, 1));
+    revoke(&mut cluster, 0, 0..7, Duration::from_secs(600));
+    for _ in 0..60 {
+        cluster.run_ms(1_000);
+        let (peer, is_in_sync) = replication_report(&mut cluster);
+        assert_eq!((peer.lag_ops, peer.lag_changes(), is_in_sync), (0, 7, false));
+    }
+
+    cluster.silent.clear();
+    cluster.run_ms(10_000);
+    let (peer, is_in_sync) = replication_report(&mut cluster);
+    assert_eq!((peer.lag_changes(), peer.failures, is_in_sync), (0, 0, true));
+}
+
+#[test]
+fn lag_of_a_revocation_sent_in_a_reply_ends_within_an_interval() {
+    let mut cluster = Cluster::with_nodes(2);
+    cluster.run_ms(5_000);
+
+    // Pushes are delayed by 5 ms, so the revocation leaves in the reply to the second node's push.
+    cluster.define_scope(1, "earlier");
+    cluster.run_ms(3);
+    revoke(&mut cluster, 0, 0..1, Duration::from_secs(600));
+    cluster.run_ms(20);
+    assert_eq!(entry_counts(&cluster), [1, 1]);
+    assert_eq!(replication_report(&mut cluster).0.lag_changes(), 1);
+
+    cluster.run_ms(2_200);
+    assert_eq!(replication_report(&mut cluster).0.lag_changes(), 0);
 }
 
 #[test]

@@ -9,7 +9,7 @@ pub enum Health {
     Healthy,
     /// The node serves requests, but replication with it is behind.
     Syncing,
-    /// The node serves requests, but has raised an alarm.
+    /// The node serves requests, but has raised an alarm, or replication with it is failing.
     NeedsAttention,
     /// The node responds, but its readiness probe fails.
     NotReady,
@@ -43,6 +43,11 @@ impl Health {
             _ if is_behind => Health::Syncing,
             _ => Health::Healthy,
         }
+    }
+
+    /// The status of the same member if the latest replication round with it failed.
+    pub fn with_failing_replication(self) -> Health {
+        if matches!(self, Health::Healthy | Health::Syncing) { Health::NeedsAttention } else { self }
     }
 
     /// The stable name for programs.

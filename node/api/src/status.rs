@@ -72,8 +72,11 @@ pub struct PeerStatus {
     /// The offset of the peer's clock.
     #[serde(deserialize_with = "Option::deserialize")]
     pub clock_offset_ms: Option<i64>,
-    /// The number of changes that the peer has not acknowledged.
+    /// The part of `lag_changes` that excludes expiring entries, such as token revocations.
     pub lag_ops: u64,
+    /// The number of changes that the peer has not acknowledged, including revocations.
+    #[schemars(with = "u64")]
+    pub lag_changes: Option<u64>,
     /// Further counters.
     #[serde(flatten)]
     pub counters: Map<String, Value>,

@@ -210,13 +210,13 @@ impl BootstrapArgs {
     async fn await_convergence(&self, client: &Client, members: &[BootstrapNode]) -> Result<Duration, String> {
         let started = Instant::now();
         loop {
-            let (mut digests, mut unconfirmed) = (Vec::new(), 0);
+            let mut statistics = Vec::new();
             for member in members {
-                let stats = member.fetch_statistics(client).await?;
-                digests.push(stats.digest);
-                unconfirmed += usize::from(stats.unconfirmed == Some(true));
+                statistics.push(member.fetch_statistics(client).await?);
             }
-            let are_equal = digests.windows(2).all(|pair| pair[0] == pair[1]);
+
+            let unconfirmed = statistics.iter().filter(|stats| stats.unconfirmed == Some(true)).count();
+            let are_equal = statistics.windows(2).all(|pair| pair[0].has_same_state(&pair[1]) != Some(false));
             if are_equal && unconfirmed == 0 {
                 return Ok(started.elapsed());
             }

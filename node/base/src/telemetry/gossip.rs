@@ -50,6 +50,8 @@ impl Metrics {
             count("symbolon_peer_skips_total", &labels, peer.skips);
             count("symbolon_peer_rejects_total", &labels, peer.rejects.values().sum());
             self.labeled_gauge("symbolon_peer_lag_ops", &labels).set(peer.lag_ops as f64);
+            self.labeled_gauge("symbolon_peer_lag_changes", &labels).set(peer.lag_changes() as f64);
+            self.labeled_gauge("symbolon_peer_consecutive_failures", &labels).set(f64::from(peer.failures));
             if let Some(last) = peer.last_exchange {
                 self.labeled_gauge("symbolon_peer_last_exchange_seconds", &labels).set(last.0 as f64 / 1e3);
             }

@@ -37,6 +37,7 @@ mod provisioning;
 mod recipes;
 mod recovery;
 mod rejection;
+mod replication_status;
 mod saml;
 mod saved_session;
 mod scim;

@@ -16,6 +16,7 @@ use symbolon_api::status::{ClusterStatus, NodeStatus};
 
 use super::connection::{GlobalArgs, RemoteNode};
 use super::issuer_warning::{self, IssuerWarning};
+use super::replication_status::ReplicationStatus;
 use super::show::{self, column, field};
 use crate::cli::reply::Reply;
 use crate::cli::{Failure, env_var};
@@ -170,6 +171,20 @@ impl ReadinessSummary {
             details: BTreeSet::new(),
         }
     }
+
+    /// Reports that rounds with the node fail, unless its status already explains that.
+    fn add_replication_failure(&mut self) {
+        self.health = self.health.with_failing_replication();
+        if self.health != Health::NeedsAttention {
+            return;
+        }
+
+        let separator = if self.problems.is_empty() { "" } else { ", " };
+        self.problems = format!("replication failing{separator}{}", self.problems);
+        let detail = "the latest replication round with this node failed. If this persists, check the network \
+                      between the nodes, and look for rejected messages in their logs";
+        self.details.insert(detail.to_owned());
+    }
 }
 
 fn health_name<S: Serializer>(health: &Health, serializer: S) -> Result<S::Ok, S::Error> {
@@ -236,16 +251,14 @@ async fn fetch_status(
         let is_asked = !one.is_self && former.is_none();
         let answer = if is_asked { fetch_statistics(&one.address).await } else { None };
         let other = answer.as_ref().map(|answer| answer.node_id.clone()).filter(|id| *id != one.node_id);
-        let mut lag = peer.map(|peer| peer.lag_ops).filter(|_| !one.is_self);
-        // A peer that the node cannot reach may have written changes since its last message.
-        let has_failed = peer.is_some_and(|peer| peer.counters.get("failures").is_some_and(|count| count != 0));
-        let mut is_behind = lag.is_some_and(|lag| lag > 0);
-        if let Some(answer) = answer.as_ref().filter(|_| other.is_none() && (is_behind || has_failed))
-            && let Ok(ours) = node.get::<Statistics>(STATISTICS_PATH).await
-        {
-            is_behind = ours.digest != answer.digest;
-            lag = lag.map(|lag| if is_behind { lag } else { 0 });
-        }
+
+        let theirs = answer.as_ref().filter(|_| other.is_none());
+        let ours = if theirs.is_some() { node.get::<Statistics>(STATISTICS_PATH).await.ok() } else { None };
+        let replication =
+            peer.filter(|_| !one.is_self).map(|peer| ReplicationStatus::new(peer, ours.as_ref().zip(theirs)));
+        let is_behind = replication.as_ref().is_some_and(|replication| replication.is_behind);
+        let lag = replication.as_ref().map(|replication| replication.lag);
+
         let mut report = match (&one.ready, former, &other) {
             (Some(ready), Some(former), _) => {
                 ReadinessSummary { health: former.health, ..summarize_readiness(ready, false) }
@@ -256,6 +269,9 @@ async fn fetch_status(
             (None, None, None) if answer.is_some() => fetch_report(&one.address, is_behind).await,
             (None, None, None) => without_identity(fetch_report(&one.address, is_behind).await),
         };
+        if replication.is_some_and(|replication| replication.is_failing) {
+            report.add_replication_failure();
+        }
         if one.is_self {
             report.details.extend(status.alarm_details.iter().map(|it| show::printable(&it.detail)));
         }

@@ -64,6 +64,11 @@ pub(super) struct NodeSample {
 }
 
 impl NodeSample {
+    /// Whether this node's latest round with the node failed.
+    fn is_replication_failing(&self) -> bool {
+        self.peer.as_ref().is_some_and(|peer| peer.failures > 0)
+    }
+
     /// Why the node is not ready, and its alarms. A condition that is both appears once.
     pub(super) fn problems(&self) -> Vec<&Condition> {
         let Some(Readiness { reasons, alarms, .. }) = self.readiness.as_ref().filter(|_| !self.is_unreachable) else {
@@ -108,6 +113,8 @@ pub(super) enum ClusterSummary {
     Unreachable(Vec<Arc<str>>),
     /// The named nodes respond, but are not ready.
     NotReady(Vec<Arc<str>>),
+    /// The named nodes respond, but this node's rounds with them fail.
+    ReplicationFailing(Vec<Arc<str>>),
     /// The named nodes have been missing changes for a while.
     Behind(Vec<Arc<str>>),
 }
@@ -240,12 +247,14 @@ impl ClusterHistory {
         };
         let unreachable = names(&|node| node.is_unreachable);
         let not_ready = names(&|node| node.readiness.as_ref().is_some_and(|readiness| !readiness.ready));
+        let failing = names(&NodeSample::is_replication_failing);
         let behind = names(&|node| self.is_behind(node, now));
         match sample.nodes.len() {
             nodes if unreachable.len() + 1 == nodes && nodes > 2 => ClusterSummary::Isolated,
             _ if !unreachable.is_empty() => ClusterSummary::Unreachable(unreachable),
             _ if !not_ready.is_empty() => ClusterSummary::NotReady(not_ready),
             1 => ClusterSummary::Alone,
+            _ if !failing.is_empty() => ClusterSummary::ReplicationFailing(failing),
             _ if !behind.is_empty() => ClusterSummary::Behind(behind),
             nodes => ClusterSummary::InSync(nodes),
         }
@@ -257,10 +266,15 @@ impl ClusterHistory {
 
     /// The status of a node of the latest sample.
     pub(super) fn health(&self, node: &NodeSample, now: Tick) -> Health {
-        status::for_former_member(node.standing).unwrap_or_else(|| match node.is_unreachable {
-            true => Health::Unreachable,
-            false => Health::for_reachable_member(node.readiness.as_ref(), self.is_behind(node, now)),
-        })
+        if let Some(health) = status::for_former_member(node.standing) {
+            return health;
+        }
+        if node.is_unreachable {
+            return Health::Unreachable;
+        }
+
+        let health = Health::for_reachable_member(node.readiness.as_ref(), self.is_behind(node, now));
+        if node.is_replication_failing() { health.with_failing_replication() } else { health }
     }
 
     /// The index of a state's letter, if the state has one.
@@ -336,6 +350,18 @@ mod tests {
             };
             assert_eq!(history.headline, expected);
         }
+    }
+
+    #[test]
+    fn responding_peer_with_equal_state_is_not_healthy_while_rounds_fail() {
+        let mut failing = sample(0, b"new", false);
+        failing.nodes[1].peer = Some(PeerStats { failures: 1, ..PeerStats::default() });
+        let mut history = ClusterHistory::default();
+        history.add(failing);
+
+        let peer = &history.latest.as_ref().unwrap().nodes[1];
+        assert_eq!(history.health(peer, Tick(0)), Health::NeedsAttention);
+        assert_eq!(history.headline, ClusterSummary::ReplicationFailing(vec!["n2".into()]));
     }
 
     #[test]

@@ -303,7 +303,7 @@ async fn expel(console: Console, Path(id): Path<String>) -> Response {
     let is_unique = view.nodes.values().filter(|record| record.name == found.name).count() == 1;
     let lag = app.component::<ClusterMonitor>().with_overview(app, &app.text, |overview| {
         let node = overview.sample.nodes.iter().find(|node| node.id == found.node);
-        node.and_then(|node| node.peer.as_ref()).map_or(0, |peer| peer.lag_ops)
+        node.and_then(|node| node.peer.as_ref()).map_or(0, |peer| peer.lag_changes())
     });
     let is_unreachable = |id| {
         let is_down = |node: &NodeSample| node.id == id && node.is_unreachable;

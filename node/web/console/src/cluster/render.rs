@@ -250,6 +250,10 @@ impl OverviewData<'_> {
                 [name] => text.one_not_ready(name),
                 names => text.many_not_ready(names.len()),
             },
+            ClusterSummary::ReplicationFailing(names) => match &names[..] {
+                [name] => text.one_failing(name),
+                names => text.many_failing(names.len()),
+            },
             ClusterSummary::Behind(names) => match &names[..] {
                 [name] => text.one_behind(name),
                 names => text.many_behind(names.len()),
@@ -268,6 +272,7 @@ impl OverviewData<'_> {
             ClusterSummary::Isolated => text.pulse_nobody(),
             ClusterSummary::Unreachable(names) => text.pulse_cut_off(names.len()),
             ClusterSummary::NotReady(names) => text.pulse_not_ready(names.len()),
+            ClusterSummary::ReplicationFailing(_) => text.pulse_failing(),
             ClusterSummary::Behind(names) => text.pulse_behind(names.len()),
         };
         let has_dots = (2..=MAX_DIAGRAM_NODES).contains(&self.sample.nodes.len());
@@ -294,6 +299,7 @@ impl OverviewData<'_> {
             ClusterSummary::Alone
             | ClusterSummary::InSync(_)
             | ClusterSummary::NotReady(_)
+            | ClusterSummary::ReplicationFailing(_)
             | ClusterSummary::Behind(_) => None,
         };
         let nodes = match &unreachable[..] {
@@ -333,7 +339,7 @@ impl OverviewData<'_> {
             digest: node.state.map(|digest| digest.to_string()[..DIGEST_DIGITS].to_owned()).unwrap_or_default(),
             stripes: self.timeline_segments(node),
             said: caption.to_string(),
-            lag: node.peer.as_ref().map_or(0, |peer| peer.lag_ops),
+            lag: node.peer.as_ref().map_or(0, |peer| peer.lag_changes()),
             clock: node.format_clock_offset(),
             round_trip: node.round_trip(text),
             heard: last.map(|last| time_ago(text, last, now).to_string()).unwrap_or_default(),

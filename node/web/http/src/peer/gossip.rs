@@ -170,6 +170,7 @@ async fn serve_statistics(
         kem_enrolled: view.nodes.contains_key(&view.identity.node),
         gossip_signing_enrolled: view.nodes.contains_key(&view.identity.node),
         digest: stats.digest.clone(),
+        state_digest: Some(stats.state.to_string()),
         unconfirmed: Some(view.own_recovery_mark().is_some()),
         members: is_admin.then(|| member_addresses(&view)),
         details: details.unwrap_or_default(),
@@ -244,6 +245,7 @@ pub(crate) fn peer_status(peer: &PeerStats) -> PeerStatus {
         last_exchange: peer.last_exchange.map(|wall| wall.0 as f64 / 1e3),
         clock_offset_ms: peer.clock_offset_ms,
         lag_ops: peer.lag_ops,
+        lag_changes: Some(peer.lag_changes()),
         counters: to_fields(counters),
     }
 }
