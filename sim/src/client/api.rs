@@ -351,7 +351,7 @@ fn system_clock() -> Wall {
 /// What `GET /api/gossip/stats` counts, summed over the peers.
 #[derive(Clone, Debug, Default)]
 pub struct GossipStats {
-    /// The digest of the state.
+    /// The digest of the state. It includes revocations, unless the node's release reports no such digest.
     pub digest: Option<String>,
     pub incarnation: Option<String>,
     /// Gossip rounds that got a reply.
@@ -378,7 +378,7 @@ impl GossipStats {
         };
         let sum = |name: &str| peers.iter().filter_map(|peer| peer[name].as_u64()).sum();
         GossipStats {
-            digest: field("digest"),
+            digest: field("state_digest").or_else(|| field("digest")),
             incarnation: field("incarnation"),
             rounds: count("rounds_completed"),
             pushes: count("pushes"),

@@ -36,9 +36,11 @@ pub struct RunReport {
 pub struct SimulationRecord {
     /// The seed of all random numbers that the plan does not fix.
     pub seed: u64,
-    /// How long the nodes took to agree after the last fault ended; absent if they did not.
+    /// The longest convergence time of any fault, or 0 if nothing differed; absent if the nodes did not converge.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub converged_ms: Option<u64>,
+    /// The convergence time of each fault.
+    pub convergence: Vec<crate::runner::FaultConvergence>,
     /// A hash of everything that happened. The same plan and seed give the same hash in the same build.
     pub trace: String,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -85,10 +87,18 @@ pub struct NodeRecord {
     pub successes: u64,
     /// Further requests that the node could not serve, and that were retried on another node.
     pub retries: u64,
-    /// The median latency of requests with the right answer.
+    /// The median latency of successful attempts, which excludes earlier attempts at other nodes.
     pub p50_ms: f64,
-    /// The 99th percentile of the latency of requests with the right answer.
+    /// The 99th percentile of the latency of successful attempts.
     pub p99_ms: f64,
+    /// All attempts at this node: `requests` plus `retries`.
+    pub attempts: u64,
+    /// The median latency, including retries, of the requests that were first sent to this node.
+    pub end_to_end_p50_ms: Option<f64>,
+    /// The 99th percentile of that latency.
+    pub end_to_end_p99_ms: Option<f64>,
+    /// The maximum of that latency.
+    pub end_to_end_max_ms: Option<f64>,
     /// Gossip frames that were sent at once because something had changed.
     pub pushes: u64,
     /// Bytes of all gossip frames that were sent.
@@ -180,6 +190,10 @@ impl NodeRecord {
             retries: traffic.retries,
             p50_ms: traffic.quantile_ms(0.5),
             p99_ms: traffic.quantile_ms(0.99),
+            attempts: traffic.requests + traffic.retries,
+            end_to_end_p50_ms: traffic.end_to_end_quantile_ms(0.5),
+            end_to_end_p99_ms: traffic.end_to_end_quantile_ms(0.99),
+            end_to_end_max_ms: traffic.end_to_end_quantile_ms(1.0),
             pushes: gossip.pushes,
             bytes_out: gossip.bytes_out,
             bytes_per_frame: gossip.bytes_out.checked_div(gossip.frames_out).unwrap_or_default(),

@@ -7,10 +7,13 @@ use std::time::Duration;
 
 use console::{Term, style};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use symbolon_engine::report::describe;
 
-use super::{EntryRecord, NodeRecord, RunReport, out};
+use super::{EntryRecord, NodeRecord, RunReport, out, print_note};
 use crate::modes::live::Progress;
 use crate::numbers::format_thousands;
+use crate::plan::Plan;
+use crate::runner::actions::no_effect_warning;
 
 /// The interval between progress lines when standard output is not a terminal.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
@@ -50,6 +53,13 @@ impl TerminalReport {
         }
     }
 
+    /// Prints the timers that the plan overrides, because they change every time that the run reports.
+    pub(crate) fn print_timers(&self, plan: &Plan) {
+        if let Some(overrides) = plan.describe_timer_overrides() {
+            self.print_line(&format!("\n  {overrides}"));
+        }
+    }
+
     pub fn print_heading(&self, scene: &str) {
         self.print_line(&format!("\n  {}", style(scene).cyan().bold()));
     }
@@ -80,34 +90,28 @@ impl TerminalReport {
         self.print_line(format!("  {mark} {at}  {:<11} {:<44} {}", act.on, act.title, style(saw).dim()).trim_end());
     }
 
+    /// Prints each node's gossip counters and, if the plan has traffic, its results.
     pub fn print_statistics(&self, nodes: &[NodeRecord]) {
-        self.print_heading("Statistics");
-        self.print_line(
-            &style(format!("    {:<6}{:<50}    {}", "", "   ── traffic ", "── gossip sent since the node started "))
-                .dim()
-                .to_string(),
-        );
-        self.print_line(&format!(
-            "    {:<6}{:>10}{:>10}{:>10}{:>10}{:>10}    {:>8}{:>10}{:>10}{:>8}{:>10}",
-            "", "requests", "success", "retries", "p50", "p99", "pushes", "bytes", "average", "skips", "skipped"
-        ));
-        for node in nodes {
-            let success = 100.0 * node.successes as f64 / (node.requests.max(1)) as f64;
-            self.print_line(&format!(
-                "    {:<6}{:>10}{:>10}{:>10}{:>10}{:>10}    {:>8}{:>10}{:>10}{:>8}{:>10}",
-                node.name,
-                format_thousands(node.requests),
-                format!("{success:.1} %"),
-                format_thousands(node.retries),
-                format!("{:.1} ms", node.p50_ms),
-                format!("{:.1} ms", node.p99_ms),
-                node.pushes,
-                format_thousands(node.bytes_out),
-                format!("{} B", format_thousands(node.bytes_per_frame)),
-                node.skips,
-                format!("{:.0} %", 100.0 * node.skip_rate),
-            ));
+        if nodes.iter().any(|node| node.attempts > 0) {
+            self.print_heading("Traffic statistics");
+            self.print_row("", &["attempts", "success", "retries", "p50", "p99", "max"]);
+            for node in nodes {
+                self.print_row(&node.name, &traffic_cells(node));
+            }
+            let note = "    Latency includes retries, and counts for the node that a client tried first.";
+            self.print_line(&style(note).dim().to_string());
         }
+
+        self.print_heading("Gossip sent since each node last started");
+        self.print_row("", &["pushes", "bytes", "per frame", "skips", "skipped"]);
+        for node in nodes {
+            self.print_row(&node.name, &gossip_cells(node));
+        }
+    }
+
+    fn print_row(&self, name: &str, cells: &[impl std::fmt::Display]) {
+        let cells: Vec<String> = cells.iter().map(|cell| format!("{cell:>11}")).collect();
+        self.print_line(&format!("    {name:<6}{}", cells.concat()));
     }
 
     /// Prints the kind of failure and its cause.
@@ -116,13 +120,32 @@ impl TerminalReport {
         record.cause().iter().for_each(|cause| self.print_line(&format!("        {cause}")));
     }
 
+    fn print_convergence(&self, record: &RunReport) {
+        let Some(simulated) = record.simulated.as_ref().filter(|run| !run.convergence.is_empty()) else { return };
+        self.print_line("");
+        for fault in &simulated.convergence {
+            let ended = describe::seconds(fault.ended_ms);
+            self.print_line(&format!("    at {ended}, {}", fault.describe(describe::seconds)));
+        }
+    }
+
     pub fn print_result(&self, record: &RunReport) {
-        let (pass, seconds, all) = (style("PASS").green().bold(), record.elapsed_ms / 1000.0, record.acts.len());
+        self.print_convergence(record);
+
+        let mut effective = 0;
+        for act in &record.acts {
+            match no_effect_warning(&act.title, &act.saw) {
+                Some(warning) => print_note(&format!("warning: {}:{}: {warning}", record.plan, act.line)),
+                None => effective += 1,
+            }
+        }
+
+        let (pass, seconds, all) = (style("PASS").green().bold(), record.elapsed_ms / 1000.0, effective);
         match &record.simulated {
             _ if !record.pass => self.print_failure(record),
             None => self.print_line(&format!("\n  {pass}  {all} of {all} steps passed in {seconds:.1} s")),
             Some(simulated) => {
-                let converged = simulated.converged_ms.map(|ms| format!("; converged {ms} ms after the heal"));
+                let converged = simulated.converged_ms.map(|ms| format!("; {}", describe::longest_convergence(ms)));
                 let converged = converged.unwrap_or_default();
                 self.print_line(&format!(
                     "\n  {pass}  {all} of {all} steps and all invariants passed in {seconds:.2} s{converged}"
@@ -175,6 +198,30 @@ impl Progress for TerminalReport {
         }
         self.bar.set_message(message);
     }
+}
+
+fn traffic_cells(node: &NodeRecord) -> [String; 6] {
+    let latency = |ms: Option<f64>| ms.map_or("-".into(), |ms| format!("{} ms", format_ms(ms)));
+    // Rounding down ensures that a node with a failed attempt never shows 100 %.
+    let permille = (1000 * node.successes).checked_div(node.attempts);
+    [
+        format_thousands(node.attempts),
+        permille.map_or("-".into(), |permille| format!("{}.{} %", permille / 10, permille % 10)),
+        format_thousands(node.retries),
+        latency(node.end_to_end_p50_ms),
+        latency(node.end_to_end_p99_ms),
+        latency(node.end_to_end_max_ms),
+    ]
+}
+
+fn gossip_cells(node: &NodeRecord) -> [String; 5] {
+    [
+        format_thousands(node.pushes),
+        format_thousands(node.bytes_out),
+        format!("{} B", format_thousands(node.bytes_per_frame)),
+        format_thousands(node.skips),
+        format!("{:.0} %", 100.0 * node.skip_rate),
+    ]
 }
 
 /// Formats milliseconds with one decimal below 100, and with none from 100 on.

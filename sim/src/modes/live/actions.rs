@@ -30,8 +30,9 @@ impl LiveContext {
     /// Applies an action to a node and returns a summary of the result.
     pub(super) async fn apply_action(self: &Arc<Self>, action: &StepAction, index: usize) -> Result<String> {
         let mut queue = JobQueue { context: self.clone(), jobs: Vec::new(), ends_fault: false };
-        action.describe().action().apply(&mut queue, index);
-        self.clone().run_jobs(queue.jobs).await
+        let impact = action.describe().action().execute(&mut queue, index);
+        let summary = self.clone().run_jobs(queue.jobs).await?;
+        Ok(impact.outcome().unwrap_or(summary))
     }
 
     async fn run_jobs(self: Arc<Self>, jobs: Vec<Job>) -> Result<String> {
@@ -143,6 +144,10 @@ impl Nodes for JobQueue {
     /// Always true: if a real node does not answer, the request to it fails anyway.
     fn answers(&self, _node: usize) -> bool {
         true
+    }
+
+    fn is_paused(&self, node: usize) -> bool {
+        self.context.node(node).is_paused()
     }
 
     fn incarnation(&self, node: usize) -> u64 {
@@ -263,6 +268,12 @@ impl Nodes for JobQueue {
 
     fn unclog(&mut self, links: &[(usize, usize)]) {
         self.change_links(|faults| faults.clogged.remove(links));
+    }
+
+    fn has_link_faults(&self) -> bool {
+        self.context
+            .network()
+            .is_some_and(|network| (0..self.plan().nodes.len()).any(|node| network.has_link_fault(node)))
     }
 
     fn mend_all(&mut self) {

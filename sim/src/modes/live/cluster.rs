@@ -189,7 +189,7 @@ impl Cluster {
         self.dir.path()
     }
 
-    /// Kills a node at once, as a power cut would.
+    /// Kills a node's process at once.
     pub async fn kill(&self, index: usize) -> Result<()> {
         self.nodes[index].kill().await
     }

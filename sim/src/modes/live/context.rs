@@ -71,7 +71,7 @@ impl LiveContext {
         let present: Vec<usize> = all.filter(|index| !self.plan.absent.contains(&self.plan.nodes[*index])).collect();
         self.cluster.start_nodes(&present).await?;
         let mut summary = format!("ready on 127.0.0.1:{}, one P-256 certificate", self.format_ports(&present));
-        if self.plan.start == InitialMembership::Cluster {
+        if self.plan.start != InitialMembership::Strangers {
             for index in &present {
                 self.renew_admin_session(*index).await?;
             }
@@ -109,10 +109,10 @@ impl LiveContext {
         self.cluster.register_id(index).await?;
         let is_known = self.state().operators.contains_key(&index);
         let is_new = self.state().replaced.remove(&index) || !is_known;
-        if is_new && (is_known || self.plan.start == InitialMembership::Cluster) {
+        if is_new && (is_known || self.plan.start != InitialMembership::Strangers) {
             self.renew_admin_session(index).await?;
         }
-        if self.plan.start == InitialMembership::Cluster {
+        if self.plan.start != InitialMembership::Strangers {
             self.pin_mutually(index).await?;
         }
         Ok(())
@@ -141,7 +141,7 @@ impl LiveContext {
         let indices: Vec<usize> = self.state().operators.iter().filter_map(of_user).collect();
         for index in indices {
             self.state().operators.remove(&index);
-            if self.plan.start == InitialMembership::Cluster && self.node(index).is_up() {
+            if self.plan.start != InitialMembership::Strangers && self.node(index).is_up() {
                 self.renew_admin_session(index).await?;
             }
         }

@@ -6,7 +6,8 @@ use anyhow::{Context, Result, bail};
 
 use super::context::LiveContext;
 use crate::client::api::StatusError;
-use crate::plan::expect::{Mismatch, check_readiness, describe_divergence, describe_sampling};
+use crate::numbers::format_thousands;
+use crate::plan::expect::{Mismatch, check_readiness, describe_agreement, describe_divergence, describe_sampling};
 use crate::plan::{Expect, NodeSelector, Span, TokenExpectation, UserStatus};
 
 /// The pause between two polls of an expectation that does not hold yet.
@@ -22,49 +23,85 @@ pub(super) fn convergence_expectation(on: NodeSelector, within: Span) -> Expect 
     Expect { within: Some(within), on, converged: Some(true), ..Expect::default() }
 }
 
+/// The interval in which an expectation became true on a node. Polling cannot determine the time more precisely.
+#[derive(Clone, Copy, Default)]
+struct MatchInterval {
+    /// When the last poll without a match was sent.
+    last_mismatch: Option<Duration>,
+    /// When the first matching response arrived.
+    first_match: Option<Duration>,
+}
+
+impl MatchInterval {
+    /// Formats the bounds, rounded outward to whole milliseconds.
+    fn describe(self) -> Option<String> {
+        let upper = format_thousands(self.first_match?.as_micros().div_ceil(1000) as u64);
+        Some(match self.last_mismatch.map(|at| Span(at).ms()) {
+            None | Some(0) => format!("≤ {upper} ms"),
+            Some(lower) => format!("{}–{upper} ms", format_thousands(lower)),
+        })
+    }
+}
+
 impl LiveContext {
     /// Waits until the expectation holds on every node. Returns how long that took, in words.
     pub(super) async fn await_expectation(&self, expect: &Expect) -> Result<String> {
-        let begin = Instant::now();
-        let within = expect.within.map_or(Duration::ZERO, |span| span.0);
         let nodes = self.resolve_nodes(&expect.on)?;
-        let mut met_after: Vec<Option<Duration>> = vec![None; nodes.len()];
-        loop {
-            let mut missing = None;
-            for (index, met_after) in nodes.iter().zip(&mut met_after) {
-                if met_after.is_some() {
-                    continue;
-                }
-                match self.poll_node(expect, *index).await {
-                    Ok(()) => *met_after = Some(begin.elapsed()),
-                    Err(seen) => missing = Some(seen),
-                }
-            }
-            if missing.is_none() && expect.converged == Some(true) {
-                missing = self.compare_digests(&nodes).await.err();
-            }
-            match missing {
-                None => break,
-                Some(seen) if begin.elapsed() >= within => bail!("{seen}{}", timeout_suffix(within)),
-                Some(_) => tokio::time::sleep((begin.elapsed() / 10).clamp(POLL_INTERVAL, MAX_POLL_INTERVAL)).await,
-            }
-        }
-        // Released scenarios may rely on a late response for the other keys.
-        if expect.needs_running_node() {
-            let slowest = met_after.iter().flatten().max().copied().unwrap_or_default();
-            expect.check_response_time(u64::try_from(slowest.as_millis())?).map_err(anyhow::Error::msg)?;
-        }
+        let intervals = self.poll_until_met(expect, &nodes).await?;
         if let Some(period) = expect.period {
             return Ok(describe_sampling(period, self.require_throughout(expect, &nodes, period.0).await?));
         }
-        let label = |(index, met_after): (&usize, &Option<Duration>)| {
-            Some(format!("{} {:.1} ms", self.node(*index).name, crate::numbers::milliseconds((*met_after)?)))
+
+        let label = |(index, interval): (&usize, MatchInterval)| {
+            Some(format!("{} {}", self.node(*index).name, interval.describe()?))
         };
-        match (expect.converged, expect.within) {
-            (Some(true), _) => Ok("digests match".into()),
-            (_, None) => Ok("immediately".into()),
-            (_, Some(_)) => Ok(nodes.iter().zip(&met_after).filter_map(label).collect::<Vec<_>>().join(" · ")),
+        Ok(match (expect.converged, expect.within) {
+            (Some(true), _) => "digests match".into(),
+            (Some(false), _) => "digests differ".into(),
+            (None, None) => "at the first check".into(),
+            (None, Some(_)) => nodes.iter().zip(intervals).filter_map(label).collect::<Vec<_>>().join(" · "),
+        })
+    }
+
+    /// Polls each node until it matches, and fails unless all matching responses arrive inside `within`.
+    async fn poll_until_met(&self, expect: &Expect, nodes: &[usize]) -> Result<Vec<MatchInterval>> {
+        let begin = Instant::now();
+        let within = expect.within.map_or(Duration::ZERO, |span| span.0);
+        let mut intervals = vec![MatchInterval::default(); nodes.len()];
+
+        loop {
+            let mut result = Ok(());
+            for (index, interval) in nodes.iter().zip(&mut intervals) {
+                if interval.first_match.is_some() {
+                    continue;
+                }
+                let sent = begin.elapsed();
+                match self.poll_node(expect, *index).await {
+                    Ok(()) => interval.first_match = Some(begin.elapsed()),
+                    Err(mismatch) => {
+                        interval.last_mismatch = Some(sent);
+                        result = Err(mismatch);
+                    }
+                }
+            }
+            if result.is_ok() {
+                result = self.check_convergence(expect, nodes).await;
+            }
+
+            let Err(mismatch) = result else { break };
+            let Some(remaining) = within.checked_sub(begin.elapsed()) else {
+                bail!("{mismatch}{}", timeout_suffix(within))
+            };
+            // Polls become more frequent near the deadline, so that a pause does not make a timely change look late.
+            let pause = (begin.elapsed() / 10).min(remaining / 2);
+            tokio::time::sleep(pause.clamp(POLL_INTERVAL, MAX_POLL_INTERVAL)).await;
         }
+
+        // Without a time limit, the first response decides, however long it takes.
+        if !within.is_zero() {
+            expect.check_response_time(Span(begin.elapsed()).ms()).map_err(anyhow::Error::msg)?;
+        }
+        Ok(intervals)
     }
 
     /// Polls all nodes until the period ends, and fails at the first mismatch. Returns the number of samples,
@@ -80,9 +117,7 @@ impl LiveContext {
                     bail!("{seen}, {elapsed_ms} ms into the period");
                 }
             }
-            if expect.converged == Some(true)
-                && let Err(seen) = self.compare_digests(nodes).await
-            {
+            if let Err(seen) = self.check_convergence(expect, nodes).await {
                 bail!("{seen}, {elapsed_ms} ms into the period");
             }
         }
@@ -159,20 +194,25 @@ impl LiveContext {
         }
     }
 
-    /// Compares the digests of the nodes. The error names two nodes that hold different states.
-    async fn compare_digests(&self, nodes: &[usize]) -> PollResult {
+    /// Checks the key `converged` against the nodes' state digests, which include revocations.
+    async fn check_convergence(&self, expect: &Expect, nodes: &[usize]) -> PollResult {
+        let Some(must_agree) = expect.converged else { return Ok(()) };
+
         let mut digests = Vec::with_capacity(nodes.len());
         for index in nodes {
             let node = self.node(*index);
-            let failed = |error| describe_divergence(&format!("on {} the request failed: {error:#}", node.name));
+            let failed = |error| expect.unchecked(format!("the request failed: {error:#}")).describe(&node.name);
             digests.push(node.api.digest().await.map_err(failed)?);
         }
+
         match digests.windows(2).position(|pair| pair[0] != pair[1]) {
-            None => Ok(()),
-            Some(at) => {
-                let (one, other) = (&self.node(nodes[at]).name, &self.node(nodes[at + 1]).name);
+            None if !must_agree => Err(describe_agreement()),
+            Some(at) if must_agree => {
+                let one = &self.node(nodes[at]).name;
+                let other = &self.node(nodes[at + 1]).name;
                 Err(describe_divergence(&format!("{one} and {other} differ")))
             }
+            None | Some(_) => Ok(()),
         }
     }
 }

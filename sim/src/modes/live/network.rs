@@ -67,6 +67,12 @@ impl Network {
         self.changed.send_replace(());
     }
 
+    /// Whether a link from or to this node is cut or clogged.
+    pub(super) fn has_link_fault(&self, node: usize) -> bool {
+        let state = self.state();
+        state.faults.cut.affects_node(node) || state.faults.clogged.affects_node(node)
+    }
+
     /// Refuses all requests to a node, while its own requests and their replies pass.
     pub fn block_inbound(&self, node: usize) {
         self.state().inbound_blocked.insert(node);

@@ -107,7 +107,7 @@ impl LiveNode {
         self.process.lock().await.as_ref().with_context(|| self.down_error())?.resume()
     }
 
-    /// Kills the node's process at once, as a power cut would.
+    /// Kills the node's process at once. Unlike after a power cut, its port then refuses connections.
     pub async fn kill(&self) -> Result<()> {
         let mut process = self.process.lock().await;
         self.api.http().drop_idle_connections();

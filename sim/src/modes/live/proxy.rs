@@ -20,7 +20,7 @@ use hyper::header::CONTENT_TYPE;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
-use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper_util::rt::TokioIo;
 use symbolon_core::config::MAX_FRAME_BYTES;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{JoinHandle, JoinSet};
@@ -28,12 +28,14 @@ use tokio_rustls::TlsAcceptor;
 
 use super::network::{DirectedLink, Network};
 use crate::client::api::FRAME_CONTENT_TYPE;
-use crate::client::http::{HttpClient, HttpRequest, Reply};
+use crate::client::http::{HttpClient, HttpRequest, Reply, TimeoutError};
 
 /// The header with the id of the sender.
 const NODE_ID_HEADER: &str = "x-symbolon-node-id";
 /// The header with the frame, in requests without a body.
 const FRAME_HEADER: &str = "x-symbolon-frame";
+/// The paths that `symbolon status` requests at each member's address.
+const STATUS_PATHS: [&str; 2] = ["/readyz", "/api/gossip/stats"];
 /// The most time that a peer may take for its part of the TLS handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -127,11 +129,19 @@ async fn serve_http(stream: impl tokio::io::AsyncRead + tokio::io::AsyncWrite + 
         let endpoint = endpoint.clone();
         async move { Ok::<_, Infallible>(endpoint.handle_request(request).await) }
     });
-    let _ = http1::Builder::new().timer(TokioTimer::new()).serve_connection(TokioIo::new(stream), service).await;
+    // Only the sender closes a connection. An idle timeout here would reach it even through a silent partition.
+    let _ = http1::Builder::new().header_read_timeout(None).serve_connection(TokioIo::new(stream), service).await;
 }
 
 impl ProxyTarget {
     async fn handle_request(self: Arc<Self>, request: Request<Incoming>) -> Response<Full<Bytes>> {
+        // Network faults apply between nodes, so an operator still reaches all of them.
+        let path = request.uri().path().to_owned();
+        if !request.headers().contains_key(NODE_ID_HEADER) && STATUS_PATHS.contains(&path.as_str()) {
+            let reply = self.node.send(&HttpRequest { path, ..HttpRequest::default() }).await;
+            return reply.map_or_else(|_| lost_message_response(), to_response);
+        }
+
         let Ok(buffered) = BufferedRequest::read(request).await else { return lost_message_response() };
         let Some(from) = self.network.node_index(&buffered.sender) else { return lost_message_response() };
         if self.network.reject_if_blocked(self.to) {
@@ -164,7 +174,12 @@ impl ProxyTarget {
             });
         }
         faults.apply_corruption(&mut buffered.frame);
-        let Ok(mut reply) = self.node.send(&buffered.to_http()).await else { return ProxyReply::Lost };
+        let mut reply = match self.node.send(&buffered.to_http()).await {
+            Ok(reply) => reply,
+            // A frozen node sends no error, so the proxy must not send one on its behalf.
+            Err(error) if error.is::<TimeoutError>() => return ProxyReply::NoResponse,
+            Err(_) => return ProxyReply::Lost,
+        };
         let faults = self.network.sample_reply_faults(inbound, reply.body.len());
         if !self.network.transmit(inbound, &faults).await {
             return if faults.silent { ProxyReply::NoResponse } else { ProxyReply::Lost };

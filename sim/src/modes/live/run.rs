@@ -72,7 +72,9 @@ impl LiveRun {
         let mut live = LiveRun { context, started_at: begin, previous_step: None, background: Vec::new() };
         let saw = live.context.start_cluster().await?;
         let title = match plan.start {
-            InitialMembership::Cluster | InitialMembership::Acquainted => "start as a cluster with empty databases",
+            InitialMembership::Cluster | InitialMembership::Acquainted | InitialMembership::Converged => {
+                "start as a cluster with empty databases"
+            }
             InitialMembership::Strangers => "start with empty databases",
         };
         let outcome =
@@ -188,6 +190,16 @@ impl Drop for LiveRun {
     }
 }
 
+/// Compares the reason for an expected rejection with the step's `because`.
+fn check_rejection(step: &Step, reason: &str) -> Result<String, String> {
+    match &step.because {
+        Some(texts) if !texts.split('|').any(|text| reason.contains(text)) => {
+            Err(format!("expected a rejection with `{texts}`, but got: {reason}"))
+        }
+        _ => Ok(format!("rejected as expected: {reason}")),
+    }
+}
+
 fn has_failed(ended: &[ActOutcome]) -> bool {
     ended.iter().any(|outcome| outcome.saw.is_err())
 }
@@ -200,12 +212,18 @@ impl LiveContext {
     async fn do_step(self: &Arc<Self>, line: usize, step: &Step, progress: &dyn Progress) -> ActOutcome {
         let begin = Instant::now();
         let saw = match self.execute_step(step, progress).await {
-            Err(error) if step.refused => Ok(format!("rejected as expected: {error:#}")),
+            Err(error) if step.refused => check_rejection(step, &format!("{error:#}")),
             Ok(_) if step.refused => Err("the step succeeded, but was expected to be rejected".into()),
             Err(error) if self.plan.forgiving => Ok(format!("skipped: {error:#}")),
             saw => saw.map_err(|error| format!("{error:#}")),
         };
-        ActOutcome { line, on: step.on.label(), title: step.verb.title(), saw, elapsed: begin.elapsed() }
+
+        let elapsed = begin.elapsed();
+        let saw = saw.and_then(|saw| match step.within.filter(|within| elapsed > within.0) {
+            Some(within) => Err(format!("the step took {} ms, more than {within}", elapsed.as_millis())),
+            None => Ok(saw),
+        });
+        ActOutcome { line, on: step.on.label(), title: step.verb.title(), saw, elapsed }
     }
 
     async fn do_expect(&self, line: usize, expect: &Expect) -> ActOutcome {

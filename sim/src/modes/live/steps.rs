@@ -10,6 +10,7 @@ use super::traffic::{Progress, TrafficLoops, TrafficSource, TrafficTally};
 use crate::client::CallResult;
 use crate::plan::action::{ActionKind, Login, Traffic};
 use crate::plan::{Step, StepAction};
+use crate::runner::actions::no_effect_warning;
 
 impl LiveContext {
     pub(super) async fn execute_step(self: &Arc<Self>, step: &Step, progress: &dyn Progress) -> Result<String> {
@@ -38,6 +39,12 @@ impl LiveContext {
             if !summaries.contains(&seen) {
                 summaries.push(seen);
             }
+        }
+
+        // A step is without effect only if it had none on any node.
+        let has_effect = |summary: &String| no_effect_warning("", summary).is_none();
+        if summaries.iter().any(has_effect) {
+            summaries.retain(has_effect);
         }
         Ok(summaries.join(" · "))
     }

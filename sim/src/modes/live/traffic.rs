@@ -9,7 +9,9 @@ use anyhow::{Context, Result, bail};
 use tokio::task::JoinSet;
 
 use crate::client::api::{Api, Client, StatusError};
-use crate::numbers::format_thousands;
+use crate::client::http::TIMEOUT;
+use crate::numbers::{format_thousands, quantile};
+use crate::plan::Span;
 use crate::plan::action::Traffic;
 
 /// The time between two reports of progress.
@@ -30,8 +32,11 @@ pub struct NodeTraffic {
     pub retries: u64,
     /// Requests that got the right answer.
     pub successes: u64,
-    /// How long each successful request took, in microseconds.
+    /// How long each successful attempt at this node took, in microseconds.
     pub latencies_us: Vec<u32>,
+    /// For each successful request that was first sent to this node, how long the client waited, in microseconds.
+    /// This includes failed attempts and retries on other nodes.
+    pub end_to_end_us: Vec<u32>,
     pub first_failure: Option<String>,
 }
 
@@ -93,9 +98,11 @@ impl TrafficLoops {
     /// Reports progress for this long, and then stops the loops.
     pub(super) async fn run_for(self, duration: Duration, progress: &dyn Progress) -> TrafficReport {
         let begin = Instant::now();
+        // The tally may include requests from before this step, which must not count toward its rate.
+        let (earlier_requests, _) = count_requests(&lock(&self.tally).nodes);
         while let Some(remaining) = duration.checked_sub(begin.elapsed()) {
             let (requests, failures) = count_requests(&lock(&self.tally).nodes);
-            progress.tell(duration - remaining, duration, requests, failures);
+            progress.tell(duration - remaining, duration, requests - earlier_requests, failures);
             tokio::time::sleep(remaining.min(PROGRESS_INTERVAL)).await;
         }
         let TrafficTally { nodes, started_at, longest_gap, .. } = self.stop().await;
@@ -129,17 +136,19 @@ impl TrafficSource {
         tally: &Mutex<TrafficTally>,
     ) -> Option<(usize, String)> {
         let last = if self.settings.failover { first + self.nodes.len() - 1 } else { first };
+        let first_index = self.nodes[first % self.nodes.len()].0;
+        let request_began = Instant::now();
+
         for turn in first..=last {
             let (index, api) = &self.nodes[turn % self.nodes.len()];
-            let begin = Instant::now();
-            let response = match token {
-                None => api.request_client_token(client, None).await.context("token"),
-                Some(token) => require_active(api, client, token).await.map(|()| token.to_owned()),
-            };
+            let attempt_began = Instant::now();
+            let response = self.attempt(api, client, token).await;
+
             let mut tally = lock(tally);
             match response {
                 Ok(token) => {
-                    tally.record_success(*index, begin.elapsed());
+                    tally.record_success(*index, attempt_began.elapsed());
+                    tally.nodes[first_index].end_to_end_us.push(microseconds(request_began.elapsed()));
                     return Some((turn, token));
                 }
                 Err(error) if turn < last && is_unavailable(&error) => tally.nodes[*index].retries += 1,
@@ -151,6 +160,36 @@ impl TrafficSource {
         }
         None
     }
+
+    /// Sends a request to one node, and returns the token.
+    async fn attempt(&self, api: &Api, client: &Client, token: Option<&str>) -> Result<String> {
+        let request = async {
+            match token {
+                None => api.request_client_token(client, None).await.context("token"),
+                Some(token) => require_active(api, client, token).await.map(|()| token.to_owned()),
+            }
+        };
+        let timeout = self.timeout();
+        tokio::time::timeout(timeout.0, request)
+            .await
+            .ok()
+            .with_context(|| format!("no response within {timeout}"))?
+    }
+
+    fn timeout(&self) -> Span {
+        self.settings.timeout.unwrap_or(Span(TIMEOUT))
+    }
+}
+
+fn microseconds(duration: Duration) -> u32 {
+    u32::try_from(duration.as_micros()).unwrap_or(u32::MAX)
+}
+
+/// A quantile of latencies in milliseconds, or `None` without samples.
+fn latency_quantile_ms(latencies_us: &[u32], share: f64) -> Option<f64> {
+    let mut sorted = latencies_us.to_vec();
+    sorted.sort_unstable();
+    quantile(&sorted, share).map(|latency_us| f64::from(latency_us) / 1000.0)
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -188,7 +227,7 @@ impl TrafficTally {
         let node = &mut self.nodes[index];
         node.requests += 1;
         node.successes += 1;
-        node.latencies_us.push(u32::try_from(latency.as_micros()).unwrap_or(u32::MAX));
+        node.latencies_us.push(microseconds(latency));
         self.longest_gap = self.longest_gap.max(self.last_success.elapsed());
         self.last_success = Instant::now();
     }
@@ -206,16 +245,20 @@ impl NodeTraffic {
         self.retries += other.retries;
         self.successes += other.successes;
         self.latencies_us.extend_from_slice(&other.latencies_us);
+        self.end_to_end_us.extend_from_slice(&other.end_to_end_us);
         if self.first_failure.is_none() {
             self.first_failure.clone_from(&other.first_failure);
         }
     }
 
-    /// The latency quantile of the successful requests, in milliseconds. A `share` of 0.5 gives the median.
+    /// The latency quantile of the successful attempts, in milliseconds. A `share` of 0.5 gives the median.
     pub fn quantile_ms(&self, share: f64) -> f64 {
-        let mut sorted = self.latencies_us.clone();
-        sorted.sort_unstable();
-        f64::from(crate::numbers::quantile(&sorted, share).unwrap_or_default()) / 1000.0
+        latency_quantile_ms(&self.latencies_us, share).unwrap_or_default()
+    }
+
+    /// Like [`NodeTraffic::quantile_ms`], but including retries. Returns `None` without successful requests.
+    pub(crate) fn end_to_end_quantile_ms(&self, share: f64) -> Option<f64> {
+        latency_quantile_ms(&self.end_to_end_us, share)
     }
 }
 
@@ -229,15 +272,21 @@ impl TrafficReport {
         if source.nodes.iter().any(|(index, _)| self.nodes[*index].requests + self.nodes[*index].retries == 0) {
             bail!("a node received no requests");
         }
-        let per_s = requests as f64 / self.elapsed.as_secs_f64();
-        let (requests, per_s) = (format_thousands(requests), format_thousands(per_s as u64));
-        let summary = format!("{requests} requests, {per_s}/s, none failed");
-        if !source.settings.failover {
-            return Ok(summary);
+
+        let per_s = format_thousands((requests as f64 / self.elapsed.as_secs_f64()).round() as u64);
+        let mut parts = vec![format!("{} requests, {per_s}/s, none failed", format_thousands(requests))];
+
+        let latencies_us: Vec<u32> = self.nodes.iter().flat_map(|node| &node.end_to_end_us).copied().collect();
+        let [p50, p99, max] =
+            [0.5, 0.99, 1.0].map(|share| latency_quantile_ms(&latencies_us, share).unwrap_or_default());
+        parts.push(format!("end-to-end latency: p50 {p50:.1} ms, p99 {p99:.1} ms, max {max:.1} ms"));
+
+        if source.settings.failover {
+            let retries = format_thousands(self.nodes.iter().map(|node| node.retries).sum());
+            parts.push(format!("retries on another node, after an error or {}: {retries}", source.timeout()));
+            parts.push(format!("longest gap between responses: {} ms", self.longest_gap.as_millis()));
         }
-        let retries = format_thousands(self.nodes.iter().map(|node| node.retries).sum());
-        let gap_ms = self.longest_gap.as_millis();
-        Ok(format!("{summary}; retries on another node: {retries}; longest gap between responses: {gap_ms} ms"))
+        Ok(parts.join("; "))
     }
 }
 

@@ -18,6 +18,8 @@ pub struct Traffic {
     pub loops: usize,
     /// The pause of a loop after each round.
     pub gap: Option<Span>,
+    /// How long a client waits for one node's response. The default and maximum is 5 s.
+    pub timeout: Option<Span>,
     /// Whether a request that a node cannot serve is retried on the step's other nodes.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub failover: bool,

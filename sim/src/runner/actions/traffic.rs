@@ -1,6 +1,7 @@
 //! Sustained traffic: each round gets a token on one node and introspects it on the next, rotating over nodes and clients.
 
 use super::{Action, ActionDefinition, NameRef};
+use crate::client::http::TIMEOUT;
 use crate::plan::action::Traffic;
 use crate::plan::{NodeSelector, Plan, StepAction};
 
@@ -17,6 +18,9 @@ impl ActionDefinition for Traffic {
         if self.keep_running && !reports_running_traffic(plan) {
             let rule = "`keep-running` requires a later `traffic` step without it, and no `traffic` step with `at`";
             return Some(rule.into());
+        }
+        if self.timeout.is_some_and(|timeout| timeout.0.is_zero() || timeout.0 > TIMEOUT) {
+            return Some(format!("the `timeout` of `traffic` must be between 1ms and {}s", TIMEOUT.as_secs()));
         }
         let is_valid = (1..=MAX_LOOPS).contains(&self.loops) && !self.clients.is_empty();
         (!is_valid).then(|| format!("`traffic` requires at least one client, and `loops` between 1 and {MAX_LOOPS}"))
