@@ -17,6 +17,8 @@ pub enum ActiveMutant {
     PanicInTask,
     /// The core leaves out one rule. Without the feature `mutants`, it follows all of them.
     Core(Mutant),
+    /// A node stops contacting a peer that has not responded for a minute.
+    GiveUpOnPeers,
 }
 
 /// Enables a core mutant on this thread. `None` or a simulator mutant restores the core's correct behavior.

@@ -5,6 +5,9 @@ use symbolon_engine::faults::MessageRates;
 use crate::plan::{FaultProfile, KeyedRng};
 use crate::runner::actions::flip_bit;
 
+/// Probes have their own random stream, so that they do not change the faults of frames.
+const PROBE_RNG_STREAM: u64 = 301;
+
 /// The delay and the faults that were drawn for one message.
 pub struct MessageFaults {
     pub lost: bool,
@@ -30,6 +33,22 @@ pub fn message_rates(profile: &FaultProfile, lost: u64, is_healed: bool) -> Mess
         duplicate_permille: profile.twice,
     };
     if is_healed { rates.without_faults() } else { rates }
+}
+
+/// Samples the time until a probe is answered. Returns `None` if its request or its answer is lost.
+pub(super) fn sample_probe_ms(
+    profile: &FaultProfile,
+    is_healed: bool,
+    (from, to): (usize, usize),
+    at_ms: u64,
+    rng: KeyedRng,
+) -> Option<u64> {
+    let rng = rng.at(PROBE_RNG_STREAM).at(from as u64).at(to as u64).at(at_ms);
+    let request = MessageFaults::sample(profile, profile.lost_requests, is_healed, rng.at(0));
+    let answer = MessageFaults::sample(profile, profile.lost_replies, is_healed, rng.at(1));
+
+    // One round trip opens the connection, and another carries the request.
+    (!request.lost && !answer.lost).then_some(2 * (request.span_ms + answer.span_ms))
 }
 
 impl MessageFaults {

@@ -1,10 +1,12 @@
 //! The modes in which a plan can run: core mode simulates bare replicas, turmoil mode runs production nodes on a
 //! simulated network, and live mode runs real processes.
 
+mod abandoned_peers;
 pub mod core_mode;
 mod links;
 pub mod live;
 mod message_faults;
+mod message_sampler;
 pub mod simulated;
 pub mod turmoil_mode;
 

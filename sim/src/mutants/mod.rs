@@ -59,7 +59,7 @@ use crate::active_mutant::ActiveMutant;
 
 pub use entry::{CatalogueEntry, DetectionMethod, DirectedScenario};
 
-/// The mutants of the simulated disks and hosts.
+/// The mutants of the simulated disks, hosts and transports.
 const ENVIRONMENT_MUTANTS: &[CatalogueEntry] = &[
     CatalogueEntry {
         name: "send-before-durable",
@@ -95,6 +95,13 @@ const ENVIRONMENT_MUTANTS: &[CatalogueEntry] = &[
         does: "A node's detached task panics, and the runtime hides the panic.",
         source: "guarantee: a node never panics",
         shown: DetectionMethod::ByTurmoilSeeds(0),
+    },
+    CatalogueEntry {
+        name: "give-up-on-peers",
+        planted: ActiveMutant::GiveUpOnPeers,
+        does: "A node stops contacting a peer that has not responded for a minute.",
+        source: "guarantee: nodes converge after a partition",
+        shown: DetectionMethod::BySeeds(18),
     },
 ];
 

@@ -14,13 +14,15 @@ use symbolon_engine::faults::LinkFaults;
 use super::logout::LogoutTask;
 use super::monitor::{GossipMonitor, Input};
 use super::node::CoreNode;
+use super::probes::ProbeInFlight;
 use super::replica_client::RunningCall;
 use super::trace::RunTrace;
 use crate::active_mutant::ActiveMutant;
 use crate::checks::{Check, Moment, Observation};
 use crate::history::Index;
 use crate::model::Batch;
-use crate::modes::links::LinkQueues;
+use crate::modes::abandoned_peers::AbandonedPeers;
+use crate::modes::message_sampler::MessageSampler;
 use crate::runner::{FaultEnd, RunState, conditions, recording, scheduler};
 use crate::scripts::jobs;
 
@@ -33,6 +35,7 @@ pub(super) enum WorldEvent {
     // A frame arrives. `name` is its hash, if it was not altered on the way.
     Request { from: usize, to: usize, bytes: Vec<u8>, name: Option<u64>, reply_to: Option<ReplyTo>, message: Index },
     Reply { to: ReplyTo, outcome: Result<Vec<u8>, Option<symbolon_core::fault::Reject>>, message: Index },
+    ProbeAnswer(ProbeInFlight),
     CommitDone { node: usize, commit: u64 },
     // The plan may advance to its next step or expectation.
     AdvancePlan,
@@ -52,6 +55,8 @@ pub(super) struct ReplyTo {
     pub exchange: ExchangeId,
     pub from: usize,
     pub requested_ms: u64,
+    /// True if the node gets no error when a cut drops the request or its reply in flight.
+    pub is_cut_silent: bool,
     /// The index of the request in the recorded history.
     pub message: Index,
 }
@@ -74,9 +79,8 @@ pub(super) struct CoreWorld<'a> {
     pub clogged: LinkFaults,
     /// The messages that wait on clogged links.
     pub delayed: Vec<((usize, usize), WorldEvent)>,
-    pub bandwidth: LinkQueues,
-    /// The number of messages that were sent on each link, at the index `from * nodes + to`.
-    pub sent: Vec<u64>,
+    pub sampler: MessageSampler,
+    pub abandoned: AbandonedPeers,
     /// Old frames for replays, each with its receiver and its message in the history.
     pub captured: VecDeque<(usize, Vec<u8>, Index)>,
     /// Whether the plan has steps that need old frames.
@@ -138,6 +142,7 @@ impl CoreWorld<'_> {
                 self.deliver_request(from, to, (bytes, name), reply_to, message);
             }
             WorldEvent::Reply { to, outcome, message } => self.deliver_reply(to, outcome, message),
+            WorldEvent::ProbeAnswer(probe) => self.deliver_probe_answer(probe),
             WorldEvent::CommitDone { node, commit } => self.finish_commit(node, commit),
             WorldEvent::AdvancePlan => scheduler::advance_plan(self),
             WorldEvent::PollConvergence(running) => self.resume_if_converged(running),
@@ -153,9 +158,12 @@ impl CoreWorld<'_> {
 
     pub(super) fn observe(&mut self, node: usize, observation: &Observation<'_>) {
         self.run.record_coverage(self.at_ms, node, observation, &self.cut);
-        self.run.serving.observe(self.at_ms, node, observation);
+        self.run.observe_convergence(self.at_ms, node, observation);
         let moment = Moment { at_ms: self.at_ms, node, plan: &self.run.plan };
-        self.run.checks.observe(moment, observation);
+        if self.run.checks_invariants {
+            self.run.serving.observe(self.at_ms, node, observation);
+            self.run.checks.observe(moment, observation);
+        }
         if let Some(observer) = &mut self.observer
             && let Err(what) = observer.see(moment, observation)
         {
@@ -260,6 +268,7 @@ impl CoreWorld<'_> {
                     self.send(node, to, exchange, frame);
                 }
             }
+            Effect::Probe { to, sent } => self.send_probe(node, &to, sent),
             Effect::Reply { call, outcome } => self.send_reply(node, call, outcome),
             Effect::Answer { call, answer, receipt } => self.deliver_response(node, call, answer, &receipt),
             Effect::Work { call, work } => {

@@ -1,5 +1,4 @@
 //! The simulated network. The fault profile determines whether a message is delayed, duplicated, corrupted or lost.
-//! Each message on each link has its own random stream.
 
 use symbolon_core::fault::Reject;
 use symbolon_core::replica::{CallId, Destination, Event, ExchangeId};
@@ -7,9 +6,9 @@ use symbolon_core::time::Wall;
 
 use super::event_loop::{CoreWorld, ReplyTo, WorldEvent, frame_hash};
 use crate::checks::Observation;
-use crate::environment::conditions::transfer_ms;
 use crate::history::{FrameDecoder, Index, LossReason, MAX_ENTRIES};
 use crate::modes::message_faults::MessageFaults;
+use crate::modes::message_sampler::{MessageKind, Transmission};
 use crate::runner::serving::DeliveredReply;
 
 const LINK_RNG_STREAM: u64 = 300;
@@ -17,25 +16,19 @@ const LINK_RNG_STREAM: u64 = 300;
 const MAX_CAPTURED_FRAMES: usize = 48;
 
 impl CoreWorld<'_> {
-    /// Samples the delay and the faults of a message that is sent now. `lost` is the loss rate in permille. Also
-    /// returns the cause of the loss, if any.
+    /// Samples the delay and the faults of a message that is sent now. Also returns the cause of the loss, if any.
     fn sample_faults(
         &mut self,
         from: usize,
         to: usize,
         bytes: usize,
-        lost: u64,
+        kind: MessageKind,
     ) -> (MessageFaults, Option<LossReason>) {
-        let count = &mut self.sent[from * self.nodes.len() + to];
-        *count += 1;
-        let rng = self.run.chance.at(LINK_RNG_STREAM).at((from * 1000 + to) as u64).at(*count);
-        let profile = &self.run.plan.weather;
-        let mut faults = MessageFaults::sample(profile, lost, self.run.healed, rng);
-        if !self.run.healed {
-            faults.span_ms += self.bandwidth.wait_ms((from, to), bytes, profile, self.at_ms);
-        }
+        let message = Transmission { link: (from, to), kind, bytes, at_ms: self.at_ms };
         let hosts = &self.run.conditions.hosts;
-        faults.span_ms += transfer_ms(hosts, (from, to), bytes);
+        let rng = self.run.chance.at(LINK_RNG_STREAM);
+        let mut faults = self.sampler.sample(message, &self.run.plan.weather, hosts, self.run.healed, rng);
+
         faults.silent |= hosts[to].is_silent && self.cut.has_fault((from, to));
         let loss = if self.cut.has_fault((from, to)) {
             Some(LossReason::Cut)
@@ -57,8 +50,10 @@ impl CoreWorld<'_> {
         self.nodes[from].requests_sent += 1;
         let (message, name) = self.register_send(from, to, &frame);
         let (incarnation, requested_ms) = (self.nodes[from].incarnation, self.at_ms);
-        let reply_to = ReplyTo { node: from, incarnation, exchange, from: to, requested_ms, message };
-        let (faults, loss) = self.sample_faults(from, to, frame.len(), self.run.plan.weather.lost_requests);
+        let (faults, loss) = self.sample_faults(from, to, frame.len(), MessageKind::Request);
+        let loss = loss.or(self.abandoned.discards_request((from, to), self.at_ms).then_some(LossReason::Weather));
+        let is_cut_silent = faults.silent || self.run.conditions.hosts[to].is_silent;
+        let reply_to = ReplyTo { node: from, incarnation, exchange, from: to, requested_ms, is_cut_silent, message };
         let at_ms = self.at_ms + faults.span_ms;
         if let Some(loss) = loss {
             self.with_recorder(|recorder| recorder.record_loss(message, loss));
@@ -130,7 +125,10 @@ impl CoreWorld<'_> {
             self.with_recorder(|recorder| {
                 recorder.record_loss(message, if down { LossReason::Down } else { LossReason::Cut })
             });
-            if let Some(reply_to) = reply_to.filter(|_| !self.run.conditions.hosts[to].is_silent) {
+            if let Some(reply_to) = reply_to
+                && !self.run.conditions.hosts[to].is_silent
+                && !(reply_to.is_cut_silent && self.cut.has_fault((from, to)))
+            {
                 self.schedule(
                     self.at_ms + 1,
                     WorldEvent::Reply { to: reply_to, outcome: Err(None), message: MAX_ENTRIES },
@@ -158,7 +156,7 @@ impl CoreWorld<'_> {
             Err(_) => MAX_ENTRIES,
         };
         let bytes = outcome.as_ref().map_or(0, Vec::len);
-        let (faults, loss) = self.sample_faults(node, to.node, bytes, self.run.plan.weather.lost_replies);
+        let (faults, loss) = self.sample_faults(node, to.node, bytes, MessageKind::Reply);
         let at_ms = self.at_ms + faults.span_ms;
         if let Some(loss) = loss {
             self.with_recorder(|recorder| recorder.record_loss(message, loss));
@@ -192,7 +190,9 @@ impl CoreWorld<'_> {
             Err(_) => {}
         }
         match outcome {
+            Ok(_) | Err(Some(_)) if lost && to.is_cut_silent => {}
             Ok(bytes) if !lost => {
+                self.abandoned.record_contact(to.node, to.from);
                 self.run.counts.delivered += 1;
                 let ReplyTo { node, from: peer, requested_ms, .. } = to;
                 let (at_ms, host) = (self.at_ms, &self.nodes[node]);

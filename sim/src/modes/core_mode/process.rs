@@ -110,6 +110,7 @@ impl CoreWorld<'_> {
         host.replica = Some(replica);
         host.view = Some(view.clone());
         self.down.remove(&node);
+        self.abandoned.record_start(node);
         self.with_recorder(|recorder| recorder.record_start(node, &view, continuity == DiskContinuity::Kept));
         self.record_clock(node, false);
         self.observe(node, &Observation::Booted { view: &view, disk: continuity });

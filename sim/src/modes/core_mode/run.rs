@@ -9,6 +9,7 @@ use super::trace::RunTrace;
 use crate::active_mutant::ActiveMutant;
 use crate::checks::Check;
 use crate::model::LogicalOutcome;
+use crate::modes::abandoned_peers::AbandonedPeers;
 use crate::modes::{TraceStep, simulated};
 use crate::plan::{Plan, StepAction};
 use crate::runner::RunState;
@@ -46,6 +47,15 @@ pub fn inspect_plan(plan: &Plan, mutant: Option<ActiveMutant>, reseed: Option<Re
 pub fn run_with_observer(plan: &Plan, observer: &mut dyn Check) -> Verdict {
     let mut world = CoreWorld::new(plan, None, RunMode::Plain);
     world.observer = Some(observer);
+    run_to_verdict(&mut world)
+}
+
+/// Runs a plan until its nodes have converged, with an observer instead of the invariant checks.
+pub(crate) fn run_measurement(plan: &Plan, observer: &mut dyn Check) -> Verdict {
+    let mut world = CoreWorld::new(plan, None, RunMode::Plain);
+    world.observer = Some(observer);
+    world.monitor = None;
+    world.run.checks_invariants = false;
     run_to_verdict(&mut world)
 }
 
@@ -97,8 +107,8 @@ impl<'a> CoreWorld<'a> {
             cut: Default::default(),
             clogged: Default::default(),
             delayed: Default::default(),
-            bandwidth: Default::default(),
-            sent: vec![0; plan.nodes.len() * plan.nodes.len()],
+            sampler: Default::default(),
+            abandoned: AbandonedPeers::new(mutant),
             captured: Default::default(),
             captures_frames: plan
                 .steps()

@@ -32,7 +32,7 @@ pub(super) struct SkewedClock(pub Arc<HostState>);
 
 impl Clock for SkewedClock {
     fn now(&self) -> Now {
-        self.0.clock().now(true_ms())
+        self.0.suspension.since().unwrap_or_else(|| self.0.clock().now(true_ms()))
     }
 
     fn micros(&self) -> u64 {

@@ -38,10 +38,20 @@ impl TurmoilWorld {
     /// Ends the pause of a node. The messages that were held arrive.
     fn unpause(&mut self, node: usize) {
         if self.pauses[node].end_all().is_some() {
-            self.hosts[node].disk().is_paused = false;
+            self.hosts[node].suspension.end();
+            self.wake_driver(node);
             self.sim.release(self.hosts[node].name(), CLIENT_HOST);
             self.sync_links();
         }
+    }
+
+    /// Makes the node's driver read its clock again, so that timers that became due during a pause expire at once.
+    /// Any input has that effect, and a request for statistics has no other.
+    fn wake_driver(&self, node: usize) {
+        let Some(handle) = self.hosts[node].incarnation().handle.clone() else { return };
+        self.client_host.spawn(async move {
+            handle.gossip_stats().await;
+        });
     }
 
     fn mark_disk_replaced(&self, node: usize) {
@@ -91,6 +101,10 @@ impl Nodes for TurmoilWorld {
         self.runs(node) && !self.pauses[node].is_paused()
     }
 
+    fn is_paused(&self, node: usize) -> bool {
+        self.pauses[node].is_paused()
+    }
+
     fn incarnation(&self, node: usize) -> u64 {
         self.hosts[node].incarnation().number
     }
@@ -134,13 +148,12 @@ impl Nodes for TurmoilWorld {
         socket::close_in_order(|| self.sim.bounce(host.name()));
     }
 
-    /// Freezes a node, as far as others can see: messages from and to it are held, and nothing becomes durable. Its own
-    /// timers run on.
+    /// Freezes a node: its timers stop, nothing becomes durable, and messages from and to it wait.
     fn pause(&mut self, node: usize) -> bool {
         let pauses = self.hosts[node].incarnation().runs && !self.pauses[node].is_paused();
         if pauses {
             self.pauses[node].begin();
-            self.hosts[node].disk().is_paused = true;
+            self.hosts[node].suspension.begin(self.now(node));
             self.sim.hold(self.hosts[node].name(), CLIENT_HOST);
             self.sync_links();
         }
@@ -258,6 +271,10 @@ impl Nodes for TurmoilWorld {
 
     fn unclog(&mut self, links: &[(usize, usize)]) {
         self.network.state().clogged.remove(links);
+    }
+
+    fn has_link_faults(&self) -> bool {
+        self.register.has_interception() || (0..self.hosts.len()).any(|node| !self.faults(node).blocked.is_empty())
     }
 
     /// Ends all cuts and clogs, and removes all attackers from links.
@@ -381,6 +398,10 @@ impl SimulatedCluster for TurmoilWorld {
     /// This mode polls the plan at every time step, and needs the wake-up time only to skip idle time.
     fn wake(&mut self, at_ms: u64) {
         self.wakes_ms = at_ms;
+    }
+
+    fn has_sockets(&self) -> bool {
+        true
     }
 
     fn faults(&self, node: usize) -> NodeFaults {

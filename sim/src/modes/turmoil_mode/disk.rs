@@ -39,8 +39,6 @@ pub(super) struct TurmoilDisk {
     commit_latency: DurationRange,
     /// The number of commits that have failed.
     pub failures: u64,
-    /// True while the node is paused, so that nothing becomes durable.
-    pub is_paused: bool,
     mutant: Option<ActiveMutant>,
     sqlite: Option<SqliteDisk>,
 }
@@ -219,9 +217,7 @@ impl MemoryStore {
     async fn run_commit_loop(self) {
         while let Some(commit) = self.begin_commit() {
             tokio::time::sleep(Duration::from_millis(commit.duration_ms)).await;
-            while self.host.disk().is_paused {
-                tokio::time::sleep(Duration::from_millis(1)).await;
-            }
+            self.host.suspension.wait_until_resumed().await;
             if !self.finish_commit(commit.number) {
                 break;
             }

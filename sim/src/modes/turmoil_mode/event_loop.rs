@@ -20,6 +20,7 @@ use super::clock::{CALENDAR_START_MS, SKIPPED_MS};
 use super::gateway::ScriptTasks;
 use super::host;
 use super::host_state::HostState;
+use super::latency::LinkLatencies;
 use super::liveness::LivenessChecks;
 use super::messages::MessageTracker;
 use super::network_faults::NetworkFaults;
@@ -29,12 +30,12 @@ use super::sessions::SessionRegistry;
 use crate::active_mutant::ActiveMutant;
 use crate::checks::{DiskContinuity, Moment, Observation, PeerChannel};
 use crate::environment::EPOCH_MS;
-use crate::history::{FrameDecoder, Recorder};
+use crate::history::{FrameDecoder, HistoryEvent, Recorder, Severity};
 use crate::model::Batch;
 use crate::modes::simulated;
 use crate::plan::{InitialMembership, Plan};
 use crate::runner::serving::DeliveredReply;
-use crate::runner::{FaultEnd, Nodes, RunState, SimulatedCluster, conditions, scheduler};
+use crate::runner::{FaultEnd, Nodes, RunState, SimulatedCluster, conditions, recording, scheduler};
 
 /// The maximum number of TCP segments in flight on one stream, and of connections that wait to be accepted.
 const TCP_CAPACITY: usize = 1024;
@@ -63,6 +64,7 @@ pub(super) struct TurmoilWorld {
     pub network: Arc<NetworkFaults>,
     pub register: Arc<SessionRegistry>,
     pub record: Arc<TraceLog>,
+    latencies: LinkLatencies,
     messages: MessageTracker,
     pub client_host: ClientHost,
     pub callers: Vec<HttpCaller>,
@@ -108,7 +110,7 @@ impl TurmoilWorld {
         let recording = matches!(run_mode, RunMode::WithHistory | RunMode::Stepwise);
         let (record, register) =
             (Arc::new(TraceLog::new(recording)), Arc::new(SessionRegistry::new(plan.nodes.clone())));
-        let network = Arc::new(NetworkFaults::new(plan, reseed));
+        let network = Arc::new(NetworkFaults::new(plan, mutant, reseed));
         let (mut sim, mut run) = (build_simulation(plan), RunState::new(plan));
         let host = |index| HostState::new(plan, index, record.clone(), register.clone(), mutant, reseed);
         let mut hosts: Vec<HostState> = (0..plan.nodes.len()).map(host).collect();
@@ -129,6 +131,7 @@ impl TurmoilWorld {
         let mut world = TurmoilWorld {
             run,
             mutant,
+            latencies: LinkLatencies::new(&sim, &network, &plan.nodes),
             sim,
             network,
             register,
@@ -187,6 +190,7 @@ impl TurmoilWorld {
         self.network.state().hosts.clone_from(&self.run.conditions.hosts);
         let outcome = self.sim.step();
         self.at_ms += STEP_MS;
+        self.latencies.resample_busy_links(&self.sim, &self.network, self.at_ms);
         // Tokio catches the panic of a task, and only passes it on to a caller that awaits the task.
         if let Some(message) = panics::take_first_panic() {
             std::panic::resume_unwind(Box::new(message));
@@ -263,12 +267,8 @@ impl TurmoilWorld {
     fn process_events(&mut self) {
         for TraceEntry { at_ms, node, what } in self.record.take_unchecked() {
             if let TraceEvent::StorageViolation(what) = what {
-                self.run.checks.record_failure(Failure {
-                    check: "storage",
-                    at_ms: self.at_ms,
-                    node: Some(node),
-                    what,
-                });
+                let failure = Failure { check: "storage", at_ms: self.at_ms, node: Some(node), what };
+                self.run.checks.record_failure(failure);
                 continue;
             }
             if let Some(recorder) = self.run.recorder.as_deref_mut() {
@@ -285,6 +285,7 @@ impl TurmoilWorld {
                 TraceEvent::WriteEnded(_)
                 | TraceEvent::WritesFailed
                 | TraceEvent::Torn(_)
+                | TraceEvent::LinkAttack(_)
                 | TraceEvent::Traffic(_) => continue,
                 TraceEvent::StorageViolation(_) => continue,
                 TraceEvent::Wrote(rows) => {
@@ -323,6 +324,7 @@ impl TurmoilWorld {
             };
             self.run.counts.events += 1;
             self.run.record_coverage(at_ms, node, &observation, &self.cut);
+            self.run.observe_convergence(at_ms, node, &observation);
             self.run.serving.observe(at_ms, node, &observation);
             self.run.checks.observe(Moment { at_ms, node, plan: &self.run.plan }, &observation);
             if let TraceEvent::Published { after, .. } = &what {
@@ -333,6 +335,7 @@ impl TurmoilWorld {
 
     /// Applies changed links to turmoil. In turmoil a link is either held or cut, so cuts are applied last.
     pub(super) fn sync_links(&mut self) {
+        self.network.state().cut.clone_from(&self.cut);
         for one in 0..self.hosts.len() {
             for other in one + 1..self.hosts.len() {
                 let holds = self.pauses[one].is_paused() || self.pauses[other].is_paused();
@@ -394,7 +397,7 @@ fn register_host(
     let is_peer =
         |other: &&Arc<HostState>| other.index != host.index && is_known(other.index) && are_founders(other.index);
     let peers: Arc<[PeerInfo]> = match plan.start {
-        InitialMembership::Cluster | InitialMembership::Acquainted => {
+        InitialMembership::Cluster | InitialMembership::Acquainted | InitialMembership::Converged => {
             let peers = hosts.iter().filter(is_peer);
             peers.map(|other| testkit::peer_info(&other.keys(), &other.config)).collect()
         }
@@ -422,6 +425,10 @@ fn record_event(recorder: &mut Recorder, at_ms: u64, node: usize, what: &TraceEv
         TraceEvent::WriteEnded(outcome) => recorder.write_ended(node, *outcome),
         TraceEvent::WritesFailed => recorder.writes_failed(node),
         TraceEvent::Torn(row) => recorder.row_torn(node, row),
+        TraceEvent::LogoutSent { app, .. } => recording::logout_sent(recorder, node, app),
+        TraceEvent::LinkAttack(what) => {
+            recorder.add_entry(Some(node), HistoryEvent::Noted { what: (*what).into(), weight: Severity::News })
+        }
         TraceEvent::Published { after, .. } => recorder.record_view(node, after),
         TraceEvent::Logged(fact) => recorder.record_log_event(node, fact),
         _ => {}

@@ -49,6 +49,7 @@ pub(super) async fn run_incarnation(
     if mutant == Some(ActiveMutant::PanicInTask) {
         tokio::spawn(async { panic!("a detached task of the node panicked") });
     }
+    faults.state().abandoned.record_start(host.index);
     let outcome = run(&host, faults, &peers).await;
     host.record.add(true_ms(), host.index, TraceEvent::Ended);
     let mut incarnation = host.incarnation();
@@ -137,8 +138,10 @@ impl Connector for HostConnector {
     }
 
     fn deliver(&self, request: OutboundRequest) -> BoxFuture<SendResult> {
-        let (host, at_ms) = (self.0.clone(), true_ms());
+        let host = self.0.clone();
         Box::pin(async move {
+            host.suspension.wait_until_resumed().await;
+            let at_ms = true_ms();
             let trace = |text: &str| {
                 let line = format!("{} {} {text}", request.method, request.url);
                 host.record.hash_bytes(true_ms(), host.index, line.as_bytes());

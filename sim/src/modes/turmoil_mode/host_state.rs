@@ -21,6 +21,7 @@ use super::record::TraceLog;
 use super::rng::ReseedableRng;
 use super::sessions::{self, SessionRegistry};
 use super::sqlite::SqliteDisk;
+use super::suspension::Suspension;
 use crate::active_mutant::ActiveMutant;
 use crate::coverage::NamedCounters;
 use crate::environment::crypto::SeededRandom;
@@ -46,6 +47,7 @@ pub(super) struct HostState {
     pub outside: Arc<ExternalServices>,
     /// Whether the node has a mail server and a directory, which scripts and the mixed workload need.
     pub has_services: bool,
+    pub suspension: Suspension,
     keys: Mutex<IdentityKeys>,
     disk: Mutex<TurmoilDisk>,
     clock: Mutex<Clock>,
@@ -117,6 +119,7 @@ impl HostState {
             receivers: Receivers::default(),
             outside: Arc::new(ExternalServices::new(plan)),
             has_services: plan.has_scripts() || plan.has_workload(),
+            suspension: Suspension::default(),
             disk: Mutex::new(TurmoilDisk::new(plan.weather.commit, mutant, sqlite)),
             clock: Mutex::new(Clock::new(plan, index)),
             incarnation: Mutex::default(),

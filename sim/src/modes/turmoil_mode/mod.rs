@@ -15,6 +15,7 @@ mod gateway;
 mod host;
 mod host_state;
 mod keyring;
+mod latency;
 mod ldap;
 mod liveness;
 mod messages;
@@ -29,6 +30,7 @@ mod sessions;
 mod signing;
 mod socket;
 mod sqlite;
+mod suspension;
 
 pub use crypto::seeded_crypto;
 pub use run::{Outcome, inspect, run, run_in_mode, run_with_check, run_with_mutant};

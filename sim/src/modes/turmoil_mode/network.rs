@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use symbolon_core::crdt::NodeId;
 use symbolon_server::cluster::peer_http::{HttpNet, QUERY_PATH};
 use symbolon_server::net::dial::{Dial, Stream};
 use symbolon_server::net::server::Listen;
@@ -17,11 +18,11 @@ use turmoil::net::TcpListener;
 use super::capture::{self, ExchangeId, ExchangeOutcome, TrafficEvent};
 use super::clock::true_ms;
 use super::host_state::HostState;
-use super::network_faults::{ExchangeFaults, NetworkFaults, request_frame};
+use super::network_faults::{NetworkFaults, request_frame};
 use super::record::TraceEvent;
 use super::socket::Socket;
 use crate::checks::PeerChannel;
-use crate::environment::conditions::transfer_ms;
+use crate::modes::message_sampler::{MessageKind, Transmission};
 
 /// The port on which every node listens.
 pub(super) const PORT: u16 = 80;
@@ -94,6 +95,7 @@ impl Net for FaultyNet {
     fn exchange(&self, request: PeerRequest) -> BoxFuture<Result<Vec<u8>, NetError>> {
         let (host, network, inner) = (self.host.clone(), self.faults.clone(), self.inner.clone());
         Box::pin(async move {
+            host.suspension.wait_until_resumed().await;
             let at_ms = true_ms();
             let (is_query, frame) = (request.path == QUERY_PATH, request_frame(&request).to_vec());
             host.record.add(
@@ -102,41 +104,54 @@ impl Net for FaultyNet {
                 if is_query { TraceEvent::Query(frame) } else { TraceEvent::Sent(frame) },
             );
             network.capture_frame(request_frame(&request));
-            let faults = network.sample_faults(host.index, &request, at_ms);
+            let link = network.begin_exchange(host.index, &request);
             let id = capture::next_exchange();
-            capture::emit(|| TrafficEvent::Requested {
-                id,
-                link: faults.link,
-                frame: request_frame(&request).to_vec(),
-            });
+            capture::emit(|| TrafficEvent::Requested { id, link, frame: request_frame(&request).to_vec() });
             let channel = channel_of(&host, &request);
             let timeout = request.timeout;
-            let outcome =
-                tokio::time::timeout(timeout, send_with_faults(id, faults, &network, &inner, request)).await;
+            let outcome = tokio::time::timeout(timeout, send_with_faults(id, link, &network, &inner, request)).await;
             let outcome = outcome.unwrap_or_else(|_| Err(net_error("the request timed out")));
-            capture_end(id, &outcome, faults.damage_reply.alters_bytes(), at_ms, timeout);
+            host.suspension.wait_until_resumed().await;
+
+            let is_corrupt = outcome.as_ref().is_ok_and(|reply| reply.is_corrupt);
+            let outcome = outcome.map(|reply| reply.frame);
+            capture_end(id, &outcome, is_corrupt, at_ms, timeout);
             match &outcome {
                 Ok(reply) if is_query => host.record.add(true_ms(), host.index, TraceEvent::Query(reply.clone())),
                 Ok(reply) => {
-                    let event =
-                        TraceEvent::Returned { frame: reply.clone(), peer: faults.link.1, requested_ms: at_ms };
+                    let event = TraceEvent::Returned { frame: reply.clone(), peer: link.1, requested_ms: at_ms };
                     host.record.add(true_ms(), host.index, event);
                     if let Some(channel) = channel {
                         host.record.add(
                             true_ms(),
-                            faults.link.1,
+                            link.1,
                             TraceEvent::Admitted { from: host.index, asked_ms: at_ms, channel },
                         );
                     }
                 }
                 Err(NetError { status: Some(status), .. }) if !is_query => {
                     let time_left = timeout.saturating_sub(Duration::from_millis(true_ms() - at_ms));
-                    network.record_refusal(faults.link, *status, time_left);
+                    network.record_refusal(link, *status, time_left);
                     host.record.add(true_ms(), host.index, TraceEvent::Refused);
                 }
                 Err(_) => {}
             }
             outcome
+        })
+    }
+
+    fn probe(&self, sender: NodeId, peer: NodeId, origin: Arc<str>) -> BoxFuture<bool> {
+        let Some(delay_ms) = self.faults.sample_probe_delay_ms(self.host.index, &origin, true_ms()) else {
+            return Box::pin(std::future::ready(false));
+        };
+
+        let host = self.host.clone();
+        let probe = self.inner.probe(sender, peer, origin);
+        Box::pin(async move {
+            let is_answered = probe.await;
+            tokio::time::sleep(Duration::from_millis(delay_ms)).await;
+            host.suspension.wait_until_resumed().await;
+            is_answered
         })
     }
 }
@@ -148,57 +163,91 @@ fn channel_of(host: &HostState, request: &PeerRequest) -> Option<PeerChannel> {
     Some(if is_open { PeerChannel::Link } else { PeerChannel::Http })
 }
 
+/// A successful reply, as the requesting node receives it.
+struct ReceivedReply {
+    frame: Vec<u8>,
+    is_corrupt: bool,
+}
+
 async fn send_with_faults(
     id: ExchangeId,
-    faults: ExchangeFaults,
+    link: (usize, usize),
     network: &NetworkFaults,
     inner: &Arc<dyn Net>,
     mut request: PeerRequest,
-) -> Result<Vec<u8>, NetError> {
-    let (from, to) = faults.link;
-    if let Some(late_ms) = faults.twice_ms {
-        let (inner, duplicate) = (inner.clone(), request.clone());
-        tokio::spawn(async move {
-            tokio::time::sleep(Duration::from_millis(late_ms)).await;
-            let (copy, at_ms, timeout) = (capture::next_exchange(), true_ms(), duplicate.timeout);
-            capture::emit(|| TrafficEvent::Duplicated { id: copy, original: id });
-            capture::emit(|| TrafficEvent::Dispatched {
-                id: copy,
-                frame: request_frame(&duplicate).to_vec(),
-                corrupt: false,
-            });
-            capture_end(copy, &inner.exchange(duplicate).await, false, at_ms, timeout);
-        });
-    }
-    if faults.slow_ms > 0 {
-        tokio::time::sleep(Duration::from_millis(faults.slow_ms)).await;
-    }
-    wait_unclogged(network, (from, to)).await;
-    if faults.request_lost {
+) -> Result<ReceivedReply, NetError> {
+    let bytes = request_frame(&request).len();
+    let faults = network.sample_faults(Transmission { link, kind: MessageKind::Request, bytes, at_ms: true_ms() });
+    let is_discarded = network.state().abandoned.discards_request(link, true_ms());
+    delay_message(network, link, faults.span_ms).await;
+    if faults.lost || is_discarded {
         return drop_message(id, faults.silent).await;
+    }
+
+    if let Some(delay_ms) = faults.twice_ms {
+        tokio::spawn(send_duplicate(id, delay_ms, inner.clone(), request.clone()));
     }
     let (Payload::Body(frame) | Payload::Header(frame)) = &mut request.payload;
-    faults.damage_request.apply(frame);
-    capture::emit(|| TrafficEvent::Dispatched {
-        id,
-        frame: frame.clone(),
-        corrupt: faults.damage_request.alters_bytes(),
-    });
-    let outcome = inner.exchange(request).await;
-    if matches!(outcome, Err(NetError { status: None, reason: None, .. })) && network.state().hosts[to].is_silent {
-        std::future::pending::<()>().await;
+    let corrupt = faults.apply_corruption(frame);
+    capture::emit(|| TrafficEvent::Dispatched { id, frame: frame.clone(), corrupt });
+
+    match inner.exchange(request).await {
+        Err(error @ NetError { status: None, reason: None, .. }) => {
+            // Turmoil refuses a connection at once, even across a partition.
+            if network.is_failure_silent(link, &faults) {
+                std::future::pending::<()>().await;
+            }
+            Err(error)
+        }
+        response => receive_with_faults(id, link, network, response).await,
     }
-    let mut reply = outcome?;
-    let slow_ms = transfer_ms(&network.state().hosts, (to, from), reply.len());
-    if slow_ms > 0 {
-        tokio::time::sleep(Duration::from_millis(slow_ms)).await;
+}
+
+/// Applies the faults of the return path to a peer's response, which may be a rejection.
+async fn receive_with_faults(
+    id: ExchangeId,
+    (node, peer): (usize, usize),
+    network: &NetworkFaults,
+    response: Result<Vec<u8>, NetError>,
+) -> Result<ReceivedReply, NetError> {
+    let link = (peer, node);
+    let bytes = response.as_ref().map_or(0, Vec::len);
+    let faults = network.sample_faults(Transmission { link, kind: MessageKind::Reply, bytes, at_ms: true_ms() });
+    delay_message(network, link, faults.span_ms).await;
+
+    // A partition may have begun during the delay.
+    if network.state().cut.has_fault(link) {
+        return drop_message(id, network.is_failure_silent((node, peer), &faults)).await;
     }
-    wait_unclogged(network, (to, from)).await;
-    if faults.reply_lost {
+    if faults.lost {
         return drop_message(id, faults.silent).await;
     }
-    faults.damage_reply.apply(&mut reply);
-    Ok(reply)
+
+    let mut frame = response?;
+    network.state().abandoned.record_contact(node, peer);
+    let is_corrupt = faults.apply_corruption(&mut frame);
+    Ok(ReceivedReply { frame, is_corrupt })
+}
+
+/// Sends a second copy of a request, and discards its reply.
+async fn send_duplicate(original: ExchangeId, delay_ms: u64, inner: Arc<dyn Net>, request: PeerRequest) {
+    tokio::time::sleep(Duration::from_millis(delay_ms)).await;
+
+    let id = capture::next_exchange();
+    capture::emit(|| TrafficEvent::Duplicated { id, original });
+    capture::emit(|| TrafficEvent::Dispatched { id, frame: request_frame(&request).to_vec(), corrupt: false });
+
+    let at_ms = true_ms();
+    let timeout = request.timeout;
+    capture_end(id, &inner.exchange(request).await, false, at_ms, timeout);
+}
+
+/// Waits for a message's sampled delay, and for the end of any clog.
+async fn delay_message(network: &NetworkFaults, link: (usize, usize), delay_ms: u64) {
+    if delay_ms > 0 {
+        tokio::time::sleep(Duration::from_millis(delay_ms)).await;
+    }
+    wait_unclogged(network, link).await;
 }
 
 /// Waits until the link is not clogged.
@@ -222,7 +271,7 @@ fn capture_end(id: ExchangeId, result: &Result<Vec<u8>, NetError>, corrupt: bool
     });
 }
 
-async fn drop_message(id: ExchangeId, silently: bool) -> Result<Vec<u8>, NetError> {
+async fn drop_message(id: ExchangeId, silently: bool) -> Result<ReceivedReply, NetError> {
     capture::emit(|| TrafficEvent::Finished { id, outcome: ExchangeOutcome::Dropped });
     if silently {
         std::future::pending::<()>().await;
