@@ -14,15 +14,17 @@ use symbolon_engine::{Bug, Build, Inspection, KeyedRng, Reseed, RunMode, TraceSt
 use crate::active_mutant::ActiveMutant;
 use crate::coverage::Situation;
 use crate::generators::{
-    branch_plan, generate, generate_admin_race, generate_candidate, generate_code_redemptions, generate_integrations,
-    generate_mixed, generate_promise, generate_race, generate_recoveries, generate_replacements, generate_scripted,
-    generate_scripted_http, generate_with_load, runs_promise,
+    branch_plan, generate, generate_admin_race, generate_candidate, generate_code_redemptions,
+    generate_idle_partition, generate_integrations, generate_mixed, generate_promise, generate_race,
+    generate_recoveries, generate_replacements, generate_scripted, generate_scripted_http, generate_with_load,
+    runs_promise, with_timers_of_seed,
 };
 use crate::guidance::{CoverageProbe, outline};
 use crate::modes::{UnsupportedPlan, core_mode, turmoil_mode};
 use crate::mutants::CATALOGUE;
 use crate::plan::patterns::PlanOrigin;
 use crate::plan::{Plan, PlanItem, RECONNECT_MS, StepAction};
+use crate::runner::actions::no_effect_warning;
 use crate::runner::phases;
 
 /// The number of hash characters that reports show.
@@ -195,6 +197,10 @@ impl symbolon_engine::World for Simulation {
         Some(format!("{file}:{line}: {problem}"))
     }
 
+    fn warnings(&self, file: &str, plan: &Plan) -> Vec<String> {
+        plan.warnings(file)
+    }
+
     fn run(&self, plan: &Plan, run_mode: RunMode) -> symbolon_engine::Verdict {
         let (verdict, steps) = match self.world {
             SimulationMode::Quick => core_mode::run_plan(plan, self.planted, run_mode),
@@ -212,7 +218,13 @@ impl symbolon_engine::World for Simulation {
             SimulationMode::Whole => turmoil_mode::inspect(plan, self.planted, reseed),
         };
         let details = std::mem::take(&mut verdict.details);
+        let warnings = step_warnings(&verdict);
+        verdict.tally.add_verdicts("convergence", u64::from(verdict.converged_ms.is_some()));
+        let invariant_verdicts = verdict.tally.verdicts();
+
         let mut inspection = Inspection::new(engine_verdict(verdict, Vec::new()), details);
+        inspection.warnings = warnings;
+        inspection.invariant_verdicts = Some(invariant_verdicts);
         if let Some(sentence) = inspection.verdict.history.as_deref().and_then(|history| explain_skew(plan, history))
         {
             // The failure remains the last sentence.
@@ -258,17 +270,24 @@ impl Simulation {
             _ if seed % 10 == 9 => ("a few operations race across a partition", generate_race),
             _ if matches!(seed % 10, 1 | 4) => ("mixed workload under faults", generate_mixed),
             SimulationMode::Quick if seed % 10 == 5 => ("scripted operations", |seed, _| generate_scripted(seed)),
+            SimulationMode::Quick if seed % 40 == 18 => {
+                ("a long partition of an idle cluster", |seed, _| generate_idle_partition(seed))
+            }
             _ if seed % 20 == 13 => ("codes without PKCE", |seed, _| generate_code_redemptions(seed)),
             _ if seed % 100 == 48 => ("repeated recoveries", |seed, _| generate_recoveries(seed)),
             _ if matches!(seed % 100, 20 | 40 | 43 | 60 | 80) => {
                 ("replaced machines", |seed, _| generate_replacements(seed))
             }
-            SimulationMode::Quick => ("random requests and faults", |seed, _| generate(seed)),
+            SimulationMode::Quick => {
+                ("random requests and faults", |seed, is_turmoil| with_timers_of_seed(generate(seed), is_turmoil))
+            }
             SimulationMode::Whole if seed % 10 == 5 => {
                 ("scripted operations", |seed, _| generate_scripted_http(seed))
             }
             SimulationMode::Whole if seed % 10 == 8 => ("SCIM and webhooks", |seed, _| generate_integrations(seed)),
-            SimulationMode::Whole => ("random faults under client load", |seed, _| generate_with_load(seed)),
+            SimulationMode::Whole => ("random faults under client load", |seed, is_turmoil| {
+                with_timers_of_seed(generate_with_load(seed), is_turmoil)
+            }),
         }
     }
 
@@ -302,6 +321,16 @@ fn explain_skew(plan: &Plan, history: &History) -> Option<Sentence> {
         describe::span(ahead_ms.abs_diff(behind_ms)),
     );
     Some(Sentence { text, entries, messages: Vec::new() })
+}
+
+/// The line of each written step that had no effect, and its warning.
+fn step_warnings(verdict: &phases::Verdict) -> Vec<(usize, String)> {
+    let warnings = verdict.acts.iter().filter_map(|result| {
+        let entry = &verdict.plan.acts[result.act];
+        let PlanItem::Step(step) = &entry.what else { return None };
+        Some((entry.line, no_effect_warning(&step.verb.title(), result.saw.as_ref().ok()?)?))
+    });
+    warnings.filter(|(line, _)| *line > 0).collect()
 }
 
 /// Converts the result of a run to the engine's type.

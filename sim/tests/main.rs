@@ -4,10 +4,12 @@
 
 mod common;
 
+mod calibration;
 mod catch_up;
 mod checks;
 mod core_mode;
 mod coverage;
+mod default_timers;
 mod expectations;
 mod history;
 mod history_export;
@@ -19,6 +21,7 @@ mod liveness_mutants;
 mod mixed_workload;
 mod mutant_catalog;
 mod nightly;
+mod nightly_parts;
 mod page;
 mod plan_language;
 mod promises;

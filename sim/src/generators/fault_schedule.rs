@@ -4,6 +4,7 @@
 use std::num::NonZeroU64;
 use std::ops::Range;
 
+use super::default_timers::{self, long_partition_ms, uses_default_timers};
 use super::generate::{self, one_of, partition_groups, step};
 use crate::plan::action::*;
 use crate::plan::names::default_node_name;
@@ -35,8 +36,7 @@ pub(super) fn generate_faults(seed: u64, is_turmoil: bool) -> (Plan, Vec<Range<u
     let rng = KeyedRng::new(seed, SCHEDULE_RNG_KEY);
     let nodes = one_of(rng.at(0).at(0), &[1, 1, 2, 2, 2, 3, 3, 3, 3, 3, 4, 5]);
     let plan = base_plan(seed, rng.at(0), nodes, is_turmoil);
-    let mut schedule =
-        ScheduleBuilder { plan, nodes, is_turmoil, at_ms: SETUP_MS, steps: Vec::new(), windows: Vec::new() };
+    let mut schedule = ScheduleBuilder::new(plan, is_turmoil);
     let is_enabled =
         |family: &u64| rng.at(1).at(*family).permille(300) && (nodes > 1 || !LINK_FAMILIES.contains(family));
     let families: Vec<u64> = (0..=STOP_FAMILY).filter(is_enabled).collect();
@@ -50,7 +50,7 @@ pub(super) fn generate_faults(seed: u64, is_turmoil: bool) -> (Plan, Vec<Range<u
         5..=7 if is_cluster => schedule.add_long_outage(period),
         8..=10 if is_cluster => schedule.add_node_removal(period),
         11..=12 => schedule.add_restore(period),
-        13..=14 if is_cluster && !is_turmoil && schedule.plan.weather == Default::default() => {
+        13..=14 if is_cluster && !is_turmoil && schedule.plan.weather.is_healthy() => {
             schedule.add_slow_transfer(period)
         }
         15..=16 if is_cluster => schedule.add_long_absence(period),
@@ -69,8 +69,7 @@ pub(super) fn generate_partition(seed: u64, is_turmoil: bool) -> (Plan, Vec<Rang
     let nodes = one_of(rng.at(1), &[2, 3, 3, 3, 4]);
     let mut plan = Plan { weather: Default::default(), ..base_plan(seed, rng.at(0), nodes, is_turmoil) };
     plan.gossip.heartbeat = Some(Span::from_ms(2_000));
-    let mut schedule =
-        ScheduleBuilder { plan, nodes, is_turmoil, at_ms: SETUP_MS, steps: Vec::new(), windows: Vec::new() };
+    let mut schedule = ScheduleBuilder::new(plan, is_turmoil);
     let wait = |schedule: &mut ScheduleBuilder, rng: KeyedRng| {
         schedule.at_ms += 3_000;
         if let Some(days) = [2, 6, 25, 35].get(rng.at(0).below(7) as usize) {
@@ -90,6 +89,7 @@ pub(super) fn generate_partition(seed: u64, is_turmoil: bool) -> (Plan, Vec<Rang
         },
     );
     schedule.run_workload(1_500);
+    schedule.at_ms += long_partition_ms(seed, is_turmoil).unwrap_or(0);
     wait(&mut schedule, rng.at(2));
     schedule.add_step(0, Heal { yes: TrueFlag });
     schedule.at_ms += 3_000;
@@ -136,6 +136,16 @@ struct ScheduleBuilder {
 }
 
 impl ScheduleBuilder {
+    fn new(mut plan: Plan, is_turmoil: bool) -> ScheduleBuilder {
+        // The lengths of many periods depend on the timers, so those are chosen first.
+        if uses_default_timers(plan.seed) {
+            default_timers::apply_settings(&mut plan);
+        }
+
+        let nodes = plan.nodes.len() as u64;
+        ScheduleBuilder { plan, nodes, is_turmoil, at_ms: SETUP_MS, steps: Vec::new(), windows: Vec::new() }
+    }
+
     fn add_step(&mut self, node: u64, action: impl Into<StepAction>) {
         self.steps.push(step(self.at_ms, node, action.into()));
     }
@@ -190,11 +200,11 @@ impl ScheduleBuilder {
     }
 
     fn add_unresponsive_hosts(&mut self, rng: KeyedRng) {
-        if self.nodes > 1 && rng.at(0).permille(500) {
+        if self.nodes > 1 && (uses_default_timers(self.plan.seed) || rng.at(0).permille(500)) {
             self.add_on_nodes(0..self.nodes, Silence { what: SilenceMode::Host });
         }
         // With a high latency as well, no connection would open within the shortest round timeout.
-        if self.is_turmoil && self.plan.weather == Default::default() && rng.at(1).permille(200) {
+        if self.is_turmoil && self.plan.weather.is_healthy() && rng.at(1).permille(200) {
             self.add_on_nodes(0..self.nodes, Silence { what: SilenceMode::Address });
         }
     }

@@ -94,6 +94,11 @@ impl Default for FaultProfile {
 }
 
 impl FaultProfile {
+    /// Whether the network and the disks have their default speed, and no random faults.
+    pub(crate) fn is_healthy(&self) -> bool {
+        FaultProfile { silent: 0, ..*self } == FaultProfile::default()
+    }
+
     /// The first mistake in these values, if there is one, after the dotted path of its key.
     pub(crate) fn validation_error(&self) -> Option<(String, String)> {
         let rates = [

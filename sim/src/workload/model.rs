@@ -179,7 +179,7 @@ impl Model {
             is_leaving: !plan.is_in_healed_set(node),
             ..ModeledNode::default()
         };
-        let (has_audit_log, has_slow_network) = (plan.sqlite, plan.weather != Default::default());
+        let (has_audit_log, has_slow_network) = (plan.sqlite, !plan.weather.is_healthy());
         let nodes = Vec::from_iter((0..plan.nodes.len()).map(node));
         let is_uniform = has_audit_log && !has_slow_network && nodes.iter().all(|node| !node.is_older);
         Model {

@@ -217,7 +217,7 @@ impl ClusterSample<'_> {
     /// Updates the history of every link, including those of nodes that are down.
     pub(super) fn record_links(&self, serving: &mut ServingCheck) {
         let (count, may_duplicate) = (self.views.len(), self.plan.weather.twice > 0);
-        let (is_lossy, has_weather) = (self.conditions.is_lossy(), self.plan.weather != Default::default());
+        let (is_lossy, has_weather) = (self.conditions.is_lossy(), !self.plan.weather.is_healthy());
         for node in 0..count {
             let mut links = std::mem::take(&mut serving.nodes[node].catch_up.links);
             links.resize(count, LinkHistory::default());
