@@ -90,10 +90,39 @@ pub fn print(figures: &[Figure]) -> io::Result<()> {
     Ok(())
 }
 
+/// Formats the figures as a Markdown table, with each target and whether it is met.
+pub(super) fn markdown_table(figures: &[Figure]) -> String {
+    let mut table = String::from("| Measurement | Result | Baseline | Ratio | Target |\n|---|--:|--:|--:|---|\n");
+    for figure in figures {
+        let Figure { name, unit, .. } = figure;
+        let value = format_number(figure.value);
+        let baseline = figure.ceiling.as_ref().map(|baseline| format_number(baseline.value)).unwrap_or_default();
+        let ratio = figure.ratio.map(|ratio| format!("{ratio:.2}")).unwrap_or_default();
+        table += &format!("| `{name}` | {value} {unit} | {baseline} | {ratio} | {} |\n", figure.format_goal());
+    }
+    table
+}
+
 fn format_number(value: f64) -> String {
     match value.abs() {
         small if small < 10.0 => format!("{value:.2}"),
         medium if medium < 1000.0 => format!("{value:.1}"),
         _ => format!("{value:.0}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn markdown_table_compares_a_target_with_the_ratio_or_else_the_value() {
+        let table = markdown_table(&[
+            Figure::new("rate", 1500.0, "1/s").with_baseline("bare", 2000.0).with_goal(Goal::AtLeast(0.8)),
+            Figure::new("p99", 17.0, "ms").with_goal(Goal::AtMost(100.0)),
+        ]);
+
+        let rows: Vec<&str> = table.lines().skip(2).collect();
+        assert_eq!(rows, ["| `rate` | 1500 1/s | 2000 | 0.75 | ✗ ≥ 0.8 |", "| `p99` | 17.0 ms |  |  | ✓ ≤ 100 |"]);
     }
 }

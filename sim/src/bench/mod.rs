@@ -23,7 +23,7 @@ mod tokens;
 mod users;
 
 use std::io::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
@@ -57,6 +57,9 @@ pub struct BenchOptions {
     /// Writes the figures to this file, as JSON.
     #[arg(long, default_value = "target/bench/summary.json")]
     out: PathBuf,
+    /// Prints the figures and their targets as a Markdown table.
+    #[arg(long)]
+    markdown: bool,
     /// Reads Criterion's benchmark results from this directory.
     #[arg(long, default_value = "target/criterion")]
     criterion: PathBuf,
@@ -217,18 +220,23 @@ pub fn bench(arguments: &BenchOptions) -> Result<CommandStatus> {
     if is_selected(BenchSuite::Criterion) {
         figures.extend(criterion::collect(&arguments.criterion)?);
     }
-    report_figures(&figures, &arguments.out)?;
+    report_figures(&figures, arguments)?;
     Ok(CommandStatus::Well)
 }
 
 /// Writes the figures to a JSON file, and prints them as a table.
-fn report_figures(figures: &[Figure], file: &Path) -> Result<()> {
+fn report_figures(figures: &[Figure], options: &BenchOptions) -> Result<()> {
+    let file = &options.out;
     if let Some(dir) = file.parent() {
         std::fs::create_dir_all(dir)?;
     }
     std::fs::write(file, serde_json::to_string_pretty(figures)?)?;
     writeln!(out(), "{}", machine::headline()?)?;
-    figure::print(figures)?;
+    if options.markdown {
+        write!(out(), "\n{}", figure::markdown_table(figures))?;
+    } else {
+        figure::print(figures)?;
+    }
     Ok(writeln!(out(), "\n{}", file.display())?)
 }
 
