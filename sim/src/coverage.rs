@@ -151,6 +151,8 @@ impl Coverage {
     }
 }
 
+const INVARIANT_GROUP: &str = "invariant";
+
 type Counters = BTreeMap<&'static str, BTreeMap<String, u64>>;
 
 /// Named counters in groups, such as one counter for each route. Clones share their counters.
@@ -161,6 +163,28 @@ impl NamedCounters {
     /// Increments a counter.
     pub fn increment(&self, group: &'static str, name: &str) {
         *self.lock().entry(group).or_default().entry(name.to_owned()).or_default() += 1;
+    }
+
+    /// Counts cases in which an invariant required something, and could therefore have failed.
+    pub(crate) fn add_verdicts(&self, invariant: &str, count: u64) {
+        if count == 0 {
+            return;
+        }
+
+        // Some invariants run at every event, so the name is allocated only once.
+        let mut counters = self.lock();
+        let verdicts = counters.entry(INVARIANT_GROUP).or_default();
+        match verdicts.get_mut(invariant) {
+            Some(total) => *total += count,
+            None => {
+                verdicts.insert(invariant.to_owned(), count);
+            }
+        }
+    }
+
+    /// The number of verdicts of each invariant that counts them and has had any.
+    pub(crate) fn verdicts(&self) -> BTreeMap<String, u64> {
+        self.group(INVARIANT_GROUP)
     }
 
     /// The counters of a group, by name.

@@ -373,7 +373,7 @@ fn references_to_unknown_objects_are_rejected() {
     assert_rejected("[[expect]]\ntoken = { id = \"t\", is = \"active\" }\n", "no earlier step creates the token `t`");
     assert_rejected("[[step]]\ndo = { logout = \"s\" }\n", "no earlier step creates the session `s`");
     assert_rejected("[[expect]]\nwithin = \"1s\"\n", "the expectation is empty");
-    assert_rejected("[[expect]]\nconverged = false\n", "`converged` must be true");
+    assert_rejected("[[expect]]\non = \"n1\"\nconverged = false\n", "list at least two");
     assert_rejected(
         "[[step]]\ndo = { create-clients = \"c\", count = 0 }\n",
         "p.toml:3: `count` must be between 1 and 1000, not 0",

@@ -3,6 +3,7 @@
 
 pub(crate) mod exploration;
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::{AddAssign, Range};
 use std::time::Duration;
@@ -110,6 +111,12 @@ pub trait World: Clone + Send + Sync {
         None
     }
 
+    /// Probable mistakes in a plan file, as complete lines for standard error. They do not prevent a run.
+    fn warnings(&self, file: &str, plan: &Self::Plan) -> Vec<String> {
+        let _ = (file, plan);
+        Vec::new()
+    }
+
     /// Runs a plan.
     fn run(&self, plan: &Self::Plan, how: RunMode) -> Verdict;
 
@@ -167,6 +174,10 @@ pub struct Inspection {
     pub details: RunDetails,
     /// The events that led to the failure. Empty if the run passed.
     pub story: Vec<Sentence>,
+    /// How often each invariant could have failed, if the world counts that. One that is missing was not exercised.
+    pub invariant_verdicts: Option<BTreeMap<String, u64>>,
+    /// Probable mistakes in the plan that the run revealed, such as steps without an effect, each after its line.
+    pub warnings: Vec<(usize, String)>,
 }
 
 impl Inspection {
@@ -174,7 +185,7 @@ impl Inspection {
     pub fn new(verdict: Verdict, details: RunDetails) -> Inspection {
         let history = verdict.history.as_deref();
         let story = history.map(|history| explain_with_writes(history, &details.writes)).unwrap_or_default();
-        Inspection { verdict, details, story }
+        Inspection { verdict, details, story, invariant_verdicts: None, warnings: Vec::new() }
     }
 }
 
@@ -292,7 +303,8 @@ pub struct Verdict {
     pub trace: [u8; 32],
     /// The amount of work.
     pub counts: WorkCounts,
-    /// The time from the end of all faults until the nodes agreed.
+    /// The longest time from the end of a fault until the nodes agreed. It is 0 if nothing differed at the end of any
+    /// fault, and `None` if the nodes did not converge.
     pub converged_ms: Option<u64>,
     /// How often each rare situation was reached. Those that were not may be left out. A name such as `faults:kill`
     /// instead counts the injected faults of one kind, which summaries list.

@@ -5,10 +5,18 @@
 use super::{CallLog, Check, LoggedCall, Moment, Result, bail};
 use crate::client::CallResult;
 
-pub(super) struct GuaranteeCheck;
+#[derive(Default)]
+pub(super) struct GuaranteeCheck {
+    verdicts: u64,
+}
 
 impl Check for GuaranteeCheck {
+    fn verdicts(&self) -> u64 {
+        self.verdicts
+    }
+
     fn heard(&mut self, _: Moment<'_>, last: &LoggedCall, _: &CallLog) -> Result<()> {
+        self.verdicts += u64::from(matches!(last.heard, CallResult::Errand(_)));
         match &last.heard {
             CallResult::Errand(Err(violation)) => bail!("{violation}"),
             _ => Ok(()),

@@ -69,6 +69,7 @@ pub(crate) use statements::statement;
 pub(crate) use verdicts::is_missing_changes;
 
 use crate::client::Call;
+use crate::coverage::NamedCounters;
 use crate::plan::{KeyedRng, Plan};
 
 /// One invariant. Each method fails with a description of what is wrong.
@@ -100,6 +101,11 @@ pub trait Check {
     fn end(&mut self, end: &RunEnd<'_>, log: &CallLog) -> Result<()> {
         let _ = (end, log);
         Ok(())
+    }
+
+    /// The number of cases in which this check could have failed. Only the checks that `replay` lists count them.
+    fn verdicts(&self) -> u64 {
+        0
     }
 
     /// Describes a delivery to an app that was still due at the end of the run and has not been observed since.
@@ -175,7 +181,7 @@ impl Checks {
             ("consents", Box::new(consents::ConsentCheck)),
             ("devices", Box::new(devices::DeviceGrantCheck)),
             ("access", Box::new(access::AppAccessCheck)),
-            ("promises", Box::new(guarantees::GuaranteeCheck)),
+            ("promises", Box::new(guarantees::GuaranteeCheck::default())),
             ("visits", Box::new(backchannel_logout::BackchannelLogoutCheck::default())),
             ("members", Box::new(members::ExpulsionCheck::default())),
             ("invitees", Box::new(invitees::InviteeCheck::default())),
@@ -274,6 +280,11 @@ impl Checks {
             let what = invariant.end(end, &self.log).err()?.to_string();
             Some(Failure { check, at_ms: end.at_ms, node: None, what })
         });
+    }
+
+    /// Adds the verdicts of all checks to the run's counters.
+    pub(crate) fn count_verdicts(&self, tally: &NamedCounters) {
+        self.all.iter().for_each(|(name, check)| tally.add_verdicts(name, check.verdicts()));
     }
 
     /// The first delivery that a check still waits for, with the name of that check.

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use symbolon_core::oauth::{SignatureCache, verify};
 use symbolon_core::state::{EntryId, EntryKind};
 
-use super::{CallLog, Check, DiskContinuity, KindSet, Moment, Observation, Result, RunEnd, bail};
+use super::{CallLog, Check, DiskContinuity, KindSet, Moment, Observation, Result, RunEnd, bail, ensure};
 use crate::client::Call;
 use crate::plan::{InitialMembership, StepAction};
 
@@ -14,11 +14,17 @@ use crate::plan::{InitialMembership, StepAction};
 pub(super) struct RevocationCheck {
     /// The revocations that each node ever held.
     known: BTreeMap<usize, BTreeSet<EntryId>>,
+    /// The introspections of a token on a node that had stored its revocation.
+    verdicts: u64,
 }
 
 impl Check for RevocationCheck {
     fn watches(&self) -> KindSet {
         KindSet::BOOTED | KindSet::PUBLISHED | KindSet::JUDGED
+    }
+
+    fn verdicts(&self) -> u64 {
+        self.verdicts
     }
 
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
@@ -28,8 +34,9 @@ impl Check for RevocationCheck {
                 known.extend(after.entries.iter().map(|(_, id, _)| *id));
             }
             Observation::Booted { disk: DiskContinuity::Broken, .. } => known.clear(),
-            Observation::Judged { token, active: true, .. } if known.contains(&token.id) => {
-                bail!("token {} was revoked on this node, but is valid again", token.name);
+            Observation::Judged { token, active, .. } if known.contains(&token.id) => {
+                self.verdicts += 1;
+                ensure!(!active, "token {} was revoked on this node, but is valid again", token.name);
             }
             _ => {}
         }
@@ -62,7 +69,9 @@ fn check_acknowledged(end: &RunEnd<'_>, log: &CallLog) -> Result<()> {
     // A node rightly stores no revocation if the token has expired by its clock, or if no member has its signing key.
     let has_wrong_clocks =
         end.plan.steps().any(|step| matches!(step.verb, StepAction::StepClock(_) | StepAction::BootClock(_)));
-    if has_wrong_clocks || !log.no_disk_lost() || end.plan.start != InitialMembership::Acquainted {
+    let starts_pinned = end.plan.start == InitialMembership::Acquainted
+        || end.plan.start == InitialMembership::Converged && end.plan.absent.is_empty();
+    if has_wrong_clocks || !log.no_disk_lost() || !starts_pinned {
         return Ok(());
     }
     for logged in log.calls().filter(|logged| log.is_replicated(end, logged.node)) {

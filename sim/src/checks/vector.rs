@@ -15,6 +15,7 @@ const MAX_ENTRY_LIFETIME: Duration = Duration::from_secs(400 * 24 * 3600);
 #[derive(Default)]
 pub(super) struct MonotonicityCheck {
     nodes: BTreeMap<usize, ObservedState>,
+    verdicts: u64,
 }
 
 #[derive(Default)]
@@ -32,6 +33,10 @@ impl Check for MonotonicityCheck {
         KindSet::BOOTED | KindSet::PUBLISHED
     }
 
+    fn verdicts(&self) -> u64 {
+        self.verdicts
+    }
+
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         let (view, same_records) = match observation {
             Observation::Booted { disk: DiskContinuity::Broken, .. } => {
@@ -43,6 +48,7 @@ impl Check for MonotonicityCheck {
             Observation::Published { before, after, .. } => (after, before.nodes.ptr_eq(&after.nodes)),
             _ => return Ok(()),
         };
+        self.verdicts += u64::from(self.nodes.contains_key(&moment.node));
         let previous = self.nodes.entry(moment.node).or_default();
         if !view.cells.vector().covers(&previous.vector) {
             let lost = previous.vector.changes_since(view.cells.vector());

@@ -114,6 +114,7 @@ fn run_simulated(
         screen.print_failure(&record);
     }
     screen.print_header(file, plan.nodes.len(), world.cli_name(), &plan.story);
+    screen.print_timers(plan);
     screen.print_line("");
     let folded = skipped::summary(record.acts.iter().filter_map(EntryRecord::skip_reason));
     for (done, act) in verdict.acts.iter().zip(&record.acts) {
@@ -145,6 +146,7 @@ fn summary(plan: &Plan, verdict: &phases::Verdict) -> SimulationRecord {
     SimulationRecord {
         seed: plan.seed,
         converged_ms: verdict.converged_ms,
+        convergence: verdict.convergence.clone(),
         trace: verdict.trace.iter().take(8).map(|byte| format!("{byte:02x}")).collect(),
         failed,
     }

@@ -7,6 +7,7 @@ use symbolon_engine::report::{describe, skipped};
 use super::{Intervention, Revision};
 use crate::modes::core_mode;
 use crate::plan::{NodeSelector, Plan, PlanEntry, PlanItem, Span, Step, StepAction, read};
+use crate::runner::actions::no_effect_warning;
 
 /// Runs the plan of `base` with one more step, which starts in the millisecond after the event. If the plan is
 /// then waiting for a response or an expectation, the step starts when that wait ends.
@@ -49,7 +50,9 @@ pub(super) fn intervene(base: &Revision, intervention: &Intervention) -> Result<
         bail!("the run fails before {title} can start: select an earlier event");
     };
     let outcome = result.saw.as_ref().map_err(|why| anyhow!("cannot {title}: {why}"))?;
-    if let Some(why) = outcome.strip_prefix(skipped::PREFIX) {
+    if let Some(why) = outcome.strip_prefix(skipped::PREFIX)
+        && no_effect_warning(&title, outcome).is_none()
+    {
         bail!("cannot {title}: {why}");
     }
     let has_no_effect = outcome.is_empty() && revision.run.verdict.trace == base.run.verdict.trace;

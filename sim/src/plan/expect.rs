@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::alarm::{AlarmExpectation, AlarmState};
 pub use self::api::ApiExpectation;
-pub(crate) use self::mismatch::{Mismatch, UNMET_PREFIX, check_readiness, describe_divergence};
+pub(crate) use self::mismatch::{Mismatch, UNMET_PREFIX, check_readiness, describe_agreement, describe_divergence};
 pub use self::status::StatusExpectation;
 pub(crate) use self::status::StatusField;
 use super::{IntrospectingClient, NodeSelector, Plan, PlanItem, Span};
@@ -30,7 +30,7 @@ pub struct Expect {
     pub period: Option<Span>,
     #[serde(default)]
     pub on: NodeSelector,
-    /// If `true`, the nodes must hold the same state.
+    /// Whether the nodes must have the same state. With `false`, at least two of them must differ.
     pub converged: Option<bool>,
     pub ready: Option<bool>,
     pub client: Option<ClientExpectation>,
@@ -214,8 +214,8 @@ impl Expect {
         if let Some(ready) = self.ready {
             parts.push(if ready { "ready" } else { "not ready" }.into());
         }
-        if self.converged.is_some() {
-            parts.push("nodes have converged".into());
+        if let Some(converged) = self.converged {
+            parts.push(if converged { "nodes have converged" } else { "nodes differ" }.into());
         }
         let period = self.period.filter(|_| !parts.is_empty()).map(|period| format!(" (throughout {period})"));
         parts.join(", ") + &period.unwrap_or_default()

@@ -7,6 +7,7 @@
 //! "shop"`), which the run maps to the real object.
 
 pub mod action;
+mod client_auth;
 pub(crate) mod expect;
 mod fault_profile;
 mod hints;
@@ -145,6 +146,8 @@ pub enum InitialMembership {
     /// No node knows another one; steps make them a cluster.
     #[serde(rename = "unpinned", alias = "strangers")]
     Strangers,
+    /// Like `Cluster`, but the plan's first entry waits until the running members are ready and have the same state.
+    Converged,
 }
 
 /// A step or an expectation, with its line in the file.

@@ -95,8 +95,13 @@ fn parse_plan(text: &str) -> Result<Plan, ParseError> {
     let expects = take_tables(&mut table, "expect")?;
     let mut plan = parse_header(Spanned::new(document_span, table))?;
     let mut acts = Vec::with_capacity(steps.len() + expects.len());
+    let mut starts_without_auth = Vec::new();
     for step in steps {
         let (start, line) = (step.span().start, line_at_offset(text, step.span().start));
+        let action = step.get_ref().get("do").and_then(|action| action.get_ref().as_table());
+        if action.is_some_and(|action| !action.contains_key("auth")) {
+            starts_without_auth.push(start);
+        }
         let (scene, step) = read_step(step)?;
         acts.push((start, PlanEntry { line, scene, what: PlanItem::Step(step) }));
     }
@@ -114,7 +119,12 @@ fn parse_plan(text: &str) -> Result<Plan, ParseError> {
     // TOML parses steps and expectations into separate arrays. Their offsets restore the order of the file.
     acts.sort_by_key(|(start, _)| *start);
     plan.story = plan.story.trim().into();
-    plan.acts = acts.into_iter().map(|(_, act)| act).collect();
+    let (starts, acts): (Vec<usize>, _) = acts.into_iter().unzip();
+    plan.acts = acts;
+
+    for index in starts_without_auth.iter().filter_map(|start| starts.binary_search(start).ok()) {
+        plan.infer_client_auth(index);
+    }
     Ok(plan)
 }
 

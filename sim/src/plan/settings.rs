@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use symbolon_core::config::{GossipConfig, TokenConfig};
 
-use super::Span;
+use super::{Plan, Span};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
@@ -76,6 +76,30 @@ pub enum CodePolicy {
     Eventual,
     /// A node issues tokens for a code only when a majority of nodes has recorded its use.
     Strict,
+}
+
+impl Plan {
+    /// A line for reports that lists the timers that differ from a node's defaults, if any do.
+    pub(crate) fn describe_timer_overrides(&self) -> Option<String> {
+        let gossip = GossipConfig::default();
+        let tokens = TokenConfig::default();
+        let timers = [
+            ("interval", self.gossip.interval, gossip.interval),
+            ("heartbeat", self.gossip.heartbeat, gossip.heartbeat),
+            ("round-timeout", self.gossip.round_timeout, gossip.round_timeout),
+            ("max-clock-drift", self.gossip.max_clock_drift, gossip.max_clock_drift),
+            ("remove-horizon", self.gossip.remove_horizon, gossip.remove_horizon),
+            ("access-ttl", self.tokens.access_ttl, tokens.access_ttl),
+            ("key-lifetime", self.tokens.key_lifetime, tokens.key_lifetime),
+            ("jwks-max-age", self.tokens.jwks_max_age, tokens.jwks_max_age),
+        ];
+
+        let overrides = Vec::from_iter(timers.into_iter().filter_map(|(name, value, default)| {
+            let value = value.filter(|value| value.0 != default)?;
+            Some(format!("{name} {value} (default {})", Span(default)))
+        }));
+        (!overrides.is_empty()).then(|| format!("timers overridden: {}", overrides.join(", ")))
+    }
 }
 
 impl GossipSettings {

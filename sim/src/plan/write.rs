@@ -13,12 +13,12 @@ pub(super) fn write(plan: &Plan) -> String {
     for act in &plan.acts {
         text.push('\n');
         // Writing to a string cannot fail.
-        let _ = write_entry(&mut text, act);
+        let _ = write_entry(&mut text, plan, act);
     }
     text
 }
 
-fn write_entry(text: &mut String, act: &PlanEntry) -> std::fmt::Result {
+fn write_entry(text: &mut String, plan: &Plan, act: &PlanEntry) -> std::fmt::Result {
     let key = if matches!(act.what, PlanItem::Step(_)) { "step" } else { "expect" };
     writeln!(text, "[[{key}]]")?;
     if let Some(scene) = &act.scene {
@@ -41,7 +41,12 @@ fn write_entry(text: &mut String, act: &PlanEntry) -> std::fmt::Result {
             if let Some(within) = step.within {
                 writeln!(text, "within = {}", inline_toml(&within))?;
             }
-            writeln!(text, "do = {}", inline_toml(&step.verb))
+            let mut action = inline_toml(&step.verb);
+            // Serialization omits the default, for which parsing would choose another method here.
+            if plan.lacks_client_secret(&step.verb) {
+                action.insert_str(action.len() - " }".len(), ", auth = \"none\"");
+            }
+            writeln!(text, "do = {action}")
         }
         PlanItem::Expect(expect) => {
             let table = toml::Table::try_from(expect).expect("an expectation is a table");

@@ -6,11 +6,11 @@ use std::sync::{Arc, OnceLock};
 use symbolon_core::state::{UsersFileMarker, View};
 use symbolon_core::testkit::USER;
 
-use super::{SimulatedCluster, node_snapshot, phases};
-use crate::checks::describe_differences;
+use super::{RunState, SimulatedCluster, node_snapshot, phases};
+use crate::checks::{Moment, Observation, describe_differences};
 use crate::client::http::Reply;
 use crate::plan::Expect;
-use crate::plan::expect::{AlarmExpectation, Mismatch, describe_divergence};
+use crate::plan::expect::{AlarmExpectation, Mismatch, describe_agreement, describe_divergence};
 
 /// Receives the response to a request, or the reason why there is none.
 pub type ReplySlot = Arc<OnceLock<Result<Reply, String>>>;
@@ -59,6 +59,27 @@ pub(super) fn sample(
     Some(std::mem::take(requests).iter().zip(nodes).try_for_each(|(requests, node)| {
         check_replies(expect, requests).map_err(|mismatch| mismatch.describe(&cluster.plan().nodes[*node]))
     }))
+}
+
+/// Counts an expectation that has been met, and passes the results of its introspections to the invariants.
+pub(super) fn record_met(cluster: &mut dyn SimulatedCluster, expect: &Expect, nodes: &[usize]) {
+    cluster.run().tally.add_verdicts("expectation", 1);
+
+    let Some(expected) = &expect.token else { return };
+    let Some(token) = cluster.run().token(&expected.id).cloned() else { return };
+    let Some(caller) = cluster.run().introspecting_client(expected).cloned() else { return };
+    for &node in nodes {
+        let Some(view) = cluster.view(node) else { continue };
+        let Ok(active) = node_snapshot(cluster, node, &view).introspect(&caller, &token) else { continue };
+        let observation = match caller.id == token.client || caller.audits {
+            true => Observation::Judged { token: &token, active, view: &view, wall: cluster.now(node).wall },
+            false => Observation::Overheard { token: &token, active },
+        };
+
+        let at_ms = cluster.at_ms();
+        let RunState { plan, checks, .. } = cluster.run_mut();
+        checks.observe(Moment { at_ms, node, plan }, &observation);
+    }
 }
 
 fn server_alarm(expect: &Expect) -> Option<&AlarmExpectation> {
@@ -112,6 +133,9 @@ pub(super) fn check_views(cluster: &dyn SimulatedCluster, expect: &Expect, nodes
         let view = cluster.view(*node).ok_or_else(|| expect.unchecked("the process is down").describe(name))?;
         check_view(cluster, expect, *node, &view)?;
         views.push(view);
+    }
+    if expect.converged == Some(false) && views.windows(2).all(|pair| phases::same_state(&pair[0], &pair[1])) {
+        return Err(describe_agreement());
     }
     if expect.converged == Some(true)
         && let Some(at) = views.windows(2).position(|pair| !phases::same_state(&pair[0], &pair[1]))

@@ -5,6 +5,7 @@ mod accountability;
 pub mod actions;
 pub mod byzantine;
 pub(crate) mod conditions;
+mod convergence;
 mod coverage;
 mod deliveries;
 mod deprovisioning;
@@ -24,6 +25,7 @@ pub(crate) mod responses;
 pub(crate) mod scheduler;
 pub(crate) mod serving;
 pub mod snapshot;
+mod start;
 mod status;
 pub(crate) mod steps;
 pub(crate) mod targets;
@@ -40,6 +42,7 @@ use symbolon_core::wire::audit_copy::AuditKey;
 use symbolon_engine::WorkCounts;
 
 use self::byzantine::{ForgedFrame, ForgeryLog, MemberSecrets};
+pub use self::convergence::{ConvergenceOutcome, FaultConvergence};
 pub use self::expectations::ReplySlot;
 pub use self::names::{IssuedCredential, NameBindings};
 pub use self::nodes::{FaultEnd, Links, Nodes};
@@ -80,6 +83,9 @@ pub struct RunState {
     pub coverage: Coverage,
     /// What the run exercised: routes, collections, credentials and so on.
     pub tally: NamedCounters,
+    convergence: convergence::ConvergenceTracker,
+    /// False in a run that only measures times. In a large cluster, the checks cost as much as the nodes.
+    pub(crate) checks_invariants: bool,
     tracker: coverage::CoverageTracker,
     logs: status::SceneLogs,
     /// The recorder that writes the run's history, if the run keeps one.
@@ -109,6 +115,10 @@ pub trait SimulatedCluster: Nodes {
     /// Schedules the plan to continue at this time, or soon after.
     fn wake(&mut self, at_ms: u64);
 
+    /// Whether nodes communicate through simulated sockets, and thus have addresses and replica links.
+    fn has_sockets(&self) -> bool {
+        false
+    }
     /// The faults that are injected into a node now.
     fn faults(&self, _node: usize) -> NodeFaults {
         NodeFaults::default()
@@ -203,6 +213,8 @@ impl RunState {
             said: ForgeryLog::default(),
             coverage: Coverage::default(),
             tally: NamedCounters::default(),
+            convergence: convergence::ConvergenceTracker::new(plan.nodes.len()),
+            checks_invariants: true,
             tracker: coverage::CoverageTracker::default(),
             logs: status::SceneLogs::new(plan),
             recorder: None,

@@ -36,6 +36,10 @@ pub trait Nodes {
     fn runs(&self, node: usize) -> bool;
     /// Whether the node is responsive: its process runs and is not paused.
     fn answers(&self, node: usize) -> bool;
+    /// Whether the node's process is paused.
+    fn is_paused(&self, node: usize) -> bool {
+        self.runs(node) && !self.answers(node)
+    }
     /// The number of the present incarnation, or 0 if the node never ran.
     fn incarnation(&self, node: usize) -> u64;
     /// Kills the node's process at once, as a crash would.
@@ -94,6 +98,10 @@ pub trait Nodes {
     fn clog(&mut self, links: &[(usize, usize)]);
     /// Ends one clog of each of these links.
     fn unclog(&mut self, links: &[(usize, usize)]);
+    /// Whether [`Nodes::mend_all`] would end a fault.
+    fn has_link_faults(&self) -> bool {
+        true
+    }
     /// Heals the network: ends all cuts and clogs.
     fn mend_all(&mut self);
     /// A recorded gossip frame, `back` frames before the latest one that was sent.

@@ -8,14 +8,14 @@ use symbolon_engine::report::skipped;
 
 use super::expectations::{self, HttpSample};
 use super::operations::plain_reason;
-use super::{SimulatedCluster, conditions, steps, targets};
+use super::{SimulatedCluster, conditions, start, steps, targets};
 use crate::checks::Failure;
 use crate::history::HistoryEvent;
 use crate::plan::action::StepAction;
 use crate::plan::expect::describe_sampling;
 use crate::plan::{Expect, PlanEntry, PlanItem, Step};
 
-const POLL_MS: u64 = 5;
+pub(super) const POLL_MS: u64 = 5;
 /// The pause between the HTTP requests of an expectation.
 const HTTP_POLL_MS: u64 = 50;
 /// A period is polled at most this often, so that a long one stays cheap. [`check_period`] covers the time between.
@@ -26,6 +26,10 @@ const STEP_TIMEOUT_MS: u64 = 30_000;
 #[derive(Default)]
 pub struct PlanProgress {
     pub next: usize,
+    /// Whether the plan's start condition has been met.
+    has_started: bool,
+    /// The outcome of the current step, if it had no effect on any of its nodes.
+    pub(super) no_effect: Option<String>,
     /// The condition that the current act waits for, and the time at which it began to wait.
     waiting_for: Option<(WaitCondition, u64)>,
     pub(super) sample: HttpSample,
@@ -75,6 +79,11 @@ enum WaitCondition {
 
 /// Runs the plan entries that can begin now. After the last one, it ends all faults.
 pub fn advance_plan(cluster: &mut dyn SimulatedCluster) {
+    if !cluster.run().script.has_started && !start::poll_start(cluster) {
+        return;
+    }
+    cluster.run_mut().script.has_started = true;
+
     while cluster.run().is_passing() && !cluster.run().healed {
         let now_ms = cluster.at_ms();
         targets::resolve_next_step(cluster.run_mut(), now_ms);
@@ -143,6 +152,7 @@ fn record_scene(cluster: &mut dyn SimulatedCluster, entry: &PlanEntry) {
 fn finish_entry(cluster: &mut dyn SimulatedCluster, entry: &PlanEntry) {
     let must_fail = must_be_refused(cluster);
     let skips = std::mem::take(&mut cluster.run_mut().script.skips);
+    let no_effect = cluster.run_mut().script.no_effect.take();
     let is_skipped =
         |step: &Step| step.on.resolve(&cluster.plan().nodes).is_ok_and(|nodes| nodes.len() <= skips.len());
     let skip = skips.first().filter(|_| matches!(&entry.what, PlanItem::Step(step) if is_skipped(step)));
@@ -164,7 +174,7 @@ fn finish_entry(cluster: &mut dyn SimulatedCluster, entry: &PlanEntry) {
         }
         _ => {
             let outcome = match &entry.what {
-                PlanItem::Step(_) => skip.map(|why| format!("{}{why}", skipped::PREFIX)),
+                PlanItem::Step(_) => skip.map(|why| format!("{}{why}", skipped::PREFIX)).or(no_effect),
                 PlanItem::Expect(expect) => {
                     let period = expect.period.filter(|_| expect.needs_http());
                     period.map(|period| describe_sampling(period, cluster.run().script.sample.passed))
@@ -284,6 +294,7 @@ fn poll_expectation(
             let next_ms = (now_ms + poll_ms.max(period_ms / MAX_PERIOD_POLLS)).min(met_ms + period_ms);
             return sample_again(cluster, (WaitCondition::Period(met_ms), since_ms), next_ms);
         }
+        expectations::record_met(cluster, expect, &nodes);
         let took_ms = met_ms - since_ms;
         let after = if took_ms == 0 { String::new() } else { format!(", after {took_ms} ms") };
         let title = format!("on {}{after}: {}", expect.on.label(), expect.title());

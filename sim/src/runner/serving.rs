@@ -18,6 +18,7 @@ use self::catch_up::CatchUp;
 pub(crate) use self::catch_up::DeliveredReply;
 use super::SimulatedCluster;
 use crate::checks::{Failure, LinkSecretState, ReplicationLog};
+use crate::coverage::NamedCounters;
 use crate::environment::conditions::{FaultConditions, NodeFaults};
 use crate::history::FrameDecoder;
 use crate::plan::action::StepAction;
@@ -161,7 +162,7 @@ pub(super) fn check_serving(cluster: &mut dyn SimulatedCluster) {
         let mut result = sample.check_catch_up(&mut serving, node, &cluster.run().tally);
         if runs(&node) {
             sample.record_contacts(&mut serving, node);
-            result = result.and_then(|()| sample.check_readiness(&mut serving, node));
+            result = result.and_then(|()| sample.check_readiness(&mut serving, node, &cluster.run().tally));
         }
         let message = format!("{} {}", plan.nodes[node], result.err()?);
         Some(Failure { check: "serving", at_ms, node: Some(node), what: message })
@@ -294,9 +295,10 @@ impl ClusterSample<'_> {
         }
     }
 
-    fn check_readiness(&self, serving: &mut ServingCheck, node: usize) -> Result<()> {
+    fn check_readiness(&self, serving: &mut ServingCheck, node: usize, tally: &NamedCounters) -> Result<()> {
         let Some(view) = &self.views[node] else { return Ok(()) };
         let verdict = self.expected_readiness(serving, node, view);
+        tally.add_verdicts("serving", u64::from(!matches!(verdict, ExpectedReadiness::Either)));
         let history = &mut serving.nodes[node];
         let since_ms = history.overdue_since_ms.take().unwrap_or(self.at_ms);
         match verdict {

@@ -5,18 +5,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use symbolon_core::crypto::Crypto;
 use symbolon_core::login::OpenSession;
-use symbolon_core::oauth::{self, SignatureCache};
-use symbolon_core::request::try_from_view;
-use symbolon_core::state::{Client, CollectionInfo, Profile, Scope, View};
+use symbolon_core::oauth::{self, Introspect, Introspection, SignatureCache};
+use symbolon_core::request::{Context, Outcome, Question, WorkResults, try_from_view};
+use symbolon_core::state::{Activity, Client, CollectionInfo, Profile, Scope, View};
 use symbolon_core::time::{Now, Wall};
 
 use super::RunState;
 use crate::checks::MintedToken;
-use crate::client::api::Session;
+use crate::client::api::{self, Session};
+use crate::client::client_request;
 use crate::model::{LogicalClient, LogicalState};
 use crate::plan::action::StepAction;
 use crate::plan::expect::{Mismatch, check_readiness};
-use crate::plan::{Expect, UserStatus};
+use crate::plan::{Expect, TokenExpectation, UserStatus};
 
 /// A node's published view and its clocks at one moment: enough to decide which tokens and sessions it accepts.
 pub struct ViewSnapshot<'a> {
@@ -53,8 +54,7 @@ impl ViewSnapshot<'_> {
             expected.check(self.view.get::<Scope>(&expected.id).is_some())?;
         }
         if let Some(expected) = &expect.token {
-            let token = run.token(&expected.id).ok_or_else(|| expect.unchecked("the token was never issued"))?;
-            expected.check(self.accepts_token(token))?;
+            expected.check(self.is_token_active(expected, run).map_err(|why| expect.unchecked(why))?)?;
         }
         if let Some(expected) = &expect.session {
             let session = run.names.sessions.get(&expected.id);
@@ -80,6 +80,36 @@ impl ViewSnapshot<'_> {
         Ok(())
     }
 
+    /// Whether introspection reports the token of an expectation as active.
+    fn is_token_active(&self, expected: &TokenExpectation, run: &RunState) -> Result<bool, String> {
+        let token = run.token(&expected.id).ok_or("the token was never issued")?;
+        let caller = run.introspecting_client(expected).ok_or("the client was never created")?;
+
+        // A deleted client cannot authenticate, so its token is validated directly.
+        if expected.by.is_none() && self.view.get::<Client>(&caller.id).is_none() {
+            return Ok(self.accepts_token(token));
+        }
+        // Released scenarios expect a token to stay inactive on a node that is too stale to introspect it.
+        if !self.view.may(Activity::Validate) && !self.accepts_token(token) {
+            return Ok(false);
+        }
+        self.introspect(caller, token).map_err(|why| format!("the request failed: {why}"))
+    }
+
+    /// The response of the introspection endpoint. Missing data is not fetched from peers, which would change the run.
+    pub(super) fn introspect(&self, caller: &api::Client, token: &MintedToken) -> Result<bool, String> {
+        let request = Introspect::new(client_request(caller, vec![("token", &token.token)]));
+        let context =
+            Context { state: self.view, known: &WorkResults::default(), now: self.now, crypto: self.crypto };
+
+        match request.decide(&context) {
+            Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => {
+                answer.map(|response| response != Introspection::Inactive).map_err(|error| error.to_string())
+            }
+            Outcome::Work(_) => Err("authenticating the client requires slow work; use an `introspect` step".into()),
+        }
+    }
+
     /// Whether the node accepts a token.
     pub fn accepts_token(&self, token: &MintedToken) -> bool {
         oauth::verify(self.view, &token.token, self.now.wall, &SignatureCache::default()).is_ok()
@@ -89,6 +119,16 @@ impl ViewSnapshot<'_> {
     pub fn accepts_session(&self, session: &Session) -> bool {
         let question = OpenSession { cookie: session.secret() };
         try_from_view(&question, self.view, self.now, self.crypto).is_some_and(|session| session.is_ok())
+    }
+}
+
+impl RunState {
+    /// The client in the expectation's `by`, which defaults to that of the token.
+    pub(super) fn introspecting_client(&self, expected: &TokenExpectation) -> Option<&api::Client> {
+        match &expected.by {
+            Some(name) => self.names.client(name),
+            None => self.names.token_client(&expected.id),
+        }
     }
 }
 

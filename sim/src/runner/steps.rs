@@ -2,7 +2,9 @@
 
 use symbolon_engine::faults::isolate;
 use symbolon_engine::report::describe::EXCLUDED_PREFIX;
+use symbolon_engine::report::skipped;
 
+use super::actions::Impact;
 use super::responses::{PendingCall, track_call};
 use super::{SimulatedCluster, conditions, newcomers, probes, recording, scheduler};
 use crate::checks::Observation;
@@ -12,38 +14,63 @@ use crate::history::{HistoryEvent as Entry, Severity};
 use crate::plan::Span;
 use crate::plan::action::{ActionKind, StepAction};
 
-/// Begins a step on all its nodes.
-pub fn start_step(cluster: &mut dyn SimulatedCluster, nodes: &[usize], step_action: &StepAction) {
-    if step_action.is_fault() {
-        cluster.run_mut().counts.faults += 1;
-        cluster.run().tally.increment("injected", step_action.key());
-    }
-    let action = step_action.describe().action();
-    if action.is_once {
-        cluster.with_recorder(|recorder| recording::record_step(recorder, None, step_action));
-        return action.apply(cluster, 0);
-    }
-    for node in nodes {
-        cluster.with_recorder(|recorder| recording::record_step(recorder, Some(*node), step_action));
-        let (at_ms, run) = (cluster.at_ms(), cluster.run_mut());
-        run.script.node = Some(*node);
-        run.serving.record_step(&run.plan, at_ms, *node, step_action);
-        match step_action.kind() {
-            _ if newcomers::is_waiting_to_join(cluster, *node) => {
-                let reason = "the node has not joined yet";
-                cluster.refuse(reason);
-                // The history records refusals only for requests and commands.
-                if !step_action.can_be_refused() {
-                    cluster.with_recorder(|recorder| recorder.record_skip(reason));
-                }
-            }
-            ActionKind::Request => send_call(cluster, *node, step_action),
-            ActionKind::Command | ActionKind::Care | ActionKind::Fault | ActionKind::Lie => {
-                action.apply(cluster, *node)
-            }
+/// Begins a step on all its nodes. A fault is counted if it had an effect on at least one.
+pub fn start_step(cluster: &mut dyn SimulatedCluster, nodes: &[usize], action: &StepAction) {
+    let impact = if action.describe().action().is_once {
+        cluster.with_recorder(|recorder| recording::record_step(recorder, None, action));
+        apply_action(cluster, 0, action)
+    } else {
+        nodes.iter().map(|node| start_on_node(cluster, *node, action)).min().unwrap_or(Impact::Refused)
+    };
+
+    let run = cluster.run_mut();
+    run.script.node = None;
+    run.script.no_effect = impact.outcome();
+
+    let fault = match impact {
+        Impact::Applied if action.is_fault() => action.key(),
+        Impact::OnlyKilled(_) => "kill",
+        Impact::Applied | Impact::OnlyStarts | Impact::Refused | Impact::NoEffect(_) => return,
+    };
+    run.counts.faults += 1;
+    run.tally.increment("injected", fault);
+}
+
+fn start_on_node(cluster: &mut dyn SimulatedCluster, node: usize, action: &StepAction) -> Impact {
+    cluster.with_recorder(|recorder| recording::record_step(recorder, Some(node), action));
+    let at_ms = cluster.at_ms();
+    let run = cluster.run_mut();
+    run.script.node = Some(node);
+    run.serving.record_step(&run.plan, at_ms, node, action);
+
+    if newcomers::is_waiting_to_join(cluster, node) {
+        let reason = "the node has not joined yet";
+        cluster.refuse(reason);
+        // The history records refusals only for requests and commands.
+        if !action.can_be_refused() {
+            cluster.with_recorder(|recorder| recorder.record_skip(reason));
         }
+        return Impact::Refused;
     }
-    cluster.run_mut().script.node = None;
+
+    if action.kind() == ActionKind::Request {
+        // The response determines the outcome of a request.
+        send_call(cluster, node, action);
+        return Impact::Applied;
+    }
+    apply_action(cluster, node, action)
+}
+
+/// Applies an action that is not a request, and corrects its row in the history if it lacked its effect.
+fn apply_action(cluster: &mut dyn SimulatedCluster, node: usize, action: &StepAction) -> Impact {
+    let impact = action.describe().action().execute(cluster, node);
+
+    cluster.with_recorder(|recorder| match (impact, impact.outcome()) {
+        (Impact::OnlyKilled(reason), _) => recorder.retitle_last_step(format!("kill ({reason})")),
+        (_, Some(outcome)) => recorder.record_skip(outcome.trim_start_matches(skipped::PREFIX)),
+        (_, None) => {}
+    });
+    impact
 }
 
 /// Sends a call of a client or an operator to a node.
@@ -119,6 +146,10 @@ fn heal_node(cluster: &mut dyn SimulatedCluster, node: usize) {
     cluster.slow_disk(node, Span::default());
     cluster.fail_disk(node, false);
     conditions::free_disk_space(cluster, node);
+    // With `for`, the end of the fault restarts the node instead.
+    if cluster.plan().steps().any(|step| matches!(&step.verb, StepAction::FailDisk(fault) if fault.lasts.is_none())) {
+        cluster.retry_disk(node);
+    }
     cluster.find_secret(node, None);
     let incarnation = cluster.incarnation(node);
     cluster.schedule(

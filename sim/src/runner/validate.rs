@@ -179,8 +179,10 @@ impl<'p> KnownNames<'p> {
     }
 
     fn check_expectation(&self, expect: &'p Expect) -> Result<(), String> {
-        if expect.converged == Some(false) {
-            return Err("`converged` must be true; `false` is not supported".into());
+        let selected = BTreeSet::from_iter(expect.on.resolve(&self.plan.nodes).unwrap_or_default());
+        // Shrinking may remove nodes from a lenient plan.
+        if expect.converged == Some(false) && selected.len() < 2 && !self.plan.forgiving {
+            return Err("`converged = false` compares the nodes in `on`; list at least two".into());
         }
         if expect.title().is_empty() {
             let keys = "client, scope, token, session, user, alarm, api, status, ready or converged";
@@ -246,13 +248,14 @@ impl Plan {
                 let creates = |action: &StepAction| match action {
                     StepAction::DefineScope(define) => define.scope == scope.id,
                     StepAction::Equivocate(equivocate) => equivocate.scope == scope.id,
+                    StepAction::EditObjects(edit) => edit.objects.contains_key(&format!("scopes/{}", scope.id)),
                     StepAction::Put(put) => put.member.strip_prefix("scopes/") == Some(scope.id.as_str()),
                     _ => false,
                 };
                 require_creation(self, entry, ("scope", &scope.id), creates).unwrap_or_else(&mut warn);
             }
             let selected = BTreeSet::from_iter(expect.on.resolve(&self.nodes).unwrap_or_default());
-            if expect.converged.is_some() && selected.len() == 1 && self.nodes.len() > 1 {
+            if expect.converged == Some(true) && selected.len() == 1 && self.nodes.len() > 1 {
                 warn(
                     "`converged` compares only the nodes in `on`, so it is always true here; list at least two"
                         .into(),

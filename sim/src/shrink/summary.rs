@@ -12,10 +12,11 @@ pub fn describe_size(plan: &Plan) -> String {
     format!("{nodes} node{plural}{until}")
 }
 
-/// Describes the conditions of a plan, with one line each for network and disks, wrong clocks, older releases, nodes
-/// that do not have to converge, and the replica link.
+/// Describes the conditions of a plan, with one line each for network and disks, timers, wrong clocks, older releases,
+/// nodes that do not have to converge, and the replica link.
 pub fn describe_conditions(plan: &Plan) -> Vec<String> {
     let mut lines = vec![plan.weather.describe()];
+    lines.extend(plan.describe_timer_overrides());
     let clocks: Vec<String> =
         plan.clocks.iter().map(|(node, clock)| format!("{node} {} {:+} ppm", clock.offset, clock.ppm)).collect();
     if !clocks.is_empty() {

@@ -100,12 +100,14 @@ struct InvariantInput<'a> {
 
 /// No sequence of requests gives a caller more authority than it was granted.
 fn check_authority(case: &InvariantInput<'_>) -> Option<String> {
-    case.outcome.as_ref().ok()?;
     let credential = case.rules.credential.as_ref()?;
     let is_allowed = !case.rules.is_privileged.clone()?
         | credential.may_administer(case.model.runs_older_release(case.knowledge.node));
     let holder = if credential.is_limited { "a limited caller" } else { "its caller" };
-    (case.model.evaluate(&is_allowed, case.knowledge) == Some(false)).then(|| {
+    let may_succeed = case.model.evaluate(&is_allowed, case.knowledge)?;
+    case.model.tally.add_verdicts("authority", u64::from(case.outcome.is_ok() || !may_succeed && case.is_decided()));
+
+    (case.outcome.is_ok() && !may_succeed).then(|| {
         format!(
             "{} gives {holder} an administrator's authority{}",
             case.describe_subject(),
@@ -124,6 +126,9 @@ fn check_durability(case: &InvariantInput<'_>) -> Option<String> {
 
 /// A node never accepts a credential after it has received its revocation, or while it is expired or suspended.
 fn check_revocation(case: &InvariantInput<'_>) -> Option<String> {
+    let must_fail = matches!(case.verdict, Verdict::MustReject(_)) && !case.rules.hides_refusal;
+    case.model.tally.add_verdicts("credentials", u64::from(must_fail && case.is_decided()));
+
     case.outcome.as_ref().ok().filter(|()| !case.rules.hides_refusal)?;
     let (Verdict::MustReject(reason), Some(credential)) = (case.verdict, &case.rules.credential) else {
         let mut conditions =
@@ -144,6 +149,8 @@ fn check_revocation(case: &InvariantInput<'_>) -> Option<String> {
 
 /// Nothing ends a credential but the events that the manual lists.
 fn check_validity(case: &InvariantInput<'_>) -> Option<String> {
+    case.model.tally.add_verdicts("credentials", u64::from(case.is_decided() && case.must_succeed()));
+
     let Err(OperationError::Refused(why)) = case.outcome else { return None };
     case.must_succeed().then(|| format!("{} is rejected ({why}), although it is valid", case.describe_subject()))
 }
@@ -158,8 +165,13 @@ fn check_availability(case: &InvariantInput<'_>) -> Option<String> {
             && !faults.has_disk_fault(case.knowledge.node)
             && case.model.are_clocks_correct(case.knowledge)
     };
+
+    let must_refuse = terms.credential.is_some() && !terms.hides_refusal && is_missing_changes(view);
+    let needs_cause = matches!(case.outcome, Err(OperationError::Unavailable(_) | OperationError::Unanswered));
+    case.model.tally.add_verdicts("requests", u64::from(must_refuse || needs_cause));
+
     let problem = match case.outcome {
-        Ok(()) if terms.credential.is_some() && !terms.hides_refusal && is_missing_changes(view) => {
+        Ok(()) if must_refuse => {
             format!("is accepted by a node that is missing changes ({})", reasons().collect::<Vec<_>>().join(", "))
         }
         Ok(()) if terms.has_issued && reasons().any(|reason| ["unconfirmed", "long_absence"].contains(&reason)) => {
@@ -179,6 +191,11 @@ fn check_availability(case: &InvariantInput<'_>) -> Option<String> {
 }
 
 impl InvariantInput<'_> {
+    /// Whether the node accepted or rejected the request, instead of being unavailable.
+    fn is_decided(&self) -> bool {
+        matches!(self.outcome, Ok(()) | Err(OperationError::Refused(_)))
+    }
+
     fn must_succeed(&self) -> bool {
         let is_met =
             |(condition, _): &(Condition, String)| self.model.evaluate(condition, self.knowledge) == Some(true);
@@ -313,6 +330,12 @@ fn check_exchange(model: &mut Model, plan: &Plan, exchange: &Exchange) -> Result
     Ok(())
 }
 
+/// Counts the edits whose values this view must show.
+fn count_edit_verdicts(model: &Model, view: &View, knowledge: &NodeKnowledge) {
+    let in_force = model.edits.iter().filter(|edit| model.is_in_force(edit, knowledge));
+    model.tally.add_verdicts("edits", in_force.filter(|edit| (edit.field.read)(view).is_some()).count() as u64);
+}
+
 fn probe_node(workload: &Workload, plan: &Plan, at_ms: u64, probed: ProbedNode) -> Result<(), (usize, Violation)> {
     let ProbedNode { node, view, now, is_disk_idle } = probed;
     let mut model = workload.model();
@@ -366,6 +389,7 @@ fn probe_node(workload: &Workload, plan: &Plan, at_ms: u64, probed: ProbedNode) 
             check(terms, Ok(()), Verdict::Either)?;
         }
     }
+    count_edit_verdicts(&workload.model(), &view, &at);
     let edits = workload.model().edits.clone();
     for edit in edits.into_iter().filter(|edit| (edit.field.read)(&view) == Some(!edit.value)) {
         check(ResponseRules { lacks: Some(edit), ..ResponseRules::default() }, Ok(()), Verdict::Either)?;

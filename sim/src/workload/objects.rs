@@ -109,6 +109,7 @@ impl Check for ObjectCheck {
                 (_, Some(shown)) => {
                     let kind = if latest.len() == 1 { "single" } else { "concurrent" };
                     self.workload.model().tally.increment("outcome", &format!("compare-object {kind}"));
+                    self.workload.model().tally.add_verdicts("edits", 1);
                     if let Some(problem) = find_problem(&history.versions, &latest, &shown) {
                         bail!("{}: {problem}", history.object.label());
                     }

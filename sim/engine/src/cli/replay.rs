@@ -11,6 +11,7 @@ use super::CommandStatus;
 use super::source::PlanSelection;
 use crate::debugger;
 use crate::history::{DeliveryOutcome, History, HistoryEvent, LossReason};
+use crate::report::describe::longest_convergence;
 use crate::report::exposure::describe_exposure;
 use crate::report::out;
 use crate::report::timeline::{DetailLevel, legend, timeline};
@@ -55,6 +56,7 @@ impl ReplayCommand {
         self.which.plan.check_output("--html", self.html.as_deref())?;
         let plan = self.which.plan.read(world)?;
         let run = world.inspect(&plan, None);
+        self.which.plan.print_warnings(&run.warnings);
         let (verdict, explanation) = (&run.verdict, &run.story);
         let history = verdict.history.as_deref().context("the run did not record a history")?;
         let line = self.which.plan.replay_command(world);
@@ -93,7 +95,12 @@ impl ReplayCommand {
             writeln!(out, "\nTo step through this run in the debugger, open {} in a browser.", file.display())?;
         }
         if verdict.failure.is_none() {
-            print_invariants(&mut out, world, &world.checked_invariants(&plan, verdict))?;
+            print_invariants(
+                &mut out,
+                world,
+                &world.checked_invariants(&plan, verdict),
+                run.invariant_verdicts.as_ref(),
+            )?;
         }
         print_verdict(&mut out, &plan, verdict, history)
     }
@@ -140,12 +147,23 @@ fn summarize_faults<W: World>(world: &W, plan: &W::Plan, history: &History) -> S
     format!("faults injected{scope}: {}", if kinds.is_empty() { "none".into() } else { kinds.join(", ") })
 }
 
-/// Prints what the named checks require.
-fn print_invariants(out: &mut impl Write, world: &impl World, checks: &[&str]) -> Result<()> {
+/// Prints what the named checks require, and how many verdicts each has reached.
+fn print_invariants(
+    out: &mut impl Write,
+    world: &impl World,
+    checks: &[&str],
+    verdicts: Option<&BTreeMap<String, u64>>,
+) -> Result<()> {
     let Some(width) = checks.iter().map(|check| check.len()).max() else { return Ok(()) };
     writeln!(out, "\nMain invariants checked in {} mode", world.mode_name())?;
     for check in checks {
-        writeln!(out, "  {check:width$}  {}", world.invariant(check).unwrap_or_default())?;
+        let count = verdicts.map(|verdicts| match verdicts.get(*check) {
+            None | Some(0) => "not exercised".to_owned(),
+            Some(1) => "1 verdict".to_owned(),
+            Some(count) => format!("{count} verdicts"),
+        });
+        let count = count.map(|count| format!("{count:15}  ")).unwrap_or_default();
+        writeln!(out, "  {check:width$}  {count}{}", world.invariant(check).unwrap_or_default())?;
     }
     Ok(())
 }
@@ -167,7 +185,7 @@ fn print_verdict(
         return Ok(CommandStatus::Badly);
     }
     match verdict.converged_ms {
-        Some(after_ms) => writeln!(out, "PASS, converged {after_ms} ms after the heal")?,
+        Some(longest_ms) => writeln!(out, "PASS, {}", longest_convergence(longest_ms))?,
         None => writeln!(out, "PASS")?,
     }
     Ok(CommandStatus::Well)

@@ -64,11 +64,21 @@ impl PlanSelection {
                     return Err(UsageError(problem));
                 }
                 world.unsupported(&name, &plan).iter().for_each(|problem| print_note(&format!("warning: {problem}")));
+                world.warnings(&name, &plan).iter().for_each(|warning| print_note(warning));
                 plan
             }
         };
         self.seed.into_iter().for_each(|seed| plan.reseed(seed));
         Ok(plan)
+    }
+
+    /// Prints warnings about lines of the plan's file. A generated plan has no lines that the user could correct.
+    pub(super) fn print_warnings(&self, warnings: &[(usize, String)]) {
+        if let PlanSource::File(file) = &self.plan {
+            for (line, problem) in warnings {
+                print_note(&format!("warning: {}:{line}: {problem}", file.display()));
+            }
+        }
     }
 
     /// Rejects an output file that is the plan's own file.

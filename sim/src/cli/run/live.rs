@@ -46,6 +46,7 @@ async fn run_plan(arguments: &RunOptions, file: &str, plan: &Plan) -> Result<Liv
     let screen = TerminalReport::new(arguments.json);
     let mut record = RunReport::new(file, "live", plan);
     screen.print_header(file, plan.nodes.len(), "live", &plan.story);
+    screen.print_timers(plan);
     let begin = Instant::now();
     let (mut live, started) = LiveRun::start(plan, arguments.ports, arguments.short).await?;
     screen.print_line("");

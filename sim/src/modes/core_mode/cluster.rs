@@ -182,6 +182,10 @@ impl Nodes for CoreWorld<'_> {
         self.release_delayed();
     }
 
+    fn has_link_faults(&self) -> bool {
+        (0..self.nodes.len()).any(|node| !self.faults(node).blocked.is_empty())
+    }
+
     fn mend_all(&mut self) {
         self.with_recorder(|recorder| recorder.record_heal(None));
         self.cut.clear();

@@ -24,6 +24,8 @@ pub(super) enum TraceEvent {
     WriteEnded(WriteOutcome),
     WritesFailed,
     Torn(Row),
+    // The progress of an attack on the replica link, for the history.
+    LinkAttack(&'static str),
     // SQLite contradicts the simulated disk. The entry has no time of its own.
     StorageViolation(String),
     Published { before: Arc<View>, after: Arc<View>, wall: Wall },
@@ -84,7 +86,10 @@ impl TraceLog {
             | TraceEvent::Wrote(_)
             | TraceEvent::Persisted(_)
             | TraceEvent::Published { .. } => {}
-            TraceEvent::Secrets(_) | TraceEvent::StorageViolation(_) | TraceEvent::Admitted { .. } => {}
+            TraceEvent::Secrets(_)
+            | TraceEvent::LinkAttack(_)
+            | TraceEvent::StorageViolation(_)
+            | TraceEvent::Admitted { .. } => {}
             TraceEvent::WriteEnded(_) | TraceEvent::WritesFailed | TraceEvent::Torn(_) | TraceEvent::Traffic(_) => {}
         }
         inner.unchecked.push(TraceEntry { at_ms, node, what });

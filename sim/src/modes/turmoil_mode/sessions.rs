@@ -74,6 +74,10 @@ impl SessionRegistry {
         }
     }
 
+    pub(super) fn has_interception(&self) -> bool {
+        self.inner().relayed.values().any(|attackers| *attackers > 0)
+    }
+
     pub(super) fn clear(&self) {
         self.inner().relayed.clear();
     }
@@ -86,6 +90,13 @@ impl SessionRegistry {
         stream.write_u64(number).await?;
         let mut presented: PublicPoint = [0; 65];
         stream.read_exact(&mut presented).await?;
+        if is_relayed {
+            caller.record.add(
+                true_ms(),
+                caller.index,
+                TraceEvent::LinkAttack("a connection passes through an attacker"),
+            );
+        }
         match presented == *called {
             true => Ok(OutboundSession { stream, exporter, is_relayed }),
             false => Err(io::Error::other("the peer presented an unexpected public key")),
@@ -210,6 +221,8 @@ pub(super) async fn impersonate_node(caller: Arc<HostState>, called: Arc<HostSta
             called.index,
             TraceEvent::Admitted { from: caller.index, asked_ms, channel: way },
         );
+    } else {
+        called.record.add(true_ms(), called.index, TraceEvent::LinkAttack("the handshake of an attacker fails"));
     }
 }
 

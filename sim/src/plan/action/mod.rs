@@ -105,6 +105,12 @@ macro_rules! declare_actions {
                 }
             }
 
+            /// The names of the actions that inject a fault.
+            pub fn fault_keys() -> impl Iterator<Item = &'static str> {
+                let kinds = [$(($key, ActionKind::$kind)),*].into_iter();
+                kinds.filter(|(_, kind)| matches!(kind, ActionKind::Fault | ActionKind::Lie)).map(|(key, _)| key)
+            }
+
             pub fn key(&self) -> &'static str {
                 match self {
                     $(StepAction::$name(_) => $key,)*

@@ -35,6 +35,11 @@ pub(crate) fn describe_divergence(difference: &str) -> String {
     format!("{UNMET_PREFIX}the nodes to converge, but {difference}")
 }
 
+/// Describes nodes that should differ.
+pub(crate) fn describe_agreement() -> String {
+    format!("{UNMET_PREFIX}the nodes to differ, but they have the same state")
+}
+
 /// `unready` is the reason why the node is not ready, if it is not.
 pub(crate) fn check_readiness(expected: bool, unready: Option<String>) -> Result<(), Mismatch> {
     match (expected, unready) {

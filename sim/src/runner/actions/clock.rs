@@ -1,5 +1,6 @@
 //! Clock faults and time skips.
 
+use super::impact::{Impact, NODE_IS_DOWN, on_process};
 use super::{Action, ActionDefinition, duration_suffix};
 use crate::plan::Span;
 use crate::plan::action::{AcceptClock, BootClock, BootTime, FreezeClock, SkipTime, StepClock};
@@ -14,8 +15,16 @@ impl ActionDefinition for StepClock {
         Action::new(format!("step the clock by {}{}", self.by, duration_suffix(self.lasts)))
             .simulated_only(Some(CLOCK_FAULTS_UNSUPPORTED))
             .with_effect(move |nodes, node| {
+                // A step replaces the previous one, and the next start ends it.
+                let has_fault = nodes.stage().is_some_and(|stage| stage.faults(node).clock_fault.is_some());
+                let impact = match self.by.0 {
+                    0 if !has_fault => Impact::NoEffect("the shift is zero"),
+                    _ => on_process(nodes, node),
+                };
+
                 let step = nodes.step_clock(node, self.by.0);
                 nodes.schedule_fault_end(self.lasts, move |nodes| nodes.right_clock(node, Some(step)));
+                impact
             })
     }
 }
@@ -25,15 +34,21 @@ impl ActionDefinition for FreezeClock {
         Action::new(format!("freeze the clock{}", duration_suffix(self.lasts)))
             .simulated_only(Some(CLOCK_FAULTS_UNSUPPORTED))
             .with_effect(move |nodes, node| {
+                let impact = on_process(nodes, node);
                 let step = nodes.freeze_clock(node);
                 nodes.schedule_fault_end(self.lasts, move |nodes| nodes.right_clock(node, Some(step)));
+                impact
             })
     }
 }
 
 impl ActionDefinition for AcceptClock {
     fn action(&self) -> Action<'_> {
-        Action::new("accept the clock").with_effect(recovery::accept_clock)
+        Action::new("accept the clock").with_effect(|nodes, node| {
+            recovery::accept_clock(nodes, node);
+            // Live mode starts the node with `--accept-clock`.
+            Impact::applied_if(nodes.stage().is_none() || nodes.runs(node), NODE_IS_DOWN)
+        })
     }
 }
 
@@ -56,6 +71,7 @@ impl ActionDefinition for SkipTime {
                     hop(nodes, hop_ms)
                 });
             }
+            Impact::Applied
         })
     }
 }
@@ -68,7 +84,7 @@ impl ActionDefinition for BootClock {
         };
         let title = format!("restart with the clock {time}{}", duration_suffix(self.lasts));
         Action::new(title).simulated_only(Some(CLOCK_FAULTS_UNSUPPORTED)).with_effect(move |nodes, node| {
-            let Some(stage) = nodes.stage() else { return };
+            let Some(stage) = nodes.stage() else { return Impact::refuse(nodes, CLOCK_FAULTS_UNSUPPORTED) };
             let error_ms = match self.time {
                 // The operating system takes some seconds to start the node.
                 BootTime::UnixEpoch => 10_000 - stage.run().conditions.calendar_ms(stage.at_ms()) as i64,
@@ -80,6 +96,7 @@ impl ActionDefinition for BootClock {
             if let fault @ Some(_) = stage.faults(node).clock_fault {
                 nodes.schedule_fault_end(self.lasts, move |nodes| nodes.right_clock(node, fault));
             }
+            Impact::Applied
         })
     }
 }

@@ -9,6 +9,7 @@ use symbolon_core::crdt::NodeId;
 use symbolon_core::state::{Statement, StatementKind};
 use symbolon_core::time::Wall;
 
+use super::impact::Impact;
 use super::{Action, ActionDefinition};
 use crate::client::Call;
 use crate::plan::action::{Expel, Leave, RotateKey, SeedAll, SetClusterKey, WithdrawKey};
@@ -33,8 +34,11 @@ impl ActionDefinition for SeedAll {
     fn action(&self) -> Action<'_> {
         Action::new("exchange public keys and pin all peers").with_effect(move |nodes, node| {
             match nodes.answers(node) {
-                true => nodes.pin_peers(node),
-                false => nodes.skip("the node is down or paused"),
+                true => {
+                    nodes.pin_peers(node);
+                    Impact::Applied
+                }
+                false => Impact::skip(nodes, "the node is down or paused"),
             }
         })
     }

@@ -1,18 +1,41 @@
 //! Faults of a disk: it is lost, restored from an older copy, slow, failing or torn.
 
+use super::impact::{Impact, NODE_IS_DOWN, on_process};
 use super::{Action, ActionDefinition, duration_suffix};
 use crate::checks::RecoveryStep;
 use crate::plan::Span;
 use crate::plan::action::{
     Backup, FailDisk, LoseDisk, LoseFile, MAX_DISK_DELAY, RestoreBackup, SlowDisk, TearDisk, TrustFile,
 };
-use crate::runner::recovery;
+use crate::runner::{Nodes, recovery};
+
+/// The impact of an action on the node's database, which its first start creates.
+fn on_database(nodes: &dyn Nodes, node: usize) -> Impact {
+    Impact::applied_if(nodes.incarnation(node) > 0, "the node has never run")
+}
+
+impl LoseFile {
+    fn impact(&self, nodes: &mut dyn Nodes, node: usize) -> Impact {
+        let reason = match self.file {
+            TrustFile::Cluster if nodes.plan().has_cluster_key() => return on_database(nodes, node),
+            TrustFile::Cluster => "there is no cluster key file to lose",
+            TrustFile::Peers => "simulated nodes have no peers file to lose",
+        };
+
+        match on_process(nodes, node) {
+            Impact::Applied => Impact::OnlyKilled(reason),
+            _ => Impact::NoEffect(reason),
+        }
+    }
+}
 
 impl ActionDefinition for LoseDisk {
     fn action(&self) -> Action<'_> {
         Action::new(format!("lose the disk{}", duration_suffix(self.lasts))).with_effect(move |nodes, node| {
+            let impact = on_database(nodes, node);
             nodes.exchange_disk(node, None);
             nodes.schedule_fault_end(self.lasts, move |nodes| nodes.start(node));
+            impact
         })
     }
 }
@@ -27,8 +50,10 @@ impl ActionDefinition for LoseFile {
         Action::new(format!("lose the {file} file{back}{}", duration_suffix(self.lasts)))
             .simulated_only(Some("live clusters have no cluster key"))
             .with_effect(move |nodes, node| {
+                let impact = self.impact(nodes, node);
                 nodes.lose_file(node, self.file, !self.restored);
                 nodes.schedule_fault_end(self.lasts, move |nodes| nodes.start(node));
+                impact
             })
     }
 }
@@ -37,7 +62,10 @@ impl ActionDefinition for Backup {
     fn action(&self) -> Action<'_> {
         Action::new(format!("back up the disk as {}", self.backup))
             .creates_object("backup", &self.backup)
-            .with_effect(move |nodes, node| nodes.back_up(node, &self.backup))
+            .with_effect(move |nodes, node| {
+                nodes.back_up(node, &self.backup);
+                Impact::Applied
+            })
     }
 }
 
@@ -52,8 +80,9 @@ impl ActionDefinition for RestoreBackup {
                     let step = if is_detectable { RecoveryStep::RolledBack } else { RecoveryStep::Copied };
                     recovery::report_recovery_step(nodes, node, step);
                     nodes.schedule_fault_end(self.lasts, move |nodes| nodes.start(node));
+                    Impact::Applied
                 }
-                false => nodes.skip("no such backup"),
+                false => Impact::skip(nodes, "no such backup"),
             })
     }
 }
@@ -66,8 +95,11 @@ impl ActionDefinition for SlowDisk {
                     .then_some("SQLite fails a commit that waits longer than 4 s; use at most 4s"),
             )
             .with_effect(move |nodes, node| {
+                // A delay of zero ends an earlier one.
+                let may_be_slow = nodes.stage().is_none_or(|stage| stage.faults(node).has_slow_disk);
                 nodes.slow_disk(node, self.by);
                 nodes.schedule_fault_end(self.lasts, move |nodes| nodes.slow_disk(node, Span::default()));
+                Impact::applied_if(self.by.ms() > 0 || may_be_slow, "the delay is zero")
             })
     }
 }
@@ -76,7 +108,7 @@ impl ActionDefinition for FailDisk {
     fn action(&self) -> Action<'_> {
         Action::new(format!("fail disk writes{}", duration_suffix(self.lasts))).with_effect(move |nodes, node| {
             if !nodes.runs(node) {
-                return;
+                return Impact::NoEffect(NODE_IS_DOWN);
             }
             nodes.fail_disk(node, true);
             let incarnation = nodes.incarnation(node);
@@ -86,6 +118,7 @@ impl ActionDefinition for FailDisk {
                     nodes.start(node);
                 }
             });
+            Impact::Applied
         })
     }
 }
@@ -93,8 +126,10 @@ impl ActionDefinition for FailDisk {
 impl ActionDefinition for TearDisk {
     fn action(&self) -> Action<'_> {
         Action::new(format!("tear a disk write{}", duration_suffix(self.lasts))).with_effect(move |nodes, node| {
+            let impact = on_database(nodes, node);
             nodes.tear_disk(node);
             nodes.schedule_fault_end(self.lasts, move |nodes| nodes.start(node));
+            impact
         })
     }
 }

@@ -6,6 +6,7 @@ use symbolon_core::state::{CellId, Scope};
 use symbolon_core::time::Wall;
 use symbolon_core::wire::mark::Mark;
 
+use super::impact::Impact;
 use super::{Action, ActionDefinition, NameRef};
 use crate::checks::Detectability;
 use crate::plan::action::{Clone, Equivocate, ForgeDots, LieAboutTime};
@@ -18,12 +19,22 @@ const MAX_TARGETS: usize = 16;
 /// A number that is greater than the number of changes that any node makes in a run.
 const FORGED_SEQ_OFFSET: u64 = 100_000;
 
+const NOT_SIMULATED: Impact = Impact::NoEffect("only simulated modes can give an attacker a node's keys");
+
+/// The impact of forged frames that `attacker` sends to the peers that `is_target` selects.
+fn on_targets(cluster: &dyn SimulatedCluster, attacker: usize, is_target: impl Fn(usize) -> bool) -> Impact {
+    let mut targets = (0..cluster.plan().nodes.len()).filter(|peer| *peer != attacker && is_target(*peer));
+    // In turmoil mode, a clogged link can delay a forgery until its target has restarted.
+    let may_be_delayed = |peer| cluster.has_sockets() && cluster.faults(attacker).blocked.contains(&peer);
+    Impact::applied_if(targets.any(|peer| cluster.runs(peer) || may_be_delayed(peer)), "no target is running")
+}
+
 impl ForgeDots {
-    fn inject(&self, stage: &mut dyn SimulatedCluster, node: usize) {
-        let Some(of) = stage.plan().node_index(&self.of) else { return };
+    fn inject(&self, stage: &mut dyn SimulatedCluster, node: usize) -> Impact {
+        let Some(of) = stage.plan().node_index(&self.of) else { return Impact::NoEffect("no such node") };
         let (attacker, author) = (stage.member(node), stage.member(of));
         let Some((signer, view)) = attacker.signing_key().zip(author.view.as_ref()) else {
-            return stage.skip("one of the two nodes has never run");
+            return Impact::skip(stage, "one of the two nodes has never run");
         };
         let identity = &view.identity;
         let replica = ReplicaId { node: identity.node, incarnation: identity.incarnation };
@@ -46,14 +57,15 @@ impl ForgeDots {
             let claim = ForgerySpec { what, shows, replica, seq, scope, description, stamp: now, mark, sent: now };
             broadcast_forgery(stage, node, &claim);
         }
+        on_targets(stage, node, |peer| stage.plan().is_member(peer))
     }
 }
 
 impl Equivocate {
-    fn inject(&self, cluster: &mut dyn SimulatedCluster, node: usize) {
+    fn inject(&self, cluster: &mut dyn SimulatedCluster, node: usize) -> Impact {
         let attacker = cluster.member(node);
         let Some((signer, replica)) = attacker.signing_key().zip(unused_past_incarnation(cluster, &attacker)) else {
-            return cluster.skip("the node has never run");
+            return Impact::skip(cluster, "the node has never run");
         };
         let now = attacker.wall;
         let mark = Some(Mark::sign(&*signer, &attacker.config.cluster_id(), replica, 1));
@@ -66,6 +78,7 @@ impl Equivocate {
                 send_forgery(cluster, node, to, &claim);
             }
         }
+        on_targets(cluster, node, |peer| self.to.contains(&cluster.plan().nodes[peer]))
     }
 }
 
@@ -77,10 +90,10 @@ fn inject_false_time(
     what: &str,
     stamp: Wall,
     sent: Wall,
-) {
+) -> Impact {
     let attacker = cluster.member(node);
     let Some((signer, replica)) = attacker.signing_key().zip(unused_past_incarnation(cluster, &attacker)) else {
-        return cluster.skip("the node has never run");
+        return Impact::skip(cluster, "the node has never run");
     };
     let mark = Some(Mark::sign(&*signer, &attacker.config.cluster_id(), replica, 1));
     let scope = format!("{name} at {} by {}", cluster.at_ms(), cluster.plan().nodes[node]);
@@ -91,13 +104,14 @@ fn inject_false_time(
         node,
         &ForgerySpec { what, shows, replica, seq: 1, scope, description, stamp, mark, sent },
     );
+    on_targets(cluster, node, |peer| cluster.plan().is_member(peer))
 }
 
 impl ActionDefinition for ForgeDots {
     fn action(&self) -> Action<'_> {
         Action::new(format!("forge changes by {}", self.of))
             .with_node(&self.of)
-            .with_effect(move |nodes, node| nodes.stage().into_iter().for_each(|cluster| self.inject(cluster, node)))
+            .with_effect(move |nodes, node| nodes.stage().map_or(NOT_SIMULATED, |cluster| self.inject(cluster, node)))
     }
 }
 
@@ -105,7 +119,7 @@ impl ActionDefinition for Equivocate {
     fn action(&self) -> Action<'_> {
         Action::new(format!("send {} conflicting versions of scope {}", self.to.join(" "), self.scope))
             .with_names(self.to.iter().map(|node| NameRef::Node(node)).collect())
-            .with_effect(move |nodes, node| nodes.stage().into_iter().for_each(|cluster| self.inject(cluster, node)))
+            .with_effect(move |nodes, node| nodes.stage().map_or(NOT_SIMULATED, |cluster| self.inject(cluster, node)))
     }
 
     fn problem(&self, _: &Plan, _: &NodeSelector) -> Option<String> {
@@ -117,13 +131,14 @@ impl ActionDefinition for Equivocate {
 impl ActionDefinition for LieAboutTime {
     fn action(&self) -> Action<'_> {
         Action::new(format!("send timestamps that are off by {}", self.by)).with_effect(move |nodes, node| {
-            let Some(cluster) = nodes.stage() else { return };
+            let Some(cluster) = nodes.stage() else { return NOT_SIMULATED };
             let now = cluster.member(node).wall;
             let false_time = Wall(now.0.saturating_add_signed(self.by.0));
-            inject_false_time(cluster, node, "untimely", "has a false send time", now, false_time);
+            let impact = inject_false_time(cluster, node, "untimely", "has a false send time", now, false_time);
             if self.by.0 > 0 {
                 inject_false_time(cluster, node, "ahead", "contains a change from the future", false_time, now);
             }
+            impact
         })
     }
 }
@@ -131,12 +146,13 @@ impl ActionDefinition for LieAboutTime {
 impl ActionDefinition for Clone {
     fn action(&self) -> Action<'_> {
         Action::new(format!("start a clone of {}", self.of)).with_node(&self.of).with_effect(move |nodes, node| {
-            let Some(cluster) = nodes.stage() else { return };
+            let Some(cluster) = nodes.stage() else { return NOT_SIMULATED };
             if let Some(of) = cluster.plan().node_index(&self.of)
                 && !cluster.begin_as(node, of)
             {
-                cluster.skip("there is no disk to copy, or the clone is already running");
+                return Impact::skip(cluster, "there is no disk to copy, or the clone is already running");
             }
+            Impact::Applied
         })
     }
 

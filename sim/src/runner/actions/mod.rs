@@ -11,6 +11,7 @@ mod device;
 mod disk;
 mod host;
 mod hostile;
+mod impact;
 mod join;
 mod link;
 mod network;
@@ -29,6 +30,7 @@ mod user;
 use std::borrow::Cow;
 
 pub use self::clock::CLOCK_FAULTS_UNSUPPORTED;
+pub(crate) use self::impact::{Impact, no_effect_warning};
 pub use self::network::flip_bit;
 use super::names::NameBindings;
 use super::nodes::Nodes;
@@ -52,6 +54,8 @@ pub trait ActionDefinition {
     }
 }
 
+type EffectFn<'a> = Box<dyn Fn(&mut dyn Nodes, usize) -> Impact + 'a>;
+
 /// The description of an action, and the function that applies it to a node.
 pub struct Action<'a> {
     /// A description of the step for reports.
@@ -63,13 +67,14 @@ pub struct Action<'a> {
     pub unreal: Option<&'static str>,
     /// Whether the action happens once, and not on each node of the step.
     pub is_once: bool,
-    effect: Box<dyn Fn(&mut dyn Nodes, usize) + 'a>,
+    effect: EffectFn<'a>,
 }
 
 impl<'a> Action<'a> {
     fn new(title: impl Into<String>) -> Action<'a> {
         let (subject, names, unreal) = (None, Vec::new(), None);
-        Action { title: title.into(), subject, names, unreal, is_once: false, effect: Box::new(|_, _| {}) }
+        let effect: EffectFn<'a> = Box::new(|_, _| Impact::NoEffect("this mode does not support it"));
+        Action { title: title.into(), subject, names, unreal, is_once: false, effect }
     }
 
     fn with_subject(self, subject: String) -> Action<'a> {
@@ -105,12 +110,17 @@ impl<'a> Action<'a> {
         Action { is_once: true, ..self }
     }
 
-    fn with_effect(self, act: impl Fn(&mut dyn Nodes, usize) + 'a) -> Action<'a> {
+    fn with_effect(self, act: impl Fn(&mut dyn Nodes, usize) -> Impact + 'a) -> Action<'a> {
         Action { effect: Box::new(act), ..self }
     }
 
     pub fn apply(&self, nodes: &mut dyn Nodes, node: usize) {
-        (self.effect)(nodes, node);
+        self.execute(nodes, node);
+    }
+
+    /// Applies the action, and returns whether it had an effect.
+    pub(crate) fn execute(&self, nodes: &mut dyn Nodes, node: usize) -> Impact {
+        (self.effect)(nodes, node)
     }
 }
 

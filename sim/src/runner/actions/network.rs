@@ -5,10 +5,13 @@ use std::collections::BTreeSet;
 use symbolon_core::config::MAX_FRAME_BYTES;
 use symbolon_engine::faults;
 
+use super::impact::{Impact, NODE_IS_DOWN};
 use super::{Action, ActionDefinition, NameRef, duration_suffix};
 use crate::plan::action::{Clog, Cut, Forge, Forgery, Heal, Partition, Replay};
 use crate::plan::{KeyedRng, NodeSelector, Plan, Span};
 use crate::runner::nodes::{Links, Nodes};
+
+pub(super) const SELF_LINK: &str = "a node has no link to itself";
 
 impl Partition {
     /// The links that are cut.
@@ -47,7 +50,9 @@ impl ActionDefinition for Partition {
             .once()
             .with_effect(move |nodes, _| {
                 let links = self.links_to_cut(&nodes.plan().nodes);
+                let impact = Impact::applied_if(!links.is_empty(), "the groups separate no nodes");
                 cut_links_for(nodes, links, self.lasts);
+                impact
             })
     }
 
@@ -65,7 +70,9 @@ impl ActionDefinition for Cut {
             .with_node(&self.to)
             .with_effect(move |nodes, node| {
                 let links = one_way_link(nodes, node, &self.to);
+                let impact = Impact::applied_if(!links.is_empty(), SELF_LINK);
                 cut_links_for(nodes, links, self.lasts);
+                impact
             })
     }
 }
@@ -76,22 +83,35 @@ impl ActionDefinition for Clog {
             .with_node(&self.to)
             .with_effect(move |nodes, node| {
                 let links = one_way_link(nodes, node, &self.to);
+                let impact = Impact::applied_if(!links.is_empty(), SELF_LINK);
                 nodes.clog(&links);
                 nodes.schedule_fault_end(self.lasts, move |nodes| nodes.unclog(&links));
+                impact
             })
     }
 }
 
 impl ActionDefinition for Heal {
     fn action(&self) -> Action<'_> {
-        Action::new("heal all links").once().with_effect(move |nodes, _| nodes.mend_all())
+        Action::new("heal all links").once().with_effect(move |nodes, _| {
+            let impact = Impact::applied_if(nodes.has_link_faults(), "no link has a fault");
+            nodes.mend_all();
+            impact
+        })
     }
 }
 
 impl ActionDefinition for Replay {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("replay an old frame ({} before the latest)", self.back))
-            .with_effect(move |nodes, node| nodes.replay(node, self.back))
+        Action::new(format!("replay an old frame ({} before the latest)", self.back)).with_effect(
+            move |nodes, node| {
+                nodes.replay(node, self.back);
+                match nodes.heard(self.back) {
+                    Some(_) => Impact::applied_if(nodes.runs(node), NODE_IS_DOWN),
+                    None => Impact::NoEffect("no such frame was captured"),
+                }
+            },
+        )
     }
 }
 
@@ -117,6 +137,7 @@ impl ActionDefinition for Forge {
                 }
             }
             nodes.throw(node, bytes);
+            Impact::applied_if(nodes.runs(node), NODE_IS_DOWN)
         })
     }
 }

@@ -9,6 +9,7 @@ use anyhow::{Result, bail};
 use serde_json::{Map, Value};
 
 use self::writes::Writer;
+use super::impact::Impact;
 use super::{Action, ActionDefinition};
 use crate::plan::action::{EditObjects, InspectObjects, StepAction};
 use crate::runner::SimulatedCluster;
@@ -42,9 +43,9 @@ fn object_action<'a>(
     let more = if objects.len() > MAX_PATHS_IN_TITLE { " and others" } else { "" };
     Action::new(format!("{verb} {paths}{more}")).simulated_only(Some(SIMULATED_ONLY_REASON)).with_effect(
         move |nodes, node| match nodes.stage().filter(|cluster| cluster.answers(node)).map(|it| run(it, node)) {
-            None => nodes.skip("the node is down or paused"),
-            Some(Err(error)) => nodes.refuse(&format!("{error:#}")),
-            Some(Ok(())) => {}
+            None => Impact::skip(nodes, "the node is down or paused"),
+            Some(Err(error)) => Impact::refuse(nodes, &format!("{error:#}")),
+            Some(Ok(())) => Impact::Applied,
         },
     )
 }

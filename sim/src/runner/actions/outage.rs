@@ -1,23 +1,29 @@
 //! The simulator action that makes an app unreachable, so that back-channel logout requests to it fail.
 
+use super::impact::Impact;
 use super::{Action, ActionDefinition};
 use crate::plan::action::AppDown;
+
+const SIMULATED_ONLY_REASON: &str = "live mode runs no apps";
 
 impl ActionDefinition for AppDown {
     fn action(&self) -> Action<'_> {
         Action::new(format!("client {} is down for {}", self.client, self.lasts))
             .needs_object("client", &self.client)
-            .simulated_only(Some("live mode runs no apps"))
+            .simulated_only(Some(SIMULATED_ONLY_REASON))
             .once()
             .with_effect(move |nodes, _| {
-                let Some(stage) = nodes.stage() else { return };
+                let Some(stage) = nodes.stage() else { return Impact::refuse(nodes, SIMULATED_ONLY_REASON) };
                 let until_ms = stage.at_ms() + self.lasts.ms();
                 let run = stage.run_mut();
                 match run.names.client(&self.client) {
-                    Some(client) => run.app_outages.add(client.id.clone(), until_ms),
+                    Some(client) => {
+                        run.app_outages.add(client.id.clone(), until_ms);
+                        Impact::applied_if(self.lasts.ms() > 0, "the duration is zero")
+                    }
                     None => {
                         run.targets.record_missing(run.script.next);
-                        stage.refuse("no such client");
+                        Impact::skip(stage, "no such client")
                     }
                 }
             })

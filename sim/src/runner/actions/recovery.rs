@@ -1,5 +1,6 @@
 //! The commands with which an operator recovers a node: `restore`, `node accept-database` and `node resume`.
 
+use super::impact::Impact;
 use super::{Action, ActionDefinition, NameRef, duration_suffix};
 use crate::checks::RecoveryStep;
 use crate::plan::action::{AcceptDatabase, Restore, ResumeNode};
@@ -15,7 +16,7 @@ impl ActionDefinition for Restore {
             .simulated_only(Some(SIMULATED_ONLY_REASON))
             .with_effect(move |nodes, node| {
                 if !nodes.exchange_disk(node, Some(&self.backup)) {
-                    return nodes.skip("no such backup");
+                    return Impact::skip(nodes, "no such backup");
                 }
                 if let Some(stage) = nodes.stage().filter(|_| self.new_machine) {
                     stage.restore_members(node, &self.backup);
@@ -25,6 +26,7 @@ impl ActionDefinition for Restore {
                 nodes.mark_restored(node);
                 recovery::report_recovery_step(nodes, node, RecoveryStep::Restored);
                 nodes.schedule_fault_end(self.lasts, move |nodes| nodes.start(node));
+                Impact::Applied
             })
     }
 }
@@ -33,8 +35,11 @@ impl ActionDefinition for AcceptDatabase {
     fn action(&self) -> Action<'_> {
         Action::new("accept the database").simulated_only(Some(SIMULATED_ONLY_REASON)).with_effect(|nodes, node| {
             match nodes.answers(node) {
-                true => recovery::accept_database(nodes, node),
-                false => nodes.refuse("the node is not responding"),
+                true => {
+                    recovery::accept_database(nodes, node);
+                    Impact::Applied
+                }
+                false => Impact::refuse(nodes, "the node is not responding"),
             }
         })
     }
@@ -47,8 +52,11 @@ impl ActionDefinition for ResumeNode {
             .with_names(self.from.iter().map(|peer| NameRef::Node(peer)).collect())
             .simulated_only(Some(SIMULATED_ONLY_REASON))
             .with_effect(|nodes, node| match nodes.stage().filter(|stage| stage.answers(node)) {
-                Some(stage) => recovery::run_resume_command(stage, node, self.from.as_deref()),
-                None => nodes.refuse("the node is not responding"),
+                Some(stage) => {
+                    recovery::run_resume_command(stage, node, self.from.as_deref());
+                    Impact::Applied
+                }
+                None => Impact::refuse(nodes, "the node is not responding"),
             })
     }
 }

@@ -91,6 +91,7 @@ fn required_unready_reasons(
 pub(super) fn check_node(world: &TurmoilWorld, node: usize) -> Result<()> {
     let timeline = &world.liveness.nodes[node];
     for (reason, _) in timeline.unready_reasons().filter(|(_, period)| period.is_active()) {
+        world.run.tally.add_verdicts(super::READINESS, 1);
         let is_explained = is_explained_by_fault(world, node, reason)
             .with_context(|| format!("reports not ready with the undocumented reason `{reason}`"))?;
         ensure!(is_explained, "reports not ready (`{reason}`), which no injected fault explains");
@@ -154,8 +155,12 @@ pub(super) fn check_exchange(world: &TurmoilWorld, exchange: &HttpExchange) -> R
             ensure!(!exchange.timed_out || was_away, "is running, but did not respond to {route}");
         }
         ("/livez", Some(reply)) => ensure!(reply.status == StatusCode::OK, "answered /livez with {}", reply.status),
-        ("/readyz", Some(reply)) => check_readyz(timeline, asked_ms, reply)?,
+        ("/readyz", Some(reply)) => {
+            world.run.tally.add_verdicts(super::READINESS, 1);
+            check_readyz(timeline, asked_ms, reply)?;
+        }
         ("/token", Some(reply)) if reply.status.is_success() => {
+            world.run.tally.add_verdicts(super::READINESS, 1);
             ensure!(
                 !timeline.disk_failed.always_active_since(asked_ms),
                 "issued a token although its disk has failed"
