@@ -1,0 +1,8 @@
+//! Calibrates the simulator: each test injects a known fault, and requires that the verdict or figure follows it.
+
+mod command;
+mod convergence;
+mod live_figures;
+mod message_faults;
+mod reports;
+mod table;
