@@ -79,7 +79,11 @@ impl FailureExplainer<'_> {
         let hidden = &history.redundant_entries() | unrelated;
         let mut indices: Vec<Index> = Vec::new();
         for (index, entry) in history.entries[..self.end].iter().enumerate() {
-            let is_recent = entry.at_ms >= since_ms || is_active_cut(history, index, self.end, since_ms);
+            // A step is listed in place of the cut that it causes, which is the next entry.
+            let is_followed_at_once = history.entries[index + 1].at_ms == entry.at_ms;
+            let is_step = matches!(entry.kind, HistoryEvent::Step { .. });
+            let cut = if is_step && is_followed_at_once { index + 1 } else { index };
+            let is_recent = entry.at_ms >= since_ms || is_active_cut(history, cut, self.end, since_ms);
             let is_startup = matches!(entry.kind, HistoryEvent::Up { .. }) && entry.at_ms == 0;
             if is_recent && !is_startup && is_relevant(entry) && is_fault(&entry.kind) && !hidden.contains(&index) {
                 indices.push(index);
