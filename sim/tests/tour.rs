@@ -1,15 +1,18 @@
 //! Tests the example scenarios in `scenarios/tour`: the lab's scenario, and one that must fail as its description
 //! states, and only because of its expectation.
 
+mod example;
+mod failing_seed;
 mod lab;
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
+use std::time::Duration;
 
 use symbolon_engine::report::story::explain_failure;
 use symbolon_engine::shrink::{ShrinkLimits, shrink};
 use symbolon_sim::modes::core_mode;
-use symbolon_sim::plan::{NodeSelector, Plan, PlanItem};
+use symbolon_sim::plan::{GossipSettings, NodeSelector, Plan, PlanItem};
 use symbolon_sim::simulation::SimulationMode;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
@@ -33,6 +36,14 @@ fn every_scenario_of_the_tour_is_tested_here() {
     assert_eq!(files.len(), 2, "{files:?}");
     assert!(files[1].ends_with("lab.toml"));
     assert!(files[0].ends_with(Path::new(GONE_TOO_EARLY).file_name().expect("it has a name")));
+}
+
+#[test]
+fn tour_scenarios_use_default_timers_and_silent_loss() {
+    for file in [GONE_TOO_EARLY, "scenarios/tour/lab.toml"] {
+        let plan = read(file);
+        assert_eq!((plan.gossip, plan.weather.silent), (GossipSettings::default(), 1000), "{file}");
+    }
 }
 
 #[test]
@@ -79,8 +90,10 @@ fn tour_command_reports_and_renders_the_failure() {
 #[test]
 fn a_shrunk_plan_fails_at_the_expectation_that_failed_first() {
     let plan = read(GONE_TOO_EARLY);
-    let shrunk = shrink(&SimulationMode::Quick.with_mutant(None), &plan, ShrinkLimits::QUICK)
-        .expect("the scenario fails on purpose");
+    // The result must not depend on the speed of the machine.
+    let limits = ShrinkLimits { time: Duration::from_secs(600), ..ShrinkLimits::QUICK };
+    let shrunk =
+        shrink(&SimulationMode::Quick.with_mutant(None), &plan, limits).expect("the scenario fails on purpose");
     assert!(
         shrunk.failure.what.contains("expected client shop to be gone, but on n3 it is still present"),
         "{}",
@@ -88,7 +101,8 @@ fn a_shrunk_plan_fails_at_the_expectation_that_failed_first() {
     );
     let acts: Vec<String> = shrunk.plan.acts.iter().map(title).collect();
     assert_eq!(acts, ["create public client shop", "partition n1 | n3", "delete client shop", "client shop is gone"]);
-    let outcome = String::from_utf8(symbolon_sim(&["shrink", GONE_TOO_EARLY]).stderr).expect("it prints text");
+    let outcome = String::from_utf8(symbolon_sim(&["shrink", GONE_TOO_EARLY, "--shrink-budget", "10m"]).stderr)
+        .expect("it prints text");
     assert!(outcome.starts_with("shrunk from 5 to 4 steps in "), "{outcome}");
     assert!(outcome.contains(": expected client shop to be gone, but on n3 it is still present"), "{outcome}");
 }
