@@ -100,7 +100,7 @@ pub enum HistoryEvent {
     Scene { title: String },
     /// The fault phase of the run is over: faults end.
     Heal,
-    /// All nodes that healed hold the same state, this long after the heal.
+    /// All nodes that healed have the same state. They caught up this long after the heal, or before it if this is 0.
     Converged { after_ms: u64 },
     /// A check failed, which ends the run.
     Failed { check: &'static str, what: String },

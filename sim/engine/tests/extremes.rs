@@ -230,3 +230,13 @@ fn a_large_cluster_records_fewer_entries() {
     }
     assert_eq!((scribe.history.entries.len(), scribe.history.left_out), (20_000, 1));
 }
+
+#[test]
+fn convergence_time_follows_the_recovery_time_of_a_restarted_node() {
+    let plan = plan("9s", &[(2_000, "crash = '333ms'")]);
+
+    for recovery_ticks in [0, 3, 11] {
+        let simulation = Simulation::new(TickerConfig { recovery_ticks, ..TickerConfig::default() });
+        assert_eq!(simulation.run(&plan, RunMode::Plain).converged_ms, Some(recovery_ticks * TICK_MS));
+    }
+}

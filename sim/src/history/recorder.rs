@@ -156,6 +156,10 @@ impl Recorder {
         self.names.translate(text).0
     }
 
+    pub(crate) fn entry_count(&self) -> usize {
+        self.writer.history.entries.len()
+    }
+
     pub fn add_entry(&mut self, node: Option<usize>, kind: HistoryEvent) {
         self.writer.record(node, kind, Vec::new());
     }
@@ -394,6 +398,13 @@ impl Recorder {
         self.step =
             self.writer.history.entries.iter().rposition(|entry| matches!(entry.kind, HistoryEvent::Step { .. }));
         self.record_no_effect(&format!("{}{reason}", skipped::PREFIX));
+    }
+
+    /// Replaces the title of the step which has just begun.
+    pub(crate) fn retitle_last_step(&mut self, title: String) {
+        let entries = &self.writer.history.entries;
+        let step = entries.iter().rposition(|entry| matches!(entry.kind, HistoryEvent::Step { .. }));
+        self.retitle_step(step, title);
     }
 
     /// Records that the current step had no effect.

@@ -3,6 +3,7 @@
 
 use symbolon_engine::report::describe::{TIME_SKIP_PREFIX, span};
 
+use super::convergence::EndedFault;
 use super::nodes::Nodes;
 use super::{SimulatedCluster, serving};
 use crate::environment::conditions::HostFaults;
@@ -12,11 +13,13 @@ use crate::plan::FaultProfile;
 /// Brings the record up to date, and checks the readiness of the nodes against it.
 pub fn update(cluster: &mut dyn SimulatedCluster) {
     let at_ms = cluster.at_ms();
+    let mut ended = Vec::new();
     for node in 0..cluster.plan().nodes.len() {
         if cluster.run().conditions.hosts[node].is_disk_full {
             cluster.fail_disk(node, true);
         }
         let (faults, wall) = (cluster.faults(node), cluster.now(node).wall);
+        ended.extend(EndedFault::between(node, cluster.run().conditions.faults(node), &faults));
         cluster.run_mut().conditions.record(at_ms, node, faults, wall.0);
     }
     let run = cluster.run_mut();
@@ -26,10 +29,15 @@ pub fn update(cluster: &mut dyn SimulatedCluster) {
     let is_lossy = is_lossy || run.conditions.hosts.iter().any(|host| host.kib_per_s.is_some());
     if std::mem::replace(&mut run.conditions.is_lossy, is_lossy) != is_lossy {
         run.conditions.changed_ms = at_ms;
+        ended.extend((!is_lossy).then_some(EndedFault::Network));
     }
+    run.update_convergence(at_ms, ended);
+
     if run.conditions.changed_ms == at_ms || run.conditions.is_sample_due(at_ms) {
         run.conditions.sampled_ms = at_ms;
-        serving::check_serving(cluster);
+        if run.checks_invariants {
+            serving::check_serving(cluster);
+        }
     }
 }
 

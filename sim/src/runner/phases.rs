@@ -13,7 +13,7 @@ use symbolon_engine::history::RunDetails;
 
 use super::scheduler::PlanEntryResult;
 use super::targets::StepCounts;
-use super::{RunState, SimulatedCluster, logouts, node_snapshot, recovery, responses, serving};
+use super::{FaultConvergence, RunState, SimulatedCluster, logouts, node_snapshot, recovery, responses, serving};
 use crate::active_mutant::{ActiveMutant, activate_mutant};
 use crate::checks::{Failure, FinalState, IdleTraffic, RunEnd, same_entries};
 use crate::coverage::{Coverage, NamedCounters};
@@ -28,8 +28,10 @@ pub struct Verdict {
     pub trace: [u8; 32],
     /// The counters of the run: events, calls, faults, delivered frames and so on.
     pub counts: WorkCounts,
-    /// The time from the heal until the nodes agreed.
+    /// The longest time in `convergence`, or 0 if nothing differed. `None` if the nodes did not converge at the end.
     pub converged_ms: Option<u64>,
+    /// The convergence time of each fault.
+    pub convergence: Vec<FaultConvergence>,
     /// The results of the acts that were reached.
     pub acts: Vec<PlanEntryResult>,
     /// The plan as it ran: the steps that were reached have concrete names instead of patterns.
@@ -52,7 +54,7 @@ const OPERATION_DRAIN_TIMEOUT_MS: u64 = 30_000;
 type NodeSnapshot = (usize, Arc<View>, Now);
 
 /// Runs all phases with an optional mutant. A panic in the core is a failed assertion, and is reported as a failure.
-/// Also returns the time from the heal to convergence, if the nodes converged.
+/// Also returns the longest convergence time, if the nodes converged.
 pub fn run_all_phases(
     cluster: &mut dyn SimulatedCluster,
     mutant: Option<ActiveMutant>,
@@ -65,6 +67,9 @@ pub fn run_all_phases(
         Err(panic) => (None, Some(panic_message(&*panic))),
     };
     let at_ms = cluster.at_ms();
+    cluster.run_mut().finish_convergence(at_ms);
+    let converged_ms = converged_ms.map(|_| cluster.run().convergence.longest_ms());
+
     let failed = |check, what| Failure { check, at_ms, node: None, what };
     let failure = match (panicked, cluster.run_mut().trouble.take()) {
         (Some(what), _) => Some(failed("panic", what)),
@@ -80,6 +85,7 @@ pub fn build_verdict(
     trace: [u8; 32],
 ) -> Verdict {
     responses::retitle_pending_steps(run);
+    run.checks.count_verdicts(&run.tally);
     let details = run.recorder.as_mut().map(|recorder| recorder.take_details()).unwrap_or_default();
     let history = run.recorder.take().map(|mut recorder| {
         if let Some(failure) = &failure {
@@ -94,6 +100,7 @@ pub fn build_verdict(
         trace,
         counts: run.counts,
         converged_ms,
+        convergence: run.convergence.take_results(),
         acts,
         plan,
         steps,
@@ -120,6 +127,9 @@ fn pass_time(cluster: &mut dyn SimulatedCluster, span_ms: u64) -> Result<(), Che
 /// to agree, if they did.
 fn run_after_heal(cluster: &mut dyn SimulatedCluster) -> Option<u64> {
     let converged_ms = await_convergence(cluster).ok()?;
+    if !cluster.run().checks_invariants {
+        return converged_ms;
+    }
     if converged_ms.is_none() && has_lost_all_data(cluster) {
         return None;
     }
@@ -165,7 +175,8 @@ fn await_convergence(cluster: &mut dyn SimulatedCluster) -> Result<Option<u64>, 
         {
             end_ms = cluster.at_ms() + settle_ms;
         } else if has_converged(cluster) {
-            let after_ms = cluster.at_ms() - healed_ms;
+            // Polling only decides when the run continues. The reported time comes from the nodes' events.
+            let after_ms = cluster.run().convergence.last_outcome_ms().saturating_sub(healed_ms);
             cluster.with_recorder(|recorder| recorder.add_entry(None, HistoryEvent::Converged { after_ms }));
             return Ok(Some(after_ms));
         }

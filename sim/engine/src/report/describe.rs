@@ -14,6 +14,16 @@ pub const NOT_READY_PREFIX: &str = "not ready: ";
 pub const EXCLUDED_PREFIX: &str = "excluded from the final check: ";
 /// The prefix of a note that all running nodes are about to restart at a later date.
 pub const TIME_SKIP_PREFIX: &str = "time skip: ";
+/// The prefix of a note that gives the convergence time of a fault.
+pub const CONVERGENCE_PREFIX: &str = "convergence after ";
+
+/// Summarizes a run's longest convergence time, which is 0 if nothing differed.
+pub fn longest_convergence(ms: u64) -> String {
+    match ms {
+        0 => "nothing differed at the end of any fault".into(),
+        _ => format!("longest convergence time after a fault: {ms} ms"),
+    }
+}
 
 /// Describes an entry in words, without its time and its node.
 pub fn entry(history: &History, entry: &Entry) -> String {
@@ -54,6 +64,7 @@ pub fn entry(history: &History, entry: &Entry) -> String {
         HistoryEvent::Expected { title, held: false } => format!("expectation not met {title}"),
         HistoryEvent::Scene { title } => title.clone(),
         HistoryEvent::Heal => "heal all faults".into(),
+        HistoryEvent::Converged { after_ms: 0 } => format!("final check: converged{}", excluded_nodes(history)),
         HistoryEvent::Converged { after_ms } => {
             format!("converged{}, {} after the heal", excluded_nodes(history), seconds(*after_ms))
         }

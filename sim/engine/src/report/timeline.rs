@@ -194,6 +194,7 @@ pub(super) fn category(kind: &HistoryEvent) -> &'static str {
         HistoryEvent::Merged { .. } => "merge",
         HistoryEvent::Noted { weight: Severity::Alarm, .. } => "alarm",
         HistoryEvent::Noted { weight: Severity::Routine, .. } => "routine",
+        HistoryEvent::Noted { what, .. } if what.starts_with(describe::CONVERGENCE_PREFIX) => "converged",
         HistoryEvent::Noted { weight: Severity::News, .. } => "note",
         HistoryEvent::Refused { .. } => "refusal",
         HistoryEvent::RoundFailed { .. } => "silence",

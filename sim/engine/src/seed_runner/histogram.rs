@@ -29,6 +29,11 @@ impl Histogram {
         }
     }
 
+    /// The times that are greater than 0.
+    pub(crate) fn without_zeros(&self) -> Histogram {
+        Histogram(self.0.range(1..).map(|(ms, times)| (*ms, *times)).collect())
+    }
+
     /// The number of times that were added.
     pub fn count(&self) -> u64 {
         self.0.values().sum()

@@ -11,6 +11,9 @@ use super::steps::StepTotals;
 use crate::report::describe::span;
 use crate::world::{Build, FAULTS_PREFIX};
 
+/// With fewer runs, the 99th percentile would depend on fewer than ten of them.
+const MIN_RUNS_FOR_P99: u64 = 1000;
+
 /// Formats the results of one machine, or the merged results of several.
 pub fn format_summary(header: &Header, failed: &[FailedSeed], totals: &RunTotals, with_counters: bool) -> String {
     let mut text = String::new();
@@ -50,7 +53,7 @@ fn write(
 /// Describes in indented sentences what was run, the faults and the result. `plans` is the noun for one run's plan,
 /// and `checks` are the names of the checks that failed.
 pub fn describe_runs(totals: &RunTotals, plans: &str, checks: &BTreeSet<&str>, with_counters: bool) -> String {
-    let RunTotals { seeds, wall_ms, counts, converged_ms, .. } = totals;
+    let RunTotals { seeds, wall_ms, counts, .. } = totals;
     let (plans, requests) = (count(*seeds, plans), count(counts.calls, "client request"));
     let mut lines = vec![format!("Ran {plans} with {requests} in {}.", span(*wall_ms))];
     lines.push(match counts.faults {
@@ -61,10 +64,7 @@ pub fn describe_runs(totals: &RunTotals, plans: &str, checks: &BTreeSet<&str>, w
         }
     });
     lines.extend(describe_fault_kinds(totals));
-    if let (Some(median), Some(max)) = (converged_ms.quantile(500), converged_ms.quantile(1000)) {
-        let (runs, median, max) = (count(converged_ms.count(), "run"), span(median), span(max));
-        lines.push(format!("The nodes converged in {runs}: typically {median} after the heal, at most {max}."));
-    }
+    lines.extend(describe_convergence(totals));
     let coverage = situations(totals);
     if !coverage.is_empty() && !with_counters {
         let reached = coverage.iter().filter(|(_, hits)| hits.runs > 0).count();
@@ -81,6 +81,26 @@ pub fn describe_runs(totals: &RunTotals, plans: &str, checks: &BTreeSet<&str>, w
         let _ = write_counters(&mut text, totals);
     }
     text
+}
+
+/// Summarizes the longest convergence time of each run. Runs in which nothing differed do not lower the median.
+fn describe_convergence(totals: &RunTotals) -> Vec<String> {
+    let converged = totals.converged_ms.count();
+    if converged == 0 {
+        return Vec::new();
+    }
+
+    let runs = count(converged, "run");
+    let differed = totals.converged_ms.without_zeros();
+    let Some((median_ms, max_ms)) = differed.quantile(500).zip(differed.quantile(1000)) else {
+        return vec![format!("The nodes converged in {runs}; nothing differed at the end of any fault.")];
+    };
+    let median = span(median_ms);
+    let max = span(max_ms);
+    vec![
+        format!("The nodes converged in {runs}; in {}, they differed at the end of a fault.", differed.count()),
+        format!("Longest convergence time per run, including overlapping faults: median {median}, maximum {max}."),
+    ]
 }
 
 /// The counters of rare situations, without those of faults.
@@ -105,7 +125,7 @@ pub fn count(number: u64, noun: &str) -> String {
 
 /// Writes the rates, the averages and the table of coverage counters.
 fn write_counters(text: &mut String, totals: &RunTotals) -> fmt::Result {
-    let RunTotals { seeds, wall_ms, cpu_ms, counts, converged_ms, .. } = totals;
+    let RunTotals { seeds, wall_ms, cpu_ms, counts, .. } = totals;
     let (wall_s, cpu_s) = (*wall_ms as f64 / 1000.0, *cpu_ms as f64 / 1000.0);
     let (wall, cpu) = (format_rate(*seeds, *wall_ms), format_rate(*seeds, *cpu_ms));
     writeln!(text, "\n  {wall_s:.1} s, {wall} runs per second; {cpu_s:.1} CPU-s, {cpu} runs per CPU-second")?;
@@ -121,10 +141,10 @@ fn write_counters(text: &mut String, totals: &RunTotals) -> fmt::Result {
             "  {missing_target} of {total} steps ({percent:.1}%) were skipped because of a missing target"
         )?;
     }
-    let at = |share| converged_ms.quantile(share).map_or("-".into(), |ms| format!("{ms} ms"));
-    let (median, p99, max) = (at(500), at(990), at(1000));
-    write!(text, "  convergence after the heal: p50 {median}, p99 {p99}, max {max}, ")?;
-    writeln!(text, "over {} runs", converged_ms.count())?;
+    let differed = totals.converged_ms.without_zeros();
+    if let Some(p99_ms) = differed.quantile(990).filter(|_| differed.count() >= MIN_RUNS_FOR_P99) {
+        writeln!(text, "  longest convergence time per run: p99 {p99_ms} ms")?;
+    }
     let coverage = situations(totals);
     if !coverage.is_empty() {
         writeln!(text, "\n  {:<36} {:>9} {:>11}", "coverage", "runs", "hits")?;

@@ -11,6 +11,7 @@ mod logout;
 mod monitor;
 mod network;
 mod node;
+mod probes;
 mod process;
 mod recording;
 mod reload;
@@ -20,6 +21,7 @@ mod trace;
 mod trials;
 
 pub(in crate::modes) use event_loop::frame_hash;
+pub(crate) use run::run_measurement;
 pub use run::{
     inspect_plan, run, run_plan, run_with_check, run_with_history, run_with_mutant, run_with_observer,
     run_with_outcome,

@@ -1,6 +1,7 @@
 //! One run of a simulated cluster: its state and its event loop. A run is a pure function of the plan.
 
 mod basic;
+mod convergence;
 mod coverage;
 mod disk;
 mod log;
@@ -120,6 +121,7 @@ struct Run<'a, S: System> {
     reseed: Option<Reseed>,
     at_ms: u64,
     is_healed: bool,
+    convergence: convergence::ConvergenceTimes,
     /// The machine of each node that is up.
     machines: Vec<Option<S::Machine>>,
     nodes: Vec<Node<S::Machine>>,
@@ -206,6 +208,7 @@ impl<'a, S: System> Run<'a, S> {
             reseed,
             at_ms: 0,
             is_healed: false,
+            convergence: convergence::ConvergenceTimes::default(),
             machines: plan.nodes.iter().map(|_| None).collect(),
             nodes: plan.nodes.iter().map(node).collect(),
             event_queue: EventQueue::default(),
@@ -227,7 +230,7 @@ impl<'a, S: System> Run<'a, S> {
         }
     }
 
-    /// Plays the plan to its end. Returns the time that the nodes took to converge after the last fault, if they did.
+    /// Plays the plan to its end. Returns the longest convergence time of any fault, if the nodes converged.
     fn run_to_end(&mut self) -> Option<u64> {
         (0..self.nodes.len()).for_each(|node| self.event_queue.insert(0, ScheduledEvent::Start(node)));
         for (index, step) in self.plan.steps.iter().enumerate() {
@@ -235,7 +238,8 @@ impl<'a, S: System> Run<'a, S> {
         }
         self.run_until(self.plan.heal_time_ms())?;
         self.heal_all_faults();
-        self.check_recovery()
+        self.check_recovery()?;
+        Some(self.convergence.longest_ms)
     }
 
     /// Runs all events up to this time. Returns `None` once something has failed.
@@ -265,6 +269,7 @@ impl<'a, S: System> Run<'a, S> {
 
     fn advance_time(&mut self, at_ms: u64) {
         if at_ms != self.at_ms {
+            self.update_convergence();
             self.messages_this_ms.clear();
         }
         self.at_ms = at_ms;

@@ -32,6 +32,9 @@ impl<S: System> Run<'_, S> {
             log.record_start(node, &machine, is_replaced);
         }
         self.machines[node] = Some(machine);
+        if self.nodes[node].incarnation > 1 {
+            self.begin_convergence();
+        }
         self.deliver_inputs(node, [MachineInput { event: Some(Event::Begins), origin: InputOrigin::default() }]);
     }
 

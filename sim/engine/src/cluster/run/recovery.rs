@@ -21,8 +21,8 @@ impl<S: System> Run<'_, S> {
         if self.world.kind == SimulationKind::Basic {
             return self.await_final_state(0, None);
         }
-        let (liveness, healed_ms) = (self.world.liveness, self.at_ms);
-        let idle_ms = if liveness.converges_when_idle { Some(self.await_agreement()? - healed_ms) } else { None };
+        let liveness = self.world.liveness;
+        let idle_ms = if liveness.converges_when_idle { Some(self.await_agreement()?) } else { None };
         if let Some(after_ms) = idle_ms {
             self.record_event(None, || HistoryEvent::Converged { after_ms });
         }
@@ -37,13 +37,13 @@ impl<S: System> Run<'_, S> {
         states.all(|state| state.as_ref() == Some(&first)).then_some(first)
     }
 
-    /// Runs until the nodes agree, and returns that time.
+    /// Runs until the nodes agree, and returns how long after the heal they first did.
     fn await_agreement(&mut self) -> Option<u64> {
         let deadline_ms = self.at_ms + self.world.liveness.deadline.ms();
         while self.at_ms < deadline_ms {
             self.run_until(self.at_ms + POLL_MS)?;
             if self.agreed_state().is_some() {
-                return Some(self.at_ms);
+                return Some(self.time_since_heal_ms());
             }
         }
         self.report_disagreement("have not converged", "the heal");
@@ -94,7 +94,7 @@ impl<S: System> Run<'_, S> {
     }
 
     /// Runs until the nodes have agreed for this long on a state that passes the final check. Returns `converged_ms`,
-    /// or else the time from the heal to the start of that agreement.
+    /// or else the time from the heal to their first agreement.
     fn await_final_state(&mut self, stable_ms: u64, converged_ms: Option<u64>) -> Option<u64> {
         let (timeout_ms, earliest_ms) = (self.world.liveness.deadline.ms(), self.probes_due_ms());
         let mut deadline_ms = earliest_ms + timeout_ms + stable_ms;
@@ -115,8 +115,7 @@ impl<S: System> Run<'_, S> {
             if !is_stable || rejected.as_ref().is_some_and(|(known, ..)| *known == state) {
                 continue;
             }
-            let agreed_ms = if stable_ms == 0 { self.at_ms } else { since_ms };
-            let after_ms = converged_ms.unwrap_or(agreed_ms - self.plan.heal_time_ms());
+            let after_ms = converged_ms.unwrap_or_else(|| self.time_since_heal_ms());
             self.record_event(None, || match converged_ms {
                 Some(_) => {
                     HistoryEvent::Noted { what: "the nodes agree on the final state".into(), weight: Severity::News }

@@ -151,6 +151,7 @@ impl<S: System> Run<'_, S> {
             // Healing has already ended every fault.
             return;
         }
+        self.begin_convergence();
         match end {
             FaultEnd::Cut { links, number } => {
                 self.cut_links.remove(&links);
@@ -180,6 +181,7 @@ impl<S: System> Run<'_, S> {
     /// Ends all faults: every node runs, every link and disk works, and every clock is correct.
     pub(super) fn heal_all_faults(&mut self) {
         self.is_healed = true;
+        self.begin_convergence();
         self.record_event(None, || HistoryEvent::Heal);
         self.record_event(None, || HistoryEvent::Mended { cut: None });
         self.cut_links.clear();
