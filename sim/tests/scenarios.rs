@@ -2,21 +2,18 @@
 
 #[path = "../../core/tests/common/sample.rs"]
 mod sample;
+mod timeline_snapshot;
 
 use std::path::{Path, PathBuf};
 
 use symbolon_engine::RunMode;
-use symbolon_engine::history::History;
-use symbolon_engine::report::timeline::{DetailLevel, timeline};
 use symbolon_sim::checks::Failure;
 use symbolon_sim::modes::{core_mode, turmoil_mode};
 use symbolon_sim::plan::action::ActionKind;
-use symbolon_sim::plan::{LinkSetting, Plan, PlanItem, StepAction};
+use symbolon_sim::plan::{LinkSetting, Plan, PlanItem, Span, StepAction};
+use symbolon_sim::runner::Verdict;
 
 use crate::sample::sample_every;
-
-/// The legend that explains a timeline to its reader.
-const LEGEND: &str = "Nodes with the same letter have the same state. A dot means that the node is down.";
 
 /// The workspace root. Like the snapshots, the scenarios are read from `INSTA_WORKSPACE_ROOT` if that is set.
 fn root() -> PathBuf {
@@ -101,25 +98,50 @@ fn every_timeline_snapshot_has_a_scenario() {
 }
 
 /// Compares the timeline of a scenario with its snapshot in a directory under the workspace root.
-fn assert_timeline(dir: &str, name: &str, plan: &Plan, history: &History) {
+fn assert_timeline(dir: &str, name: &str, verdict: &Verdict) {
     let mut settings = insta::Settings::clone_current();
     settings.set_snapshot_path(format!("../../{dir}"));
     settings.set_prepend_module_to_snapshot(false);
     settings.set_omit_expression(true);
-    let page = format!("{}\n\n{LEGEND}\n\n{}", plan.story, timeline(history, DetailLevel::Usual));
+    let page = timeline_snapshot::render(verdict);
     settings.bind(|| insta::assert_snapshot!(name, page));
 }
 
 #[test]
 fn every_timeline_matches_its_snapshot() {
     for (name, plan) in scenarios() {
-        assert_timeline(
-            "snapshots",
-            &name,
-            &plan,
-            &core_mode::run_with_history(&plan).history.expect("it was asked for"),
-        );
+        assert_timeline("snapshots", &name, &core_mode::run_with_history(&plan));
     }
+}
+
+#[test]
+fn one_more_millisecond_of_latency_changes_few_snapshot_lines() {
+    let render = |plan: &Plan| timeline_snapshot::render(&core_mode::run_with_history(plan));
+    let mut total = 0;
+    let mut changed = 0;
+    for (_, mut plan) in sample_every(3, scenarios()) {
+        // The story cannot change, so it must not count toward the total.
+        plan.story.clear();
+        let before = render(&plan);
+
+        let latency = &mut plan.weather.latency;
+        latency.min = Span::from_ms(latency.min.ms() + 1);
+        latency.max = Span::from_ms(latency.max.ms() + 1);
+        total += before.lines().count();
+        changed += timeline_snapshot::changed_lines(&before, &render(&plan));
+    }
+    assert!(total > 0 && changed * 20 <= total, "{changed} of {total} lines changed");
+}
+
+#[test]
+fn slow_convergence_changes_only_its_own_snapshot_line() {
+    let (_, plan) = read_scenarios().find(|(name, _)| name == "split-and-heal").expect("the scenario exists");
+    let mut verdict = core_mode::run_with_history(&plan);
+    let before = timeline_snapshot::render(&verdict);
+    assert!(before.contains("=> n1 n2 | n3 n4 n5\n"), "{before}");
+
+    verdict.convergence[0].elapsed_ms += 3_000;
+    assert_eq!(timeline_snapshot::changed_lines(&before, &timeline_snapshot::render(&verdict)), 1);
 }
 
 /// Whether a scenario disrupts the network between nodes, or expects them to converge.
@@ -136,11 +158,14 @@ fn has_turmoil_snapshot(plan: &Plan) -> bool {
 #[test]
 fn partition_and_convergence_scenarios_pass_and_match_their_turmoil_snapshots() {
     let scenarios: Vec<_> = read_scenarios().filter(|(_, plan)| has_turmoil_snapshot(plan)).collect();
+    let mut failures = Vec::new();
     for (name, plan) in &scenarios {
         let verdict = turmoil_mode::run_in_mode(plan, None, RunMode::WithHistory).verdict;
-        assert_eq!(verdict.failure, None, "symbolon-sim replay scenarios/{name}.toml --world turmoil");
-        assert_timeline("snapshots/turmoil", name, plan, &verdict.history.expect("it was asked for"));
+        assert_timeline("snapshots/turmoil", name, &verdict);
+        failures.extend(verdict.failure.map(|failure| format!("scenarios/{name}.toml: {}", failure.what)));
     }
+    assert!(failures.is_empty(), "with --world turmoil: {failures:#?}");
+
     let stored: Vec<_> = files("snapshots/turmoil", "snap").iter().map(|file| stem(file)).collect();
     assert_eq!(stored, scenarios.into_iter().map(|(name, _)| name).collect::<Vec<_>>());
 }
@@ -163,7 +188,10 @@ fn simulated_demo_has_the_faults_of_the_live_demo() {
         let faults = plan.steps().filter(|step| step.verb.kind() == ActionKind::Fault);
         faults.map(|step| (step.on.clone(), step.verb.clone())).collect::<Vec<_>>()
     };
-    assert!(matches!(faults("demo")[..], [(_, StepAction::Kill(_)), (_, StepAction::Partition(_))]));
+    assert!(matches!(
+        faults("demo")[..],
+        [(_, StepAction::Pause(_)), (_, StepAction::Kill(_)), (_, StepAction::Partition(_))]
+    ));
     assert_eq!(faults("demo-simulated"), faults("demo"));
 }
 
