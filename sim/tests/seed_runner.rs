@@ -73,7 +73,7 @@ fn fuzz_prints_a_summary() {
     let kinds = text.lines().find_map(|line| line.strip_prefix("  Kinds of fault: ")?.strip_suffix('.')).unwrap();
     let faults: u64 = kinds.split(", ").map(|kind| kind.split_once('×').unwrap().1.parse::<u64>().unwrap()).sum();
     assert!(text.contains(&format!("Injected {faults} faults")), "{text}");
-    assert!(text.lines().count() <= 8 && !text.contains("pull-on-miss"), "{text}");
+    assert!(text.lines().count() <= 9 && !text.contains("pull-on-miss"), "{text}");
 }
 
 #[test]

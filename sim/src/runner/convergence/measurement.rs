@@ -12,6 +12,8 @@ pub(super) struct Measurement {
     pub faults: Vec<EndedFault>,
     pub ended_ms: u64,
     pub outcome: ConvergenceOutcome,
+    /// True if no second member was running when the fault ended, so that there is nothing to report.
+    pub has_single_member: bool,
     elapsed_ms: u64,
     history_index: Index,
     /// The members that have been running since the fault ended. One that starts later gets its own measurement.
@@ -53,6 +55,7 @@ impl Measurement {
             faults,
             ended_ms,
             outcome,
+            has_single_member: members.len() < 2,
             elapsed_ms: 0,
             history_index,
             members,

@@ -17,6 +17,9 @@ use crate::checks::Observation;
 use crate::environment::conditions::NodeFaults;
 use crate::history::{HistoryEvent, Index, Severity};
 
+/// A simulated node loads its data within this time after its start.
+const MAX_BOOT_MS: u64 = 20;
+
 /// The convergence time of a fault, or of several that ended at the same instant.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct FaultConvergence {
@@ -153,10 +156,6 @@ impl RunState {
 
     fn begin_measurement(&mut self, at_ms: u64, mut ended: Vec<EndedFault>) {
         let members = self.running_members();
-        if members.len() < 2 {
-            return;
-        }
-
         let history_index = self.recorder.as_ref().map_or(0, |recorder| recorder.entry_count());
         let tracker = &mut self.convergence;
         if let Some(simultaneous) = tracker.pending.pop_if(|last| last.ended_ms == at_ms) {
@@ -169,10 +168,17 @@ impl RunState {
     fn report_measurements(&mut self, is_selected: fn(ConvergenceOutcome) -> bool) {
         let tracker = &mut self.convergence;
         for measurement in tracker.pending.extract_if(.., |measurement| is_selected(measurement.outcome)) {
+            if measurement.has_single_member {
+                continue;
+            }
+
             let result = measurement.into_result(&self.plan.nodes);
             if let Some(recorder) = &mut self.recorder {
-                recorder
-                    .add_entry(None, HistoryEvent::Noted { what: result.describe(seconds), weight: Severity::News });
+                // The timeline folds the restarts of a time skip into one row, unless something differed.
+                let last_skip = self.conditions.time_skips.last();
+                let is_time_skip = last_skip.is_some_and(|(at_ms, _)| result.ended_ms <= at_ms + MAX_BOOT_MS);
+                let weight = if is_time_skip && result.elapsed_ms == 0 { Severity::Routine } else { Severity::News };
+                recorder.add_entry(None, HistoryEvent::Noted { what: result.describe(seconds), weight });
             }
             tracker.results.push(result);
         }
