@@ -16,9 +16,11 @@ const COLOURS: [&str; 6] = ["#2563eb", "#059669", "#d97706", "#dc2626", "#7c3aed
 
 pub(super) fn draw(rows: &[LatencyRow]) -> String {
     let panels = [
-        ("change", "Time until a change is visible on every node"),
-        ("revocation", "Time until every node rejects a revoked token"),
+        ("change", "Busy cluster: time until a change is visible on every node"),
+        ("revocation", "Busy cluster: time until every node rejects a revoked token"),
+        ("partition_1h", "Partition of 1 h: time from the heal until the nodes have converged"),
     ];
+    let panels: Vec<_> = panels.into_iter().filter(|(what, _)| rows.iter().any(|row| row.what == *what)).collect();
     let height = PANEL_HEIGHT * panels.len() as f64;
     let mut svg = format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {WIDTH} {height}\" font-family=\"system-ui, sans-serif\" \
@@ -65,7 +67,7 @@ fn draw_panel(svg: &mut String, top: f64, title: &str, rows: &[&LatencyRow]) -> 
         let under = below + 18.0;
         writeln!(svg, "<text x=\"{x:.1}\" y=\"{under:.1}\" text-anchor=\"middle\" fill=\"#6b7280\">{label}</text>")?;
     }
-    for share in [0.0, 0.5, 0.99] {
+    for share in [0.0, 0.5, 1.0] {
         let (y, right) = (scale.y(share), WIDTH - MARGIN_RIGHT);
         writeln!(svg, "<path d=\"M{MARGIN_LEFT} {y:.1}H{right}\" stroke=\"#e5e7eb\"/>")?;
         let (x, y, percent) = (MARGIN_LEFT - 8.0, y + 4.0, share * 100.0);
@@ -76,14 +78,7 @@ fn draw_panel(svg: &mut String, top: f64, title: &str, rows: &[&LatencyRow]) -> 
     for row in rows {
         let index = sizes.iter().position(|nodes| *nodes == row.nodes).unwrap_or(0);
         draw_curve(svg, &scale, row, COLOURS[index % COLOURS.len()])?;
-        if row.loss_percent == 0 {
-            draw_legend(
-                svg,
-                top + MARGIN_TOP + 14.0 + index as f64 * 40.0,
-                row.nodes,
-                COLOURS[index % COLOURS.len()],
-            )?;
-        }
+        draw_legend(svg, top + MARGIN_TOP + 14.0 + index as f64 * 40.0, row, COLOURS[index % COLOURS.len()])?;
     }
     Ok(())
 }
@@ -100,18 +95,21 @@ fn draw_curve(svg: &mut String, scale: &Scale, row: &LatencyRow, colour: &str) -
             last_x = x;
         }
     }
-    let dashes = if row.loss_percent == 0 { "" } else { " stroke-dasharray=\"5 4\"" };
+    let dashes = dashes(row);
     writeln!(svg, "<path d=\"{path}\" fill=\"none\" stroke=\"{colour}\" stroke-width=\"1.8\"{dashes}/>")
 }
 
-fn draw_legend(svg: &mut String, y: f64, nodes: u64, colour: &str) -> std::fmt::Result {
-    let (x, end, text) = (WIDTH - MARGIN_RIGHT + 14.0, WIDTH - MARGIN_RIGHT + 38.0, WIDTH - MARGIN_RIGHT + 44.0);
-    let (second, label, below) = (y + 16.0, y + 4.0, y + 20.0);
-    writeln!(svg, "<path d=\"M{x} {y}H{end}\" stroke=\"{colour}\" stroke-width=\"1.8\"/>")?;
-    writeln!(svg, "<text x=\"{text}\" y=\"{label}\">{nodes} nodes</text>")?;
-    writeln!(
-        svg,
-        "<path d=\"M{x} {second}H{end}\" stroke=\"{colour}\" stroke-width=\"1.8\" stroke-dasharray=\"5 4\"/>"
-    )?;
-    writeln!(svg, "<text x=\"{text}\" y=\"{below}\" fill=\"#6b7280\">1 % loss</text>")
+/// Labels a curve. The label of a curve with loss goes below that of its cluster size.
+fn draw_legend(svg: &mut String, top: f64, row: &LatencyRow, colour: &str) -> std::fmt::Result {
+    let x = WIDTH - MARGIN_RIGHT + 14.0;
+    let (y, label) = match row.loss_percent {
+        0 => (top, format!("{} nodes", row.nodes)),
+        percent => (top + 16.0, format!("{percent} % loss")),
+    };
+    writeln!(svg, "<path d=\"M{x} {y}h24\" stroke=\"{colour}\" stroke-width=\"1.8\"{}/>", dashes(row))?;
+    writeln!(svg, "<text x=\"{}\" y=\"{}\">{label}</text>", x + 30.0, y + 4.0)
+}
+
+fn dashes(row: &LatencyRow) -> &'static str {
+    if row.loss_percent == 0 { "" } else { " stroke-dasharray=\"5 4\"" }
 }

@@ -1,7 +1,7 @@
-//! Measures replication latency in a healthy cluster in core mode: how long until every node has a change, and how
-//! long until every node rejects a revoked token. All times are simulated. The results are printed as a table and
-//! optionally a chart, and are not compared with any goal.
+//! The `convergence` command: measures how long changes and revocations take to reach every node of a busy, an idle or
+//! a partitioned cluster. It runs in core mode, so all times are simulated. The results are not compared with any goal.
 
+mod cases;
 mod chart;
 mod plan;
 mod probe;
@@ -12,105 +12,167 @@ use std::path::PathBuf;
 use anyhow::{Context, Result};
 use clap::Args;
 use serde::Serialize;
-
-use crate::modes::core_mode;
-use crate::numbers::quantile;
-use crate::report::{out, print_note};
 use symbolon_engine::cli::CommandStatus;
+
+use self::cases::{IDLE_CASES, IdleCase};
+use crate::numbers::{format_thousands, quantile};
+use crate::report::{out, print_note};
+
+const DEFAULT_SIZES: [u64; 5] = [2, 3, 5, 25, 100];
+/// Clusters up to this size get several runs by default, and are also measured while idle and after partitions.
+const MAX_SMALL_NODES: u64 = 5;
+/// Larger clusters get one short run by default, because the cost of a run grows faster than the square of their size.
+const MAX_FULL_RUN_NODES: u64 = 25;
+/// A simulation of an idle cluster yields only one sample, so each of `--runs` stands for this many.
+const IDLE_SAMPLES_PER_RUN: u64 = 10;
 
 /// The options of the measurement.
 #[derive(Args)]
 pub struct MeasureOptions {
-    /// Cluster sizes to measure.
-    #[arg(long, value_delimiter = ',', default_value = "3,5,25,100", value_parser = clap::value_parser!(u64).range(2..=100))]
-    nodes: Vec<u64>,
-    /// The number of changes and revocations in each run.
-    #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=1000))]
-    changes: u64,
-    /// The number of runs for each cluster size, each with its own seed.
-    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=1000))]
-    runs: u64,
+    /// Cluster sizes to measure. Those up to 5 are also measured while idle and after partitions. Default: 2, 3, 5
+    /// and 25, and 100 without loss.
+    #[arg(long, value_delimiter = ',', value_parser = clap::value_parser!(u64).range(2..=100))]
+    nodes: Option<Vec<u64>>,
+    /// The number of changes and revocations in each run of a busy cluster. Default: 60, or 10 above 25 nodes.
+    #[arg(long, value_parser = clap::value_parser!(u64).range(1..=1000))]
+    changes: Option<u64>,
+    /// The number of runs for each row, each with its own seed. Idle and partitioned clusters get ten times as many.
+    /// Default: 3, or 1 above 5 nodes.
+    #[arg(long, value_parser = clap::value_parser!(u64).range(1..=1000))]
+    runs: Option<u64>,
     /// Writes an SVG chart to this file.
     #[arg(long)]
     svg: Option<PathBuf>,
-    /// Prints the results as JSON instead of a table.
+    /// Prints the results as JSON, and the table to standard error.
     #[arg(long)]
     json: bool,
 }
 
-/// All samples of one cluster size at one rate of loss, sorted.
+/// The samples of one case at one cluster size.
 #[derive(Debug, Serialize)]
 struct LatencyRow {
     what: &'static str,
+    #[serde(skip)]
+    label: String,
     nodes: u64,
     loss_percent: u64,
+    /// In ascending order.
     #[serde(skip)]
     samples_ms: Vec<u64>,
     samples: usize,
     p50_ms: u64,
-    p99_ms: u64,
+    /// A released field of the rows of busy clusters. The table omits it, because the default runs are too short for it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    p99_ms: Option<u64>,
     max_ms: u64,
 }
 
 impl LatencyRow {
-    fn new(what: &'static str, nodes: u64, loss_percent: u64, mut samples_ms: Vec<u64>) -> LatencyRow {
+    fn new(what: &'static str, label: String, nodes: u64, mut samples_ms: Vec<u64>) -> LatencyRow {
         samples_ms.sort_unstable();
-        let at = |share| quantile(&samples_ms, share).unwrap_or_default();
-        let (p50_ms, p99_ms, max_ms) = (at(0.5), at(0.99), at(1.0));
-        LatencyRow { what, nodes, loss_percent, samples: samples_ms.len(), p50_ms, p99_ms, max_ms, samples_ms }
+        LatencyRow {
+            what,
+            label,
+            nodes,
+            loss_percent: 0,
+            samples: samples_ms.len(),
+            p50_ms: quantile(&samples_ms, 0.5).unwrap_or_default(),
+            p99_ms: None,
+            max_ms: samples_ms.last().copied().unwrap_or_default(),
+            samples_ms,
+        }
+    }
+
+    fn to_markdown(&self) -> String {
+        let median = format_thousands(self.p50_ms);
+        let max = format_thousands(self.max_ms);
+        format!("| {:>5} | {:<25} | {:>7} | {median:>6} ms | {max:>6} ms |", self.nodes, self.label, self.samples)
     }
 }
 
-/// Measures, and prints the table. If a check fails, the measurement stops and the command fails.
+impl MeasureOptions {
+    fn runs(&self, nodes: u64) -> u64 {
+        self.runs.unwrap_or(if nodes <= MAX_SMALL_NODES { 3 } else { 1 })
+    }
+
+    fn loss_percents(&self, nodes: u64) -> &'static [u64] {
+        if nodes <= MAX_FULL_RUN_NODES || self.nodes.is_some() { &[0, 1] } else { &[0] }
+    }
+
+    fn measure_busy(&self, nodes: u64, loss_percent: u64) -> Result<Vec<LatencyRow>> {
+        let changes = self.changes.unwrap_or(if nodes <= MAX_FULL_RUN_NODES { 60 } else { 10 });
+        let mut changes_ms = Vec::new();
+        let mut revocations_ms = Vec::new();
+        for seed in 0..self.runs(nodes) {
+            let plan = plan::busy(nodes as usize, loss_percent, changes, seed);
+            let (_, probe) = cases::run(&plan).with_context(|| format!("{loss_percent}% loss"))?;
+            changes_ms.extend(probe.changes_ms());
+            revocations_ms.extend(probe.revocations_ms());
+        }
+
+        let rows = [("change", changes_ms), ("revocation", revocations_ms)].map(|(what, samples_ms)| {
+            let row = LatencyRow::new(what, format!("Busy, {loss_percent}% loss: {what}"), nodes, samples_ms);
+            LatencyRow { loss_percent, p99_ms: quantile(&row.samples_ms, 0.99), ..row }
+        });
+        Ok(rows.into())
+    }
+
+    fn measure_idle(&self, nodes: u64, case: &IdleCase) -> Result<Vec<LatencyRow>> {
+        let mut samples_ms = Vec::new();
+        for seed in 0..self.runs(nodes) * IDLE_SAMPLES_PER_RUN {
+            samples_ms.push(case.disruption.sample_ms(nodes as usize, seed).context(case.label)?);
+        }
+        Ok(vec![LatencyRow::new(case.key, case.label.into(), nodes, samples_ms)])
+    }
+
+    fn print_line(&self, line: &str) -> Result<()> {
+        if self.json {
+            print_note(line);
+        } else {
+            writeln!(out(), "{line}")?;
+        }
+        Ok(())
+    }
+}
+
+/// Measures each case, and prints its row as soon as it is complete. If a run does not converge, the command fails.
 ///
 /// # Errors
-/// If the picture cannot be written.
-pub fn measure(arguments: &MeasureOptions) -> Result<CommandStatus> {
+/// If the output or the chart cannot be written.
+pub fn measure(options: &MeasureOptions) -> Result<CommandStatus> {
+    print_note(
+        "Simulated time until every node has a change or a revocation, with default timers and silent loss.\n\
+         It counts from the heal of a partition, and otherwise from the response to the client.\n",
+    );
+    options.print_line("| Nodes | Case                      | Samples |    Median |   Maximum |")?;
+    options.print_line("|------:|---------------------------|--------:|----------:|----------:|")?;
+
     let mut rows = Vec::new();
-    for &nodes in &arguments.nodes {
-        for loss_percent in [0, 1] {
-            print_note(&format!("{nodes} nodes, {loss_percent} % loss …"));
-            let (mut changes_ms, mut revocations_ms) = (Vec::new(), Vec::new());
-            for run in 0..arguments.runs {
-                let plan = plan::plan(nodes as usize, loss_percent, arguments.changes, run);
-                let mut probe = probe::ReplicationProbe::default();
-                if let Some(failure) = core_mode::run_with_observer(&plan, &mut probe).failure {
-                    let message = format!("{}: {}", failure.check, failure.what);
-                    writeln!(out(), "{nodes} nodes, {loss_percent} % loss, run {run}: {message}")?;
+    for &nodes in options.nodes.as_deref().unwrap_or(&DEFAULT_SIZES) {
+        let busy = options.loss_percents(nodes).iter().map(|percent| options.measure_busy(nodes, *percent));
+        let idle =
+            IDLE_CASES.iter().filter(|_| nodes <= MAX_SMALL_NODES).map(|case| options.measure_idle(nodes, case));
+        for result in busy.chain(idle) {
+            match result {
+                Ok(completed) => {
+                    completed.iter().try_for_each(|row| options.print_line(&row.to_markdown()))?;
+                    rows.extend(completed);
+                }
+                Err(failure) => {
+                    writeln!(out(), "{nodes} nodes, {failure:#}")?;
                     return Ok(CommandStatus::Badly);
                 }
-                changes_ms.extend(probe.changes_ms());
-                revocations_ms.extend(probe.revocations_ms());
             }
-            rows.push(LatencyRow::new("change", nodes, loss_percent, changes_ms));
-            rows.push(LatencyRow::new("revocation", nodes, loss_percent, revocations_ms));
         }
     }
-    rows.sort_by_key(|row| (row.what, row.nodes, row.loss_percent));
-    if let Some(file) = &arguments.svg {
+
+    // The rows of busy clusters come first, in their released order.
+    rows.sort_by_key(|row| (IDLE_CASES.iter().position(|case| case.key == row.what), row.what, row.nodes));
+    if let Some(file) = &options.svg {
         std::fs::write(file, chart::draw(&rows)).with_context(|| file.display().to_string())?;
     }
-    if arguments.json {
+    if options.json {
         writeln!(out(), "{}", serde_json::to_string_pretty(&rows)?)?;
-    } else {
-        print_table(&rows)?;
     }
     Ok(CommandStatus::Well)
-}
-
-fn print_table(rows: &[LatencyRow]) -> std::io::Result<()> {
-    for (what, title) in [
-        ("change", "Change propagation: time from the response until the change is visible on every node"),
-        ("revocation", "Revocation propagation: time from the response until every node rejects the token"),
-    ] {
-        writeln!(
-            out(),
-            "\n{title}\n\n| nodes | loss | samples | p50 ms | p99 ms | max ms |\n|---|---|---|---|---|---|"
-        )?;
-        for row in rows.iter().filter(|row| row.what == what) {
-            let LatencyRow { nodes, loss_percent, samples, p50_ms, p99_ms, max_ms, .. } = row;
-            writeln!(out(), "| {nodes} | {loss_percent} % | {samples} | {p50_ms} | {p99_ms} | {max_ms} |")?;
-        }
-    }
-    Ok(())
 }
