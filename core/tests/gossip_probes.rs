@@ -166,6 +166,32 @@ fn cells_do_not_overtake_a_revocation_if_the_second_request_arrives_first() {
 }
 
 #[test]
+fn cells_do_not_overtake_a_revocation_if_the_first_request_arrives_after_later_rounds() {
+    let mut cluster = idle_cluster(2);
+    let (_, delayed) = intercept_request(&mut cluster, Event::Watched).expect("a quiet peer is contacted");
+    cluster.run_ms(1_000);
+    cluster.define_scope(0, "between");
+    cluster.run_ms(100);
+    assert!(has_scope(&cluster, 1, "between"), "the hedged round and the next one have succeeded");
+
+    // The peer's own push is lost, and so is its reply to the delayed request.
+    cluster.silent.insert((1, 0));
+    let revocation = EntryId::new(EntryKind::TOKEN, [7; 16]);
+    cluster.ask(1, RevokeAll(vec![(revocation, Wall(EPOCH_MS + 3_600_000))]));
+    cluster.run_ms(10);
+    cluster.inject_frame(1, delayed).expect("the request is valid");
+    cluster.define_scope(1, "later");
+
+    cluster.define_scope(0, "next");
+    cluster.elapsed_ms += 10;
+    let (exchange, request) = intercept_request(&mut cluster, Event::Tick).expect("the change is pushed");
+    let bytes = cluster.inject_frame(1, request).expect("the request is valid");
+    cluster.handle(0, Event::Returned { exchange, bytes });
+    assert!(has_scope(&cluster, 0, "later"));
+    assert!(cluster.nodes[0].view.entries.contains(&revocation));
+}
+
+#[test]
 fn rounds_back_off_if_a_proxy_answers_probes_but_fails_every_round() {
     let mut cluster = idle_cluster(2);
     cluster.kill(1);

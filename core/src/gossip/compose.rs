@@ -75,6 +75,7 @@ impl Peer {
         // Lookups must not restart a transfer in progress, or a stream of them could keep it from finishing.
         let is_receiving = self.is_staging() || self.known.has_more_arrivals;
         message.resync |= self.known.resync_due_since.take().is_some() && !is_receiving;
+        message.resync |= local.now < self.resync_until && !is_receiving;
         message.resync |= std::mem::take(&mut self.known.has_missed_reply);
 
         let is_sending_delta = self.known.outgoing.as_ref().is_some_and(|delta| delta.is_large() || !delta.is_sent());

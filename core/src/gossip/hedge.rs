@@ -33,6 +33,7 @@ impl Peer {
     pub(crate) fn compose_hedge(&mut self, local: &LocalState<'_>) -> (Message, SentSummary) {
         self.assume_request_lost(local.now);
         self.known.has_missed_reply = true;
+        self.resync_until = local.now.after(local.view.config.gossip.round_timeout);
 
         // The first request may still end the round, so a waiting lookup keeps its claim on the next round.
         let lookup = self.known.resync_due_since;

@@ -46,6 +46,9 @@ pub struct Peer {
     /// The open round that this replica started.
     pub(super) open_round: Option<OpenRound>,
     pub(super) hedge: Hedge,
+    /// Until this time, the unanswered request of a hedged round may still reach the peer, which would presume that its
+    /// reply is delivered. Our requests set `resync` meanwhile.
+    pub(super) resync_until: Tick,
     pub(super) probe: ProbeState,
     /// The time of the last message from the peer.
     pub last_exchange: Option<Tick>,
@@ -174,6 +177,7 @@ impl Peer {
             diverged: false,
             open_round: None,
             hedge: Hedge::None,
+            resync_until: now,
             probe: ProbeState::new(now),
             last_exchange: None,
             not_before: now,

@@ -4,6 +4,7 @@
 use symbolon_core::gossip::PUSH_PEERS;
 use symbolon_core::replica::ExchangeId;
 
+use super::economy::Copies;
 use super::{GossipMonitor, Input, Round, Scene, Violation};
 
 /// Manual: "probes it once per second".
@@ -17,6 +18,8 @@ pub(super) struct Retries {
     /// When the latest round failed without a response, until the next round begins.
     unanswered_ms: Option<u64>,
     probed_ms: Option<u64>,
+    /// Until this time, a request of the latest hedged round may be in transit, so that data may be sent again.
+    unsettled_until_ms: u64,
 }
 
 impl Retries {
@@ -54,13 +57,19 @@ impl GossipMonitor {
 
         if link.round.is_some() && link.retries.hedge.is_none() && matches!(input, Input::ProbeAnswer) {
             link.retries.hedge = Some(round);
+            link.retries.unsettled_until_ms =
+                scene.at_ms + scene.plan.gossip.config().round_timeout.as_millis() as u64;
             self.record_disturbance(scene.node, peer);
             return Ok(());
         }
 
         let was_open = link.round.replace(round).is_some();
         let unanswered_ms = link.retries.unanswered_ms.take();
-        if process.counts.has_removed_peer {
+        if scene.at_ms < link.retries.unsettled_until_ms {
+            link.copies = Copies::default();
+            self.processes[peer].links[scene.node].copies = Copies::default();
+        }
+        if self.processes[scene.node].counts.has_removed_peer {
             return Ok(());
         }
         if was_open {
