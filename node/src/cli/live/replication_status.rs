@@ -11,6 +11,8 @@ pub(super) struct ReplicationStatus {
     pub is_behind: bool,
     /// Whether the queried node's latest round with the peer failed.
     pub is_failing: bool,
+    /// Whether the comparison omits revocations, because one of the nodes runs an older release.
+    pub is_partial: bool,
 }
 
 impl ReplicationStatus {
@@ -28,11 +30,13 @@ impl ReplicationStatus {
             Some(Some(false)) | None => unacknowledged,
         };
 
-        ReplicationStatus {
-            lag,
-            is_behind: lag > 0 || comparison == Some(Some(false)),
-            is_failing: peer.counters.get("failures").is_some_and(|count| count != 0),
-        }
+        let is_behind = lag > 0 || comparison == Some(Some(false));
+
+        // An older node keeps its count after the peer's own rounds have brought both in sync.
+        let is_count_current = peer.lag_changes.is_some() || is_behind;
+        let is_failing = is_count_current && peer.counters.get("failures").is_some_and(|count| count != 0);
+
+        ReplicationStatus { lag, is_behind, is_failing, is_partial: comparison == Some(None) }
     }
 }
 
@@ -66,6 +70,19 @@ mod tests {
             let peer = PeerStatus { last_exchange: None, clock_offset_ms: None, lag_ops, lag_changes, counters };
             let status = ReplicationStatus::new(&peer, theirs.as_ref().map(|theirs| (&ours, theirs)));
             assert_eq!((status.lag, status.is_behind), expected, "{case}");
+        }
+    }
+
+    #[test]
+    fn older_node_in_sync_is_reported_as_partly_compared_instead_of_failing() {
+        for (lag_changes, state_digest, expected) in
+            [(None, None, (false, true)), (Some(0), Some("x"), (true, false))]
+        {
+            let counters = from_value(json!({ "failures": 1 })).expect("an object");
+            let peer = PeerStatus { last_exchange: None, clock_offset_ms: None, lag_ops: 0, lag_changes, counters };
+            let both = statistics("a", state_digest);
+            let status = ReplicationStatus::new(&peer, Some((&both, &both)));
+            assert_eq!((status.is_failing, status.is_partial), expected);
         }
     }
 }

@@ -269,6 +269,9 @@ async fn fetch_status(
             (None, None, None) if answer.is_some() => fetch_report(&one.address, is_behind).await,
             (None, None, None) => without_identity(fetch_report(&one.address, is_behind).await),
         };
+        if replication.as_ref().is_some_and(|replication| replication.is_partial) {
+            report.details.insert("revocations are not compared until both nodes are upgraded".into());
+        }
         if replication.is_some_and(|replication| replication.is_failing) {
             report.add_replication_failure();
         }
