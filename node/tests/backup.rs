@@ -282,7 +282,17 @@ fn nightly_backup_restores_the_database() {
     {
         let _running = home.serve("n1");
         assert!(!users(&home, "n1").contains("tuesday"));
-        assert_restore_fails(&home, "nightly.tar", "n1", &["--force"], "stop it first");
+
+        // The running node writes to its own files at any time, so only the files that were moved aside are compared.
+        let moved_aside = || {
+            let files = contents(home.path()).into_iter();
+            Vec::from_iter(files.filter(|(path, _)| format!("{path:?}").contains("before-restore")))
+        };
+        let before = moved_aside();
+        let refused = restore(&home, "nightly.tar", "n1", &["--force"]);
+        assert!(!refused.status.success());
+        assert!(output_text(&refused).contains("stop it first"), "{}", output_text(&refused));
+        assert!(moved_aside() == before, "the refused restore has moved files");
     }
 
     // The database that the restore moved aside is complete.
