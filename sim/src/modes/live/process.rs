@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail};
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 use tokio::process::{Child, Command};
 
 /// How long a process may take to end when asked to; then it is killed.
@@ -76,7 +76,15 @@ impl Process {
     }
 
     pub fn pause(&self) -> Result<()> {
-        self.send_signal(Signal::STOP).map(|()| self.is_paused.store(true, Ordering::SeqCst))
+        self.send_signal(Signal::STOP)?;
+        self.is_paused.store(true, Ordering::SeqCst);
+
+        // Until one thread has received the signal, the others keep serving requests.
+        let pid = self.running_pid()?;
+        let options = WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
+        rustix::io::retry_on_intr(|| waitid(WaitId::Pid(pid), options))
+            .with_context(|| format!("cannot wait for process {} to stop", self.pid))?;
+        Ok(())
     }
 
     pub fn resume(&self) -> Result<()> {
@@ -88,10 +96,14 @@ impl Process {
     }
 
     fn send_signal(&self, signal: Signal) -> Result<()> {
+        kill_process(self.running_pid()?, signal)
+            .with_context(|| format!("cannot send a signal to process {}", self.pid))
+    }
+
+    fn running_pid(&self) -> Result<Pid> {
         // The child has no id any more once it was reaped, so the signal never reaches another process.
         let pid = self.child.id().and_then(|pid| i32::try_from(pid).ok()).and_then(Pid::from_raw);
-        let pid = pid.context("the process has exited")?;
-        kill_process(pid, signal).with_context(|| format!("cannot send a signal to process {}", self.pid))
+        pid.context("the process has exited")
     }
 }
 
