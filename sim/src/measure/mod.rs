@@ -140,10 +140,10 @@ impl MeasureOptions {
 /// # Errors
 /// If the output or the chart cannot be written.
 pub fn measure(options: &MeasureOptions) -> Result<CommandStatus> {
-    print_note(
+    options.print_line(
         "Simulated time until every node has a change or a revocation, with default timers and silent loss.\n\
          It counts from the heal of a partition, and otherwise from the response to the client.\n",
-    );
+    )?;
     options.print_line("| Nodes | Case                      | Samples |    Median |   Maximum |")?;
     options.print_line("|------:|---------------------------|--------:|----------:|----------:|")?;
 
