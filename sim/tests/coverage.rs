@@ -32,6 +32,7 @@ const SETUP: &str = r#"{ at = "500ms", on = "n1", do = { perform = "populate" } 
 const COVERAGE_EXEMPTIONS: &[(&str, &str)] = &[
     ("route /api/gossip/pod POST", "Kubernetes is not simulated"),
     ("route /ca.pem GET", "simulated nodes have no TLS"),
+    ("route /api/admin/members/ca-key POST", "simulated nodes have no TLS"),
     ("route /ui/setup*", "simulated nodes start with a configuration"),
     ("route /api/admin/members/found POST", "simulated clusters get their key before they start"),
     ("route /api/admin/settings/adopt POST", "not covered: moving a section from the file to the cluster"),
