@@ -221,3 +221,20 @@ fn one_slow_round_does_not_delay_the_restart_of_the_next() {
     cluster.run_ms(1_000);
     assert!(has_scope(&cluster, 1, "lost"));
 }
+
+#[test]
+fn rounds_have_one_request_after_a_hedged_round_timed_out() {
+    let mut cluster = idle_cluster(2);
+    cluster.kill(1);
+    cluster.silent.insert((0, 1));
+    cluster.frames.clear();
+    cluster.define_scope(0, "read");
+    for _ in 0..180 {
+        cluster.run_ms(100);
+        if cluster.probes.pop().is_some() {
+            cluster.handle(0, probe_answer(&cluster));
+        }
+    }
+    assert_eq!(failed_rounds(&cluster), 3);
+    assert_eq!(cluster.frames.len(), 5, "four rounds, of which only the first is hedged");
+}

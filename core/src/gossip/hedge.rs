@@ -11,7 +11,7 @@ use super::compose::{LocalState, SentSummary};
 use super::peer::{OpenRound, Peer};
 use crate::state::View;
 use crate::time::Tick;
-use crate::wire::message::{DeltaPart, Message, Nonce};
+use crate::wire::message::{Message, Nonce};
 
 /// The second request of the latest round with a peer that had one.
 pub(super) enum Hedge {
@@ -20,11 +20,28 @@ pub(super) enum Hedge {
     Open(OpenRound),
     /// One request was answered. The reply to the other one, which is this exchange, may still arrive.
     Superseded(ExchangeId),
+    /// Neither request was answered, and no round has succeeded since. The two replies may have been too much for a
+    /// slow link, so further rounds count as large transfers.
+    Failed,
 }
 
 impl Hedge {
     pub fn is_open(&self) -> bool {
         matches!(self, Hedge::Open(_))
+    }
+
+    pub fn has_failed(&self) -> bool {
+        matches!(self, Hedge::Failed)
+    }
+
+    pub fn record_failed_round(&mut self) {
+        *self = if self.is_open() || self.has_failed() { Hedge::Failed } else { Hedge::None };
+    }
+
+    pub fn record_successful_round(&mut self) {
+        if self.has_failed() {
+            *self = Hedge::None;
+        }
     }
 }
 
@@ -65,12 +82,9 @@ impl Peer {
         }
     }
 
-    /// Removes the cells from a reply that may lack the revocations that precede them. The next round fetches both.
-    pub(super) fn withhold_overtaking_cells(&self, message: &mut Message) {
-        let is_unsafe = |round: &OpenRound| round.may_be_overtaken && message.answers == Some(round.nonce);
-        if self.open_round.as_ref().is_some_and(is_unsafe) && message.part.is_some() {
-            message.part = Some(DeltaPart::placeholder());
-        }
+    /// Returns true if this message is a reply that omits any entries that the peer sent in its reply to the hedge.
+    pub(super) fn may_lack_entries(&self, message: &Message) -> bool {
+        self.open_round.as_ref().is_some_and(|round| round.may_be_overtaken && message.answers == Some(round.nonce))
     }
 
     /// Handles a reply that may belong to a round with two requests. The request that is answered first becomes the

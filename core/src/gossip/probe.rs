@@ -2,7 +2,7 @@
 //!
 //! Rounds with an unreachable peer back off, because each one is composed, signed and encrypted, and because failures
 //! are counted. A probe carries no data and is not authenticated. Its answer only makes this node send a request
-//! sooner: it is no contact with the peer, and an unanswered probe is no failure.
+//! sooner: it does not count as contact, and an unanswered probe does not count as a failure.
 
 use std::collections::VecDeque;
 use std::time::Duration;

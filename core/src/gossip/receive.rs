@@ -9,7 +9,7 @@ use crate::fault::Reject;
 use crate::mutants::{Mutant, enforce, trigger};
 use crate::state::{Capability, EntryId, EntryKind, TimedAuditEntry, View};
 use crate::time::{Tick, Wall};
-use crate::wire::message::{Message, RawRecord, WireEntry};
+use crate::wire::message::{DeltaPart, Message, RawRecord, WireEntry};
 
 /// A received message, with the incarnations of both sides.
 pub struct IncomingMessage {
@@ -102,7 +102,11 @@ impl Peer {
             is_outdated = trigger(Mutant::OutdatedDeltaConfirms, message.part.take().is_some());
             (message.your_record, message.audit_stored) = (0, 0);
         }
-        self.withhold_overtaking_cells(&mut message);
+        let may_lack_entries = self.may_lack_entries(&message);
+        if may_lack_entries && message.part.is_some() {
+            // Cells must not overtake the revocations that precede them. The next round fetches both.
+            message.part = Some(DeltaPart::placeholder());
+        }
         let audit_entries = self.receive_audit_entries(&message);
         self.receive_summaries(&message);
         let vector = self.receive_vector(&message);
@@ -131,7 +135,7 @@ impl Peer {
             buckets: message.buckets,
             expiring: message.expiring,
             kinds: message.kinds,
-            has_no_arrivals: message.arrivals.is_empty(),
+            has_no_arrivals: message.arrivals.is_empty() && !may_lack_entries,
             requests_resync: message.resync && message.answers.is_none(),
             is_absent: message.is_absent,
             purge_mark: message.purge_mark,
@@ -369,7 +373,7 @@ impl Peer {
         &mut self,
         number: u64,
         vector: &VersionVector,
-        part: crate::wire::message::DeltaPart,
+        part: DeltaPart,
         now: Tick,
     ) -> Result<Option<ReceivedDelta>, Reject> {
         if self.known.incoming.as_ref().is_none_or(|staging| staging.number != number) {

@@ -13,7 +13,6 @@ use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
 
 use super::compose::SentSummary;
-use super::hedge::Hedge;
 use super::peer::{OpenRound, Peer};
 use super::probe::ProbeBudget;
 use super::{ExchangeId, Stats};
@@ -159,7 +158,7 @@ impl Gossip {
     pub fn start_round(
         &mut self,
         node: NodeId,
-        contents: SentSummary,
+        mut contents: SentSummary,
         nonce: Nonce,
         view: &Arc<View>,
         now: Tick,
@@ -167,6 +166,7 @@ impl Gossip {
         let exchange = self.next_exchange_id();
         if let Some(peer) = self.peers.get_mut(&node) {
             peer.urgent = false;
+            contents.is_bulk |= peer.hedge.has_failed();
             let until = now.after(view.config.gossip.round_timeout);
             peer.open_round = Some(OpenRound {
                 exchange,
@@ -214,6 +214,7 @@ impl Gossip {
         if peer.known.outgoing.is_none() {
             peer.known.window.record_ack(now); // The parts of a delta are acknowledged individually.
         }
+        peer.hedge.record_successful_round();
         peer.probe.record_successful_round(now.since(round.sent));
         peer.stats.failures = 0;
         peer.stats.round_trip = Some(now.since(round.sent));
@@ -237,7 +238,7 @@ impl Gossip {
         if let Some(peer) = self.peers.get_mut(&node) {
             let sent = peer.open_round.take().map_or(now, |round| round.sent);
             let waited = now.since(sent);
-            peer.hedge = Hedge::None;
+            peer.hedge.record_failed_round();
             peer.probe.record_failed_round(sent, waited > config.round_timeout / 2);
             peer.record_failure_duration(waited, now);
             // Only a slow failure suggests that the message was too large for the link.

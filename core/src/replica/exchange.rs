@@ -15,7 +15,7 @@ use crate::time::{Tick, Wall};
 use crate::wire::message::{self, Body, FrameRefusal, Message, Nonce};
 use crate::wire::presentation;
 
-/// A larger request may take seconds on a slow link, so its delay is no sign of a loss.
+/// A larger request may take seconds on a slow link, so its delay does not indicate a loss.
 const BULK_REQUEST_BYTES: usize = 8 << 10;
 
 impl Replica {
