@@ -252,7 +252,7 @@ fn invalid_alarm_user_or_path_is_rejected_with_its_cause() {
 #[test]
 fn alarm_codes_match_the_manual_and_core_mode_accepts_exactly_those_of_the_replica() {
     let read = |file: &str| std::fs::read_to_string(format!("{}/../{file}", env!("CARGO_MANIFEST_DIR"))).unwrap();
-    let (manual, source) = (read("docs/reference/readiness.md"), read("core/src/replica/readiness.rs"));
+    let (manual, source) = (read("docs/reference/readiness.md"), read("core/src/replica/readiness/conditions.rs"));
     let replica = source.split_once("fn alarms(").unwrap().1.split_once("\n    }\n").unwrap().0;
     let rows = manual.split_once("## Alarms").unwrap().1.lines().filter_map(|row| row.split('|').nth(1));
     let mut codes = Vec::from_iter(rows.flat_map(|cell| cell.split('`').skip(1).step_by(2)));

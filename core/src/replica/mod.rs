@@ -3,63 +3,32 @@
 //! The replica performs no IO. It returns effects, and their results come back as events. A change is pending until the disk
 //! has it. The published view, every answer and every frame contain durable state only.
 
-mod announced;
-mod arbiter;
 mod audit;
-mod boot;
-mod catch_up;
-mod cell_loader;
-mod clock_repair;
-mod cutoff_retention;
 mod effect;
 mod event;
-mod exchange;
-mod expulsion_notice;
 mod fact;
-mod frames;
-mod identity;
-mod impersonation;
-mod implicit_audit;
-mod imports;
-mod incarnation;
 mod keys;
-mod merge;
-mod notices;
-mod offboarding;
+mod membership;
 mod parts;
-mod policies;
-mod presentation;
-mod probes;
-mod pull;
-mod reachability;
+mod periodic;
 mod readiness;
 pub mod recording;
-mod recovered;
-mod recovery;
-mod release;
+mod replication;
 mod requests;
-mod restored_members;
-mod revoke;
-mod roles;
-mod roster;
-mod scim;
-mod stats;
-mod token_keys;
-mod wrapping;
-mod write;
+mod startup;
 
 use std::sync::Arc;
 
 pub use crate::gossip::{ExchangeId, WakeReason};
-pub use boot::BootError;
 pub use effect::{Effect, Endpoint, Row, Table};
 pub use event::{CallId, Destination, Event, WriteId};
 pub use fact::Fact;
-pub use identity::{IDENTITY_BYTES, IdentityKeys};
+pub use membership::roster::{ClusterKeyError, resolve_cluster_key};
 pub use parts::RowStream;
-pub use readiness::condition_message;
-pub use recovered::{DecodedRow, RecoveredRows, StoreCheck, StoreVerifier};
-pub use roster::{ClusterKeyError, resolve_cluster_key};
+pub use readiness::conditions::condition_message;
+pub use startup::boot::BootError;
+pub use startup::identity::{IDENTITY_BYTES, IdentityKeys};
+pub use startup::recovered::{DecodedRow, RecoveredRows, StoreCheck, StoreVerifier};
 
 use crate::crdt::ReplicaId;
 use crate::crypto::Crypto;

@@ -33,7 +33,7 @@ const RULES: &[Rule] = &[
             "::has_cutoff_after",
         ],
         // Recovery compares acceptances, which concern the node's keys and not a credential.
-        permitted: &["compat.rs", "state/validity.rs", "replica/recovery.rs"],
+        permitted: &["compat.rs", "state/validity.rs", "replica/readiness/recovery.rs"],
         remedy: VALIDATION_REMEDY,
     },
     Rule {
@@ -92,8 +92,8 @@ const RULES: &[Rule] = &[
             "request/revoke.rs",
             "request/classify.rs",
             "request/change.rs",
-            "replica/revoke.rs",
-            "replica/requests.rs",
+            "replica/requests/revoke.rs",
+            "replica/requests/decide.rs",
         ],
         remedy: REVOCATION_REMEDY,
     },

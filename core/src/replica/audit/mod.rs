@@ -2,6 +2,7 @@
 //! that a request writes, so no feature can forget to log a change.
 
 mod fields;
+pub(super) mod implicit;
 mod routine;
 mod split;
 mod values;
@@ -10,14 +11,14 @@ use std::collections::BTreeSet;
 
 use self::split::EntrySplitter;
 use super::Replica;
-use super::implicit_audit::{UserSync, cell_name};
 use super::parts::ChangeScope;
-use super::requests::UndecidedRequest;
+use super::requests::decide::UndecidedRequest;
 use crate::delivery::webhook::queue_early_entry;
 use crate::request::{Actor, Change};
 use crate::state::{Activity, Capability, CellId, EntryKind, SessionClients, View, WriteKind};
 use crate::time::Wall;
 use crate::wire::audit::{AuditEntry, MAX_ENTRIES};
+use implicit::{UserSync, cell_name};
 
 /// An audit entry whose changes are about to be made.
 pub(super) struct AuditDraft {

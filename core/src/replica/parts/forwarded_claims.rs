@@ -7,7 +7,7 @@ use crate::config::{CLAIM_TIMEOUT, MAX_FORWARDED_CLAIMS};
 use crate::crdt::NodeId;
 use crate::gossip::ExchangeId;
 use crate::replica::CallId;
-use crate::replica::requests::UndecidedRequest;
+use crate::replica::requests::decide::UndecidedRequest;
 use crate::state::CodeClaim;
 use crate::time::Tick;
 

@@ -12,7 +12,7 @@ use crate::crypto::{Crypto, KemPublicKey, PublicPoint, VerifyingKey};
 use crate::envelope::{Envelope, ExpectedPacket, Packet, Purpose, ReplayWindow};
 use crate::fault::Reject;
 use crate::replica::IdentityKeys;
-use crate::replica::identity::VerifierCache;
+use crate::replica::startup::identity::VerifierCache;
 use crate::state::{NodeRecord, View};
 use crate::time::Wall;
 use crate::wire::message::Nonce;

@@ -4,7 +4,7 @@
 use std::sync::{Arc, Weak};
 
 use crate::crdt::VersionVector;
-use crate::replica::readiness::{DataFlags, HealthFlags};
+use crate::replica::readiness::conditions::{DataFlags, HealthFlags};
 use crate::state::View;
 use crate::time::{Tick, Wall};
 

@@ -9,7 +9,7 @@ use crate::config::MAX_MEMBERS;
 use crate::crdt::NodeId;
 use crate::fault::Reject;
 use crate::gossip::ExchangeId;
-use crate::replica::expulsion_notice::ExpelledPeer;
+use crate::replica::membership::expulsion_notice::ExpelledPeer;
 use crate::state::NodeRecord;
 use crate::time::Tick;
 use crate::wire::message::WireEntry;

@@ -8,7 +8,7 @@ use crate::compact::CollectTree;
 use crate::config::Config;
 use crate::crdt::NodeId;
 use crate::mutants::{Mutant, trigger};
-use crate::replica::recovered::LoadedState;
+use crate::replica::startup::recovered::LoadedState;
 use crate::state::text::check_name;
 use crate::state::{Capability, CutoffSubject, KnownCutoffs, RecoveryMark, View, WrappingKeyId};
 use crate::time::Tick;

@@ -22,7 +22,7 @@ use imbl::OrdMap;
 
 use crate::crdt::{Digest, DottedStore, ReplicaId};
 use crate::crypto::Crypto;
-use crate::replica::recovered::store_digest;
+use crate::replica::startup::recovered::store_digest;
 use crate::replica::{Effect, IdentityKeys, Row, Table, WriteId};
 use crate::state::{CellId, NodeRecord, Value, View};
 use crate::time::Wall;

@@ -15,7 +15,7 @@ use super::journal::WaitingCaller;
 use crate::config::MAX_WAITING;
 use crate::gossip::{Gossip, WakeReason};
 use crate::replica::CallId;
-use crate::replica::requests::UndecidedRequest;
+use crate::replica::requests::decide::UndecidedRequest;
 use crate::state::EntryId;
 use crate::time::Tick;
 

@@ -8,7 +8,7 @@ use crate::config::{MAX_PULLS, PULL_BURST, PULL_NEGATIVE_TTL, PULL_TIMEOUT};
 use crate::crdt::NodeId;
 use crate::mutants::{Mutant, enforce, trigger};
 use crate::replica::CallId;
-use crate::replica::requests::UndecidedRequest;
+use crate::replica::requests::decide::UndecidedRequest;
 use crate::request::Actor;
 use crate::state::{CellId, DataKey, LookupQuorum, MissingData, View, WrappingKeyId};
 use crate::time::Tick;

@@ -1,0 +1,5 @@
+//! Manages the keys that sign tokens and encrypt cookies.
+
+pub(super) mod signing;
+mod token_keys;
+mod wrapping;

@@ -1,0 +1,7 @@
+//! Maintains the list of members, and detects other processes that use this node's identity.
+
+pub(super) mod expulsion_notice;
+mod impersonation;
+mod presentation;
+mod restored_members;
+pub(super) mod roster;

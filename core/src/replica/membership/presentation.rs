@@ -1,0 +1,190 @@
+//! Lets two members synchronize although only one of them knows the other, because every node that knew both is gone.
+//! The member that is rejected as unknown presents its record and the statements that admit it.
+//!
+//! These statements prove admission, not continued membership: an expelled node would omit its expulsion. The receiver
+//! therefore first asks its known peers for their statements. Having missed a member, it has probably missed other
+//! changes too, so it stops validating until it has caught up with the presenter.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::expulsion_notice::ExpelledPeer;
+use super::roster::statement_id_range;
+use crate::admission;
+use crate::config::{MAX_ARRIVALS_PER_FRAME, MAX_FRAME_BYTES};
+use crate::crdt::NodeId;
+use crate::crypto::KemPublicKey;
+use crate::envelope::Purpose;
+use crate::fault::Reject;
+use crate::mutants::mutate;
+use crate::replica::parts::{Presenter, RejectedFrame, SentRequest};
+use crate::replica::{CallId, Destination, Effect, Endpoint, Replica};
+use crate::request::Change;
+use crate::state::{EntryId, EntryKind, Statement, StatementKind};
+use crate::wire::message::{self, Body, Message, WireEntry};
+use crate::wire::presentation;
+
+impl Replica {
+    /// Presents this node to a peer that has rejected a round as coming from an unknown sender.
+    pub(in crate::replica) fn present_to_peer(&mut self, node: NodeId) {
+        if !self.gossip.peers.get(&node).is_some_and(|peer| peer.needs_presentation(self.clock.tick())) {
+            return;
+        }
+        let view = self.journal.durable();
+        let recorded = view.nodes.get(&node).map(|record| &record.kem_key);
+        let kem_key = recorded.or(view.pinned.get(&node).map(|pin| &pin.kem_key)).cloned();
+        if let Some((to, kem_key)) = self.destination(node).zip(kem_key) {
+            self.send_presentation(to, &kem_key);
+        }
+    }
+
+    /// Handles the refusal of a request that was not part of a round.
+    pub(in crate::replica) fn on_request_refused(&mut self, request: SentRequest, reason: Option<Reject>) {
+        match (request, reason) {
+            (SentRequest::Presentation(node), Some(Reject::Busy)) => {
+                let now = self.clock.tick().after(self.journal.head().config.gossip.interval);
+                self.gossip.peers.entry(node).and_modify(|peer| peer.expect_admission(now));
+                self.update_readiness();
+            }
+            // The presentation contains the expulsion.
+            (SentRequest::ExpulsionNotice(ExpelledPeer { peer, destination }), Some(Reject::UnknownSender)) => {
+                self.send_presentation(destination, &peer.kem_key);
+            }
+            _ => {}
+        }
+    }
+
+    fn send_presentation(&mut self, to: Destination, kem_key: &KemPublicKey) {
+        mutate!(MemberNeverPresents, { return });
+        let (view, own) = (self.journal.durable(), self.keys.node());
+        let Some(record) = view.nodes.get(&own).filter(|_| view.roster.is_member(own)).cloned() else { return };
+        // Other statements follow as far as they fit: the receiver may know of a departure that breaks the shortest chain.
+        let chain = view.roster.admission_chains(|node| node == own);
+        let mut ids: Vec<[u8; 16]> = view.roster.cluster_key_statements().map(|(id, _)| id).collect();
+        ids.extend(chain.keys());
+        let required = ids.len();
+        for (id, _) in view.entries.range(statement_id_range()) {
+            if view.roster.has_statement(id.id) && !ids[..required].contains(&id.id) {
+                ids.push(id.id);
+            }
+        }
+        let arrivals = ids.into_iter().map(|id| EntryId::new(EntryKind::STATEMENT, id)).filter_map(|id| {
+            let (expiry, value) = (view.entries.expiry(&id)?, view.entries.get(&id)?.clone());
+            Some(WireEntry { kind: id.kind, id: id.id, expiry, value })
+        });
+        let arrivals = arrivals.take(MAX_ARRIVALS_PER_FRAME).collect();
+        let message = Message { base: u64::MAX, kinds: EntryKind::STATEMENT.bit(), arrivals, ..Message::default() };
+        let body = message::encode_message(&message);
+        let Some((frame, _)) = self.seal_frame_for_key(to.node, kem_key, Purpose::Sync, body) else { return };
+        let frame = presentation::encode(&record.raw, &record.signature, &frame);
+        let exchange = self.gossip.next_exchange_id();
+        self.presentations.record_sent(exchange, SentRequest::Presentation(to.node));
+        self.out.push(Effect::Send { exchange, to, endpoint: Endpoint::Sync, frame });
+    }
+
+    /// Handles a presentation. The reply to a valid one is [`Reject::Busy`]: the presenter should repeat its round soon.
+    pub(in crate::replica) fn on_presentation(&mut self, call: CallId, bytes: &[u8]) {
+        let presenter = match self.open_presentation(bytes) {
+            Ok(presenter) => presenter,
+            Err(reason) => {
+                return self.refuse_frame(call, &RejectedFrame { from: None, reason, verified_nonce: None });
+            }
+        };
+        self.out.push(Effect::Reply { call, outcome: Err(Reject::Busy) });
+        if self.journal.head().pinned.contains_key(&presenter.record.node) {
+            return;
+        }
+        self.presentations.add_waiting(presenter, self.gossip.peers.keys().copied());
+        let (presentations, now) = (&self.presentations, self.clock.tick());
+        let awaited = self.gossip.peers.values_mut().filter(|peer| presentations.awaits(peer.node));
+        awaited.for_each(|peer| peer.schedule_urgent_round(false, now));
+    }
+
+    fn open_presentation(&mut self, bytes: &[u8]) -> Result<Presenter, Reject> {
+        if bytes.len() > MAX_FRAME_BYTES {
+            return Err(Reject::Oversized);
+        }
+        if self.journal.head().roster.key().is_none() {
+            return Err(Reject::UnknownSender);
+        }
+        if !self.presentations.try_begin(self.clock.tick()) {
+            return Err(Reject::Unavailable);
+        }
+        let (record, frame) = presentation::decode(bytes).ok_or(Reject::Malformed)?;
+        // No signature covers the record's place in the request, so it may have been damaged on its way.
+        let record = self.verify_records(&[record]).ok().and_then(|mut all| all.pop()).ok_or(Reject::BadSignature)?;
+        if record.node == self.keys.node() {
+            return Err(Reject::Mismatched);
+        }
+        let packet = self.frames.open_from_presenter(frame, &record, self.clock.wall())?;
+        let Body::Message(message) = message::decode(&packet.body)? else { return Err(Reject::Mismatched) };
+        let statements = self.verify_statements(message.arrivals)?;
+        let was_member = self.journal.head().roster.is_member(record.node);
+        let presenter = Presenter { record, statements, was_member };
+        if self.admits(&presenter) { Ok(presenter) } else { Err(Reject::NotAdmitted) }
+    }
+
+    /// Returns the new statements whose authors a chain connects with the cluster key. The first invalid signature ends
+    /// the work, so a sender can cause no more of it than the cluster has statements.
+    fn verify_statements(&mut self, entries: Vec<WireEntry>) -> Result<Vec<WireEntry>, Reject> {
+        let roster = self.journal.head().roster.clone();
+        let key = roster.key().ok_or(Reject::UnknownSender)?;
+        let mut by_author: BTreeMap<Option<NodeId>, BTreeMap<[u8; 16], (Statement, WireEntry)>> = BTreeMap::new();
+        for entry in entries.into_iter().filter(|it| it.kind == EntryKind::STATEMENT && !roster.has_statement(it.id))
+        {
+            let statement = Statement::from_entry(entry.id, &entry.value).ok_or(Reject::Malformed)?;
+            by_author.entry(statement.author(key)).or_default().insert(entry.id, (statement, entry));
+        }
+        let admitted =
+            |statement: &Statement| (statement.word == StatementKind::Admit).then(|| Some(statement.subject()));
+        let mut authors: Vec<Option<NodeId>> = roster.statements().filter_map(admitted).chain([None]).collect();
+        let mut verified = Vec::new();
+        while let Some(author) = authors.pop() {
+            for (statement, entry) in by_author.remove(&author).unwrap_or_default().into_values() {
+                self.presentations.charge_statement();
+                if !statement.is_signed(&self.crypto, key) {
+                    return Err(Reject::Forged);
+                }
+                authors.extend(admitted(&statement));
+                verified.push(entry);
+            }
+        }
+        Ok(verified)
+    }
+
+    /// Returns true if the allowlist admits the presenter, and this node's statements and its own make it a member.
+    fn admits(&self, Presenter { record, statements, .. }: &Presenter) -> bool {
+        let view = self.journal.head();
+        let ids: Vec<EntryId> = statements.iter().map(|it| EntryId::new(it.kind, it.id)).collect();
+        let presented = ids.iter().zip(statements.iter().map(|it| &it.value));
+        let stored = view.entries.range(statement_id_range()).filter_map(|(id, _)| Some((id, view.entries.get(id)?)));
+        admission::is_allowed(&view.config, record.node, &record.name, &record.address)
+            && view.roster.read(stored.chain(presented), &self.crypto).is_member(record.node)
+    }
+
+    /// Pins the presenters that are still members now that the known peers have been asked.
+    pub(in crate::replica) fn admit_presenters(&mut self) {
+        while let Some(presenter) = self.presentations.take_due() {
+            let node = presenter.record.node;
+            // A peer that has just supplied the admission will supply the record too, without an interruption of service.
+            let view = self.journal.head();
+            let is_known = view.pinned.contains_key(&node) || (view.roster.is_member(node) && !presenter.was_member);
+            if is_known || !self.speaks() || !self.admits(&presenter) {
+                continue;
+            }
+            self.merge_entries(node, presenter.statements);
+            self.refresh_roster();
+            self.merge_records(node, vec![Arc::clone(&presenter.record)]);
+            self.refresh_roster();
+            if !self.journal.head().pinned.contains_key(&node) {
+                continue;
+            }
+            let mut draft = self.draft_operator_audit("present_membership", &[Change::Audit]);
+            (draft.entry.actor, draft.entry.subject) = (format!("node {}", presenter.record.name), node.to_string());
+            self.commit_audit(draft, false);
+            self.presentations.record_pinned(node);
+            self.journal.mark_behind(self.clock.now());
+            self.update_readiness();
+        }
+    }
+}

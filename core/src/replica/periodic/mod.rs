@@ -1,0 +1,7 @@
+//! The work that a node does without a request.
+
+mod cutoff_retention;
+mod offboarding;
+mod policies;
+mod roles;
+mod scim;

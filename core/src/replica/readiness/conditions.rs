@@ -1,0 +1,351 @@
+//! Determines why this node is not ready, and which alarms it raises. [`View::may`](crate::state::View::may) decides
+//! what the node still does for each reason.
+
+use crate::crdt::NodeId;
+use crate::crypto::JwsAlgorithm;
+use crate::fault::Message;
+use crate::mutants::{Mutant, trigger};
+use crate::replica::parts::ClockDoubts;
+use crate::replica::{Fact, Replica};
+use crate::state::{Readiness, RoleGroupConflict, View};
+
+/// The description of the `unconfirmed` reason and alarm, with the remedy.
+const UNCONFIRMED_MESSAGE: &str = "this node's database was lost, damaged or restored and may lack revocations: start a peer with an intact database, \
+                           restore a backup with `symbolon restore`, or accept the current data with `symbolon node accept-database`";
+
+const LONG_ABSENCE_MESSAGE: &str = "this node was off for longer than gossip.max_absence_s and may lack revocations: start another \
+                            member, or serve the current data with `symbolon node resume`";
+const CLOCK_FAR_BEHIND_MESSAGE: &str = "the system clock is more than a day behind this node's last write: correct the clock \
+                                or, if it is right, restart with `symbolon serve --accept-clock`";
+const REVOCATIONS_DELETED_MESSAGE: &str = "this node has deleted revocations that have not expired by the system clock: \
+                                   correct the clock or, if it is right, restart with `symbolon serve \
+                                   --accept-clock`, which revokes all sessions, grants, consents, links, API tokens \
+                                   and app passwords";
+const KEY_PENDING_MESSAGE: &str =
+    "one of this node's signing keys is not active yet: it is being generated or replicated to peers";
+const KEY_UNCONFIRMED_MESSAGE: &str = "this node waits up to two heartbeats for a peer to confirm that its signing keys were \
+                             not withdrawn while it was off";
+const ROLE_CONFLICT_ALARM: &str = "the nodes disagree about the administrator or help desk group: set both with \
+    `symbolon group roles` on a node's host";
+const ROLES_UNSUPPORTED_ALARM: &str = "a node runs a version that applies its own users.admin_group and \
+    users.helper_group instead of the cluster's role groups: upgrade it";
+const EMPTY_ROLE_OPTION_ALARM: &str = "this node's users.helper_group is now empty, but the cluster keeps its help \
+    desk group: disable or confirm it with `symbolon group roles --helper-group`";
+const DELETED_ROLE_GROUP_ALARM: &str = "the administrator group was deleted, so no user is an administrator: choose \
+    another one with `symbolon group roles --admin-group` on a node's host";
+const IGNORED_ROLE_OPTION_ALARM: &str = "this node's users.admin_group or users.helper_group differs from the cluster's \
+    role groups and is ignored: remove the option, or change the groups with \
+    `symbolon group roles`";
+
+/// The description of a reason or an alarm, if it has a catalog ID by which it can be translated.
+pub fn condition_message(name: &str) -> Option<Message> {
+    match name {
+        "cloned" => Some(cloned_message()),
+        "rolled_back" => Some(rolled_back_message()),
+        "no_administrator" => Some(no_administrator_message()),
+        "issuer_mismatch" => Some(issuer_mismatch_message()),
+        _ => None,
+    }
+}
+
+fn cloned_message() -> Message {
+    Message::new(
+        "readiness_cloned",
+        "another process uses this node's identity, so this one has stopped serving and replicating. It may be the \
+         original. Permanently stop one of the two and, if you keep this one, run `symbolon node clear-clone` on its \
+         host",
+        &[],
+    )
+}
+
+fn rolled_back_message() -> Message {
+    Message::new(
+        "alarm_rolled_back",
+        "the database was replaced with an older copy, so revoked sessions and tokens may work again, and \
+         provisioning activates no accounts: restore a newer backup, or revoke them with `symbolon node \
+         accept-database`",
+        &[],
+    )
+}
+
+fn no_administrator_message() -> Message {
+    Message::new(
+        "alarm_no_administrator",
+        "no active administrator remains: on a node's host, run `symbolon user add NAME --group GROUP`, where GROUP \
+         is the administrator group that `symbolon group roles` shows. If it was deleted, first run \
+         `symbolon group add GROUP`",
+        &[],
+    )
+}
+
+fn issuer_mismatch_message() -> Message {
+    Message::new(
+        "alarm_issuer_mismatch",
+        "the nodes have different issuer URLs, so they reject each other's tokens: set the same cluster.issuer on \
+         every node, and restart the nodes that you changed",
+        &[],
+    )
+}
+
+/// All possible obstacles to serving. Each field is true if that obstacle exists.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::replica) struct HealthFlags {
+    store_failed: bool,
+    starting: bool,
+    clock: ClockDoubts,
+    /// The entries that a fast clock purged are not durably restored yet.
+    purged_early: bool,
+    clock_vote_tied: bool,
+    no_signing_key: bool,
+    keys_unconfirmed: bool,
+    no_wrapping_key: bool,
+    behind_peers: bool,
+    unconfirmed: bool,
+    offline_too_long: bool,
+    not_a_member: bool,
+    rejected_by_peers: bool,
+    secret_mismatch: bool,
+    never_synced: bool,
+    impersonated: bool,
+    cloned: bool,
+    rolled_back: bool,
+    invitation_reused: bool,
+    role_groups: Option<RoleGroupConflict>,
+    no_administrator: bool,
+    issuer_mismatch: bool,
+    /// The names of the peers that lack a capability that is in use.
+    outdated_peers: String,
+    /// The names of the members that would ignore a pending offboarding.
+    without_offboarding: String,
+    /// The names of the peers whose membership statements a restored node waits for.
+    awaited_peers: String,
+    /// The names of the peers that became unreachable before they sent the changes that they had announced.
+    peers_with_lost_changes: String,
+}
+
+/// The flags that depend only on the durable view. Readiness is updated far more often than that changes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::replica) struct DataFlags {
+    rolled_back: bool,
+    role_groups: Option<RoleGroupConflict>,
+    lacks_administrator: bool,
+    issuer_mismatch: bool,
+    without_offboarding: String,
+}
+
+impl DataFlags {
+    fn of(view: &View) -> DataFlags {
+        DataFlags {
+            rolled_back: view.is_rolled_back(),
+            role_groups: view.role_group_conflict(),
+            lacks_administrator: view.is_caught_up && view.lacks_administrator(),
+            issuer_mismatch: view.has_peer_with_other_issuer(),
+            without_offboarding: view.members_ignoring_offboardings().join(", "),
+        }
+    }
+}
+
+impl HealthFlags {
+    /// The name and a description of each existing obstacle. `failure` is the reason why the store failed.
+    fn not_ready_reasons(&self, failure: &str) -> Vec<(&'static str, String)> {
+        let beyond = |problem: &str| format!("{problem}, by more than max_clock_drift");
+        let behind = match self.clock {
+            ClockDoubts { deleted_early: true, .. } => REVOCATIONS_DELETED_MESSAGE.into(),
+            ClockDoubts { far_behind: true, .. } => CLOCK_FAR_BEHIND_MESSAGE.into(),
+            _ => beyond("the system clock is behind the timestamps of this node's own changes"),
+        };
+        // A jump already explains why the clock is behind, unless the operator may have to act.
+        let is_behind = ((self.clock.behind || self.purged_early) && !self.clock.jumped)
+            || self.clock.far_behind
+            || self.clock.deleted_early;
+        let all = [
+            (self.store_failed, "store", format!("the database no longer accepts writes: {failure}")),
+            (self.cloned, "cloned", cloned_message().text),
+            (self.starting, "starting", "this node is starting, and its first database write is in progress".into()),
+            (self.unconfirmed, "unconfirmed", self.describe_unconfirmed()),
+            (self.offline_too_long, "long_absence", LONG_ABSENCE_MESSAGE.into()),
+            (self.clock.jumped, "clock_jumped", beyond("the system clock jumped relative to the monotonic clock")),
+            (
+                self.clock.outvoted,
+                "clock_outvoted",
+                beyond("this node's clock differs from the clocks of a majority of its peers"),
+            ),
+            (is_behind, "clock_behind", behind),
+            (
+                self.no_signing_key,
+                "no_signing_key",
+                if self.keys_unconfirmed { KEY_UNCONFIRMED_MESSAGE } else { KEY_PENDING_MESSAGE }.into(),
+            ),
+            (self.no_wrapping_key, "no_wrapping_key", "this node has no wrapping key yet".into()),
+            (
+                self.behind_peers,
+                "catching_up",
+                "this node has not yet received the changes made while it was offline".into(),
+            ),
+            (
+                self.not_a_member,
+                "not_a_member",
+                "this node has left its cluster or was expelled: create a new node with `symbolon init`".into(),
+            ),
+        ];
+        // An isolated clone cannot overcome any other obstacle, so their remedies would mislead.
+        let is_relevant = |name: &str| !self.cloned || ["store", "cloned"].contains(&name);
+        let reasons = all.into_iter().filter(|(applies, name, _)| *applies && is_relevant(name));
+        reasons.map(|(_, name, text)| (name, text)).collect()
+    }
+
+    fn describe_unconfirmed(&self) -> String {
+        let nodes = &self.awaited_peers;
+        match nodes.is_empty() {
+            true => UNCONFIRMED_MESSAGE.into(),
+            false => format!(
+                "this node's list of members comes from a backup, and these peers have not confirmed it: {nodes}. \
+                 Start them, name a current member with `symbolon node resume --from NODE` or, if none is left, run \
+                 `symbolon node accept-database`"
+            ),
+        }
+    }
+
+    /// Problems that need an operator's attention at once, even if the node keeps serving.
+    fn alarms(&self) -> Vec<(&'static str, String)> {
+        let copied = "another process is signing with a copy of this node's identity: expel this node with `symbolon \
+             node expel --compromised`";
+        let reused =
+            "two members joined with the same invitation: if you recognize only one of them, expel the other";
+        let clock_tie = "this node and its peers disagree about the time, so changes do not replicate between them: \
+                         correct the wrong clock";
+        let nodes = &self.peers_with_lost_changes;
+        let undelivered = format!(
+            "these nodes became unreachable before they sent their latest changes: {nodes}. Start them, or repeat \
+             the changes"
+        );
+        let (nodes, unconfirmed) = (&self.outdated_peers, self.describe_unconfirmed());
+        let outdated = format!(
+            "these nodes are refused because their version lacks a feature that the cluster uses: {nodes}. Upgrade or \
+             expel them"
+        );
+        let nodes = &self.without_offboarding;
+        let without_offboarding =
+            format!("these nodes run a version that ignores scheduled offboardings: {nodes}. Upgrade them");
+        let (cloned, rolled_back) = (cloned_message().text, rolled_back_message().text);
+        let (no_administrator, issuer_mismatch) = (no_administrator_message().text, issuer_mismatch_message().text);
+        let all = [
+            (self.cloned, "cloned", cloned.as_str()),
+            (self.impersonated, "impersonated", copied),
+            (self.rolled_back, "rolled_back", rolled_back.as_str()),
+            (self.invitation_reused, "invitation_used_twice", reused),
+            (!self.outdated_peers.is_empty(), "outdated_node", outdated.as_str()),
+            (!self.without_offboarding.is_empty(), "offboarding_unsupported", without_offboarding.as_str()),
+            (self.unconfirmed, "unconfirmed", unconfirmed.as_str()),
+            (self.offline_too_long, "long_absence", LONG_ABSENCE_MESSAGE),
+            (self.clock_vote_tied, "clock_disagreement", clock_tie),
+            (!self.peers_with_lost_changes.is_empty(), "changes_missing", undelivered.as_str()),
+            (self.role_groups == Some(RoleGroupConflict::Disagreement), "role_groups", ROLE_CONFLICT_ALARM),
+            (self.role_groups == Some(RoleGroupConflict::OlderMember), "role_groups", ROLES_UNSUPPORTED_ALARM),
+            (self.role_groups == Some(RoleGroupConflict::IgnoredOption), "role_groups", IGNORED_ROLE_OPTION_ALARM),
+            (self.role_groups == Some(RoleGroupConflict::EmptiedOption), "role_groups", EMPTY_ROLE_OPTION_ALARM),
+            (self.role_groups == Some(RoleGroupConflict::DeletedGroup), "role_groups", DELETED_ROLE_GROUP_ALARM),
+            (self.no_administrator, "no_administrator", no_administrator.as_str()),
+            (self.issuer_mismatch, "issuer_mismatch", issuer_mismatch.as_str()),
+        ];
+        all.into_iter().filter(|(applies, _, _)| *applies).map(|(_, name, text)| (name, text.to_owned())).collect()
+    }
+
+    /// The reason why this node does not take part in its cluster.
+    fn isolation_reason(&self) -> Option<(&'static str, String)> {
+        let refused =
+            "every reachable peer rejects this node: pin it on those peers and add it to their gossip.allowed_nodes";
+        let unjoined = "peers are reachable, but this node has not synchronized with any of them";
+        let secret = "this node's link secret does not match that of any reachable peer (mac_mismatch), or one side \
+             has no secret: link.secret_file must have the same contents on all nodes";
+        match (self.rejected_by_peers, self.never_synced) {
+            (true, _) if self.secret_mismatch => Some(("link_secret", secret.into())),
+            (true, _) => Some(("not_admitted", refused.into())),
+            (false, true) => Some(("not_joined", unjoined.into())),
+            (false, false) => None,
+        }
+    }
+}
+
+impl Replica {
+    /// Decides whether this node may serve. The result is published at once, because it is not part of the stored
+    /// state.
+    pub(in crate::replica) fn update_readiness(&mut self) {
+        self.update_clock_trust();
+        self.check_downtime();
+        let data = self.upkeep.data_flags(self.journal.durable(), DataFlags::of);
+        let flags = self.health_flags(data);
+        if !self.upkeep.update_health_flags(&flags) {
+            return; // The obstacles to serving are unchanged, and so are their descriptions.
+        }
+        if !flags.peers_with_lost_changes.is_empty() {
+            self.journal.mark_meta_dirty();
+        }
+        let reasons = flags.not_ready_reasons(self.journal.failure().map_or("", |reason| &**reason));
+        let readiness = Readiness { reasons, apart: flags.isolation_reason(), alarms: flags.alarms() };
+        let Some(former) = self.journal.set_readiness(&readiness, self.clock.now()) else { return };
+        if former.reasons != readiness.reasons {
+            let names = readiness.reasons.iter().map(|(name, _)| *name).collect();
+            self.note(Fact::Readiness { reasons: names });
+        }
+        if former.apart != readiness.apart {
+            self.note(Fact::Apart { reason: readiness.apart.map(|(name, _)| name) });
+        }
+    }
+
+    fn health_flags(&self, data: DataFlags) -> HealthFlags {
+        let view = self.journal.durable();
+        HealthFlags {
+            store_failed: self.journal.has_failed(),
+            starting: self.journal.view_number() == 0,
+            clock: self.clock.doubts(),
+            purged_early: self.is_purge_mark_in_future(view.entries.purge_mark()),
+            clock_vote_tied: self.clock.is_vote_tied(),
+            keys_unconfirmed: !self.signing.may_sign(),
+            offline_too_long: self.is_stale_after_downtime() && !self.is_recovering(),
+            no_signing_key: self.lacks_signing_key(),
+            no_wrapping_key: self.journal.durable().wrapping.sealing().is_none(),
+            behind_peers: !self.journal.head().is_caught_up && !self.is_recovering(),
+            unconfirmed: self.is_recovering(),
+            not_a_member: trigger(Mutant::OutStaysReady, self.is_removed()),
+            rejected_by_peers: self.is_rejected_by_peers(),
+            secret_mismatch: self.has_secret_mismatch(),
+            // Clocks and a restore have their own reasons and alarms.
+            never_synced: self.has_never_synced()
+                && !self.clock.is_doubtful()
+                && !self.recovery.is_verifying_members(),
+            cloned: self.recovery.is_cloned(),
+            rolled_back: data.rolled_back,
+            impersonated: self.gossip.stats.impersonations > 0,
+            invitation_reused: self.journal.head().roster.duplicate_invitees().is_some(),
+            role_groups: data.role_groups,
+            // A node that is missing changes may have the group without its members.
+            no_administrator: data.lacks_administrator && !self.is_recovering(),
+            outdated_peers: self.peer_names(self.journal.head().outdated_peers().map(|record| record.node)),
+            issuer_mismatch: data.issuer_mismatch,
+            without_offboarding: data.without_offboarding,
+            awaited_peers: self.peer_names(self.peers_pending_verification()),
+            peers_with_lost_changes: self.peer_names(self.peers_with_lost_changes()),
+        }
+    }
+
+    fn peer_names(&self, nodes: impl Iterator<Item = NodeId>) -> String {
+        nodes.map(|node| self.peer_name(node)).collect::<Vec<_>>().join(", ")
+    }
+
+    /// Returns true if this node is no longer a member: it left, was expelled, or was invited only by nodes that are not members
+    /// themselves.
+    fn is_removed(&self) -> bool {
+        let (own, roster) = (self.keys.node(), &self.journal.head().roster);
+        roster.is_removed(own) || (roster.key().is_some() && !roster.is_member(own))
+    }
+
+    /// Returns true if the node must not start to serve, because an algorithm lacks an active key. Clients cache the key set, so it must be
+    /// complete when they first read it. When the node serves already, a newly configured algorithm does not stop it.
+    fn lacks_signing_key(&self) -> bool {
+        let view = self.journal.durable();
+        let lacks =
+            |algorithm: &JwsAlgorithm| view.config.waits_for_key(*algorithm) && view.jws_signer(*algorithm).is_none();
+        view.signer.is_none() || (!self.signing.has_signed() && JwsAlgorithm::OPTIONAL.iter().any(lacks))
+    }
+}

@@ -1,0 +1,8 @@
+//! Decides whether this node may serve: whether its data is current, and its clock and database can be trusted.
+
+mod announced;
+mod catch_up;
+mod clock_repair;
+pub(super) mod conditions;
+mod reachability;
+mod recovery;

@@ -1,0 +1,6 @@
+//! Runs callers' requests, and the revocations and notifications that they cause.
+
+mod arbiter;
+pub(super) mod decide;
+mod notices;
+mod revoke;
