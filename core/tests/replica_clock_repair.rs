@@ -87,6 +87,40 @@ fn in_a_pair_only_the_clock_that_just_booted_yields() {
     assert_eq!((cluster.unready_reasons(1), cluster.alarms(1)), (vec![], vec!["clock_disagreement"]));
 }
 
+/// After a power cut of two hours, `first` runs alone until its clock has settled. Node 0 has no hardware clock.
+fn boot_pair_after_power_cut(first: usize) -> Cluster {
+    let mut cluster = cluster_with_revocation(2);
+    (0..2).for_each(|index| cluster.kill(index));
+    cluster.nodes[1].skew_ms = 2 * HOUR_MS;
+
+    cluster.reboot(first);
+    cluster.run_ms(SETTLED_MS);
+    cluster.reboot(1 - first);
+    cluster
+}
+
+#[test]
+fn slow_clock_that_settled_alone_does_not_outvote_the_right_one() {
+    let mut cluster = boot_pair_after_power_cut(0);
+    for _ in 0..120 {
+        cluster.run_ms(1_000);
+        assert!(!cluster.unready_reasons(1).contains(&"clock_outvoted"));
+    }
+
+    for index in 0..2 {
+        assert_eq!((cluster.unready_reasons(index), cluster.alarms(index)), (vec![], vec!["clock_disagreement"]));
+    }
+}
+
+#[test]
+fn right_clock_that_settled_alone_outvotes_a_slow_one() {
+    let mut cluster = boot_pair_after_power_cut(1);
+    cluster.run_ms(10_000);
+
+    assert!(cluster.unready_reasons(0).contains(&"clock_outvoted"));
+    assert_eq!((cluster.unready_reasons(1), cluster.alarms(1)), (vec![], vec!["clock_disagreement"]));
+}
+
 #[test]
 fn pair_that_boots_together_with_different_clocks_serves_with_an_alarm() {
     let mut cluster = Cluster::with_nodes(2);

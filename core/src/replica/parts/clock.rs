@@ -4,7 +4,7 @@
 //!
 //! Only signed replies vote against a clock, and only clocks that agree with each other form a majority. A clock that
 //! has just booted or jumped stays unproven for as long as it is disputed, so that a tie's outcome does not change with
-//! time.
+//! time. A clock that has settled without any peer's confirmation wins a tie only against a slower one.
 //!
 //! A machine may boot with a wrong clock, so a node writes nothing until a peer has confirmed it. If no peer responds,
 //! the node trusts its own clock, and a peer that appears later cannot withdraw that permission.
@@ -38,6 +38,8 @@ pub struct Clock {
     undisputed_since: Tick,
     /// True if, since the boot or the last jump, a majority has confirmed the clock or it has settled without dispute.
     is_proven: bool,
+    /// True if, since the boot or the last jump, any peer or the operator has confirmed the clock.
+    was_confirmed: bool,
     /// True if as many members disagree with the clock as agree, and this node does not yield.
     is_tied: bool,
     /// True from the operator's confirmation until the next review.
@@ -111,6 +113,7 @@ impl Clock {
             stable_since: now.tick,
             undisputed_since: now.tick,
             is_proven: false,
+            was_confirmed: false,
             is_tied: false,
             is_operator_accepted: false,
             doubts: ClockDoubts::default(),
@@ -146,6 +149,7 @@ impl Clock {
         let jumps = mutate!(ClockStepBackUndetected, jumps, { jumps && now.wall >= expected });
         if jumps {
             (self.doubts.jumped, self.is_proven) = (true, false);
+            self.was_confirmed = false;
             (self.stable_since, self.undisputed_since) = (now.tick, now.tick);
         } else if !self.is_doubtful() {
             self.last_trusted_reading = now;
@@ -187,6 +191,7 @@ impl Clock {
     /// Accepts the clock as correct, at the operator's request.
     pub fn accept(&mut self) {
         self.was_set_back |= self.doubts.behind;
+        self.was_confirmed = true;
         (self.doubts, self.allows_writes, self.is_proven, self.is_operator_accepted) =
             (ClockDoubts::default(), true, true, true);
     }
@@ -200,6 +205,7 @@ impl Clock {
     /// Updates the doubts about the clock, except for [`ClockDoubts::deleted_early`].
     pub fn update_doubts(&mut self, gossip: &Gossip, max_drift: Duration) {
         self.allows_writes = self.allows_writes(gossip);
+        self.was_confirmed |= gossip.peers.values().any(Peer::confirms_clock);
         let (members, tally, now) = (gossip.peers.len() + 1, ClockTally::count_votes(gossip, max_drift), self.now);
         let has_majority = members > 1 && is_confirmed_by_majority(gossip);
         if tally.opposing > 0 {
@@ -250,6 +256,13 @@ impl Clock {
     /// Returns false if the clock has just booted or jumped. Such a clock yields in a tie with a proven one.
     pub fn is_proven(&self) -> bool {
         self.is_proven
+    }
+
+    /// Returns true if this peer's clock, unless it is proven too, must yield to this one in a tie.
+    pub fn wins_tie_against(&self, peer: &Peer) -> bool {
+        // A machine without a hardware clock boots with a time in the past, and running alone does not reveal that.
+        let is_peer_behind = peer.clock_vote().is_some_and(|vote| vote.offset_ms < 0);
+        self.is_proven && (self.was_confirmed || is_peer_behind)
     }
 
     /// Returns true if this node continues although as many members disagree with its clock as agree.

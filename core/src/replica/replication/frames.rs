@@ -81,7 +81,8 @@ impl Replica {
             // The sender's own signed record proves to it that a newer incarnation exists.
             let evidence = self.journal.durable().nodes.get(&from).filter(|_| rejected.reason == Reject::Superseded);
             let record = evidence.map(|record| (record.raw.clone(), record.signature));
-            let is_clock_unproven = rejected.reason != Reject::Superseded && !self.clock.is_proven();
+            let wins_tie = self.gossip.peers.get(&from).is_some_and(|peer| self.clock.wins_tie_against(peer));
+            let is_clock_unproven = rejected.reason != Reject::Superseded && !wins_tie;
             let refusal = FrameRefusal { reason: rejected.reason, answers, record, is_clock_unproven };
             self.seal_frame(from, Purpose::SyncReply, message::encode(&Body::Refusal(refusal)))
         });
