@@ -174,3 +174,52 @@ fn damaged_presentations_are_refused_and_rate_limited() {
     world.cluster.run_ms(1_000);
     assert_eq!(world.cluster.inject_frame(STALE, valid), Err(Reject::Busy));
 }
+
+/// A cluster whose stale member has expelled the inviter of a newcomer that it does not know, and now rejects that.
+fn reject_invitee() -> (World, usize) {
+    let (mut world, newcomer) = join_during_absence(2);
+    world.cluster.kill(0);
+    world.cluster.kill(newcomer);
+    world.cluster.boot(STALE).unwrap();
+    world.settle();
+    world.expel(STALE, 0);
+    assert_eq!(world.cluster.alarms(STALE), [""; 0]);
+
+    world.cluster.boot(newcomer).unwrap();
+    world.cluster.run_ms(5_000);
+    (world, newcomer)
+}
+
+#[test]
+fn missed_invitee_of_an_expelled_member_is_reported_until_it_is_kept() {
+    let (mut world, newcomer) = reject_invitee();
+    for _ in 0..30 {
+        assert_eq!(world.cluster.alarms(STALE), ["invitee_rejected"]);
+        world.cluster.run_ms(10_000);
+    }
+    let view = world.cluster.nodes[STALE].view.clone();
+    assert_eq!(view.readiness.rejected_invitees[0].node, world.id(newcomer));
+    assert_eq!(view.readiness.rejected_invitees[0].inviters, [world.id(0)]);
+    assert!(!view.nodes.contains_key(&world.id(newcomer)), "nothing from a rejected node is stored");
+    assert_eq!(view.roster.orphaned().count(), 0);
+
+    let admission = world.key_statement(StatementKind::Admit, world.id(newcomer));
+    world.cluster.ask(STALE, SubmitStatements(vec![admission])).unwrap();
+    assert_eq!(world.cluster.alarms(STALE), [""; 0]);
+    world.cluster.run_ms(RETRY_MS);
+    world.cluster.assert_converged();
+    assert_eq!(world.cluster.unready_reasons(newcomer), [""; 0]);
+}
+
+#[test]
+fn rejected_invitee_is_forgotten_once_it_is_expelled_or_stopped() {
+    let (mut world, newcomer) = reject_invitee();
+    world.expel(STALE, newcomer);
+    world.cluster.run_ms(RETRY_MS);
+    assert_eq!(world.cluster.alarms(STALE), [""; 0]);
+
+    let (mut world, newcomer) = reject_invitee();
+    world.cluster.kill(newcomer);
+    world.cluster.run_ms(3 * RETRY_MS);
+    assert_eq!(world.cluster.alarms(STALE), [""; 0]);
+}

@@ -244,7 +244,7 @@ fn renewal_on_a_node_that_missed_an_expulsion_does_not_undo_it() {
 
 #[test]
 #[ignore = "slow; SLOW=1 runs it"]
-fn expulsion_on_a_rolled_back_node_does_not_readmit_an_expelled_node() {
+fn expulsion_and_renewal_on_a_rolled_back_node_do_not_readmit_an_expelled_node() {
     let mut cluster = Cluster::with_first_node();
     for name in ["n3", "n4", "n2"] {
         cluster.add_member(name, "n1");
@@ -260,8 +260,12 @@ fn expulsion_on_a_rolled_back_node_does_not_readmit_an_expelled_node() {
     cluster.serve("n2", None);
     cluster.serve("n4", None);
     run(&cluster, "n1", &["node", "expel", "n3"]);
-    // The renewal erases the record of the expulsion, so a new admission of n3 would be valid.
-    run(&cluster, "n1", &["node", "renew", "--wait", "all"]);
+    // Each reset must retain the expulsion, or a new admission of n3 would be valid.
+    for _ in 0..2 {
+        run(&cluster, "n1", &["node", "renew", "--wait", "all"]);
+    }
+    let list = symbolon(&["--config", &cluster.config("n1"), "node", "list"]);
+    assert!(list.status.success() && !String::from_utf8_lossy(&list.stdout).contains("expelled"), "{list:?}");
     cluster.running.clear();
 
     std::fs::remove_dir_all(&home).unwrap();
@@ -269,6 +273,7 @@ fn expulsion_on_a_rolled_back_node_does_not_readmit_an_expelled_node() {
     cluster.start("n2", None);
     cluster.wait_until("n2 has its old list", |cluster| cluster.members("n2") == ["n1", "n2", "n3", "n4"]);
     run(&cluster, "n2", &["node", "expel", "n4"]);
+    run(&cluster, "n2", &["node", "renew", "--keep-history"]);
     cluster.serve("n1", None);
     for name in ["n1", "n2"] {
         cluster.wait_until("both nodes are expelled", |cluster| cluster.members(name) == ["n1", "n2"]);
@@ -318,6 +323,36 @@ fn repeated_expulsion_keeps_a_member_that_the_first_one_missed() {
     let repeated = cluster.run_with_key("n1", &["node", "expel", "n2", "--keep", "n3"]);
     assert!(repeated.status.success(), "{repeated:?}");
     assert!(is_member());
+}
+
+#[test]
+#[ignore = "slow; SLOW=1 runs it"]
+fn invitee_that_a_stale_expulsion_missed_is_listed_and_kept_only_by_id() {
+    let mut cluster = Cluster::with_first_node();
+    cluster.add_member("n2", "n1");
+    cluster.running.truncate(1);
+    cluster.add_member("n3", "n1");
+    let list = cluster.run_json("n3", &["node", "list"]);
+    let invitee = list.as_array().unwrap().iter().find(|member| member["self"] == true).unwrap();
+    let id = invitee["node_id"].as_str().unwrap();
+    cluster.running.clear();
+
+    cluster.start("n2", None);
+    cluster.wait_until("n2 has its old list", |cluster| cluster.members("n2") == ["n1", "n2"]);
+    assert!(cluster.run_with_key("n2", &["node", "expel", "n1", "--keep", "n2"]).status.success());
+    cluster.start("n3", None);
+    cluster.wait_until("n2 lists n3", |cluster| {
+        let list = symbolon(&["--config", &cluster.config("n2"), "node", "list"]);
+        String::from_utf8_lossy(&list.stdout).lines().any(|line| line.contains(id) && line.contains("rejected"))
+    });
+
+    let by_name = cluster.run_with_key("n2", &["node", "expel", "n1", "--keep", "n3"]);
+    assert!(String::from_utf8_lossy(&by_name.stderr).contains("pass its ID"), "{by_name:?}");
+    let by_id = cluster.run_with_key("n2", &["node", "expel", "n1", &format!("--keep={id}")]);
+    assert!(by_id.status.success(), "{by_id:?}");
+    for name in ["n2", "n3"] {
+        cluster.wait_until("n3 is kept", |cluster| cluster.members(name) == ["n2", "n3"]);
+    }
 }
 
 #[test]

@@ -52,8 +52,8 @@ pub fn standing(view: &View, node: NodeId) -> Standing {
     }
 }
 
-/// Returns true if lists of nodes should name `node`. A node that left or was expelled is forgotten after a day, or
-/// once another node is at its address.
+/// Returns true if lists of nodes should name `node`. A node that left or was expelled is forgotten after a day, at
+/// the next roster reset, or once another node is at its address.
 pub fn is_listed(view: &View, node: NodeId, now: Wall) -> bool {
     let said = view.roster.statements().filter(|said| said.word == StatementKind::Remove && said.subject() == node);
     let Some(since) = said.map(|said| said.made).min().filter(|_| view.roster.is_removed(node)) else { return true };
@@ -61,7 +61,9 @@ pub fn is_listed(view: &View, node: NodeId, now: Wall) -> bool {
     let is_successor =
         |record: &&Arc<NodeRecord>| *record.address == *address && !view.roster.is_removed(record.node);
     node == view.identity.node
-        || now < since.after(LISTED) && !view.nodes.values().any(|record| is_successor(&record))
+        || now < since.after(LISTED)
+            && !view.roster.was_removed_before_reset(node)
+            && !view.nodes.values().any(|record| is_successor(&record))
 }
 
 /// Finds the pinned peer whose gossip key has this subject key identifier.

@@ -201,7 +201,7 @@ pub use user_lookup::UserNameIndex;
 pub use validity::CredentialKind;
 pub(crate) use validity::{CredentialRejection, Requirements, Revocable, Validity};
 pub use value::Value;
-pub use view::{Identity, JwsSigner, Readiness, Signer, View};
+pub use view::{Identity, JwsSigner, Readiness, RejectedInvitee, Signer, View};
 pub(crate) use webhooks::WebhookFormat;
 pub use webhooks::{
     WEBHOOK_EVENTS, WebhookAttempt, WebhookLog, WebhookOptions, WebhookProgress, check_event_pattern,

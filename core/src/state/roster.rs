@@ -214,9 +214,19 @@ impl Roster {
         self.members.contains(&node)
     }
 
-    /// Returns true if this node was expelled, or left. It cannot join again before the next [`StatementKind::Reset`].
+    /// Returns true if this node was expelled, or left. A [`StatementKind::Reset`] ends this, unless the removal is
+    /// signed again with it.
     pub fn is_removed(&self, node: NodeId) -> bool {
         self.removed.contains(&node)
+    }
+
+    /// Returns true if the node was removed before the last reset, which retained only the removal. That statement has
+    /// the date of the reset.
+    pub fn was_removed_before_reset(&self, node: NodeId) -> bool {
+        let mut about_node = self.statements().filter(|statement| statement.subject() == node);
+        self.is_removed(node)
+            && about_node
+                .all(|statement| statement.word == StatementKind::Remove && statement.made == self.last_reset_at)
     }
 
     /// Returns true if the statement with this id counts.

@@ -117,6 +117,21 @@ pub struct Readiness {
     pub apart: Option<(&'static str, String)>,
     /// Problems that need a person at once although the node continues to serve, each with a description.
     pub alarms: Vec<(&'static str, String)>,
+    /// The nodes that cause the `invitee_rejected` alarm.
+    pub rejected_invitees: Vec<RejectedInvitee>,
+}
+
+/// A running node that this one rejects, because only former members admitted it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RejectedInvitee {
+    /// The node's ID, which its signature has proven.
+    pub node: NodeId,
+    /// The name that the node claims.
+    pub name: Arc<str>,
+    /// The address that the node claims.
+    pub address: Arc<str>,
+    /// The nodes that admitted it.
+    pub inviters: Vec<NodeId>,
 }
 
 impl Readiness {

@@ -21,6 +21,10 @@ pub struct MemberList {
     /// The former name of `expelled`.
     #[schemars(with = "Vec<Member>")]
     pub put_out: Option<Vec<Member>>,
+    /// Running nodes that the responding node rejects, because a former member invited them without its knowledge.
+    /// Their names and addresses are unverified.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub rejected: Vec<Member>,
     /// The date for a new statement, in Unix milliseconds: the node's time, or the last renewal's if that is later.
     #[schemars(with = "u64")]
     pub statement_time_ms: Option<u64>,

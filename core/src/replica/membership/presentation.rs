@@ -3,7 +3,7 @@
 //!
 //! These statements prove admission, not continued membership: an expelled node would omit its expulsion. The receiver
 //! therefore first asks its known peers for their statements. Having missed a member, it has probably missed other
-//! changes too, so it stops validating until it has caught up with the presenter.
+//! changes too, so it stops validating until it has caught up.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,10 +17,10 @@ use crate::crypto::KemPublicKey;
 use crate::envelope::Purpose;
 use crate::fault::Reject;
 use crate::mutants::mutate;
-use crate::replica::parts::{Presenter, RejectedFrame, SentRequest};
+use crate::replica::parts::{Gap, Presenter, RejectedFrame, SentRequest};
 use crate::replica::{CallId, Destination, Effect, Endpoint, Replica};
 use crate::request::Change;
-use crate::state::{EntryId, EntryKind, Statement, StatementKind};
+use crate::state::{EntryId, EntryKind, RejectedInvitee, Roster, Statement, StatementKind};
 use crate::wire::message::{self, Body, Message, WireEntry};
 use crate::wire::presentation;
 
@@ -121,7 +121,7 @@ impl Replica {
         let statements = self.verify_statements(message.arrivals)?;
         let was_member = self.journal.head().roster.is_member(record.node);
         let presenter = Presenter { record, statements, was_member };
-        if self.admits(&presenter) { Ok(presenter) } else { Err(Reject::NotAdmitted) }
+        if self.review_presenter(&presenter) { Ok(presenter) } else { Err(Reject::NotAdmitted) }
     }
 
     /// Returns the new statements whose authors a chain connects with the cluster key. The first invalid signature ends
@@ -153,13 +153,39 @@ impl Replica {
     }
 
     /// Returns true if the allowlist admits the presenter, and this node's statements and its own make it a member.
-    fn admits(&self, Presenter { record, statements, .. }: &Presenter) -> bool {
+    /// A presenter that fails only because its inviter is no longer a member is reported to the operator.
+    fn review_presenter(&mut self, Presenter { record, statements, .. }: &Presenter) -> bool {
+        let node = record.node;
+        if !admission::is_allowed(&self.journal.head().config, node, &record.name, &record.address) {
+            return false;
+        }
+
+        let roster = self.roster_with(statements);
+        if roster.orphaned().any(|orphan| orphan == node) {
+            let admissions = roster.statements().filter(|it| it.word == StatementKind::Admit && it.subject() == node);
+            let invitee = RejectedInvitee {
+                node,
+                name: record.name.clone(),
+                address: record.address.clone(),
+                inviters: admissions.filter_map(|admission| admission.author(roster.key()?)).collect(),
+            };
+            self.presentations.rejected.record(invitee, self.clock.tick());
+        }
+        roster.is_member(node)
+    }
+
+    /// The roster that would result from storing these statements.
+    fn roster_with(&self, statements: &[WireEntry]) -> Roster {
         let view = self.journal.head();
         let ids: Vec<EntryId> = statements.iter().map(|it| EntryId::new(it.kind, it.id)).collect();
         let presented = ids.iter().zip(statements.iter().map(|it| &it.value));
         let stored = view.entries.range(statement_id_range()).filter_map(|(id, _)| Some((id, view.entries.get(id)?)));
-        admission::is_allowed(&view.config, record.node, &record.name, &record.address)
-            && view.roster.read(stored.chain(presented), &self.crypto).is_member(record.node)
+        view.roster.read(stored.chain(presented), &self.crypto)
+    }
+
+    pub(in crate::replica) fn prune_rejected_invitees(&mut self) {
+        let view = self.journal.head();
+        self.presentations.rejected.prune(&view.roster, view.config.gossip.heartbeat, self.clock.tick());
     }
 
     /// Pins the presenters that are still members now that the known peers have been asked.
@@ -169,7 +195,7 @@ impl Replica {
             // A peer that has just supplied the admission will supply the record too, without an interruption of service.
             let view = self.journal.head();
             let is_known = view.pinned.contains_key(&node) || (view.roster.is_member(node) && !presenter.was_member);
-            if is_known || !self.speaks() || !self.admits(&presenter) {
+            if is_known || !self.speaks() || !self.review_presenter(&presenter) {
                 continue;
             }
             self.merge_entries(node, presenter.statements);
@@ -182,8 +208,7 @@ impl Replica {
             let mut draft = self.draft_operator_audit("present_membership", &[Change::Audit]);
             (draft.entry.actor, draft.entry.subject) = (format!("node {}", presenter.record.name), node.to_string());
             self.commit_audit(draft, false);
-            self.presentations.record_pinned(node);
-            self.journal.mark_behind(self.clock.now());
+            self.begin_catch_up(Gap::Interruption);
             self.update_readiness();
         }
     }

@@ -1,10 +1,11 @@
 //! The state of presentations, by which a member proves its membership to a node that does not know it: those that this
 //! node has sent, those that wait here, and the rate limit. This module verifies nothing.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::rejected_invitees::RejectedInvitees;
 use crate::config::MAX_MEMBERS;
 use crate::crdt::NodeId;
 use crate::fault::Reject;
@@ -41,9 +42,8 @@ pub struct Presentations {
     waiting: BTreeMap<NodeId, Presenter>,
     /// The peers that the waiting presenters wait for, each with whether a round that asks it is open.
     awaited_peers: BTreeMap<NodeId, bool>,
-    /// The presenters that were pinned, until this node has caught up with them.
-    pinned: BTreeSet<NodeId>,
     sent: BTreeMap<ExchangeId, SentRequest>,
+    pub rejected: RejectedInvitees,
 }
 
 impl Presentations {
@@ -99,19 +99,6 @@ impl Presentations {
     /// Removes and returns a presenter whose wait is over.
     pub fn take_due(&mut self) -> Option<Presenter> {
         self.awaited_peers.is_empty().then(|| self.waiting.pop_first())?.map(|(_, presenter)| presenter)
-    }
-
-    pub fn record_pinned(&mut self, node: NodeId) {
-        self.pinned.insert(node);
-    }
-
-    /// Returns true if this node pinned `node` because of a presentation, and has not caught up since.
-    pub fn is_pinned_presenter(&self, node: NodeId) -> bool {
-        self.pinned.contains(&node)
-    }
-
-    pub fn record_caught_up(&mut self) {
-        self.pinned.clear();
     }
 
     pub fn record_sent(&mut self, exchange: ExchangeId, request: SentRequest) {

@@ -1,5 +1,7 @@
 //! Commands that manage cluster membership. Inviting and leaving need no key; expelling a node needs the cluster key.
 
+mod renew;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,7 +26,7 @@ use super::issuer_warning::IssuerWarning;
 use super::password::{self, MAX_REQUIRED_CHARS};
 use super::rejection::invalid_field;
 use super::show::{self, column, field};
-use super::{WaitArgs, apply_change, ca_key, invitations, submit_change};
+use super::{WaitArgs, apply_change, ca_key, invitations};
 use crate::cli::{Failure, prompt_for_password};
 use symbolon_server::cluster::cluster_file::ClusterFile;
 use symbolon_server::crypto::provider as crypto;
@@ -139,6 +141,8 @@ struct Membership {
     departed: Vec<Member>,
     /// Nodes that were expelled with the cluster key.
     expelled: Vec<Member>,
+    /// Invitees of former members that have contacted the node. An expelled node may have invented them.
+    rejected: Vec<Member>,
     cluster_key: Option<String>,
     /// The date for new statements. Nodes ignore those from before the last reset, and this host's clock may be wrong.
     time: Wall,
@@ -192,52 +196,9 @@ impl NodeCommand {
             NodeCommand::Leave => leave_cluster(node).await,
             NodeCommand::CopyCaKey { to } => ca_key::copy(node, Membership::read(node).await?.find(&to)?).await,
             NodeCommand::Expel(expulsion) => expel_nodes(node, expulsion).await,
-            NodeCommand::Renew { keep_history, wait } => renew_memberships(node, keep_history, &wait).await,
+            NodeCommand::Renew { keep_history, wait } => renew::renew_memberships(node, keep_history, &wait).await,
         }
     }
-}
-
-async fn renew_memberships(node: &RemoteNode, keep_history: bool, wait: &WaitArgs) -> Result<(), Failure> {
-    if node.get::<Statistics>("/api/gossip/stats").await?.unconfirmed == Some(true) {
-        let problem = "this node's database is unconfirmed, so its list of members may be outdated";
-        return Err(Failure::Failed(format!("{problem}: run the command on another member")));
-    }
-    let key = Membership::read(node).await?.prompt_key()?;
-    let mut known = Membership::read(node).await?;
-    // A reset would undo the joins and expulsions that this node has missed, so every member must respond first.
-    let mut may_reset = false;
-    if let Some(own) = known.members.iter().find(|member| member.is_self && !keep_history) {
-        let body =
-            json!(Statements { statements: vec![sign_statement(&*key, StatementKind::Admit, own, known.time)?] });
-        let all = WaitArgs { wait: Some("all".into()), timeout: None };
-        let receipt = submit_change(node, ("POST", STATEMENTS_PATH), Some(&body), &all).await?.receipt;
-        known = Membership::read(node).await?;
-        may_reset = known.members.iter().all(|member| member.is_self || receipt.held_by.contains(&member.node_id));
-    }
-    if !may_reset && !keep_history {
-        eprintln!(
-            "symbolon: warning: not all members responded, so the records and tokens of former members, and open \
-             invitations, are kept: to remove them, start or expel the other members, and run the command again"
-        );
-    }
-    // The `Reset` statement is sent last: until it arrives, older statements stay valid. It must follow the last one.
-    let time = Wall(known.time.0.saturating_add(u64::from(may_reset)));
-    let reset = known.members.first().filter(|_| may_reset);
-    let reset = reset.map(|member| sign_statement(&*key, StatementKind::Reset, member, time));
-    let (members, orphans): (Vec<&Member>, Vec<&Member>) = known.members.iter().partition(|member| member.member);
-    for orphan in orphans.into_iter().map(describe_member) {
-        eprintln!(
-            "symbolon: warning: {orphan} lost its membership with its inviter, and is not renewed: expel it, or keep \
-             it with `symbolon node expel INVITER --keep NODE`"
-        );
-    }
-    let all = members.into_iter().map(|member| sign_statement(&*key, StatementKind::Admit, member, time));
-    // A reset erases a removal, but not an admission that a fast clock has dated later. Older releases report no dates.
-    let outlasts_reset = |member: &&Member| member.admitted_at_ms.map_or(!known.has_dates, |at| Wall(at) >= time);
-    let former = known.departed.iter().chain(&known.expelled).filter(|_| may_reset);
-    let removals = former.filter(outlasts_reset).map(|it| sign_statement(&*key, StatementKind::Remove, it, time));
-    let signed = all.chain(removals).chain(reset).collect::<Result<_, _>>()?;
-    send_statements(node, signed, wait, "re-signed all memberships").await
 }
 
 /// False if the request fails.
@@ -354,8 +315,9 @@ async fn expel_nodes(
         return Err(Failure::Usage(message.into()));
     }
     let known = Membership::read(node).await?;
-    let kept = keep.iter().map(|name| known.find(name)).collect::<Result<Vec<_>, _>>()?;
-    let may_repeat = compromised || known.members.iter().any(|member| !member.by_cluster_key);
+    let kept = keep.iter().map(|name| known.find_node_to_keep(name)).collect::<Result<Vec<_>, _>>()?;
+    let may_repeat =
+        compromised || !known.rejected.is_empty() || known.members.iter().any(|member| !member.by_cluster_key);
     let leaving =
         nodes.iter().map(|name| known.find_node_to_expel(name, may_repeat)).collect::<Result<Vec<_>, _>>()?;
     check_choice(&known, &kept, &leaving)?;
@@ -577,13 +539,14 @@ async fn send_statements(node: &RemoteNode, signed: Vec<String>, wait: &WaitArgs
 
 impl Membership {
     async fn read(node: &RemoteNode) -> Result<Membership, Failure> {
-        let MemberList { members, left, put_out, cluster_key, statement_time_ms, .. } =
+        let MemberList { members, left, put_out, rejected, cluster_key, statement_time_ms, .. } =
             node.get("/api/admin/members").await?;
         let (time, has_dates) = (statement_time_ms.map_or_else(now, Wall), statement_time_ms.is_some());
         Ok(Membership {
             members,
             departed: left,
             expelled: put_out.unwrap_or_default(),
+            rejected,
             cluster_key,
             time,
             has_dates,
@@ -608,19 +571,21 @@ impl Membership {
             .collect()
     }
 
-    /// Prints the members, and the nodes that recently left or were expelled.
+    /// Prints the members, the rejected invitees, and the nodes that recently left or were expelled.
     fn show(&self) -> Result<(), Failure> {
         let gone = self.departed.iter().chain(&self.expelled).filter(|node| node.listed == Some(true));
         let row = |node: &Member| {
             let standing = match node.standing.as_deref() {
                 Some("put_out") => "expelled",
+                _ if self.find_rejected(&node.node_id).is_some() => "rejected",
                 None if node.member => "member",
                 Some("stranger") | None => "not a member",
                 Some(standing) => standing,
             };
             json!(Member { standing: Some(standing.to_owned()), ..node.clone() })
         };
-        let rows: Vec<Value> = self.members.iter().chain(gone).map(row).collect();
+        let members = self.members.iter().filter(|member| self.find_rejected(&member.node_id).is_none());
+        let rows: Vec<Value> = members.chain(&self.rejected).chain(gone).map(row).collect();
         let by = column("admitted by", "brought_in_by");
         show::table(&[field("name"), field("node_id"), field("address"), column("state", "standing"), by], &rows)
     }
@@ -646,14 +611,40 @@ impl Membership {
         find_member(&self.members, name)
     }
 
-    /// The node to expel: a member, or a node that left by itself. With `may_repeat`, also an expelled one.
+    /// Only the ID selects a rejected invitee, because an expelled node can invent one with any name.
+    fn find_rejected(&self, id: &str) -> Option<&Member> {
+        self.rejected.iter().find(|invitee| invitee.node_id == id)
+    }
+
+    fn find_node_to_keep(&self, name: &str) -> Result<&Member, Failure> {
+        if let Some(invitee) = self.find_rejected(name) {
+            return Ok(invitee);
+        }
+        self.find(name).map_err(|failure| self.explain_rejected_name(name, failure))
+    }
+
+    fn explain_rejected_name(&self, name: &str, otherwise: Failure) -> Failure {
+        if self.rejected.iter().all(|invitee| invitee.name != name) {
+            return otherwise;
+        }
+        Failure::Failed(format!(
+            "{name:?} is the unverified name of a rejected node: pass its ID instead. Before you keep it, compare the \
+             ID with the output of `symbolon node list` on that machine"
+        ))
+    }
+
+    /// The node to expel: a member, a rejected invitee, or a node that left by itself. With `may_repeat`, also an
+    /// expelled one.
     fn find_node_to_expel(&self, name: &str, may_repeat: bool) -> Result<&Member, Failure> {
+        if let Some(invitee) = self.find_rejected(name) {
+            return Ok(invitee);
+        }
         let is_match = |member: &Member| member.node_id == name || member.name == name;
         if self.members.iter().any(is_match) {
             return find_member(&self.members, name);
         }
         match self.expelled.iter().any(is_match) && !self.departed.iter().any(is_match) {
-            false => find_member(&self.departed, name),
+            false => find_member(&self.departed, name).map_err(|failure| self.explain_rejected_name(name, failure)),
             true if may_repeat => find_member(&self.expelled, name),
             true => {
                 let remedy = "if it was compromised, pass --compromised";

@@ -21,7 +21,7 @@ use symbolon_core::admission::{self, Standing};
 use symbolon_core::config::Config;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::request::{Actor, Context, Decision, Receipt, WorkResults};
-use symbolon_core::state::{Statement, StatementKind};
+use symbolon_core::state::{RejectedInvitee, Statement, StatementKind};
 
 use super::routing::{Routes, describe_action};
 use super::{apply_change, receipt_response, with_receipt};
@@ -180,9 +180,15 @@ async fn list(State(app): State<Arc<App>>, _: Admin) -> axum::Json<Value> {
         by_cluster_key: roster.is_admitted_by_cluster_key(node),
         admitted_at_ms: admissions(node).map(|signed| signed.made.0).max(),
     };
-    let expelled_ids =
-        view.nodes.keys().copied().filter(|node| admission::standing(&view, *node) == Standing::PutOut);
-    let expelled: Vec<_> = expelled_ids.map(member).collect();
+    let removals = roster.cluster_key_statements().filter(|(_, signed)| signed.word == StatementKind::Remove);
+    let expelled_ids: BTreeSet<NodeId> = removals.map(|(_, signed)| signed.subject()).collect();
+    let expelled: Vec<_> = expelled_ids.into_iter().map(member).collect();
+    let rejected = |invitee: &RejectedInvitee| Member {
+        name: invitee.name.to_string(),
+        address: Some(invitee.address.to_string()),
+        brought_in_by: invitee.inviters.iter().copied().map(name).collect(),
+        ..member(invitee.node)
+    };
     to_json(MemberList {
         cluster_key: roster.key().map(|key| URL_SAFE_NO_PAD.encode(key)),
         members: roster.members().chain(roster.orphaned()).map(member).collect(),
@@ -190,6 +196,7 @@ async fn list(State(app): State<Arc<App>>, _: Admin) -> axum::Json<Value> {
         expelled: Some(expelled.clone()),
         // `put_out` is the former name of `expelled`, which existing API clients may still read.
         put_out: Some(expelled),
+        rejected: view.readiness.rejected_invitees.iter().map(rejected).collect(),
         statement_time_ms: Some(app.now().max(roster.last_reset()).0),
     })
 }
