@@ -19,6 +19,7 @@ pub mod mutant_search;
 pub mod panics;
 pub mod report;
 mod rng;
+pub mod scope;
 pub mod search;
 pub mod seed_runner;
 pub mod shrink;

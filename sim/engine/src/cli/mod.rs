@@ -10,6 +10,7 @@
 mod bugs;
 mod determinism;
 mod explain;
+mod explore;
 mod fuzz;
 mod history;
 mod merge;
@@ -26,6 +27,7 @@ use clap::{Parser, Subcommand};
 pub use bugs::MutantsCommand;
 pub use determinism::{DeterminismCommand, StepsCommand, TracesCommand};
 pub use explain::ExplainCommand;
+pub use explore::ExploreCommand;
 pub use fuzz::FuzzCommand;
 pub use history::ExportHistory;
 pub use merge::MergeCommand;
