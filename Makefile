@@ -34,7 +34,7 @@ MUTATION = --manifest-path sim/mutation/Cargo.toml
 MUTATION_BUILD = --locked $(MUTATION) --target-dir $(TARGET)/mutation/tool
 
 # The suites of `make e2e` and `make nightly`. Each is a script in node/e2e.
-SUITES = acme alerts apps availability browser clients company convergence debugger docker forward-auth forward-auth-apps helm kerberos keycloak keycloak-claims lab ldap ldap-server lifecycle mcp migrate notifications openapi packages porcupine proxies saml scim upgrade
+SUITES = acme alerts apps availability browser clients company convergence debugger docker forward-auth forward-auth-apps helm kerberos keycloak keycloak-claims lab ldap ldap-server lifecycle mcp migrate notifications openapi packages porcupine proxies saml scim stalled-disk upgrade
 
 # The scenarios whose debugger pages the manual includes, each with the exit code of its replay. In the built site, links
 # to these scenarios lead to their pages.
@@ -143,6 +143,13 @@ sim: PROFILE = release
 sim: tools ## run many seeds: make sim SEEDS=0..1000 [WORLD=] [BUG=] [JOBS=] [SHARD=1/4] [BUDGET=] [KEEP=] [PROFILE=dev]; or any simulator command, ARGS='run …'
 	$(BUILD)
 	$(SIM) $(if $(SEEDS),fuzz --seeds $(SEEDS) $(FLEET),$(or $(ARGS),--help)) $(call flag,bug,$(BUG))
+
+.PHONY: explore
+explore: PROFILE = release
+explore: SCOPES = $(foreach scope,$(or $(SCOPE),*),$(or $(sort $(wildcard scenarios/scopes/$(scope).toml)),$(scope)))
+explore: tools ## run or resume every plan of the small scopes, which is slow: make explore [SCOPE=catch-up] [SAMPLE=200] [SHARD=1/4] [JOBS=] [BUG=] [PROFILE=dev]
+	$(BUILD)
+	$(SIM) explore $(SCOPES) --state $(TARGET)/explore --keep $(TARGET)/failures $(call flag,sample,$(SAMPLE)) $(call flag,shard,$(SHARD)) $(call flag,jobs,$(JOBS)) $(call flag,bug,$(BUG))
 
 .PHONY: coverage
 coverage: tools ## report the lines, routes and pairs of operation and fault that seeds reach: make coverage [SEEDS=0..1000] [TURMOIL_SEEDS=0..100]

@@ -33,7 +33,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [extending, fuzz, mutation]
+        part: [explore, extending, fuzz, mutation]
     runs-on: ubuntu-latest
     timeout-minutes: 250
     steps:
@@ -48,4 +48,5 @@ jobs:
           name: ${{ matrix.part }}
           path: |
             target/nightly
+            target/failures
             target/fuzz/found

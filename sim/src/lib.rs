@@ -26,6 +26,7 @@ mod numbers;
 pub mod plan;
 pub mod report;
 pub mod runner;
+mod scope;
 pub mod scripts;
 mod shrink;
 pub mod simulation;

@@ -19,11 +19,12 @@ use anyhow::Result;
 use clap::{Args, Parser, Subcommand};
 pub use symbolon_engine::cli::CommandStatus;
 use symbolon_engine::cli::{
-    DeterminismCommand, ExplainCommand, ExportHistory, FuzzCommand, MergeCommand, ReplayCommand, SearchCommand,
-    ShrinkArgs, StepsCommand, TimelineCommand, TracesCommand, to_exit_code,
+    DeterminismCommand, ExplainCommand, ExploreCommand, ExportHistory, FuzzCommand, MergeCommand, ReplayCommand,
+    SearchCommand, ShrinkArgs, StepsCommand, TimelineCommand, TracesCommand, to_exit_code,
 };
 
 use crate::active_mutant::ActiveMutant;
+use crate::scope::PlanScope;
 use crate::simulation::{Simulation, SimulationMode};
 
 /// Runs plans against clusters of Symbolon nodes, real or simulated, and measures them.
@@ -44,6 +45,8 @@ enum SimCommand {
     Fuzz(WithMode<FuzzCommand>),
     /// Searches for failures, guided by coverage, and saves the plan of each.
     Search(WithMode<SearchCommand>),
+    /// Runs every plan in a small scope of operations, faults, orders of return and lost or delayed messages.
+    Explore(WithMode<ExploreCommand>),
     /// Reports the routes, collections, credential kinds and pairs of operation and fault that seeds exercise.
     Coverage(WithMode<coverage::CoverageOptions>),
     /// Combines the output of `fuzz --json` from several machines.
@@ -113,6 +116,7 @@ pub fn main() -> ExitCode {
         SimCommand::Run(run) => run::run(&run),
         SimCommand::Fuzz(fuzz) => fuzz.run(FuzzCommand::run_and_confirm),
         SimCommand::Search(search) => search.run(SearchCommand::run_and_confirm),
+        SimCommand::Explore(explore) => explore.run(ExploreCommand::run::<Simulation, PlanScope>),
         SimCommand::Coverage(options) => options.run(coverage::coverage),
         SimCommand::Merge(merge) => merge.run_with_mode_names(SimulationMode::cli_name_for),
         SimCommand::Replay(replay) => replay.run(ReplayCommand::run),

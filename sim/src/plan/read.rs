@@ -1,5 +1,7 @@
 //! Reads a plan from TOML. Each error names the file and the line. Unknown keys are errors.
 
+pub(crate) mod scope;
+
 use std::ops::Range;
 
 use serde::Deserialize;
