@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Result, bail};
 use serde_json::{Value, json};
 use symbolon_core::crdt::{Cell, Dot, VersionVector};
-use symbolon_core::state::{CellId, View};
+use symbolon_core::state::{CellId, Sub, View};
 
 use super::Workload;
 use super::client::TIMEOUT;
@@ -31,6 +31,8 @@ struct Version {
     before: Option<Fields>,
     /// `None` for a deletion.
     after: Option<Fields>,
+    /// For a user, the account that had the name on the writing node.
+    account: Option<Sub>,
 }
 
 struct ObjectHistory {
@@ -90,6 +92,7 @@ impl Check for ObjectCheck {
                 continue;
             }
             let shown = history.read(after);
+            let account = history.account(after);
             let writes = Vec::from_iter(cell.siblings().map(|sibling| sibling.dot));
             let latest = Vec::from_iter(history.versions.iter().filter(|it| writes.contains(&it.write)));
             match (&writes[..], shown) {
@@ -101,7 +104,7 @@ impl Check for ObjectCheck {
                     let before = before.filter(|_| is_only_change).and_then(|view| history.read(view));
                     let mut seen = VersionVector::new();
                     cell.context().for_each(|dot| seen.raise(dot.replica, dot.seq));
-                    history.versions.push(Version { write, seen, before, after: shown });
+                    history.versions.push(Version { write, seen, before, after: shown, account });
                 }
                 _ if latest.len() < writes.len() => history.is_complete = false,
                 // `fields` checks whether the object exists.
@@ -110,7 +113,7 @@ impl Check for ObjectCheck {
                     let kind = if latest.len() == 1 { "single" } else { "concurrent" };
                     self.workload.model().tally.increment("outcome", &format!("compare-object {kind}"));
                     self.workload.model().tally.add_verdicts("edits", 1);
-                    if let Some(problem) = find_problem(&history.versions, &latest, &shown) {
+                    if let Some(problem) = find_problem(&history.versions, &latest, &shown, account) {
                         bail!("{}: {problem}", history.object.label());
                     }
                 }
@@ -121,6 +124,11 @@ impl Check for ObjectCheck {
 }
 
 impl ObjectHistory {
+    fn account(&self, view: &View) -> Option<Sub> {
+        let EditedObject::User(name) = self.object else { return None };
+        view.user(name).map(|user| user.sub)
+    }
+
     fn read(&self, view: &View) -> Option<Fields> {
         self.object.read(view).filter(Value::is_object).map(split_into_fields)
     }
@@ -161,10 +169,14 @@ impl Version {
 }
 
 /// Compares what a node shows with the `latest` versions that it has received.
-fn find_problem(versions: &[Version], latest: &[&Version], shown: &Fields) -> Option<String> {
+fn find_problem(versions: &[Version], latest: &[&Version], shown: &Fields, account: Option<Sub>) -> Option<String> {
     // "A deletion wins over concurrent edits, and can win over a concurrent deletion and re-creation."
     if latest.iter().any(|version| version.after.is_none()) {
         return None;
+    }
+    // "Of two users with one name, one remains." It inherits nothing if only versions of the other are left.
+    if latest.iter().all(|version| version.account != account) {
+        return shown.keys().next().map(|field| format!("{field} is inherited from another account with this name"));
     }
     let received = Vec::from_iter(versions.iter().filter(|it| latest.iter().any(|last| last.seen.knows(it.write))));
     // "Creating an object writes all its fields", and edits of another object with the same name need not apply.
@@ -216,11 +228,25 @@ mod tests {
         let version = |node, before, patch: &Value| {
             let mut seen = VersionVector::new();
             [0, node].into_iter().for_each(|node| seen.raise(replica(node), 1));
-            Version { write: replica(node).dot(1), seen, before, after: Some(patched(patch)) }
+            Version { write: replica(node).dot(1), seen, before, after: Some(patched(patch)), account: None }
         };
         let edit = |node, patch| version(node, Some(patched(&Value::Null)), patch);
         let versions = [version(0, None, &Value::Null), edit(1, &patches[0]), edit(2, &patches[1])];
-        find_problem(&versions, &[&versions[1], &versions[2]], &patched(&merged))
+        find_problem(&versions, &[&versions[1], &versions[2]], &patched(&merged), None)
+    }
+
+    #[test]
+    fn profile_must_be_shown_for_its_own_account_only() {
+        let profile = patched(&Value::Null);
+        let [own, other] = [1, 2].map(|id| Some(Sub([id; 16])));
+        let write = ReplicaId::default().dot(1);
+        let version =
+            Version { write, seen: VersionVector::new(), before: None, after: Some(profile.clone()), account: own };
+
+        assert_eq!(find_problem(&[], &[&version], &profile, own), None);
+        assert_eq!(find_problem(&[], &[&version], &Fields::new(), other), None);
+        assert!(find_problem(&[], &[&version], &Fields::new(), own).is_some());
+        assert!(find_problem(&[], &[&version], &profile, other).is_some());
     }
 
     #[test]
