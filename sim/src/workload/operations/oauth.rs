@@ -239,7 +239,13 @@ pub(super) fn redirect_url(response: Authorization) -> Outcome<String> {
         Authorization::NotNow(why) => OperationError::Unavailable(why.into()),
         Authorization::Broken { problem, .. } => OperationError::Refused(problem.into()),
         Authorization::Barred(_) => OperationError::Refused("access is denied".into()),
-        Authorization::Consent(_) => OperationError::Refused("consent is required".into()),
+        Authorization::Consent(prompt) => {
+            // The prompt marks new scopes only if an earlier consent exists.
+            let has_new = prompt.scopes.iter().any(|(_, _, is_new)| *is_new);
+            let missing = prompt.scopes.iter().filter(|(_, _, is_new)| *is_new || !has_new);
+            let names = Vec::from_iter(missing.map(|(name, ..)| name.as_str())).join(" ");
+            OperationError::Refused(format!("consent is required for the scope `{names}`"))
+        }
         Authorization::SignIn { .. } | Authorization::Post { .. } => {
             OperationError::Refused("a sign-in is required".into())
         }
@@ -284,19 +290,31 @@ async fn sign_in_to_app(cx: &Client) -> Outcome {
     let key = active_key(cx);
     let (url, is_asked) =
         request.renews(consent.clone()).applies_if_refused().send(authorize(cx, &grant.session, &prompted)).await?;
+    let secret = query_param(&url, "code").unwrap_or_default();
     if !is_asked {
         cx.retract_revocation(&consent);
     } else if app == WIKI {
+        // The node omits scopes that are not defined yet. If the code is already revoked, only `openid` is certain.
+        let granted = granted_scope(cx, &grant.credential(&CODE, &secret)).await;
+        let query = query.replace(&scope, &granted.as_deref().unwrap_or("openid").replace(' ', "+"));
         cx.record_issued(CONSENT.issued_to(user, &query).for_app(app, false).revoked_with([consent]));
     }
     let (grant, key) =
         (Grant { event: cx.event.get(), ..grant }, key.filter(|key| active_key(cx).as_ref() == Some(key)));
-    let code = grant.credential(&CODE, &query_param(&url, "code").unwrap_or_default()).with_lifetime(50);
+    let code = grant.credential(&CODE, &secret).with_lifetime(50);
     let code = cx.record_issued(match key {
         Some(kid) => code.revoked_with([signing_key(&kid)]),
         None => code.requires(UNKNOWN),
     });
     if cx.one_in(5) { Ok(()) } else { redeem(cx, &code).await }
+}
+
+/// The scope in the token response for a code. A probe requests it, so the code remains unused.
+async fn granted_scope(cx: &Client, code: &Credential) -> Option<String> {
+    let view = cx.workload.model().view(cx.node);
+    let probe = Client::for_probe(cx.workload.clone(), cx.node, view, cx.now());
+    let reply = request_tokens(&probe, code.app, &redemption_form(code)).await.ok()?;
+    reply["scope"].as_str().map(str::to_owned)
 }
 
 fn redemption_form(code: &Credential) -> String {
