@@ -3,13 +3,17 @@
 //! no compact causal contexts, deltas or garbage collection.
 
 pub mod batch;
+pub mod delivery;
+pub mod entries;
 mod logical_state;
 pub(crate) mod names;
+pub mod postcondition;
+pub mod write_concern;
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use foldhash::fast::FixedState;
-use symbolon_core::crdt::{Dot, NodeId, ReplicaId, VersionVector};
+use symbolon_core::crdt::{Dot, MAX_SEQ, NodeId, ReplicaId, VersionVector};
 use symbolon_core::replica::Row;
 use symbolon_core::state::{CellId, View};
 
@@ -30,6 +34,7 @@ struct Op {
 pub struct ReferenceModel {
     ops: HashMap<CellId, Vec<Op>, FixedState>,
     durable: HashMap<ReplicaId, u64, FixedState>,
+    closed: BTreeSet<ReplicaId>,
 }
 
 impl ReferenceModel {
@@ -39,6 +44,9 @@ impl ReferenceModel {
         let before = pending.clone();
         for (replica, seq) in batch::vector_updates(batch.rows()) {
             pending.raise(replica, seq);
+            if seq == MAX_SEQ && replica.node == author.node && before.get(replica) < MAX_SEQ {
+                self.record_closing(replica, &before, batch);
+            }
         }
         for (key, cell) in batch.cells() {
             for op in cell.ops().iter().filter(|op| !before.knows(op.dot)) {
@@ -59,6 +67,25 @@ impl ReferenceModel {
         for key in batch::deleted_keys(batch.rows()).filter(|_| last > before.get(author)) {
             let ops = self.ops.entry(key).or_default();
             ops.push(Op { dot: author.dot(last), context: pending.clone(), is_value: false });
+        }
+    }
+
+    /// Forgets the ops that a node lacks when it closes their incarnation: it lost them in a crash or with its disk.
+    /// They count as seen from now on, so a peer that still has one fails [`check_cell`](Self::check_cell).
+    fn record_closing(&mut self, last: ReplicaId, stored: &VersionVector, batch: &Batch<'_>) {
+        // After losing data, a node can receive its own earlier closing from a peer, together with the cells.
+        let is_new = self.closed.insert(last);
+        if !is_new && batch::keys(batch.rows()).next().is_some() {
+            return;
+        }
+
+        let is_lost = |dot: Dot| {
+            let is_closed = dot.replica.node == last.node && dot.replica.incarnation <= last.incarnation;
+            let mut written = batch.cells().iter().flat_map(|(_, cell)| cell.ops());
+            is_closed && !stored.knows(dot) && written.all(|op| op.dot != dot)
+        };
+        for ops in self.ops.values_mut() {
+            ops.retain(|op| !is_lost(op.dot));
         }
     }
 

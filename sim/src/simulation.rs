@@ -17,7 +17,7 @@ use crate::generators::{
     branch_plan, generate, generate_admin_race, generate_candidate, generate_code_redemptions,
     generate_idle_partition, generate_integrations, generate_mixed, generate_promise, generate_race,
     generate_recoveries, generate_replacements, generate_scripted, generate_scripted_http, generate_with_load,
-    runs_promise, with_timers_of_seed,
+    runs_promise, with_stalled_disk, with_timers_of_seed, with_variations,
 };
 use crate::guidance::{CoverageProbe, outline};
 use crate::modes::{UnsupportedPlan, core_mode, turmoil_mode};
@@ -138,6 +138,7 @@ impl symbolon_engine::World for Simulation {
             ("expectation", plan.acts.iter().any(|act| matches!(act.what, PlanItem::Expect(_)))),
             ("convergence", verdict.converged_ms.is_some()),
             ("serving", true),
+            ("freshness", true),
             ("vector", true),
             ("revocation", true),
             ("promises", plan.has_scripts()),
@@ -169,6 +170,8 @@ impl symbolon_engine::World for Simulation {
             // The rows of these faults do not contain their keys.
             "silence" => "drop packets",
             "clog" => "delay messages",
+            "change-address" => "change the address",
+            "blackhole-links" => "blackhole",
             "forge" => "inject a frame",
             "boot-clock" => "restart with the clock off",
             key => key,
@@ -177,6 +180,8 @@ impl symbolon_engine::World for Simulation {
 
     fn draw(&self, seed: u64) -> Plan {
         let plan = self.family(seed).1(seed, self.world == SimulationMode::Whole);
+        let plan = with_variations(plan, self.world == SimulationMode::Whole);
+        let plan = crate::generators::with_caller_habits(plan, self.world == SimulationMode::Whole);
         Plan {
             origin: self.origin(),
             sqlite: self.world == SimulationMode::Whole && (plan.has_workload() || seed.count_ones() % 2 == 1),
@@ -278,15 +283,15 @@ impl Simulation {
             _ if matches!(seed % 100, 20 | 40 | 43 | 60 | 80) => {
                 ("replaced machines", |seed, _| generate_replacements(seed))
             }
-            SimulationMode::Quick => {
-                ("random requests and faults", |seed, is_turmoil| with_timers_of_seed(generate(seed), is_turmoil))
-            }
+            SimulationMode::Quick => ("random requests and faults", |seed, is_turmoil| {
+                with_timers_of_seed(with_stalled_disk(generate(seed)), is_turmoil)
+            }),
             SimulationMode::Whole if seed % 10 == 5 => {
                 ("scripted operations", |seed, _| generate_scripted_http(seed))
             }
             SimulationMode::Whole if seed % 10 == 8 => ("SCIM and webhooks", |seed, _| generate_integrations(seed)),
             SimulationMode::Whole => ("random faults under client load", |seed, is_turmoil| {
-                with_timers_of_seed(generate_with_load(seed), is_turmoil)
+                with_timers_of_seed(with_stalled_disk(generate_with_load(seed)), is_turmoil)
             }),
         }
     }
@@ -334,7 +339,7 @@ fn step_warnings(verdict: &phases::Verdict) -> Vec<(usize, String)> {
 }
 
 /// Converts the result of a run to the engine's type.
-fn engine_verdict(verdict: phases::Verdict, steps: Vec<TraceStep>) -> symbolon_engine::Verdict {
+pub(crate) fn engine_verdict(verdict: phases::Verdict, steps: Vec<TraceStep>) -> symbolon_engine::Verdict {
     let reached = Situation::ALL.iter().map(|situation| (situation.name(), verdict.coverage.hit_count(*situation)));
     let counted = [(STEPS_TOTAL, verdict.steps.total), (STEPS_MISSING_TARGET, verdict.steps.missing_target)];
     let injected = verdict.tally.group("injected");

@@ -128,8 +128,14 @@ const ACTIONS: &[&str] = &[
     "boot-clock = \"1970\"",
     "skip-time = \"35d\", running = true",
     "silence = \"host\"",
+    r#"drop-message = 1, to = "n2""#,
+    r#"delay-message = 2, to = "n2", by = "1s""#,
     "slow-link = 16",
+    "change-address = true",
+    "reconfigure = \"access-ttl\", to = \"5s\"",
+    "blackhole-links = true",
     "fill-disk = true",
+    "stall-disk = true",
     "resume-node = true, from = \"n2\"",
     "accept-clock = true",
     "replay = 3",
@@ -138,6 +144,7 @@ const ACTIONS: &[&str] = &[
     "equivocate = \"x\", to = [\"n1\", \"n2\"]",
     "lie-about-time = \"-1h\"",
     "wait = \"1s\"",
+    "repeat = true, crash = \"1s\"",
     "traffic = \"35s\", short = \"5s\", clients = [\"c\"], loops = 2, failover = true",
 ];
 

@@ -12,7 +12,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use symbolon_core::crdt::{Entry, Incarnation, NodeId, ReplicaId, VersionVector};
+use symbolon_core::crdt::{Incarnation, NodeId, ReplicaId, VersionVector};
 use symbolon_core::replica::Fact;
 use symbolon_core::state::{CellId, Credential, EntryKind, UsersFileMarker, View};
 use symbolon_core::time::Wall;
@@ -166,7 +166,8 @@ impl NodeHistory {
         let required =
             peer.entries.iter().filter(|(expiry, id, _)| *expiry > purged && REVOCATIONS.contains(&id.kind));
         for (_, id, value) in required {
-            let is_included = own.entries.get(id).is_some_and(|own| id.join(own, value) == *own);
+            let is_included =
+                own.entries.get(id).is_some_and(|own| crate::model::entries::includes(id.kind, own, value));
             ensure!(is_included, "{by} confirmed this node's database, which lacks that peer's entry for {id:?}");
         }
         Ok(())

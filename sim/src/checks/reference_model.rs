@@ -93,7 +93,8 @@ impl Check for ReferenceModelCheck {
             }
             Observation::Published { before, after, .. } => self.check_published(moment.node, before, after)?,
             Observation::Lied { lie, .. } if lie.shows != Detectability::Always => self.model.record_forgery(lie.dot),
-            Observation::Answered { changed: true, view, .. } => {
+            // A response without a change may confirm that of an earlier request.
+            Observation::Answered { view, .. } => {
                 self.acknowledged.push((moment.at_ms, latest_own_change(view)));
             }
             // Some modes do not report responses to checks. In those modes, a node logs a change when it acknowledges

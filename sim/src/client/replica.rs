@@ -21,6 +21,8 @@ pub struct ReplicaClient(pub(crate) Rc<RefCell<CallMailbox>>);
 #[derive(Default)]
 pub(crate) struct CallMailbox {
     pub question: Option<Box<dyn AnyQuestion>>,
+    /// Whether the request belongs to the admin API, which accepts write concerns.
+    pub is_administrative: bool,
     pub answer: Option<Result<AnyResponse, Unavailable>>,
     /// Requests whose responses the call does not await.
     pub background: Vec<Box<dyn AnyQuestion>>,
@@ -46,6 +48,7 @@ impl ReplicaClient {
 
     /// Sends any request, and waits for the response.
     pub async fn request<Q: Question>(&self, question: Q) -> Result<Q::Answer> {
+        self.0.borrow_mut().is_administrative = std::any::type_name::<Q>().contains("symbolon_core::admin::");
         Ok(downcast_answer::<Q>(self.request_any(Box::new(question)).await?))
     }
 

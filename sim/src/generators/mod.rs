@@ -1,6 +1,7 @@
 //! Generates plans from seeds, and variations of plans for guided search.
 
 mod branch;
+mod callers;
 mod candidates;
 mod client_load;
 mod codes;
@@ -10,6 +11,7 @@ mod fault_schedule;
 mod full_disk;
 mod generate;
 mod idle_partition;
+mod long_partitions;
 mod membership;
 mod mixed;
 mod oauth_flows;
@@ -22,9 +24,13 @@ mod replacements;
 mod replica_links;
 mod scripted;
 mod scripted_http;
+mod stalled_disk;
+mod thresholds;
+mod variations;
 mod workload;
 
 pub use self::branch::branch_plan;
+pub(crate) use self::callers::with_caller_habits;
 pub use self::candidates::generate_candidate;
 pub use self::client_load::{generate_with_load, generate_with_load_for};
 pub use self::codes::generate_code_redemptions;
@@ -39,3 +45,5 @@ pub(crate) use self::recovery::generate_recoveries;
 pub(crate) use self::replacements::generate_replacements;
 pub use self::scripted::generate_scripted;
 pub use self::scripted_http::generate_scripted_http;
+pub(crate) use self::stalled_disk::with_stalled_disk;
+pub(crate) use self::variations::with_variations;

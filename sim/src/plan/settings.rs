@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use symbolon_core::config::{GossipConfig, TokenConfig};
 
-use super::{Plan, Span};
+use super::{Plan, Span, ThresholdSettings};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
@@ -22,8 +22,12 @@ pub struct GossipSettings {
     pub max_clock_drift: Option<Span>,
     /// Empty cells are dropped after this time, even if a peer has not acknowledged them.
     pub remove_horizon: Option<Span>,
+    /// A commit that takes longer than this makes the node unready.
+    pub commit_timeout: Option<Span>,
     /// The maximum number of cells in one part of a delta.
     pub part_cells: Option<usize>,
+    #[serde(skip_serializing_if = "super::is_default")]
+    pub thresholds: ThresholdSettings,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,7 +44,7 @@ pub struct TokenSettings {
     pub codes: CodePolicy,
 }
 
-/// What callers do in turmoil mode besides the steps of the plan.
+/// What callers do besides the steps of the plan. Only turmoil mode polls readiness.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
 pub struct CallerSettings {
@@ -89,6 +93,7 @@ impl Plan {
             ("round-timeout", self.gossip.round_timeout, gossip.round_timeout),
             ("max-clock-drift", self.gossip.max_clock_drift, gossip.max_clock_drift),
             ("remove-horizon", self.gossip.remove_horizon, gossip.remove_horizon),
+            ("commit-timeout", self.gossip.commit_timeout, gossip.commit_timeout),
             ("access-ttl", self.tokens.access_ttl, tokens.access_ttl),
             ("key-lifetime", self.tokens.key_lifetime, tokens.key_lifetime),
             ("jwks-max-age", self.tokens.jwks_max_age, tokens.jwks_max_age),
@@ -113,7 +118,9 @@ impl GossipSettings {
             round_timeout: or(self.round_timeout, default.round_timeout),
             max_clock_drift: or(self.max_clock_drift, default.max_clock_drift),
             remove_horizon: or(self.remove_horizon, default.remove_horizon),
+            commit_timeout: or(self.commit_timeout, default.commit_timeout),
             part_cells: self.part_cells.unwrap_or(default.part_cells),
+            thresholds: self.thresholds.config(),
             ..default
         }
     }

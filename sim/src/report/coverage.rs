@@ -12,7 +12,7 @@ use symbolon_core::state::{COLLECTIONS, CredentialKind};
 use symbolon_engine::report::skipped;
 
 use crate::client::route_list;
-use crate::coverage::Situation;
+use crate::coverage::{Cleanup, Situation};
 use crate::plan::action::ActionKind;
 use crate::plan::{PlanItem, Span, Step, StepAction};
 use crate::runner::Verdict;
@@ -35,11 +35,15 @@ pub struct CoverageReport {
     /// The runs that reached each coverage point.
     pub points: Counts,
     pub verdicts: Counts,
+    /// The verdicts on credentials that concurrent requests have issued, revoked or suspended.
+    pub concurrent_verdicts: Counts,
     pub outcomes: Counts,
     /// The fault steps that have a duration.
     pub faults: Counts,
     /// How often each operation began while each fault was in force on any node.
     pub pairs: BTreeMap<String, Counts>,
+    /// For each cleanup, the runs in which it happened on a node that lacked another node's operation of each kind.
+    pub cleanup_pairs: BTreeMap<String, Counts>,
 }
 
 impl CoverageReport {
@@ -69,10 +73,27 @@ impl CoverageReport {
         add_counts(&mut self.collections, run.tally.group("collection"));
         add_counts(&mut self.credentials, run.tally.group("credential"));
         add_counts(&mut self.verdicts, run.tally.group("verdict"));
+        add_counts(&mut self.concurrent_verdicts, run.tally.group("concurrent-verdict"));
         add_counts(&mut self.outcomes, run.tally.group("outcome"));
         let points = Situation::ALL.iter().filter(|point| run.coverage.hit_count(**point) > 0);
         add_counts(&mut self.points, points.map(|point| (point.name(), 1)));
         self.count_actions_under_faults(run);
+        for cleanup in Cleanup::ALL.map(Cleanup::name) {
+            add_counts(self.cleanup_pairs.entry(cleanup.into()).or_default(), run.tally.group(cleanup));
+        }
+    }
+
+    fn write_cleanup_pairs(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(
+            f,
+            "\npairs of cleanup and concurrent operation: {}",
+            self.cleanup_pairs.values().flatten().count()
+        )?;
+        for (cleanup, operations) in &self.cleanup_pairs {
+            let counts = Vec::from_iter(operations.iter().map(|(operation, runs)| format!("{runs} {operation}")));
+            writeln!(f, "  {cleanup}: {}", if counts.is_empty() { "none".into() } else { counts.join(", ") })?;
+        }
+        Ok(())
     }
 
     /// The route of a request. As in the router, a literal segment takes precedence over a parameter.
@@ -152,11 +173,15 @@ impl fmt::Display for CoverageReport {
             let missed = if met.is_empty() { "any fault".into() } else { missed.join(", ") };
             writeln!(f, "  {operation}: never during {missed}")?;
         }
+        self.write_cleanup_pairs(f)?;
         let all: u64 = self.verdicts.values().sum();
         writeln!(f, "\ndefinite verdicts: {}", format_share(all - self.verdicts.get("either").unwrap_or(&0), all))?;
         for (name, count) in self.verdicts.iter().chain(&self.credentials).filter(|(_, count)| **count > 0) {
             writeln!(f, "  {count:>8}  {name}")?;
         }
+        let indefinite = self.concurrent_verdicts.get("either").copied().unwrap_or(0);
+        let share = format_share(indefinite, self.concurrent_verdicts.values().sum());
+        writeln!(f, "\nindefinite verdicts after concurrent operations: {share}")?;
         let mut outcomes: BTreeMap<&str, Vec<String>> = BTreeMap::new();
         for (name, count) in &self.outcomes {
             let (operation, outcome) = name.rsplit_once(' ').unwrap_or((name, ""));

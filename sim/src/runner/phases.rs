@@ -84,6 +84,7 @@ pub fn build_verdict(
     (converged_ms, failure): (Option<u64>, Option<Failure>),
     trace: [u8; 32],
 ) -> Verdict {
+    super::actions::repeat::restore_steps(run);
     responses::retitle_pending_steps(run);
     run.checks.count_verdicts(&run.tally);
     let details = run.recorder.as_mut().map(|recorder| recorder.take_details()).unwrap_or_default();

@@ -10,6 +10,7 @@ use symbolon_core::state::{EntryId, View};
 use symbolon_core::time::Wall;
 use symbolon_engine::report::skipped;
 
+use super::actions::repeat;
 use super::request::BindNamesFn;
 use super::{RunState, SimulatedCluster, newcomers, node_snapshot, operations, recording, scheduler};
 use crate::checks::{MintedToken, Moment, Observation, is_missing_changes};
@@ -24,7 +25,7 @@ pub struct PendingCall {
     pub node: usize,
     pub verb: StepAction,
     /// The index of the call's step among the acts of the plan, and in the history.
-    entry_index: usize,
+    pub(crate) entry_index: usize,
     step: Option<usize>,
     /// For a workload operation, the title that it refines while it runs.
     title: Option<SharedTitle>,
@@ -145,6 +146,7 @@ pub fn handle_result(cluster: &mut dyn SimulatedCluster, number: u64, result: Re
     retitle_pending_steps(cluster.run_mut());
     let is_awaited = scheduler::complete_call(cluster, number);
     let Some(mut pending) = cluster.run_mut().open.remove(&number) else { return };
+    repeat::crash_after_response(cluster, pending.entry_index, pending.node);
     cluster.with_recorder(|recorder| {
         recorder.operation_returned(number, |recorder| operations::response_json(recorder, &result))
     });

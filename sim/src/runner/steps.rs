@@ -88,6 +88,7 @@ fn send_call(cluster: &mut dyn SimulatedCluster, node: usize, action: &StepActio
             cluster.see(node, &Observation::Secrets(&[key]));
             cluster.run_mut().names.keys.insert(set.key.clone(), key);
         }
+        StepAction::Repeat(_) => return cluster.skip("no earlier request"),
         StepAction::Perform(_) => probes::start(cluster),
         StepAction::Join(join) => cluster.run_mut().names.applicant = newcomers::build_applicant(cluster, &join.node),
         StepAction::WithdrawKey(withdraw) => {
@@ -144,6 +145,7 @@ pub fn heal(cluster: &mut dyn SimulatedCluster) {
 fn heal_node(cluster: &mut dyn SimulatedCluster, node: usize) {
     cluster.right_clock(node, None);
     cluster.slow_disk(node, Span::default());
+    cluster.stall_disk(node, false);
     cluster.fail_disk(node, false);
     conditions::free_disk_space(cluster, node);
     // With `for`, the end of the fault restarts the node instead.

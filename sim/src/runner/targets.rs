@@ -11,8 +11,8 @@ use std::sync::Arc;
 use symbolon_core::testkit::USER;
 
 use super::RunState;
-use super::actions::NameRef;
-use crate::plan::action::StepAction;
+use super::actions::{NameRef, repeat};
+use crate::plan::action::{Repeat, StepAction};
 use crate::plan::{KeyedRng, PlanItem, patterns};
 
 const TARGET_RNG_STREAM: u64 = 51;
@@ -28,6 +28,8 @@ pub struct StepTargets {
     steps: u32,
     /// The indices of the steps that named a missing object.
     missing: BTreeSet<usize>,
+    /// The `repeat` steps that have been replaced by their requests, by index.
+    pub(super) repeats: BTreeMap<usize, Repeat>,
 }
 
 /// How many steps a run began, and how many of them had no target.
@@ -40,7 +42,7 @@ pub struct StepCounts {
 impl Default for StepTargets {
     fn default() -> StepTargets {
         let objects = [("user", [(USER.to_owned(), true)].into())].into();
-        StepTargets { objects, next: 0, steps: 0, missing: BTreeSet::new() }
+        StepTargets { objects, next: 0, steps: 0, missing: BTreeSet::new(), repeats: BTreeMap::new() }
     }
 }
 
@@ -99,10 +101,12 @@ pub fn resolve_next_step(run: &mut RunState, now_ms: u64) {
     }
     run.targets.next = index + 1;
     run.targets.steps += 1;
+    repeat::expand_step(run, index);
     if !run.plan.patterns {
         return;
     }
-    let rng = KeyedRng::new(run.plan.seed, TARGET_RNG_STREAM).at(index as u64);
+    // Inserting a repetition does not change the targets of other steps.
+    let rng = KeyedRng::new(run.plan.seed, TARGET_RNG_STREAM).at((index - run.targets.repeats.len()) as u64);
     let PlanItem::Step(step) = &mut Arc::make_mut(&mut run.plan).acts[index].what else { return };
     for (position, (kind, name)) in step.verb.targets_mut().into_iter().enumerate() {
         if patterns::is_pattern(name) {

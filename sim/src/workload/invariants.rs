@@ -301,8 +301,13 @@ fn check_exchange(model: &mut Model, plan: &Plan, exchange: &Exchange) -> Result
     let Exchange { event, terms, outcome, at, view } = exchange;
     let verdict =
         terms.credential.as_ref().map_or(Verdict::Either, |credential| model.expected_verdict(credential, at));
-    if terms.credential.is_some() && matches!(outcome, Ok(()) | Err(OperationError::Refused(_))) {
+    if let Some(credential) = &terms.credential
+        && matches!(outcome, Ok(()) | Err(OperationError::Refused(_)))
+    {
         model.tally.increment("verdict", verdict.label());
+        if model.has_concurrent_history(credential, *event) {
+            model.tally.increment("concurrent-verdict", verdict.label());
+        }
     }
     InvariantInput {
         model,

@@ -1,11 +1,14 @@
-//! Determines whether a node has received the effects of a request. This compares version vectors and expiring
-//! entries, and never interprets their contents.
+//! Determines whether a node has received the effects of a request. The evidence is the node's durable state, and
+//! the entries that it has acknowledged on the network. Neither is evaluated with the product's merge.
 
 use std::sync::Arc;
 
-use symbolon_core::crdt::{Entry, ReplicaId};
+use symbolon_core::crdt::ReplicaId;
 use symbolon_core::state::{EntryId, EntryKind, EntryValue, View};
 use symbolon_core::time::Wall;
+
+use crate::model::delivery::AcknowledgedEntries;
+use crate::model::entries::may_include_change;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum DeliveryStatus {
@@ -22,10 +25,6 @@ pub(super) struct RequestEffects {
     /// The node's own replicas that wrote cells.
     writers: Vec<ReplicaId>,
     entries: Vec<EntryId>,
-}
-
-fn entry_includes(id: &EntryId, value: Option<&EntryValue>, part: &EntryValue) -> bool {
-    value.is_some_and(|value| value == part || id.join(value, part) == *value)
 }
 
 /// The entries that every build replicates promptly.
@@ -51,15 +50,23 @@ impl RequestEffects {
     }
 
     /// `is_gone` reports whether an entry with this expiry can no longer arrive.
-    pub fn received_by(&self, view: &View, is_gone: impl Fn(Wall, &EntryId) -> bool) -> DeliveryStatus {
+    pub fn received_by(
+        &self,
+        view: &View,
+        acknowledged: &AcknowledgedEntries,
+        is_gone: impl Fn(Wall, &EntryId) -> bool,
+    ) -> DeliveryStatus {
         let has_entry = |(expiry, id, value)| {
             // Without a cell, nothing shows that the node would have received the expired entry.
             let is_needed = || self.writers.is_empty() && self.entries.contains(id);
-            entry_includes(id, view.entries.get(id), value) || is_gone(expiry, id) && !is_needed()
+            acknowledged.has_received(view, id, value) || is_gone(expiry, id) && !is_needed()
         };
         let (vector, before) = (view.cells.vector(), &self.before);
-        let is_unchanged =
-            |id| view.entries.get(id).is_none_or(|value| entry_includes(id, before.entries.get(id), value));
+        let is_unchanged = |id: &EntryId| {
+            let values = view.entries.get(id).zip(self.after.entries.get(id));
+            values.is_none_or(|(value, after)| !may_include_change(id.kind, value, before.entries.get(id), after))
+        };
+
         if vector.covers(self.after.cells.vector()) && replicated_entries(&self.after).all(has_entry) {
             DeliveryStatus::Yes
         } else if self.writers.iter().all(|writer| vector.get(*writer) <= before.cells.vector().get(*writer))

@@ -7,7 +7,9 @@
 //! the model nor these invariants know any particular feature. What nodes send to other systems is checked in
 //! `integrations` and `deprovisioning`.
 
+mod acknowledgements;
 mod client;
+mod concurrency;
 mod credential;
 mod deprovisioning;
 mod factor_conflicts;
@@ -27,6 +29,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use anyhow::Result;
 use symbolon_core::config::Config;
 
+pub(crate) use self::acknowledgements::PeerExchange;
 pub(crate) use self::client::Connection;
 use self::client::{Client, OperationError};
 pub(crate) use self::deprovisioning::RemovalProblem;

@@ -18,6 +18,8 @@ use super::title::UnclaimedTitle;
 use crate::checks::{DiskContinuity, Moment, Observation};
 use crate::coverage::NamedCounters;
 use crate::environment::conditions::FaultConditions;
+use crate::history::FrameDecoder;
+use crate::model::delivery::AcknowledgedEntries;
 use crate::plan::Plan;
 
 const DAY_MS: u64 = 86_400_000;
@@ -84,6 +86,7 @@ pub(super) struct ModeledNode {
     /// For each event, whether the node has its effects, and the keys for the credentials that it issued.
     pub received: Vec<DeliveryStatus>,
     pub has_keys: Vec<bool>,
+    pub acknowledged: AcknowledgedEntries,
     /// Counts the starts of the node and the changes of its readiness.
     pub epoch: u64,
     pub probes: ProbeProgress,
@@ -132,6 +135,7 @@ pub(super) struct Model {
     pub writes: BTreeMap<String, Vec<(usize, Option<bool>)>>,
     pub edits: Vec<Edit>,
     pub integrations: Integrations,
+    pub decoder: Option<FrameDecoder>,
     /// The responses since the last tick.
     pub unchecked: Vec<Exchange>,
     pub malformed: Option<(usize, String)>,
@@ -312,6 +316,7 @@ impl Model {
                     let ended = self.events.iter().enumerate().filter(|(_, event)| event.effects.is_some());
                     ended.for_each(|(event, _)| self.nodes[node].received[event] = DeliveryStatus::No);
                     self.nodes[node].has_keys.fill(false);
+                    self.nodes[node].acknowledged = AcknowledgedEntries::default();
                 }
                 self.nodes[node].epoch += 1;
                 view
@@ -331,6 +336,10 @@ impl Model {
             open.for_each(|event| event.encryption_keys.extend(wrapping_key_id(view)));
         }
         self.nodes[node].view = Some(Arc::clone(view));
+        self.update_deliveries(node, at_ms);
+    }
+
+    pub fn update_deliveries(&mut self, node: usize, at_ms: u64) {
         self.version += 1;
         (0..self.events.len()).for_each(|event| self.update_delivery(node, event, at_ms));
     }
@@ -353,7 +362,8 @@ impl Model {
             has_keys[event] && !may_retire || sent.encryption_keys.iter().all(|id| view.wrapping.get(*id).is_some());
         let has_keys = can_decrypt && footprint.has_signing_keys_at(view);
         if received[event] != DeliveryStatus::Yes
-            && let latest @ (DeliveryStatus::Maybe | DeliveryStatus::Yes) = footprint.received_by(view, is_gone)
+            && let latest @ (DeliveryStatus::Maybe | DeliveryStatus::Yes) =
+                footprint.received_by(view, &self.nodes[node].acknowledged, is_gone)
         {
             self.nodes[node].received[event] = latest;
         }

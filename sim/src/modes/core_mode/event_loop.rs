@@ -85,8 +85,8 @@ pub(super) struct CoreWorld<'a> {
     pub captured: VecDeque<(usize, Vec<u8>, Index)>,
     /// Whether the plan has steps that need old frames.
     pub captures_frames: bool,
-    /// Requests of peers that await a reply.
-    pub open: BTreeMap<CallId, Option<ReplyTo>>,
+    /// Requests of peers that await a reply, each with its frame.
+    pub open: BTreeMap<CallId, Option<(ReplyTo, Vec<u8>)>>,
     /// Requests to which the replicas have not responded yet.
     pub pending: BTreeMap<CallId, RunningCall>,
     pub down: BTreeSet<usize>,
@@ -263,11 +263,10 @@ impl CoreWorld<'_> {
         match effect {
             Effect::Write { id, batch } => self.write(node, id, batch),
             Effect::Publish(view) => self.publish_view(node, view),
-            Effect::Send { exchange, to, endpoint: _, frame } => {
-                if let Some(to) = self.resolve_destination(&to) {
-                    self.send(node, to, exchange, frame);
-                }
-            }
+            Effect::Send { exchange, to, endpoint: _, frame } => match self.resolve_destination(&to) {
+                Some(to) => self.send(node, to, exchange, frame),
+                None => self.send_to_unused_address(node, &to, exchange, &frame),
+            },
             Effect::Probe { to, sent } => self.send_probe(node, &to, sent),
             Effect::Reply { call, outcome } => self.send_reply(node, call, outcome),
             Effect::Answer { call, answer, receipt } => self.deliver_response(node, call, answer, &receipt),

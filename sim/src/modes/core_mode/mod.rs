@@ -13,10 +13,12 @@ mod network;
 mod node;
 mod probes;
 mod process;
+mod receipts;
 mod recording;
 mod reload;
 mod replica_client;
 mod run;
+mod targeted_messages;
 mod trace;
 mod trials;
 

@@ -5,11 +5,12 @@ use symbolon_core::replica::{CallId, Destination, Event, ExchangeId};
 use symbolon_core::time::Wall;
 
 use super::event_loop::{CoreWorld, ReplyTo, WorldEvent, frame_hash};
-use crate::checks::Observation;
+use crate::checks::{Failure, Observation};
 use crate::history::{FrameDecoder, Index, LossReason, MAX_ENTRIES};
 use crate::modes::message_faults::MessageFaults;
 use crate::modes::message_sampler::{MessageKind, Transmission};
 use crate::runner::serving::DeliveredReply;
+use crate::workload::PeerExchange;
 
 const LINK_RNG_STREAM: u64 = 300;
 /// The number of old frames that are kept for replays.
@@ -30,6 +31,7 @@ impl CoreWorld<'_> {
         let mut faults = self.sampler.sample(message, &self.run.plan.weather, hosts, self.run.healed, rng);
 
         faults.silent |= hosts[to].is_silent && self.cut.has_fault((from, to));
+        self.apply_targeted_fault(from, to, &mut faults);
         let loss = if self.cut.has_fault((from, to)) {
             Some(LossReason::Cut)
         } else {
@@ -38,12 +40,60 @@ impl CoreWorld<'_> {
         (faults, loss)
     }
 
-    /// The index of the node that a frame for this destination reaches. A clone shares the id of its original, so the
-    /// address decides between the two.
+    /// The index of the node that has this destination's address now, whatever its ID.
     pub(super) fn resolve_destination(&self, to: &Destination) -> Option<usize> {
-        let is_target = |node: &super::node::CoreNode| node.keys.node() == to.node;
-        let exact = self.nodes.iter().position(|node| is_target(node) && node.config.address == *to.address);
-        exact.or_else(|| self.nodes.iter().position(is_target))
+        self.nodes.iter().position(|node| node.config.address == *to.address)
+    }
+
+    /// Sends a request to an address that no node has. It fails as if the intended receiver were down.
+    pub(super) fn send_to_unused_address(
+        &mut self,
+        from: usize,
+        to: &Destination,
+        exchange: ExchangeId,
+        frame: &[u8],
+    ) {
+        let Some(peer) = self.nodes.iter().position(|node| node.keys.node() == to.node) else { return };
+        self.check_address_is_unknown(from, peer, to);
+
+        self.nodes[from].requests_sent += 1;
+        let (message, _) = self.register_send(from, peer, frame);
+        self.with_recorder(|recorder| recorder.record_loss(message, LossReason::Down));
+
+        let (faults, _) = self.sample_faults(from, peer, frame.len(), MessageKind::Request);
+        if faults.silent || self.run.conditions.hosts[peer].is_silent {
+            return;
+        }
+        let to = ReplyTo {
+            node: from,
+            incarnation: self.nodes[from].incarnation,
+            exchange,
+            from: peer,
+            requested_ms: self.at_ms,
+            is_cut_silent: false,
+            message,
+        };
+        self.schedule(
+            self.at_ms + faults.span_ms,
+            WorldEvent::Reply { to, outcome: Err(None), message: MAX_ENTRIES },
+        );
+    }
+
+    /// Fails the run if the sender has stored the peer's new address. The peer's own rounds would hide this.
+    fn check_address_is_unknown(&mut self, from: usize, peer: usize, used: &Destination) {
+        let current = &self.nodes[peer].config.address;
+        let view = self.nodes[from].view.as_ref().filter(|view| view.pinned.contains_key(&used.node));
+        let record = view.and_then(|view| view.nodes.get(&used.node));
+
+        if record.is_some_and(|record| *record.address == **current) {
+            let what = format!("a request went to {}, although the peer's stored record has {current}", used.address);
+            self.run.checks.record_failure(Failure {
+                check: "connections",
+                at_ms: self.at_ms,
+                node: Some(from),
+                what,
+            });
+        }
     }
 
     pub(super) fn send(&mut self, from: usize, to: usize, exchange: ExchangeId, mut frame: Vec<u8>) {
@@ -139,8 +189,17 @@ impl CoreWorld<'_> {
         self.run.counts.delivered += 1;
         self.with_recorder(|recorder| recorder.record_arrival(message));
         let call = self.next_call_id();
-        self.open.insert(call, reply_to);
+        self.open.insert(call, reply_to.map(|to| (to, bytes.clone())));
         self.handle_with_hash(to, Event::Frame { call, bytes }, name);
+    }
+
+    fn record_acknowledgement(&self, to: ReplyTo, request: &[u8], reply: &[u8]) {
+        let ReplyTo { node: sender, from: receiver, requested_ms, .. } = to;
+        let exchange = PeerExchange { sender, receiver, request, reply, requested_ms, replied_ms: self.at_ms };
+        let host = &self.nodes[receiver];
+        self.run.names.workload.record_exchange(&exchange, &self.run.conditions, || {
+            FrameDecoder::new(host.envelope.clone(), &host.crypto, self.nodes.iter().map(|node| &node.keys))
+        });
     }
 
     pub(super) fn send_reply(&mut self, node: usize, call: CallId, outcome: Result<Vec<u8>, Reject>) {
@@ -148,9 +207,12 @@ impl CoreWorld<'_> {
             self.trace.record_frame(self.at_ms, node, frame);
             self.observe(node, &Observation::Sent(frame));
         }
-        let Some(Some(to)) = self.open.remove(&call) else {
+        let Some(Some((to, request))) = self.open.remove(&call) else {
             return;
         };
+        if let Ok(reply) = &outcome {
+            self.record_acknowledgement(to, &request, reply);
+        }
         let message = match &outcome {
             Ok(frame) => self.record_sent(node, to.node, frame, Some(to.message)),
             Err(_) => MAX_ENTRIES,

@@ -50,6 +50,11 @@ pub(super) struct CoreDisk {
     pub stored: DiskContents,
     /// Whether a commit of the running process has failed.
     pub has_failed: bool,
+    pub is_stalled: bool,
+    /// The number of the commit that waits for the end of the stall.
+    pub blocked_commit: Option<u64>,
+    /// When the contents were last replaced by a backup or an empty database.
+    pub replaced_ms: Option<u64>,
     pub writes: WriteQueue<(WriteId, Vec<Row>)>,
 }
 

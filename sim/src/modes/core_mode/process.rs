@@ -41,6 +41,13 @@ impl CoreWorld<'_> {
     }
 
     pub(super) fn finish_commit(&mut self, node: usize, commit: u64) {
+        let disk = &mut self.nodes[node].disk;
+        if disk.is_stalled {
+            // A commit of an earlier process may end after that of the current one.
+            disk.blocked_commit = disk.blocked_commit.max(Some(commit));
+            return;
+        }
+
         let batches = match self.nodes[node].disk.writes.finish_commit(commit) {
             Some(CommitOutcome::Durable(batches)) => batches,
             Some(CommitOutcome::Failed(_)) => {
@@ -177,6 +184,7 @@ impl CoreWorld<'_> {
     /// Replaces the disk of a node whose process is down.
     pub(super) fn replace_disk(&mut self, node: usize, rows: Disk) {
         self.nodes[node].disk.stored.rows = rows;
+        self.nodes[node].disk.replaced_ms = Some(self.at_ms);
         self.nodes[node].continuity = DiskContinuity::Broken;
         if self.mutant == Some(ActiveMutant::RewindEntropy) {
             self.nodes[node].source.rewind();

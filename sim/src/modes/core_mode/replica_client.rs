@@ -13,6 +13,7 @@ use symbolon_core::request::{self, Actor, AnyQuestion, AnyResponse, Outcome, Rec
 use symbolon_engine::faults::isolate;
 
 use super::event_loop::{CoreWorld, WorldEvent};
+use super::receipts::OpenRequest;
 use crate::checks::Observation;
 use crate::client::{CallMailbox, CallResult, ReplicaClient};
 use crate::plan::RECONNECT_MS;
@@ -28,6 +29,7 @@ pub(super) struct RunningCall {
     client: ReplicaClient,
     /// The number of the cut by which this call isolates its node.
     cut: Option<u64>,
+    request: Option<OpenRequest>,
     call: Pin<Box<dyn Future<Output = Result<CallResult>>>>,
 }
 
@@ -35,7 +37,7 @@ impl CoreWorld<'_> {
     pub(super) fn start_call(&mut self, node: usize, number: u64, questions: CoreCall) {
         let client = ReplicaClient(Rc::new(RefCell::new(CallMailbox { node, ..CallMailbox::default() })));
         let call = questions(client.clone());
-        self.poll_call(RunningCall { node, number, client, cut: None, call });
+        self.poll_call(RunningCall { node, number, client, cut: None, request: None, call });
     }
 
     /// Sends one request and ignores its response.
@@ -72,11 +74,15 @@ impl CoreWorld<'_> {
                 return self.schedule(self.at_ms + after_ms, WorldEvent::PollConvergence(pending));
             }
             let request = pending.client.0.borrow_mut().question.take().expect("a call waits for answers alone");
+            let is_administrative = std::mem::take(&mut pending.client.0.borrow_mut().is_administrative);
+            let concern = if is_administrative { self.draw_write_concern(pending.number) } else { None };
+
             let host = &self.nodes[node];
             let known = &WorkResults::default();
             let decided = host
                 .view
                 .as_ref()
+                .filter(|_| concern.is_none()) // Only the replica can wait for peers.
                 .map(|state| request.decide_any(&request::Context { state, known, now, crypto: &host.crypto }));
             if let Some(Outcome::Done { answer: response, changes }) = decided
                 && changes.is_empty()
@@ -84,11 +90,13 @@ impl CoreWorld<'_> {
                 pending.client.0.borrow_mut().answer = Some(Ok(response));
                 continue;
             }
+
+            let (question, request) = self.observe_request(node, request, concern);
+            pending.request = Some(request);
             let call = CallId(pending.number);
             self.pending.insert(call, pending);
             self.observe(node, &Observation::Asked(call));
-            return self
-                .handle_event(node, Event::Ask { call, actor: Actor::Operator, question: request, concern: None });
+            return self.handle_event(node, Event::Ask { call, actor: Actor::Operator, question, concern });
         }
     }
 
@@ -126,7 +134,10 @@ impl CoreWorld<'_> {
         if let Some(view) = self.nodes[node].view.clone() {
             self.observe(node, &Observation::Answered { call, changed: receipt.changed, view: &view });
         }
-        if let Some(pending) = self.pending.remove(&call) {
+        if let Some(mut pending) = self.pending.remove(&call) {
+            if let Some(request) = pending.request.take().filter(|_| response.is_ok()) {
+                self.check_response(node, &request, receipt);
+            }
             pending.client.0.borrow_mut().answer = Some(response);
             self.poll_call(pending);
         }

@@ -17,7 +17,7 @@ pub fn find_unsupported(plan: &Plan) -> Option<UnsupportedPlan> {
             plan.link != LinkSetting::None,
             "`link`: the proxies in live mode support only HTTP; use turmoil mode".into(),
         ),
-        (plan.callers != Default::default(), "`callers`: only turmoil mode checks receipts and readiness".into()),
+        (plan.callers != Default::default(), "`callers`: use core or turmoil mode to check receipts".into()),
         (!plan.older.is_empty(), "`older`: live nodes all run this version; use a simulated mode".into()),
         (
             !plan.previous_release.is_empty() || !plan.without_capabilities.is_empty(),
@@ -26,10 +26,18 @@ pub fn find_unsupported(plan: &Plan) -> Option<UnsupportedPlan> {
         (!plan.newcomers.is_empty(), "`newcomers`: live clusters have no cluster key; use a simulated mode".into()),
         (!plan.allowed_nodes.is_empty(), "`allowed-nodes`: use a simulated mode".into()),
         (plan.patterns, "`patterns`: live mode requires concrete names; use a simulated mode".into()),
+        (
+            !plan.forgiving && plan.gossip.commit_timeout.is_some(),
+            "`gossip.commit-timeout`: live disks cannot stall; use a simulated mode".into(),
+        ),
         (!plan.clocks.is_empty(), format!("`clocks`: {CLOCK_FAULTS_UNSUPPORTED}")),
         (
             !plan.forgiving && plan.gossip.part_cells.is_some(),
             "`gossip.part-cells`: live nodes have no such option; use a simulated mode".into(),
+        ),
+        (
+            !plan.forgiving && plan.gossip.thresholds != Default::default(),
+            "`gossip.thresholds`: live nodes have no such options; use a simulated mode".into(),
         ),
     ];
     if let Some((_, problem)) = head.into_iter().find(|(is_used, _)| *is_used) {

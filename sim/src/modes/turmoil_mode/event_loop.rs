@@ -36,6 +36,7 @@ use crate::modes::simulated;
 use crate::plan::{InitialMembership, Plan};
 use crate::runner::serving::DeliveredReply;
 use crate::runner::{FaultEnd, Nodes, RunState, SimulatedCluster, conditions, recording, scheduler};
+use crate::workload::PeerExchange;
 
 /// The maximum number of TCP segments in flight on one stream, and of connections that wait to be accepted.
 const TCP_CAPACITY: usize = 1024;
@@ -264,6 +265,15 @@ impl TurmoilWorld {
         }
     }
 
+    fn record_exchange(&mut self, request: &[u8], reply: DeliveredReply<'_>) {
+        let DeliveredReply { node: sender, peer: receiver, requested_ms, at_ms: replied_ms, .. } = reply;
+        let exchange = PeerExchange { sender, receiver, request, reply: reply.frame, requested_ms, replied_ms };
+        self.run.names.workload.record_exchange(&exchange, &self.run.conditions, || frame_decoder(&self.hosts));
+
+        self.run.record_reply(reply, || frame_decoder(&self.hosts));
+        self.run.counts.delivered += FRAMES_PER_EXCHANGE;
+    }
+
     fn process_events(&mut self) {
         for TraceEntry { at_ms, node, what } in self.record.take_unchecked() {
             if let TraceEvent::StorageViolation(what) = what {
@@ -302,11 +312,9 @@ impl TurmoilWorld {
                     self.requests_sent[node] += 1;
                     Observation::Sent(frame)
                 }
-                TraceEvent::Returned { frame, peer, requested_ms } => {
+                TraceEvent::Returned { frame, request, peer, requested_ms } => {
                     let (peer, requested_ms, wall) = (*peer, *requested_ms, self.hosts[node].clock().now(at_ms).wall);
-                    let reply = DeliveredReply { node, peer, requested_ms, at_ms, wall, frame };
-                    self.run.record_reply(reply, || frame_decoder(&self.hosts));
-                    self.run.counts.delivered += FRAMES_PER_EXCHANGE;
+                    self.record_exchange(request, DeliveredReply { node, peer, requested_ms, at_ms, wall, frame });
                     Observation::Sent(frame)
                 }
                 TraceEvent::Query(frame) => Observation::Sent(frame),

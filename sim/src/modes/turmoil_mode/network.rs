@@ -43,6 +43,10 @@ struct PeerDial(Arc<NetworkFaults>);
 
 impl Dial for PeerDial {
     fn dial(&self, host: String, port: u16) -> BoxFuture<io::Result<Box<dyn Stream>>> {
+        let Some(port) = self.0.listener_port(&host, port) else {
+            return Box::pin(std::future::ready(Err(io::ErrorKind::ConnectionRefused.into())));
+        };
+
         let silent = self.0.has_silent_address(&host).then_some(None);
         Box::pin(tcp::race_connections(silent.into_iter().chain([Some(host)]).collect(), move |address| async move {
             match address {
@@ -109,6 +113,7 @@ impl Net for FaultyNet {
             capture::emit(|| TrafficEvent::Requested { id, link, frame: request_frame(&request).to_vec() });
             let channel = channel_of(&host, &request);
             let timeout = request.timeout;
+            let sent = request_frame(&request).to_vec();
             let outcome = tokio::time::timeout(timeout, send_with_faults(id, link, &network, &inner, request)).await;
             let outcome = outcome.unwrap_or_else(|_| Err(net_error("the request timed out")));
             host.suspension.wait_until_resumed().await;
@@ -119,7 +124,12 @@ impl Net for FaultyNet {
             match &outcome {
                 Ok(reply) if is_query => host.record.add(true_ms(), host.index, TraceEvent::Query(reply.clone())),
                 Ok(reply) => {
-                    let event = TraceEvent::Returned { frame: reply.clone(), peer: link.1, requested_ms: at_ms };
+                    let event = TraceEvent::Returned {
+                        frame: reply.clone(),
+                        request: sent,
+                        peer: link.1,
+                        requested_ms: at_ms,
+                    };
                     host.record.add(true_ms(), host.index, event);
                     if let Some(channel) = channel {
                         host.record.add(
@@ -176,6 +186,7 @@ async fn send_with_faults(
     inner: &Arc<dyn Net>,
     mut request: PeerRequest,
 ) -> Result<ReceivedReply, NetError> {
+    let started = tokio::time::Instant::now();
     let bytes = request_frame(&request).len();
     let faults = network.sample_faults(Transmission { link, kind: MessageKind::Request, bytes, at_ms: true_ms() });
     let is_discarded = network.state().abandoned.discards_request(link, true_ms());
@@ -191,6 +202,8 @@ async fn send_with_faults(
     let corrupt = faults.apply_corruption(frame);
     capture::emit(|| TrafficEvent::Dispatched { id, frame: frame.clone(), corrupt });
 
+    // The transport must see its own timeout, because it then closes the connection.
+    request.timeout = request.timeout.saturating_sub(started.elapsed());
     match inner.exchange(request).await {
         Err(error @ NetError { status: None, reason: None, .. }) => {
             // Turmoil refuses a connection at once, even across a partition.

@@ -30,7 +30,7 @@ pub(super) enum TraceEvent {
     StorageViolation(String),
     Published { before: Arc<View>, after: Arc<View>, wall: Wall },
     Sent(Vec<u8>),
-    Returned { frame: Vec<u8>, peer: usize, requested_ms: u64 },
+    Returned { frame: Vec<u8>, request: Vec<u8>, peer: usize, requested_ms: u64 },
     // A query between members or its response, which is not gossip.
     Query(Vec<u8>),
     // A frame was refused: the response to it was not a frame.

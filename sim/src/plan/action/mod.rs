@@ -11,6 +11,7 @@ mod clock;
 mod cluster;
 mod code;
 mod collections;
+mod configuration;
 mod device;
 mod disk;
 mod flag;
@@ -18,6 +19,7 @@ mod host;
 mod hostile;
 mod join;
 mod link;
+mod message;
 mod network;
 mod objects;
 mod outage;
@@ -25,6 +27,7 @@ mod password_link;
 mod perform;
 mod process;
 mod recovery;
+mod repeat;
 mod script;
 mod session;
 mod task;
@@ -41,6 +44,7 @@ pub use clock::*;
 pub use cluster::*;
 pub use code::*;
 pub use collections::*;
+pub use configuration::*;
 pub use device::*;
 pub use disk::*;
 pub use flag::TrueFlag;
@@ -48,6 +52,7 @@ pub use host::*;
 pub use hostile::*;
 pub use join::*;
 pub use link::*;
+pub use message::*;
 pub use network::*;
 pub use objects::*;
 pub use outage::*;
@@ -55,6 +60,7 @@ pub use password_link::*;
 pub use perform::*;
 pub use process::*;
 pub use recovery::*;
+pub use repeat::*;
 pub use script::*;
 pub use session::*;
 pub use task::*;
@@ -179,13 +185,19 @@ macro_rules! with_actions {
             "withdraw-key" WithdrawKey Request,
             "operation" Errand Request,
             "perform" Perform Request,
+            "repeat" Repeat Request,
             "traffic" Traffic Care,
             "wait" Wait Care,
             "partition" Partition Fault,
             "cut" Cut Fault,
             "clog" Clog Fault,
+            "drop-message" DropMessage Fault,
+            "delay-message" DelayMessage Fault,
             "slow-link" SlowLink Fault,
             "silence" Silence Fault,
+            "change-address" ChangeAddress Fault,
+            "reconfigure" Reconfigure Fault,
+            "blackhole-links" BlackholeLinks Fault,
             "app-down" AppDown Fault,
             "heal" Heal Care,
             "kill" Kill Fault,
@@ -202,6 +214,7 @@ macro_rules! with_actions {
             "resume-node" ResumeNode Command,
             "fill-disk" FillDisk Fault,
             "slow-disk" SlowDisk Fault,
+            "stall-disk" StallDisk Fault,
             "fail-disk" FailDisk Fault,
             "tear-disk" TearDisk Fault,
             "step-clock" StepClock Fault,

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, Result, anyhow, ensure};
 use serde::Deserialize;
+use symbolon_core::crdt::ArrivalCursor;
 use symbolon_core::replica::{Row, Table};
 use symbolon_core::wire::audit::AuditEntry;
 use symbolon_core::wire::audit_copy::AuditKey;
@@ -16,6 +17,7 @@ use symbolon_core::wire::row;
 use super::super::event_loop::{STEP_MS, TurmoilWorld};
 use super::HttpExchange;
 use super::period::TOLERANCE_MS;
+use crate::model::postcondition::Postcondition;
 use crate::plan::action::MAX_DISK_DELAY;
 use crate::plan::{KeyedRng, Plan, StepAction};
 
@@ -205,15 +207,39 @@ fn check_replicated(world: &TurmoilWorld, exchange: &HttpExchange, receipt: &Rec
     for id in distinct {
         let peer = (0..nodes.len()).find(|peer| *peer != node && world.hosts[*peer].keys().node().to_string() == *id);
         let peer = peer.context("with a receipt that names a node which is not its peer")?;
+        if !receipt.changed {
+            check_earlier_changes(world, exchange, peer)?;
+            continue;
+        }
         let may_be_lost =
             nodes[peer].data_loss.maybe_active_since(asked_ms) || nodes[node].superseded.maybe_active_since(asked_ms);
         ensure!(
-            !receipt.changed || may_be_lost || changes().any(|change| change.is_stored_on_peer(world, node, peer)),
+            may_be_lost || changes().any(|change| change.is_stored_on_peer(world, node, peer)),
             "with a receipt that names {}, whose disk does not contain the change",
             world.run.plan.nodes[peer]
         );
     }
     Ok(())
+}
+
+/// A request that changed nothing relies on the node's earlier state, so a peer in its receipt must have that state.
+fn check_earlier_changes(world: &TurmoilWorld, exchange: &HttpExchange, peer: usize) -> Result<()> {
+    let timeline = &world.liveness.nodes[exchange.node];
+    let earlier = timeline.recent_views.iter().rfind(|(since_ms, _)| since_ms + TOLERANCE_MS < exchange.asked_ms);
+    let Some((since_ms, state)) = earlier else { return Ok(()) };
+
+    // The peer may have acknowledged the state at any time before it lost its disk.
+    if world.liveness.nodes[peer].data_loss.maybe_active_since(0) || timeline.data_loss.maybe_active_since(*since_ms)
+    {
+        return Ok(());
+    }
+
+    let host = &world.hosts[peer];
+    let now = (!world.run.conditions.has_clock_fault_since(0)).then(|| host.clock().now(world.at_ms).wall);
+    let outcome = Postcondition::of_state(state, ArrivalCursor(0)).check(&host.disk().stored.rows, now);
+    outcome.map_err(|missing| {
+        anyhow!("with a receipt that names {}, whose disk lacks {missing}", world.run.plan.nodes[peer])
+    })
 }
 
 /// The number of peers is right, and `concern_met` is true exactly if enough of them are named.

@@ -17,6 +17,8 @@ use crate::checks::DiskContinuity;
 
 /// The maximum number of changes that are remembered. A plan makes far fewer at one node while a request is open.
 const MAX_CHANGES: usize = 4096;
+/// Earlier views are kept for this long, which exceeds the timeouts of write concerns.
+const VIEW_RETENTION_MS: u64 = 5000;
 /// A node allows an address 20 lookups at peers at once, then one a second. The simulator cannot see the lookups of
 /// requests that succeed or are still open, so it reserves half of the burst for them.
 const LOOKUP_BURST: u64 = 10;
@@ -30,6 +32,8 @@ pub(super) struct NodeTimeline {
     has_ended: bool,
     pub paused: ActivePeriod,
     pub slow_disk: ActivePeriod,
+    /// A stalled disk also counts as slow.
+    pub stalled_disk: ActivePeriod,
     /// The database was lost, replaced or found damaged.
     pub data_loss: ActivePeriod,
     pub was_on_new_machine: bool,
@@ -70,6 +74,8 @@ pub(super) struct NodeTimeline {
     pub apart: BTreeMap<&'static str, ActivePeriod>,
     /// The view of the node's durable state. While the disk has failed, it is that of the replica whose write failed.
     pub view: Option<Arc<View>>,
+    /// The recent views, oldest first, each with the time of its publication.
+    pub recent_views: VecDeque<(u64, Arc<View>)>,
     /// The latest changes that callers made here, oldest first.
     pub changes: VecDeque<DurableChange>,
     /// The peers that answered a gossip round with 503 in this step of time.
@@ -144,6 +150,11 @@ impl NodeTimeline {
     }
 
     fn record_view(&mut self, at_ms: u64, view: &Arc<View>) {
+        self.recent_views.push_back((at_ms, view.clone()));
+        while self.recent_views.get(1).is_some_and(|(since_ms, _)| since_ms + VIEW_RETENTION_MS < at_ms) {
+            self.recent_views.pop_front();
+        }
+
         self.expelled.set_active(view.roster.is_removed(view.identity.node), at_ms);
         self.lacks_wrapping_key
             .set_active(view.wrapping_keys().any(|(id, _)| view.wrapping.get(id).is_none()), at_ms);

@@ -1,0 +1,138 @@
+//! States what a successful response promises to be stored, and compares that with the rows of a simulated disk. It
+//! does not matter which request wrote the data: a repeated request promises as much as the first one.
+
+use anyhow::{Result, ensure};
+use symbolon_core::crdt::{ArrivalCursor, Dot, MAX_SEQ, ReplicaId};
+use symbolon_core::replica::Table;
+use symbolon_core::request::Change;
+use symbolon_core::state::{CutoffVector, EntryId, EntryKind, EntryValue, View};
+use symbolon_core::testkit::Disk;
+use symbolon_core::time::Wall;
+use symbolon_core::wire::row;
+
+use super::entries::includes;
+
+/// Nodes may discard these before they expire.
+const DISCARDABLE_KINDS: [EntryKind; 3] = [EntryKind::LISTED, EntryKind::RETIRED_KEY, EntryKind::STATEMENT];
+/// The manual's minimum retention of a cutoff.
+const CUTOFF_TTL_MS: u64 = 30 * 86_400_000;
+
+/// The writes and expiring entries that a disk must contain.
+#[derive(Default)]
+pub struct Postcondition {
+    writes: Vec<Dot>,
+    entries: Vec<RequiredEntry>,
+}
+
+struct RequiredEntry {
+    id: EntryId,
+    value: EntryValue,
+    expiry: Wall,
+    /// The cutoff that replaces a revocation beyond its owner's quota.
+    substitute: Option<Box<RequiredEntry>>,
+}
+
+impl Postcondition {
+    /// Requires all writes in a state, and the entries that it has gained since `cursor`.
+    pub fn of_state(state: &View, mut cursor: ArrivalCursor) -> Postcondition {
+        let mut entries = Vec::new();
+        while cursor < state.entries.arrivals_end() {
+            let (arrivals, next) = state.entries.arrivals_since(cursor);
+            entries.extend(arrivals.into_iter().map(|(expiry, id, value)| RequiredEntry::new(id, value, expiry)));
+            cursor = next;
+        }
+
+        let writes = state.cells.vector().iter().map(|(replica, seq)| replica.dot(seq)).collect();
+        Postcondition { writes, entries }
+    }
+
+    /// Requires the changes that a request decided on `state`, including those that the state already had.
+    pub fn of_changes(state: &View, changes: &[Change]) -> Postcondition {
+        let own = own_replica(state);
+        let next_write = own.dot(state.cells.vector().get(own) + 1);
+
+        let mut required = Postcondition::default();
+        for change in changes {
+            match change {
+                Change::Put(..) => required.writes.push(next_write),
+                Change::Remove(id) => match state.cells.get(id) {
+                    Some(cell) if cell.is_live() => required.writes.push(next_write),
+                    Some(tombstone) => required.writes.extend(tombstone.context()),
+                    None => {}
+                },
+                Change::Void { entry, expiry, owner } => required.entries.push(RequiredEntry {
+                    substitute: owner.map(|owner| Box::new(RequiredEntry::next_cutoff(state, owner))),
+                    ..RequiredEntry::new(*entry, EntryValue::default(), *expiry)
+                }),
+                Change::Enter { entry, value, expiry, .. } => {
+                    required.entries.push(RequiredEntry::new(*entry, value.clone(), *expiry));
+                }
+                Change::CutOff(entry) => required.entries.push(RequiredEntry::next_cutoff(state, *entry)),
+                _ => {}
+            }
+        }
+        required.writes.dedup();
+        required
+    }
+
+    /// Checks a disk. `now` is the time on its node, or `None` if a wrong clock may have expired any entry. A row that
+    /// cannot be read was damaged after it had been stored, so it counts as present.
+    ///
+    /// # Errors
+    /// Names the first write or entry that is missing.
+    pub fn check(&self, disk: &Disk, now: Option<Wall>) -> Result<()> {
+        for write in self.writes.iter().filter(|write| write.seq > 0) {
+            let mark = disk.get(&(Table::Marks, row::mark_key(write.replica)));
+            let is_stored =
+                mark.is_some_and(|mark| row::read_mark(mark).ok().is_none_or(|(seq, _)| seq >= write.seq));
+            ensure!(is_stored || is_closed(disk, write.replica), "the write {write}");
+        }
+
+        for entry in &self.entries {
+            let is_required =
+                now.is_some_and(|now| now < entry.expiry) && !DISCARDABLE_KINDS.contains(&entry.id.kind);
+            ensure!(!is_required || entry.is_stored(disk), "the entry {:?}", entry.id);
+        }
+        Ok(())
+    }
+}
+
+impl RequiredEntry {
+    fn new(id: EntryId, value: EntryValue, expiry: Wall) -> RequiredEntry {
+        RequiredEntry { id, value, expiry, substitute: None }
+    }
+
+    /// A cutoff by the node of `state` that is later than those in the state.
+    fn next_cutoff(state: &View, id: EntryId) -> RequiredEntry {
+        let own = own_replica(state);
+        let last = state.entries.get(&id).and_then(CutoffVector::read).map_or(0, |cutoffs| cutoffs.0.get(own));
+        RequiredEntry::new(
+            id,
+            CutoffVector::singleton(own, last + 1).write(),
+            Wall(state.read.wall.0 + CUTOFF_TTL_MS),
+        )
+    }
+
+    fn is_stored(&self, disk: &Disk) -> bool {
+        // A release that does not know the kind stores each value in a row of its own.
+        let (first, last) = self.id.value_id_range().into_inner();
+        let mut rows = disk.range((Table::Expiring, row::entry_key(first))..=(Table::Expiring, row::entry_key(last)));
+
+        rows.any(|((_, key), bytes)| {
+            row::read_entry(key, bytes).ok().is_none_or(|(kind, _, _, stored)| includes(kind, &stored, &self.value))
+        }) || self.substitute.as_ref().is_some_and(|cutoff| cutoff.is_stored(disk))
+    }
+}
+
+/// Whether a later incarnation of the same node is closed. Its row replaces those of all earlier incarnations.
+fn is_closed(disk: &Disk, replica: ReplicaId) -> bool {
+    let mut marks = disk.iter().filter(|((table, _), _)| *table == Table::Marks);
+    marks.any(|((_, key), mark)| {
+        row::read_mark_key(key).is_ok_and(|later| later.node == replica.node && later > replica)
+            && row::read_mark(mark).ok().is_none_or(|(seq, _)| seq == MAX_SEQ)
+    })
+}
+
+fn own_replica(state: &View) -> ReplicaId {
+    ReplicaId { node: state.identity.node, incarnation: state.identity.incarnation }
+}

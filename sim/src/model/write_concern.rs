@@ -1,0 +1,36 @@
+//! Specifies what a receipt must report for a write concern.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use symbolon_core::request::{Receipt, RequiredAcks, WriteConcern};
+
+/// Checks that a receipt is consistent with its write concern. `elapsed` is the duration of the request, or `None` if
+/// a fault may have ended its wait.
+///
+/// # Errors
+/// If the receipt miscounts the peers, or if the node stopped waiting too early.
+pub fn check_receipt(concern: WriteConcern, receipt: &Receipt, elapsed: Option<Duration>) -> Result<()> {
+    let Receipt { held_by, peers, concern_met, .. } = receipt;
+    let replicas = held_by.len();
+    ensure!(BTreeSet::from_iter(held_by).len() == replicas, "the receipt names a peer twice");
+
+    let is_met = match concern.holders {
+        RequiredAcks::AtLeast(required) => replicas >= required,
+        RequiredAcks::Majority => 2 * (replicas + 1) > peers + 1,
+        RequiredAcks::All => replicas == *peers,
+        // A receipt does not show which peers were reachable.
+        RequiredAcks::Reachable => *concern_met || replicas == *peers,
+    };
+    ensure!(
+        *concern_met == is_met,
+        "the receipt has `concern_met: {concern_met}` for {replicas} of {peers} peers and the write concern {:?}",
+        concern.holders
+    );
+
+    if let Some(elapsed) = elapsed.filter(|_| !is_met && *peers > 0) {
+        ensure!(elapsed >= concern.within, "the node waited for peers only {elapsed:?} of {:?}", concern.within);
+    }
+    Ok(())
+}
