@@ -2,6 +2,7 @@
 //! a file.
 
 mod policies;
+mod thresholds;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -9,6 +10,7 @@ use std::time::Duration;
 use zeroize::Zeroizing;
 
 pub use self::policies::{Policies, TwoFactorScope};
+pub use self::thresholds::Thresholds;
 use crate::crypto::{JwsAlgorithm, PublicPoint};
 use crate::uri;
 
@@ -424,10 +426,14 @@ pub struct GossipConfig {
     pub remove_horizon: Duration,
     /// A member that was off for longer than this does not serve until its peers have brought it up to date.
     pub max_absence: Duration,
+    /// A commit that makes no progress for this long is overdue, and makes the node unready.
+    pub commit_timeout: Duration,
     /// The Kerberos realm whose tickets let allowed hosts join; empty if none does.
     pub kerberos_realm: String,
     /// Cells in one part of a delta that is sent; from 1 to [`MAX_PART_CELLS`].
     pub part_cells: usize,
+    /// The internal thresholds of replication and cleanup.
+    pub thresholds: Thresholds,
 }
 
 /// Settings of tokens and sessions.
@@ -476,8 +482,10 @@ impl Default for GossipConfig {
             max_clock_drift: Duration::from_secs(10),
             remove_horizon: Duration::from_secs(30 * 24 * 3600),
             max_absence: Duration::from_secs(7 * 24 * 3600),
+            commit_timeout: Duration::from_secs(10),
             kerberos_realm: String::new(),
             part_cells: MAX_PART_CELLS,
+            thresholds: Thresholds::DEFAULT,
         }
     }
 }

@@ -134,6 +134,7 @@ mod replica_members;
 #[cfg(feature = "mutants")]
 mod replica_mutants;
 mod replica_older;
+mod replica_overdue_commit;
 mod replica_presentation;
 mod replica_reachability;
 mod replica_recovery;

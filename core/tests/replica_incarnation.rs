@@ -263,8 +263,9 @@ fn nothing_is_sent_before_it_is_durable() {
     cluster.nodes[0].disk_blocked = true;
     let call = cluster.begin_request(0, scope("read"), None);
     cluster.define_scope(1, "other");
-    cluster.run_ms(60_000);
+    cluster.run_ms(9_000);
     assert!(!cluster.answers.contains_key(&call), "no answer");
+    cluster.run_ms(51_000);
     assert_eq!(cluster.nodes[0].view.cells.root(), before, "the view does not move");
     assert!(cluster.nodes[1].view.get::<Scope>("read").is_none(), "no frame mentions it");
     cluster.unblock_disk(0);
@@ -330,6 +331,24 @@ fn replica_sends_nothing_before_its_first_write() {
     cluster.run_ms(30_000);
     assert!(cluster.frames.iter().all(|(from, _, _)| *from != 0));
     assert!(cluster.nodes[0].wakes - wakes < 100, "and does not spin");
+}
+
+#[test]
+fn absent_peer_delays_the_closing_of_incarnations_up_to_a_limit() {
+    let mut cluster = Cluster::with_nodes(2);
+    cluster.edit_config(0, |config| config.gossip.thresholds.incarnations = 2);
+    cluster.kill(1);
+    let own = cluster.nodes[0].keys.node();
+
+    let mut longest = 0;
+    for boot in 0..20 {
+        restart(&mut cluster, 0).expect("its disk is sound");
+        cluster.run_ms(8_000);
+        cluster.define_scope(0, &format!("s{boot}"));
+        cluster.run_ms(3_000);
+        longest = longest.max(cluster.nodes[0].view.cells.vector().incarnations(own).count());
+    }
+    assert_eq!(longest, 16);
 }
 
 #[test]

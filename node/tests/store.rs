@@ -80,6 +80,29 @@ async fn waiting_for_audit_writes_makes_the_last_entry_visible() {
 }
 
 #[tokio::test]
+async fn blocked_transaction_shows_its_progress_and_limits_the_audit_queue() {
+    const MAX_QUEUED_COMMANDS: u64 = 32_768;
+    let dir = tempfile::tempdir().expect("a directory");
+    let path = dir.path().join("symbolon.db");
+    let mut opened = open(&path).expect("a fresh store");
+
+    let (release, blocked_rows) = std::sync::mpsc::channel::<Row>();
+    let batch = (0..1024_u32).map(|key| put(Table::Cells, &key.to_be_bytes(), b"cell")).collect();
+    opened.store.commit_with_stream(WriteId(1), batch, Box::new(blocked_rows.into_iter()));
+    crate::common::wait::eventually("the transaction has made progress", || opened.store.progress() == 1);
+
+    for number in 1..=MAX_QUEUED_COMMANDS + 10 {
+        opened.store.note(put(Table::Audit, &number.to_be_bytes(), number.to_string().as_bytes()));
+    }
+    opened.store.commit(WriteId(2), vec![put(Table::Cells, b"last", b"cell")]);
+    drop(release);
+    expect_written(&mut opened, 2).await;
+
+    let newest = storage(&path).past(&AuditSearch { limit: 1, ..AuditSearch::default() }).expect("it is open");
+    assert_eq!(newest[0].2, MAX_QUEUED_COMMANDS.to_string().as_bytes());
+}
+
+#[tokio::test]
 async fn committed_rows_survive_reopening() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("symbolon.db");

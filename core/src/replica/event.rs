@@ -92,6 +92,8 @@ pub enum Event {
         /// The time in the effect.
         sent: Tick,
     },
+    /// The disk has written more rows of a large transaction, so its commit is not overdue.
+    WriteProgressed,
 }
 
 /// A peer, as the destination of an exchange.

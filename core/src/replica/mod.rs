@@ -36,7 +36,7 @@ use crate::gossip::Gossip;
 use crate::state::View;
 use crate::time::{Now, Tick};
 use parts::{
-    Clock, Downtime, ForwardedClaims, FrameCodec, Journal, LocalMembership, MaintenanceSchedule, OpenCodes,
+    CatchUp, Clock, Downtime, ForwardedClaims, FrameCodec, Journal, LocalMembership, MaintenanceSchedule, OpenCodes,
     PendingRequests, Presentations, RecoveryState, SigningState, WrappingState,
 };
 
@@ -64,6 +64,8 @@ pub struct Replica {
     presentations: Presentations,
     /// The `unconfirmed` mark, and the import of the users file.
     recovery: RecoveryState,
+    /// The wait for peers after a gap in replication.
+    catch_up: CatchUp,
     absence: Downtime,
     /// The changes that peers had announced to the previous process, but not sent.
     announced_at_boot: Vec<(ReplicaId, u64)>,
@@ -104,6 +106,7 @@ impl Replica {
             Event::Watched => self.gossip.poll_all_peers(self.clock.tick()),
             Event::AcceptClock => self.accept_clock(),
             Event::Written(id) => self.on_write_durable(id),
+            Event::WriteProgressed => self.journal.record_write_progress(),
             Event::WriteFailed { reason } => self.on_write_failed(&reason),
             Event::Worked { call, outcome } => self.on_work_done(call, outcome),
             Event::Tick => {}
@@ -117,8 +120,11 @@ impl Replica {
     pub fn deadline(&self) -> (Tick, WakeReason) {
         let upkeep = (self.upkeep.next_run_at(), WakeReason::Upkeep);
         let gossip = self.speaks().then(|| self.gossip.deadline());
+        let catch_up = self.catch_up.deadline().map(|at| (at, WakeReason::Upkeep));
         let claims = self.forwarded_claims.deadline().map(|at| (at, WakeReason::ClaimTimeout));
-        let deadlines = self.questions.deadlines().chain(claims).chain(gossip).chain([upkeep]);
+        let commit = self.journal.commit_deadline().map(|at| (at, WakeReason::Upkeep));
+        let deadlines =
+            self.questions.deadlines().chain(claims).chain(commit).chain(gossip).chain(catch_up).chain([upkeep]);
         deadlines.min_by_key(|(at, _)| *at).unwrap_or(upkeep)
     }
 
@@ -138,6 +144,7 @@ impl Replica {
         self.retry_code_claims();
         self.expire_waiters();
         self.admit_presenters();
+        self.advance_catch_up();
         self.run_maintenance();
         self.submit_pending_write();
         self.signing.record_signers(self.journal.durable());
@@ -145,8 +152,10 @@ impl Replica {
         if self.journal.has_deferred() {
             self.submit_pending_write(); // Questions that waited for a round which has just been merged.
         }
+        self.check_overdue_commit();
         self.open_due_rounds();
         self.send_due_probes();
+        self.gossip.debug_assert_invariants(self.journal.durable());
         self.out.extend(self.journal.take_republished().map(Effect::Publish));
         Effects(std::mem::take(&mut self.out))
     }

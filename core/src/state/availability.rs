@@ -66,6 +66,9 @@ impl View {
             "clock_outvoted" | "cloned" => (false, Some(WriteKind::Recovery)),
             // A node without peers has no changes to miss.
             "store" => (self.pinned.is_empty(), None),
+            // All nodes may share the stalled storage, so sessions work until a peer has newer data.
+            "store_stalled" => (true, None),
+            "store_behind" => (false, None),
             // Fail closed: any reason that is not listed above permits nothing.
             _ => (false, None),
         }

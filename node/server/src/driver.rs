@@ -23,7 +23,7 @@ use tracing::{Instrument, Span};
 
 /// The maximum number of inputs handled in one batch, so that their writes share a transaction.
 const MAX_BATCH_INPUTS: usize = 64;
-/// The maximum number of pending disk writes. Beyond this limit the driver accepts no input.
+/// The maximum number of pending disk writes. Beyond this limit the driver accepts no input that could add one.
 const MAX_OPEN_WRITES: u64 = 1024;
 /// The maximum number of callers and peers that may wait for a response. Further ones are rejected as busy.
 const MAX_OPEN_CALLS: usize = 16_384;
@@ -56,6 +56,8 @@ pub struct Driver {
     last_call: u64,
     last_submitted: WriteId,
     last_durable: WriteId,
+    /// The last reading of [`Store::progress`].
+    store_progress: u64,
     scrub_interval: Duration,
     exit_reason: Option<ExitReason>,
     /// Inputs that arrived while no replica was running, and that no caller waits for.
@@ -95,6 +97,7 @@ impl Driver {
             last_call: 0,
             last_submitted: WriteId(0),
             last_durable: WriteId(0),
+            store_progress: 0,
             exit_reason: None,
             deferred: Vec::new(),
             stale_inputs: 0,
@@ -128,8 +131,11 @@ impl Driver {
         while self.exit_reason.is_none() {
             let (deadline, _) = self.replica.deadline();
             let wait = Duration::from_millis(deadline.0.saturating_sub(self.ports.clock.now().tick.0));
-            // Backpressure: stop reading requests while the disk is too far behind.
-            let accepts_input = self.last_submitted.0.saturating_sub(self.last_durable.0) < MAX_OPEN_WRITES;
+            // Backpressure: stop reading requests while the disk is too far behind. Once it has stalled, the replica
+            // rejects changes itself, and must receive status requests and its peers' announcements.
+            let is_stalled = self.replica.is_store_stalled();
+            let accepts_input =
+                is_stalled || self.last_submitted.0.saturating_sub(self.last_durable.0) < MAX_OPEN_WRITES;
             tokio::select! {
                 // A fixed polling order keeps simulations deterministic, and completes started work before new
                 // requests are accepted.
@@ -137,7 +143,7 @@ impl Driver {
                 () = wait_for_stop(stop) => self.exit_reason = Some(ExitReason::Stopped),
                 Some(report) = self.reports.recv() => self.handle_store_report(report),
                 Some((event, span)) = self.completions.1.recv() => span.in_scope(|| self.handle_event(event)),
-                _ = scrub.tick() => self.store.scrub(self.replica.auditor()),
+                _ = scrub.tick(), if !is_stalled => self.store.scrub(self.replica.auditor()),
                 () = tokio::time::sleep(wait) => self.handle_event(Event::Tick),
                 count = inputs.recv_many(&mut batch, MAX_BATCH_INPUTS), if accepts_input => match count {
                     0 => self.exit_reason = Some(ExitReason::Stopped),
@@ -228,6 +234,12 @@ impl Driver {
     }
 
     fn handle_event(&mut self, event: Event) {
+        let progress = self.store.progress();
+        if std::mem::replace(&mut self.store_progress, progress) != progress {
+            let effects = self.replica.handle(self.ports.clock.now(), Event::WriteProgressed);
+            self.apply_effects(effects);
+        }
+
         let effects = self.replica.handle(self.ports.clock.now(), event);
         self.apply_effects(effects);
     }

@@ -2,6 +2,7 @@
 //! arguments, and returns a plan or a result for the replica to apply.
 
 mod absence;
+mod catch_up;
 mod clock;
 mod forwarded_claims;
 mod frames;
@@ -12,16 +13,18 @@ mod open_codes;
 mod pending_requests;
 mod presentations;
 mod recovery;
+mod rejected_invitees;
 mod signing;
 mod wrapping;
 
 pub use absence::Downtime;
+pub use catch_up::{CatchUp, Gap, RoundFailure, WaitContext, WaitEvent};
 pub use clock::{Clock, ClockDoubts, is_confirmed_by_majority};
 pub use forwarded_claims::ForwardedClaims;
 pub use frames::{FrameCodec, Freshness, OpenedFrame, OutboundMessage, RejectedFrame};
 pub use journal::{
     AckRequirement, BatchOutcome, ChangeScope, Continuation, DeferredEffect, Journal, MAX_ENTRY_AHEAD, PendingWrite,
-    PurgedEntries, RecordRewrite, RowStream, WaitingCaller, last_token_expiry_of,
+    PurgedEntries, RecordRewrite, RowStream, Stall, WaitingCaller, last_token_expiry_of,
 };
 pub use maintenance::MaintenanceSchedule;
 pub use members::LocalMembership;

@@ -5,9 +5,9 @@ use crate::crdt::NodeId;
 use crate::crypto::JwsAlgorithm;
 use crate::fault::Message;
 use crate::mutants::{Mutant, trigger};
-use crate::replica::parts::ClockDoubts;
+use crate::replica::parts::{ClockDoubts, Stall};
 use crate::replica::{Fact, Replica};
-use crate::state::{Readiness, RoleGroupConflict, View};
+use crate::state::{Readiness, RejectedInvitee, RoleGroupConflict, View};
 
 /// The description of the `unconfirmed` reason and alarm, with the remedy.
 const UNCONFIRMED_MESSAGE: &str = "this node's database was lost, damaged or restored and may lack revocations: start a peer with an intact database, \
@@ -41,11 +41,31 @@ const IGNORED_ROLE_OPTION_ALARM: &str = "this node's users.admin_group or users.
 pub fn condition_message(name: &str) -> Option<Message> {
     match name {
         "cloned" => Some(cloned_message()),
+        "store_stalled" => Some(store_stalled_message()),
+        "store_behind" => Some(store_behind_message()),
         "rolled_back" => Some(rolled_back_message()),
         "no_administrator" => Some(no_administrator_message()),
+        "invitee_rejected" => Some(invitee_rejected_message()),
         "issuer_mismatch" => Some(issuer_mismatch_message()),
         _ => None,
     }
+}
+
+fn store_stalled_message() -> Message {
+    Message::new(
+        "readiness_store_stalled",
+        "a database write has made no progress for limits.commit_timeout_s: check this node's disk. The node recovers \
+         when the write completes",
+        &[],
+    )
+}
+
+fn store_behind_message() -> Message {
+    Message::new(
+        "readiness_store_behind",
+        "this node may lack revocations and cannot store them, so it validates no credentials",
+        &[],
+    )
 }
 
 fn cloned_message() -> Message {
@@ -78,6 +98,16 @@ fn no_administrator_message() -> Message {
     )
 }
 
+fn invitee_rejected_message() -> Message {
+    Message::new(
+        "alarm_invitee_rejected",
+        "this node rejects a running node that a former member invited, and may lack its changes, including \
+         revocations: find it with `symbolon node list` on this node. If its ID belongs to one of your machines, run \
+         `symbolon node expel INVITER --keep ID`; otherwise, expel it",
+        &[],
+    )
+}
+
 fn issuer_mismatch_message() -> Message {
     Message::new(
         "alarm_issuer_mismatch",
@@ -91,6 +121,7 @@ fn issuer_mismatch_message() -> Message {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::replica) struct HealthFlags {
     store_failed: bool,
+    stall: Option<Stall>,
     starting: bool,
     clock: ClockDoubts,
     /// The entries that a fast clock purged are not durably restored yet.
@@ -110,6 +141,7 @@ pub(in crate::replica) struct HealthFlags {
     cloned: bool,
     rolled_back: bool,
     invitation_reused: bool,
+    rejected_invitees: Vec<RejectedInvitee>,
     role_groups: Option<RoleGroupConflict>,
     no_administrator: bool,
     issuer_mismatch: bool,
@@ -160,6 +192,8 @@ impl HealthFlags {
             || self.clock.deleted_early;
         let all = [
             (self.store_failed, "store", format!("the database no longer accepts writes: {failure}")),
+            (self.stall.is_some(), "store_stalled", store_stalled_message().text),
+            (self.stall == Some(Stall::Behind), "store_behind", store_behind_message().text),
             (self.cloned, "cloned", cloned_message().text),
             (self.starting, "starting", "this node is starting, and its first database write is in progress".into()),
             (self.unconfirmed, "unconfirmed", self.describe_unconfirmed()),
@@ -189,7 +223,7 @@ impl HealthFlags {
             ),
         ];
         // An isolated clone cannot overcome any other obstacle, so their remedies would mislead.
-        let is_relevant = |name: &str| !self.cloned || ["store", "cloned"].contains(&name);
+        let is_relevant = |name: &str| !self.cloned || ["store", "store_stalled", "cloned"].contains(&name);
         let reasons = all.into_iter().filter(|(applies, name, _)| *applies && is_relevant(name));
         reasons.map(|(_, name, text)| (name, text)).collect()
     }
@@ -227,13 +261,17 @@ impl HealthFlags {
         let nodes = &self.without_offboarding;
         let without_offboarding =
             format!("these nodes run a version that ignores scheduled offboardings: {nodes}. Upgrade them");
+        let invitee_rejected = invitee_rejected_message().text;
         let (cloned, rolled_back) = (cloned_message().text, rolled_back_message().text);
         let (no_administrator, issuer_mismatch) = (no_administrator_message().text, issuer_mismatch_message().text);
+        let store_stalled = store_stalled_message().text;
         let all = [
+            (self.stall.is_some(), "store_stalled", store_stalled.as_str()),
             (self.cloned, "cloned", cloned.as_str()),
             (self.impersonated, "impersonated", copied),
             (self.rolled_back, "rolled_back", rolled_back.as_str()),
             (self.invitation_reused, "invitation_used_twice", reused),
+            (!self.rejected_invitees.is_empty(), "invitee_rejected", invitee_rejected.as_str()),
             (!self.outdated_peers.is_empty(), "outdated_node", outdated.as_str()),
             (!self.without_offboarding.is_empty(), "offboarding_unsupported", without_offboarding.as_str()),
             (self.unconfirmed, "unconfirmed", unconfirmed.as_str()),
@@ -272,17 +310,23 @@ impl Replica {
     /// state.
     pub(in crate::replica) fn update_readiness(&mut self) {
         self.update_clock_trust();
+        self.prune_rejected_invitees();
         self.check_downtime();
         let data = self.upkeep.data_flags(self.journal.durable(), DataFlags::of);
         let flags = self.health_flags(data);
         if !self.upkeep.update_health_flags(&flags) {
             return; // The obstacles to serving are unchanged, and so are their descriptions.
         }
-        if !flags.peers_with_lost_changes.is_empty() {
+        if !flags.peers_with_lost_changes.is_empty() && flags.stall.is_none() {
             self.journal.mark_meta_dirty();
         }
         let reasons = flags.not_ready_reasons(self.journal.failure().map_or("", |reason| &**reason));
-        let readiness = Readiness { reasons, apart: flags.isolation_reason(), alarms: flags.alarms() };
+        let readiness = Readiness {
+            reasons,
+            apart: flags.isolation_reason(),
+            alarms: flags.alarms(),
+            rejected_invitees: flags.rejected_invitees.clone(),
+        };
         let Some(former) = self.journal.set_readiness(&readiness, self.clock.now()) else { return };
         if former.reasons != readiness.reasons {
             let names = readiness.reasons.iter().map(|(name, _)| *name).collect();
@@ -297,6 +341,7 @@ impl Replica {
         let view = self.journal.durable();
         HealthFlags {
             store_failed: self.journal.has_failed(),
+            stall: self.journal.stall(),
             starting: self.journal.view_number() == 0,
             clock: self.clock.doubts(),
             purged_early: self.is_purge_mark_in_future(view.entries.purge_mark()),
@@ -318,6 +363,7 @@ impl Replica {
             rolled_back: data.rolled_back,
             impersonated: self.gossip.stats.impersonations > 0,
             invitation_reused: self.journal.head().roster.duplicate_invitees().is_some(),
+            rejected_invitees: self.presentations.rejected.list(),
             role_groups: data.role_groups,
             // A node that is missing changes may have the group without its members.
             no_administrator: data.lacks_administrator && !self.is_recovering(),

@@ -1,8 +1,10 @@
 //! Decides whether this node may serve: whether its data is current, and its clock and database can be trusted.
 
+mod absence;
 mod announced;
 mod catch_up;
 mod clock_repair;
 pub(super) mod conditions;
+mod overdue_commit;
 mod reachability;
 mod recovery;

@@ -38,7 +38,7 @@ impl Replica {
         if self.gossip.peers.is_empty() || (is_gossiped && self.questions.is_cached_miss(&wanted, now)) {
             return self.on_lookup_done(call, pending, wanted, PullResult::NotFound);
         }
-        let is_offline = self.journal.has_failed() || self.recovery.is_cloned();
+        let is_offline = self.journal.has_failed() || self.journal.is_stalled() || self.recovery.is_cloned();
         if is_offline || !self.questions.may_query_peers(&pending.actor, is_gossiped, now) {
             return self.on_lookup_done(call, pending, wanted, PullResult::Inconclusive);
         }

@@ -1,6 +1,8 @@
 //! Handles completed disk writes. Once a write is durable, this module publishes the new state to readers, and sends
 //! the responses and messages that were waiting for it, in order.
 
+use std::sync::Arc;
+
 use crate::crdt::{ArrivalCursor, NodeId, VersionVector};
 use crate::fault::Reject;
 use crate::gossip::BATCHED_PUSH_DELAY;
@@ -10,6 +12,11 @@ use crate::request::{AnyResponse, Receipt, RequiredAcks, Unavailable, WriteConce
 
 impl Replica {
     pub(in crate::replica) fn on_write_durable(&mut self, id: WriteId) {
+        if self.journal.is_stalled() {
+            // The peers' changes were discarded during the stall.
+            self.require_resync();
+        }
+
         for PendingWrite { id, view, triggers, deferred } in self.journal.take_durable(id) {
             self.journal.publish(id, view, self.clock.now());
             // The state is published before any response is sent, so that a caller can read its own write.
@@ -55,11 +62,17 @@ impl Replica {
     /// Refuses something that waited for a write which can no longer become durable.
     pub(in crate::replica) fn fail_effect(&mut self, deferred: DeferredEffect) {
         let reason = self.journal.failure().cloned().unwrap_or_else(|| "the database failed".into());
+        self.fail_effect_with(deferred, reason);
+    }
+
+    /// Refuses something that waited for a write. A caller receives `reason`.
+    pub(in crate::replica) fn fail_effect_with(&mut self, deferred: DeferredEffect, reason: Arc<str>) {
         match deferred {
             DeferredEffect::Answer { call, .. } => {
                 self.send_response(call, Err(Unavailable::Down(reason)), Receipt::default())
             }
-            DeferredEffect::RoundReply { call, .. } => {
+            DeferredEffect::RoundReply { call, peer, .. } => {
+                self.gossip.peers.entry(peer).and_modify(|peer| peer.record_response());
                 self.out.push(Effect::Reply { call, outcome: Err(Reject::Unavailable) });
             }
             DeferredEffect::RoundEnd { peer, .. } => {

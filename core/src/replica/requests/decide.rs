@@ -167,10 +167,10 @@ impl Replica {
     }
 
     /// The newest state: the durable view with the cells and entries that are still being written. Keys and readiness are those of the
-    /// durable view, since new keys may not be durable yet. After a disk failure this is the durable view alone.
+    /// durable view, since new keys may not be durable yet. With a failed or stalled disk, this is the durable view alone.
     pub(in crate::replica) fn newest_view(&self) -> View {
         let durable = View::clone(self.journal.durable());
-        if self.journal.has_failed() {
+        if self.journal.has_failed() || self.journal.is_stalled() {
             return durable;
         }
         let View { read, cells, aliases, settings, merges, entries, pinned, roster, .. } =

@@ -10,15 +10,15 @@ use imbl::OrdMap;
 use super::boot::{fresh_incarnation, incarnation_start};
 use super::recovered::LoadedState;
 use crate::compact::CollectTree;
-use crate::config::{Config, MAX_INCARNATIONS, MAX_LOCAL_SECTIONS, OPEN_INCARNATIONS, RECORD_RENEWAL};
+use crate::config::{Config, MAX_LOCAL_SECTIONS, RECORD_RENEWAL};
 use crate::crdt::{DottedStore, ExpiringMap, Hlc, Incarnation, NodeId, ReplicaId, VersionVector};
 use crate::crypto::{Crypto, JwsAlgorithm};
 use crate::envelope::Envelope;
-use crate::gossip::Gossip;
+use crate::gossip::{ExchangeId, Gossip};
 use crate::mutants::{Mutant, mutate, perform, trigger};
 use crate::replica::parts::{
-    Clock, DeferredEffect, Downtime, FrameCodec, Journal, LocalMembership, MaintenanceSchedule, PendingRequests,
-    RecordRewrite, RecoveryState, SigningState, WrappingState,
+    CatchUp, Clock, DeferredEffect, Downtime, FrameCodec, Gap, Journal, LocalMembership, MaintenanceSchedule,
+    PendingRequests, RecordRewrite, RecoveryState, SigningState, WrappingState,
 };
 use crate::replica::{Effects, Fact, IdentityKeys, Replica};
 use crate::state::{
@@ -31,8 +31,9 @@ use crate::wire::record;
 const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(2);
 /// The maintenance interval while keys are being distributed or the node does not serve.
 const FAST_MAINTENANCE_INTERVAL: Duration = Duration::from_secs(1);
-/// The most tombstones that one round of maintenance drops, because requests wait for its write.
-const TOMBSTONE_BATCH: usize = 2000;
+/// With this multiple of the usual number of incarnations, a node closes the old ones without waiting for absent peers.
+/// The vectors of the largest cluster then still fit into a message.
+const FORCED_CLOSING_FACTOR: usize = 8;
 /// The clock readings in the published view are renewed at least this often. Otherwise a wall clock that is corrected
 /// gradually would in time look like one that has jumped.
 const CLOCK_REFRESH_INTERVAL: Duration = Duration::from_secs(60);
@@ -115,6 +116,7 @@ impl Replica {
             forwarded_claims: Default::default(),
             members: LocalMembership::new(incarnation, statements),
             recovery,
+            catch_up: CatchUp::after(Gap::Start, ExchangeId(0), now.tick),
             absence: Downtime::at_boot(meta.active_at, now.tick),
             announced_at_boot: meta.announced.clone(),
             upkeep: MaintenanceSchedule::new(now.tick),
@@ -237,6 +239,7 @@ impl Replica {
         self.members.record_incarnation(incarnation);
         self.journal.begin_incarnation(incarnation);
         self.journal.rewrite_record(0);
+        self.restart_catch_up();
     }
 
     pub(in crate::replica) fn reconfigure(&mut self, config: Arc<Config>) {
@@ -272,8 +275,12 @@ impl Replica {
         self.update_readiness();
         // The tasks below write to disk and act on expiry times, so they need a working disk and a trusted clock.
         // An isolated clone must not act in the name of the other copy.
-        if self.journal.has_failed() || self.clock.is_doubtful() || self.recovery.is_cloned() {
-            return;
+        if self.journal.has_failed()
+            || self.journal.is_stalled()
+            || self.clock.is_doubtful()
+            || self.recovery.is_cloned()
+        {
+            return self.check_caught_up();
         }
         self.finish_verifying_members();
         self.advance_recovery();
@@ -326,12 +333,27 @@ impl Replica {
     }
 
     /// Closes old incarnations of this node once there are many, so that version vectors stay short however often it boots. Only the node
-    /// itself can do this, because it signs the mark. It normally has everything that it wrote under them.
+    /// itself can do this, because it signs the mark.
     fn close_incarnations(&mut self) {
         let own: Vec<ReplicaId> = self.journal.head().cells.vector().incarnations(self.keys.node()).collect();
-        if own.len() > MAX_INCARNATIONS && self.journal.head().is_caught_up {
-            self.journal.close_incarnations(own[own.len() - 1 - OPEN_INCARNATIONS]);
+        let thresholds = self.journal.head().config.gossip.thresholds;
+        if own.len() <= thresholds.incarnations || !self.journal.head().is_caught_up {
+            return;
         }
+
+        if self.has_all_own_changes() || own.len() > FORCED_CLOSING_FACTOR * thresholds.incarnations {
+            self.journal.close_incarnations(own[own.len() - 1 - thresholds.open_incarnations()]);
+        }
+    }
+
+    /// Whether every peer has shown that it has no change of this node that is missing here, as one may be after a lost
+    /// or restored database. A change of a closed incarnation counts as received, so it would never be replicated.
+    fn has_all_own_changes(&self) -> bool {
+        let own = self.keys.node();
+        let stored = self.journal.head().cells.vector();
+        let is_covered =
+            |theirs: &VersionVector| theirs.changes_since(stored).iter().all(|(replica, _)| replica.node != own);
+        self.gossip.peers.values().all(|peer| peer.vector().is_some_and(is_covered))
     }
 
     /// Drops empty cells that every peer has acknowledged, or that are older than the horizon. The acknowledgements
@@ -349,8 +371,9 @@ impl Replica {
             false => self.clock.wall().before(self.journal.head().config.gossip.remove_horizon),
         };
         let vector = self.stable_vector().filter(|vector| self.upkeep.try_start_tombstone_purge(vector));
-        let cells = self.journal.drop_tombstones(Hlc::at(horizon), vector.as_ref(), TOMBSTONE_BATCH);
-        if cells == TOMBSTONE_BATCH {
+        let batch = self.journal.head().config.gossip.thresholds.tombstone_batch;
+        let cells = self.journal.drop_tombstones(Hlc::at(horizon), vector.as_ref(), batch);
+        if cells == batch {
             self.upkeep.record_removal(); // The next round continues, even if the vector stays the same.
         }
         if cells > 0 {

@@ -14,7 +14,7 @@ can be empty, and otherwise counts as unset.
 An unknown key is an error, reported with its file, its line and the closest valid key.
 `symbolon config check --config F` prints all problems at once and exits with status 2.
 
-On SIGHUP, a running node reloads the file. Changes take effect immediately for `log.level`, `mtls.ca`,
+On SIGHUP, a running node reloads the file. Changes take effect immediately for `log.level`, `limits.commit_timeout_s`, `mtls.ca`,
 `mtls.revoked`, the sections `tls`, `gossip`, `tokens`, `users`, `policies`, `clients`, `mail` and `upstream`, and all `link`
 options except `listen` and `address`. All other options require a restart.
 

@@ -38,6 +38,17 @@ pub(super) const OPTIONS: &[ConfigOption] = &[
         },
     },
     ConfigOption {
+        key: "limits.commit_timeout_s",
+        kind: number("seconds", 1, 3600),
+        default: Some("10"),
+        meaning: "Time without progress after which a database commit is overdue. The node then reports \
+                  `store_stalled` and is not ready until the commit completes.",
+        set: |s, v| {
+            s.gossip.commit_timeout = v.into_seconds();
+            Ok(())
+        },
+    },
+    ConfigOption {
         key: "health.listen",
         kind: OptionKind::Text,
         default: Some(""),

@@ -23,8 +23,15 @@ impl ConfigOption {
     /// Returns true if a running node applies a new value of this option on SIGHUP. All other options need a restart.
     pub fn is_reloadable(&self) -> bool {
         let section = self.key.split('.').next().unwrap_or_default();
-        let single_keys =
-            ["log.level", "link.mode", "link.secret_file", "link.previous_secret_file", "mtls.ca", "mtls.revoked"];
+        let single_keys = [
+            "log.level",
+            "limits.commit_timeout_s",
+            "link.mode",
+            "link.secret_file",
+            "link.previous_secret_file",
+            "mtls.ca",
+            "mtls.revoked",
+        ];
         ["tls", "gossip", "tokens", "users", "policies", "clients", "mail"].contains(&section)
             || single_keys.contains(&self.key)
     }

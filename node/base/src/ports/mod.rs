@@ -253,6 +253,10 @@ pub trait Store: Send {
         batch.extend(stream);
         self.commit(id, batch);
     }
+    /// A counter that increases while a large transaction is being written, so that it is not mistaken for a stall.
+    fn progress(&self) -> u64 {
+        0
+    }
     /// Writes a row outside any batch, on a best-effort basis. It is not acknowledged and may be lost.
     fn note(&self, row: Row);
     /// Resolves once all rows passed to [`Store::note`] so far are readable.

@@ -383,6 +383,8 @@ const EXPLAINED_CONDITIONS: &[&str] = &[
     "certificate_renewal_failed",
     "certificate_wrong_ca",
     "store",
+    "store_stalled",
+    "store_behind",
     "unconfirmed",
     "rolled_back",
     "cloned",
@@ -395,6 +397,7 @@ const EXPLAINED_CONDITIONS: &[&str] = &[
     "role_groups",
     "no_administrator",
     "issuer_mismatch",
+    "invitee_rejected",
 ];
 
 /// Summarizes a node's readiness response.
@@ -405,7 +408,7 @@ fn summarize_readiness(ready: &Readiness, is_behind: bool) -> ReadinessSummary {
         state += &format!("{ALARM_PREFIX}{}", names(&ready.alarms));
     }
     let reason = |name: &str| ready.reasons.iter().find(|one| one.name == name);
-    let store = reason("store").or_else(|| reason("unconfirmed")).map(|one| one.detail.clone());
+    let store = ["store", "store_stalled", "unconfirmed"].into_iter().find_map(reason).map(|one| one.detail.clone());
     let explained =
         ready.reasons.iter().chain(&ready.alarms).filter(|one| EXPLAINED_CONDITIONS.contains(&one.name.as_str()));
     let details = explained.map(|one| one.detail.clone()).collect();

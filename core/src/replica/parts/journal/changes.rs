@@ -71,6 +71,7 @@ impl Journal {
             cells.iter().for_each(|key| self.head.update_settings_index(key));
         });
         self.pending.cells.extend_from_slice(cells);
+        self.pending.triggers.peer_changes = true;
         self.mark_vector_dirty(before, false);
     }
 
@@ -142,6 +143,7 @@ impl Journal {
         let known = self.head.entry_kinds() & kind.bit() != 0;
         let id = EntryId::for_received(kind, id, &value, known);
         let added = self.add_entry(expiry, id, value, false);
+        self.pending.triggers.peer_changes |= added && !kind.is_best_effort();
         if added && !known {
             let mut values: Vec<(Wall, EntryId)> =
                 self.head.entries.range(id.value_id_range()).map(|(id, expiry)| (expiry, *id)).collect();

@@ -16,6 +16,14 @@ use crate::time::{Now, Wall};
 impl Journal {
     /// Publishes the view of a write that is durable. The parts that are not stored are brought up to date first.
     pub fn publish(&mut self, id: WriteId, mut view: Arc<View>, now: Now) {
+        debug_assert_eq!(id.0, self.view_number + 1, "views are published in order, without gaps");
+        debug_assert!(!self.has_failed(), "nothing becomes durable after a failed write");
+        debug_assert!(view.cells.vector().covers(self.durable.cells.vector()), "a durable change was lost");
+        debug_assert!(
+            self.head.cells.vector().covers(view.cells.vector()),
+            "the newest state lacks a durable change"
+        );
+
         // This snapshot was taken when the write began, and these fields may have changed since.
         let next = Arc::make_mut(&mut view);
         next.readiness = self.head.readiness.clone();

@@ -3,16 +3,19 @@
 
 mod cell_rows;
 mod changes;
+mod commit_timer;
 mod derived;
 mod digests;
 mod previous_records;
 mod purged;
+mod stall;
 mod write_queue;
 
 pub use cell_rows::RowStream;
 pub use changes::MAX_ENTRY_AHEAD;
 pub use previous_records::{former_records_of, is_retired_in, is_unretired, last_token_expiry_of};
 pub use purged::PurgedEntries;
+pub use stall::Stall;
 pub use write_queue::{AckRequirement, ChangeScope, Continuation, DeferredEffect, PendingWrite, WaitingCaller};
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,6 +32,7 @@ use crate::time::Wall;
 use crate::wire::audit_copy::{AuditKey, audit_stream};
 use crate::wire::mark::Mark;
 use crate::wire::row::{self, MetaRow};
+use commit_timer::CommitTimer;
 use digests::ViewDigests;
 use write_queue::{WriteQueue, WriteTriggers};
 
@@ -58,6 +62,8 @@ pub struct Journal {
     streamed_cells: BTreeMap<WriteId, (Vec<CellId>, DottedStore<CellId, Value>)>,
     /// The reason for the disk failure, after which nothing is written any more.
     disk_failure: Option<Arc<str>>,
+    commit_timer: Option<CommitTimer>,
+    stall: Option<Stall>,
     pending: PendingChanges,
     purged: PurgedEntries,
     /// [`MetaRow::active_at`] in the last write.
@@ -145,6 +151,8 @@ impl Journal {
             streams_rows: false,
             streamed_cells: BTreeMap::new(),
             disk_failure: None,
+            commit_timer: None,
+            stall: None,
             pending: PendingChanges::default(),
             purged,
             active_at: None,
@@ -210,7 +218,8 @@ impl Journal {
 
     /// Returns true if no more callers can wait for writes.
     pub fn is_full(&self) -> bool {
-        self.writes.is_full()
+        // Nothing waits for a stalled disk, and the announcements of peers must still be read.
+        self.writes.is_full() && !self.is_stalled()
     }
 
     /// Returns true if something waits for the write of this event.
@@ -250,6 +259,10 @@ impl Journal {
             deferred,
         } = std::mem::take(&mut self.pending);
         if cells.is_empty() && vector.is_empty() && rows.is_empty() && !meta {
+            if self.is_stalled() {
+                // These responses were decided on the durable view.
+                return BatchOutcome::Unchanged(deferred);
+            }
             // Even without changes, a response may depend on earlier changes that are not durable yet.
             return BatchOutcome::Unchanged(self.writes.attach_to_last(deferred));
         }
@@ -276,6 +289,10 @@ impl Journal {
 
     /// Issues a write, once its view is complete.
     pub fn submit(&mut self, DraftWrite { batch, streamed, triggers, deferred, .. }: DraftWrite) -> Effect {
+        debug_assert!(!self.has_failed(), "a write follows a failed one, on which it may depend");
+        debug_assert!(batch.last().is_some_and(|row| row.table == Table::Meta), "a batch lacks its meta row");
+        debug_assert!(self.pending.cells.is_empty(), "the view of a write has cells that its batch lacks");
+
         let id = self.writes.push(Arc::new(self.head.clone()), triggers, deferred);
         self.streamed_cells.extend(streamed.map(|changed| (id, (changed, self.head.cells.clone()))));
         Effect::Write { id, batch }
@@ -283,6 +300,8 @@ impl Journal {
 
     /// Removes and returns the writes up to this one, because they are durable.
     pub fn take_durable(&mut self, id: WriteId) -> Vec<PendingWrite> {
+        self.commit_timer = None;
+        self.stall = None;
         self.writes.take_durable(id)
     }
 
@@ -293,6 +312,8 @@ impl Journal {
             return None;
         }
         self.disk_failure = Some(reason.into());
+        self.commit_timer = None;
+        self.stall = None;
         Some(self.writes.abort_all())
     }
 

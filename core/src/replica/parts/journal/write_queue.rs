@@ -43,6 +43,8 @@ pub struct WriteTriggers {
     pub local: bool,
     /// A change that was merged.
     pub merged: bool,
+    /// Cells or entries from a peer, which may include revocations.
+    pub peer_changes: bool,
     /// A local change whose replication is not urgent.
     pub lazy: bool,
     /// Keys, their metadata or node records changed, so maintenance may be due at once.
@@ -103,7 +105,39 @@ impl WriteQueue {
             self.deferred_count -= entry.deferred.len();
             done.push(entry);
         }
+        self.check_invariants();
         done
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.in_flight.is_empty()
+    }
+
+    pub fn has_peer_changes(&self) -> bool {
+        self.in_flight.iter().any(|write| write.triggers.peer_changes)
+    }
+
+    /// Removes and returns the effects for which a caller or a peer waits. The others are still due once their
+    /// writes are durable.
+    pub fn take_waiters(&mut self) -> Vec<DeferredEffect> {
+        let mut waiters = Vec::new();
+        for write in &mut self.in_flight {
+            waiters.extend(write.deferred.extract_if(.., |effect| {
+                !matches!(effect, DeferredEffect::LogEvent(_) | DeferredEffect::ExpulsionNotice(_))
+            }));
+        }
+
+        self.deferred_count -= waiters.len();
+        self.check_invariants();
+        waiters
+    }
+
+    fn check_invariants(&self) {
+        debug_assert_eq!(self.deferred_count, self.in_flight.iter().map(|write| write.deferred.len()).sum::<usize>());
+        debug_assert!(
+            self.in_flight.iter().rev().zip(0_u64..).all(|(write, age)| write.id.0 + age == self.last_id.0),
+            "the pending writes are the latest ones, in order"
+        );
     }
 
     /// Gives up all open writes after a disk failure. Returns everything that waited for them.

@@ -13,6 +13,7 @@ mod migration;
 mod pins;
 mod position;
 mod sqlite;
+mod write_loop;
 mod writer;
 
 pub(crate) use backup::copy_position;
@@ -21,6 +22,8 @@ pub(crate) use imports::recorded_node;
 pub use migration::link_with_suffix;
 pub use pins::{has_peers, write as write_peers};
 pub use sqlite::SqliteStorage;
+#[doc(hidden)]
+pub use write_loop::{WriteError, WriteLoop, WriteTarget, WriterCommand};
 #[doc(hidden)]
 pub use writer::Database;
 

@@ -1,9 +1,10 @@
-//! The thread that writes to the database. All waiting writes share one transaction, and so one sync. After an error
-//! it writes nothing more.
+//! The thread that runs the write loop, and the transactions in which it writes to SQLite.
 
 use std::borrow::Borrow;
 use std::fs::File;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
 use std::thread;
 
@@ -17,27 +18,32 @@ use tokio::sync::{mpsc, oneshot};
 use super::checksum::Checksums;
 use super::position::PositionFile;
 use super::sqlite::{classify_error, connect, for_each_row};
+use super::write_loop::{WriteError, WriteLoop, WriteTarget, WriterCommand};
 use super::{audit_index, audit_table, imports, pins};
 
-/// A transaction with this many rows takes no further batches.
-const MAX_TRANSACTION_ROWS: usize = 4096;
+/// A transaction reports progress each time it has written this many rows.
+const PROGRESS_ROWS: u64 = 1024;
+/// While this many commands wait for the disk, further audit entries outside a batch are dropped.
+const MAX_QUEUED_COMMANDS: usize = 32_768;
 /// Stack size of the threads that write and check the database, in bytes.
 const STACK_BYTES: usize = 512 << 10;
 
-/// The queue of the writing thread. It has no limit of its own: the driver takes no input while too many writes are
-/// open.
+/// The queue of the writing thread. The driver limits the number of batches in it.
 pub(super) struct StoreWriter {
     commands: Sender<WriterCommand>,
+    counters: Arc<WriterCounters>,
     path: PathBuf,
     reports: mpsc::UnboundedSender<StoreReport>,
 }
 
-enum WriterCommand {
-    Commit(WriteId, Vec<Row>, Option<RowStream>),
-    BestEffort(Row),
-    /// Signals when all earlier commands have been written.
-    Flush(oneshot::Sender<()>),
-    Close(oneshot::Sender<()>),
+/// The state that the writing thread shares with its queue.
+#[derive(Default)]
+struct WriterCounters {
+    queued: AtomicUsize,
+    /// The audit entries that were dropped, and not yet reported in the log.
+    dropped: AtomicU64,
+    /// See [`Store::progress`].
+    progress: AtomicU64,
 }
 
 impl StoreWriter {
@@ -46,33 +52,56 @@ impl StoreWriter {
         reports: mpsc::UnboundedSender<StoreReport>,
     ) -> std::io::Result<StoreWriter> {
         let (commands, queue) = channel();
-        let (path, to) = (database.path.clone(), reports.clone());
+        let path = database.path.clone();
+        let counters = Arc::<WriterCounters>::default();
+        let target = SqliteTarget { database, counters: counters.clone() };
+        let write_loop = WriteLoop::new(reports.clone());
+
         thread::Builder::new().name("store".into()).stack_size(STACK_BYTES).spawn(move || {
-            if let Some(closed) = run_write_loop(database, &queue, &to) {
+            if let Some(closed) = run_write_loop(write_loop, target, &queue) {
                 closed.send(()).ok();
             }
         })?;
-        Ok(StoreWriter { commands, path, reports })
+        Ok(StoreWriter { commands, counters, path, reports })
+    }
+
+    fn send(&self, command: WriterCommand) {
+        self.counters.queued.fetch_add(1, Ordering::Relaxed);
+        // This fails only if the thread has ended, and then the error was already reported.
+        self.commands.send(command).ok();
+    }
+
+    fn is_full(&self) -> bool {
+        self.counters.queued.load(Ordering::Relaxed) >= MAX_QUEUED_COMMANDS
     }
 }
 
 impl Store for StoreWriter {
     fn commit(&self, id: WriteId, batch: Vec<Row>) {
-        // This fails only if the thread has ended, and then the error was already reported.
-        self.commands.send(WriterCommand::Commit(id, batch, None)).ok();
+        self.send(WriterCommand::Commit(id, batch, None));
     }
 
     fn commit_with_stream(&self, id: WriteId, batch: Vec<Row>, stream: RowStream) {
-        self.commands.send(WriterCommand::Commit(id, batch, Some(stream))).ok();
+        self.send(WriterCommand::Commit(id, batch, Some(stream)));
+    }
+
+    fn progress(&self) -> u64 {
+        self.counters.progress.load(Ordering::Relaxed)
     }
 
     fn note(&self, row: Row) {
-        self.commands.send(WriterCommand::BestEffort(row)).ok();
+        if self.is_full() {
+            self.counters.dropped.fetch_add(1, Ordering::Relaxed);
+        } else {
+            self.send(WriterCommand::BestEffort(row));
+        }
     }
 
     fn noted(&self) -> BoxFuture<()> {
         let (written, wait) = oneshot::channel();
-        self.commands.send(WriterCommand::Flush(written)).ok();
+        if !self.is_full() {
+            self.send(WriterCommand::Flush(written));
+        }
         Box::pin(async move { wait.await.unwrap_or_default() })
     }
 
@@ -89,7 +118,7 @@ impl Store for StoreWriter {
 
     fn close(self: Box<Self>) -> BoxFuture<()> {
         let (closed, wait) = oneshot::channel();
-        self.commands.send(WriterCommand::Close(closed)).ok();
+        self.send(WriterCommand::Close(closed));
         Box::pin(async move { wait.await.unwrap_or_default() })
     }
 }
@@ -138,65 +167,55 @@ fn next_command(
 
 /// Writes groups of batches until the store is closed or the queue has no sender left.
 fn run_write_loop(
-    mut database: Database,
+    mut write_loop: WriteLoop,
+    mut target: SqliteTarget,
     queue: &Receiver<WriterCommand>,
-    reports: &mpsc::UnboundedSender<StoreReport>,
 ) -> Option<oneshot::Sender<()>> {
-    let (mut failed, mut is_indexing) = (false, true);
-    while let Some(first) = next_command(&database, queue, &mut is_indexing) {
-        let (mut group, mut audit_rows, mut waiting) = (Vec::new(), Vec::new(), Vec::new());
-        let mut rows = 0;
-        let mut next = Some(first);
-        let mut closing = None;
-        while let Some(command) = next.take() {
-            match command {
-                WriterCommand::Commit(id, batch, stream) => {
-                    rows += batch.len() + stream.as_ref().map_or(0, |stream| stream.size_hint().0);
-                    group.push((id, batch.into_iter().chain(stream.into_iter().flatten())));
-                }
-                WriterCommand::BestEffort(row) => {
-                    rows += 1;
-                    audit_rows.push(row);
-                }
-                WriterCommand::Flush(written) => waiting.push(written),
-                WriterCommand::Close(closed) => {
-                    closing = Some(closed);
-                    break;
-                }
-            }
-            // Only commands that are already queued join the transaction, so batching adds no delay.
-            next = if rows < MAX_TRANSACTION_ROWS { queue.try_recv().ok() } else { None };
+    let counters = target.counters.clone();
+    let mut is_indexing = true;
+    while let Some(first) = next_command(&target.database, queue, &mut is_indexing) {
+        // Only commands that are already queued join the transaction, so batching adds no delay.
+        let queued = std::iter::once(first).chain(queue.try_iter()).inspect(|_| {
+            counters.queued.fetch_sub(1, Ordering::Relaxed);
+        });
+        if let Some(closed) = write_loop.step(queued, &mut target) {
+            return Some(closed);
         }
-        let last = group.last().map(|(last, _)| *last);
-        // A later batch may depend on the one that failed, so nothing is written after a failure.
-        if !failed && (last.is_some() || !audit_rows.is_empty()) {
-            match (database.commit_rows(group.into_iter().flat_map(|(_, batch)| batch).chain(audit_rows)), last) {
-                // Batches are written in order, so the last ID acknowledges all of them.
-                (Ok(()), Some(last)) => reports.send(StoreReport::Written(last)).unwrap_or_default(),
-                (Err(problem), Some(_)) => {
-                    (failed, is_indexing) = (true, false);
-                    let reason = problem.to_string();
-                    // Reopening would not help, nor find damage in pages that only commits use.
-                    if classify_error(&database.path, problem).is_corrupt() {
-                        reports.send(StoreReport::Scrubbed { sound: false }).ok();
-                    }
-                    reports.send(StoreReport::Failed(reason)).ok();
-                }
-                (Ok(()), None) => {}
-                // Only best-effort rows were lost, so the node keeps running.
-                (Err(problem), None) => tracing::warn!(%problem, "cannot write to the audit log; entries were lost"),
-            }
-            // This follows the acknowledgment, so that no response waits for it.
-            database.position.flush();
-        }
-        for written in waiting {
-            written.send(()).ok();
-        }
-        if closing.is_some() {
-            return closing;
-        }
+        is_indexing &= !write_loop.has_failed();
     }
     None
+}
+
+/// The database, as the write loop uses it.
+struct SqliteTarget {
+    database: Database,
+    counters: Arc<WriterCounters>,
+}
+
+impl WriteTarget for SqliteTarget {
+    fn write(&mut self, batches: Vec<RowStream>, audit_rows: Vec<Row>) -> Result<(), WriteError> {
+        let mut written = 0_u64;
+        let rows = batches.into_iter().flatten().chain(audit_rows).inspect(|_| {
+            written += 1;
+            if written.is_multiple_of(PROGRESS_ROWS) {
+                self.counters.progress.fetch_add(1, Ordering::Relaxed);
+            }
+        });
+
+        self.database.commit_rows(rows).map_err(|problem| WriteError {
+            reason: problem.to_string(),
+            is_corrupt: classify_error(&self.database.path, problem).is_corrupt(),
+        })
+    }
+
+    fn after_report(&mut self) {
+        self.database.position.flush();
+
+        let dropped = self.counters.dropped.swap(0, Ordering::Relaxed);
+        if dropped > 0 {
+            tracing::warn!(dropped, "audit entries were lost because too many were waiting for the disk");
+        }
+    }
 }
 
 /// An open, locked database. Its methods block: a node calls them on the writing thread, and the simulator directly.
