@@ -4,6 +4,7 @@
 use std::num::NonZeroU64;
 
 use super::EPOCH_MS;
+use super::targeted_messages::TargetedMessages;
 use crate::plan::Plan;
 
 /// While no fault changes, the readiness of the nodes is checked at this interval.
@@ -15,6 +16,8 @@ pub struct HostFaults {
     /// Requests that cannot reach the node time out instead of failing at once.
     pub is_silent: bool,
     pub has_silent_address: bool,
+    /// The port in the node's address, once a step has changed that address.
+    pub changed_port: Option<u16>,
     pub kib_per_s: Option<NonZeroU64>,
     pub is_disk_full: bool,
     /// The error of the wall clock at the next start.
@@ -34,13 +37,15 @@ pub struct NodeFaults {
     pub process: Option<u64>,
     pub is_paused: bool,
     pub has_slow_disk: bool,
+    /// No commit completes.
+    pub has_stalled_disk: bool,
     /// The next commit will fail.
     pub has_failing_disk: bool,
     /// A commit has failed, and none has succeeded in this process since.
     pub has_failed_disk: bool,
     /// The number of the latest fault of the wall clock, while it lasts.
     pub clock_fault: Option<u64>,
-    /// The nodes to which the link is cut or clogged.
+    /// The nodes to which the link is cut, clogged or silently dead, or whose new address is unknown.
     pub blocked: Vec<usize>,
 }
 
@@ -67,6 +72,7 @@ pub struct FaultConditions {
     largest_clock_error_ms: u64,
     pub(crate) changed_ms: u64,
     pub(crate) is_lossy: bool,
+    pub(crate) messages: TargetedMessages,
 }
 
 impl FaultConditions {
@@ -120,10 +126,10 @@ impl FaultConditions {
         })
     }
 
-    /// Whether the node's disk is slow, has failed, or will fail its next commit.
+    /// Whether the node's disk is slow or stalled, has failed, or will fail its next commit.
     pub fn has_disk_fault(&self, node: usize) -> bool {
         let faults = &self.nodes[node].faults;
-        faults.has_slow_disk || faults.has_failing_disk || faults.has_failed_disk
+        faults.has_slow_disk || faults.has_stalled_disk || faults.has_failing_disk || faults.has_failed_disk
     }
 
     /// Whether the network currently loses, damages or seriously delays messages.

@@ -72,6 +72,8 @@ pub trait Nodes {
     fn tear_disk(&mut self, node: usize);
     /// Makes commits take longer, by up to this time.
     fn slow_disk(&mut self, node: usize, by: Span);
+    /// Blocks the node's commits, or lets them complete again.
+    fn stall_disk(&mut self, _node: usize, _is_stalled: bool) {}
     /// Makes the node's next commit fail, or cancels that fault if `fails` is false.
     fn fail_disk(&mut self, node: usize, fails: bool);
 

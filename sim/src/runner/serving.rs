@@ -1,11 +1,19 @@
-//! Checks the invariant `serving`, the availability guarantee of `docs/concepts/guarantees.md`, in both simulated
-//! modes. The injected faults determine whether a node must serve requests, must refuse to validate credentials, or
-//! may do either. The readiness that the node publishes must match.
+//! Checks the availability guarantee of `docs/concepts/guarantees.md` in both simulated modes. The injected faults
+//! determine whether a node must serve requests, must refuse to validate credentials, or may do either.
+//!
+//! A node that validates too early violates `freshness` (safety), and one that serves too late violates `serving`
+//! (liveness).
 
 mod attacks;
 mod catch_up;
+mod gaps;
+mod links;
+mod missing;
+mod replies;
+mod stalled_disk;
 
 use std::collections::BTreeSet;
+use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,8 +22,11 @@ use symbolon_core::state::{Activity, View};
 use symbolon_core::time::Wall;
 
 use self::attacks::Attacks;
-use self::catch_up::CatchUp;
-pub(crate) use self::catch_up::DeliveredReply;
+use self::gaps::GapHistory;
+use self::links::LinkHistory;
+pub(crate) use self::replies::DeliveredReply;
+use self::replies::ReplyHistory;
+use self::stalled_disk::CommitHistory;
 use super::SimulatedCluster;
 use crate::checks::{Failure, LinkSecretState, ReplicationLog};
 use crate::coverage::NamedCounters;
@@ -23,6 +34,9 @@ use crate::environment::conditions::{FaultConditions, NodeFaults};
 use crate::history::FrameDecoder;
 use crate::plan::action::StepAction;
 use crate::plan::{InitialMembership, Plan};
+
+const FRESHNESS: &str = "freshness";
+const SERVING: &str = "serving";
 
 const MINUTE_MS: u64 = 60_000;
 const HOUR_MS: u64 = 60 * MINUTE_MS;
@@ -36,6 +50,10 @@ pub(super) const CLOCK_SETTLING_MS: u64 = MINUTE_MS;
 pub const DETECTION_DELAY_MS: u64 = 2_500;
 /// Plans enable no feature before this time.
 const STARTUP_MS: u64 = 300;
+/// A node has handled a delivered message after this time.
+const HANDLING_MS: u64 = 50;
+/// States are kept for longer than any caller waits for a response.
+const RETENTION_MS: u64 = 20_000;
 
 enum ExpectedReadiness {
     MustServe { within_ms: u64 },
@@ -84,7 +102,10 @@ struct NodeHistory {
     is_restarting_alone: bool,
     /// After a restore on a new machine, the peers that cannot have responded yet.
     unanswered: Option<BTreeSet<usize>>,
-    catch_up: CatchUp,
+    gaps: GapHistory,
+    links: Vec<LinkHistory>,
+    replies: ReplyHistory,
+    commits: CommitHistory,
 }
 
 impl ServingCheck {
@@ -143,6 +164,20 @@ impl ServingCheck {
         history.may_be_unconfirmed
             || history.wall_range_ms.is_some_and(|(low, high)| high - low > MAX_ABSENCE_MS - HOUR_MS)
     }
+
+    fn is_pinned(&self, view: &View, peer: usize) -> bool {
+        self.nodes[peer].gaps.booted.as_ref().is_some_and(|(_, its)| view.pinned.contains_key(&its.identity.node))
+    }
+
+    /// The peers in a node's view that have run at some time.
+    fn peers_of(&self, node: usize, view: &View) -> impl Iterator<Item = usize> {
+        (0..self.nodes.len()).filter(move |peer| *peer != node && self.is_pinned(view, *peer))
+    }
+}
+
+/// Whether a view has this reason for not being ready.
+fn reports(view: &View, reason: &str) -> bool {
+    view.readiness.reasons.iter().any(|(name, _)| *name == reason)
 }
 
 /// Updates the history of every running node, and compares its actual readiness with the expected one.
@@ -158,16 +193,9 @@ pub(super) fn check_serving(cluster: &mut dyn SimulatedCluster) {
     let runs = |node: &usize| conditions.faults(*node).process.is_some();
     nodes.clone().filter(runs).for_each(|node| sample.record_faults(&mut serving.nodes[node], node));
     sample.record_links(&mut serving);
-    let failure = nodes.into_iter().find_map(|node| {
-        let mut result = sample.check_catch_up(&mut serving, node, &cluster.run().tally);
-        if runs(&node) {
-            sample.record_contacts(&mut serving, node);
-            result = result.and_then(|()| sample.check_readiness(&mut serving, node, &cluster.run().tally));
-        }
-        let message = format!("{} {}", plan.nodes[node], result.err()?);
-        Some(Failure { check: "serving", at_ms, node: Some(node), what: message })
-    });
-    sample.discard_old_states(&mut serving);
+    let failure =
+        nodes.into_iter().find_map(|node| sample.check_node(&mut serving, node, &cluster.run().tally).err());
+    serving.log.discard_before(at_ms.saturating_sub(RETENTION_MS.max(2 * sample.drift_ms())));
     cluster.run_mut().serving = serving;
     failure.into_iter().for_each(|failure| cluster.run_mut().checks.record_failure(failure));
 }
@@ -244,6 +272,7 @@ impl ClusterSample<'_> {
     fn record_faults(&self, history: &mut NodeHistory, node: usize) {
         let (faults, wall_ms) = (self.conditions.faults(node), self.walls_ms[node]);
         let calendar_ms = self.conditions.calendar_ms(self.at_ms);
+        history.gaps.sample_clock(self.at_ms, wall_ms);
         history.may_doubt_clock |= faults.clock_fault.is_some();
         history.was_far_ahead |= wall_ms > calendar_ms + DAY_MS;
         let (low_ms, high_ms) = history.wall_range_ms.unwrap_or((wall_ms, wall_ms));
@@ -295,27 +324,50 @@ impl ClusterSample<'_> {
         }
     }
 
-    fn check_readiness(&self, serving: &mut ServingCheck, node: usize, tally: &NamedCounters) -> Result<()> {
-        let Some(view) = &self.views[node] else { return Ok(()) };
-        let verdict = self.expected_readiness(serving, node, view);
-        tally.add_verdicts("serving", u64::from(!matches!(verdict, ExpectedReadiness::Either)));
-        let history = &mut serving.nodes[node];
-        let since_ms = history.overdue_since_ms.take().unwrap_or(self.at_ms);
-        match verdict {
-            ExpectedReadiness::MustNotValidate(cause) if view.may(Activity::Validate) => {
-                bail!("validates credentials although {cause}")
-            }
-            ExpectedReadiness::MustServe { within_ms } if !view.readiness.is_ready() => {
-                history.overdue_since_ms = Some(since_ms);
-                let reasons: Vec<_> = view.readiness.reasons.iter().map(|(name, _)| *name).collect();
-                let reasons = reasons.join(", ");
-                ensure!(
-                    self.at_ms <= since_ms + within_ms,
-                    "must serve within {within_ms} ms, but is not ready ({reasons})"
-                );
-            }
-            _ => {}
+    fn check_node(&self, serving: &mut ServingCheck, node: usize, tally: &NamedCounters) -> Result<(), Failure> {
+        self.check_catch_up(serving, node, tally).map_err(|error| self.failure(FRESHNESS, node, error))?;
+        if self.conditions.faults(node).process.is_none() {
+            return Ok(());
         }
+        self.record_contacts(serving, node);
+        let Some(view) = &self.views[node] else { return Ok(()) };
+        self.check_stalled_disk(serving, node, view, tally)?;
+
+        let since_ms = serving.nodes[node].overdue_since_ms.take().unwrap_or(self.at_ms);
+        match self.expected_readiness(serving, node, view) {
+            ExpectedReadiness::MustNotValidate(cause) => {
+                tally.add_verdicts(FRESHNESS, 1);
+                if view.may(Activity::Validate) {
+                    return Err(self.failure(FRESHNESS, node, format!("validates credentials although {cause}")));
+                }
+            }
+            ExpectedReadiness::MustServe { within_ms } => {
+                tally.add_verdicts(SERVING, 1);
+                if !view.readiness.is_ready() {
+                    serving.nodes[node].overdue_since_ms = Some(since_ms);
+                    self.check_recovery_time(view, since_ms, within_ms)
+                        .and_then(|()| self.check_catch_up_time(serving, node, view))
+                        .map_err(|error| self.failure(SERVING, node, error))?;
+                }
+            }
+            ExpectedReadiness::Either => {}
+        }
+        self.check_expiry(&serving.nodes[node], node, view).map_err(|error| self.failure(SERVING, node, error))
+    }
+
+    fn failure(&self, check: &'static str, node: usize, problem: impl Display) -> Failure {
+        Failure { check, at_ms: self.at_ms, node: Some(node), what: format!("{} {problem}", self.plan.nodes[node]) }
+    }
+
+    fn check_recovery_time(&self, view: &View, since_ms: u64, within_ms: u64) -> Result<()> {
+        if self.at_ms > since_ms + within_ms {
+            let reasons: Vec<_> = view.readiness.reasons.iter().map(|(name, _)| *name).collect();
+            bail!("must serve within {within_ms} ms, but is not ready ({})", reasons.join(", "));
+        }
+        Ok(())
+    }
+
+    fn check_expiry(&self, history: &NodeHistory, node: usize, view: &View) -> Result<()> {
         let wall = Wall(self.walls_ms[node]);
         let in_future = wall.after(Duration::from_millis(3 * self.drift_ms()));
         let has_noticed = history.ready_since_ms.is_some_and(|since_ms| self.at_ms > since_ms + DETECTION_DELAY_MS);
@@ -352,10 +404,15 @@ impl ClusterSample<'_> {
         } else {
             self.plan.recovery_ms()
         };
+        ExpectedReadiness::MustServe { within_ms: within_ms + self.transfer_ms(node, view) }
+    }
+
+    /// The time that the largest transfer between the node and a peer may take.
+    fn transfer_ms(&self, node: usize, view: &View) -> u64 {
         let sizes = self
             .possibly_reachable_peers(node)
             .filter_map(|peer| Some(self.views[peer].as_ref()?.cells.len().max(view.cells.len())));
-        ExpectedReadiness::MustServe { within_ms: within_ms + self.plan.transfer_ms(sizes.max().unwrap_or(0)) }
+        self.plan.transfer_ms(sizes.max().unwrap_or(0))
     }
 
     /// Why the node certainly knows that it is missing changes, if it does.

@@ -17,10 +17,11 @@ use crate::checks::{MintedToken, Observation};
 use crate::client::{Admission, CallResult, ReplicaClient};
 use crate::environment::conditions::NodeFaults;
 use crate::history::{HistoryEvent, MAX_ENTRIES, Recorder};
+use crate::modes::simulated;
 use crate::plan::action::TrustFile;
 use crate::plan::{InitialMembership, KeyedRng, Plan, Span};
 use crate::runner::byzantine::{ForgedFrame, MemberSecrets};
-use crate::runner::{CoreCall, FaultEnd, HttpCall, Nodes, RunState, SimulatedCluster, scheduler};
+use crate::runner::{ConfigEdit, CoreCall, FaultEnd, HttpCall, Nodes, RunState, SimulatedCluster, scheduler};
 
 /// After one in this many introspections, forged copies of the token are presented to the node too.
 const FORGERY_INTERVAL: usize = 4;
@@ -135,6 +136,14 @@ impl Nodes for CoreWorld<'_> {
 
     fn slow_disk(&mut self, node: usize, by: Span) {
         self.nodes[node].disk.writes.slow_ms = by.ms();
+    }
+
+    fn stall_disk(&mut self, node: usize, is_stalled: bool) {
+        let disk = &mut self.nodes[node].disk;
+        disk.is_stalled = is_stalled;
+        if let Some(commit) = disk.blocked_commit.take_if(|_| !is_stalled) {
+            CoreWorld::schedule(self, self.at_ms + 1, WorldEvent::CommitDone { node, commit });
+        }
     }
 
     fn fail_disk(&mut self, node: usize, fails: bool) {
@@ -271,6 +280,7 @@ impl SimulatedCluster for CoreWorld<'_> {
             process: host.replica.as_ref().map(|_| host.incarnation),
             is_paused: host.paused.is_paused(),
             has_slow_disk: host.disk.writes.slow_ms > 0,
+            has_stalled_disk: host.disk.is_stalled,
             has_failing_disk: host.disk.writes.fails,
             has_failed_disk: host.disk.has_failed,
             clock_fault: host.clock.active_fault(),
@@ -291,6 +301,16 @@ impl SimulatedCluster for CoreWorld<'_> {
 
     fn restore_members(&mut self, node: usize, backup: &str) {
         self.nodes[node].disk.stored.restore_members(backup);
+    }
+
+    fn edit_config(&mut self, node: usize, edit: ConfigEdit) {
+        edit(Arc::make_mut(&mut self.nodes[node].config));
+
+        let host = &self.nodes[node];
+        if host.replica.is_some() {
+            let config = simulated::config_on_disk(&host.config, host.lacks_cluster_key);
+            self.handle_event(node, Event::Reconfigure(config));
+        }
     }
 
     fn upgrade(&mut self, node: usize) {

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use symbolon_core::admin::{AcceptDatabase, ClearClone, ResumeWithoutPeers};
+use symbolon_core::config::Config;
 use symbolon_core::crypto::Crypto;
 use symbolon_core::envelope::Cms;
 use symbolon_core::link::Secrets;
@@ -26,7 +27,9 @@ use crate::history::Recorder;
 use crate::plan::action::{LostSecret, TrustFile};
 use crate::plan::{KeyedRng, Plan, Span};
 use crate::runner::byzantine::{ForgedFrame, MemberSecrets};
-use crate::runner::{CoreCall, FaultEnd, HttpCall, Nodes, ReplySlot, RunState, SimulatedCluster, scheduler};
+use crate::runner::{
+    ConfigEdit, CoreCall, FaultEnd, HttpCall, Nodes, ReplySlot, RunState, SimulatedCluster, scheduler,
+};
 
 impl TurmoilWorld {
     /// Whether the process runs, and was not asked to end.
@@ -223,6 +226,10 @@ impl Nodes for TurmoilWorld {
         self.hosts[node].disk().writes.slow_ms = by.ms();
     }
 
+    fn stall_disk(&mut self, node: usize, is_stalled: bool) {
+        self.hosts[node].disk().is_stalled = is_stalled;
+    }
+
     fn fail_disk(&mut self, node: usize, fails: bool) {
         self.hosts[node].disk().writes.fails = fails;
     }
@@ -412,10 +419,11 @@ impl SimulatedCluster for TurmoilWorld {
             process,
             is_paused: self.pauses[node].is_paused(),
             has_slow_disk: disk.writes.slow_ms > 0,
+            has_stalled_disk: disk.is_stalled,
             has_failing_disk: disk.writes.fails,
             has_failed_disk: self.liveness.has_failed_disk(node),
             clock_fault: self.hosts[node].clock().active_fault(),
-            blocked: (0..self.hosts.len()).filter(is_blocked).collect(),
+            blocked: (0..self.hosts.len()).filter(is_blocked).chain(self.dead_link_peers(node)).collect(),
         }
     }
 
@@ -428,9 +436,28 @@ impl SimulatedCluster for TurmoilWorld {
         self.hosts[node].disk().stored.restore_members(backup);
     }
 
+    fn edit_config(&mut self, node: usize, edit: ConfigEdit) {
+        let host = &self.hosts[node];
+        let mut stored = host.current_config();
+        edit(Arc::make_mut(&mut stored));
+        host.incarnation().changed_config = Some(stored);
+
+        let Some(handle) = host.incarnation().handle.clone() else { return };
+        let reload = move |running: &Config| {
+            let mut config = running.clone();
+            edit(&mut config);
+            config
+        };
+        self.client_host.spawn(async move { handle.reconfigure(reload).await });
+    }
+
+    fn blackhole_links(&mut self, node: usize) -> bool {
+        self.blackhole_links_of(node)
+    }
+
     fn upgrade(&mut self, node: usize) {
         let mut incarnation = self.hosts[node].incarnation();
-        let config = incarnation.joined_config.get_or_insert_with(|| self.hosts[node].config.clone());
+        let config = incarnation.changed_config.get_or_insert_with(|| self.hosts[node].config.clone());
         Arc::make_mut(config).without = Default::default();
     }
 
@@ -464,7 +491,7 @@ impl SimulatedCluster for TurmoilWorld {
         let host = &self.hosts[node];
         MemberSecrets {
             keys: host.keys(),
-            config: host.config.clone(),
+            config: host.current_config(),
             crypto: host.crypto.clone(),
             envelope: Arc::new(Cms),
             view: host.incarnation().view.clone(),
@@ -478,9 +505,9 @@ impl SimulatedCluster for TurmoilWorld {
 
     fn store_admission(&mut self, node: usize, admission: Admission) {
         let host = &self.hosts[node];
-        let mut config = host.config.clone();
+        let mut config = host.current_config();
         Arc::make_mut(&mut config).cluster_key = Some(admission.cluster_file);
-        host.incarnation().joined_config = Some(config);
+        host.incarnation().changed_config = Some(config);
         host.disk().stored.rows.extend(admission.pins);
     }
 

@@ -1,15 +1,16 @@
 //! An in-memory disk behind the node's storage port, with injectable faults. A commit takes time and groups several
 //! batches. A crash keeps only a prefix of the pending writes. The disk uses tasks on its simulated host, never
-//! threads. With `sqlite = true`, nodes also read and write a [`SqliteDisk`].
+//! threads, but runs the production [`WriteLoop`]. With `sqlite = true`, nodes also read and write a [`SqliteDisk`].
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use symbolon_core::replica::{RecoveredRows, Row, StoreVerifier, WriteId};
+use symbolon_core::replica::{RecoveredRows, Row, RowStream, StoreVerifier, WriteId};
 use symbolon_core::testkit;
 use symbolon_engine::faults::{Commit, CommitOutcome, WriteQueue};
 use symbolon_server::runtime::ports::{AuditLog, AuditSearch, BoxFuture, Storage, Store, StoreError, StoreReport};
-use tokio::sync::{Notify, mpsc};
+use symbolon_server::storage::store::{WriteError, WriteLoop, WriteTarget, WriterCommand};
+use tokio::sync::{Notify, mpsc, oneshot};
 
 use super::clock::true_ms;
 use super::host_state::HostState;
@@ -25,12 +26,19 @@ const CRASH_STREAM: u64 = 201;
 /// The mutant that loses writes drops one in this many.
 const LOST_WRITE_INTERVAL: u64 = 10;
 pub(super) const TEAR_STREAM: u64 = 203;
+/// How often a blocked commit checks whether the stall has ended.
+const STALL_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// A disk, and the batches that are on their way to it.
 #[derive(Default)]
 pub(super) struct TurmoilDisk {
     pub stored: DiskContents,
     pub writes: WriteQueue<(WriteId, Vec<Row>)>,
+    pub is_stalled: bool,
+    /// The loop of the latest opening.
+    write_loop: Option<WriteLoop>,
+    /// The commands other than batches that wait for the commit in progress.
+    waiting_commands: Vec<WriterCommand>,
     /// Counts how often the disk was opened. Writes from an earlier opening are ignored.
     open_count: u64,
     idle: Arc<Notify>,
@@ -71,14 +79,9 @@ impl TurmoilDisk {
     }
 
     /// Makes a group of batches durable in one transaction.
-    fn persist_batches(
-        &mut self,
-        host: &HostState,
-        at_ms: u64,
-        group: impl IntoIterator<Item = (WriteId, Vec<Row>)>,
-    ) {
+    fn persist_batches(&mut self, host: &HostState, at_ms: u64, group: impl IntoIterator<Item = Vec<Row>>) {
         let mut rows = Vec::new();
-        for (_, batch) in group {
+        for batch in group {
             let outcome = self.apply(&batch);
             if self.sqlite.is_some() && matches!(outcome, WriteOutcome::Durable) {
                 rows.extend_from_slice(&batch);
@@ -110,7 +113,7 @@ pub(super) fn apply_crash(host: &HostState, at_ms: u64) {
     disk.open_count += 1;
     // Batches are atomic. The `tear-disk` step damages a stored row.
     let crash = disk.writes.crash(host.rng.at_ms(at_ms).at(CRASH_STREAM).at(incarnation), 0);
-    disk.persist_batches(host, at_ms, crash.kept);
+    disk.persist_batches(host, at_ms, crash.kept.into_iter().map(|(_, batch)| batch));
     disk.sqlite.iter_mut().for_each(SqliteDisk::crash);
 }
 
@@ -124,6 +127,11 @@ impl Storage for MemoryStorage {
         let disk = &mut *self.0.disk();
         disk.open_count += 1;
         disk.writes.reopen();
+        disk.waiting_commands.clear();
+        // This mutant acknowledges each batch when it is queued, so the loop's reports must not reach the driver.
+        let is_muted = disk.mutant == Some(ActiveMutant::SendBeforeDurable);
+        disk.write_loop = Some(WriteLoop::new(if is_muted { mpsc::unbounded_channel().0 } else { reports.clone() }));
+
         let recovered = match &mut disk.sqlite {
             Some(sqlite) => {
                 let mut recovered =
@@ -185,11 +193,13 @@ impl Store for MemoryStore {
     }
 
     fn note(&self, row: Row) {
-        let mut disk = self.host.disk();
-        let is_writable = disk.open_count == self.open_count && !disk.writes.fails;
-        if is_writable && let Some(sqlite) = &mut disk.sqlite {
-            sqlite.write_audit_row(row);
-        }
+        self.enqueue(WriterCommand::BestEffort(row));
+    }
+
+    fn noted(&self) -> BoxFuture<()> {
+        let (written, wait) = oneshot::channel();
+        self.enqueue(WriterCommand::Flush(written));
+        Box::pin(async move { wait.await.unwrap_or_default() })
     }
 
     fn scrub(&self, auditor: StoreVerifier) {
@@ -208,6 +218,24 @@ impl Store for MemoryStore {
 }
 
 impl MemoryStore {
+    /// Adds a command to the commit in progress. On an idle disk, it takes no time.
+    fn enqueue(&self, command: WriterCommand) {
+        let mut disk = self.host.disk();
+        if disk.open_count != self.open_count {
+            return;
+        }
+
+        disk.waiting_commands.push(command);
+        if disk.is_idle() {
+            let fails = disk.writes.fails;
+            SimulatedTarget { host: &self.host, disk: &mut disk, fails }.run_write_loop(Vec::new());
+        }
+    }
+
+    fn is_stalled(&self) -> bool {
+        self.host.disk().is_stalled
+    }
+
     fn is_busy(&self) -> bool {
         let disk = self.host.disk();
         disk.open_count == self.open_count && !disk.is_idle()
@@ -217,6 +245,9 @@ impl MemoryStore {
     async fn run_commit_loop(self) {
         while let Some(commit) = self.begin_commit() {
             tokio::time::sleep(Duration::from_millis(commit.duration_ms)).await;
+            while self.is_stalled() {
+                tokio::time::sleep(STALL_POLL_INTERVAL).await;
+            }
             self.host.suspension.wait_until_resumed().await;
             if !self.finish_commit(commit.number) {
                 break;
@@ -242,26 +273,64 @@ impl MemoryStore {
         if disk.open_count != self.open_count {
             return false;
         }
-        let group = match disk.writes.finish_commit(commit) {
-            Some(CommitOutcome::Durable(group)) => group,
-            Some(CommitOutcome::Failed(group)) => {
-                let rows: Vec<Row> = group.into_iter().flat_map(|(_, batch)| batch).collect();
-                disk.sqlite.iter_mut().for_each(|sqlite| sqlite.fail_transaction(&rows));
-                disk.failures += 1;
-                self.host.record.add(true_ms(), self.host.index, TraceEvent::WritesFailed);
-                disk.open_count += 1;
-                self.reports.send(StoreReport::Failed("planned".into())).ok();
-                return false;
-            }
+        let (group, fails) = match disk.writes.finish_commit(commit) {
+            Some(CommitOutcome::Durable(group)) => (group, false),
+            Some(CommitOutcome::Failed(group)) => (group, true),
             None => return false,
         };
-        let last = group.last().map(|(id, _)| *id);
-        disk.persist_batches(&self.host, true_ms(), group);
-        if disk.mutant != Some(ActiveMutant::SendBeforeDurable)
-            && let Some(id) = last
-        {
-            self.reports.send(StoreReport::Written(id)).ok();
+        SimulatedTarget { host: &self.host, disk: &mut disk, fails }.run_write_loop(group);
+
+        if fails {
+            disk.failures += 1;
+            disk.open_count += 1;
+            self.host.record.add(true_ms(), self.host.index, TraceEvent::WritesFailed);
+            if disk.mutant == Some(ActiveMutant::SendBeforeDurable) {
+                self.reports.send(StoreReport::Failed("planned".into())).ok();
+            }
         }
-        true
+        !fails
+    }
+}
+
+/// The disk at the end of a commit, as the write loop uses it.
+struct SimulatedTarget<'a> {
+    host: &'a HostState,
+    disk: &'a mut TurmoilDisk,
+    /// The next transaction fails. Later ones would succeed, so the loop must not attempt them.
+    fails: bool,
+}
+
+impl SimulatedTarget<'_> {
+    fn run_write_loop(mut self, batches: Vec<(WriteId, Vec<Row>)>) {
+        let Some(mut write_loop) = self.disk.write_loop.take() else { return };
+        let commits = batches.into_iter().map(|(id, batch)| WriterCommand::Commit(id, batch, None));
+        let mut queued = commits.chain(std::mem::take(&mut self.disk.waiting_commands)).peekable();
+
+        // The first batch fails alone, so that the loop receives further batches after a failure.
+        if self.fails {
+            write_loop.step(queued.by_ref().take(1), &mut self);
+        }
+        while queued.peek().is_some() {
+            write_loop.step(&mut queued, &mut self);
+        }
+        self.disk.write_loop = Some(write_loop);
+    }
+}
+
+impl WriteTarget for SimulatedTarget<'_> {
+    fn write(&mut self, batches: Vec<RowStream>, audit_rows: Vec<Row>) -> Result<(), WriteError> {
+        if std::mem::take(&mut self.fails) {
+            let rows: Vec<Row> = batches.into_iter().flatten().collect();
+            if let Some(sqlite) = self.disk.sqlite.as_mut().filter(|_| !rows.is_empty()) {
+                sqlite.fail_transaction(&rows);
+            }
+            return Err(WriteError { reason: "planned".into(), is_corrupt: false });
+        }
+
+        self.disk.persist_batches(self.host, true_ms(), batches.into_iter().map(Vec::from_iter));
+        if let Some(sqlite) = &mut self.disk.sqlite {
+            audit_rows.into_iter().for_each(|row| sqlite.write_audit_row(row));
+        }
+        Ok(())
     }
 }

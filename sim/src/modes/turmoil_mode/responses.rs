@@ -66,10 +66,10 @@ impl TurmoilWorld {
     }
 
     /// Handles a call that timed out. This is a failure unless the node exited, was asked to stop, or was paused
-    /// meanwhile.
+    /// meanwhile, or the client gave up before a blocked commit was overdue.
     fn on_timeout(&mut self, node: usize, number: u64, uptime: Uptime) {
         let Some(open) = self.run.open.get(&number) else { return };
-        if self.is_active(node) && uptime == self.uptime(node) {
+        if self.is_active(node) && uptime == self.uptime(node) && !self.liveness.may_wait_for_disk(node, self.at_ms) {
             let message = format!("no response to the request: {}", open.verb.title());
             self.run.checks.record_failure(Failure {
                 check: CHECK_NAME,

@@ -1,4 +1,4 @@
-//! Faults of a disk: it is lost, restored from an older copy, slow, failing or torn.
+//! Faults of a disk: it is lost, restored from an older copy, slow, stalled, failing or torn.
 
 use serde::{Deserialize, Serialize};
 
@@ -65,6 +65,16 @@ pub enum TrustFile {
 pub struct SlowDisk {
     #[serde(rename = "slow-disk")]
     pub by: Span,
+    #[serde(rename = "for")]
+    pub lasts: Option<Span>,
+}
+
+/// No commit completes or fails until the fault ends, even if the process restarts.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct StallDisk {
+    #[serde(rename = "stall-disk")]
+    pub yes: TrueFlag,
     #[serde(rename = "for")]
     pub lasts: Option<Span>,
 }

@@ -14,6 +14,7 @@ const CORE_ALARMS: &[&str] = &[
     "cloned",
     "impersonated",
     "invitation_used_twice",
+    "invitee_rejected",
     "issuer_mismatch",
     "long_absence",
     "no_administrator",
@@ -21,6 +22,7 @@ const CORE_ALARMS: &[&str] = &[
     "outdated_node",
     "role_groups",
     "rolled_back",
+    "store_stalled",
     "unconfirmed",
 ];
 

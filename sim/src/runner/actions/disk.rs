@@ -1,11 +1,11 @@
-//! Faults of a disk: it is lost, restored from an older copy, slow, failing or torn.
+//! Faults of a disk: it is lost, restored from an older copy, slow, stalled, failing or torn.
 
 use super::impact::{Impact, NODE_IS_DOWN, on_process};
 use super::{Action, ActionDefinition, duration_suffix};
 use crate::checks::RecoveryStep;
 use crate::plan::Span;
 use crate::plan::action::{
-    Backup, FailDisk, LoseDisk, LoseFile, MAX_DISK_DELAY, RestoreBackup, SlowDisk, TearDisk, TrustFile,
+    Backup, FailDisk, LoseDisk, LoseFile, MAX_DISK_DELAY, RestoreBackup, SlowDisk, StallDisk, TearDisk, TrustFile,
 };
 use crate::runner::{Nodes, recovery};
 
@@ -100,6 +100,19 @@ impl ActionDefinition for SlowDisk {
                 nodes.slow_disk(node, self.by);
                 nodes.schedule_fault_end(self.lasts, move |nodes| nodes.slow_disk(node, Span::default()));
                 Impact::applied_if(self.by.ms() > 0 || may_be_slow, "the delay is zero")
+            })
+    }
+}
+
+impl ActionDefinition for StallDisk {
+    fn action(&self) -> Action<'_> {
+        Action::new(format!("stall the disk{}", duration_suffix(self.lasts)))
+            .simulated_only(Some("live mode cannot block a commit indefinitely"))
+            .with_effect(move |nodes, node| {
+                let was_stalled = nodes.stage().is_some_and(|stage| stage.faults(node).has_stalled_disk);
+                nodes.stall_disk(node, true);
+                nodes.schedule_fault_end(self.lasts, move |nodes| nodes.stall_disk(node, false));
+                Impact::applied_if(!was_stalled, "the disk is already stalled")
             })
     }
 }

@@ -54,7 +54,7 @@ impl EndedFault {
 }
 
 pub(super) fn has_disk_fault(faults: &NodeFaults) -> bool {
-    faults.has_slow_disk || faults.has_failing_disk || faults.has_failed_disk
+    faults.has_slow_disk || faults.has_stalled_disk || faults.has_failing_disk || faults.has_failed_disk
 }
 
 /// Names simultaneous ends of faults, as in "the heal and the start of n1 n2".

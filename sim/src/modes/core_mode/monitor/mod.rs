@@ -21,6 +21,7 @@ use symbolon_core::wire::message::{self, Body, Message};
 use super::event_loop::{CoreWorld, frame_hash};
 use super::node::CoreNode;
 use crate::checks::{self, Failure};
+use crate::coverage::Situation;
 use crate::environment::conditions::FaultConditions;
 use crate::history::FrameDecoder;
 use crate::plan::{Plan, StepAction};
@@ -99,6 +100,8 @@ struct Process {
     pending_write: Option<WriteId>,
     commit_began_ms: u64,
     stalled_ms: u64,
+    /// The process has abandoned rounds because of an overdue commit. Its effects do not show which ones.
+    has_abandoned_rounds: bool,
     counts: reports::NodeCounts,
     changes: promptness::PendingChanges,
     bulk: economy::BulkTransfers,
@@ -112,6 +115,8 @@ pub(super) struct GossipMonitor {
     frames: BTreeMap<u64, Rc<SentFrame>>,
     /// A hostile member's frames belong to no round, so only the divergence alarms are checked.
     is_attacked: bool,
+    /// Whether a message of the current event had no room for all new expiring entries.
+    has_entry_backlog: bool,
 }
 
 impl Input {
@@ -163,6 +168,9 @@ impl CoreWorld<'_> {
         {
             self.run.checks.record_failure(Failure { check, at_ms, node: Some(node), what });
         }
+        if let Some(monitor) = &mut self.monitor {
+            self.run.coverage.hit_if(Situation::EntryBacklog, std::mem::take(&mut monitor.has_entry_backlog));
+        }
     }
 }
 
@@ -179,6 +187,7 @@ impl GossipMonitor {
             processes: nodes.iter().map(|_| Process::new(nodes.len())).collect(),
             frames: BTreeMap::new(),
             is_attacked,
+            has_entry_backlog: false,
         }))
     }
 
@@ -200,6 +209,7 @@ impl GossipMonitor {
             effect => matches!(effect, Effect::Note(Fact::Rejected { .. })),
         });
         let failed_peer = self.record_input(scene, input, is_rejected);
+        self.record_overdue_commit(scene);
         if let Input::Written(written) = input {
             let process = &mut self.processes[scene.node];
             (process.stalled_ms, process.commit_began_ms) = (process.last_stall_ms(scene), scene.at_ms);
@@ -218,6 +228,19 @@ impl GossipMonitor {
         }
         self.check_replies(scene, input, effects)?;
         self.check_log_events(scene, input, failed_peer, effects)
+    }
+
+    /// While a commit is overdue, a node discards the replies that it receives, so none of its links works.
+    fn record_overdue_commit(&mut self, scene: &Scene<'_>) {
+        if !scene.nodes[scene.node].replica.as_ref().is_some_and(|replica| replica.is_store_stalled()) {
+            return;
+        }
+
+        self.processes[scene.node].has_abandoned_rounds = true;
+        for peer in 0..self.ids.len() {
+            self.processes[scene.node].links[peer].is_working = false;
+            self.record_disturbance(scene.node, peer);
+        }
     }
 
     /// Returns the peer whose round the event makes fail.
@@ -333,6 +356,7 @@ impl GossipMonitor {
         };
         let (sent, purpose) = (packet.sent, packet.purpose);
         let frame = Rc::new(SentFrame { from, to, bytes: bytes.len() as u64, sent, purpose, message, view });
+        self.has_entry_backlog |= frame.data().is_some_and(|message| message.has_more_arrivals);
         process.links[to].counts.record_departure(&frame);
         process.links[to].backlog.record_departure(&frame);
         self.frames.insert(frame_hash(bytes), frame.clone());

@@ -309,8 +309,8 @@ impl GossipMonitor {
 
     /// Whether to request the node's statistics now. While a write is pending, they lag behind the messages.
     pub(super) fn is_report_due(&self, node: usize, at_ms: u64) -> bool {
-        let Process { counts, pending_write, .. } = &self.processes[node];
-        at_ms >= counts.next_report_ms && !counts.has_removed_peer && pending_write.is_none()
+        let Process { counts, pending_write, has_abandoned_rounds, .. } = &self.processes[node];
+        at_ms >= counts.next_report_ms && !counts.has_removed_peer && !has_abandoned_rounds && pending_write.is_none()
     }
 
     pub(super) fn check_stats(&mut self, scene: &Scene<'_>, stats: &Stats) -> Result<(), Violation> {

@@ -56,7 +56,7 @@ impl ClusterFaults {
             self.acts_read += 1;
             let PlanItem::Step(step) = &act.what else { continue };
             self.hostile |= step.verb.is_hostile();
-            self.link_secret |= step.verb.needs_replica_link();
+            self.link_secret |= step.verb.needs_replica_link() && step.verb.key() != "blackhole-links";
             match step.verb.key() {
                 "expel" | "leave" | "lose-file" => self.membership = true,
                 "withdraw-key" => self.key_withdrawn = true,
@@ -83,6 +83,7 @@ pub(super) fn sample_faults(world: &mut TurmoilWorld) {
         is_disturbed |= periods.into_iter().any(ActivePeriod::is_active);
         is_disturbed |= world.cut.affects_node(node) || world.network.state().clogged.affects_node(node);
         is_disturbed |= world.run.conditions.hosts[node].has_silent_address;
+        is_disturbed |= !world.run.conditions.faults(node).blocked.is_empty();
         world.liveness.faults.clock |= timeline.had_wrong_clock;
         world.liveness.faults.data_loss |= timeline.data_loss.has_occurred();
     }
@@ -97,7 +98,8 @@ fn sample_process(world: &mut TurmoilWorld, node: usize) {
     timeline.paused.set_active(world.pauses[node].is_paused(), at_ms);
     timeline.data_loss.set_active(place.incarnation().disk_replaced, at_ms);
     let disk = place.disk();
-    timeline.slow_disk.set_active(disk.writes.slow_ms > 0, at_ms);
+    timeline.slow_disk.set_active(disk.writes.slow_ms > 0 || disk.is_stalled, at_ms);
+    timeline.stalled_disk.set_active(disk.is_stalled, at_ms);
     if std::mem::replace(&mut timeline.disk_failures, disk.failures) != disk.failures {
         timeline.write_failed(at_ms, process);
     }

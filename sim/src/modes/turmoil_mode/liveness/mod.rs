@@ -23,7 +23,7 @@ use super::event_loop::TurmoilWorld;
 use super::record::TraceEvent;
 use crate::checks::Failure;
 use crate::client::api::Api;
-use crate::client::http::{HttpRequest, Reply, TimeoutError};
+use crate::client::http::{HttpRequest, Reply, TIMEOUT, TimeoutError};
 use crate::plan::Plan;
 
 /// The names of the checks, as failures report them.
@@ -100,6 +100,15 @@ impl LivenessChecks {
         self.nodes[node].disk_failed.is_active()
     }
 
+    /// Whether a request that times out now may be waiting for a stalled disk. One that arrived after the commit
+    /// became overdue must not wait.
+    pub(super) fn may_wait_for_disk(&self, node: usize, at_ms: u64) -> bool {
+        let timeline = &self.nodes[node];
+        let asked_ms = at_ms.saturating_sub(TIMEOUT.as_millis() as u64);
+        timeline.stalled_disk.maybe_active_since(asked_ms)
+            && !timeline.not_serving.get("store_stalled").is_some_and(|period| period.always_active_since(asked_ms))
+    }
+
     /// Records an event of a node.
     pub(super) fn observe(&mut self, at_ms: u64, node: usize, event: &TraceEvent) {
         self.nodes[node].observe(at_ms, event);
@@ -114,6 +123,7 @@ impl TurmoilWorld {
         for node in 0..self.hosts.len() {
             self.report_failure(READINESS, node, readiness::check_node(self, node));
             self.report_failure(AVAILABILITY, node, unavailable::check_peer_refusals(self, node));
+            self.report_failure("connections", node, self.check_dead_links(node));
             self.liveness.nodes[node].unavailable_peers.clear();
         }
         let ended =

@@ -126,13 +126,16 @@ fn is_explained_by_fault(world: &TurmoilWorld, node: usize, reason: &str) -> Opt
     let may_be_unknown = plan.start != InitialMembership::Acquainted || plan.is_newcomer(node) || faults.data_loss;
     // A node that a fault kept from learning of a member catches up when that member presents itself.
     let may_have_missed_member = !plan.newcomers.is_empty() && is_recovering;
+    let may_follow_stall = timeline.not_serving.contains_key("store_stalled") && is_recovering;
     Some(match reason {
         "starting" => timeline.unwritten.maybe_active_since(world.at_ms),
-        "catching_up" => is_starting || is_misled || may_have_missed_member,
+        "catching_up" => is_starting || may_follow_stall || is_misled || may_have_missed_member,
         "unconfirmed" => timeline.data_loss.has_occurred() || faults.hostile || timeline.had_wrong_clock,
         "no_signing_key" => is_starting || faults.key_withdrawn || may_lose_keys,
         "no_wrapping_key" => is_starting || faults.wrapping_keys_replaced || may_lose_keys,
         "store" => timeline.disk_failed.is_active(),
+        // The check `serving` compares these with the duration of the commit.
+        "store_stalled" | "store_behind" => timeline.slow_disk.has_occurred(),
         "cloned" => timeline.superseded.has_occurred() && faults.hostile,
         "clock_jumped" => timeline.had_wrong_clock,
         "clock_outvoted" | "clock_behind" => is_misled,

@@ -20,8 +20,16 @@ use crate::runner::SimulatedCluster;
 /// The error codes of a 503 in OAuth and in the node's own API.
 const ERROR_CODES: [&str; 2] = ["temporarily_unavailable", "unavailable"];
 /// The reasons for which a node does not know which tokens were revoked, and therefore introspects none.
-const STALE_DATA_REASONS: [&str; 7] =
-    ["cloned", "starting", "catching_up", "unconfirmed", "long_absence", "clock_outvoted", "not_a_member"];
+const STALE_DATA_REASONS: [&str; 8] = [
+    "cloned",
+    "starting",
+    "catching_up",
+    "unconfirmed",
+    "long_absence",
+    "clock_outvoted",
+    "not_a_member",
+    "store_behind",
+];
 /// A lookup at peers may take 400 ms, and several gossip rounds. It is certain to finish in that time only if a message
 /// and a commit together take at most this long.
 const MAX_FAST_LATENCY_MS: u64 = 10;
@@ -81,7 +89,12 @@ fn rejects_frames(timeline: &NodeTimeline, from_ms: u64) -> bool {
         && timeline.not_serving.get("unconfirmed").is_some_and(|period| period.maybe_active_since(from_ms));
     periods.iter().any(|period| period.maybe_active_since(from_ms))
         || is_verifying
+        || was_stalled(timeline, from_ms)
         || timeline.superseded.has_occurred()
+}
+
+fn was_stalled(timeline: &NodeTimeline, from_ms: u64) -> bool {
+    timeline.not_serving.get("store_stalled").is_some_and(|period| period.maybe_active_since(from_ms))
 }
 
 /// Whether the node's disk had failed during the whole introspection request, and the state from before the failure
@@ -111,7 +124,11 @@ fn has_local_cause(world: &TurmoilWorld, exchange: &HttpExchange) -> bool {
     if timeline.disk_failed.maybe_active_since(asked_ms) || timeline.down.maybe_active_since(asked_ms) {
         true
     } else if exchange.route() == "/introspect" {
-        reasons.any(|(reason, _)| STALE_DATA_REASONS.contains(reason) || *reason == "store")
+        // A request that needs a lookup also waits for the pending writes, and fails with them.
+        let has_timed_out =
+            exchange.reply.as_ref().is_some_and(|reply| reply.text().contains("waiting for the disk"));
+        (has_timed_out && was_stalled(timeline, asked_ms))
+            || reasons.any(|(reason, _)| STALE_DATA_REASONS.contains(reason) || *reason == "store")
     } else {
         // A node refuses to issue and to write as soon as it doubts its clock, even before it logs that.
         reasons.next().is_some() || world.liveness.faults.clock
@@ -139,6 +156,7 @@ fn has_remote_cause(world: &TurmoilWorld, exchange: &HttpExchange, reply: &Reply
     let is_starting = |node: &NodeTimeline| node.startup.maybe_active_since(asked_ms.saturating_sub(round_ms));
     is_slow
         || plan.gossip.part_cells.is_some()
+        || plan.gossip.thresholds.entry_bytes.is_some()
         || world.liveness.faults.may_have_blocked_gossip(asked_ms.saturating_sub(plan.settle_ms()))
         || world.liveness.nodes.iter().any(is_starting)
         || timeline.lacks_wrapping_key.maybe_active_since(asked_ms)

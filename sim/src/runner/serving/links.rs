@@ -1,0 +1,144 @@
+//! Records when the injected faults may have affected the rounds between two nodes.
+
+use symbolon_core::admission;
+
+use super::{ClusterSample, HANDLING_MS, ServingCheck, reports};
+
+/// The latest time at which a condition may have been true, given that it only changes at samples.
+#[derive(Clone, Copy, Default)]
+pub(super) struct LastSeen {
+    pub is_true: bool,
+    pub at_ms: u64,
+}
+
+impl LastSeen {
+    fn update(&mut self, is_true: bool, at_ms: u64) {
+        if std::mem::replace(&mut self.is_true, is_true) || is_true {
+            self.at_ms = at_ms;
+        }
+    }
+
+    /// Whether the condition may have been true at or after this time.
+    pub(super) fn since(self, at_ms: u64) -> bool {
+        self.is_true || self.at_ms >= at_ms
+    }
+}
+
+/// The conditions of a node's link to one peer.
+#[derive(Clone, Copy, Default)]
+pub(super) struct LinkHistory {
+    /// A message from the peer may arrive.
+    pub inbound: LastSeen,
+    /// A round may fail.
+    pub hindered: LastSeen,
+    /// All rounds may fail. On a link that is merely slow, some succeed.
+    pub interrupted: LastSeen,
+    /// A round may fail before its timeout, without a response from the peer.
+    pub disconnected: LastSeen,
+    /// The peer may reject a request as `busy` or `replayed`.
+    pub busy: LastSeen,
+}
+
+impl ServingCheck {
+    /// Whether the node's allowlist admits the peer.
+    fn allows(&self, node: usize, peer: usize) -> bool {
+        let (Some(ours), Some(theirs)) = (&self.nodes[node].gaps.stored, &self.nodes[peer].gaps.stored) else {
+            return false;
+        };
+        admission::is_allowed(&ours.config, theirs.identity.node, &theirs.config.name, &theirs.config.address)
+    }
+}
+
+impl ClusterSample<'_> {
+    /// Updates the history of every link, including those of nodes that are down.
+    pub(super) fn record_links(&self, serving: &mut ServingCheck) {
+        let count = self.views.len();
+        for node in 0..count {
+            let mut links = std::mem::take(&mut serving.nodes[node].links);
+            links.resize(count, LinkHistory::default());
+            for (peer, link) in links.iter_mut().enumerate().filter(|(peer, _)| *peer != node) {
+                self.record_link(serving, node, peer, link);
+                if link.hindered.is_true {
+                    serving.log.connected_ms.remove(&(node, peer));
+                }
+            }
+            serving.nodes[node].links = links;
+        }
+    }
+
+    fn record_link(&self, serving: &ServingCheck, node: usize, peer: usize, link: &mut LinkHistory) {
+        let ends = [node, peer];
+        let is_connectable = self.is_connectable(serving, node, peer);
+        let is_stalled =
+            ends.iter().any(|end| self.conditions.faults(*end).is_paused || self.conditions.has_disk_fault(*end));
+        let is_stalled = is_stalled || self.conditions.messages.stalls(node, peer, self.at_ms);
+        let is_refused = !is_connectable || is_stalled || !self.accepts_rounds(serving, node, peer);
+
+        let is_lossy = self.conditions.is_lossy();
+        let loses_messages = is_lossy && !self.plan.weather.is_healthy();
+        let is_too_slow = ends.iter().any(|end| self.is_too_slow(*end));
+        link.hindered.update(is_refused || is_lossy, self.at_ms);
+        link.interrupted.update(is_refused || loses_messages || is_too_slow, self.at_ms);
+        link.disconnected.update(!is_connectable || loses_messages, self.at_ms);
+
+        let is_inbound_open = self.may_reach(node, peer) && !self.conditions.faults(peer).blocked.contains(&node);
+        // A peer also responds with `busy` to a member that presents itself.
+        let is_unknown = self.views[peer].as_ref().is_some_and(|view| !serving.is_pinned(view, node));
+        let may_be_busy = self.plan.weather.twice > 0
+            || self.conditions.faults(peer).has_slow_disk
+            || self.conditions.faults(peer).has_stalled_disk
+            || is_unknown;
+        link.inbound.update(is_inbound_open && !self.conditions.faults(peer).is_paused, self.at_ms);
+        link.busy.update(is_inbound_open && may_be_busy, self.at_ms);
+    }
+
+    /// Manual: "A link that carries less than 40 KiB per round timeout can act as a partition."
+    fn is_too_slow(&self, node: usize) -> bool {
+        self.conditions.hosts[node]
+            .kib_per_s
+            .is_some_and(|rate| rate.get().saturating_mul(self.round_timeout_ms) < 40 * 1000)
+    }
+
+    /// The longest time that a round takes without a fault, including the opening of a connection.
+    pub(super) fn round_ms(&self) -> u64 {
+        4 * self.plan.weather.latency.max.ms() + 2 * self.plan.weather.commit.max.ms() + HANDLING_MS
+    }
+
+    /// Whether the node's requests certainly reach a running peer, and its responses the node, apart from random loss.
+    pub(super) fn is_connectable(&self, serving: &ServingCheck, node: usize, peer: usize) -> bool {
+        let is_open = [(node, peer), (peer, node)].into_iter().all(|(from, to)| {
+            let faults = self.conditions.faults(from);
+            !faults.blocked.contains(&to)
+                && !faults.has_failing_disk
+                && !faults.has_failed_disk
+                && !serving.nodes[from].may_be_removed
+                && !self.conditions.hosts[from].has_silent_address
+        });
+        is_open
+            && self.conditions.faults(peer).process.is_some()
+            && self.views[peer].as_ref().is_some_and(|view| !reports(view, "starting"))
+            && !serving.attacks.affects(node, peer, self.at_ms)
+    }
+
+    /// Whether a peer certainly answers the node's rounds if they arrive.
+    pub(super) fn accepts_rounds(&self, serving: &ServingCheck, node: usize, peer: usize) -> bool {
+        let (Some((booted_ms, _)), Some(view)) = (&serving.nodes[peer].gaps.booted, &self.views[peer]) else {
+            return false;
+        };
+
+        // A peer rejects frames that seem to be from before its start.
+        let is_settled = self.at_ms > booted_ms + self.walls_ms[node].abs_diff(self.walls_ms[peer]) + HANDLING_MS;
+        // Manual: a node that verifies a restored list of members "rejects all other requests".
+        let may_verify_members = serving.is_on_new_machine(peer) && !self.is_ready(peer);
+        is_settled
+            && !may_verify_members
+            && serving.is_pinned(view, node)
+            && serving.allows(peer, node)
+            && serving.allows(node, peer)
+            && !serving.nodes[node].may_doubt_clock
+            && !serving.nodes[peer].may_doubt_clock
+            && self.clocks_agree(node, peer)
+            && self.round_ms() < self.round_timeout_ms
+            && !serving.excludes_older
+    }
+}
