@@ -1,5 +1,6 @@
 //! Decrypts and summarizes frames for the history, as their receiver would decode them. No frame bytes are retained.
 
+use std::fmt;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
@@ -13,8 +14,11 @@ use symbolon_core::wire::record;
 use symbolon_engine::history::{MessagePurpose, MessageSummary};
 
 /// The id of an item that is replicated from node to node.
+///
+/// A check that prints one in its error selects what the failure's explanation follows: the report replaces the ID
+/// with a description of the change, and traces the change from node to node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum ItemId {
+pub(crate) enum ItemId {
     Op(Dot),
     /// An expiring entry. A cutoff counts as one item for each dot in its value.
     Entry(EntryId, Option<Dot>),
@@ -22,9 +26,20 @@ pub(super) enum ItemId {
     Record(NodeId, u64),
 }
 
+impl fmt::Display for ItemId {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            ItemId::Op(dot) => write!(formatter, "{dot}"),
+            ItemId::Entry(id, None) => write!(formatter, "the expiring entry {id:?}"),
+            ItemId::Entry(id, Some(dot)) => write!(formatter, "revocation {} by {} in {id:?}", dot.seq, dot.replica),
+            ItemId::Record(node, version) => write!(formatter, "version {version} of {node}'s record"),
+        }
+    }
+}
+
 impl ItemId {
     /// This item and those that it includes: a cutoff supersedes the earlier ones of the same replica.
-    pub(super) fn covered_range(self) -> RangeInclusive<ItemId> {
+    pub(crate) fn covered_range(self) -> RangeInclusive<ItemId> {
         match self {
             ItemId::Entry(id, Some(dot)) => ItemId::Entry(id, Some(Dot { seq: 0, ..dot }))..=self,
             _ => self..=self,
@@ -132,7 +147,7 @@ fn op_dots(part: &DeltaPart) -> impl Iterator<Item = Dot> + '_ {
 }
 
 /// The items in an expiring entry. Each dot in a cutoff is an item of its own, since another node may have written it.
-pub(super) fn entry_items(id: EntryId, value: &EntryValue) -> Vec<ItemId> {
+pub(crate) fn entry_items(id: EntryId, value: &EntryValue) -> Vec<ItemId> {
     match id.kind {
         EntryKind::CUTOFF => {
             let names = CutoffVector::read(value).unwrap_or_default();

@@ -7,6 +7,7 @@ pub mod recorded;
 mod recorder;
 
 pub use frames::FrameDecoder;
+pub(crate) use frames::{ItemId, entry_items};
 pub use names::{NameTable, Subject};
 pub use recorder::{MAX_TEXT_CHARS, Recorder};
 pub use symbolon_engine::history::{

@@ -454,11 +454,12 @@ impl Recorder {
         let description = names::without_ids(&description);
         about.extend(items.iter().flat_map(|item| self.writer.history.items[*item].about.iter().copied()));
         self.writer.history.failed = items;
-        if about.is_empty() {
+        // The objects that the check names take precedence over these guesses.
+        if about.is_empty() && self.writer.history.failed.is_empty() {
             about = self.current_subjects();
-        }
-        if about.is_empty() {
-            self.writer.history.failed = self.partly_replicated();
+            if about.is_empty() {
+                self.writer.history.failed = self.partly_replicated();
+            }
         }
         self.writer.now_ms = failure.at_ms.max(self.latest_ms());
         self.writer.record(failure.node, HistoryEvent::Failed { check: failure.check, what: description }, about);

@@ -148,13 +148,8 @@ impl Recorder {
         let channel = if matches!(name, ItemId::Entry(..)) { ENTRY_CHANNEL } else { CELL_CHANNEL };
         let (at_ms, step) = (self.writer.now_ms, self.step);
         let index = self.writer.history.items.len();
-        if let ItemId::Op(dot) = name {
-            self.names.add_item_replacement(
-                dot.to_string(),
-                index,
-                format!("“{what}” from {}", self.writer.history.node(author)),
-            );
-        }
+        let label = format!("“{what}” from {}", self.writer.history.node(author));
+        self.names.add_item_replacement(name.to_string(), index, label);
         self.items_by_id.insert(name, index);
         self.writer.history.items.push(ReplicatedItem {
             author,
