@@ -36,6 +36,31 @@ fn catching_up_is_required_after_a_start_or_a_lost_vote_unless_the_node_is_parti
 }
 
 #[test]
+fn late_peer_must_be_awaited_only_if_it_responds_within_the_round_timeout() {
+    for (pause, expected) in [("4s", 2), ("20s", 0)] {
+        let plan = plan(&format!(
+            "{{ at = '1s', on = ['n1', 'n2'], do = {{ kill = true, for = '3s' }} }},
+            {{ at = '2s', on = 'n3', do = {{ create-clients = 'app', count = 1 }} }},
+            {{ at = '3s', on = 'n3', do = {{ pause = true, for = '{pause}' }} }},
+            {{ at = '25s', do = {{ wait = '100ms' }} }}"
+        ));
+        assert_eq!(count(&core_mode::run(&plan), "catch-up-after-start required"), expected, "{pause}");
+    }
+}
+
+#[test]
+fn only_a_forward_clock_jump_is_a_gap() {
+    for (shift, expected) in [("+1h", 1), ("-1h", 0)] {
+        let plan = plan(&format!(
+            "{{ at = '1s', do = {{ partition = [['n1', 'n2'], ['n3']] }} }},
+            {{ at = '2s', on = 'n3', do = {{ step-clock = '{shift}' }} }},
+            {{ at = '60s', on = 'n3', do = {{ kill = true }} }}"
+        ));
+        assert_eq!(count(&core_mode::run(&plan), "catch-up-after-jump optional"), expected, "{shift}");
+    }
+}
+
+#[test]
 fn reachable_peers_must_store_a_used_recovery_code_before_the_response() {
     let plan = plan(
         "{ at = '1s', on = 'n1', do = { perform = 'populate' } },

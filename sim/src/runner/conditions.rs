@@ -5,7 +5,7 @@ use symbolon_engine::report::describe::{TIME_SKIP_PREFIX, span};
 
 use super::convergence::EndedFault;
 use super::nodes::Nodes;
-use super::{SimulatedCluster, serving};
+use super::{SimulatedCluster, addresses, serving};
 use crate::environment::conditions::HostFaults;
 use crate::history::{HistoryEvent, Severity};
 use crate::plan::FaultProfile;
@@ -18,7 +18,12 @@ pub fn update(cluster: &mut dyn SimulatedCluster) {
         if cluster.run().conditions.hosts[node].is_disk_full {
             cluster.fail_disk(node, true);
         }
-        let (faults, wall) = (cluster.faults(node), cluster.now(node).wall);
+        let wall = cluster.now(node).wall;
+        let mut faults = cluster.faults(node);
+        faults.blocked.extend(addresses::peers_with_unknown_address(cluster, node));
+        faults.blocked.sort_unstable();
+        faults.blocked.dedup();
+
         ended.extend(EndedFault::between(node, cluster.run().conditions.faults(node), &faults));
         cluster.run_mut().conditions.record(at_ms, node, faults, wall.0);
     }
@@ -38,6 +43,8 @@ pub fn update(cluster: &mut dyn SimulatedCluster) {
         if run.checks_invariants {
             serving::check_serving(cluster);
         }
+    } else if run.checks_invariants && run.serving.has_unchecked_gap() {
+        serving::check_serving(cluster);
     }
 }
 
