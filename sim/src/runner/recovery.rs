@@ -6,6 +6,7 @@
 //! if too few of its peers are running to confirm it, and introduces surviving members of which neither knows the
 //! other.
 
+use symbolon_core::crdt::NodeId;
 use symbolon_core::state::View;
 
 use super::nodes::Nodes;
@@ -58,18 +59,25 @@ pub(super) fn has_unready_reason(cluster: &dyn SimulatedCluster, node: usize, re
 
 /// Whether the node is a newcomer that still waits for its first data from another node.
 pub(super) fn awaits_initial_sync(cluster: &dyn SimulatedCluster, node: usize) -> bool {
-    let is_empty = |view: &View| view.cells.vector().iter().all(|(replica, _)| replica.node == view.identity.node);
     cluster.plan().is_newcomer(node)
-        && cluster.view(node).is_some_and(|view| is_empty(&view))
+        && cluster.view(node).is_some_and(|view| !has_changes_of_others(&view, view.identity.node))
         && has_unready_reason(cluster, node, "catching_up")
 }
 
-/// Whether the node is a newcomer without data that has no link to any remaining member. It cannot catch up, and so
-/// cannot confirm a database, until it is introduced to a ready member.
-fn is_isolated_newcomer(cluster: &dyn SimulatedCluster, node: usize) -> bool {
-    let Some(view) = cluster.view(node) else { return false };
+fn has_changes_of_others(view: &View, node: NodeId) -> bool {
+    view.cells.vector().iter().any(|(replica, _)| replica.node != node)
+}
+
+/// Whether the node can confirm another's database, now or once it has caught up. A newcomer without data can do so
+/// only if it has a link to a remaining member that has data to send.
+fn can_be_witness(cluster: &dyn SimulatedCluster, node: usize) -> bool {
+    if has_unready_reason(cluster, node, "unconfirmed") {
+        return false;
+    }
+    let Some(view) = cluster.view(node).filter(|_| awaits_initial_sync(cluster, node)) else { return true };
+
     let mut peers = phases::converging_members(cluster).filter(|it| *it != node).filter_map(|it| cluster.view(it));
-    awaits_initial_sync(cluster, node) && !peers.any(|peer| are_linked(&view, &peer))
+    peers.any(|peer| are_linked(&view, &peer) && has_changes_of_others(&peer, view.identity.node))
 }
 
 /// Whether either node knows the other's address. One direction is enough for a link.
@@ -135,8 +143,7 @@ fn needed_command(cluster: &dyn SimulatedCluster, node: usize) -> Option<StepAct
     let (serving, size) = (&cluster.run().serving, cluster.view(node)?.pinned.len() + 1);
     let members: Vec<usize> = phases::converging_members(cluster).collect();
     let is_unconfirmed = |it: usize| has_unready_reason(cluster, it, "unconfirmed");
-    let intact: Vec<usize> =
-        members.iter().copied().filter(|it| !is_unconfirmed(*it) && !is_isolated_newcomer(cluster, *it)).collect();
+    let intact: Vec<usize> = members.iter().copied().filter(|it| can_be_witness(cluster, *it)).collect();
     let is_damaged = |it: usize| serving.was_far_ahead(it) && has_unready_reason(cluster, it, "clock_behind");
     if is_damaged(node) && (members.len() * 2 <= size || intact.iter().all(|it| is_damaged(*it))) {
         return Some(AcceptClock { yes: TrueFlag }.into());
