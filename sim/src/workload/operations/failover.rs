@@ -34,6 +34,14 @@ fn node_ids(cx: &Client) -> Vec<Option<NodeId>> {
     cx.workload.model().nodes.iter().map(|node| Some(node.view.as_ref()?.identity.node)).collect()
 }
 
+/// Whether some node has admitted a newcomer that has not started yet.
+fn has_admitted_unstarted_node(cx: &Client) -> bool {
+    let started = node_ids(cx);
+    let model = cx.workload.model();
+    let mut views = model.nodes.iter().filter_map(|node| node.view.as_ref());
+    !model.has_fixed_peers && views.any(|view| view.pinned.keys().any(|peer| !started.contains(&Some(*peer))))
+}
+
 /// Evidence also lapses with its nodes, so its absence has a definite meaning only if the members are fixed.
 fn confirmation(cx: &Client) -> Field {
     let is_fixed = cx.workload.model().has_fixed_peers;
@@ -54,10 +62,12 @@ async fn confirm(cx: &Client) -> Outcome {
     require_current_members(cx)?;
     let admin = cx.admin().await?;
     let mut request = admin.request().needs(admin.token_role().is_none().into()).edits(confirmation(cx), true);
+    let is_joining = has_admitted_unstarted_node(cx);
     for (node, id) in node_ids(cx).into_iter().enumerate() {
-        // A newcomer that has started may be unknown to this node. One that starts later is not covered.
+        // A newcomer that was admitted may be unknown to this node. One that is admitted later is not covered.
         let is_known = cx.workload.model().has_fixed_peers.then_some(true);
-        request = request.sets(is_covered(Confirmed, node), if id.is_some() { is_known } else { Some(false) });
+        let may_be_member = id.is_some() || is_joining;
+        request = request.sets(is_covered(Confirmed, node), if may_be_member { is_known } else { Some(false) });
     }
     request.send(submit(&admin, "/confirm", ConfirmFailover)).await
 }
