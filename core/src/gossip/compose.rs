@@ -238,8 +238,9 @@ impl Peer {
                 let root = local.view.cells.root();
                 let number =
                     self.last_delta.assign_number(local.number, &theirs, self.part_cells, self.known.window.bytes());
-                let part_cells = local.view.config.gossip.part_cells;
-                self.known.outgoing = Some(OutgoingDelta::new(number, root, cut, theirs, part_cells, local.now));
+                let config = &local.view.config.gossip;
+                let delta = OutgoingDelta::new(number, root, cut, theirs, config.part_cells, local.now);
+                self.known.outgoing = Some(delta.with_thresholds(&config.thresholds));
             }
         }
     }
@@ -292,7 +293,8 @@ impl Peer {
     /// The expiring entries that arrived since the peer's cursor, and those of the epochs in which the peer differs.
     fn compose_arrivals(&mut self, local: &LocalState<'_>) -> (Vec<WireEntry>, ArrivalCursor) {
         let entries = &local.view.entries;
-        let max_bytes = self.known.window.bytes().min(MAX_ARRIVAL_BYTES);
+        let limit = MAX_ARRIVAL_BYTES.min(local.view.config.gossip.thresholds.entry_bytes);
+        let max_bytes = self.known.window.bytes().min(limit);
         let (items, cursor) = entries.arrivals_up_to_bytes(self.known.arrivals, max_bytes);
         if cursor > self.known.arrivals {
             self.rounds_without_progress = 0; // New arrivals are finite; entries owed by epoch may be refused for ever.

@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use imbl::OrdMap;
 
-use crate::config::{MAX_PART_CELLS, MAX_STAGED_CELLS};
+use crate::config::{MAX_PART_CELLS, MAX_STAGED_CELLS, Thresholds};
 use crate::crdt::{Cell, Delta, DeltaCut, Digest, ReplicaId, VersionVector};
 use crate::fault::Reject;
 use crate::mutants::mutate;
@@ -28,23 +28,12 @@ use crate::wire::cell_size;
 use crate::wire::mark::Mark;
 use crate::wire::message;
 
-/// Both sides give up a delta that has made no progress for this long, so that a peer that vanished does not keep
-/// memory in use.
-pub const DELTA_STALL_TIMEOUT: Duration = Duration::from_secs(120);
-
 /// If a part with more cells than this is lost, the delta is sent in smaller parts: a large part may take longer than a
 /// round is allowed to.
 const SMALL_PART_CELLS: usize = 64;
 
-/// A delta with more cells than this is large: both sides avoid transferring it twice. For a smaller one, a duplicate
-/// costs less than the wait for a message that may be lost.
-const LARGE_DELTA_CELLS: usize = 256;
-/// The sender also treats a delta of more parts than this as large, which matters only if parts are configured small.
+/// The sender treats any delta of more parts than this as large, which matters only if parts are configured small.
 const LARGE_DELTA_PARTS: usize = 8;
-
-/// How long a large delta may wait for another peer's, so that a slow or malicious peer cannot block the others. It is
-/// shorter than [`DELTA_STALL_TIMEOUT`].
-const MAX_PAUSE: Duration = Duration::from_secs(60);
 
 /// The result of receiving a part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,6 +59,7 @@ pub struct OutgoingDelta {
     /// Whether the next part was sent before, and did not arrive.
     is_next_part_lost: bool,
     is_large: bool,
+    stall_timeout: Duration,
     /// Until this time, the peer is expected to request the next part itself.
     pulled_until: Option<Tick>,
     /// The number of cells that no part has included yet.
@@ -97,13 +87,22 @@ impl OutgoingDelta {
             next: 0,
             acked_parts: 0,
             is_next_part_lost: false,
-            is_large: cut.cell_count() > LARGE_DELTA_CELLS.min(part_cells.saturating_mul(LARGE_DELTA_PARTS)),
+            is_large: cut.cell_count()
+                > Thresholds::DEFAULT.large_delta_cells.min(part_cells.saturating_mul(LARGE_DELTA_PARTS)),
+            stall_timeout: Thresholds::DEFAULT.delta_stall_timeout,
             pulled_until: None,
             unsent_cells: cut.cell_count(),
             last_progress: now,
             base,
             cut,
         }
+    }
+
+    /// Applies thresholds that may be lower than the defaults.
+    pub(super) fn with_thresholds(mut self, thresholds: &Thresholds) -> OutgoingDelta {
+        self.is_large |= self.cut.cell_count() > thresholds.large_delta_cells;
+        self.stall_timeout = thresholds.delta_stall_timeout;
+        self
     }
 
     /// The version vector of the view.
@@ -232,9 +231,9 @@ impl OutgoingDelta {
         self.is_next_part_lost && self.acked_parts == 0 && !self.is_large && !self.vector().covers(ours)
     }
 
-    /// Returns true if the delta has made no progress for `DELTA_STALL_TIMEOUT`.
+    /// Returns true if the delta has made no progress for [`Thresholds::delta_stall_timeout`].
     pub fn is_stuck(&self, now: Tick) -> bool {
-        now.since(self.last_progress) >= DELTA_STALL_TIMEOUT
+        now.since(self.last_progress) >= self.stall_timeout
     }
 }
 
@@ -245,15 +244,16 @@ pub struct IncomingDelta {
     /// The index of the expected part.
     pub next: u32,
     started: Tick,
-    /// When the staged cells first exceeded [`LARGE_DELTA_CELLS`].
+    /// When the staged cells first exceeded [`Thresholds::large_delta_cells`].
     large_since: Option<Tick>,
     last_progress: Tick,
-    vector: VersionVector,
+    pub(super) vector: VersionVector,
     floor: VersionVector,
     full: bool,
     marks: Vec<Mark>,
     cells: Vec<(CellId, Cell<Value>)>,
     max_cells: usize,
+    thresholds: Thresholds,
 }
 
 /// A delta transfer that was abandoned before it completed.
@@ -288,7 +288,12 @@ impl IncomingDelta {
             marks: Vec::new(),
             cells: Vec::new(),
             max_cells: MAX_STAGED_CELLS,
+            thresholds: Thresholds::DEFAULT,
         }
+    }
+
+    pub(super) fn with_thresholds(self, thresholds: &Thresholds) -> IncomingDelta {
+        IncomingDelta { thresholds: *thresholds, ..self }
     }
 
     /// A staging area with a smaller limit on cells, for tests of that limit.
@@ -326,7 +331,7 @@ impl IncomingDelta {
         if self.cells.len() + part.cells.len() > self.max_cells {
             return Err(Reject::Oversized);
         }
-        if self.cells.len() + part.cells.len() > LARGE_DELTA_CELLS {
+        if self.cells.len() + part.cells.len() > self.thresholds.large_delta_cells {
             self.large_since.get_or_insert(now);
             // The store keeps these values, so they should be as compact as those loaded from disk.
             Value::pack_cells(&mut part.cells);
@@ -344,12 +349,12 @@ impl IncomingDelta {
 
     /// Whether this delta may wait for another peer's.
     pub(super) fn may_pause(&self, now: Tick) -> bool {
-        self.large_since.is_some_and(|since| now.since(since) < MAX_PAUSE)
+        self.large_since.is_some_and(|since| now.since(since) < self.thresholds.max_delta_pause())
     }
 
-    /// Returns true if no part has arrived for `DELTA_STALL_TIMEOUT`.
+    /// Returns true if no part has arrived for [`Thresholds::delta_stall_timeout`].
     pub fn is_stuck(&self, now: Tick) -> bool {
-        now.since(self.last_progress) >= DELTA_STALL_TIMEOUT
+        now.since(self.last_progress) >= self.thresholds.delta_stall_timeout
     }
 
     /// Returns true if the delta adds nothing to a store with the vector `local_vector`.

@@ -10,11 +10,13 @@
 //! the peer resends what only the lost reply contained. Otherwise a node could assume that a peer had stored its
 //! redemption of an authorization code, and a second redemption would go undetected.
 
+mod announcement;
 mod audit;
 pub mod audit_repair;
 mod compose;
 mod delta;
 mod hedge;
+mod invariants;
 mod knowledge;
 mod peer;
 mod probe;
@@ -24,6 +26,7 @@ mod schedule;
 mod stats;
 mod window;
 
+pub(crate) use announcement::{Announcement, VectorAge};
 pub use compose::{LocalState, SentSummary, expiring_digest};
 pub use delta::{AbortedTransfer, IncomingDelta, PartOutcome, ReceivedDelta};
 pub use peer::{OpenRound, Peer};

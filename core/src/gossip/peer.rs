@@ -66,17 +66,12 @@ pub struct Peer {
     pub(super) reachability: Reachability,
     /// The number of the peer's frames that were accepted and whose replies still wait for the disk.
     pub(super) pending_replies: u32,
-    /// True if the peer's current incarnation has had the same expiring entries as this replica since our start. For a
-    /// stale peer, entries that either side has purged are ignored.
+    /// True if the peer's current incarnation has had the same expiring entries as this replica since our start.
     pub(super) has_matched_entries: bool,
-    /// Deltas up to this number may be older than this node's wait, so their vectors cannot show that it has caught up.
-    pub(super) old_delta_number: Option<u64>,
     /// When this replica last had all the data of the peer, at a time when the peer's database was not marked as unconfirmed.
     pub(super) confirmed_at: Option<Tick>,
     /// Like `confirmed_at`, but also set by a peer that waits after a long absence.
     pub(super) has_synchronized: bool,
-    /// True if the peer has sent a message during this replica's catch-up while it was unconfirmed or long absent.
-    pub(crate) was_stale: bool,
     /// True if this replica waits for a confirmation that the peer could give, but its last message did not.
     pub(super) is_confirmation_due: bool,
     /// True if that confirmation would clear this node's `unconfirmed` mark.
@@ -190,8 +185,6 @@ impl Peer {
             has_matched_entries: false,
             confirmed_at: None,
             has_synchronized: false,
-            old_delta_number: None,
-            was_stale: false,
             is_confirmation_due: false,
             can_confirm_database: false,
         }
@@ -210,6 +203,21 @@ impl Peer {
     /// Returns true if a delta from the peer is incomplete.
     pub fn is_staging(&self) -> bool {
         self.known.incoming.is_some()
+    }
+
+    /// The number of parts of that delta that have arrived.
+    pub(crate) fn staged_parts(&self) -> u32 {
+        self.known.incoming.as_ref().map_or(0, |staging| staging.next)
+    }
+
+    /// The vector of that delta.
+    pub(crate) fn staged_vector(&self) -> Option<&VersionVector> {
+        self.known.incoming.as_ref().map(|staging| &staging.vector)
+    }
+
+    /// The exchange of the open round.
+    pub(crate) fn open_exchange(&self) -> Option<ExchangeId> {
+        self.open_round.as_ref().map(|round| round.exchange)
     }
 
     /// The incarnation that sent the last message.
@@ -235,7 +243,7 @@ impl Peer {
     /// Forgets that the peer held the same expiring entries. Needed when entries were purged too early, because the peer may still
     /// hold them.
     pub fn forget_agreement(&mut self) {
-        (self.has_matched_entries, self.was_stale, self.old_delta_number) = (false, false, Some(u64::MAX));
+        self.has_matched_entries = false;
         (self.confirmed_at, self.has_synchronized, self.urgent) = (None, false, true);
         // The comparison ignored entries below a purge mark that may have been lowered since.
         self.known.reconciled_digests = None;
@@ -260,7 +268,12 @@ impl Peer {
 
     /// Returns true if more of the peer's frames wait for their replies than an honest peer would send.
     pub fn has_too_many_requests(&self) -> bool {
-        self.pending_replies >= MAX_FRAMES_OF_PEER
+        self.has_pending_requests(MAX_FRAMES_OF_PEER)
+    }
+
+    /// Returns true if at least `count` of the peer's requests wait for their replies.
+    pub(crate) fn has_pending_requests(&self, count: u32) -> bool {
+        self.pending_replies >= count
     }
 
     /// Counts an accepted request whose reply is pending.
@@ -432,7 +445,6 @@ impl Peer {
     pub(super) fn begin_incarnation(&mut self, incarnation: Incarnation) {
         self.incarnation = Some(incarnation);
         self.reachability.failures_despite_contact = 0;
-        // An earlier match of the entries must not combine with the vector of a database that was lost since.
         self.has_matched_entries = false;
         // A restarted peer may have lost data, for example by restoring a backup, so its earlier acknowledgements no
         // longer count.

@@ -18,9 +18,6 @@ const LOST_AFTER_FAILURES: u32 = 3;
 /// After this many failed rounds with a peer that keeps sending messages, the link is assumed to work in one direction
 /// only. An ordinary outage causes up to two: its first round, and one that is lost just before it ends.
 const ONE_WAY_AFTER_FAILURES: u32 = 3;
-/// Up to this many `replayed` rejections between successful rounds count as evidence that the peer is running. They
-/// are not signed, so they must not keep a node waiting indefinitely.
-const MAX_REPLAY_REJECTIONS: u32 = 8;
 
 /// A peer's signed reply that shows that its clock and ours differ too much.
 #[derive(Clone, Copy, Debug)]
@@ -42,16 +39,10 @@ pub(super) struct Reachability {
     /// Rounds that failed although the peer had sent a message since the previous failure. A successful round or a
     /// restart of the peer resets the count.
     pub(super) failures_despite_contact: u32,
-    /// The time of the first of those failures.
-    failing_since: Tick,
     /// The time of the peer's last message, set while the peer counts as lost.
     lost_since: Option<Tick>,
     /// True if the peer was able to answer the last round, even if the round failed.
     did_respond: bool,
-    /// True if the last round was rejected as replayed.
-    was_replayed: bool,
-    /// Rounds that were rejected as replayed since the last successful one.
-    replay_rejections: u32,
     /// The time since which the peer has refused every round because it does not know this node or does not admit it.
     refused_since: Option<Tick>,
     /// True if the last round failed because one of the two nodes did not prove the replica link secret that the other one requires.
@@ -76,11 +67,8 @@ impl Reachability {
             first_seen,
             failures_since_contact: 0,
             failures_despite_contact: 0,
-            failing_since: first_seen,
             lost_since: None,
             did_respond: false,
-            was_replayed: false,
-            replay_rejections: 0,
             refused_since: None,
             has_link_secret_mismatch: false,
             clock_vote: None,
@@ -131,13 +119,6 @@ impl Peer {
     /// show that the link works again.
     pub(crate) fn is_behind_one_way_link(&self) -> bool {
         self.reachability.failures_despite_contact >= ONE_WAY_AFTER_FAILURES
-    }
-
-    /// Returns true if the link has been one-way for two heartbeats. A lossy link also fails several rounds in a row,
-    /// but its transfers complete.
-    pub(crate) fn has_persistent_one_way_link(&self, view: &View, now: Tick) -> bool {
-        self.is_behind_one_way_link()
-            && now.since(self.reachability.failing_since) >= view.config.gossip.heartbeat * 2
     }
 
     /// Returns true if the peer is known to be unreachable, and asking it again would delay a caller. A host that
@@ -198,12 +179,6 @@ impl Peer {
         self.reachability.did_respond
     }
 
-    /// Returns true if the last round failed only because a copy of its request arrived first, so a retry should
-    /// succeed.
-    pub(crate) fn was_request_duplicated(&self) -> bool {
-        self.reachability.was_replayed && self.reachability.replay_rejections <= MAX_REPLAY_REJECTIONS
-    }
-
     /// Returns true if the peer and this node have different link secrets.
     pub fn has_other_secret(&self) -> bool {
         self.reachability.has_link_secret_mismatch
@@ -218,15 +193,10 @@ impl Peer {
         let reach = &mut self.reachability;
         // A peer whose store has failed reports the failure, but it can take no part in a round.
         reach.did_respond = reason.is_some_and(|reason| !matches!(reason, Reject::Unavailable | Reject::Busy));
-        reach.was_replayed = reason == Some(Reject::Replayed);
-        reach.replay_rejections = reach.replay_rejections.saturating_add(u32::from(reach.was_replayed));
         let is_refusal = matches!(reason, Some(Reject::UnknownSender | Reject::NotAdmitted | Reject::LinkSecret));
         reach.has_link_secret_mismatch = reason == Some(Reject::LinkSecret);
         // Keep the time of the first refusal, from which `INTRODUCTION_GRACE` is measured.
         reach.refused_since = is_refusal.then(|| reach.refused_since.unwrap_or(now));
-        if reach.failures_despite_contact == 0 {
-            reach.failing_since = now;
-        }
         if reach.failures_since_contact == 0 {
             reach.failures_despite_contact = reach.failures_despite_contact.saturating_add(1);
         }
@@ -251,7 +221,6 @@ impl Peer {
         let reach = &mut self.reachability;
         (reach.did_respond, reach.refused_since, reach.has_link_secret_mismatch) = (true, None, false);
         reach.failures_despite_contact = 0;
-        (reach.was_replayed, reach.replay_rejections) = (false, 0);
         reach.lost_since.take().map(|since| now.since(since))
     }
 

@@ -1,9 +1,11 @@
 //! Processes a gossip message from a peer: updates the per-peer state, and returns the data for the replica to merge.
 
+use super::announcement::{Announcement, VectorAge};
 use super::compose::{LocalState, SentSummary, expiring_digest};
 use super::delta::{IncomingDelta, PartOutcome, ReceivedDelta};
 use super::joint;
 use super::peer::{OpenRound, Peer, REMEMBERED_VECTORS};
+use crate::config::Thresholds;
 use crate::crdt::{Digest, Incarnation, MAX_ARRIVALS_AT_ONCE, Span, VersionVector};
 use crate::fault::Reject;
 use crate::mutants::{Mutant, enforce, trigger};
@@ -73,6 +75,18 @@ pub struct PeerDigests {
     audit: Option<(Incarnation, u64)>,
 }
 
+impl PeerDigests {
+    fn vector_age(&self) -> VectorAge {
+        if self.root.is_none() || self.is_outdated {
+            VectorAge::Unreadable
+        } else if self.has_part {
+            VectorAge::Delta(self.number)
+        } else {
+            VectorAge::Current
+        }
+    }
+}
+
 impl Peer {
     /// Updates the peer's state from a message, and returns the data to merge.
     ///
@@ -80,6 +94,15 @@ impl Peer {
     /// [`Reject::Forged`] or [`Reject::Oversized`] if the message contradicts itself. What the message reported about
     /// the sender's own state is kept.
     pub fn receive(&mut self, incoming: IncomingMessage) -> Result<ReceivedData, Reject> {
+        self.receive_with(incoming, &Thresholds::DEFAULT)
+    }
+
+    /// Like [`receive`](Self::receive), with the configured thresholds.
+    pub(crate) fn receive_with(
+        &mut self,
+        incoming: IncomingMessage,
+        thresholds: &Thresholds,
+    ) -> Result<ReceivedData, Reject> {
         let IncomingMessage { incarnation, own, mut message, now } = incoming;
         // The peer is reachable, so the pause after a failed round ends now. If it refused this node before, it may admit it by
         // now.
@@ -116,7 +139,7 @@ impl Peer {
         self.known.purge_mark = vector.as_ref().map(|_| message.purge_mark);
         let root = vector.clone().map(|vector| (vector, message.digest));
         let complete = match (message.part, vector) {
-            (Some(part), Some(vector)) => self.stage_delta_part(message.number, &vector, part, now)?,
+            (Some(part), Some(vector)) => self.stage_delta_part(message.number, &vector, part, thresholds, now)?,
             // A part cannot be staged without its vector. In that case our next message asks for the full vector.
             (Some(_), None) | (None, Some(_)) | (None, None) => None,
         };
@@ -168,6 +191,12 @@ impl Peer {
 
     /// Compares the digests after a merge. Returns true if the peer holds different cells under an equal version vector.
     pub fn compare_digests(&mut self, local: &LocalState<'_>, comparison: &PeerDigests) -> bool {
+        self.compare_message(local, comparison);
+        self.diverged
+    }
+
+    /// Compares the digests after a merge, and returns what the message has shown about the peer's data.
+    pub(crate) fn compare_message(&mut self, local: &LocalState<'_>, comparison: &PeerDigests) -> Announcement {
         let view = local.view;
         if trigger(Mutant::ContestedRedemptionOmitted, comparison.requests_resync) {
             // While this request waited for the disk, the reply to a duplicate may have advanced the cursor again.
@@ -183,27 +212,13 @@ impl Peer {
         {
             self.known.audit_stored = self.known.audit_stored.max(number);
         }
-        self.was_stale |= comparison.is_absent
-            || (view.recovery_mark_of(self.node).is_some() && view.supports(Capability::RECOVERY_MARK));
-        let had_agreed = self.has_matched_entries;
         let has_entries = enforce(Mutant::ConfirmedWithoutRevocations, self.compare_expiring(local, comparison));
-        // Digests stay different while one side cannot purge. An unconfirmed peer waits for this node to catch up, so
-        // having all of its entries must be enough.
-        self.has_matched_entries |= has_entries && self.was_stale;
-        // A vector from before this wait cannot show that this node has caught up.
-        // The peer may have been repeating its first delta since long before, but computes any other one later.
-        let is_old_delta = comparison.has_part && self.old_delta_number.is_some_and(|old| comparison.number <= old);
-        self.old_delta_number = is_old_delta.then_some(comparison.number);
-        // Neither can a message without a readable vector, which hides the cells that this node lacks.
-        let has_current_vector = comparison.root.is_some() && !comparison.is_outdated && !is_old_delta;
-        self.has_matched_entries &= had_agreed || has_current_vector;
         // Equal record digests prove that the peer's record in our view is the one it had when it sent this message.
         let has_records = comparison.records == local.record_digest;
         let has_cells = comparison.root.as_ref().is_some_and(|(vector, _)| view.cells.vector().covers(vector));
         // While the peer fetches a large delta, our messages carry that delta's vector and cannot acknowledge the peer's
         // cells. Another round would only make it repeat them.
         let is_round_useful = !self.is_pulling_the_rest(view, local.now);
-        self.urgent |= is_old_delta && has_cells && is_round_useful;
         let is_unmarked = enforce(Mutant::MarkedPeerConfirms, view.recovery_mark_of(self.node).is_none());
         // Entries are compared only above both purge marks, and a fast clock may have left the peer's in the future.
         let wall = view.read.wall.after(local.now.since(view.read.tick));
@@ -219,6 +234,18 @@ impl Peer {
         }
         self.is_confirmation_due = local.awaits_confirmation && is_unmarked && !self.has_confirmed(local.now);
         self.can_confirm_database = self.is_confirmation_due && view.own_recovery_mark().is_some();
+        self.compare_roots(view, comparison);
+
+        Announcement {
+            vector: comparison.root.as_ref().map(|(vector, _)| vector.clone()).unwrap_or_default(),
+            age: comparison.vector_age(),
+            has_entries,
+            has_records: has_records || (self.known.records_listed && !self.has_newer_records(view)),
+            has_backlog: self.known.has_more_arrivals && !has_entries,
+        }
+    }
+
+    fn compare_roots(&mut self, view: &View, comparison: &PeerDigests) {
         // Root digests are comparable only if both sides have applied the same operations.
         if let Some((vector, root)) = &comparison.root
             && vector == view.cells.vector()
@@ -231,7 +258,6 @@ impl Peer {
                 self.stats.diverging_buckets = Some(pairs.filter(|(ours, theirs)| ours != *theirs).count());
             }
         }
-        self.diverged
     }
 
     /// Compares the digests of the expiring entries. If they differ, and no entries on their way explain it, both sides send one
@@ -374,11 +400,12 @@ impl Peer {
         number: u64,
         vector: &VersionVector,
         part: DeltaPart,
+        thresholds: &Thresholds,
         now: Tick,
     ) -> Result<Option<ReceivedDelta>, Reject> {
         if self.known.incoming.as_ref().is_none_or(|staging| staging.number != number) {
             self.discard_staged_delta();
-            self.known.incoming = Some(IncomingDelta::new(number, vector.clone(), now));
+            self.known.incoming = Some(IncomingDelta::new(number, vector.clone(), now).with_thresholds(thresholds));
         }
         let Some(staging) = self.known.incoming.as_mut() else {
             return Ok(None);

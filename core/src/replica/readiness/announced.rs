@@ -1,17 +1,20 @@
 //! Finds the unreachable peers whose announced changes this node lacks. The changes are stored with each write, so
 //! that a restart does not clear the `changes_missing` alarm.
 
+use super::catch_up::wait_context;
 use crate::crdt::{NodeId, ReplicaId, VersionVector};
 use crate::replica::Replica;
 
 impl Replica {
     /// The peers that have long been unreachable, and have changes that they announced to this node or an earlier
-    /// process of it.
+    /// process of it. Also those whose transfer stalled while this node was catching up.
     pub(in crate::replica) fn peers_with_lost_changes(&self) -> impl Iterator<Item = NodeId> {
         let (view, now) = (self.journal.durable(), self.clock.tick());
         let lost = self.gossip.peers.values().filter(move |peer| {
             let is_author = || self.changes_announced_before_boot().any(|(author, _)| author.node == peer.node);
-            !peer.is_reachable() && !peer.has_recent_contact(view, now) && (peer.is_ahead(view) || is_author())
+            let is_gone = !peer.is_reachable() && !peer.has_recent_contact(view, now);
+            let has_stalled = self.catch_up.has_abandoned_changes(peer.node, &wait_context(&self.journal, now));
+            (is_gone && (peer.is_ahead(view) || is_author())) || (has_stalled && !peer.has_sent_all(view))
         });
         lost.map(|peer| peer.node)
     }

@@ -1,60 +1,175 @@
-//! Decides when a node that was offline has received enough of the changes that it missed to serve requests again.
+//! Applies the catch-up rule of [`CatchUp`]: declares gaps, reports the outcomes of rounds, asks the awaited peers
+//! again, and ends the wait.
 //!
-//! After an ordinary restart, syncing with a peer whose database is unconfirmed is not enough, unless the node has
-//! synced with every reachable peer. A peer that was in contact within two heartbeats counts as reachable.
+//! A database that is lost, restored, new or long absent also needs a witness: a peer with an intact database, all of
+//! whose data this node has. The modules `recovery` and `absence` wait for it.
 
-use std::time::Duration;
-
-use crate::config::MAX_SHORT_STOP;
 use crate::crdt::NodeId;
-use crate::gossip::Peer;
-use crate::mutants::{Mutant, trigger};
+use crate::gossip::{Announcement, ExchangeId, Peer, VectorAge};
 use crate::replica::Replica;
-use crate::replica::parts::Downtime;
-use crate::time::Wall;
+use crate::replica::parts::{CatchUp, Downtime, Gap, Journal, RoundFailure, WaitContext, WaitEvent};
+use crate::time::Tick;
 
-/// The interval at which an idle node records that it is running. Purges also record this, at a shorter interval.
-const ACTIVITY_INTERVAL: Duration = Duration::from_secs(11 * 60);
+pub(super) fn wait_context(journal: &Journal, now: Tick) -> WaitContext<'_> {
+    WaitContext {
+        now,
+        config: &journal.head().config.gossip,
+        durable: journal.durable().cells.vector(),
+        merged: journal.head().cells.vector(),
+    }
+}
 
 impl Replica {
-    /// A node has caught up when an up-to-date peer has had the same data at some time since the node started, or when
-    /// no peer has more to offer. A node with users to import also waits for that import.
-    pub(in crate::replica) fn check_caught_up(&mut self) {
-        if self.journal.head().is_caught_up || self.journal.view_number() == 0 || self.is_recovering() {
+    /// Stops validating until every peer is covered or given up.
+    pub(in crate::replica) fn begin_catch_up(&mut self, gap: Gap) {
+        if self.gossip.peers.is_empty() {
             return;
         }
-        let (view, is_supported) = (self.journal.durable(), self.supports_recovery());
-        // A peer that has recovered has more data than when it agreed, so it is a source only through a confirmation.
-        let is_stale = |peer: &Peer| peer.was_stale || (is_supported && view.recovery_mark_of(peer.node).is_some());
-        let agrees = |peer: &Peer| (peer.has_agreed() || peer.has_synchronized()) && !peer.is_ahead(view);
-        let is_source = |peer: &Peer| match self.recovery.awaiting_confirmation_since() {
-            Some(_) if is_supported => false,
-            _ => (agrees(peer) && !is_stale(peer)) || peer.has_confirmed(self.clock.started_at()),
-        };
-        // On a slow link, rounds time out although the transfer makes progress.
-        let is_sending =
-            |peer: &Peer| trigger(Mutant::SlowTransferCountsAsDone, peer.has_recent_contact(view, self.clock.tick()));
-        let is_exhausted = |peer: &Peer| match agrees(peer) {
-            true => is_stale(peer) || !peer.is_reachable(),
-            false => !peer.is_reachable() && !is_sending(peer) && !peer.was_request_duplicated(),
-        };
-        let peers = || self.gossip.peers.values();
-        // The peers that did not know a presenter are as outdated as this node.
-        let is_pending =
-            |peer: &Peer| self.presentations.is_pinned_presenter(peer.node) && !agrees(peer) && !is_exhausted(peer);
-        if peers().any(is_pending) || self.is_removing_peer() {
-            return;
-        }
-        if peers().any(is_source) || (peers().all(is_exhausted) && !self.awaits_initial_sync()) {
-            self.presentations.record_caught_up();
-            self.journal.mark_caught_up(self.clock.now());
-            self.advance_recovery();
-            self.update_readiness();
+
+        // A jump of the clock must not weaken the conditions of a wait that is under way.
+        let has_other_gap = !self.journal.head().is_caught_up && self.catch_up.gap() != Gap::Suspension;
+        let gap = if has_other_gap { Gap::Interruption } else { gap };
+        self.catch_up = CatchUp::after(gap, self.gossip.next_exchange_id(), self.clock.tick());
+        self.journal.mark_behind(self.clock.now());
+    }
+
+    /// Gives all peers another chance, because this node has removed an obstacle to its own rounds.
+    pub(in crate::replica) fn restart_catch_up(&mut self) {
+        if !self.journal.head().is_caught_up {
+            self.begin_catch_up(self.catch_up.gap());
         }
     }
 
+    /// Runs after every event.
+    pub(in crate::replica) fn advance_catch_up(&mut self) {
+        let context = wait_context(&self.journal, self.clock.tick());
+        self.catch_up.record_for_all(WaitEvent::Review, &context);
+
+        // During a long absence, the peers that were given up may return together with the witness.
+        let is_waiting = !self.journal.head().is_caught_up || self.is_stale_after_downtime();
+        if !is_waiting || self.recovery.is_verifying_members() {
+            return self.catch_up.end();
+        }
+
+        for node in self.catch_up.update_peers(&self.gossip.peers) {
+            self.gossip.peers.entry(node).and_modify(|peer| peer.schedule_urgent_round(false, context.now));
+        }
+        if self.awaits_any_peer() && self.catch_up.take_due_retry(&context) {
+            let awaited = self.gossip.peers.values_mut().filter(|peer| self.catch_up.awaits(peer.node, &context));
+            let idle = awaited.filter(|peer| peer.open_exchange().is_none());
+            idle.for_each(|peer| peer.schedule_urgent_round(false, context.now));
+        }
+        self.schedule_end_of_wait();
+    }
+
+    fn schedule_end_of_wait(&mut self) {
+        if !self.awaits_any_peer() && self.catch_up.stop_retrying() {
+            self.upkeep.schedule(self.clock.tick());
+        }
+    }
+
+    pub(super) fn awaits_any_peer(&self) -> bool {
+        let context = wait_context(&self.journal, self.clock.tick());
+        self.gossip.peers.keys().any(|node| self.catch_up.awaits(*node, &context))
+    }
+
+    /// Records the durable reply that has ended a round.
+    pub(in crate::replica) fn record_reply_for_catch_up(
+        &mut self,
+        node: NodeId,
+        exchange: ExchangeId,
+        mut reply: Announcement,
+    ) {
+        // A peer discards its delta when this node restarts, so none is older than the start.
+        if self.catch_up.gap() == Gap::Start && matches!(reply.age, VectorAge::Delta(_)) {
+            reply.age = VectorAge::Current;
+        }
+        if self.catch_up.is_after_gap(exchange) {
+            self.record_for_catch_up(node, WaitEvent::Reply(&reply));
+        }
+        self.retry_awaited_peer(node);
+    }
+
+    /// Records a failed round. `exchange` is `None` if no request could be sent.
+    pub(in crate::replica) fn record_failure_for_catch_up(
+        &mut self,
+        node: NodeId,
+        exchange: Option<ExchangeId>,
+        failure: RoundFailure,
+    ) {
+        if exchange.is_some_and(|exchange| !self.catch_up.is_after_gap(exchange)) {
+            return self.retry_awaited_peer(node);
+        }
+        self.record_for_catch_up(node, WaitEvent::Failed(failure));
+        // Rounds time out after `advance_catch_up` has run.
+        self.schedule_end_of_wait();
+    }
+
+    pub(in crate::replica) fn record_for_catch_up(&mut self, node: NodeId, event: WaitEvent<'_>) {
+        let context = wait_context(&self.journal, self.clock.tick());
+
+        // A long absence is a gap that lasts until a witness appears. A peer that was absent too may catch up meanwhile.
+        if let WaitEvent::Request(message) | WaitEvent::Reply(message) = event
+            && self.is_stale_after_downtime()
+            && !Downtime::has_caught_up(&self.gossip)
+        {
+            self.catch_up.reopen_if_ahead(node, message, &context);
+        }
+        self.catch_up.record(node, event, &context);
+    }
+
+    /// Records that the peer has delivered another part of its delta, which may also contain other peers' changes.
+    pub(in crate::replica) fn record_part_for_catch_up(&mut self, node: NodeId) {
+        if let Some(vector) = self.gossip.peers.get(&node).and_then(Peer::staged_vector) {
+            self.catch_up.record_for_all(WaitEvent::Part(vector), &wait_context(&self.journal, self.clock.tick()));
+        }
+    }
+
+    /// Opens another round at once with a peer that is awaited and likely to reply.
+    pub(in crate::replica) fn retry_awaited_peer(&mut self, node: NodeId) {
+        let context = wait_context(&self.journal, self.clock.tick());
+        let Some(peer) = self.gossip.peers.get_mut(&node) else { return };
+
+        let has_round = peer.open_exchange().is_some() || (peer.urgent && peer.can_open_round(context.now));
+        if !has_round && self.catch_up.take_immediate_retry(node, &context) {
+            peer.schedule_urgent_round(false, context.now);
+        }
+    }
+
+    /// Resumes validation once the wait is over.
+    pub(in crate::replica) fn check_caught_up(&mut self) {
+        if self.journal.head().is_caught_up || !self.speaks() || self.awaits_any_peer() || self.is_removing_peer() {
+            return;
+        }
+        // During a stall, a peer is given up only because its replies are discarded.
+        if self.journal.is_stalled() {
+            return;
+        }
+        // A node keeps validating under a clock that has jumped, but does not begin to validate under a doubtful one.
+        let awaits_clock = self.clock.is_doubtful() && self.catch_up.gap() != Gap::Suspension;
+        if awaits_clock || self.is_recovering() || self.awaits_initial_sync() || self.awaits_users_import() {
+            return;
+        }
+
+        self.journal.mark_caught_up(self.clock.now());
+        if !self.clock.is_doubtful() {
+            self.advance_recovery();
+        }
+        self.update_readiness();
+    }
+
+    /// Returns true while a peer is about to confirm this node's state, after which the users file is imported.
+    fn awaits_users_import(&self) -> bool {
+        let view = self.journal.durable();
+        let mut unmarked = self.gossip.peers.values().filter(|peer| view.recovery_mark_of(peer.node).is_none());
+        self.supports_recovery()
+            && self.recovery.awaiting_confirmation_since().is_some()
+            && self.clock.tick().since(self.catch_up.gap_at()) < view.config.gossip.heartbeat * 2
+            && unmarked.any(|peer| peer.is_reachable() && !peer.has_synchronized())
+    }
+
     /// Returns true while the removal of a peer is not durable. A crash would undo it, so it cannot end a wait yet.
-    fn is_removing_peer(&self) -> bool {
+    pub(super) fn is_removing_peer(&self) -> bool {
         self.journal.durable().pinned.keys().any(|node| !self.journal.head().pinned.contains_key(node))
     }
 
@@ -65,83 +180,6 @@ impl Replica {
             && view.cells.vector().iter().all(|(replica, _)| replica.node == own)
             && view.last_acceptance().is_none()
             && !view.pinned.is_empty()
-    }
-
-    /// Returns true while this node waits for its peers after a long absence.
-    pub(in crate::replica) fn is_stale_after_downtime(&self) -> bool {
-        let limit = self.journal.head().config.gossip.max_absence;
-        let is_long = self.absence.duration(self.clock.now()).is_some_and(|length| length > limit);
-        // A single node cannot have missed any changes.
-        trigger(Mutant::AbsenceIgnored, is_long && (!self.gossip.peers.is_empty() || self.is_removing_peer()))
-    }
-
-    /// Returns true if a message from this node must not confirm the peer. This cannot deadlock, because catching up
-    /// never waits for a peer's mark to clear.
-    pub(in crate::replica) fn withholds_confirmation(&self, peer: NodeId) -> bool {
-        let is_marked = self.supports_recovery() && self.journal.durable().recovery_mark_of(peer).is_some();
-        self.is_stale_after_downtime() || (is_marked && !self.journal.head().is_caught_up)
-    }
-
-    /// Ends the absence once peers have brought this node up to date.
-    pub(in crate::replica) fn check_downtime(&mut self) {
-        let (view, now) = (self.journal.durable(), self.clock.tick());
-        // The other peers may have been absent too, and the one that is still sending may have their revocations.
-        let is_sending = |peer: &Peer| {
-            // A peer that was itself absent when it synchronized may have caught up since.
-            let has_confirmed = peer.has_confirmed(self.clock.started_at());
-            peer.has_pending_changes(view, now) && !has_confirmed && !peer.has_persistent_one_way_link(view, now)
-        };
-        let must_wait = self.is_stale_after_downtime() && self.gossip.peers.values().any(is_sending);
-        let has_caught_up = !must_wait && Downtime::has_caught_up(&self.gossip);
-        if !self.clock.is_doubtful() && !self.is_recovering() && has_caught_up && !self.is_removing_peer() {
-            self.end_downtime();
-        }
-    }
-
-    fn end_downtime(&mut self) {
-        if self.is_stale_after_downtime() {
-            self.journal.mark_meta_dirty();
-        }
-        self.absence.end(self.clock.now());
-    }
-
-    /// Carries out the operator's decision to stop waiting for unreachable peers.
-    pub(in crate::replica) fn stop_waiting_for_peers(&mut self, peer: Option<NodeId>) {
-        match peer {
-            Some(peer) => self.recovery.trust_statements_of(peer),
-            None => self.end_downtime(),
-        }
-        self.upkeep.schedule(self.clock.tick());
-    }
-
-    /// Returns true if this node has caught up after a stop so short that waiting for its unreachable peers would cost
-    /// more than it protects.
-    pub(in crate::replica) fn had_only_short_downtime(&self) -> bool {
-        let has_contact = |peer: &Peer| peer.is_reachable() || peer.did_respond() || peer.has_sent_message();
-        self.absence.duration(self.clock.now()).is_some_and(|length| length <= MAX_SHORT_STOP)
-            && self.journal.head().is_caught_up
-            && trigger(Mutant::ShortStopWaits, !self.gossip.peers.values().any(has_contact))
-    }
-
-    /// The time from which the next process measures its absence, so that a wait survives restarts.
-    pub(in crate::replica) fn last_active_at(&self) -> Option<Wall> {
-        match self.absence.start() {
-            start if self.is_stale_after_downtime() => start,
-            // A start that ends before the node has served does not interrupt an absence.
-            Some(start) if !self.signing.has_signed() => Some(start),
-            // The operator may have ended an absence since the clock jumped.
-            Some(start) if self.clock.is_doubtful() => Some(start.max(self.clock.last_trusted())),
-            None if !self.signing.has_signed() => None,
-            _ => Some(self.clock.last_trusted()),
-        }
-    }
-
-    /// Writes the time of activity if no other write has done so recently.
-    pub(in crate::replica) fn record_activity(&mut self) {
-        let [stored, current] = [self.journal.active_at(), self.last_active_at()].map(Option::unwrap_or_default);
-        // A stored time in the future comes from a clock that has since been set back.
-        if current.since(stored) >= ACTIVITY_INTERVAL || stored.since(current) > self.max_drift() {
-            self.journal.mark_meta_dirty();
-        }
+            && !self.gossip.peers.values().any(Peer::has_synchronized)
     }
 }

@@ -14,7 +14,7 @@ use crate::crdt::Epoch;
 use crate::gossip::Peer;
 use crate::mutants::{Mutant, mutate, trigger};
 use crate::replica::Replica;
-use crate::replica::parts::{MAX_ENTRY_AHEAD, is_confirmed_by_majority};
+use crate::replica::parts::{Gap, MAX_ENTRY_AHEAD, is_confirmed_by_majority};
 use crate::replica::startup::boot::fresh_incarnation;
 use crate::request::Revocation;
 use crate::time::{Now, Wall};
@@ -22,8 +22,12 @@ use crate::time::{Now, Wall};
 impl Replica {
     /// Sets the time for the current event.
     pub(in crate::replica) fn advance_time(&mut self, now: Now) {
+        let may_have_been_suspended = now.gain_since(self.clock.now()) > self.max_drift();
         // The wall clock has jumped, so it is compared with the peers' clocks before it is trusted again.
         if self.clock.advance(now, self.max_drift()) {
+            if may_have_been_suspended {
+                self.begin_catch_up(Gap::Suspension);
+            }
             self.gossip.doubt_clock();
             self.gossip.peers.values_mut().for_each(|peer| peer.schedule_urgent_round(false, now.tick));
             self.update_readiness();
@@ -111,12 +115,10 @@ impl Replica {
         }
     }
 
-    /// Stops validating until this node has compared its data with a peer again.
+    /// Stops validating until this node has compared its data with its peers again, and discards earlier confirmations.
     pub(in crate::replica) fn require_resync(&mut self) {
-        if !self.gossip.peers.is_empty() {
-            self.journal.mark_behind(self.clock.now());
-            self.gossip.peers.values_mut().for_each(Peer::forget_agreement);
-        }
+        self.begin_catch_up(Gap::Interruption);
+        self.gossip.peers.values_mut().for_each(Peer::forget_agreement);
     }
 
     /// Sets the hybrid clock to the greatest timestamp that a correct clock could have produced. Later timestamps

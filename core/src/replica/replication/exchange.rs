@@ -8,7 +8,7 @@ use crate::envelope::Purpose;
 use crate::fault::Reject;
 use crate::gossip::{AbortedTransfer, IncomingMessage, LocalState, Peer, PeerDigests, SentSummary};
 use crate::mutants::{Mutant, enforce, trigger};
-use crate::replica::parts::{DeferredEffect, Freshness, OpenedFrame, RejectedFrame};
+use crate::replica::parts::{DeferredEffect, Freshness, OpenedFrame, RejectedFrame, RoundFailure, WaitEvent};
 use crate::replica::{CallId, Destination, Effect, Endpoint, ExchangeId, Fact, Replica};
 use crate::state::{Capability, NodeRecord};
 use crate::time::{Tick, Wall};
@@ -17,6 +17,8 @@ use crate::wire::presentation;
 
 /// A larger request may take seconds on a slow link, so its delay does not indicate a loss.
 const BULK_REQUEST_BYTES: usize = 8 << 10;
+/// A message with this many expiring entries belongs to a larger transfer, and not to the peer's current traffic.
+const BULK_ENTRIES: usize = 64;
 
 impl Replica {
     /// Handles a frame from a peer: a round, a request for wrapping keys, or the claim of a code.
@@ -58,7 +60,8 @@ impl Replica {
         if packet.purpose == Purpose::Claim {
             return self.respond_to_claim(call, from, &packet);
         }
-        if self.gossip.peers.get(&from).is_some_and(Peer::has_too_many_requests) {
+        let max_requests = self.journal.head().config.gossip.thresholds.peer_requests;
+        if self.gossip.peers.get(&from).is_some_and(|peer| peer.has_pending_requests(max_requests)) {
             // One peer must not use up the capacity that the others need.
             return self
                 .refuse_frame(call, &RejectedFrame { from: Some(from), reason: Reject::Busy, verified_nonce: None });
@@ -68,6 +71,9 @@ impl Replica {
         }
         let nonce = packet.nonce;
         let result = match message::decode(&packet.body) {
+            Ok(Body::Message(message)) if self.journal.is_stalled() => {
+                return self.reject_round_while_stalled(call, from, Incarnation(packet.incarnation), *message);
+            }
             Ok(Body::Message(message)) if message.is_membership_only || self.recovery.is_verifying_members() => {
                 return self.reply_with_membership(call, from, nonce, *message);
             }
@@ -104,7 +110,7 @@ impl Replica {
         };
         if let Err(rejected) = self.process_reply(exchange, peer, nonce, sent, bytes) {
             self.count_rejected_frame(&rejected);
-            self.on_round_failed(peer, None);
+            self.on_round_failed(peer, None, true);
             if let Some(peer) = self.gossip.peers.get_mut(&peer) {
                 peer.record_useless_reply();
             }
@@ -146,6 +152,10 @@ impl Replica {
             self.gossip.peers.entry(peer).and_modify(|peer| peer.vote_against_clock(false, now));
             return Err(proven(Reject::ClockDrift));
         }
+        if self.journal.is_stalled() {
+            self.abandon_round_while_stalled(peer, Incarnation(packet.incarnation), message);
+            return Ok(());
+        }
         let was_asked = self.presentations.is_asking(peer);
         if message.is_membership_only || self.recovery.is_verifying_members() || was_asked {
             self.gossip.complete_round(peer, exchange, self.clock.tick());
@@ -153,6 +163,9 @@ impl Replica {
                 self.presentations.stop_awaiting(peer);
                 // This round took the place of an ordinary one.
                 self.gossip.peers.entry(peer).and_modify(|peer| peer.urgent = true);
+            }
+            if !was_asked {
+                self.record_failure_for_catch_up(peer, Some(exchange), RoundFailure::Rejected);
             }
             self.record_round_success(peer);
             self.merge_membership(peer, message);
@@ -181,9 +194,10 @@ impl Replica {
         if self.wrapping.is_key_fetch(exchange) {
             self.abort_wrapping_fetch(exchange);
         } else if let Some(peer) = self.gossip.in_flight(exchange) {
-            self.on_round_failed(peer, reason);
             // A server error without a reason comes from a proxy that cannot reach the peer.
-            if reason.is_none() && status.is_none_or(|status| status >= 500) {
+            let has_response = reason.is_some() || status.is_some_and(|status| status < 500);
+            self.on_round_failed(peer, reason, has_response);
+            if !has_response {
                 self.gossip.start_probing(peer);
             }
             if reason == Some(Reject::UnknownSender) {
@@ -197,18 +211,24 @@ impl Replica {
         }
     }
 
-    pub(in crate::replica) fn on_round_failed(&mut self, peer: NodeId, reason: Option<Reject>) {
+    fn on_round_failed(&mut self, peer: NodeId, reason: Option<Reject>, has_response: bool) {
+        let exchange = self.gossip.peers.get(&peer).and_then(Peer::open_exchange);
         let config = self.journal.durable().config.clone();
         self.gossip.fail_round(peer, &config.gossip, self.clock.tick());
         self.note(Fact::RoundFailed { with: peer, reason });
         self.record_round_failure(peer, reason);
         self.presentations.record_failure(peer, reason);
-        if !self.journal.head().is_caught_up
-            && let Some(peer) = self.gossip.peers.get_mut(&peer).filter(|peer| peer.was_request_duplicated())
-        {
-            // The node validates nothing while it waits for this peer, so the retry skips the backoff.
-            peer.schedule_urgent_round(false, self.clock.tick());
+
+        let failure = match reason {
+            Some(Reject::Busy | Reject::Replayed) => RoundFailure::Transient,
+            _ if has_response => RoundFailure::Rejected,
+            _ => RoundFailure::NoResponse,
+        };
+        self.record_failure_for_catch_up(peer, exchange, failure);
+        if reason == Some(Reject::Replayed) {
+            self.retry_awaited_peer(peer);
         }
+
         if reason == Some(Reject::Replayed) && self.questions.has_lookup_awaiting(peer) {
             // A copy of the request arrived first. The peer is running, so it is asked again.
             let now = self.clock.tick();
@@ -234,7 +254,15 @@ impl Replica {
             return Err(Reject::NotAdmitted);
         }
         let peer = self.gossip.peers.get_mut(&from).ok_or(Reject::NotAdmitted)?;
-        let received = peer.receive(IncomingMessage { incarnation, own, message, now: self.clock.tick() });
+        let is_reply = message.answers.is_some();
+        let is_backlog = message.has_more_arrivals || message.arrivals.len() >= BULK_ENTRIES;
+        let staged_parts = peer.staged_parts();
+        let incoming = IncomingMessage { incarnation, own, message, now: self.clock.tick() };
+        let received = peer.receive_with(incoming, &self.journal.head().config.gossip.thresholds);
+        // A peer behind a one-way link can send any number of first parts.
+        if peer.staged_parts() > staged_parts.max(1) {
+            self.record_part_for_catch_up(from);
+        }
         self.log_aborted_delta(from);
         let received = received?;
         let complete = received.complete.map(|complete| self.verify_delta(complete, &records)).transpose()?;
@@ -246,7 +274,15 @@ impl Replica {
             received.audit_entries.iter().for_each(|(at, line)| self.journal.copy_audit_entry(*at, line));
         }
         self.follow_peer_cutoff_purge(from);
+
+        let entry_count = received.arrivals.len();
+        let cursor = self.journal.head().entries.arrivals_end();
         self.merge_entries(from, received.arrivals);
+        // A backlog begins with entries that this node has. But requests over a one-way link only repeat each other.
+        if is_backlog && (is_reply || self.journal.head().entries.arrivals_end() > cursor) {
+            self.record_for_catch_up(from, WaitEvent::Entries(entry_count));
+        }
+
         if let Some(complete) = complete.flatten() {
             self.merge_delta(from, complete)?;
             if self.recovery.awaiting_confirmation_since().is_some() {
@@ -274,7 +310,7 @@ impl Replica {
 
     /// Handles a signed refusal from a peer.
     fn on_refusal(&mut self, from: NodeId, has_clock_drift: bool, refusal: FrameRefusal) {
-        self.on_round_failed(from, Some(refusal.reason));
+        self.on_round_failed(from, Some(refusal.reason), true);
         // Only a reply can prove that the clocks differ: a request may have been delayed on its way.
         match (self.gossip.peers.get_mut(&from), self.clock.tick()) {
             (Some(peer), now) if has_clock_drift || refusal.reason == Reject::ClockDrift => {
@@ -290,7 +326,7 @@ impl Replica {
         if let (Reject::Superseded, Some((raw, signature))) = (refusal.reason, refusal.record) {
             self.check_superseding_record(from, &raw, signature);
         }
-        if refusal.reason == Reject::Superseded {
+        if refusal.reason == Reject::Superseded && !self.journal.is_stalled() {
             self.retry_incarnation();
         }
         self.update_readiness();
@@ -309,9 +345,11 @@ impl Replica {
         }
         let reply = self.with_local_state(|replica, local| {
             let peer = replica.gossip.peers.get_mut(&node)?;
-            peer.compare_digests(local, comparison);
+            let request = peer.compare_message(local, comparison);
             let (message, sent) = peer.compose(local);
             peer.assume_delivered(local, sent);
+            replica.record_for_catch_up(node, WaitEvent::Request(&request));
+            replica.retry_awaited_peer(node);
             let wants_pause = replica.gossip.should_pause_delta(node, local.view, local.now);
             Some(Message {
                 answers: Some(nonce),
@@ -346,9 +384,11 @@ impl Replica {
         let eager = self.gossip.must_relay() || !self.signing.may_sign();
         let is_complete = self.with_local_state(|replica, local| {
             let peer = replica.gossip.peers.get_mut(&node)?;
-            peer.compare_digests(local, comparison);
+            let reply = peer.compare_message(local, comparison);
             peer.urgent |= peer.needs_another_round(&flight, local.view, local.record_digest, eager);
-            Some(enforce(Mutant::PartCountsAsAnswer, peer.has_sent_all(local.view)))
+            let is_complete = enforce(Mutant::PartCountsAsAnswer, peer.has_sent_all(local.view));
+            replica.record_reply_for_catch_up(node, exchange, reply);
+            Some(is_complete)
         });
         self.on_digests_compared(node);
         if is_complete == Some(true) {
@@ -381,7 +421,7 @@ impl Replica {
             return;
         }
         for node in self.gossip.timed_out_peers(self.clock.tick()) {
-            self.on_round_failed(node, None);
+            self.on_round_failed(node, None, false);
             self.gossip.start_probing(node);
         }
         let view = self.journal.durable().clone();
@@ -406,7 +446,7 @@ impl Replica {
         let durable = self.journal.durable().clone();
         let sealed = self.seal_request(node, message);
         let Some(((frame, nonce), to)) = sealed.zip(self.destination(node)) else {
-            return self.on_round_failed(node, None);
+            return self.on_round_failed(node, None, false);
         };
         sent_summary.is_bulk |= frame.len() > BULK_REQUEST_BYTES;
         let exchange = self.gossip.start_round(node, sent_summary, nonce, &durable, self.clock.tick());

@@ -52,11 +52,9 @@ impl Replica {
 
     /// Stores received records that have passed the checks.
     pub(in crate::replica) fn merge_records(&mut self, from: NodeId, records: Vec<Arc<NodeRecord>>) {
-        let (before, supports_recovery) = (self.journal.head().nodes.clone(), self.supports_recovery());
+        let before = self.journal.head().nodes.clone();
         for record in records {
             if let Some(peer) = self.gossip.peers.get_mut(&from) {
-                // A later record without the mark may have overtaken this message.
-                peer.was_stale |= supports_recovery && record.node == from && record.unconfirmed.is_some();
                 // The sender evidently has this record, so it need not be sent back.
                 peer.assume_records_delivered([(record.node, record.version)]);
             }

@@ -1,8 +1,6 @@
 //! Makes changes durable: it gives each change a timestamp, and combines all changes of one event, and everything derived from them, into
 //! one write.
 
-use std::time::Duration;
-
 use crate::crdt::NodeId;
 use crate::gossip::Peer;
 use crate::replica::membership::expulsion_notice::ExpelledPeer;
@@ -11,8 +9,6 @@ use crate::replica::{Replica, RowStream, WriteId};
 use crate::state::{CellId, Value};
 use crate::wire::row::MetaRow;
 
-/// A deletion marker stays at least this long, for a member that has just joined through another node.
-const DELETION_MARKER_TTL: Duration = Duration::from_secs(3600);
 /// The maximum number of deletion markers that one round of maintenance examines.
 const PURGE_BATCH: usize = 1000;
 
@@ -71,8 +67,8 @@ impl Replica {
         {
             return;
         }
-        let (acknowledged, before) =
-            (self.stable_vector().unwrap_or_default(), self.clock.wall().before(DELETION_MARKER_TTL));
+        let acknowledged = self.stable_vector().unwrap_or_default();
+        let before = self.clock.wall().before(view.config.gossip.thresholds.deletion_marker_ttl);
         let due = view
             .deletion_marker_cells()
             .take(PURGE_BATCH)

@@ -1,0 +1,143 @@
+//! The catch-up rule: after a gap, a node validates nothing until every peer is covered or given up.
+//!
+//! A node cannot know whether any one peer is current, so it asks all of them. It then has every change that any peer
+//! had stored at the gap, provided that this peer stays reachable and its transfer progresses. [`PeerWait`] defines
+//! when a peer is covered, and when it is given up.
+
+mod peer_wait;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+use peer_wait::PeerWait;
+pub use peer_wait::{RoundFailure, WaitContext, WaitEvent};
+
+use crate::crdt::NodeId;
+use crate::gossip::{Announcement, ExchangeId, Peer};
+use crate::time::Tick;
+
+/// Awaited peers are asked again this often within one round timeout.
+const RETRIES_PER_TIMEOUT: u32 = 5;
+/// In addition, this many rounds with each peer may begin at once. Healthy peers need no more to compare their data.
+const IMMEDIATE_RETRIES: u8 = 6;
+
+/// The reason why a node may have missed changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Gap {
+    /// The process has started.
+    Start,
+    /// The wall clock of a node that had caught up has jumped forward, as it does when the machine resumes.
+    Suspension,
+    /// The node could not replicate for another reason, such as an outvoted clock or an unknown member.
+    Interruption,
+}
+
+struct AwaitedPeer {
+    wait: PeerWait,
+    immediate_retries: u8,
+}
+
+/// The wait after the latest gap.
+pub struct CatchUp {
+    gap: Gap,
+    gap_at: Tick,
+    /// Exchanges with greater IDs began after the gap.
+    last_exchange: ExchangeId,
+    /// After the wait, only the peers whose announced changes are still missing remain.
+    peers: BTreeMap<NodeId, AwaitedPeer>,
+    /// `None` while no peer is awaited.
+    retry_at: Option<Tick>,
+}
+
+impl CatchUp {
+    pub fn after(gap: Gap, last_exchange: ExchangeId, now: Tick) -> CatchUp {
+        CatchUp { gap, gap_at: now, last_exchange, peers: BTreeMap::new(), retry_at: None }
+    }
+
+    pub fn gap(&self) -> Gap {
+        self.gap
+    }
+
+    pub fn gap_at(&self) -> Tick {
+        self.gap_at
+    }
+
+    pub fn is_after_gap(&self, exchange: ExchangeId) -> bool {
+        exchange > self.last_exchange
+    }
+
+    /// Applies an event to the wait for one peer.
+    pub fn record(&mut self, node: NodeId, event: WaitEvent<'_>, context: &WaitContext<'_>) {
+        if let Some(peer) = self.peers.get_mut(&node) {
+            peer.wait.advance(event, context);
+        }
+    }
+
+    /// Begins a new wait for a covered peer if its message announces further changes.
+    pub fn reopen_if_ahead(&mut self, node: NodeId, message: &Announcement, context: &WaitContext<'_>) {
+        let is_ahead = message.has_backlog || !context.durable.covers(&message.vector);
+        if let Some(peer) = self.peers.get_mut(&node).filter(|peer| is_ahead && peer.wait == PeerWait::Covered) {
+            peer.wait = PeerWait::Asking;
+        }
+    }
+
+    /// Applies an event to the waits for all peers.
+    pub fn record_for_all(&mut self, event: WaitEvent<'_>, context: &WaitContext<'_>) {
+        self.peers.values_mut().for_each(|peer| peer.wait.advance(event, context));
+    }
+
+    /// Follows changes of the membership. Returns the peers that are new to this wait.
+    pub fn update_peers(&mut self, peers: &BTreeMap<NodeId, Peer>) -> Vec<NodeId> {
+        self.peers.retain(|node, _| peers.contains_key(node));
+
+        let added: Vec<NodeId> = peers.keys().copied().filter(|node| !self.peers.contains_key(node)).collect();
+        for node in &added {
+            self.peers.insert(*node, AwaitedPeer { wait: PeerWait::Asking, immediate_retries: IMMEDIATE_RETRIES });
+        }
+        added
+    }
+
+    /// Returns true unless the peer is covered or given up.
+    pub fn awaits(&self, node: NodeId, context: &WaitContext<'_>) -> bool {
+        self.peers.get(&node).is_none_or(|peer| peer.wait.is_awaited(context))
+    }
+
+    /// Returns true if the peer was given up although changes that it had announced are missing.
+    pub fn has_abandoned_changes(&self, node: NodeId, context: &WaitContext<'_>) -> bool {
+        self.peers
+            .get(&node)
+            .is_some_and(|peer| peer.wait.lacks_announced_changes() && !peer.wait.is_awaited(context))
+    }
+
+    /// Returns true if the peer is awaited, and another round with it may begin at once.
+    pub fn take_immediate_retry(&mut self, node: NodeId, context: &WaitContext<'_>) -> bool {
+        let Some(peer) = self.peers.get_mut(&node) else { return false };
+        let may_retry = peer.immediate_retries > 0 && peer.wait.is_awaited(context);
+        peer.immediate_retries -= u8::from(may_retry);
+        may_retry
+    }
+
+    /// Keeps the retry timer running. Returns true if the awaited peers must be asked again now.
+    pub fn take_due_retry(&mut self, context: &WaitContext<'_>) -> bool {
+        let is_due = self.retry_at.take_if(|at| *at <= context.now).is_some();
+        let next = context.now.after(context.config.round_timeout / RETRIES_PER_TIMEOUT);
+        self.retry_at.get_or_insert(next.max(Tick(context.now.0.saturating_add(1))));
+        is_due
+    }
+
+    /// Stops the retry timer. Returns true if it was running.
+    pub fn stop_retrying(&mut self) -> bool {
+        self.retry_at.take().is_some()
+    }
+
+    pub fn deadline(&self) -> Option<Tick> {
+        self.retry_at
+    }
+
+    /// Discards the state that is not needed after the wait.
+    pub fn end(&mut self) {
+        self.retry_at = None;
+        self.peers.retain(|_, peer| peer.wait.lacks_announced_changes());
+    }
+}
