@@ -83,6 +83,14 @@ coverage! {
     LinkUsedApart = "link-used-apart",
     /// Two nodes had equal vectors but different digests, which raises an alarm.
     Alarm = "alarm-raised",
+    /// A node merged more cells at once than the threshold for a large delta.
+    LargeDelta = "large-delta",
+    /// A message had no room for all new expiring entries. Only plans whose frames core mode decodes count this.
+    EntryBacklog = "entry-backlog",
+    /// A node closed old incarnations of itself, or learned that a peer had.
+    IncarnationsClosed = "incarnations-closed",
+    /// A node rejected a peer's request as `busy`.
+    BusyRefused = "busy-refused",
 }
 
 impl Situation {
@@ -144,9 +152,34 @@ impl Coverage {
         match reason {
             Reject::Replayed => self.hit(Situation::ReplayRefused),
             Reject::Stale => self.hit(Situation::StaleRefused),
+            Reject::Busy => self.hit(Situation::BusyRefused),
             Reject::ClockDrift => self.hit(Situation::DriftRefused),
             Reject::Superseded => self.hit(Situation::FormerIncarnationRefused),
             _ => {}
+        }
+    }
+}
+
+/// The kinds of data that nodes remove by themselves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Cleanup {
+    Tombstones,
+    DeletionMarkers,
+    ExpiredEntries,
+    Incarnations,
+}
+
+impl Cleanup {
+    pub(crate) const ALL: [Cleanup; 4] =
+        [Cleanup::Tombstones, Cleanup::DeletionMarkers, Cleanup::ExpiredEntries, Cleanup::Incarnations];
+
+    /// The name in reports, and of the group that counts the concurrent operations.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Cleanup::Tombstones => "drop-tombstones",
+            Cleanup::DeletionMarkers => "purge-deletion-markers",
+            Cleanup::ExpiredEntries => "purge-expired-entries",
+            Cleanup::Incarnations => "close-incarnations",
         }
     }
 }

@@ -136,7 +136,9 @@ fn random_seeds_reach_all_situations_without_a_plan_of_their_own() {
     let all: Vec<Coverage> =
         (0..SEEDS).map(|seed| coverage(&format!("seed {seed}"), &generate(seed), SimulationMode::Quick)).collect();
     let hits = |mark: Situation| all.iter().filter(|coverage| coverage.hit_count(mark) > 0).count();
-    let is_directed = |mark: &Situation| TARGETED_PLANS.iter().any(|(other, _)| other == mark);
+    let is_directed = |mark: &Situation| {
+        TARGETED_PLANS.iter().chain(&crate::variations::THRESHOLD_SITUATIONS).any(|(other, _)| other == mark)
+    };
     let never = Situation::ALL.iter().filter(|mark| hits(**mark) == 0 && !is_directed(mark));
     let never: Vec<_> = never.map(|mark| mark.name()).collect();
     assert!(never.is_empty(), "no seed below {SEEDS} reaches these situations any more: {never:?}");

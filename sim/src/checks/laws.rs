@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use symbolon_core::crdt::{Delta, DottedStore};
+use symbolon_core::crdt::{Delta, DottedStore, MAX_SEQ};
 use symbolon_core::state::{CellId, Value, View};
 
 use super::{CallLog, Check, KindSet, Moment, Observation, Result, RunEnd, anyhow, bail};
@@ -37,17 +37,23 @@ impl Check for MergeLawCheck {
         Ok(())
     }
 
-    fn end(&mut self, end: &RunEnd<'_>, _: &CallLog) -> Result<()> {
+    fn end(&mut self, end: &RunEnd<'_>, log: &CallLog) -> Result<()> {
         if end.plan.steps().any(|step| matches!(step.verb, StepAction::Equivocate(_))) {
             return Ok(()); // One dot stands for two changes then, so the laws cannot hold. `lies` expects an alarm.
         }
         let last = end.nodes.first().map(|state| state.view);
-        let states: Vec<&Store> = self.samples.iter().chain(last).map(|view| &view.cells).collect();
+        let mut states: Vec<&Store> = self.samples.iter().chain(last).map(|view| &view.cells).collect();
+        // After a loss, a node may close an incarnation without changes that a sample from the lost disk still has.
+        states.retain(|state| log.no_disk_lost() || !has_closed_incarnation(state));
         for (at, one) in states.iter().enumerate() {
             states[..at].iter().try_for_each(|other| check_laws(one, other))?;
         }
         Ok(())
     }
+}
+
+fn has_closed_incarnation(store: &Store) -> bool {
+    store.vector().iter().any(|(_, seq)| seq == MAX_SEQ)
 }
 
 fn check_laws(one: &Store, other: &Store) -> Result<()> {

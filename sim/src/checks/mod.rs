@@ -127,18 +127,28 @@ const SLOW_CHECK_PERMILLE: u64 = 250;
 /// Whether the frames of this plan are searched for secrets. If so, they have to be encrypted as those of real nodes
 /// are.
 pub fn scans_frames(plan: &Plan) -> bool {
+    if plan.omit_slow_checks {
+        return false;
+    }
     !plan.forgiving || KeyedRng::new(plan.seed, SCAN_RNG_KEY).permille(FRAME_SCAN_PERMILLE)
 }
 
 /// Whether to run the checks that decode every frame or audit entry, or load a whole disk. They add about a seventh
 /// to a run, so most generated plans omit them.
 pub(crate) fn runs_slow_checks(plan: &Plan) -> bool {
+    if plan.omit_slow_checks {
+        return false;
+    }
     !plan.forgiving
         || plan.promise.is_some()
+        || plan.gossip.thresholds.entry_bytes.is_some()
         || KeyedRng::new(plan.seed, SCAN_RNG_KEY).at(2).permille(SLOW_CHECK_PERMILLE)
 }
 
 fn scans_rows(plan: &Plan) -> bool {
+    if plan.omit_slow_checks {
+        return false;
+    }
     scans_frames(plan) || KeyedRng::new(plan.seed, SCAN_RNG_KEY).at(1).permille(ROW_SCAN_PERMILLE)
 }
 

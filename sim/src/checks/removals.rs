@@ -14,10 +14,12 @@ pub(super) struct TombstoneCheck;
 
 impl Check for TombstoneCheck {
     fn end(&mut self, end: &RunEnd<'_>, _: &CallLog) -> Result<()> {
-        let horizon = end.plan.gossip.config().remove_horizon + PURGE_GRACE;
         // The clocks were read at convergence, so add the idle period that followed.
         let idle_time = Duration::from_millis(end.quiet.map_or(0, |idle| idle.span_ms));
         for state in end.nodes.iter().filter(|_| end.converged_ms.is_some()) {
+            // A step may have reconfigured the node shortly before the end.
+            let configured = state.latest.config.gossip.remove_horizon;
+            let horizon = end.plan.gossip.config().remove_horizon.max(configured) + PURGE_GRACE;
             let overdue = state.latest.cells.iter().find(|(_, cell)| {
                 !cell.is_live() && cell.last_modified().wall().after(horizon) < state.wall.after(idle_time)
             });

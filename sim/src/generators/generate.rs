@@ -149,6 +149,7 @@ pub(super) fn timing_settings(rng: KeyedRng) -> (GossipSettings, TokenSettings) 
         max_clock_drift: Some(Span::from_ms(DRIFT_MS)),
         remove_horizon: ms(7, &[1_000, 4_000, DAY_MS, 30 * DAY_MS]),
         part_cells: rng.at(8).permille(300).then(|| one_of(rng.at(9), &[1, 2, 5]) as usize),
+        ..GossipSettings::default()
     };
     let tokens = TokenSettings {
         access_ttl: ms(4, &[4_000, 10_000, 600_000]),

@@ -6,6 +6,7 @@
 use std::sync::LazyLock;
 
 use super::generate::{one_of, random_fault, step, timing_settings};
+use super::long_partitions::prolong_partitions;
 use super::mixed::{WorkloadMix, with_steps};
 use super::scripted::pick;
 use crate::plan::action::{Heal, Kill, StepAction, TrueFlag, Wait};
@@ -65,6 +66,7 @@ pub(crate) fn splice_promise(template: &Plan, seed: u64, is_turmoil: bool) -> Op
     (plan.seed, plan.forgiving, plan.origin) = (seed, true, template.origin);
     let spare = add_spare_nodes(&mut plan, rng.at(0), promise.spare_nodes.into());
     vary_settings(&mut plan, rng.at(1));
+    prolong_partitions(&mut plan, promise.longest_partition, rng.at(6));
     let entries = std::mem::take(&mut plan.acts);
     let mix = (promise.workload != Some(false)).then(|| WorkloadMix::before_promise(rng.at(2), is_turmoil));
     if let Some(mix) = &mix {

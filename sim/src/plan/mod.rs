@@ -17,6 +17,7 @@ pub(crate) mod promise;
 pub(crate) mod read;
 mod settings;
 mod step;
+mod thresholds;
 mod write;
 
 use std::collections::BTreeMap;
@@ -36,6 +37,7 @@ pub use promise::Promise;
 pub use read::PlanError;
 pub use settings::{CallerSettings, CodePolicy, GossipSettings, LinkSetting, TokenSettings};
 pub use step::Step;
+pub use thresholds::ThresholdSettings;
 
 /// The maximum number of nodes in a plan.
 pub const MAX_NODES: usize = 100;
@@ -75,6 +77,9 @@ pub struct Plan {
     /// Whether nodes in turmoil mode store their data with the production SQLite code.
     #[serde(default, skip_serializing_if = "is_default")]
     pub sqlite: bool,
+    /// Whether to omit the checks that decode or scan every frame, audit entry and row, as most generated plans do.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub omit_slow_checks: bool,
     #[serde(skip)]
     pub origin: patterns::PlanOrigin,
     #[serde(with = "names::nodes")]
@@ -177,6 +182,7 @@ impl Plan {
             patterns: false,
             real_cryptography: false,
             sqlite: false,
+            omit_slow_checks: false,
             origin: patterns::PlanOrigin::default(),
             nodes: names::numbered_names(nodes),
             start: InitialMembership::default(),

@@ -28,6 +28,9 @@ pub struct Promise {
     /// The greatest number of members that a seed may add. No entry of the promise applies to them.
     #[serde(default, skip_serializing_if = "is_default")]
     pub spare_nodes: u8,
+    /// The longest time that a seed may add before each `heal`, so that the partition outlasts retention periods.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub longest_partition: Span,
     /// Whether the promise needs HTTP or the driver.
     #[serde(default, skip_serializing_if = "is_default")]
     pub turmoil_only: bool,

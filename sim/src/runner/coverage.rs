@@ -9,6 +9,7 @@ use symbolon_core::state::{Collection, View};
 use symbolon_engine::faults::LinkFaults;
 
 use super::RunState;
+use super::cleanups::{CleanupTracker, has_closed_incarnations};
 use crate::checks::{DiskContinuity, MintedToken, Observation};
 use crate::coverage::Situation;
 use crate::model;
@@ -23,6 +24,7 @@ pub(super) struct CoverageTracker {
     /// When each node last dropped empty cells.
     dropped_ms: BTreeMap<usize, u64>,
     written_collections: BTreeSet<Collection>,
+    cleanups: CleanupTracker,
 }
 
 impl RunState {
@@ -34,8 +36,10 @@ impl RunState {
         cut: &LinkFaults,
     ) {
         self.record_logs(node, observation);
-        let RunState { coverage, tracker: CoverageTracker { ids, dropped_ms, written_collections: written }, .. } =
-            self;
+        self.tracker.cleanups.observe(node, observation, &self.tally);
+        let RunState {
+            coverage, tracker: CoverageTracker { ids, dropped_ms, written_collections: written, .. }, ..
+        } = self;
         if let Observation::Noted(fact) = observation {
             coverage.record_event(fact);
         }
@@ -50,6 +54,11 @@ impl RunState {
                 let has_purged = before.entries.purge_mark() < after.entries.purge_mark();
                 coverage.hit_if(Situation::PurgedAhead, has_purged && is_ahead);
                 coverage.hit_if(Situation::BehindPurgeMark, *wall < before.entries.purge_mark());
+                coverage.hit_if(Situation::IncarnationsClosed, has_closed_incarnations(before, after));
+            }
+            Observation::Noted(Fact::Merged { cells, .. }) => {
+                coverage
+                    .hit_if(Situation::LargeDelta, *cells > self.plan.gossip.thresholds.config().large_delta_cells);
             }
             Observation::Noted(Fact::Dropped { .. }) => {
                 dropped_ms.insert(node, at_ms);

@@ -3,7 +3,9 @@
 
 mod accountability;
 pub mod actions;
+mod addresses;
 pub mod byzantine;
+mod cleanups;
 pub(crate) mod conditions;
 mod convergence;
 mod coverage;
@@ -29,11 +31,12 @@ mod start;
 mod status;
 pub(crate) mod steps;
 pub(crate) mod targets;
-mod validate;
+pub(crate) mod validate;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
+use symbolon_core::config::Config;
 use symbolon_core::crypto::Crypto;
 use symbolon_core::link::Secrets;
 use symbolon_core::state::View;
@@ -129,6 +132,12 @@ pub trait SimulatedCluster: Nodes {
     fn retry_disk(&mut self, _node: usize) {}
     /// Replaces a stopped node's data and its list of members by those of a backup.
     fn restore_members(&mut self, _node: usize, _backup: &str) {}
+    /// Changes a node's configuration for the rest of the run. A running node reloads it.
+    fn edit_config(&mut self, _node: usize, _edit: ConfigEdit) {}
+    /// Makes a node's open replica links drop all further data silently. Returns false if it has none that work.
+    fn blackhole_links(&mut self, _node: usize) -> bool {
+        false
+    }
     /// Installs the current build on a stopped node.
     fn upgrade(&mut self, _node: usize) {}
     /// Runs `symbolon node resume`, perhaps with the ID of a peer.
@@ -181,6 +190,9 @@ pub trait SimulatedCluster: Nodes {
     /// An attacker alters a token that was just introspected, and presents the forged copies to the same node.
     fn show_forgeries(&mut self, _node: usize, _token: &MintedToken, _view: &Arc<View>) {}
 }
+
+/// A change of a node's configuration.
+pub type ConfigEdit = Box<dyn Fn(&mut Config) + Send>;
 
 impl dyn SimulatedCluster + '_ {
     /// Records something in the history, if there is one.

@@ -22,7 +22,7 @@ struct KnownNames<'p> {
 }
 
 /// Checks the plan's settings, then its entries in order.
-pub(super) fn validate_plan(file: &str, text: &str, plan: &Plan) -> Result<(), PlanError> {
+pub(crate) fn validate_plan(file: &str, text: &str, plan: &Plan) -> Result<(), PlanError> {
     let error = |line: usize, problem: String| PlanError { file: file.into(), line, problem };
     check_settings(plan).map_err(|(key, problem)| error(line_of_key(text, &key), problem))?;
     let mut names = KnownNames { plan, at: Span::default(), objects: BTreeSet::new() };
@@ -70,6 +70,7 @@ fn check_settings(plan: &Plan) -> Result<(), (String, String)> {
     for name in plan.clocks.keys() {
         require_node(plan, name).map_err(|problem| (format!("clocks.{name}"), problem))?;
     }
+    plan.gossip.thresholds.validate()?;
     plan.weather.validation_error().map_or(Ok(()), Err)
 }
 

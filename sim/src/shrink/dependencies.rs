@@ -127,7 +127,7 @@ fn ends_fault(plan: &Plan, repair: &PlanEntry, fault: &PlanEntry) -> bool {
     let (Some(repair), Some(fault)) = (as_step(repair), as_step(fault)) else { return false };
     match (&repair.verb, &fault.verb) {
         (StepAction::Heal(_), StepAction::Partition(_) | StepAction::Cut(_) | StepAction::Clog(_)) => true,
-        (StepAction::Restart(_), StepAction::Kill(_) | StepAction::Stop(_))
+        (StepAction::Restart(_), StepAction::Kill(_) | StepAction::Stop(_) | StepAction::ChangeAddress(_))
         | (StepAction::Resume(_), StepAction::Pause(_)) => nodes_overlap(plan, &repair.on, &fault.on),
         _ => false,
     }

@@ -79,6 +79,7 @@ impl symbolon_engine::Plan for Plan {
             |plan| plan.older.clear(),
             |plan| plan.previous_release.clear(),
             |plan| plan.gossip = GossipSettings::default(),
+            |plan| plan.gossip.thresholds = Default::default(),
             |plan| plan.tokens = TokenSettings::default(),
             |plan| {
                 let last = plan.steps().filter_map(|step| step.at).max().unwrap_or_default();

@@ -17,6 +17,7 @@ pub fn describe_size(plan: &Plan) -> String {
 pub fn describe_conditions(plan: &Plan) -> Vec<String> {
     let mut lines = vec![plan.weather.describe()];
     lines.extend(plan.describe_timer_overrides());
+    lines.extend(plan.gossip.thresholds.describe());
     let clocks: Vec<String> =
         plan.clocks.iter().map(|(node, clock)| format!("{node} {} {:+} ppm", clock.offset, clock.ppm)).collect();
     if !clocks.is_empty() {

@@ -62,7 +62,7 @@ async fn run(host: &Arc<HostState>, faults: Arc<NetworkFaults>, peers: &[PeerInf
     let listener = SimListener::bind().await.expect("a host that begins has its port to itself");
     let (net, link) = peer_network(host, faults.clone()).await;
     let lacks_cluster_key = host.incarnation().lacks_cluster_key;
-    let config = host.incarnation().joined_config.clone().unwrap_or_else(|| host.config.clone());
+    let config = host.current_config();
     let setup = NodeSetup {
         address: listener.address().expect("it is bound"),
         keys: host.keys(),
@@ -81,13 +81,17 @@ async fn run(host: &Arc<HostState>, faults: Arc<NetworkFaults>, peers: &[PeerInf
         settings: host.settings.clone().map(Box::new),
     };
     let listener = CountingListener(listener, host.tally.clone());
-    let node = Node::start_on(listener, setup, simulated_ports(host.clone(), faults, net)).await?;
+    let node = Node::start_on(listener, setup, simulated_ports(host.clone(), faults.clone(), net)).await?;
     {
         let mut incarnation = host.incarnation();
         (incarnation.handle, incarnation.stopper) = (Some(node.handle.clone()), Some(node.stop_sender()));
     }
     let is_clone = |peer: &&PeerInfo| peer.node == host.keys().node();
     for peer in peers.iter().filter(|peer| !is_clone(peer)) {
+        // The operator does not restore a former address.
+        if faults.is_former_address(&peer.address) && node.handle.view().pinned.contains_key(&peer.node) {
+            continue;
+        }
         // If the node ends while it starts, it needs no peers.
         node.handle.request(Actor::Operator, PinPeer(peer.clone()), None).await.ok();
     }

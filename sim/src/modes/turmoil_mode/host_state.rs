@@ -70,8 +70,8 @@ pub(super) struct RunningNode {
     pub began: Wall,
     /// The reason why the node's process ended by itself, if it did.
     pub exit_error: Option<NodeError>,
-    /// The configuration of a newcomer, with the cluster file that it received when it joined.
-    pub joined_config: Option<Arc<Config>>,
+    /// The configuration after a join, an upgrade or another step that has changed it.
+    pub changed_config: Option<Arc<Config>>,
     /// Whether the file that names the cluster key is missing.
     pub lacks_cluster_key: bool,
     /// Whether the node's disk was replaced since its last incarnation.
@@ -128,6 +128,11 @@ impl HostState {
 
     pub(super) fn name(&self) -> &str {
         &self.config.name
+    }
+
+    /// The configuration with which the node would start now.
+    pub(super) fn current_config(&self) -> Arc<Config> {
+        self.incarnation().changed_config.clone().unwrap_or_else(|| self.config.clone())
     }
 
     pub(super) fn keys(&self) -> IdentityKeys {

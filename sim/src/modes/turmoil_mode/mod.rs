@@ -9,6 +9,7 @@ mod client_host;
 mod clock;
 mod cluster;
 mod crypto;
+mod dead_links;
 mod disk;
 mod event_loop;
 mod gateway;
@@ -40,7 +41,9 @@ use crate::plan::{Plan, StepAction};
 
 /// Returns the first part of a plan that turmoil mode cannot run.
 pub fn find_unsupported(plan: &Plan) -> Option<UnsupportedPlan> {
-    super::first_unsupported(plan, "turmoil", |action| !matches!(action, StepAction::Traffic(_)))
+    super::first_unsupported(plan, "turmoil", |action| {
+        !matches!(action, StepAction::Traffic(_)) && !action.targets_message()
+    })
 }
 
 // Released names.

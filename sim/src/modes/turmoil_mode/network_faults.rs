@@ -9,6 +9,7 @@ use symbolon_engine::Reseed;
 use symbolon_engine::faults::LinkFaults;
 use symbolon_server::runtime::ports::{Payload, PeerRequest};
 
+use super::network::PORT;
 use super::rng::ReseedableRng;
 use crate::active_mutant::ActiveMutant;
 use crate::environment::conditions::HostFaults;
@@ -84,8 +85,24 @@ impl NetworkFaults {
     }
 
     fn node_at(&self, origin: &str) -> Option<usize> {
-        let host = origin.trim_start_matches("http://");
+        let (host, _) = host_and_port(origin);
         self.nodes.iter().position(|node| node == host)
+    }
+
+    /// Whether the node that had this origin has changed its address since.
+    pub(super) fn is_former_address(&self, origin: &str) -> bool {
+        let (host, port) = host_and_port(origin);
+        self.listener_port(host, port).is_none()
+    }
+
+    /// The port to which a peer's connection is forwarded, or `None` for a node's former address. A node always
+    /// listens on the same port, so that its clients are unaffected by a change.
+    pub(super) fn listener_port(&self, host: &str, port: u16) -> Option<u16> {
+        let node = self.nodes.iter().position(|node| node == host);
+        match node.and_then(|node| self.state().hosts.get(node)?.changed_port) {
+            Some(current) => (port == current).then_some(PORT),
+            None => Some(port),
+        }
     }
 
     /// Samples the latency of the next segments between two nodes.
@@ -134,6 +151,12 @@ impl NetworkFaults {
     pub(super) fn is_clogged(&self, link: (usize, usize)) -> bool {
         self.state().clogged.has_fault(link)
     }
+}
+
+fn host_and_port(origin: &str) -> (&str, u16) {
+    let authority = origin.trim_start_matches("http://");
+    let with_port = authority.split_once(':').and_then(|(host, port)| Some((host, port.parse().ok()?)));
+    with_port.unwrap_or((authority, PORT))
 }
 
 pub(super) fn request_frame(request: &PeerRequest) -> &[u8] {

@@ -26,7 +26,7 @@ use super::socket::Socket;
 use crate::checks::PeerChannel;
 
 /// The port on which members accept simulated TLS sessions for replica links.
-const PORT: u16 = 81;
+pub(super) const PORT: u16 = 81;
 const INTRUSION_TIMEOUT: Duration = Duration::from_secs(5);
 /// The buffer of an attacker who relays a session, in bytes.
 const RELAY_BYTES: usize = 1 << 16;

@@ -16,12 +16,13 @@ use turmoil::ToSocketAddrs;
 use turmoil::net::{TcpListener, TcpStream};
 
 use super::capture::{self, StreamId, TrafficEvent};
+use super::dead_links;
 use super::requests::RequestCounter;
 
 /// A stream, or `None` once a crash has closed it.
 type StreamSlot = Mutex<Option<TcpStream>>;
 /// A host, and the number of one of its connections.
-type ConnectionKey = (IpAddr, u64);
+pub(super) type ConnectionKey = (IpAddr, u64);
 
 thread_local! {
     /// The open connections of the simulation on this thread.
@@ -41,6 +42,18 @@ pub(super) fn close_in_order(crash: impl FnOnce()) {
     let _reset = CrashFlagGuard;
     IS_CRASHING.set(true);
     crash();
+}
+
+/// The ends of all open connections, each with its local and remote address.
+pub(super) fn open_sockets() -> Vec<(ConnectionKey, StreamId)> {
+    let addresses = |slot: &Weak<StreamSlot>| {
+        let slot = slot.upgrade()?;
+        let guard = lock(&slot);
+        let stream = guard.as_ref()?;
+        stream.local_addr().ok().zip(stream.peer_addr().ok())
+    };
+    OPEN_CONNECTIONS
+        .with_borrow(|open| open.iter().filter_map(|(key, slot)| Some((*key, addresses(slot)?))).collect())
 }
 
 /// One end of a connection.
@@ -88,6 +101,7 @@ impl Drop for Socket {
     /// During a crash, the first socket that is dropped closes all of its host's sockets. Turmoil can only send their
     /// last segments from here, while the host is its current one.
     fn drop(&mut self) {
+        dead_links::record_close(self.key);
         let host = self.key.0;
         let keys = if IS_CRASHING.get() { (host, 0)..=(host, u64::MAX) } else { self.key..=self.key };
         let closing: Vec<_> = OPEN_CONNECTIONS.with_borrow_mut(|open| open.extract_if(keys, |_, _| true).collect());
@@ -103,6 +117,10 @@ impl AsyncRead for Socket {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
+        if dead_links::is_dead(self.key) {
+            return Poll::Pending;
+        }
+
         let before = buffer.filled().len();
         let outcome = self.poll(|stream| stream.poll_read(context, buffer));
         if let count @ 1.. = buffer.filled().len() - before {
@@ -115,6 +133,11 @@ impl AsyncRead for Socket {
 
 impl AsyncWrite for Socket {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        if dead_links::is_dead(self.key) {
+            dead_links::record_write(self.key, bytes);
+            return Poll::Ready(Ok(bytes.len()));
+        }
+
         let outcome = self.poll(|stream| stream.poll_write(context, bytes));
         if let Poll::Ready(Ok(count)) = outcome {
             self.requests.iter_mut().for_each(|requests| requests.count_response(bytes));

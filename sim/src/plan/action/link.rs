@@ -58,3 +58,12 @@ pub struct Intrude {
     #[serde(default, skip_serializing_if = "crate::plan::is_default")]
     pub swapped: bool,
 }
+
+/// The node's open replica links drop all further data without an error, as when a firewall loses its connection
+/// table. New connections work.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct BlackholeLinks {
+    #[serde(rename = "blackhole-links")]
+    pub yes: TrueFlag,
+}

@@ -5,7 +5,7 @@ use super::impact::{Impact, has_sockets, is_active};
 use super::network::{SELF_LINK, one_way_link};
 use super::{Action, ActionDefinition, duration_suffix};
 use crate::plan::LinkSetting;
-use crate::plan::action::{Intrude, LoseSecret, LostSecret, Relay, RollSecret};
+use crate::plan::action::{BlackholeLinks, Intrude, LoseSecret, LostSecret, Relay, RollSecret};
 use crate::runner::Nodes;
 
 /// Like [`Impact::applied_if`], for an action that also requires a mode with replica links.
@@ -80,5 +80,14 @@ impl ActionDefinition for Intrude {
                 }
                 on_replica_link(nodes, has_target, "the target is not a running peer")
             })
+    }
+}
+
+impl ActionDefinition for BlackholeLinks {
+    fn action(&self) -> Action<'_> {
+        Action::new("blackhole the open replica links").needs_link_port().with_effect(|nodes, node| {
+            let had_links = nodes.stage().is_some_and(|cluster| cluster.blackhole_links(node));
+            on_replica_link(nodes, had_links, "the node has no working replica link")
+        })
     }
 }
