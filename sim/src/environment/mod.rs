@@ -11,6 +11,7 @@ pub(crate) mod receivers;
 pub mod rsa;
 pub(crate) mod scim_app;
 mod smtp;
+pub(crate) mod targeted_messages;
 
 pub use self::external::ExternalServices;
 pub use self::fake_algorithms::random_bytes;

@@ -118,7 +118,7 @@ const LAYERED: &[(&str, Layers)] = &[
 const TESTBED: Layers = &[
     &["compat"],
     &["cli"],
-    &["bench", "lab", "mutant_search", "measure"],
+    &["bench", "lab", "mutant_search", "measure", "scope"],
     &["report", "simulation"],
     &["shrink"],
     &["generators", "guidance", "mutants"],
@@ -137,7 +137,7 @@ const TESTBED: Layers = &[
 const ENGINE_LAYERS: Layers = &[
     &["compat"],
     &["cli", "cluster", "testing"],
-    &["search"],
+    &["scope", "search"],
     &["debugger", "explain", "seed_runner", "mutant_search"],
     &["branch", "shrink"],
     &["world"],
