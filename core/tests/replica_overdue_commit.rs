@@ -123,3 +123,19 @@ fn time_during_which_the_process_is_frozen_does_not_make_a_commit_overdue() {
     cluster.handle(0, Event::Tick);
     assert!(cluster.unready_reasons(0).is_empty());
 }
+
+#[test]
+fn node_that_restarts_beside_its_only_stalled_peer_becomes_ready() {
+    // After a long stop, the node also waits two heartbeats for a peer to confirm its signing keys.
+    for (stop_ms, wait_ms) in [(0, 8_000), (21 * 60_000, 65_000)] {
+        let mut cluster = idle_pair();
+        cluster.kill(1);
+        cluster.run_ms(stop_ms);
+        block_commit(&mut cluster, 0);
+        cluster.run_ms(11_000);
+
+        cluster.reboot(1);
+        cluster.run_ms(wait_ms);
+        assert_eq!(cluster.unready_reasons(1), [""; 0], "after a stop of {stop_ms} ms");
+    }
+}

@@ -180,12 +180,12 @@ fn reject_invitee() -> (World, usize) {
     let (mut world, newcomer) = join_during_absence(2);
     world.cluster.kill(0);
     world.cluster.kill(newcomer);
-    world.cluster.boot(STALE).unwrap();
+    world.cluster.boot(STALE).expect("the node starts");
     world.settle();
     world.expel(STALE, 0);
     assert_eq!(world.cluster.alarms(STALE), [""; 0]);
 
-    world.cluster.boot(newcomer).unwrap();
+    world.cluster.boot(newcomer).expect("the node starts");
     world.cluster.run_ms(5_000);
     (world, newcomer)
 }

@@ -43,6 +43,8 @@ pub(super) struct Reachability {
     lost_since: Option<Tick>,
     /// True if the peer was able to answer the last round, even if the round failed.
     did_respond: bool,
+    /// The time since which the peer has rejected every round as `unavailable`.
+    unavailable_since: Option<Tick>,
     /// The time since which the peer has refused every round because it does not know this node or does not admit it.
     refused_since: Option<Tick>,
     /// True if the last round failed because one of the two nodes did not prove the replica link secret that the other one requires.
@@ -69,6 +71,7 @@ impl Reachability {
             failures_despite_contact: 0,
             lost_since: None,
             did_respond: false,
+            unavailable_since: None,
             refused_since: None,
             has_link_secret_mismatch: false,
             clock_vote: None,
@@ -179,6 +182,11 @@ impl Peer {
         self.reachability.did_respond
     }
 
+    /// Since when the peer has been unable to store anything. It still sends messages if its disk has only stalled.
+    pub(crate) fn unavailable_since(&self) -> Option<Tick> {
+        self.reachability.unavailable_since
+    }
+
     /// Returns true if the peer and this node have different link secrets.
     pub fn has_other_secret(&self) -> bool {
         self.reachability.has_link_secret_mismatch
@@ -193,6 +201,8 @@ impl Peer {
         let reach = &mut self.reachability;
         // A peer whose store has failed reports the failure, but it can take no part in a round.
         reach.did_respond = reason.is_some_and(|reason| !matches!(reason, Reject::Unavailable | Reject::Busy));
+        let is_unavailable = reason == Some(Reject::Unavailable);
+        reach.unavailable_since = is_unavailable.then(|| reach.unavailable_since.unwrap_or(now));
         let is_refusal = matches!(reason, Some(Reject::UnknownSender | Reject::NotAdmitted | Reject::LinkSecret));
         reach.has_link_secret_mismatch = reason == Some(Reject::LinkSecret);
         // Keep the time of the first refusal, from which `INTRODUCTION_GRACE` is measured.
@@ -221,6 +231,7 @@ impl Peer {
         let reach = &mut self.reachability;
         (reach.did_respond, reach.refused_since, reach.has_link_secret_mismatch) = (true, None, false);
         reach.failures_despite_contact = 0;
+        reach.unavailable_since = None;
         reach.lost_since.take().map(|since| now.since(since))
     }
 

@@ -68,7 +68,10 @@ impl ReplicaContext<'_> {
     /// Returns true if no peer has been reachable for so long that it makes no sense to wait.
     pub fn is_isolated(&self) -> bool {
         let timeout = self.head.config.gossip.heartbeat * 2;
-        let last_contact = |peer: &Peer| peer.last_exchange.unwrap_or(self.started_at);
+        let last_contact = |peer: &Peer| {
+            let last_message = peer.last_exchange.unwrap_or(self.started_at);
+            peer.unavailable_since().map_or(last_message, |since| since.min(last_message))
+        };
         let is_lost = |peer: &Peer| !peer.is_reachable() && self.now.tick.since(last_contact(peer)) >= timeout;
         self.gossip.peers.values().all(is_lost)
     }

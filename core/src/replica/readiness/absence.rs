@@ -59,7 +59,11 @@ impl Replica {
     /// Returns true if this node has caught up after a stop so short that waiting for its unreachable peers would cost
     /// more than it protects.
     pub(in crate::replica) fn had_only_short_downtime(&self) -> bool {
-        let has_contact = |peer: &Peer| peer.is_reachable() || peer.did_respond() || peer.has_sent_message();
+        let has_contact = |peer: &Peer| {
+            peer.is_reachable()
+                || peer.did_respond()
+                || (peer.has_sent_message() && peer.unavailable_since().is_none())
+        };
         self.absence.duration(self.clock.now()).is_some_and(|length| length <= MAX_SHORT_STOP)
             && self.journal.head().is_caught_up
             && trigger(Mutant::ShortStopWaits, !self.gossip.peers.values().any(has_contact))

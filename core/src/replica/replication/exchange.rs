@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use crate::crdt::{Incarnation, NodeId};
-use crate::envelope::Purpose;
+use crate::envelope::{Packet, Purpose};
 use crate::fault::Reject;
 use crate::gossip::{AbortedTransfer, IncomingMessage, LocalState, Peer, PeerDigests, SentSummary};
 use crate::mutants::{Mutant, enforce, trigger};
@@ -69,6 +69,11 @@ impl Replica {
         if packet.purpose == Purpose::WrappingKey {
             return self.on_wrapping_key_request(call, from, &packet);
         }
+        self.on_round_request(call, from, &packet);
+    }
+
+    /// Handles the first half of a round that a peer has opened.
+    fn on_round_request(&mut self, call: CallId, from: NodeId, packet: &Packet) {
         let nonce = packet.nonce;
         let result = match message::decode(&packet.body) {
             Ok(Body::Message(message)) if self.journal.is_stalled() => {

@@ -341,8 +341,12 @@ impl Replica {
             return;
         }
 
-        if self.has_all_own_changes() || own.len() > FORCED_CLOSING_FACTOR * thresholds.incarnations {
+        let limit = FORCED_CLOSING_FACTOR * thresholds.incarnations;
+        if self.has_all_own_changes() {
             self.journal.close_incarnations(own[own.len() - 1 - thresholds.open_incarnations()]);
+        } else if own.len() > limit {
+            // This may discard a change that only a peer has, so only the oldest incarnations are closed.
+            self.journal.close_incarnations(own[own.len() - limit]);
         }
     }
 

@@ -259,7 +259,8 @@ pub trait Store: Send {
     }
     /// Writes a row outside any batch, on a best-effort basis. It is not acknowledged and may be lost.
     fn note(&self, row: Row);
-    /// Resolves once all rows passed to [`Store::note`] so far are readable.
+    /// Resolves once all rows passed to [`Store::note`] so far are readable, or at once if a stalled disk has filled
+    /// the queue.
     fn noted(&self) -> BoxFuture<()> {
         Box::pin(std::future::ready(()))
     }

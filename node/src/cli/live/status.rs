@@ -233,6 +233,12 @@ fn status_text(report: &ReadinessSummary) -> String {
     if report.problems.is_empty() { word.to_owned() } else { format!("{word} ({})", report.problems) }
 }
 
+/// Returns true if the queried node's disk is stalled. All its rounds then fail, through no fault of its peers.
+fn has_stalled_store(status: &ClusterStatus) -> bool {
+    let own = status.nodes.iter().filter(|one| one.is_self).filter_map(|one| one.ready.as_ref());
+    own.flat_map(|ready| &ready.reasons).any(|reason| reason.name == "store_stalled")
+}
+
 /// The rows, the warning about the issuer URL, and the warnings about the cluster-wide settings.
 async fn fetch_status(
     node: &RemoteNode,
@@ -272,7 +278,7 @@ async fn fetch_status(
         if replication.as_ref().is_some_and(|replication| replication.is_partial) {
             report.details.insert("revocations are not compared until both nodes are upgraded".into());
         }
-        if replication.is_some_and(|replication| replication.is_failing) {
+        if replication.is_some_and(|replication| replication.is_failing) && !has_stalled_store(&status) {
             report.add_replication_failure();
         }
         if one.is_self {
