@@ -30,6 +30,8 @@ TESTS = $(if $(filter unit,$(AREA)),--lib,$(if $(AREA),--test $(AREA),--tests))
 MUTANTS = --features mutants
 # The raft-rs example and the mutation tool are separate workspaces.
 RAFT = --manifest-path sim/engine/examples/raft/Cargo.toml
+# Optimizing the example's dependencies would take longer than its tests.
+RAFT_BUILD = --locked $(RAFT) --target-dir $(TARGET)/raft --config profile.dev.debug=false --config 'profile.dev.package."*".opt-level=0'
 MUTATION = --manifest-path sim/mutation/Cargo.toml
 MUTATION_BUILD = --locked $(MUTATION) --target-dir $(TARGET)/mutation/tool
 
@@ -79,7 +81,7 @@ test: tools ## run the tests; AREA=core ONLY=oauth_token selects some, SLOW=1 ad
 
 .PHONY: raft
 raft: tools ## run the tests of the engine's raft-rs example
-	$(CARGO) test --locked $(RAFT) --target-dir $(TARGET)/raft --config profile.dev.debug=false --no-fail-fast --tests
+	$(CARGO) test $(RAFT_BUILD) --no-fail-fast --tests
 
 .PHONY: nightly
 unexport PARTS SKIP FRESH LIST
@@ -106,7 +108,7 @@ lint: tools ## check formatting, and lint Rust, scripts, workflows and dependenc
 	@$(CARGO) fmt --all --check || { echo 'the code is not formatted; run `make fmt`' >&2; exit 1; }
 	$(CARGO) clippy --locked --workspace --all-targets $(call flag,features,$(FEATURES)) -- -D warnings
 	@$(CARGO) fmt $(RAFT) --check || { echo 'the Raft example is not formatted; run `make fmt`' >&2; exit 1; }
-	$(CARGO) clippy --locked $(RAFT) --target-dir $(TARGET)/raft --config profile.dev.opt-level=0 --all-targets -- -D warnings
+	$(CARGO) clippy $(RAFT_BUILD) --all-targets -- -D warnings
 	@$(CARGO) fmt $(MUTATION) --check || { echo 'the mutation tool is not formatted; run `make fmt`' >&2; exit 1; }
 	$(CARGO) clippy $(MUTATION_BUILD) --all-targets -- -D warnings
 	@.ci/lint

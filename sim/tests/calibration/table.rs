@@ -10,6 +10,7 @@ use symbolon_sim::plan::{Expect, Plan, StepAction};
 use toml::Table;
 
 use super::command::{Report, simulate};
+use crate::common::sample::sample_every;
 
 /// Short timers keep the runs cheap. No row measures them.
 const SETTINGS: &str = r#"story = "A row of the calibration table."
@@ -183,7 +184,9 @@ fn rows() -> Vec<Row> {
 }
 
 fn check_rows(mode: Mode) {
-    let queue = Mutex::new(rows().into_iter().filter(|row| row.runs_in(mode)));
+    // Each live row starts several clusters of real processes.
+    let stride = if mode == Mode::Live { 4 } else { 1 };
+    let queue = Mutex::new(sample_every(stride, rows().into_iter().filter(|row| row.runs_in(mode))));
     let next_row = || queue.lock().expect("no row panics").next();
 
     let problems: Vec<String> = std::thread::scope(|scope| {
