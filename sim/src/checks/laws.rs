@@ -18,7 +18,8 @@ type Store = DottedStore<CellId, Value>;
 #[derive(Default)]
 pub(super) struct MergeLawCheck {
     views_seen: u64,
-    samples: Vec<Arc<View>>,
+    /// The sampled views, each with its node.
+    samples: Vec<(usize, Arc<View>)>,
 }
 
 impl Check for MergeLawCheck {
@@ -27,11 +28,11 @@ impl Check for MergeLawCheck {
     }
 
     /// Keeps the 27th and the 81st view, so that one is early and one is late.
-    fn see(&mut self, _: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         if let Observation::Published { after, .. } = observation {
             self.views_seen += 1;
             if self.views_seen == 3_u64.pow(3 + self.samples.len() as u32) && self.samples.len() < SAMPLED_VIEWS {
-                self.samples.push(Arc::clone(after));
+                self.samples.push((moment.node, Arc::clone(after)));
             }
         }
         Ok(())
@@ -42,11 +43,13 @@ impl Check for MergeLawCheck {
             return Ok(()); // One dot stands for two changes then, so the laws cannot hold. `lies` expects an alarm.
         }
         let last = end.nodes.first().map(|state| state.view);
-        let mut states: Vec<&Store> = self.samples.iter().chain(last).map(|view| &view.cells).collect();
-        // After a loss, a node may close an incarnation without changes that a sample from the lost disk still has.
-        states.retain(|state| log.no_disk_lost() || !has_closed_incarnation(state));
-        for (at, one) in states.iter().enumerate() {
-            states[..at].iter().try_for_each(|other| check_laws(one, other))?;
+        for (at, (node, earlier)) in self.samples.iter().enumerate() {
+            for later in self.samples[at + 1..].iter().map(|(_, view)| view).chain(last) {
+                // An incarnation may be closed without changes that only a lost disk had. Those states can never meet.
+                if !(log.has_lost_disk(*node) && has_closed_incarnation(&later.cells)) {
+                    check_laws(&later.cells, &earlier.cells)?;
+                }
+            }
         }
         Ok(())
     }

@@ -80,6 +80,11 @@ impl CallLog {
         self.calls[lost..].iter().filter(move |logged| logged.node == node)
     }
 
+    /// Whether this node's disk was lost or replaced at some time.
+    pub(super) fn has_lost_disk(&self, node: usize) -> bool {
+        self.disk_losses.contains_key(&node)
+    }
+
     /// Whether every node still has the disk that it began with.
     pub(super) fn no_disk_lost(&self) -> bool {
         self.disk_losses.is_empty()

@@ -114,7 +114,7 @@ impl NodeHistory {
 }
 
 impl ServingCheck {
-    /// Manual: a node can lack a revocation if it "has not reached a peer [...] since you ran `symbolon node resume`".
+    /// With `symbolon node resume`, the operator accepts that the node lacks what it has not received so far.
     pub(crate) fn record_resume(&mut self, at_ms: u64, node: usize) {
         let history = &mut self.nodes[node];
         history.replies.ignores_replies_until_ms = at_ms + HANDLING_MS;
