@@ -26,8 +26,8 @@ struct Workspace(tempfile::TempDir);
 
 impl Workspace {
     fn with_scope(text: &str) -> Workspace {
-        let dir = tempfile::tempdir().unwrap();
-        fs::write(dir.path().join("s.toml"), text).unwrap();
+        let dir = tempfile::tempdir().expect("a directory can be created");
+        fs::write(dir.path().join("s.toml"), text).expect("the scope can be written");
         Workspace(dir)
     }
 
@@ -35,8 +35,8 @@ impl Workspace {
     #[track_caller]
     fn run(&self, arguments: &str, code: i32) -> String {
         let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon-sim"));
-        let output = command.current_dir(&self.0).args(arguments.split(' ')).output().unwrap();
-        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        let output = command.current_dir(&self.0).args(arguments.split(' ')).output().expect("the simulator starts");
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).expect("the output is text");
         assert_eq!(output.status.code(), Some(code), "{text}");
         text
     }
