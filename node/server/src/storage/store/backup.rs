@@ -14,9 +14,10 @@ use symbolon_core::wire::position::WritePosition;
 use symbolon_core::wire::row;
 use symbolon_server_base::ports::StoreError;
 
+use super::lock::{DatabaseLock, lock_database};
 use super::migration::{link_with_suffix, needs_migration, remove_database_files, remove_wal};
 use super::position::PositionFile;
-use super::sqlite::{classify_error, connect, create_private_file, for_each_row, lock_database};
+use super::sqlite::{classify_error, connect, create_private_file, for_each_row};
 use super::writer::upsert_sql;
 
 /// The suffix of a former database after a backup took its place.
@@ -104,7 +105,7 @@ fn invalid_database(path: &Path, problem: &str) -> StoreError {
 /// The path of a database that no node has open. Its lock keeps nodes from opening it until this value is dropped.
 pub struct LockedDatabase {
     path: PathBuf,
-    _lock: File,
+    _lock: DatabaseLock,
 }
 
 impl LockedDatabase {

@@ -9,6 +9,7 @@ mod audit_table;
 mod backup;
 mod checksum;
 mod imports;
+mod lock;
 mod migration;
 mod pins;
 mod position;

@@ -1,7 +1,7 @@
 //! Opens the database. It ensures that only one process uses it, that users outside the file's group cannot access it,
 //! that the schema version is supported, and that the rows match their checksums.
 
-use std::fs::{self, File, OpenOptions, TryLockError};
+use std::fs::{self, File, OpenOptions};
 use std::io::ErrorKind;
 use std::os::unix::fs::{FileExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
@@ -21,6 +21,7 @@ use tokio::sync::mpsc;
 
 use super::audit_replication::SqliteAuditLog;
 use super::checksum::Checksums;
+use super::lock::lock_database;
 use super::position::PositionFile;
 use super::writer::{Database, StoreWriter};
 use super::{audit_search, audit_table, imports, migration, pins};
@@ -176,20 +177,6 @@ impl Storage for SqliteStorage {
         });
         let disk = rustix::fs::statvfs(self.path.parent()?).ok()?;
         Some(DiskSpace { used_bytes: files.iter().sum(), free_bytes: disk.f_bavail.saturating_mul(disk.f_frsize) })
-    }
-}
-
-/// Locks the database for this process. The lock is on a separate file, so that a program that only reads the
-/// database cannot take it by accident.
-pub(super) fn lock_database(path: &Path) -> Result<File, StoreError> {
-    let lock_path = path.with_extension("lock");
-    let io = |source| StoreError::Io { path: lock_path.clone(), source };
-    let file =
-        OpenOptions::new().create(true).truncate(false).write(true).mode(0o600).open(&lock_path).map_err(io)?;
-    match file.try_lock() {
-        Ok(()) => Ok(file),
-        Err(TryLockError::WouldBlock) => Err(StoreError::Locked(path.to_owned())),
-        Err(TryLockError::Error(source)) => Err(io(source)),
     }
 }
 

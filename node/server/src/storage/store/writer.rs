@@ -1,7 +1,6 @@
 //! The thread that runs the write loop, and the transactions in which it writes to SQLite.
 
 use std::borrow::Borrow;
-use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -16,6 +15,7 @@ use symbolon_server_base::ports::{BoxFuture, Store, StoreError, StoreReport};
 use tokio::sync::{mpsc, oneshot};
 
 use super::checksum::Checksums;
+use super::lock::DatabaseLock;
 use super::position::PositionFile;
 use super::sqlite::{classify_error, connect, for_each_row};
 use super::write_loop::{WriteError, WriteLoop, WriteTarget, WriterCommand};
@@ -226,7 +226,7 @@ pub struct Database {
     pub(super) peers_path: PathBuf,
     pub(super) position: PositionFile,
     /// Declared last, so that it is released after the connection is closed.
-    pub(super) _lock: File,
+    pub(super) _lock: DatabaseLock,
 }
 
 impl Database {
