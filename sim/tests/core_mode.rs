@@ -5,6 +5,7 @@ use std::cell::Cell;
 use std::process::Command;
 use std::time::Duration;
 
+use symbolon_engine::World as _;
 use symbolon_engine::shrink::{Limit, ShrinkLimits, shrink, shrink_with};
 use symbolon_sim::active_mutant::ActiveMutant;
 use symbolon_sim::generators::generate;
@@ -49,7 +50,8 @@ fn another_process_gives_the_same_trace() {
         let output = String::from_utf8(output.expect("the command runs").stdout).expect("the output is text");
         output.lines().find(|line| line.starts_with("trace ")).expect("the output contains the trace").to_owned()
     };
-    let here: String = run(&generate(3)).trace.iter().take(8).map(|byte| format!("{byte:02x}")).collect();
+    let plan = SimulationMode::Quick.with_mutant(None).draw(3);
+    let here: String = run(&plan).trace.iter().take(8).map(|byte| format!("{byte:02x}")).collect();
     assert_eq!(tell(), tell());
     assert_eq!(tell(), format!("trace {here}"));
 }
