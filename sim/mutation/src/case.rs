@@ -74,13 +74,14 @@ impl<'a> Case<'a> {
         let mut command = Command::new("sh");
         command.args(["-c", LIMITED, "sh", &limit.as_secs().to_string()]).arg(&self.program.path);
         match &self.input {
+            // Without `--keep`, a failure is not shrunk.
             Input::Seed { mode, seed } => command
                 .args(["fuzz", "--json", "--jobs=1", "--world", mode])
                 .arg(format!("--seeds={seed}..{}", seed + 1)),
             Input::Test(name) => command.args(["--exact", name]),
         };
         command.current_dir(&self.program.package_dir).env("CARGO_MANIFEST_DIR", &self.program.package_dir);
-        command.env("INSTA_UPDATE", "no").stdin(Stdio::null()).stderr(Stdio::null());
+        command.env("INSTA_UPDATE", "no").env("RUST_LIB_BACKTRACE", "0").stdin(Stdio::null()).stderr(Stdio::null());
         command
     }
 

@@ -1,9 +1,10 @@
 //! Measures how many automatic mutations of Symbolon its seeds and tests catch. `make mutation` runs it.
 //!
-//! One build contains the mutations of all areas. Each seed and test runs once to record the mutations that it
-//! reaches. Each mutation of a random sample is then tried on those cases, until one fails.
+//! One build contains the mutations of a sample. Each seed and test runs once to record the mutations that it
+//! reaches. Each mutation is then tried on those cases, until one fails.
 
 mod case;
+mod labelled;
 mod rewrite;
 mod scratch;
 #[expect(dead_code, reason = "only the rewritten code calls the switches")]
@@ -11,7 +12,7 @@ mod switch;
 mod trial;
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
+use std::fs;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::io::Write;
 use std::num::NonZeroUsize;
@@ -23,11 +24,12 @@ use clap::{Parser, ValueEnum};
 use serde_json::Value;
 
 use crate::case::{Case, Input, RecordedCase};
+use crate::labelled::{LabelledSample, RESULTS_FILE, SAMPLE_FILE};
 use crate::rewrite::Mutation;
-use crate::scratch::{Program, Scratch};
+use crate::scratch::{Program, Scratch, write_if_changed};
+use crate::trial::Trial;
 
-/// These are built for every area, because their dependencies enable features, which would otherwise cause a rebuild.
-const TEST_PROGRAMS: [&str; 2] = ["core", "node"];
+const DEFAULT_SAMPLE_SIZE: usize = 150;
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Area {
@@ -57,23 +59,30 @@ impl Area {
         }
     }
 
-    fn contains(self, mutation: &Mutation) -> bool {
-        self.paths().iter().any(|path| mutation.file.starts_with(path))
+    fn contains(self, file: &str) -> bool {
+        let is_source = file.ends_with(".rs") && !file.ends_with("/tests.rs");
+        is_source && self.paths().iter().any(|path| file.starts_with(path))
     }
 }
 
 /// Measures how many automatic mutations the seeds and tests catch
+///
+/// Tries the harmful mutations of sim/mutation/sample.tsv, unless --area, --sample, --draw or --only draws another
+/// sample. Repeat a command to resume it.
 #[derive(Parser)]
 struct Options {
-    /// The code to mutate
-    #[arg(long, value_enum, default_value = "distributed")]
-    area: Area,
-    /// The number of mutations to try
-    #[arg(long, default_value_t = 150)]
-    sample: usize,
-    /// Selects the sample; use another number for a fresh one
-    #[arg(long, default_value_t = 0)]
-    draw: u64,
+    /// The code to mutate [default: distributed]
+    #[arg(long, value_enum)]
+    area: Option<Area>,
+    /// The number of mutations to draw [default: 150]
+    #[arg(long)]
+    sample: Option<usize>,
+    /// Selects the sample; use another number for a fresh one [default: 0]
+    #[arg(long)]
+    draw: Option<u64>,
+    /// Makes --only select among the harmful mutations of sim/mutation/sample.tsv
+    #[arg(long, conflicts_with_all = ["area", "sample", "draw"])]
+    labelled: bool,
     /// Samples only the mutations whose name contains this text, such as catch_up.rs:42; can be repeated
     #[arg(long, value_name = "TEXT")]
     only: Vec<String>,
@@ -95,32 +104,37 @@ struct Options {
 }
 
 impl Options {
-    /// The numbers of the sampled mutations. A hash that ignores line numbers orders them, so that a sample stays
-    /// nearly the same when the code changes.
-    fn draw_sample(&self, mutations: &[Mutation]) -> Result<Vec<usize>> {
-        let (mut occurrences, mut ranked) = (BTreeMap::new(), Vec::new());
-        for (number, mutation) in mutations.iter().enumerate() {
-            let key = (mutation.function_key(), &mutation.change);
-            let occurrence = *occurrences.entry(key.clone()).and_modify(|count| *count += 1).or_insert(0_u64);
-            let is_selected =
-                self.only.is_empty() || self.only.iter().any(|text| mutation.to_string().contains(text));
-            if is_selected && self.area.contains(mutation) {
-                ranked.push((
-                    BuildHasherDefault::<DefaultHasher>::new().hash_one((self.draw, key, occurrence)),
-                    number,
-                ));
-            }
-        }
-        ensure!(!ranked.is_empty(), "no mutation matches --only; --list shows their names");
-        ranked.sort_unstable();
-        Ok(ranked.into_iter().take(self.sample).map(|(_, number)| number).collect())
+    fn area(&self) -> Area {
+        self.area.unwrap_or(Area::Distributed)
+    }
+
+    fn uses_labelled_sample(&self) -> bool {
+        self.labelled || (self.area.is_none() && self.sample.is_none() && self.draw.is_none() && self.only.is_empty())
+    }
+
+    /// Whether --only allows a mutation. Its name matches with or without the line number.
+    fn allows(&self, mutation: &Mutation) -> bool {
+        self.only.is_empty()
+            || self.only.iter().any(|text| mutation.to_string().contains(text) || mutation.id().0.contains(text))
+    }
+
+    /// A hash that ignores line numbers orders the mutations, so that a sample stays nearly the same when the code
+    /// changes.
+    fn draw_sample<'a>(&self, mutations: &'a [Mutation]) -> Vec<&'a Mutation> {
+        let mut sample: Vec<_> = mutations.iter().filter(|mutation| self.allows(mutation)).collect();
+        sample.sort_by_cached_key(|mutation| {
+            let key = (self.draw.unwrap_or(0), mutation.function_key(), &mutation.change, mutation.occurrence);
+            BuildHasherDefault::<DefaultHasher>::new().hash_one(key)
+        });
+        sample.truncate(self.sample.unwrap_or(DEFAULT_SAMPLE_SIZE));
+        sample
     }
 
     fn cases<'a>(&self, programs: &'a [Program]) -> Result<Vec<Case<'a>>> {
         let program = programs.iter().find(|it| it.name == "symbolon-sim").context("the simulator was not built")?;
         let seeds = |mode, count| (0..count).map(move |seed| Case { program, input: Input::Seed { mode, seed } });
         let mut cases = Vec::from_iter(seeds("core", self.core_seeds).chain(seeds("turmoil", self.turmoil_seeds)));
-        for program in programs.iter().filter(|program| program.is_test && self.area == Area::Authorization) {
+        for program in programs.iter().filter(|program| program.is_test && self.area() == Area::Authorization) {
             cases.extend(case::list_tests(program)?);
         }
         Ok(cases)
@@ -157,6 +171,19 @@ impl Options {
         ensure!(!passing.is_empty(), "no seed or test passes; this tool requires `sh` and the command `timeout`");
         Ok(passing)
     }
+
+    /// Tries the mutations of a build, and returns the trials in the same order.
+    fn run_trials<'a>(&self, mutations: &'a [Mutation], programs: &[Program], dir: &Path) -> Result<Vec<Trial<'a>>> {
+        let cases = self.cases(programs)?;
+        let recorded = self.record(&cases, &dir.join("reached"))?;
+
+        let done = AtomicUsize::new(0);
+        self.in_parallel(mutations, |mutation| {
+            let trial = trial::resume_or_run(mutation, &recorded, programs, &dir.join("trials"))?;
+            eprintln!("{}/{} {}", done.fetch_add(1, Ordering::Relaxed) + 1, mutations.len(), trial.line());
+            Ok(trial)
+        })
+    }
 }
 
 fn json_lines(output: &[u8]) -> impl Iterator<Item = Value> {
@@ -165,33 +192,46 @@ fn json_lines(output: &[u8]) -> impl Iterator<Item = Value> {
 
 fn main() -> Result<()> {
     let options = Options::parse();
-    let scratch = Scratch {
-        checkout: std::env::current_dir()?,
-        dir: std::path::absolute(&options.dir)?,
-        paths: Area::value_variants().iter().flat_map(|area| area.paths()).copied().collect(),
-    };
-    let mutations = scratch.update()?;
-    // A mistake in the options is reported before the build.
-    let sample = options.draw_sample(&mutations)?;
-    if options.list {
-        return Ok(sample.iter().try_for_each(|number| writeln!(std::io::stdout(), "{}", mutations[*number]))?);
-    }
-    let (mutations, programs) = scratch.build(&TEST_PROGRAMS)?;
-    let (sample, cases) = (options.draw_sample(&mutations)?, options.cases(&programs)?);
-    let recorded = options.record(&cases, &scratch.dir.join("reached"))?;
+    let scratch =
+        Scratch { checkout: std::env::current_dir()?, dir: std::path::absolute(&options.dir)?, area: options.area() };
 
+    let source = scratch.mutations()?;
+    let labelled = options.uses_labelled_sample().then(LabelledSample::read).transpose()?;
+    for id in labelled.iter().flat_map(|labelled| labelled.missing(&source)) {
+        eprintln!("warning: this entry of {SAMPLE_FILE} is no longer in the source: {id}");
+    }
+    let sample = match &labelled {
+        Some(labelled) => labelled.harmful(&source),
+        None => options.draw_sample(&source),
+    };
+
+    let wanted: Vec<_> = sample.iter().filter(|mutation| options.allows(mutation)).collect();
+    ensure!(!wanted.is_empty(), "no mutation matches the options; --list shows their names");
+    if options.list {
+        return Ok(wanted.iter().try_for_each(|mutation| writeln!(std::io::stdout(), "{mutation}"))?);
+    }
+
+    // The whole sample is built, so that --labelled uses the same build with and without --only.
+    let (mut built, programs) = scratch.build(sample.iter().map(|mutation| mutation.id()).collect())?;
+    built.retain(|mutation| options.allows(mutation));
+    for mutation in wanted.iter().filter(|mutation| built.iter().all(|it| it.id() != mutation.id())) {
+        eprintln!("warning: this mutation does not compile, and is not tried: {mutation}");
+    }
+    ensure!(!built.is_empty(), "no mutation compiles; delete {} to try again", scratch.skipped_file().display());
+
+    let trials = options.run_trials(&built, &programs, &scratch.dir)?;
     let path = scratch.dir.join("results.tsv");
-    let results = File::create(&path).with_context(|| format!("cannot write {}", path.display()))?;
-    let done = AtomicUsize::new(0);
-    let trials = options.in_parallel(&sample, |number| {
-        let trial = trial::run(*number, &mutations[*number], &recorded)?;
-        (&results).write_all(format!("{}\n", trial.line()).as_bytes())?;
-        eprintln!("{}/{} {}", done.fetch_add(1, Ordering::Relaxed) + 1, sample.len(), trial.line());
-        Ok(trial)
-    })?;
+    write_if_changed(&path, String::from_iter(trials.iter().map(|trial| trial.line() + "\n")).as_bytes())?;
     print!("\n{}", trial::summary(&trials));
-    let total = mutations.iter().filter(|mutation| options.area.contains(mutation)).count();
-    println!("\nTried {} of {total} mutations. {} lists them.", trials.len(), path.display());
-    scratch.skipped_functions().iter().for_each(|function| println!("Not mutated: {function}"));
+    println!("\nTried {} of {} mutations. {} lists them.", trials.len(), source.len(), path.display());
+
+    if let Some(labelled) = labelled.filter(|_| options.only.is_empty()) {
+        let score = labelled.score(&trials);
+        let arguments = format!("--core-seeds {} --turmoil-seeds {}", options.core_seeds, options.turmoil_seeds);
+        let results = labelled.results(&trials, &source);
+        let contents = format!("# Written by `make mutation ARGS='{arguments}'`.\n# {score}\n{results}");
+        write_if_changed(Path::new(RESULTS_FILE), contents.as_bytes())?;
+        println!("{score} See {RESULTS_FILE}.");
+    }
     Ok(())
 }

@@ -1,9 +1,9 @@
-//! Rewrites a source file so that it contains all its mutations, each behind a runtime switch.
+//! Finds the mutations of a source file, and rewrites it so that the selected ones are behind runtime switches.
 //!
 //! The rewrite only inserts text within lines, so compiler errors and panics name the original line. The arguments
 //! of macros are not parsed, and therefore not mutated.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::{Range, RangeInclusive};
 
@@ -31,7 +31,17 @@ const PREDICATE_METHODS: [&str; 13] = [
 /// Longer code is abbreviated in a mutation's name.
 const MAX_QUOTED_CHARS: usize = 100;
 
-/// One change of the source. Its number is its index in the list of all mutations.
+/// A mutation's name without its line number, which stays the same when other code moves it.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct MutationId(pub String);
+
+impl fmt::Display for MutationId {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(&self.0)
+    }
+}
+
+/// One change of the source.
 pub struct Mutation {
     pub file: String,
     pub line: usize,
@@ -39,6 +49,10 @@ pub struct Mutation {
     pub function_lines: RangeInclusive<usize>,
     /// What changes, such as "negate `a.is_empty()`".
     pub change: String,
+    /// The number of earlier mutations with the same file, function name and change.
+    pub occurrence: u64,
+    /// The number of its switch, if it is selected.
+    pub switch: Option<usize>,
 }
 
 impl Mutation {
@@ -46,24 +60,37 @@ impl Mutation {
     pub fn function_key(&self) -> String {
         format!("{} {}", self.file, self.function)
     }
+
+    pub fn id(&self) -> MutationId {
+        MutationId(format!("{} {}", self.file, self.description()))
+    }
+
+    fn description(&self) -> String {
+        match self.occurrence {
+            0 => format!("in {}: {}", self.function, self.change),
+            earlier => format!("in {}: {} #{}", self.function, self.change, earlier + 1),
+        }
+    }
 }
 
 impl fmt::Display for Mutation {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "{}:{} in {}: {}", self.file, self.line, self.function, self.change)
+        write!(out, "{}:{} {}", self.file, self.line, self.description())
     }
 }
 
-/// Returns the rewritten source, and appends its mutations. Functions whose key is in `skipped` stay unchanged.
-pub fn rewrite(
-    file: &str,
-    source: &str,
-    skipped: &BTreeSet<String>,
-    mutations: &mut Vec<Mutation>,
-) -> syn::Result<String> {
+/// Returns the rewritten source and all its mutations. A mutation's index in `selected` is the number of its switch.
+pub fn rewrite(file: &str, source: &str, selected: &[MutationId]) -> syn::Result<(String, Vec<Mutation>)> {
     let syntax = syn::parse_file(source)?;
-    let mut rewriter =
-        Rewriter { file, source, skipped, mutations, function: None, roles: BTreeMap::new(), edits: Vec::new() };
+    let mut rewriter = Rewriter {
+        file,
+        source,
+        selected,
+        mutations: Vec::new(),
+        function: None,
+        roles: BTreeMap::new(),
+        edits: Vec::new(),
+    };
     rewriter.visit_file(&syntax);
     // The sort is stable, so insertions at one position keep the nesting of the traversal.
     rewriter.edits.sort_by_key(|(range, _)| range.start);
@@ -72,7 +99,7 @@ pub fn rewrite(
         output.extend([&source[copied..range.start], text]);
         copied = range.end;
     }
-    Ok(output + &source[copied..])
+    Ok((output + &source[copied..], rewriter.mutations))
 }
 
 /// What the syntax around an expression shows about its type.
@@ -88,8 +115,8 @@ enum Role {
 struct Rewriter<'a> {
     file: &'a str,
     source: &'a str,
-    skipped: &'a BTreeSet<String>,
-    mutations: &'a mut Vec<Mutation>,
+    selected: &'a [MutationId],
+    mutations: Vec<Mutation>,
     /// The name and the lines of the function that is being mutated.
     function: Option<(String, RangeInclusive<usize>)>,
     /// The roles of expressions that have not been visited yet, by address.
@@ -99,6 +126,11 @@ struct Rewriter<'a> {
 
 fn is_conditional(attributes: &[Attribute]) -> bool {
     attributes.iter().any(|attribute| attribute.path().is_ident("cfg"))
+}
+
+/// Whether a function only contains assertions. Mutating it, or a call of it, would not change the product.
+fn is_invariant_check(function: &syn::Ident) -> bool {
+    function.to_string().ends_with("_invariants")
 }
 
 fn is_logical(expr: &Expr) -> bool {
@@ -119,7 +151,8 @@ fn is_action(statement: &Expr) -> bool {
     match statement {
         Expr::Call(call) => !matches!(&*call.func, Expr::Path(function) if function.path.is_ident("drop")),
         Expr::Binary(_) => !is_logical(statement),
-        _ => matches!(statement, Expr::MethodCall(_) | Expr::Assign(_) | Expr::Try(_) | Expr::Await(_)),
+        Expr::MethodCall(call) => !is_invariant_check(&call.method),
+        _ => matches!(statement, Expr::Assign(_) | Expr::Try(_) | Expr::Await(_)),
     }
 }
 
@@ -137,7 +170,7 @@ fn moved_operator(operator: &BinOp) -> Option<(&'static str, &'static str)> {
 impl Rewriter<'_> {
     fn visit_function(&mut self, attributes: &[Attribute], signature: &Signature, body: &Block) {
         let name = signature.ident.to_string();
-        let is_skipped = name == "fmt" || self.skipped.contains(&format!("{} {name}", self.file));
+        let is_skipped = name == "fmt" || is_invariant_check(&signature.ident);
         if is_skipped || signature.constness.is_some() || is_conditional(attributes) {
             return;
         }
@@ -208,23 +241,31 @@ impl Rewriter<'_> {
         }
     }
 
-    /// Adds a mutation of this code, and returns its number.
-    fn add(&mut self, change: &str, code: &Expr) -> usize {
+    /// Adds a mutation of this code, and returns the number of its switch if it is selected.
+    fn add(&mut self, change: &str, code: &Expr) -> Option<usize> {
         let (function, function_lines) = self.function.clone().expect("only code in functions is visited");
         let words: Vec<&str> = self.source[code.span().byte_range()].split_whitespace().collect();
         let mut quoted = words.join(" ").replace(" .", ".");
         if let Some((end, _)) = quoted.char_indices().nth(MAX_QUOTED_CHARS) {
             quoted.replace_range(end.., "…");
         }
-        let (file, line) = (self.file.to_owned(), code.span().start().line);
-        self.mutations.push(Mutation {
-            file,
-            line,
+
+        let change = format!("{change} `{quoted}`");
+        let earlier = self.mutations.iter().filter(|it| it.function == function && it.change == change).count();
+        let mutation = Mutation {
+            file: self.file.to_owned(),
+            line: code.span().start().line,
             function,
             function_lines,
-            change: format!("{change} `{quoted}`"),
-        });
-        self.mutations.len() - 1
+            change,
+            occurrence: earlier as u64,
+            switch: None,
+        };
+
+        let id = mutation.id();
+        let switch = self.selected.iter().position(|selected| *selected == id);
+        self.mutations.push(Mutation { switch, ..mutation });
+        switch
     }
 
     fn insert(&mut self, position: usize, text: impl Into<String>) {
@@ -236,8 +277,8 @@ impl Rewriter<'_> {
         let range = expr.span().byte_range();
         if let Expr::Binary(binary) = expr
             && let Some((original, moved)) = moved_operator(&binary.op)
+            && let Some(number) = self.add(&format!("use {moved} in"), expr)
         {
-            let number = self.add(&format!("use {moved} in"), expr);
             self.insert(range.start, "(match (&(");
             self.visit_expr(&binary.left);
             self.edits.push((binary.op.span().byte_range(), "), &(".to_owned()));
@@ -248,8 +289,9 @@ impl Rewriter<'_> {
             && guard.else_branch.is_none()
             // Dropping the only statement of the block is the same mutation.
             && !matches!(&guard.then_branch.stmts[..], [Stmt::Expr(only, _)] if is_action(only))
+            && let Some(number) = self.add("drop the block of if", &guard.cond)
         {
-            let (number, condition) = (self.add("drop the block of if", &guard.cond), guard.cond.span().byte_range());
+            let condition = guard.cond.span().byte_range();
             let has_or = matches!(&*guard.cond, Expr::Binary(binary) if matches!(binary.op, BinOp::Or(_)));
             let (open, close) = if has_or { ("(", ")") } else { ("", "") };
             self.insert(condition.start, open);
@@ -299,15 +341,16 @@ impl Visit<'_> for Rewriter<'_> {
         }
         self.mark_parts(expr);
         role.into_iter().for_each(|role| self.pass_role(expr, role));
-        let (open, close) = match role {
+        let wrapper = match role {
             Some(Role::Condition) if is_atomic(expr) => {
-                (format!("{SWITCH}::negate({}, ", self.add("negate", expr)), ")")
+                self.add("negate", expr).map(|number| (format!("{SWITCH}::negate({number}, "), ")"))
             }
             Some(Role::Unit | Role::Discarded) if is_action(expr) => {
-                (format!("if {SWITCH}::keep({}) {{ ", self.add("drop", expr)), "; }")
+                self.add("drop", expr).map(|number| (format!("if {SWITCH}::keep({number}) {{ "), "; }"))
             }
-            _ => return self.visit_parts(expr),
+            _ => None,
         };
+        let Some((open, close)) = wrapper else { return self.visit_parts(expr) };
         self.insert(range.start, open);
         self.visit_parts(expr);
         self.insert(range.end, close);

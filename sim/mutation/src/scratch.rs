@@ -8,7 +8,8 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, Result, bail, ensure};
 use serde_json::Value;
 
-use crate::rewrite::{Mutation, rewrite};
+use crate::Area;
+use crate::rewrite::{Mutation, MutationId, rewrite};
 use crate::switch::MAX_MUTATIONS;
 
 const CORE_ROOT: &str = "core/src/lib.rs";
@@ -16,9 +17,8 @@ const SWITCH_FILE: &str = "core/src/mutation_switch.rs";
 /// The lines that make the switches available to the core and to the crates above it.
 const SWITCH_MODULE: &str = "extern crate self as symbolon_core;\n/// The switches.\npub mod mutation_switch;\n";
 /// Optimizing these packages would take longer than it saves.
-const UNOPTIMIZED_PACKAGES: [&str; 7] = [
+const UNOPTIMIZED_PACKAGES: [&str; 6] = [
     "symbolon-api",
-    "symbolon-core-tests",
     "symbolon-import",
     "symbolon-node",
     "symbolon-server-console",
@@ -40,12 +40,11 @@ pub struct Program {
 pub struct Scratch {
     pub checkout: PathBuf,
     pub dir: PathBuf,
-    /// The files and directories to mutate.
-    pub paths: Vec<&'static str>,
+    pub area: Area,
 }
 
 /// An unchanged file keeps its modification time, so that Cargo does not build it again.
-fn write_if_changed(path: &Path, contents: &[u8]) -> Result<()> {
+pub fn write_if_changed(path: &Path, contents: &[u8]) -> Result<()> {
     if fs::read(path).is_ok_and(|old| old == contents) {
         return Ok(());
     }
@@ -58,33 +57,53 @@ impl Scratch {
         self.dir.join("source")
     }
 
-    /// Lists the functions whose mutations do not compile, so that only the first build has to find them.
-    fn skipped_file(&self) -> PathBuf {
-        self.dir.join("skipped-functions")
+    /// Lists the mutations that do not compile, so that only the first build has to find them.
+    pub fn skipped_file(&self) -> PathBuf {
+        self.dir.join("skipped-mutations")
     }
 
-    pub fn skipped_functions(&self) -> BTreeSet<String> {
-        fs::read_to_string(self.skipped_file()).unwrap_or_default().lines().map(str::to_owned).collect()
-    }
-
-    /// Updates the copy from the working tree, and returns its mutations.
-    pub fn update(&self) -> Result<Vec<Mutation>> {
+    /// The files of the working tree that Git does not ignore.
+    fn files(&self) -> Result<BTreeSet<String>> {
         let args = ["ls-files", "-z", "--cached", "--others", "--exclude-standard"];
         let listing =
             Command::new("git").args(args).current_dir(&self.checkout).output().context("cannot run git")?;
         ensure!(listing.status.success(), "{} is not a Git checkout", self.checkout.display());
         let listing = String::from_utf8(listing.stdout)?;
         let files: BTreeSet<&str> = listing.split('\0').filter(|file| self.checkout.join(file).is_file()).collect();
-        for path in &self.paths {
+        for path in self.area.paths() {
             ensure!(files.iter().any(|file| file.starts_with(path)), "{path} does not exist; update `Area::paths`");
         }
-        let (skipped, mut mutations) = (self.skipped_functions(), Vec::new());
+        Ok(files.into_iter().map(str::to_owned).collect())
+    }
+
+    fn read(&self, file: &str) -> Result<Vec<u8>> {
+        fs::read(self.checkout.join(file)).with_context(|| format!("cannot read {file}"))
+    }
+
+    /// All mutations of the area in the working tree.
+    pub fn mutations(&self) -> Result<Vec<Mutation>> {
+        let mut mutations = Vec::new();
+        for file in self.files()?.iter().filter(|file| self.area.contains(file)) {
+            let (_, found) = rewrite(file, str::from_utf8(&self.read(file)?)?, &[])
+                .with_context(|| format!("cannot parse {file}"))?;
+            mutations.extend(found);
+        }
+        Ok(mutations)
+    }
+
+    /// Updates the copy from the working tree, and returns the mutations that have a switch in it.
+    fn update(&self, selected: &[MutationId]) -> Result<Vec<Mutation>> {
+        ensure!(selected.len() <= MAX_MUTATIONS, "a build can contain at most {MAX_MUTATIONS} mutations");
+
+        let files = self.files()?;
+        let mut mutations = Vec::new();
         for file in &files {
-            let mut contents = fs::read(self.checkout.join(file)).with_context(|| format!("cannot read {file}"))?;
-            let is_source = file.ends_with(".rs") && !file.ends_with("/tests.rs");
-            if is_source && self.paths.iter().any(|path| file.starts_with(path)) {
-                let rewritten = rewrite(file, str::from_utf8(&contents)?, &skipped, &mut mutations);
-                contents = rewritten.with_context(|| format!("cannot parse {file}"))?.into_bytes();
+            let mut contents = self.read(file)?;
+            if self.area.contains(file) {
+                let (rewritten, found) = rewrite(file, str::from_utf8(&contents)?, selected)
+                    .with_context(|| format!("cannot parse {file}"))?;
+                contents = rewritten.into_bytes();
+                mutations.extend(found.into_iter().filter(|mutation| mutation.switch.is_some()));
             } else if *file == CORE_ROOT {
                 contents.extend(SWITCH_MODULE.as_bytes());
             }
@@ -92,27 +111,30 @@ impl Scratch {
         }
         write_if_changed(&self.source_dir().join(SWITCH_FILE), include_bytes!("switch.rs"))?;
         self.remove_deleted_files(&files)?;
-        ensure!(mutations.len() <= MAX_MUTATIONS, "a build can contain at most {MAX_MUTATIONS} mutations");
         Ok(mutations)
     }
 
-    fn remove_deleted_files(&self, files: &BTreeSet<&str>) -> Result<()> {
+    fn remove_deleted_files(&self, files: &BTreeSet<String>) -> Result<()> {
         let list = self.dir.join("copied-files");
-        for file in fs::read_to_string(&list).unwrap_or_default().lines().filter(|file| !files.contains(file)) {
+        for file in fs::read_to_string(&list).unwrap_or_default().lines().filter(|file| !files.contains(*file)) {
             fs::remove_file(self.source_dir().join(file)).ok();
         }
-        write_if_changed(&list, Vec::from_iter(files.iter().copied()).join("\n").as_bytes())
+        write_if_changed(&list, Vec::from_iter(files.iter().cloned()).join("\n").as_bytes())
     }
 
-    /// Updates and builds the copy, with these test programs. A function whose mutations do not compile is skipped.
-    pub fn build(&self, tests: &[&str]) -> Result<(Vec<Mutation>, Vec<Program>)> {
+    /// Updates and builds the copy. Returns the selected mutations that compile, in source order, and the programs.
+    pub fn build(&self, mut selected: Vec<MutationId>) -> Result<(Vec<Mutation>, Vec<Program>)> {
+        let mut skipped = fs::read_to_string(self.skipped_file()).unwrap_or_default();
         loop {
-            let mutations = self.update()?;
-            let (is_built, messages) = self.run_cargo(tests)?;
+            selected.retain(|id| !skipped.lines().any(|line| line == id.0));
+            let mutations = self.update(&selected)?;
+            let (is_built, messages) = self.run_cargo()?;
             if is_built {
+                // Only a successful build shows that the errors came from the mutations, and not from the source.
+                write_if_changed(&self.skipped_file(), skipped.as_bytes())?;
                 return Ok((mutations, messages.iter().filter_map(program).collect()));
             }
-            let mut skipped = self.skipped_functions();
+
             let errors: Vec<&Value> =
                 messages.iter().map(|it| &it["message"]).filter(|message| message["level"] == "error").collect();
             let spans = errors.iter().filter_map(|error| error["spans"].as_array()).flatten();
@@ -122,34 +144,49 @@ impl Scratch {
                     span["file_name"] == *mutation.file && mutation.function_lines.contains(&line)
                 })
             };
-            let affected: BTreeSet<String> =
-                mutations.iter().filter(is_affected).map(Mutation::function_key).collect();
+            let affected: Vec<&Mutation> = mutations.iter().filter(is_affected).collect();
             if affected.is_empty() {
                 let rendered: String = errors.iter().filter_map(|error| error["rendered"].as_str()).collect();
                 bail!("{rendered}the copy in {} does not build", self.source_dir().display());
             }
-            affected.iter().for_each(|function| eprintln!("Skipping {function}: its mutations do not compile."));
-            skipped.extend(affected);
-            write_if_changed(&self.skipped_file(), Vec::from_iter(skipped).join("\n").as_bytes())?;
+
+            for mutation in affected {
+                eprintln!("Skipping {mutation}: its function does not compile.");
+                skipped += &format!("{}\n", mutation.id());
+            }
         }
     }
 
     /// Returns whether the build succeeded, and Cargo's messages.
-    fn run_cargo(&self, tests: &[&str]) -> Result<(bool, Vec<Value>)> {
+    fn run_cargo(&self) -> Result<(bool, Vec<Value>)> {
         let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or("cargo".into()));
-        cargo.args(["build", "--locked", "--release", "--workspace", "--bins", "--message-format=json"]);
-        cargo.args(tests.iter().flat_map(|test| ["--test", test]));
-        for (packages, level) in [(&UNOPTIMIZED_PACKAGES[..], 0), (&OPTIMIZED_PACKAGES[..], 2)] {
-            for package in packages {
-                cargo.arg("--config").arg(format!("profile.release.package.{package}.opt-level={level}"));
-            }
+        cargo.args(["build", "--locked", "--release", "--message-format=json"]);
+        match self.area {
+            Area::Distributed => cargo.args(["-p", "symbolon-sim", "--bin", "symbolon-sim"]),
+            Area::Authorization => cargo
+                .args(["--workspace", "--bins", "--test", "core", "--test", "node"])
+                .args(package_setting("symbolon-core-tests", "opt-level=0")),
+        };
+
+        for package in UNOPTIMIZED_PACKAGES {
+            cargo.args(package_setting(package, "opt-level=0"));
         }
-        // The simulator is the part that changes between measurements.
-        cargo.args(["--config", "profile.release.package.symbolon-sim.incremental=true"]);
+        for package in OPTIMIZED_PACKAGES {
+            cargo.args(package_setting(package, "opt-level=2"));
+            cargo.args(package_setting(package, "incremental=true"));
+        }
+        // As in `make test`, the core checks its own invariants.
+        cargo.args(package_setting("symbolon-core", "debug-assertions=true"));
+        cargo.args(package_setting("libsqlite3-sys", "opt-level=1"));
+
         cargo.current_dir(self.source_dir()).env("CARGO_TARGET_DIR", self.dir.join("build"));
         let output = cargo.stderr(Stdio::inherit()).output().context("cannot run cargo")?;
         Ok((output.status.success(), crate::json_lines(&output.stdout).collect()))
     }
+}
+
+fn package_setting(package: &str, setting: &str) -> [String; 2] {
+    ["--config".to_owned(), format!("profile.release.package.{package}.{setting}")]
 }
 
 fn program(message: &Value) -> Option<Program> {

@@ -1,12 +1,16 @@
 //! Tries a mutation on the cases that reach it, and summarizes the results by file.
 
 use std::collections::BTreeMap;
+use std::fs;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::path::Path;
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 
 use crate::case::{Failure, Input, RecordedCase};
 use crate::rewrite::Mutation;
+use crate::scratch::{Program, write_if_changed};
 
 const MAX_CORE_SEEDS: usize = 200;
 const MAX_TURMOIL_SEEDS: usize = 20;
@@ -22,7 +26,24 @@ pub enum Outcome {
     NeverReached,
 }
 
-const OUTCOMES: [&str; 5] = ["caught by an invariant", "caught by a test", "panicked", "survived", "never reached"];
+const OUTCOMES: [Outcome; 5] =
+    [Outcome::Invariant, Outcome::Test, Outcome::Panicked, Outcome::Survived, Outcome::NeverReached];
+
+impl Outcome {
+    pub fn name(self) -> &'static str {
+        match self {
+            Outcome::Invariant => "caught by an invariant",
+            Outcome::Test => "caught by a test",
+            Outcome::Panicked => "panicked",
+            Outcome::Survived => "survived",
+            Outcome::NeverReached => "never reached",
+        }
+    }
+
+    pub fn is_caught(self) -> bool {
+        matches!(self, Outcome::Invariant | Outcome::Test | Outcome::Panicked)
+    }
+}
 
 /// A mutation's outcome, with the case that caught it or the number of cases that did not.
 pub struct Trial<'a> {
@@ -34,7 +55,7 @@ pub struct Trial<'a> {
 impl Trial<'_> {
     /// One line with tab-separated fields.
     pub fn line(&self) -> String {
-        format!("{}\t{}\t{}", OUTCOMES[self.outcome as usize], self.mutation, self.detail)
+        format!("{}\t{}\t{}", self.outcome.name(), self.mutation, self.detail)
     }
 }
 
@@ -56,9 +77,44 @@ fn choose_cases<'a>(cases: &'a [RecordedCase<'a>], number: usize) -> Vec<&'a Rec
     tests
 }
 
-/// Runs cases with this mutation until one fails.
-pub fn run<'a>(number: usize, mutation: &'a Mutation, cases: &[RecordedCase<'_>]) -> Result<Trial<'a>> {
+/// Tries a mutation, unless `dir` has its result for the same programs and cases.
+pub fn resume_or_run<'a>(
+    mutation: &'a Mutation,
+    cases: &[RecordedCase<'_>],
+    programs: &[Program],
+    dir: &Path,
+) -> Result<Trial<'a>> {
+    let number = mutation.switch.context("the mutation is not in the build")?;
     let chosen = choose_cases(cases, number);
+
+    let mut inputs = DefaultHasher::new();
+    mutation.id().hash(&mut inputs);
+    chosen.iter().for_each(|recorded| recorded.case.to_string().hash(&mut inputs));
+    // Cargo lists the programs in any order.
+    let built_at = programs.iter().filter_map(|program| fs::metadata(&program.path).ok()?.modified().ok()).max();
+    built_at.hash(&mut inputs);
+    let fingerprint = inputs.finish();
+
+    let file = dir.join(number.to_string());
+    if let Some(trial) = parse_saved(&fs::read_to_string(&file).unwrap_or_default(), fingerprint, mutation) {
+        return Ok(trial);
+    }
+
+    let trial = run(number, mutation, &chosen)?;
+    write_if_changed(&file, format!("{fingerprint}\t{}\t{}\n", trial.outcome.name(), trial.detail).as_bytes())?;
+    Ok(trial)
+}
+
+/// Returns `None` if the saved trial is incomplete or has another fingerprint.
+fn parse_saved<'a>(saved: &str, fingerprint: u64, mutation: &'a Mutation) -> Option<Trial<'a>> {
+    let fields = saved.strip_prefix(&format!("{fingerprint}\t"))?.strip_suffix('\n')?;
+    let (name, detail) = fields.split_once('\t')?;
+    let outcome = OUTCOMES.into_iter().find(|outcome| outcome.name() == name)?;
+    Some(Trial { mutation, outcome, detail: detail.to_owned() })
+}
+
+/// Runs cases with this mutation until one fails.
+fn run<'a>(number: usize, mutation: &'a Mutation, chosen: &[&RecordedCase<'_>]) -> Result<Trial<'a>> {
     for (index, recorded) in chosen.iter().enumerate() {
         let place = format!("{}, run {} of {}", recorded.case, index + 1, chosen.len());
         let (outcome, detail) = match recorded.run(number)? {
@@ -81,9 +137,12 @@ pub fn summary(trials: &[Trial<'_>]) -> String {
         total[trial.outcome as usize] += 1;
     }
     let width = files.keys().map(|file| file.len()).max().unwrap_or(0);
-    let mut table = format!("{:width$}  {}\n", "file", OUTCOMES.join("  "));
+    let mut table = format!("{:width$}  {}\n", "file", OUTCOMES.map(Outcome::name).join("  "));
     for (file, counts) in files.into_iter().chain([("total", total)]) {
-        let cells = counts.iter().zip(OUTCOMES).map(|(count, heading)| format!("  {count:>0$}", heading.len()));
+        let cells = counts
+            .iter()
+            .zip(OUTCOMES.map(Outcome::name))
+            .map(|(count, heading)| format!("  {count:>0$}", heading.len()));
         table += &format!("{file:width$}{}\n", String::from_iter(cells));
     }
     table

@@ -36,10 +36,14 @@ fn main() {
 }
 "#;
 
+fn ids(source: &str) -> Vec<MutationId> {
+    let (_, mutations) = rewrite("a.rs", source, &[]).expect("the program is valid");
+    mutations.iter().map(Mutation::id).collect()
+}
+
 #[test]
 fn each_switch_applies_its_own_mutation() {
-    let mut mutations = Vec::new();
-    let rewritten = rewrite("a.rs", PROGRAM, &BTreeSet::new(), &mut mutations).expect("the program is valid");
+    let (rewritten, mutations) = rewrite("a.rs", PROGRAM, &ids(PROGRAM)).expect("the program is valid");
     assert_eq!(rewritten.lines().count(), PROGRAM.lines().count());
 
     let dir = std::env::temp_dir().join(format!("symbolon-mutation-{}", std::process::id()));
@@ -74,9 +78,24 @@ fn each_switch_applies_its_own_mutation() {
 }
 
 #[test]
-fn skipped_functions_are_unchanged() {
-    let skipped = BTreeSet::from(["a.rs admit".to_owned(), "a.rs is_allowed".to_owned()]);
-    let mut mutations = Vec::new();
-    assert_eq!(rewrite("a.rs", PROGRAM, &skipped, &mut mutations).expect("the program is valid"), PROGRAM);
-    assert!(mutations.is_empty());
+fn only_the_selected_mutation_is_rewritten() {
+    let selected = [MutationId("a.rs in admit: negate `age == 1`".to_owned())];
+    let (rewritten, _) = rewrite("a.rs", PROGRAM, &selected).expect("the program is valid");
+    assert_eq!(rewritten, PROGRAM.replace("age == 1", &format!("{SWITCH}::negate(0, age == 1)")));
+}
+
+#[test]
+fn ids_distinguish_equal_changes_and_ignore_line_numbers() {
+    let expected = ["a.rs in f: drop `g()`", "a.rs in f: drop `g()` #2"].map(|id| MutationId(id.to_owned()));
+    assert_eq!(ids("fn f() { g(); g(); }"), expected);
+    assert_eq!(ids("\nfn f() {\ng();\ng(); }"), expected);
+}
+
+#[test]
+fn assertions_are_not_mutated() {
+    let source = "impl A {
+        fn check_invariants(&self) { if self.a < 1 { panic!() } }
+        fn f(&self) { debug_assert!(self.a < 1); self.check_invariants(); self.g(); }
+    }";
+    assert_eq!(ids(source), [MutationId("a.rs in f: drop `self.g()`".to_owned())]);
 }
