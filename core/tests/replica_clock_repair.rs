@@ -6,6 +6,7 @@ use symbolon_core::admin::SetDisabled;
 use symbolon_core::config::{CLOCK_SETTLING_TIME, CUTOFF_TTL, MAX_CLOCK_CORRECTION};
 use symbolon_core::replica::{Event, Table};
 use symbolon_core::state::{Activity, CutoffSubject, EntryId};
+use symbolon_core::time::TimeSource;
 
 use crate::common::cluster::{Cluster, EPOCH_MS, RevokeAll, config};
 
@@ -119,6 +120,38 @@ fn right_clock_that_settled_alone_outvotes_a_slow_one() {
 
     assert!(cluster.unready_reasons(0).contains(&"clock_outvoted"));
     assert_eq!((cluster.unready_reasons(1), cluster.alarms(1)), (vec![], vec!["clock_disagreement"]));
+}
+
+#[test]
+fn clock_that_settled_alone_outvotes_a_fast_one_only_if_verified_since_its_last_jump() {
+    for has_jumped in [false, true] {
+        let mut cluster = cluster_with_revocation(2);
+        (0..2).for_each(|index| cluster.kill(index));
+        cluster.reboot(0);
+        cluster.handle(0, Event::ClockVerified(TimeSource::Hardware));
+        cluster.nodes[0].skew_ms = if has_jumped { HOUR_MS } else { 0 };
+        cluster.run_ms(2 * SETTLED_MS);
+
+        cluster.nodes[1].skew_ms = 2 * HOUR_MS;
+        cluster.reboot(1);
+        cluster.run_ms(10_000);
+        assert_eq!(cluster.unready_reasons(1).contains(&"clock_outvoted"), !has_jumped);
+    }
+}
+
+#[test]
+fn clock_that_just_booted_wins_a_tie_with_ntp_but_not_with_a_hardware_clock() {
+    for source in [TimeSource::Hardware, TimeSource::Network] {
+        let mut cluster = cluster_with_revocation(2);
+        (0..2).for_each(|index| cluster.kill(index));
+        cluster.reboot(0);
+        cluster.handle(0, Event::ClockVerified(source));
+
+        cluster.nodes[1].skew_ms = HOUR_MS;
+        cluster.reboot(1);
+        cluster.run_ms(10_000);
+        assert_eq!(cluster.unready_reasons(1).contains(&"clock_outvoted"), source == TimeSource::Network);
+    }
 }
 
 #[test]

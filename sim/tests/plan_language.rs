@@ -138,6 +138,7 @@ const ACTIONS: &[&str] = &[
     "stall-disk = true",
     "resume-node = true, from = \"n2\"",
     "accept-clock = true",
+    "verify-clock = true",
     "replay = 3",
     "forge = \"noise\"",
     "forge-dots = \"n2\"",

@@ -94,6 +94,8 @@ pub enum Event {
     },
     /// The disk has written more rows of a large transaction, so its commit is not overdue.
     WriteProgressed,
+    /// A time source of this machine agrees with the wall clock.
+    ClockVerified(crate::time::TimeSource),
 }
 
 /// A peer, as the destination of an exchange.

@@ -105,6 +105,7 @@ impl Replica {
             }
             Event::Watched => self.gossip.poll_all_peers(self.clock.tick()),
             Event::AcceptClock => self.accept_clock(),
+            Event::ClockVerified(source) => self.clock.record_verification(source),
             Event::Written(id) => self.on_write_durable(id),
             Event::WriteProgressed => self.journal.record_write_progress(),
             Event::WriteFailed { reason } => self.on_write_failed(&reason),

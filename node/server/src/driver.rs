@@ -217,6 +217,7 @@ impl Driver {
             }
             DriverInput::Watched => self.handle_event(Event::Watched),
             DriverInput::AcceptClock => self.handle_event(Event::AcceptClock),
+            DriverInput::ClockVerified(source) => self.handle_event(Event::ClockVerified(source)),
             DriverInput::Note(row) => self.store.note(row),
             DriverInput::Noted { answer } => {
                 let flushed = self.store.noted();

@@ -90,6 +90,8 @@ pub trait Nodes {
     fn right_clock(&mut self, _node: usize, _step: Option<u64>) {}
     /// An operator confirms the clock of a node.
     fn accept_clock(&mut self, node: usize);
+    /// NTP confirms the clock of a node.
+    fn verify_clock(&mut self, _node: usize) {}
 
     /// Partitions the network by cutting these links, so that messages on them are lost. Returns the number of the
     /// cut, for `mend`.

@@ -4,7 +4,7 @@
 //!
 //! Only signed replies vote against a clock, and only clocks that agree with each other form a majority. A clock that
 //! has just booted or jumped stays unproven for as long as it is disputed, so that a tie's outcome does not change with
-//! time. A clock that has settled without any peer's confirmation wins a tie only against a slower one.
+//! time. A clock that neither a peer nor a time source has confirmed wins a tie only against a slower one.
 //!
 //! A machine may boot with a wrong clock, so a node writes nothing until a peer has confirmed it. If no peer responds,
 //! the node trusts its own clock, and a peer that appears later cannot withdraw that permission.
@@ -15,7 +15,7 @@ use crate::config::{CLOCK_SETTLING_TIME, MAX_CLOCK_CORRECTION};
 use crate::crdt::{Hlc, HybridClock};
 use crate::gossip::{ClockVote, Gossip, Peer};
 use crate::mutants::{Mutant, mutate, trigger};
-use crate::time::{Now, Tick, Wall};
+use crate::time::{Now, Tick, TimeSource, Wall};
 use crate::wire::row::MetaRow;
 
 /// The clocks of this node.
@@ -36,9 +36,9 @@ pub struct Clock {
     stable_since: Tick,
     /// The time of the boot, the last jump or the last vote against the clock.
     undisputed_since: Tick,
-    /// True if, since the boot or the last jump, a majority has confirmed the clock or it has settled without dispute.
+    /// True if, since the boot or the last jump, a majority or NTP has confirmed the clock, or it has settled undisputed.
     is_proven: bool,
-    /// True if, since the boot or the last jump, any peer or the operator has confirmed the clock.
+    /// True if, since the boot or the last jump, a peer, a time source or the operator has confirmed the clock.
     was_confirmed: bool,
     /// True if as many members disagree with the clock as agree, and this node does not yield.
     is_tied: bool,
@@ -194,6 +194,13 @@ impl Clock {
         self.was_confirmed = true;
         (self.doubts, self.allows_writes, self.is_proven, self.is_operator_accepted) =
             (ClockDoubts::default(), true, true, true);
+    }
+
+    /// Records that a time source of this machine agrees with the clock. That decides ties, but does not overrule
+    /// a majority, because the source may be wrong too.
+    pub fn record_verification(&mut self, source: TimeSource) {
+        self.was_confirmed = true;
+        self.is_proven |= source == TimeSource::Network;
     }
 
     /// Returns true if changes may be written under this clock: some peer has accepted it since boot, or no peer can be reached.

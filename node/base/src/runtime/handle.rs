@@ -15,7 +15,7 @@ use symbolon_core::mutants::mutate;
 use symbolon_core::replica::{Row, Table};
 use symbolon_core::request::{self, Actor, AnyQuestion, AnyResponse, Question, Receipt, Unavailable, WriteConcern};
 use symbolon_core::state::View;
-use symbolon_core::time::Wall;
+use symbolon_core::time::{TimeSource, Wall};
 use symbolon_core::wire::audit::{self, AuditEntry};
 use tokio::sync::{Notify, mpsc, oneshot};
 
@@ -73,6 +73,8 @@ pub enum DriverInput {
     },
     /// The configuration of the replica changed.
     Reconfigure(Arc<Config>),
+    /// A time source of this machine agrees with the wall clock.
+    ClockVerified(TimeSource),
 }
 
 impl DriverInput {
@@ -311,6 +313,11 @@ impl Handle {
     pub async fn accept_clock(&self) {
         // Sending fails only if the node is stopping, and then it needs no clock.
         self.inputs.send(DriverInput::AcceptClock).await.ok();
+    }
+
+    /// Reports that a time source of this machine agrees with the wall clock. An overloaded node drops the report.
+    pub fn report_verified_clock(&self, source: TimeSource) {
+        self.inputs.try_send(DriverInput::ClockVerified(source)).ok();
     }
 
     /// Changes the configuration of the replica, also for later incarnations. `change` gets the present configuration, and concurrent changes wait

@@ -3,6 +3,7 @@
 mod file_modes;
 mod pod;
 mod process;
+mod time_sources;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -303,6 +304,7 @@ async fn serve(
     let manager = source.manager.clone();
     manager.notify_ready();
     let following = task::spawn(manager.clone().report_status_changes(node.handle.clone()));
+    let clock_checks = task::spawn(time_sources::verify_clock_periodically(node.handle.clone()));
     let shutdown =
         ShutdownSignals { terminate, interrupt, drain_period: settings.drain, handle: node.handle.clone(), manager };
     let reloads = task::spawn(source.reload_loop(hangup, node.reloader(settings)));
@@ -312,7 +314,7 @@ async fn serve(
         stop.send_replace(true);
     });
     let outcome = node.wait_until_stopped().await;
-    for task in [signals, reloads, following] {
+    for task in [signals, reloads, following, clock_checks] {
         task.abort();
     }
     tracing::info!("stopped");

@@ -8,7 +8,7 @@ use symbolon_core::crypto::Crypto;
 use symbolon_core::oauth::{SignatureCache, verify};
 use symbolon_core::replica::Event;
 use symbolon_core::state::View;
-use symbolon_core::time::Now;
+use symbolon_core::time::{Now, TimeSource};
 
 use super::event_loop::{CoreWorld, WorldEvent, frame_hash};
 use super::forged_tokens::forge_variants;
@@ -164,6 +164,10 @@ impl Nodes for CoreWorld<'_> {
         if self.nodes[node].clock.clear_fault(step) {
             self.record_clock(node, true);
         }
+    }
+
+    fn verify_clock(&mut self, node: usize) {
+        self.handle_event(node, Event::ClockVerified(TimeSource::Network));
     }
 
     fn accept_clock(&mut self, node: usize) {

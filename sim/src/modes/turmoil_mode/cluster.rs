@@ -10,7 +10,7 @@ use symbolon_core::envelope::Cms;
 use symbolon_core::link::Secrets;
 use symbolon_core::request::Actor;
 use symbolon_core::state::View;
-use symbolon_core::time::Now;
+use symbolon_core::time::{Now, TimeSource};
 use symbolon_core::wire::audit_copy::AuditKey;
 use symbolon_server::runtime::ports::Storage;
 
@@ -244,6 +244,12 @@ impl Nodes for TurmoilWorld {
 
     fn right_clock(&mut self, node: usize, step: Option<u64>) {
         self.hosts[node].clock().clear_fault(step);
+    }
+
+    fn verify_clock(&mut self, node: usize) {
+        if let Some(handle) = &self.hosts[node].incarnation().handle {
+            handle.report_verified_clock(TimeSource::Network);
+        }
     }
 
     fn accept_clock(&mut self, node: usize) {

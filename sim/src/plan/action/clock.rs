@@ -34,6 +34,14 @@ pub struct AcceptClock {
     pub yes: TrueFlag,
 }
 
+/// NTP confirms the node's wall clock, without changing it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct VerifyClock {
+    #[serde(rename = "verify-clock")]
+    pub yes: TrueFlag,
+}
+
 /// Stops all running nodes, advances every wall clock, and starts those nodes again. The time of the run, to which `at`
 /// and `for` refer, does not advance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -222,6 +222,7 @@ macro_rules! with_actions {
             "boot-clock" BootClock Fault,
             "skip-time" SkipTime Fault,
             "accept-clock" AcceptClock Command,
+            "verify-clock" VerifyClock Care,
             "replay" Replay Fault,
             "forge" Forge Fault,
             "forge-dots" ForgeDots Lie,

@@ -3,7 +3,7 @@
 use super::impact::{Impact, NODE_IS_DOWN, on_process};
 use super::{Action, ActionDefinition, duration_suffix};
 use crate::plan::Span;
-use crate::plan::action::{AcceptClock, BootClock, BootTime, FreezeClock, SkipTime, StepClock};
+use crate::plan::action::{AcceptClock, BootClock, BootTime, FreezeClock, SkipTime, StepClock, VerifyClock};
 use crate::runner::nodes::Nodes;
 use crate::runner::{conditions, recovery};
 
@@ -48,6 +48,16 @@ impl ActionDefinition for AcceptClock {
             recovery::accept_clock(nodes, node);
             // Live mode starts the node with `--accept-clock`.
             Impact::applied_if(nodes.stage().is_none() || nodes.runs(node), NODE_IS_DOWN)
+        })
+    }
+}
+
+impl ActionDefinition for VerifyClock {
+    fn action(&self) -> Action<'_> {
+        let action = Action::new("NTP confirms the clock").simulated_only(Some(CLOCK_FAULTS_UNSUPPORTED));
+        action.with_effect(|nodes, node| {
+            nodes.verify_clock(node);
+            Impact::applied_if(nodes.runs(node), NODE_IS_DOWN)
         })
     }
 }
