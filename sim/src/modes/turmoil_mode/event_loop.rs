@@ -35,7 +35,7 @@ use crate::model::Batch;
 use crate::modes::simulated;
 use crate::plan::{InitialMembership, Plan};
 use crate::runner::serving::DeliveredReply;
-use crate::runner::{FaultEnd, Nodes, RunState, SimulatedCluster, conditions, recording, scheduler};
+use crate::runner::{FaultEnd, Nodes, RunState, SimulatedCluster, conditions, inspection, recording, scheduler};
 use crate::workload::PeerExchange;
 
 /// The maximum number of TCP segments in flight on one stream, and of connections that wait to be accepted.
@@ -51,6 +51,8 @@ const MAX_RUN: Duration = Duration::from_secs(24 * 3600);
 const PLAN_START_DEADLINE_MS: u64 = 1000;
 /// A process that gave up is restarted after this time.
 const RESPAWN_MS: u64 = 500;
+/// After the last change of a fault, the faults are still sampled in every step for this long.
+const IDLE_AFTER_MS: u64 = 1_000;
 /// While all nodes are stopped, a wait of at least this length is skipped instead of simulated step by step.
 const MIN_SKIPPED_WAIT_MS: u64 = 30_000;
 /// The number of frames in an exchange: a request and its reply.
@@ -199,13 +201,32 @@ impl TurmoilWorld {
         if let Err(problem) = outcome {
             self.run.trouble.get_or_insert(problem.to_string());
         }
+        let is_idle = self.is_idle_step();
         self.process_events();
         self.process_responses();
         self.check_forgery_replies();
-        self.check_liveness();
+        if is_idle {
+            self.poll_readiness();
+        } else {
+            self.check_liveness();
+        }
         self.respawn_failed_nodes();
-        conditions::update(self);
+        if !is_idle {
+            conditions::update(self);
+            inspection::sample_verdicts(self);
+        }
         self.run.is_passing()
+    }
+
+    /// Whether the faults need not be sampled, because they have long ended and nothing happened in this step.
+    /// Sampling costs more than such a step itself.
+    fn is_idle_step(&self) -> bool {
+        self.run.healed
+            && self.at_ms > self.run.conditions.changed_ms + IDLE_AFTER_MS
+            && !self.run.conditions.is_sample_due(self.at_ms)
+            && self.respawns.is_empty()
+            && !self.record.has_unchecked()
+            && !self.liveness.has_completed_exchanges()
     }
 
     /// Advances every clock to shortly before the next event, if the plan waits a long time while no node runs.

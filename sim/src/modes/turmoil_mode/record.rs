@@ -110,6 +110,12 @@ impl TraceLog {
         std::mem::take(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner).unchecked)
     }
 
+    /// Whether an event awaits the checks. Traffic is recorded only for the history, and must not affect them.
+    pub(super) fn has_unchecked(&self) -> bool {
+        let record = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        record.unchecked.iter().any(|entry| !matches!(entry.what, TraceEvent::Traffic(_)))
+    }
+
     pub(super) fn hash(&self) -> [u8; 32] {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner).hasher.finalize().as_bytes()
     }

@@ -96,6 +96,10 @@ impl LivenessChecks {
         }))
     }
 
+    pub(super) fn has_completed_exchanges(&self) -> bool {
+        !self.completed_exchanges.lock().unwrap_or_else(PoisonError::into_inner).is_empty()
+    }
+
     pub(super) fn has_failed_disk(&self, node: usize) -> bool {
         self.nodes[node].disk_failed.is_active()
     }
@@ -136,6 +140,11 @@ impl TurmoilWorld {
             self.report_failure(RECEIPTS, node, receipts::check_receipt(self, &exchange));
             self.report_failure(RECEIPTS, node, receipts::check_default_wait(self, &exchange));
         }
+        self.poll_readiness();
+    }
+
+    /// Sends the requests to `/readyz` that are due.
+    pub(super) fn poll_readiness(&mut self) {
         readiness::poll_due_nodes(self);
     }
 
