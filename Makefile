@@ -13,6 +13,11 @@ PYTHON_HOME := $(CURDIR)/target/python
 LINTERS_HOME := $(CURDIR)/target/linters
 export PATH := $(PYTHON_HOME)/bin:$(LINTERS_HOME)/bin:$(PATH)
 
+# Huge pages speed up rustc, most of all in virtual machines. Its allocator supports them only on Linux.
+ifeq ($(shell uname -s),Linux)
+export MALLOC_CONF ?= thp:always,metadata_thp:always
+endif
+
 # Switches: empty and 0 mean off.
 on = $(filter-out 0,$(1))
 DEMO_FLAGS = $(if $(call on,$(INTERACTIVE)),--interactive,--ports auto) $(if $(call on,$(SHORT)),--short)

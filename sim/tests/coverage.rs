@@ -18,9 +18,11 @@ use crate::common::sample::sample_or_full;
 /// The gate runs the core seeds below this. In turmoil mode it runs each operation that seeds can generate on a healthy
 /// cluster, so that a change of the generator does not change which routes it reaches.
 const GATE_CORE_SEEDS: u64 = 100;
+/// Every run ends with three idle heartbeats, which by default would cost more than the operation.
 const HEALTHY_PLAN: &str = r#"story = "One operation runs on a healthy cluster."
 nodes = 2
 start = "acquainted"
+gossip.heartbeat = "2s"
 cluster-key = true
 sqlite = true"#;
 const SETUP: &str = r#"{ at = "500ms", on = "n1", do = { perform = "populate" } },

@@ -195,12 +195,22 @@ fn simulated_demo_has_the_faults_of_the_live_demo() {
     assert_eq!(faults("demo-simulated"), faults("demo"));
 }
 
-/// Regression plans must pass. Each is the smallest plan that showed a bug which is fixed now.
 #[test]
-fn regression_plans_pass() {
+fn every_fourth_regression_plan_passes() {
+    check_regression_plans(|index| index.is_multiple_of(4));
+}
+
+#[test]
+#[ignore = "slow; SLOW=1 runs it"]
+fn every_remaining_regression_plan_passes() {
+    check_regression_plans(|index| !index.is_multiple_of(4));
+}
+
+/// Regression plans must pass. Each is the smallest plan that showed a bug which is fixed now.
+fn check_regression_plans(is_selected: fn(usize) -> bool) {
     let plans = files("scenarios/regressions", "toml");
     assert!(!plans.is_empty());
-    for file in sample_every(4, plans) {
+    for (_, file) in plans.into_iter().enumerate().filter(|(index, _)| is_selected(*index)) {
         let text = std::fs::read_to_string(&file).expect("it can be read");
         let plan = Plan::parse(&file.display().to_string(), &text).expect("it is a plan");
         let (world, failure) = match core_mode::find_unsupported(&plan) {
