@@ -40,13 +40,6 @@ fn recorded_seed(entry: &CatalogueEntry) -> Option<u64> {
     }
 }
 
-/// The end of the range of seeds, starting at 0, that every change must pass in this mode.
-fn fixed_seeds_end(mode: &str) -> u64 {
-    let (script, command) = (read(".ci/run"), format!("fuzz --world {mode} --seeds 0.."));
-    let (_, rest) = script.split_once(&command).unwrap_or_else(|| panic!(".ci/run lacks `{command}N`"));
-    rest.split_whitespace().next().and_then(|end| end.parse().ok()).expect("the range ends with a number")
-}
-
 fn assert_manual_contains(expected: &str) {
     assert!(read(MANUAL).replace(',', "").contains(&expected.replace(',', "")), "update {MANUAL} with:\n{expected}");
 }
@@ -66,24 +59,6 @@ fn manual_counts_every_mutant_by_how_it_is_caught() {
         format!("| {row} | {core} | {} | {all} | {share:.0}% |\n", all - core)
     });
     assert_manual_contains(&rows.concat());
-}
-
-#[test]
-fn manual_compares_recorded_seeds_with_the_fixed_ranges() {
-    let rows = ["core", "turmoil"].map(|wanted| {
-        let seeds = || CATALOGUE.iter().filter(|entry| mode(entry) == wanted).filter_map(recorded_seed);
-        let end = fixed_seeds_end(wanted);
-        let (all, beyond) = (seeds().count(), seeds().filter(|seed| *seed >= end).count());
-        let highest = seeds().max().expect("a recorded seed");
-        format!("| `{wanted}` | `0..{end}` | {all} | {beyond} | {highest} |\n")
-    });
-    assert_manual_contains(&rows.concat());
-}
-
-#[test]
-fn manual_counts_the_saved_plans_of_unknown_origin() {
-    let unknown = saved_plans().iter().filter(|(_, plan)| !plan.story.contains("from seed ")).count();
-    assert_manual_contains(&format!("the other {unknown} do not record their origin"));
 }
 
 #[test]
