@@ -4,6 +4,7 @@
 
 mod details;
 mod export;
+mod observations;
 mod writer;
 
 use std::collections::BTreeSet;
@@ -11,6 +12,7 @@ use std::sync::Arc;
 
 pub use details::{DiskWrite, Fields, HistoryPosition, Operation, RunDetails, StateChange, WriteOutcome};
 pub use export::{Format, ReturnBeforeCall, export};
+pub(crate) use observations::{Convergence, DigestChange, FaultPeriod, ObjectChange};
 pub use writer::HistoryWriter;
 
 /// The maximum number of entries, and of messages, in a history. Later ones are only counted.

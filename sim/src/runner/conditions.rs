@@ -5,7 +5,7 @@ use symbolon_engine::report::describe::{TIME_SKIP_PREFIX, span};
 
 use super::convergence::EndedFault;
 use super::nodes::Nodes;
-use super::{SimulatedCluster, addresses, serving};
+use super::{SimulatedCluster, addresses, inspection, serving};
 use crate::environment::conditions::HostFaults;
 use crate::history::{HistoryEvent, Severity};
 use crate::plan::FaultProfile;
@@ -25,6 +25,7 @@ pub fn update(cluster: &mut dyn SimulatedCluster) {
         faults.blocked.dedup();
 
         ended.extend(EndedFault::between(node, cluster.run().conditions.faults(node), &faults));
+        inspection::sample_faults(cluster, node, &faults);
         cluster.run_mut().conditions.record(at_ms, node, faults, wall.0);
     }
     let run = cluster.run_mut();

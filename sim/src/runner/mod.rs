@@ -12,6 +12,7 @@ mod coverage;
 mod deliveries;
 mod deprovisioning;
 mod expectations;
+pub(crate) mod inspection;
 mod logouts;
 mod names;
 mod newcomers;
@@ -91,6 +92,7 @@ pub struct RunState {
     pub(crate) checks_invariants: bool,
     tracker: coverage::CoverageTracker,
     logs: status::SceneLogs,
+    verdict_cache: inspection::VerdictCache,
     /// The recorder that writes the run's history, if the run keeps one.
     pub recorder: Option<Box<Recorder>>,
     pub healed: bool,
@@ -223,6 +225,7 @@ impl RunState {
             calls: 0,
             counts: WorkCounts::default(),
             said: ForgeryLog::default(),
+            verdict_cache: inspection::VerdictCache::default(),
             coverage: Coverage::default(),
             tally: NamedCounters::default(),
             convergence: convergence::ConvergenceTracker::new(plan.nodes.len()),

@@ -14,6 +14,7 @@ use crate::history::{DeliveryOutcome, History, HistoryEvent, LossReason};
 use crate::report::describe::longest_convergence;
 use crate::report::exposure::describe_exposure;
 use crate::report::out;
+use crate::report::strip::Strip;
 use crate::report::timeline::{DetailLevel, legend, timeline};
 use crate::seed_runner::{ReplayOutcome, run_one, run_plan, without_panic_output};
 use crate::world::{Plan, RunMode, Verdict, WorkCounts, World};
@@ -29,8 +30,11 @@ pub struct ReplayCommand {
     /// Also writes an HTML debugger to this file. For a failing run, it includes the nearest passing branch.
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
+    /// Also writes a picture of the whole run to this file: its faults, requests, disagreements and convergence times.
+    #[arg(long, value_name = "FILE")]
+    svg: Option<PathBuf>,
     /// Prints only the result, as one line of JSON: whether the run passed, its trace hash, and the failed check.
-    #[arg(long, conflicts_with_all = ["story", "html", "brief", "all"])]
+    #[arg(long, conflicts_with_all = ["story", "html", "svg", "brief", "all"])]
     json: bool,
 }
 
@@ -54,6 +58,7 @@ impl ReplayCommand {
             return self.print_outcome(world);
         }
         self.which.plan.check_output("--html", self.html.as_deref())?;
+        self.which.plan.check_output("--svg", self.svg.as_deref())?;
         let plan = self.which.plan.read(world)?;
         let run = world.inspect(&plan, None);
         self.which.plan.print_warnings(&run.warnings);
@@ -63,6 +68,10 @@ impl ReplayCommand {
         if let Some(file) = &self.html {
             let page = debugger::render_page(world, &plan, &run, &line);
             std::fs::write(file, page).with_context(|| file.display().to_string())?;
+        }
+        if let Some(file) = &self.svg {
+            let picture = Strip::new(history, &run.details).to_svg();
+            std::fs::write(file, picture).with_context(|| file.display().to_string())?;
         }
         let mut out = out();
         if let Some(failure) = verdict.failure.clone() {

@@ -3,6 +3,7 @@
 
 use serde_json::Value;
 
+use super::observations::Observations;
 use super::{HistoryWriter, Index, MAX_ENTRIES};
 
 /// A position in a history. Many events can share a millisecond, so the counts determine the order.
@@ -29,6 +30,7 @@ pub struct RunDetails {
     pub writes: Vec<DiskWrite>,
     /// The client operations.
     pub operations: Vec<Operation>,
+    pub(crate) observations: Observations,
     /// The present fields of each node.
     fields: Vec<Fields>,
 }

@@ -1,8 +1,10 @@
-//! Renders a run as one self-contained HTML page: its events as text, a lane for each node, and a debugger that steps
-//! through the events. The page shows only what was recorded, and by itself makes no network requests.
+//! Renders a run as one self-contained HTML page: its strip, a cluster that plays, a grid of objects by nodes, and a
+//! debugger that steps through the events. The page shows only what was recorded, and by itself makes no
+//! network requests.
 
 mod data;
 mod events;
+mod overview;
 
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -20,6 +22,10 @@ const SCRIPT: &str = concat!(
     include_str!("html/timeline.js"),
     include_str!("html/lanes.js"),
     include_str!("html/inspector.js"),
+    include_str!("html/overview.js"),
+    include_str!("html/ring.js"),
+    include_str!("html/grid.js"),
+    include_str!("html/playback.js"),
     include_str!("html/compare.js"),
     include_str!("html/legend.js"),
     include_str!("html/search.js"),
@@ -111,7 +117,7 @@ pub(crate) fn render(
         &[
             ("{{connect}}", connect),
             ("{{title}}", &escape_html(title)),
-            ("{{style}}", STYLE),
+            ("{{style}}", &[super::strip::STYLE, STYLE].concat()),
             ("{{data}}", &data),
             ("{{script}}", &script),
         ],
@@ -129,7 +135,7 @@ fn fill_template(template: &str, values: &[(&str, &str)]) -> String {
     filled + rest
 }
 
-fn escape_html(text: &str) -> String {
+pub(super) fn escape_html(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 

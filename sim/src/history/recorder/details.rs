@@ -4,8 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use serde_json::Value;
-use symbolon_core::crdt::{NodeId, ReplicaId};
+use symbolon_core::crdt::{Dot, NodeId, ReplicaId};
 use symbolon_core::replica::{Fact, Row};
+use symbolon_core::state::View;
 use symbolon_engine::history::{HistoryPosition, RunDetails, WriteOutcome};
 
 use super::Recorder;
@@ -25,6 +26,8 @@ pub(super) struct Inspector {
     pub incarnations: BTreeMap<ReplicaId, (usize, usize)>,
     /// The operations that await a response, by the number of their call.
     operations: BTreeMap<u64, Index>,
+    /// The version number of each content that an object has had, by the object's name.
+    versions: BTreeMap<String, BTreeMap<Vec<Dot>, usize>>,
 }
 
 #[derive(Default)]
@@ -47,6 +50,39 @@ impl Recorder {
     /// Ends the recording of details, and returns them. They are empty without [`Recorder::record_details`].
     pub fn take_details(&mut self) -> RunDetails {
         self.inspector.take().map(|inspector| inspector.details).unwrap_or_default()
+    }
+
+    pub(crate) fn has_details(&self) -> bool {
+        self.inspector.is_some()
+    }
+
+    pub(crate) fn details_mut(&mut self) -> Option<&mut RunDetails> {
+        self.inspector.as_mut().map(|inspector| &mut inspector.details)
+    }
+
+    pub(crate) fn inspect_faults(&mut self, node: usize, at_ms: u64, keys: Vec<String>) {
+        let now = HistoryPosition { at_ms, ..self.writer.moment() };
+        if let Some(details) = self.details_mut() {
+            details.set_faults(node, now, keys);
+        }
+    }
+
+    /// Records a node's new digest, and the objects that it now stores.
+    pub(super) fn inspect_replicated_state(&mut self, node: usize, view: &View, digest: [u8; 32]) {
+        let Some(inspector) = &self.inspector else { return };
+        let objects = super::state::stored_objects(self, inspector, node, view);
+        let Some((inspector, now)) = self.active_inspector() else { return };
+        inspector.details.record_digest(node, now.at_ms, digest);
+
+        for name in inspector.versions.keys().filter(|name| !objects.contains_key(*name)) {
+            inspector.details.set_object(node, now.at_ms, name, RunDetails::ABSENT, None);
+        }
+        for (name, object) in objects {
+            let versions = inspector.versions.entry(name.clone()).or_default();
+            let next = versions.len() + 1;
+            let version = *versions.entry(object.dots).or_insert(next);
+            inspector.details.set_object(node, now.at_ms, &name, &object.state, Some(version));
+        }
     }
 
     /// The inspector with the present moment, if details are recorded.

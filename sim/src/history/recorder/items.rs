@@ -106,7 +106,10 @@ impl Recorder {
                 self.nodes[node].unattributed.push(item);
             }
         }
-        self.writer.set_state(node, Some(state_hash(view)));
+        let digest = state_hash(view);
+        if self.writer.set_state(node, Some(digest)) {
+            self.inspect_replicated_state(node, view, digest);
+        }
         self.inspect_state(node);
     }
 

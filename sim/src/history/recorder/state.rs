@@ -41,6 +41,32 @@ pub(super) fn fields(recorder: &Recorder, inspector: &Inspector, node: usize, vi
     fields.into_iter().filter(|(_, value)| !value.is_empty()).map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
+/// An object in the debugger's grid.
+pub(super) struct StoredObject {
+    pub state: String,
+    /// The changes that wrote the object's current values.
+    pub dots: Vec<Dot>,
+}
+
+/// The objects that a node stores, by their names. Tombstones are omitted, because each node purges them on its own.
+pub(super) fn stored_objects(
+    recorder: &Recorder,
+    inspector: &Inspector,
+    node: usize,
+    view: &View,
+) -> BTreeMap<String, StoredObject> {
+    let formatter = StateFormatter { recorder, inspector, node, view };
+    let objects = formatter.objects().into_iter().filter(|object| object.is_live).map(|object| {
+        let state = match object.name.split_once(' ').filter(|_| !object.is_other) {
+            Some(("user", _)) => formatter.format_user(&object),
+            Some(("client", _)) => formatter.format_client(&object),
+            _ => presence_label(true),
+        };
+        (object.name.to_owned(), StoredObject { state, dots: object.dots })
+    });
+    objects.collect()
+}
+
 struct StateFormatter<'a> {
     recorder: &'a Recorder,
     inspector: &'a Inspector,
@@ -54,6 +80,8 @@ struct ObjectSummary<'a> {
     id: &'a str,
     /// The latest change.
     latest: (Hlc, Dot),
+    /// The changes that wrote the current values.
+    dots: Vec<Dot>,
     /// Whether one of the cells has concurrent values.
     has_conflict: bool,
     /// Whether one of the cells has a value.
@@ -165,11 +193,13 @@ impl<'a> StateFormatter<'a> {
                 name,
                 id,
                 latest,
+                dots: Vec::new(),
                 has_conflict: false,
                 is_live: false,
                 is_other: self.recorder.catalog.other_subjects.contains(&subject),
             });
             object.latest = object.latest.max(latest);
+            object.dots.extend(cell.siblings().map(|sibling| sibling.dot));
             object.is_live |= cell.is_live();
             let mut values = cell.siblings().map(|sibling| sibling.value);
             object.has_conflict |= values.next().is_some_and(|first| values.any(|other| other != first));

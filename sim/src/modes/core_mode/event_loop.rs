@@ -23,7 +23,7 @@ use crate::history::Index;
 use crate::model::Batch;
 use crate::modes::abandoned_peers::AbandonedPeers;
 use crate::modes::message_sampler::MessageSampler;
-use crate::runner::{FaultEnd, RunState, conditions, recording, scheduler};
+use crate::runner::{FaultEnd, RunState, conditions, inspection, recording, scheduler};
 use crate::scripts::jobs;
 
 /// A node that is woken more often than this within one millisecond is in an endless loop.
@@ -129,6 +129,7 @@ impl CoreWorld<'_> {
         }
         self.with_recorder(|recorder| recorder.set_time(at_ms));
         self.dispatch(event);
+        inspection::sample_verdicts(self);
         if self.run.conditions.is_sample_due(at_ms) {
             conditions::update(self);
         }

@@ -152,6 +152,12 @@ impl RunState {
             measurement.conclude(at_ms, ConvergenceOutcome::Unfinished);
             self.convergence.results.push(measurement.into_result(&self.plan.nodes));
         }
+
+        if let Some(details) = self.recorder.as_mut().and_then(|recorder| recorder.details_mut()) {
+            for result in &self.convergence.results {
+                details.record_convergence(result.ended_ms, result.elapsed_ms, result.describe(seconds));
+            }
+        }
     }
 
     fn begin_measurement(&mut self, at_ms: u64, mut ended: Vec<EndedFault>) {

@@ -34,14 +34,12 @@ impl<S: System> Run<'_, S> {
         for ended_ms in std::mem::take(&mut self.convergence.pending_ms) {
             let elapsed_ms = (self.at_ms - ended_ms).max(1);
             self.convergence.longest_ms = self.convergence.longest_ms.max(elapsed_ms);
-            self.record_event(None, || HistoryEvent::Noted {
-                what: format!(
-                    "{CONVERGENCE_PREFIX}the fault that ended at {}: {}",
-                    seconds(ended_ms),
-                    seconds(elapsed_ms)
-                ),
-                weight: Severity::News,
-            });
+            if let Some(recorder) = &mut self.recorder {
+                let fault = format!("the fault that ended at {}", seconds(ended_ms));
+                let what = format!("{CONVERGENCE_PREFIX}{fault}: {}", seconds(elapsed_ms));
+                recorder.details.record_convergence(ended_ms, elapsed_ms, what.clone());
+                self.record_event(None, || HistoryEvent::Noted { what, weight: Severity::News });
+            }
         }
     }
 

@@ -7,6 +7,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::events::{EventSequence, build_sequence};
+use super::overview::OverviewData;
 use crate::history::{
     DeliveryOutcome, DiskWrite, History, HistoryEvent, Index, LossReason, Message, MessagePurpose, RunDetails,
     WriteOutcome,
@@ -19,14 +20,14 @@ use crate::report::{describe, skipped, timeline};
 const MAX_TRACED_ENTRIES: usize = 20_000;
 
 /// An index into the list of [`StringTable`].
-type StringId = usize;
+pub(super) type StringId = usize;
 
 /// The distinct texts of a page. Both runs share them, so equal texts have equal indices.
 #[derive(Default)]
 pub(super) struct StringTable(BTreeMap<String, StringId>);
 
 impl StringTable {
-    fn intern(&mut self, text: &str) -> StringId {
+    pub(super) fn intern(&mut self, text: &str) -> StringId {
         self.0.get(text).copied().unwrap_or_else(|| {
             self.0.insert(text.to_owned(), self.0.len());
             self.0.len() - 1
@@ -54,6 +55,7 @@ pub(super) struct RunData<'a> {
     startup: usize,
     skipped: Option<String>,
     omitted: usize,
+    overview: OverviewData,
 }
 
 /// Event, node, and each changed field with its new value.
@@ -114,6 +116,7 @@ impl<'a> RunData<'a> {
             startup: timeline::startup_entry_count(history),
             skipped: skipped::history_summary(history),
             omitted: history.left_out,
+            overview: OverviewData::new(history, details, texts),
         }
     }
 }

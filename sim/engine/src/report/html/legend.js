@@ -68,6 +68,8 @@ function buildLegend() {
     [true, "← →", "previous or next event"],
     [true, "Shift ← →", "previous or next event on the same node"],
     [true, "Home End", "start or end"],
+    [true, "P", "play or pause"],
+    [true, "↑ ↓ PgUp PgDn", "on the strip: move in time"],
     [data.failure, "F", "failure"],
     [true, "W", "list the causes of the event"],
     [true, "/", "search"],

@@ -66,7 +66,7 @@ const latest = (changes, position) => changes[lastAtMost(changes, position, (cha
 
 class Run {
   constructor(raw) {
-    Object.assign(this, { entries: raw.entries, story: raw.story, skipped: raw.skipped, omitted: raw.omitted });
+    Object.assign(this, { entries: raw.entries, story: raw.story, skipped: raw.skipped, omitted: raw.omitted, overview: raw.overview });
     this.messages = raw.messages.map((row) => (
       { from: row[0], to: row[1], purpose: row[2], fate: row[3], text: row[4], fateText: row[5], duplicate: row[6], start: -1, end: NEVER }));
     this.writes = raw.writes.map(([node, text, outcome]) => ({ node, text, outcome, start: -1, end: NEVER }));
@@ -75,8 +75,7 @@ class Run {
     this.linkEvents();
     this.indexFields(raw.changes);
     this.indexStatus();
-    // A state letter that never changes would only suggest that nodes with different fields are equal.
-    this.hasSeveralStates = this.periods.some((periods) => periods.some(({ state }) => state > 0));
+    this.indexOverview();
     const first = this.entries[raw.startup];
     // Without any step in the plan, the whole run would count as startup.
     this.startup = raw.startup > 0 && first.kind !== "failed" ? first.event : 0;
@@ -104,9 +103,9 @@ class Run {
       }
     });
     // A history does not record when a message was lost, so it counts as in flight for the median latency.
-    const median = Float64Array.from(latencies).sort()[latencies.length >> 1] ?? 0;
+    this.latency = Float64Array.from(latencies).sort()[latencies.length >> 1] ?? 0;
     for (const message of this.messages) {
-      if (isLost(message)) message.end = Math.max(message.start, this.positionAt(this.events[message.start].t + median)) + 1;
+      if (isLost(message)) message.end = Math.max(message.start, this.positionAt(this.events[message.start].t + this.latency)) + 1;
     }
     this.writesOf = data.nodes.map(() => []);
     for (const write of this.writes) {
@@ -160,6 +159,16 @@ class Run {
     }
   }
 
+  // The changes of each node's group, and of each object on each node. Their `from` is a time, not a position.
+  indexOverview() {
+    this.agreement = this.overview.agreement.map((changes) => changes.map(([from, group, isUnready]) => ({ from, group, isUnready })));
+    this.objects = Object.entries(this.overview.objects).map(([name, changes]) => {
+      const byNode = data.nodes.map(() => []);
+      for (const [from, node, state, version] of changes) byNode[node].push({ from, state, version });
+      return [name, byNode];
+    });
+  }
+
   // Converts indices of entries and messages to sets of events and message objects.
   resolve(entries, messages) {
     return {
@@ -210,13 +219,14 @@ class Run {
     return `${nodeName(message.from)} → ${nodeName(message.to)}: ${TEXT[message.text]}, ${TEXT[message.fateText]}`;
   }
 
-  // Status, state number, clock offset, and the nodes to which and from which links are cut.
-  statusAt(node, position) {
+  // Status, readiness, group, clock offset, and the nodes to which and from which links are cut.
+  statusAt(node, position, time = this.timeAt(position)) {
     const cuts = this.cuts.filter((cut) => cut.start <= position && position < cut.end);
     const peers = (link) => [...data.nodes.keys()].filter((peer) => cuts.some((cut) => cut.links.has(link(peer))));
-    const { status, state } = latest(this.periods[node], position);
+    const { status } = latest(this.periods[node], position);
+    const { group, isUnready } = latest(this.agreement[node], time);
     const offset = latest(this.clocks[node], position)?.offset ?? 0;
-    return { status, state, offset, cutTo: peers((peer) => node * N + peer), cutFrom: peers((peer) => peer * N + node) };
+    return { status, isUnready, group, offset, cutTo: peers((peer) => node * N + peer), cutFrom: peers((peer) => peer * N + node) };
   }
 
   // The value of a field as an index into TEXT, or null if the node does not have the field.
@@ -234,8 +244,13 @@ class Run {
     return this.writesOf[node].filter((write) => write.start <= position && position < write.end);
   }
 
-  inFlight(position) {
-    return this.messages.filter((message) => message.start <= position && position < message.end);
+  // The time at which a message arrives or disappears, or else the end of the run.
+  flightEnd(message) {
+    return isLost(message) ? this.timeAt(message.start) + this.latency : this.timeAt(Math.min(message.end, this.last));
+  }
+
+  inFlight(position, time) {
+    return this.messages.filter((message) => message.start <= position && position < message.end && time <= this.flightEnd(message));
   }
 }
 
@@ -243,7 +258,8 @@ const decodeRuns = () => data.runs.splice(0).map((raw) => new Run(raw));
 let runs = decodeRuns();
 
 // What the user has selected. `focus` contains the highlighted events and messages, and `shown` the state of each filter.
-const view = { run: runs[0], position: 0, node: -1, comparing: false, allFields: false, focus: null, shown: {}, followed: "" };
+// `time` is that of the event at `position`, or a time before the next event.
+const view = { run: runs[0], position: 0, time: 0, node: -1, comparing: false, showsAll: false, focus: null, shown: {}, followed: "" };
 
 function isMessageShown(run, message) {
   return run.inStory.messages.has(message) || (!view.shown.storyOnly && view.shown[message.purpose]);

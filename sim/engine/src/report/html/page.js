@@ -11,21 +11,32 @@ function update(changes) {
   const before = { ...view };
   Object.assign(view, changes);
   view.position = Math.max(0, Math.min(view.run.last, view.position));
+  if ("position" in changes) view.time = changes.time ?? view.run.timeAt(view.position);
   if (view.run !== before.run && view.focus === before.focus) view.focus = null;
   const hasBranch = divergence !== null;
   $("run").hidden = view.comparing;
   $("flight").hidden = view.comparing || !view.run.messages.length;
   $("comparison").hidden = !view.comparing;
   $("differences").hidden = !view.comparing || !hasBranch;
-  if (layout === null || view.run !== before.run || view.comparing !== before.comparing) buildLayout();
+  if (layout === null || view.run !== before.run || view.comparing !== before.comparing) {
+    layOutStrips();
+    buildLayout();
+  }
   if (view.focus !== before.focus) {
     rendered = [0, 0];
     renderCauses();
   }
+
+  const statuses = data.nodes.map((_, node) => view.run.statusAt(node, view.position, view.time));
+  const messages = view.run.inFlight(view.position, view.time);
   renderControls();
-  renderNodes();
+  renderPlayheads();
+  renderRing(statuses);
+  renderRingMessages(messages, view.time);
+  renderGrid(statuses);
+  if (view.node >= 0 && view.node !== before.node) revealColumn(view.node);
   if (!view.comparing) {
-    renderMessages();
+    renderMessages(messages);
     revealPosition();
   } else if (hasBranch) {
     renderDifferences();
@@ -34,20 +45,19 @@ function update(changes) {
 }
 
 function navigate(changes) {
+  pause();
   update(changes);
   clearTimeout(fragmentTimer);
   fragmentTimer = setTimeout(writeFragment, FRAGMENT_DELAY_MS);
 }
 
 function renderControls() {
-  const { run, position } = view, event = run.events[position], { stops } = layout;
+  const { run, position } = view, event = run.events[position];
   const count = `${thousands(position + 1)} of ${thousands(run.events.length)}`;
   const text = event ? [html("b", "", nodeName(event.node)), " ", html("span", "", clip(run.describe(event), 300))] : [];
-  const place = event ? `${when(event.t)} · event ${count}${run === runs[0] ? "" : ` in the ${runName(run)}`}` : "No events were recorded.";
+  const place = event ? `${when(view.time)} · ${view.time > event.t ? "after " : ""}event ${count}${run === runs[0] ? "" : ` in the ${runName(run)}`}` : "No events were recorded.";
   $("current").replaceChildren(html("span", "quiet", place), " ", ...text);
   $("current").className = `k-${event ? run.rowKind(event) : ""}`;
-  Object.assign($("slider"), { max: Math.max(0, stops.length - 1), value: Math.max(0, lastAtMost(stops, position)) });
-  $("slider").setAttribute("aria-valuetext", place);
   $("node").value = view.node < 0 ? "" : view.node;
   // Unlike `disabled`, this keeps the keyboard focus on a button that reaches the end.
   for (const [id, direction] of [["back", -1], ["forward", 1]]) {
@@ -103,6 +113,7 @@ function setFilter(key, isEnabled) {
 function rebuild() {
   const scroller = $("run"), y = yOf(view.position) - scroller.scrollTop, isCurrentVisible = y >= 0 && y < scroller.clientHeight;
   const anchor = isCurrentVisible ? view.position : eventAtY(scroller.scrollTop), offset = layout.top[anchor] - scroller.scrollTop;
+  layOutStrips();
   buildLayout();
   update({});
   scroller.scrollTop = layout.top[anchor] - offset;
@@ -136,10 +147,10 @@ function toggleComparison() {
   if (hadFocus) $("show-comparison").focus();
 }
 
-// ---- The URL fragment, such as #event=12&run=passing&node=n2&view=compare
+// ---- The URL fragment, such as #event=12&run=passing&node=n2&view=compare. `ms` selects a time between events.
 
 function writeFragment() {
-  const parameters = new URLSearchParams({ event: view.position + 1 });
+  const parameters = new URLSearchParams(view.time > view.run.timeAt(view.position) ? { ms: view.time } : { event: view.position + 1 });
   if (view.run !== runs[0]) parameters.set("run", "passing");
   if (view.node >= 0) parameters.set("node", nodeName(view.node));
   if (view.comparing) parameters.set("view", "compare");
@@ -147,23 +158,32 @@ function writeFragment() {
   history.replaceState(null, "", `#${parameters}`);
 }
 
-// Without a position, a comparison opens at the divergence, a failed run at its failure, and any other after the startup.
+// Unless the fragment has a position, a comparison opens at the divergence, a failed run at its failure, and any other
+// run during its main difference, or else after the startup.
+function openingPlace(parameters, run, comparing) {
+  const atTime = (time) => ({ position: run.positionAt(time), time });
+  if (/^\d+$/.test(parameters.get("event"))) return { position: Number(parameters.get("event")) - 1 };
+  if (/^\d+$/.test(parameters.get("ms"))) return atTime(Math.min(Number(parameters.get("ms")), run.timeAt(run.last)));
+  if (comparing && divergence !== null) return { position: firstDifference(run) };
+  if (data.failure && run === runs[0]) return { position: run.failure };
+  if (run.overview.mainMoment !== null) return atTime(run.overview.mainMoment);
+  return { position: run.events.findIndex((_, at) => at >= run.startup && isShown(run, at)) };
+}
+
 function readFragment() {
+  pause();
   clearTimeout(fragmentTimer);
   const parameters = new URLSearchParams(location.hash.slice(1));
   const run = (parameters.get("run") === "passing" && runs[1]) || runs[0];
   const followed = parameters.get("follow") ?? "";
   if (followed !== view.followed) setFollowed(followed);
   const comparing = parameters.get("view") === "compare" && data.comparison !== null;
-  const first = () => run.events.findIndex((_, at) => at >= run.startup && isShown(run, at));
-  const event = parameters.get("event") ?? "";
-  const initial = () => (comparing && divergence !== null ? firstDifference(run) : data.failure && run === runs[0] ? run.failure : first());
-  const position = /^\d+$/.test(event) ? Number(event) - 1 : initial();
+  const { position, time } = openingPlace(parameters, run, comparing);
   if (position >= 0 && position < run.startup && !view.shown.startup) {
     view.shown.startup = $("filter-startup").checked = true;
     layout = pairs = null;
   }
-  update({ run, position, comparing, node: data.nodes.indexOf(parameters.get("node")), focus: null });
+  update({ run, position, time, comparing, node: data.nodes.indexOf(parameters.get("node")), focus: null });
 }
 
 // ---- Setup
@@ -202,14 +222,13 @@ function buildPanes() {
     $("story").append(eventLink(undefined, time ?? "", sentence));
   }
   data.nodes.forEach((name, node) => $("node").append(new Option(name, node)));
-  $("nodes").append(...cards.map((card) => card.element));
-  $("all-fields").hidden = runs.every((run) => run.fields.every((fields) => fields.size === 0));
+  $("show-all").hidden = runs.every((run) => run.fields.every((fields) => fields.size === 0));
   $("canvas").prepend(startupRow);
 }
 
 function onKey(event) {
   const { key, target, shiftKey } = event;
-  if (event.ctrlKey || event.metaKey || event.altKey || target.matches?.("select, [type=search], [type=text]")) return;
+  if (event.ctrlKey || event.metaKey || event.altKey || target.matches?.("select, [type=search], [type=text], dialog, dialog *")) return;
   const node = shiftKey ? steppedNode() : -1;
   const action = {
     ArrowLeft: () => step(-1, node),
@@ -217,6 +236,7 @@ function onKey(event) {
     Home: goToStart,
     End: () => goTo(layout.stops.at(-1)),
     "/": () => $("search").select(),
+    p: togglePlayback,
     f: goToFailure,
     w: () => navigate({ focus: view.focus?.of === view.position ? null : causesOf(view.position) }),
     c: toggleComparison,
@@ -248,6 +268,7 @@ function listen() {
     back: () => step(-1),
     forward: () => step(1),
     end: () => goTo(layout.stops.at(-1)),
+    play: togglePlayback,
     "to-failure": goToFailure,
     "node-back": () => step(-1, steppedNode()),
     "node-forward": () => step(1, steppedNode()),
@@ -255,7 +276,7 @@ function listen() {
     passing: () => switchTo(runs[1]),
     "show-comparison": toggleComparison,
     "to-divergence": goToDivergence,
-    "all-fields": () => update({ allFields: !view.allFields }),
+    "show-all": () => update({ showsAll: !view.showsAll }),
     copy: () => navigator.clipboard?.writeText(data.replay).catch(() => getSelection().selectAllChildren($("replay"))),
   };
   for (const id in actions) $(id).addEventListener("click", actions[id]);
@@ -263,11 +284,9 @@ function listen() {
     if (target.closest(selector)) action(target.closest(selector));
   });
   for (const id of ["heads", "nodes"]) onClick(id, "[data-node]", ({ dataset }) => selectNode(Number(dataset.node)));
-  onClick("nodes", ".more", (more) => more.closest(".card").querySelector(".name").click());
   onClick("story", "li", (item) => selectSentence([...$("story").children].indexOf(item)));
   onClick("causes", "[data-event]", ({ dataset }) => navigate({ position: Number(dataset.event) }));
   onClick("continuations", "[data-event]", ({ dataset }) => goTo(Number(dataset.event), { run: runs[dataset.run] }));
-  $("slider").addEventListener("input", () => goTo(layout.stops[$("slider").valueAsNumber]));
   $("node").addEventListener("change", () => navigate({ node: $("node").selectedIndex - 1 }));
   $("canvas").addEventListener("click", onTimelineClick);
   $("canvas").addEventListener("mousemove", showTooltip);
@@ -277,11 +296,13 @@ function listen() {
 }
 
 // The markup of the parts that `start` fills.
-const blankParts = [...document.querySelectorAll("header, #controls, main")].map((part) => [part, part.innerHTML]);
+const blankParts = [...document.querySelectorAll("header, #strips, #controls, main")].map((part) => [part, part.innerHTML]);
 
 function start() {
   buildHeader();
   buildPanes();
+  buildStrips();
+  buildGrid();
   buildLegend();
   listen();
   listenToSearch();
@@ -296,7 +317,6 @@ function replaceData(json) {
   divergence = findDivergence(...runs);
   layout = pairs = null;
   Object.assign(view, { run: runs[0], followed: "" });
-  for (const card of cards) card.content = null;
   for (const [part, markup] of blankParts) part.innerHTML = markup;
   start();
 }
@@ -306,4 +326,5 @@ addEventListener("pointerdown", ({ target }) => $("legend").contains(target) || 
 addEventListener("keydown", onKey);
 addEventListener("hashchange", readFragment);
 addEventListener("resize", rebuild);
+buildRing();
 start();

@@ -11,7 +11,7 @@ let rendered = [0, 0];
 
 function measureColumns() {
   const width = $("run").clientWidth || $("left").clientWidth, narrow = width < 640;
-  const minimum = N > 40 ? 12 : N > 14 ? 20 : N > 3 ? 28 : 44;
+  const minimum = N > 40 ? 12 : N > 14 ? 16 : N > 3 ? 28 : 44;
   const wanted = narrow ? Math.max(200, width - N * minimum - 16) : Math.max(320, Math.min(width * 0.45, width - N * minimum - 16));
   const lane = Math.max(minimum, Math.min(220, (width - wanted - 16) / N));
   const text = Math.max(wanted, width - N * lane - 16);
