@@ -8,15 +8,13 @@ use symbolon_engine::World as _;
 use symbolon_engine::cli::{CommandStatus, PlanSource, UsageError, read_text};
 use symbolon_engine::seed_runner::{command_line, replay_file};
 
-use crate::lab::{Lab, SIMULATION, serve};
+use crate::lab::{DEFAULT_SCENARIO, Lab, SIMULATION, serve};
 use crate::plan::Plan;
-
-const DEFAULT_SCENARIO: &str = include_str!("../../../scenarios/tour/lab.toml");
 
 /// The plan to start from, and where to serve and save it.
 #[derive(Args)]
 pub(super) struct LabOptions {
-    /// A seed, such as 42, or a plan file. The default is a small scenario with suggested experiments.
+    /// A seed, such as 42, or a plan file. The default is a small scenario with guided experiments.
     plan: Option<PlanSource>,
     /// The directory in which scenarios are saved.
     #[arg(long, default_value = ".")]

@@ -59,6 +59,11 @@ pub(super) fn intervene(base: &Revision, intervention: &Intervention) -> Result<
     let outcome = if has_no_effect { "no effect on this run" } else { outcome };
     let separator = if outcome.is_empty() { "" } else { ": " };
     revision.summary = format!("Added at {}: {title}{separator}{outcome}.", describe::seconds(result.began_ms));
+
+    // The plan does not wait for the response to a timed step.
+    let requests = revision.run.details.operations.iter().filter(|request| request.called.at_ms == result.began_ms);
+    let responses = requests.filter_map(|request| Some(request.returned.as_ref()?.0.at_ms));
+    revision.changed_ms = responses.fold(result.ended_ms, u64::max);
     Ok(revision)
 }
 

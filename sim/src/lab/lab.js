@@ -6,33 +6,55 @@ const PREPARE_DELAY_MS = 100;
 const quote = JSON.stringify;
 const otherNodes = (nodes) => data.nodes.filter((node) => !nodes.includes(node));
 
-// `field` returns the label, default and suggestions of the text field. `step` returns the `do` table, and the step's
-// nodes if they are not the selected ones.
-const INTERVENTIONS = {
-  "Partition": { nodes: "Isolate", step: partitionStep },
-  "Heal": { step: () => ["heal = true", "all"] },
-  "Delay messages": { nodes: "To", field: () => ["For", "2s"], step: delayStep },
-  "Kill": { nodes: "On", step: () => ["kill = true"] },
-  "Restart": { nodes: "On", step: () => ["restart = true"] },
-  "Skew clock": { nodes: "On", field: () => ["By", "+1h"], step: (_, shift) => [`step-clock = ${quote(shift)}`] },
-  "Revoke token": { nodes: "On", field: () => ["Token", ...lab.tokens], step: (_, token) => [`revoke = ${quote(token)}`] },
-  "Disable user": { nodes: "On", field: () => ["User", ...lab.users], step: (_, user) => [`disable-user = ${quote(user)}`] },
-  "Other action": { nodes: "On", field: () => ["do =", '{ create-client = "blog" }'], step: (_, table) => [table] },
-};
+const HEAL = { name: "Heal all links", on: "all", action: () => "heal = true" };
 
-function partitionStep(nodes) {
-  if (nodes.length === N) throw new Error("a partition requires two sides: clear at least one node");
-  return [`partition = ${quote([nodes, otherNodes(nodes)])}`, "all"];
+// A choice in the menu. `field` has the label and the suggestions of its text field, and `action` turns that field's
+// value into the step's `do` table.
+function nodeChoices(node) {
+  return [
+    { name: "Isolate", field: ["with", "", ...otherNodes([node])], hint: "no other node", on: "all", action: (peers) => isolation(node, peers) },
+    HEAL,
+    { name: "Delay messages", field: ["for", "2s"], on: otherNodes([node]), action: (span) => delay(node, span) },
+    { name: "Kill", action: () => "kill = true" },
+    { name: "Restart", action: () => "restart = true" },
+    { name: "Skew clock", field: ["by", "+1h"], action: (shift) => `step-clock = ${quote(shift)}` },
+    { name: "Revoke token", field: ["named", ...lab.tokens], action: (token) => `revoke = ${quote(token)}` },
+    { name: "Disable user", field: ["named", ...lab.users], action: (user) => `disable-user = ${quote(user)}` },
+    { name: "Other action", field: ["do =", '{ create-client = "blog" }'], action: (table) => table },
+  ].map((choice) => ({ on: node, ...choice }));
 }
 
-function delayStep(nodes, span) {
-  if (nodes.length > 1) throw new Error("select exactly one node");
-  return [`clog = ${quote(nodes[0])}, for = ${quote(span)}`, otherNodes(nodes)];
+function linkChoices(one, other) {
+  const directions = [[one, other], [other, one]];
+  return [
+    // All other nodes are on both sides, so they keep their links.
+    { name: "Cut both ways", on: "all", action: () => `partition = ${quote([otherNodes([other]), otherNodes([one])])}` },
+    ...directions.map(([from, to]) => ({ name: `Cut ${from} → ${to}`, on: from, action: () => `cut = ${quote(to)}` })),
+    ...directions.map(([from, to]) => ({ name: `Delay ${from} → ${to}`, field: ["for", "2s"], on: from, action: (span) => delay(to, span) })),
+    HEAL,
+  ];
 }
 
-function showStatus(text, isError = false) {
-  $("lab-status").textContent = text;
-  $("lab-status").classList.toggle("error", isError);
+const delay = (receiver, span) => `clog = ${quote(receiver)}, for = ${quote(span)}`;
+
+function isolation(node, peers) {
+  const side = [...new Set([node, ...peers.split(/[\s,]+/).filter(Boolean)])];
+  if (!otherNodes(side).length) throw new Error("a partition requires two sides: leave out at least one node");
+  return `partition = ${quote([side, otherNodes(side)])}`;
+}
+
+function showStatus(...content) {
+  $("lab-status").replaceChildren(...content);
+  $("lab-status").classList.remove("error");
+  $("lab-error").textContent = "";
+}
+
+// An open menu shows the error itself, and keeps the input for a correction.
+function showError({ message }) {
+  showState();
+  const place = $("lab-menu").open ? $("lab-error") : $("lab-status");
+  place.textContent = `Error: ${message}`;
+  place.classList.add("error");
 }
 
 async function request(command) {
@@ -50,33 +72,26 @@ async function showRun(fragment) {
   clearTimeout(fragmentTimer);
   const parameters = new URLSearchParams(view.followed ? { ...fragment, follow: view.followed } : fragment);
   history.replaceState(null, "", `#${parameters}`);
-  const isOpen = $("description")?.open;
-  replaceData(page.getElementById("data").textContent);
-  if (isOpen && $("description")) $("description").open = true;
+  $("lab-menu").close();
   showState();
+  replaceData(page.getElementById("data").textContent);
+  showButtons();
 }
 
-// Sends the command that `build` returns. With a fragment, the page then shows the new run.
+// Sends the command that `build` returns. If `fragment` is given, the page then shows the new run at what it returns.
 async function send(progress, build, fragment) {
   if ($("lab").ariaBusy === "true") return;
   $("lab").ariaBusy = "true";
+  pause();
   showStatus(progress);
   try {
     lab = await (await request(await build())).json();
-    if (fragment) await showRun(fragment);
+    if (fragment) await showRun(fragment());
     else showStatus(lab.message);
   } catch (error) {
-    showStatus(`Error: ${error.message}`, true);
+    showError(error);
   }
   $("lab").ariaBusy = "false";
-}
-
-function chosenIntervention() {
-  const kind = INTERVENTIONS[$("lab-kind").value];
-  const nodes = [...$("lab-nodes").querySelectorAll(":checked")].map((box) => box.value);
-  if (kind.nodes && !nodes.length) throw new Error("select at least one node");
-  const [action, on = nodes] = kind.step(nodes, $("lab-value").value.trim());
-  return { at_ms: view.run.timeAt(view.position), on, action };
 }
 
 // The latest intervention that the server was asked to run in advance.
@@ -84,7 +99,7 @@ let prepared = { key: null, done: null }, prepareTimer = null;
 const preparedKey = (intervention) => quote([lab.trace, intervention]);
 
 // Starts the chosen intervention's run before the user applies it. At most one such run is in progress.
-async function prepare() {
+async function prepare(chosenIntervention) {
   const previous = prepared;
   await previous.done;
   if (prepared !== previous || $("lab").ariaBusy === "true") return;
@@ -93,75 +108,118 @@ async function prepare() {
     if (key === prepared.key) return;
     prepared = { key, done: request({ command: "prepare", ...intervention }).catch(() => null) };
   } catch {
-    // The choice is incomplete, which Apply reports.
+    // The choice is incomplete, which is reported when the user applies it.
   }
 }
 
-function schedulePrepare() {
+function schedulePrepare(chosenIntervention) {
   clearTimeout(prepareTimer);
-  prepareTimer = setTimeout(prepare, PREPARE_DELAY_MS);
+  prepareTimer = setTimeout(prepare, PREPARE_DELAY_MS, chosenIntervention);
 }
 
-async function interventionCommand() {
+async function interventionCommand(intervention) {
   clearTimeout(prepareTimer);
-  const intervention = chosenIntervention();
   if (prepared.key === preparedKey(intervention)) await prepared.done;
   prepared = { ...prepared, key: null };
   return { command: "intervene", ...intervention };
 }
 
 function showState() {
-  $("lab-undo").hidden = lab.interventions === 0;
-  $("lab-branch").hidden = !data.failure;
-  showStatus(`${lab.message ?? ""} ${plural(lab.interventions, "intervention")} · trace ${lab.trace}`.trim());
+  showStatus(lab.message ?? "", " ", html("span", "quiet", `${plural(lab.interventions, "intervention")} · trace ${lab.trace}`));
 }
 
-function showFields() {
-  const { nodes, field } = INTERVENTIONS[$("lab-kind").value], [label, ...values] = field?.() ?? [];
-  $("lab-nodes").hidden = !nodes;
-  $("lab-nodes-label").textContent = nodes ?? "";
-  $("lab-field").hidden = !label;
-  $("lab-label").textContent = label ?? "";
-  $("lab-value").value = values[0] ?? "";
-  $("lab-values").replaceChildren(...values.map((value) => new Option(value)));
+function showButtons() {
+  $("lab-undo").hidden = lab.interventions === 0;
+  $("lab-branch").hidden = !data.failure;
+}
+
+function onSubmit(form, action) {
+  form.addEventListener("submit", (event) => {
+    event.preventDefault();
+    action();
+  });
+}
+
+function choiceForm({ name, field, hint = "", on, action }, index) {
+  const form = Object.assign(html("form", "bar", html("button", "", name)), { autocomplete: "off" });
+  if (field) {
+    const [label, ...values] = field;
+    const suggestions = Object.assign(html("datalist", "", ...values.map((value) => new Option(value))), { id: `lab-values-${index}` });
+    const input = Object.assign(html("input"), { type: "text", value: values[0] ?? "", placeholder: hint, spellcheck: false, ariaLabel: `${name} ${label}` });
+    input.setAttribute("list", suggestions.id);
+    form.append(html("label", "quiet", label, input), suggestions);
+  }
+
+  const intervention = () => ({ at_ms: view.time, on, action: action(form.querySelector("input")?.value.trim()) });
+  for (const type of ["input", "pointerenter", "focusin"]) form.addEventListener(type, () => schedulePrepare(intervention));
+  onSubmit(form, () => send("Running…", () => interventionCommand(intervention()), () => ({ ms: lab.changedAt })));
+  return form;
+}
+
+// Opens the menu beside the ring. An intervention always changes the newest run.
+function openMenu(title, choices) {
+  pause();
+  if (view.run !== runs[0]) seek(runs[0], view.time);
+
+  const menu = $("lab-menu");
+  $("lab-menu-title").textContent = `${title}, after ${when(view.time)}`;
+  $("lab-choices").replaceChildren(...choices.map(choiceForm));
+  $("lab-error").textContent = "";
+  menu.showModal();
+
+  const { left, top } = $("ring").getBoundingClientRect();
+  menu.style.left = `${Math.max(8, left - menu.offsetWidth - 8)}px`;
+  menu.style.top = `${Math.max(8, Math.min(top, innerHeight - menu.offsetHeight - 80))}px`;
+  $("lab-choices").querySelector("button").focus();
+}
+
+function experimentButton({ name, question }) {
+  const button = Object.assign(html("button", "", name), { title: question });
+  button.addEventListener("click", () => send(question, () => ({ command: "experiment", name }), () => ({})));
+  return button;
+}
+
+function listenToLab() {
+  onSubmit($("lab-save"), () => send("Saving: running the scenario to confirm its expectations…", () => ({ command: "save", name: $("lab-name").value.trim() })));
+  $("lab-undo").addEventListener("click", () => send("Undoing…", () => ({ command: "undo" }), () => ({ ms: view.time })));
+  $("lab-branch").addEventListener("click", () => send("Searching…", () => ({ command: "find-passing-branch" }), () => ({ view: "compare" })));
+  $("lab-close").addEventListener("click", () => $("lab-menu").close());
+
+  ringActions.node = (node) => openMenu(`Node ${nodeName(node)}`, nodeChoices(nodeName(node)));
+  ringActions.link = (one, other) => openMenu(`Link ${nodeName(one)}–${nodeName(other)}`, linkChoices(nodeName(one), nodeName(other)));
+  buildRing();
 }
 
 function buildLab() {
-  $("controls").insertAdjacentHTML("afterend", `
+  $("overview").insertAdjacentHTML("beforebegin", `
     <section id="lab" aria-label="Lab">
-      <form id="lab-intervene" class="bar" autocomplete="off">
-        <label><b>After this event</b> <select id="lab-kind"></select></label>
-        <span id="lab-nodes" role="group" aria-labelledby="lab-nodes-label"><span id="lab-nodes-label" class="quiet"></span></span>
-        <label id="lab-field"><span id="lab-label" class="quiet"></span> <input id="lab-value" type="text" list="lab-values" spellcheck="false"></label>
-        <datalist id="lab-values"></datalist>
-        <span id="lab-buttons"><button id="lab-apply">Apply</button><button id="lab-undo" type="button">Undo</button></span>
-        <button id="lab-branch" type="button">Find passing branch</button>
-      </form>
+      <div class="bar">
+        <div id="lab-experiments" class="bar" role="group" aria-label="Experiments"><b>Experiments</b></div>
+        <button id="lab-undo">Undo</button>
+        <button id="lab-branch">Find passing branch</button>
+      </div>
       <form id="lab-save" class="bar" autocomplete="off">
         <label><span class="quiet">File name</span> <input id="lab-name" type="text" value="experiment" size="12" spellcheck="false"></label>
         <button>Save</button>
       </form>
       <p id="lab-status" role="status"></p>
+      <dialog id="lab-menu" closedby="any" aria-labelledby="lab-menu-title">
+        <div class="bar"><h2 id="lab-menu-title"></h2><button id="lab-close">Close</button></div>
+        <div id="lab-choices"></div>
+        <p id="lab-error" role="alert"></p>
+      </dialog>
     </section>`);
-  $("lab-kind").append(...Object.keys(INTERVENTIONS).map((name) => new Option(name)));
-  $("lab-nodes").append(...data.nodes.map((value, node) => (
-    html("label", "", Object.assign(html("input"), { type: "checkbox", value, checked: node === 0 }), value))));
-  if ($("description") && lab.interventions === 0) $("description").open = true;
+  $("lab-experiments").append(...lab.experiments.map(experimentButton));
+  $("lab-experiments").hidden = !lab.experiments.length;
+  $("cluster").append(html("p", "", "Click a node or link to add a fault"));
   showState();
-  showFields();
+  showButtons();
+  listenToLab();
 
-  const onSubmit = (id, action) => $(id).addEventListener("submit", (event) => {
-    event.preventDefault();
-    action();
-  });
-  onSubmit("lab-intervene", () => send("Running…", interventionCommand, { view: "compare" }));
-  onSubmit("lab-save", () => send("Saving: running the scenario to confirm its expectations…", () => ({ command: "save", name: $("lab-name").value.trim() })));
-  $("lab-kind").addEventListener("change", showFields);
-  $("lab-undo").addEventListener("click", () => send("Undoing…", () => ({ command: "undo" }), { event: divergence ?? view.position + 1 }));
-  $("lab-branch").addEventListener("click", () => send("Searching…", () => ({ command: "find-passing-branch" }), { view: "compare" }));
-  for (const type of ["input", "pointerenter", "focusin"]) $("lab-intervene").addEventListener(type, schedulePrepare);
   // The controls took space from the timeline.
   rebuild();
+  const invitation = view.run.entries.find((entry) => entry.kind === "scene" && TEXT[entry.text] === "Experiment here");
+  if (invitation && !location.hash && lab.interventions === 0) update({ position: invitation.event });
 }
 
 buildLab();

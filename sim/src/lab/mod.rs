@@ -4,18 +4,21 @@
 
 mod edit;
 mod expectations;
+mod experiments;
 mod save;
 mod server;
 
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use symbolon_engine::debugger::{Baseline, render_interactive_page};
 use symbolon_engine::{Inspection, Verdict, World as _};
 
+pub(crate) use self::experiments::DEFAULT_SCENARIO;
+use self::experiments::Experiment;
 pub(crate) use self::server::serve;
 use crate::modes::core_mode;
 use crate::plan::{NodeSelector, Plan};
@@ -53,6 +56,10 @@ enum Command {
     Intervene(Intervention),
     /// Runs an intervention while the user is still choosing it, so that `Intervene` need not wait for the run.
     Prepare(Intervention),
+    /// Runs a guided experiment on the original plan.
+    Experiment {
+        name: String,
+    },
     Undo,
     FindPassingBranch,
     Save {
@@ -65,8 +72,12 @@ struct Revision {
     plan: Plan,
     run: Inspection,
     results: Vec<PlanEntryResult>,
-    /// How the plan differs from the previous revision.
+    /// How the plan differs from the baseline.
     summary: String,
+    /// The revision from which this one was derived.
+    baseline: Option<Arc<Revision>>,
+    /// The time at which the added step completed.
+    changed_ms: u64,
 }
 
 impl Revision {
@@ -78,7 +89,7 @@ impl Revision {
             Some(_) => SIMULATION.inspect(&plan, None),
             None => Inspection::new(Verdict { trace, history, ..Verdict::default() }, details),
         };
-        Revision { run, plan, results, summary: String::new() }
+        Revision { run, plan, results, summary: String::new(), baseline: None, changed_ms: 0 }
     }
 
     /// Identifies the run by its plan, because different plans can have the same trace.
@@ -104,6 +115,7 @@ pub(crate) struct Lab {
     current: Arc<Revision>,
     earlier: Vec<Arc<Revision>>,
     prepared: Option<Prepared>,
+    experiments: &'static [Experiment],
     /// The command that replays the original plan.
     replay: String,
     /// The only directory that the lab writes to.
@@ -114,8 +126,9 @@ pub(crate) struct Lab {
 
 impl Lab {
     pub(crate) fn new(plan: Plan, replay: String, directory: PathBuf) -> Lab {
+        let experiments = experiments::for_plan(&plan);
         let current = Arc::new(Revision::run(plan));
-        Lab { current, earlier: Vec::new(), prepared: None, replay, directory, branch_page: None }
+        Lab { current, earlier: Vec::new(), prepared: None, experiments, replay, directory, branch_page: None }
     }
 
     /// Runs a command, and returns the new state for the page.
@@ -135,6 +148,10 @@ impl Lab {
                 let result = edit::intervene(&base, &intervention);
                 lab = Lab::lock(shared);
                 lab.prepared = Some(Prepared { base, intervention, result });
+            }
+            Command::Experiment { name } => {
+                lab.run_experiment(&name)?;
+                message = Some(lab.current.summary.clone());
             }
             Command::Undo => {
                 let Some(previous) = lab.earlier.pop() else { bail!("there is no intervention to undo") };
@@ -158,14 +175,26 @@ impl Lab {
     }
 
     fn intervene(&mut self, intervention: &Intervention) -> Result<()> {
-        ensure!(
-            self.earlier.len() < MAX_INTERVENTIONS,
-            "the limit is {MAX_INTERVENTIONS} interventions: save the scenario, and open it in a new lab"
-        );
         let next = match self.prepared.take() {
             Some(one) if Arc::ptr_eq(&one.base, &self.current) && one.intervention == *intervention => one.result?,
             _ => edit::intervene(&self.current, intervention)?,
         };
+        self.push(Revision { baseline: Some(Arc::clone(&self.current)), ..next })
+    }
+
+    fn run_experiment(&mut self, name: &str) -> Result<()> {
+        let experiment = self.experiments.iter().find(|experiment| experiment.name == name);
+        let experiment = experiment.with_context(|| format!("this plan has no experiment named {name:?}"))?;
+        let next = experiment.run(self.earlier.first().unwrap_or(&self.current))?;
+        self.push(next)
+    }
+
+    /// Makes a revision the current one, and keeps its predecessor for Undo.
+    fn push(&mut self, next: Revision) -> Result<()> {
+        ensure!(
+            self.earlier.len() < MAX_INTERVENTIONS,
+            "the limit is {MAX_INTERVENTIONS} interventions: save the scenario, and open it in a new lab"
+        );
         self.earlier.push(std::mem::replace(&mut self.current, Arc::new(next)));
         self.branch_page = None;
         Ok(())
@@ -177,13 +206,15 @@ impl Lab {
             "run": self.current.id(),
             "trace": self.current.trace(),
             "interventions": self.earlier.len(),
+            "changedAt": self.current.changed_ms,
+            "experiments": self.experiments,
             "tokens": object_names(&self.current.plan, &["token"]),
             "users": object_names(&self.current.plan, USER_ACTIONS),
         })
     }
 
     fn page(&self) -> String {
-        let previous = self.earlier.last();
+        let previous = self.current.baseline.as_ref();
         let baseline = previous.map_or(Baseline::None, |one| Baseline::Previous(&one.run, &self.current.summary));
         self.branch_page.clone().unwrap_or_else(|| self.render(baseline))
     }
