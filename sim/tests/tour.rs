@@ -4,6 +4,7 @@
 mod example;
 mod failing_seed;
 mod lab;
+mod strip;
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
