@@ -14,6 +14,7 @@ function update(changes) {
   if ("position" in changes) view.time = changes.time ?? view.run.timeAt(view.position);
   if (view.run !== before.run && view.focus === before.focus) view.focus = null;
   const hasBranch = divergence !== null;
+  document.body.classList.toggle("comparing", view.comparing);
   $("run").hidden = view.comparing;
   $("flight").hidden = view.comparing || !view.run.messages.length;
   $("comparison").hidden = !view.comparing;

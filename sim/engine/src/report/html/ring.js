@@ -2,7 +2,7 @@
 
 // A larger cluster shows only the links that are cut, and no status below its nodes.
 const MAX_DETAILED_NODES = 8;
-const MAX_RING_MESSAGES = 150;
+const MAX_RING_MESSAGES = 60;
 // The number of group colors in strip.css.
 const GROUP_COLORS = 5;
 const NODE_RADIUS = Math.min(17, 225 / N);
@@ -65,7 +65,7 @@ function buildRing() {
   const nodes = data.nodes.map(buildRingNode);
   const linked = N > MAX_DETAILED_NODES ? [] : [...data.nodes.keys()];
   const links = linked.flatMap((from) => linked.slice(from + 1).map((to) => buildRingLink(from, to)));
-  ring = { nodes, links, cuts: path("cuts", ""), messages: svg("g", { class: "messages" }) };
+  ring = { content: null, nodes, links, cuts: path("cuts", ""), messages: svg("g", { class: "messages" }) };
   $("ring").replaceChildren(ring.cuts, ...links.map(({ element }) => element), ring.messages, ...nodes.map(({ element }) => element));
 }
 
@@ -83,6 +83,10 @@ function renderRingLink({ from, to, element, title, mark }, statuses) {
 }
 
 function renderRing(statuses) {
+  const content = JSON.stringify([statuses, view.node]);
+  if (content === ring.content) return;
+  ring.content = content;
+
   const groups = [];
   statuses.forEach((current, node) => {
     const { element, title, circle, note } = ring.nodes[node];

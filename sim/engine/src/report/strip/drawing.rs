@@ -19,6 +19,8 @@ const MARGIN: f64 = 8.0;
 const ROW_HEIGHT: f64 = 18.0;
 /// The bands share this height, within the limits for one band.
 const BANDS_HEIGHT: f64 = 110.0;
+/// The most segments in all bands together. More would slow down the page.
+const MAX_SEGMENTS: usize = 3000;
 const MAX_NAME_WIDTH: f64 = 80.0;
 /// The number of group colors in `strip.css`.
 const GROUP_COLORS: usize = 5;
@@ -214,6 +216,21 @@ impl<'a> Drawing<'a> {
         self.y += height;
     }
 
+    /// The phases that cover at least one column. Columns are one pixel wide, unless that gives too many segments.
+    fn visible_phases(&self) -> Vec<(Range<f64>, &'a Phase)> {
+        let phases = self.strip.timed_phases().into_iter().map(|(period, phase)| (self.extent(period), phase));
+        let mut phases: Vec<(Range<f64>, &Phase)> = phases.filter(|(extent, _)| !extent.is_empty()).collect();
+
+        let max_columns = MAX_SEGMENTS.div_ceil(self.strip.history.nodes.len().max(1));
+        if phases.len() > max_columns {
+            let column_width = self.plot_width() / max_columns as f64;
+            let snap = |x: f64| self.plot.start + ((x - self.plot.start) / column_width).round() * column_width;
+            phases.iter_mut().for_each(|(extent, _)| *extent = snap(extent.start)..snap(extent.end));
+            phases.retain(|(extent, _)| !extent.is_empty());
+        }
+        phases
+    }
+
     fn draw_nodes(&mut self) {
         let strip = self.strip;
         let height = strip.history.nodes.len() as f64 * self.band_height;
@@ -227,9 +244,7 @@ impl<'a> Drawing<'a> {
             }
         }
 
-        // Phases that round to no pixel are dropped, which bounds the size of the picture.
-        let phases = strip.timed_phases().into_iter().map(|(period, phase)| (self.extent(period), phase));
-        let phases: Vec<(Range<f64>, &Phase)> = phases.filter(|(extent, _)| !extent.is_empty()).collect();
+        let phases = self.visible_phases();
         let name_interval = (12.0 / self.band_height).ceil() as usize;
         for (node, name) in strip.history.nodes.iter().enumerate() {
             if node.is_multiple_of(name_interval) {
