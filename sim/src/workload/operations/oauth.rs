@@ -155,19 +155,25 @@ impl Grant {
         cx.record_issued(access.requires(exists(INTROSPECTOR) | UNKNOWN).with_lifetime(lifetime_s));
 
         if let Some(token) = reply["refresh_token"].as_str() {
-            cx.record_issued(self.refresh_token(token).revoked_with(key));
+            cx.record_issued(self.refresh_token(token, cx.event.get()).revoked_with(key));
         }
         Ok(())
     }
 
-    fn refresh_token(&self, secret: &str) -> Credential {
+    fn refresh_token(&self, secret: &str, issuance: usize) -> Credential {
         let mut token = self.credential(&REFRESH_TOKEN, secret).with_lifetime(IDLE_TTL_S);
         token.deadline.get_or_insert((self.event, OFFLINE_TTL_S..OFFLINE_TTL_S));
         // "The most recently used token may be presented again within five minutes, on any node."
         let is_used = self.is_refreshed(self.rotation());
-        let is_retry = Condition::Recent(is_used.name().to_owned(), 5 * MINUTE_S..5 * MINUTE_S);
+        let is_retry = Condition::Recent(is_token_used(issuance).name().to_owned(), 5 * MINUTE_S..5 * MINUTE_S);
         token.requires(!self.is_refreshed(self.rotation() + 1) & (!is_used | is_retry))
     }
+}
+
+/// The fact that the refresh token from this request is used. A code that is redeemed on two nodes yields two tokens
+/// with the same rotation, and presenting one is not a retry of the other.
+fn is_token_used(issuance: usize) -> Condition {
+    Condition::Fact(format!("the refresh token from request {issuance} is used"))
 }
 
 /// The key with which the node signs now, as `symbolon key list` shows it. A code does not reveal its key.
@@ -348,7 +354,7 @@ async fn refresh(cx: &Client) -> Outcome {
     let grant: &Grant = token.details();
     if grant.rotates() {
         cx.mark_spent(&token);
-        request = request.sets(grant.is_refreshed(grant.rotation()), true);
+        request = request.sets(grant.is_refreshed(grant.rotation()), true).sets(is_token_used(token.event), true);
     }
     let mut reply = request.send(request_tokens(cx, token.app, &refresh_form(&token))).await?;
     if reply["scope"].as_str().is_some_and(|scope| scope.contains("write")) {
