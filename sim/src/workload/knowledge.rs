@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use symbolon_core::crdt::ReplicaId;
+use symbolon_core::crdt::{MAX_SEQ, ReplicaId};
 use symbolon_core::state::{EntryId, EntryKind, EntryValue, View};
 use symbolon_core::time::Wall;
 
@@ -25,6 +25,8 @@ pub(super) struct RequestEffects {
     /// The node's own replicas that wrote cells.
     writers: Vec<ReplicaId>,
     entries: Vec<EntryId>,
+    /// The replicas with a write in `after` that was lost with a disk.
+    lost_writers: Vec<ReplicaId>,
 }
 
 /// The entries that every build replicates promptly.
@@ -38,7 +40,17 @@ impl RequestEffects {
         let (old, new) = (before.cells.vector(), after.cells.vector());
         let writers = new.incarnations(after.identity.node).filter(|own| new.get(*own) > old.get(*own)).collect();
         let changed = replicated_entries(&after).filter(|(_, id, value)| before.entries.get(id) != Some(value));
-        RequestEffects { writers, entries: changed.map(|(_, id, _)| *id).collect(), before, after }
+        let entries = changed.map(|(_, id, _)| *id).collect();
+        RequestEffects { writers, entries, lost_writers: Vec::new(), before, after }
+    }
+
+    /// "A change is lost with its node's disk if it has reached no peer." `remaining` are the states after the loss.
+    pub fn record_disk_loss(&mut self, remaining: &[Arc<View>]) {
+        for (writer, seq) in self.after.cells.vector().iter() {
+            if remaining.iter().all(|view| view.cells.vector().get(writer) < seq) {
+                self.lost_writers.push(writer);
+            }
+        }
     }
 
     pub fn is_empty(&self) -> bool {
@@ -67,7 +79,11 @@ impl RequestEffects {
             values.is_none_or(|(value, after)| !may_include_change(id.kind, value, before.entries.get(id), after))
         };
 
-        if vector.covers(self.after.cells.vector()) && replicated_entries(&self.after).all(has_entry) {
+        // Once an incarnation is closed, vectors also cover the writes that it lost.
+        let has_cells = vector.covers(self.after.cells.vector())
+            && self.lost_writers.iter().all(|writer| vector.get(*writer) < MAX_SEQ);
+
+        if has_cells && replicated_entries(&self.after).all(has_entry) {
             DeliveryStatus::Yes
         } else if self.writers.iter().all(|writer| vector.get(*writer) <= before.cells.vector().get(*writer))
             && self.entries.iter().all(is_unchanged)

@@ -74,7 +74,7 @@ pub(super) struct RequestEvent {
     pub abandoned_ms: Option<u64>,
     /// Which other events the node had received when it processed this one.
     pub seen: Vec<DeliveryStatus>,
-    before: Arc<View>,
+    pub before: Arc<View>,
     /// The wrapping keys that the node chose while the request was in progress.
     encryption_keys: Vec<WrappingKeyId>,
     effects: Option<RequestEffects>,
@@ -317,6 +317,13 @@ impl Model {
                     ended.for_each(|(event, _)| self.nodes[node].received[event] = DeliveryStatus::No);
                     self.nodes[node].has_keys.fill(false);
                     self.nodes[node].acknowledged = AcknowledgedEntries::default();
+
+                    let peers = self.nodes.iter().enumerate().filter(|(peer, it)| *peer != node && !it.is_leaving);
+                    let mut remaining = Vec::from_iter(peers.filter_map(|(_, peer)| peer.view.clone()));
+                    remaining.push(Arc::clone(view));
+                    for effects in self.events.iter_mut().filter_map(|event| event.effects.as_mut()) {
+                        effects.record_disk_loss(&remaining);
+                    }
                 }
                 self.nodes[node].epoch += 1;
                 view
