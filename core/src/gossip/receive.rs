@@ -43,6 +43,8 @@ pub struct ReceivedData {
 /// The sender's digests. They are compared with our state after the sender's data has been merged.
 #[derive(Default)]
 pub struct PeerDigests {
+    /// The sender's incarnation. It can end while the message waits for the disk.
+    incarnation: Incarnation,
     /// The digest of the sender's records.
     records: Digest,
     /// True if the message carried part of a delta. `root` then describes the state from which that delta was cut.
@@ -61,7 +63,7 @@ pub struct PeerDigests {
     kinds: u64,
     /// True if the message contained no expiring entries.
     has_no_arrivals: bool,
-    /// True if the message was a request that set `resync`.
+    /// True if the message was a request that set `resync` or began an incarnation.
     requests_resync: bool,
     /// True if it waits after a long absence.
     is_absent: bool,
@@ -71,8 +73,8 @@ pub struct PeerDigests {
     epochs: Option<Vec<(Span, Digest)>>,
     /// The redemptions of codes in a request. The reply counts toward their quorum.
     redemptions: Vec<WireEntry>,
-    /// The sender's incarnation and the number of the message's last audit entry, to acknowledge once it is durable.
-    audit: Option<(Incarnation, u64)>,
+    /// The number of the message's last audit entry, to acknowledge once it is durable.
+    audit: Option<u64>,
 }
 
 impl PeerDigests {
@@ -108,8 +110,10 @@ impl Peer {
         // now.
         self.not_before = self.not_before.min(now);
         self.urgent |= self.rejects_us(now);
-        if self.incarnation != Some(incarnation) {
+        let is_new_incarnation = self.incarnation != Some(incarnation);
+        if is_new_incarnation {
             self.begin_incarnation(incarnation);
+            self.discard_pending_acknowledgement(&message);
         }
         self.record_contact(now);
         self.last_exchange = Some(now);
@@ -148,7 +152,8 @@ impl Peer {
         }
         let is_redemption = |arrival: &&WireEntry| arrival.kind == EntryKind::REDEMPTION && message.answers.is_none();
         let after = PeerDigests {
-            audit: message.audit_entries.last().map(|(number, _)| (incarnation, *number)),
+            incarnation,
+            audit: message.audit_entries.last().map(|(number, _)| *number),
             redemptions: message.arrivals.iter().filter(is_redemption).cloned().collect(),
             records: message.record_digest,
             has_part: carries_part || is_outdated,
@@ -159,7 +164,7 @@ impl Peer {
             expiring: message.expiring,
             kinds: message.kinds,
             has_no_arrivals: message.arrivals.is_empty() && !may_lack_entries,
-            requests_resync: message.resync && message.answers.is_none(),
+            requests_resync: (message.resync || is_new_incarnation) && message.answers.is_none(),
             is_absent: message.is_absent,
             purge_mark: message.purge_mark,
             epochs: message.epochs,
@@ -167,9 +172,26 @@ impl Peer {
         Ok(ReceivedData { complete, records: message.records, arrivals: message.arrivals, audit_entries, after })
     }
 
+    /// Handles the first message of a new incarnation. An earlier reply that still waits for the disk came from the
+    /// former one, so it must acknowledge nothing when its round ends.
+    fn discard_pending_acknowledgement(&mut self, first: &Message) {
+        if let Some(round) = &mut self.open_round
+            && round.has_reply()
+            && first.answers != Some(round.nonce)
+        {
+            round.contents = SentSummary::default();
+        }
+    }
+
+    /// Returns true if the peer has begun another incarnation since it sent these digests.
+    fn has_restarted_since(&self, comparison: &PeerDigests) -> bool {
+        self.incarnation != Some(comparison.incarnation)
+    }
+
     /// Stores what a message reports about the peer's records and its backlog of expiring entries.
     fn receive_summaries(&mut self, message: &Message) {
         self.known.our_record_version = self.known.our_record_version.max(message.your_record);
+        self.known.may_lack_address = false;
         // If the peer's records have changed, its last list of versions is no longer complete.
         self.known.records_listed &= self.known.record_digest == Some(message.record_digest);
         self.known.record_digest = Some(message.record_digest);
@@ -199,15 +221,16 @@ impl Peer {
     pub(crate) fn compare_message(&mut self, local: &LocalState<'_>, comparison: &PeerDigests) -> Announcement {
         let view = local.view;
         if trigger(Mutant::ContestedRedemptionOmitted, comparison.requests_resync) {
-            // While this request waited for the disk, the reply to a duplicate may have advanced the cursor again.
+            // While this request waited for the disk, the reply to a duplicate or to a former incarnation may have
+            // advanced the cursor again.
             self.known.arrivals = self.known.arrivals_acked;
         }
         self.known.records_differ = self.known.record_digest.is_some_and(|theirs| theirs != local.record_digest);
         let redemptions = comparison.redemptions.iter().map(|it| (EntryId::new(it.kind, it.id), &it.value));
         let contested = redemptions.filter(|(id, value)| view.entries.get(id) != Some(*value));
         self.known.conflicting_redemptions = contested.map(|(id, _)| id).collect();
-        if let Some((incarnation, number)) = comparison.audit
-            && self.incarnation == Some(incarnation)
+        if let Some(number) = comparison.audit
+            && !self.has_restarted_since(comparison)
             && view.supports(Capability::AUDIT_LOG)
         {
             self.known.audit_stored = self.known.audit_stored.max(number);
@@ -269,6 +292,11 @@ impl Peer {
         let is_common = |kind: u8| common & EntryKind(kind).bit() != 0;
         let ours = if common == local.kinds { local.expiring } else { expiring_digest(local.view, common) };
         let pair = (comparison.expiring, ours);
+        if self.has_restarted_since(comparison) {
+            // The peer may have lost these entries, so its former digest acknowledges nothing.
+            return pair.0 == pair.1;
+        }
+
         if common != comparison.kinds && comparison.epochs.is_none() {
             self.known.compare_epochs = false; // The peer knows more kinds than this node, so only the peer can compare.
             self.has_matched_entries |= comparison.has_no_arrivals;
@@ -344,6 +372,11 @@ impl Peer {
             || self.lacks_data(&round.view)
             || self.lacks_records(&round.view)
             || (round.contents.listed && self.has_newer_records(view))
+    }
+
+    /// Returns true while our messages carry the vector of a large delta, and so cannot acknowledge the peer's cells.
+    pub(crate) fn has_large_outgoing_delta(&self) -> bool {
+        self.known.outgoing.as_ref().is_some_and(|outgoing| outgoing.is_large())
     }
 
     /// Records that data was merged. This distinguishes a long exchange from one that makes no progress.

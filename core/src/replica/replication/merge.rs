@@ -205,7 +205,13 @@ impl Replica {
             self.journal.mark_merged_dirty(&changes.put, &before);
             self.complete_provider_removals(&before, &sender, &changes.put);
         }
-        self.record_progress(from);
+
+        // A peer repeats its delta in every reply until this node can acknowledge it, so more rounds would not help.
+        let is_repeated =
+            before.covers(&sender) && self.gossip.peers.get(&from).is_some_and(Peer::has_large_outgoing_delta);
+        if !is_repeated {
+            self.record_progress(from);
+        }
         Ok(())
     }
 
