@@ -186,6 +186,11 @@ impl Peer {
         self.assume_records_delivered(sent.records);
     }
 
+    /// Includes this node's record, which has its address, in every request until the peer sends a message.
+    pub(crate) fn repeat_address(&mut self) {
+        self.known.may_lack_address = true;
+    }
+
     /// Records that the peer has these versions of node records.
     pub fn assume_records_delivered(&mut self, records: impl IntoIterator<Item = (NodeId, u64)>) {
         for (node, version) in records {
@@ -362,8 +367,14 @@ impl Peer {
     fn compose_records(&mut self, local: &LocalState<'_>) -> (Vec<RawRecord>, RecordVersions, RecordVersions) {
         let differ = self.known.records_differ && self.known.record_digest != Some(local.record_digest);
         let is_listed = !std::mem::replace(&mut self.known.record_list_sent, true) || differ;
-        let records =
-            self.records_to_send(local, if is_listed { MAX_RECORDS_WITH_LIST } else { MAX_RECORDS_PER_FRAME });
+        let limit = if is_listed { MAX_RECORDS_WITH_LIST } else { MAX_RECORDS_PER_FRAME };
+        let mut records = self.records_to_send(local, limit);
+        if let Some(own) = local.view.nodes.get(&local.view.identity.node).filter(|_| self.known.may_lack_address) {
+            records.retain(|record| record.raw != own.raw);
+            records.truncate(limit - 1);
+            records.push(own);
+        }
+
         let sent: Vec<_> = records.iter().map(|record| (record.node, record.version)).collect();
         let raw = records.into_iter().map(|record| (record.raw.clone(), record.signature)).collect();
         let held = || local.view.nodes.values().chain(local.view.former.values());

@@ -56,6 +56,8 @@ pub(super) struct PeerKnowledge {
     pub record_digest: Option<Digest>,
     /// The version of this node's record that the peer last reported.
     pub our_record_version: u64,
+    /// True if the peer may have been restored since its last message, from a backup that lacks this node's address.
+    pub may_lack_address: bool,
     /// The peer has received our expiring sets up to this cursor, if our last reply has arrived.
     pub arrivals: ArrivalCursor,
     /// The peer has certainly received our expiring sets up to this point.

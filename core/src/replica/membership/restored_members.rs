@@ -48,11 +48,24 @@ impl Replica {
         let frame = reply.and_then(|reply| self.encrypt_message(from, Purpose::SyncReply, &reply));
         self.out.push(Effect::Reply { call, outcome: frame.map(|(frame, _)| frame).ok_or(Reject::Unavailable) });
         let is_refused = !message.is_membership_only;
+        self.update_sender_address(from, &message);
         self.merge_membership(from, message);
         // The peer is running, and random selection may take many rounds to reach it.
         if is_refused && self.peers_pending_verification().any(|peer| peer == from) {
             let now = self.clock.tick();
             self.gossip.peers.entry(from).and_modify(|peer| peer.schedule_urgent_round(false, now));
+        }
+    }
+
+    /// Follows a peer that has moved since the backup. Its record is not stored, because it may have been expelled.
+    fn update_sender_address(&mut self, from: NodeId, message: &Message) {
+        let records = self.verify_records(&message.records).unwrap_or_default();
+        let newest = records.iter().filter(|record| record.node == from).max_by_key(|record| record.version);
+        let Some(record) = newest.filter(|record| !record.address.is_empty()) else { return };
+
+        let is_newer = self.journal.head().nodes.get(&from).is_none_or(|known| known.version < record.version);
+        if is_newer && self.gossip.peers.contains_key(&from) {
+            self.gossip.add_peer(from, &record.address, self.clock.tick());
         }
     }
 

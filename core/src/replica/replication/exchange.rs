@@ -223,6 +223,10 @@ impl Replica {
         self.note(Fact::RoundFailed { with: peer, reason });
         self.record_round_failure(peer, reason);
         self.presentations.record_failure(peer, reason);
+        if reason == Some(Reject::Unavailable) {
+            // A node that verifies a restored list of members rejects all rounds until it has reached this node.
+            self.gossip.peers.entry(peer).and_modify(Peer::repeat_address);
+        }
 
         let failure = match reason {
             Some(Reject::Busy | Reject::Replayed) => RoundFailure::Transient,
