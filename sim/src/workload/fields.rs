@@ -12,6 +12,7 @@ use super::credential::Condition;
 use super::knowledge::DeliveryStatus;
 use super::model::{EventStatus, Model, NodeKnowledge, delivery_status};
 use super::population::{USERS, exists, is_edited, is_restated};
+use crate::checks::is_missing_changes;
 
 type ReadFn = dyn Fn(&View) -> Option<bool> + Send + Sync;
 
@@ -22,6 +23,8 @@ pub(super) struct Field {
     pub fact: Condition,
     /// The value that wins a conflict. `None` if the later one wins.
     pub stricter: Option<bool>,
+    /// Whether `false` deletes an object or a membership.
+    pub is_existence: bool,
     /// The value that a node shows to callers. `None` if it does not show the object.
     pub read: Arc<ReadFn>,
 }
@@ -63,6 +66,9 @@ impl Model {
         if is_replaced || may_be_redundant {
             return false;
         }
+        if field.is_existence && !*value && rivals.iter().any(|rival| self.may_outlast_deletion(*rival, *event, at)) {
+            return false;
+        }
         let all = writes.iter().chain(&edits).map(|(other, _)| *other);
         let concurrent = Vec::from_iter(all.filter(|other| self.may_be_concurrent(*event, *other)));
         let is_latest = concurrent.iter().all(|other| self.is_later(*event, *other));
@@ -75,6 +81,21 @@ impl Model {
             is_unseen(*rival) || writes.iter().any(|it| is_unseen(it.0) && self.may_be_concurrent(it.0, *rival))
         });
         !is_contested || field.stricter.map_or(is_latest, |stricter| stricter == *value)
+    }
+
+    /// "A command on a new node that is still catching up can create again what was deleted before the node joined",
+    /// because the other members may have purged the deletion marker.
+    fn may_outlast_deletion(&self, creation: usize, deletion: usize, at: &NodeKnowledge) -> bool {
+        let creator = &self.events[creation].before;
+        let deleted = &self.events[deletion];
+        let is_newcomer =
+            self.events[creation].node != deleted.node && !deleted.before.pinned.contains_key(&creator.identity.node);
+
+        let ttl_ms = deleted.before.config.gossip.thresholds.deletion_marker_ttl.as_millis() as u64;
+        let error_ms = self.clock_offset_ms + self.conditions.largest_clock_error_ms();
+        let may_be_purged = deleted.wall_ms.start + ttl_ms <= at.wall_ms.end + 2 * error_ms;
+
+        is_newcomer && is_missing_changes(creator) && may_be_purged
     }
 
     /// Whether a node may have received a write of this fact during or between two of its requests.

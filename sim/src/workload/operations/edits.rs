@@ -209,7 +209,7 @@ impl EditedObject {
             }
         });
         let read = move |view: &View| self.read(view).map(|fields| difference.is_present_in(&fields[key]));
-        Field { object, fact, stricter, read: Arc::new(read) }
+        Field { object, fact, stricter, is_existence: false, read: Arc::new(read) }
     }
 
     /// The fields for one key: several if it is a list.
@@ -304,7 +304,8 @@ async fn edit_object(cx: &Client, target: EditedObject) -> Outcome {
 async fn add_or_delete(admin: &Admin<'_>, target: EditedObject, adds: bool) -> Outcome {
     admin.cx.retitle(format!("CALLER {} {}", if adds { "adds" } else { "deletes" }, target.label()));
     let (object, read) = (target.name(), Arc::new(move |view: &View| Some(target.read(view).is_some())));
-    let request = admin.request().edits(Field { object, fact: exists(object), stricter: Some(false), read }, adds);
+    let field = Field { object, fact: exists(object), stricter: Some(false), is_existence: true, read };
+    let request = admin.request().edits(field, adds);
     let route = |kind| api_route(format!("DELETE {kind}/{object}"), Value::Null);
     let send = async {
         match target {
@@ -328,7 +329,8 @@ async fn edit_role(cx: &Client) -> Outcome {
     retitle(cx.expected_value(is_member(user, ADMINS)) != Some(true));
     let (admin, belongs) = (cx.admin().await?, read(&cx.snapshot().view) != Some(true));
     retitle(belongs);
-    let field = Field { object: user, fact: is_member(user, ADMINS), stricter: Some(false), read };
+    let field =
+        Field { object: user, fact: is_member(user, ADMINS), stricter: Some(false), is_existence: true, read };
     users::set_membership(&admin, admin.request().edits(field, belongs), ADMINS, belongs).await
 }
 

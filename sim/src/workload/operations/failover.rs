@@ -46,7 +46,13 @@ fn has_admitted_unstarted_node(cx: &Client) -> bool {
 fn confirmation(cx: &Client) -> Field {
     let is_fixed = cx.workload.model().has_fixed_peers;
     let read = move |view: &View| view.failover_record(Confirmed).map(|_| true).or(is_fixed.then_some(false));
-    Field { object: "failover", fact: has_evidence(Confirmed), stricter: Some(false), read: Arc::new(read) }
+    Field {
+        object: "failover",
+        fact: has_evidence(Confirmed),
+        stricter: Some(false),
+        is_existence: true,
+        read: Arc::new(read),
+    }
 }
 
 /// Submits a console form. Other callers have no route, so their request goes to the core.
