@@ -43,13 +43,13 @@ impl HttpCaller {
         self.call_once(&requests).await
     }
 
-    /// Makes a call. If the session of the administrator has ended, this logs in again, and repeats the call once.
+    /// Makes a call. If the administrator's session has ended or is too old, this signs in and repeats the call once.
     async fn call_once(&self, requests: &HttpCall) -> Result<CallResult> {
         if !requests.need_admin() {
             return requests.send(&self.api, None).await;
         }
         match requests.send(&self.api, Some(&self.admin_session().await?)).await {
-            Err(error) if error_status(&error) == Some(StatusCode::UNAUTHORIZED) => {
+            Err(error) if requires_sign_in(&error) => {
                 *self.operator.lock().await = None;
                 requests.send(&self.api, Some(&self.admin_session().await?)).await
             }
@@ -92,6 +92,15 @@ impl HttpCaller {
         let session = self.api.login(USER, PASSWORD).await?;
         Ok(operator.insert(session).clone())
     }
+}
+
+/// Returns true if the session has ended, or is too old for the policy `require_recent_sign_in`.
+fn requires_sign_in(error: &anyhow::Error) -> bool {
+    error.downcast_ref::<StatusError>().is_some_and(|response| match response.status {
+        StatusCode::UNAUTHORIZED => true,
+        StatusCode::FORBIDDEN => response.text.contains(r#""error":"sign_in_again""#),
+        _ => false,
+    })
 }
 
 /// The HTTP status in an error, if the error is an unexpected response and not a failure to get one.
