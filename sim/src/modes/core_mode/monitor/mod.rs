@@ -319,10 +319,14 @@ impl GossipMonitor {
             }
             Effect::Reply { call, outcome } => {
                 let (Some(request), Ok(frame)) = (process.requests.remove(call), outcome) else { return Ok(()) };
-                self.record_frame(scene, request.from, frame)?;
+                let reply = self.record_frame(scene, request.from, frame)?;
                 // The node presumes that its reply arrives, even if the peer has abandoned the round.
                 let awaited = self.processes[request.from].links[scene.node].round.as_ref();
-                if !awaited.is_some_and(|round| Rc::ptr_eq(&round.request, &request)) {
+                let is_awaited = awaited.is_some_and(|round| Rc::ptr_eq(&round.request, &request));
+                if let Some(reply) = reply {
+                    self.processes[scene.node].links[request.from].backlog.record_reply(scene, &reply, is_awaited);
+                }
+                if !is_awaited {
                     self.record_disturbance(scene.node, request.from);
                 }
             }

@@ -45,6 +45,9 @@ pub(super) struct Backlog {
     /// Whether the process's last message was a reply with only the older part of its audit entries. The peer cannot
     /// know that more remain. Manual: "An entry can arrive later than its change: ... behind a backlog".
     has_audit_backlog: bool,
+    /// If the process's last reply sent a part to an abandoned round: until when it may wait for the next request.
+    /// Manual: "A reply that is lost or too late delays the remaining cells".
+    awaits_request_until_ms: u64,
 }
 
 impl PendingChanges {
@@ -84,6 +87,13 @@ impl Backlog {
             latest.is_some_and(|latest| sent.iter().all(|(_, (_, line))| **line != *latest))
         };
         self.has_audit_backlog = message.answers.is_some() && !sent.is_empty() && omits_latest();
+    }
+
+    pub(super) fn record_reply(&mut self, scene: &Scene<'_>, reply: &SentFrame, is_awaited: bool) {
+        let Some(message) = reply.data() else { return };
+        let timeout_ms = scene.plan.gossip.config().round_timeout.as_millis() as u64;
+        let is_part_lost = message.part.is_some() && !is_awaited;
+        self.awaits_request_until_ms = if is_part_lost { scene.at_ms + timeout_ms } else { 0 };
     }
 
     pub(super) fn record_failure(&mut self, scene: &Scene<'_>) {
@@ -243,7 +253,11 @@ impl GossipMonitor {
             let idle_ms = |since_ms: u64| scene.at_ms - since_ms.max(idle_since_ms);
             let is_overdue = |(since_ms, item): &mut (u64, Item)| idle_ms(*since_ms) > margin_ms + item.delay_ms();
             for (since_ms, item) in backlog.items.extract_if(.., is_overdue).filter(|_| is_due) {
-                let may_be_late = backlog.has_audit_backlog && item.audit_line().is_some();
+                let may_be_late = match item {
+                    Item::AuditEntry(_) => backlog.has_audit_backlog,
+                    Item::Changes(_) => idle_since_ms < backlog.awaits_request_until_ms,
+                    Item::Entry(..) | Item::Record(_) | Item::Entries(_) => false,
+                };
                 if let Some(missing) = item.find_missing(scene, (from, to)).filter(|_| !may_be_late) {
                     let (from, to, idle_ms) = (scene.name(from), scene.name(to), idle_ms(since_ms));
                     let problem = format!(
