@@ -162,7 +162,10 @@ impl CoreWorld<'_> {
         }
 
         // If the membership changed meanwhile, the required number may refer to either set of peers.
-        let Some(concern) = request.concern.filter(|_| receipt.peers == state.pinned.len()) else { return Ok(()) };
+        let has_same_peers = receipt.peers == state.pinned.len()
+            && self.nodes[node].view.as_ref().is_some_and(|view| view.pinned.keys().eq(state.pinned.keys()));
+        let Some(concern) = request.concern.filter(|_| has_same_peers) else { return Ok(()) };
+
         // A node responds at once if its disk fails or stalls, or if it finds that its database was replaced.
         let disk = &self.nodes[node].disk;
         let must_wait = !disk.has_failed && disk.writes.is_idle() && disk.replaced_ms.is_none();
