@@ -106,8 +106,7 @@ impl Peer {
         thresholds: &Thresholds,
     ) -> Result<ReceivedData, Reject> {
         let IncomingMessage { incarnation, own, mut message, now } = incoming;
-        // The peer is reachable, so the pause after a failed round ends now. If it refused this node before, it may admit it by
-        // now.
+        // The peer is reachable, so the backoff ends. If it rejected this node before, it may admit it now.
         self.not_before = self.not_before.min(now);
         self.urgent |= self.rejects_us(now);
         let is_new_incarnation = self.incarnation != Some(incarnation);
