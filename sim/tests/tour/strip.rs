@@ -83,6 +83,29 @@ fn revoked_token_is_accepted_until_the_heal_plus_the_convergence_time() {
 }
 
 #[test]
+fn outages_during_a_difference_do_not_hide_its_duration() {
+    let cases = [
+        (r#"at = "9s", on = "n2", do = { kill = true, for = "1s" }"#, "on n1 but accepted on n3", "<title>For "),
+        (r#"at = "4100ms", on = "n1", do = { kill = true }"#, "on n1 (down) but accepted on n2", "<title>For "),
+        (r#"at = "4100ms", on = ["n2", "n3"], do = { pause = true }"#, "n2 and n3 (paused)", "<title>For "),
+        (r#"at = "9s", on = ["n2", "n3"], do = { kill = true, for = "10ms" }"#, " in all", "it differed for "),
+        (r#"at = "9s", on = "n1", do = { lose-disk = true, for = "15s" }"#, "until n1 returned with", "<title>For "),
+    ];
+    for (outage, text, prefix) in cases {
+        let steps = format!(
+            r#"{{ at = "3s", do = {{ partition = [["n1"], ["n2", "n3"]] }} }},
+               {{ at = "4s", on = "n1", do = {{ revoke = "ticket" }} }},
+               {{ {outage} }},
+               {{ at = "24s", do = {{ heal = true }} }},"#
+        );
+        let replay = Replay::of_steps(&steps, "core");
+        replay.assert_shows(text);
+        let shown = number_after(&replay.svg, prefix);
+        assert!((19.9..21.5).contains(&shown), "{outage}: {shown} s");
+    }
+}
+
+#[test]
 fn faults_have_their_durations_and_requests_their_outcomes() {
     let steps = r#"
         { at = "3s", on = "n3", do = { kill = true, for = "2s" } },

@@ -34,6 +34,10 @@ impl Period {
         self.end_ms.saturating_sub(self.start_ms)
     }
 
+    fn overlap_ms(self, other: Period) -> u64 {
+        self.end_ms.min(other.end_ms).saturating_sub(self.start_ms.max(other.start_ms))
+    }
+
     fn touches(self, other: Period) -> bool {
         self.start_ms <= other.end_ms && other.start_ms <= self.end_ms
     }

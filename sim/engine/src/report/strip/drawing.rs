@@ -362,7 +362,7 @@ impl<'a> Drawing<'a> {
         let signs = [
             (true, ("agree", THIN), "agree"),
             (strip.phases.iter().any(|phase| !phase.groups.is_empty()), ("syncing", MEDIUM), "syncing"),
-            (!strip.disagreements.is_empty(), ("side-0", THICK), "differ"),
+            (!strip.disagreements.is_empty(), ("side-0", THICK), "differ (one color per side)"),
             request(RequestOutcome::Answered, "request"),
             request(RequestOutcome::Rejected, "rejected"),
             request(RequestOutcome::Unknown, "no response"),

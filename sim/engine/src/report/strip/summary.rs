@@ -3,10 +3,13 @@
 use super::agreement::Disagreement;
 use super::objects::ObjectDifference;
 use super::{NodeStatus, Period, Strip, group_nodes};
+use crate::history::HistoryEvent;
 use crate::report::describe::{span, timestamp};
 
 /// More groups of nodes than this are counted instead of listed.
 const MAX_LISTED_GROUPS: usize = 5;
+/// An object's other differences are reported if they add up to this much.
+const MIN_REPORTED_REST_MS: u64 = 500;
 
 impl Strip<'_> {
     /// The sentences, the most specific first.
@@ -28,10 +31,40 @@ impl Strip<'_> {
     }
 
     fn describe_difference(&self, difference: &ObjectDifference<'_>) -> String {
-        let mut states = difference.states.iter().map(|(state, nodes)| format!("{state} on {}", self.list(nodes)));
+        let ObjectDifference { name, period, states, total_ms } = difference;
+        let mut states = states.iter().map(|(state, nodes)| match self.common_outage(nodes, *period) {
+            Some(status) => format!("{state} on {} ({})", self.list(nodes), status.name()),
+            None => format!("{state} on {}", self.list(nodes)),
+        });
         let first = states.next().unwrap_or_default();
         let others = Vec::from_iter(states).join(", and ");
-        format!("For {}, {} was {first} but {others}.", span(difference.period.duration_ms()), difference.name)
+
+        let has_other_periods = *total_ms >= period.duration_ms() + MIN_REPORTED_REST_MS;
+        let total =
+            if has_other_periods { format!("; it differed for {} in all", span(*total_ms)) } else { "".into() };
+        let loss = self.describe_final_loss(difference).unwrap_or_default();
+        format!("For {}, {name} was {first} but {others}{loss}{total}.", span(period.duration_ms()))
+    }
+
+    /// A difference can end because a node has lost its data, which must not read like replication.
+    fn describe_final_loss(&self, difference: &ObjectDifference<'_>) -> Option<String> {
+        let losses = self.history.entries.iter().filter(|entry| {
+            entry.at_ms == difference.period.end_ms && matches!(entry.kind, HistoryEvent::Up { kept: false })
+        });
+        let is_listed = |node: &usize| difference.states.iter().any(|(_, nodes)| nodes.contains(node));
+        let node = losses.filter_map(|entry| entry.node).find(is_listed)?;
+        Some(format!(", until {} returned with a lost or restored disk", self.history.node(node)))
+    }
+
+    /// The status that kept all these nodes from responding for most of a period.
+    fn common_outage(&self, nodes: &[usize], period: Period) -> Option<NodeStatus> {
+        let phases = self.timed_phases();
+        [NodeStatus::Down, NodeStatus::Paused].into_iter().find(|status| {
+            let outages =
+                phases.iter().filter(|(_, phase)| nodes.iter().all(|node| phase.statuses[*node] == *status));
+            let outage_ms: u64 = outages.map(|(outage, _)| outage.overlap_ms(period)).sum();
+            outage_ms * 10 > period.duration_ms() * 9
+        })
     }
 
     fn describe_agreement(&self) -> String {
@@ -42,7 +75,8 @@ impl Strip<'_> {
         let Period { start_ms, end_ms } = longest.period;
         let is_unresolved = !self.phase_at(end_ms).groups.is_empty();
         let end = if is_unresolved { "the end of the run".into() } else { self.time(end_ms) };
-        let subject = if self.disagreements.len() > 1 { "The longest disagreement" } else { "The disagreement" };
+        let superlative = if self.disagreements.len() > 1 { "longest " } else { "" };
+        let subject = format!("The {superlative}difference in the running nodes' data");
         let duration = span(longest.period.duration_ms());
         format!("{subject} ({}) lasted {duration}, from {} to {end}.", self.sides(longest), self.time(start_ms))
     }
