@@ -110,7 +110,9 @@ impl ClusterSample<'_> {
             return Ok(());
         }
 
-        let mut since_ms = gap.at_ms.max(self.conditions.changed_ms()).max(history.gaps.peer_added_ms);
+        // The node may ask its peers again once it trusts a clock that was set back.
+        let began_ms = gap.at_ms.max(history.gaps.clock_behind_ms);
+        let mut since_ms = began_ms.max(self.conditions.changed_ms()).max(history.gaps.peer_added_ms);
         for peer in serving.peers_of(node, view) {
             let hindered = history.links[peer].hindered;
             if !hindered.is_true {
@@ -121,7 +123,7 @@ impl ClusterSample<'_> {
         }
 
         // A round that was open at the gap has to end first.
-        let timeouts = if gap.cause == GapCause::Start { 1 } else { 2 };
+        let timeouts = if gap.cause == GapCause::Start && began_ms == gap.at_ms { 1 } else { 2 };
         let within_ms = timeouts * self.round_timeout_ms
             + self.round_timeout_ms / RETRIES_PER_TIMEOUT
             + COMPARISON_ROUNDS * self.round_ms()

@@ -80,6 +80,8 @@ pub(super) struct GapHistory {
     pub closed: Vec<ClosedGap>,
     /// When the node last gained a peer.
     pub peer_added_ms: u64,
+    /// When the node last reported a clock behind its last write, as after the correction of a fast clock.
+    pub clock_behind_ms: u64,
     clock: Option<ClockOffsets>,
     /// The latest write recorded the admission of a member that had presented itself.
     has_admitted_member: bool,
@@ -173,6 +175,9 @@ impl ServingCheck {
         let has_new_peer = after.pinned.keys().any(|peer| !before.pinned.contains_key(peer));
         if has_new_peer {
             gaps.peer_added_ms = at_ms;
+        }
+        if reports(before, "clock_behind") {
+            gaps.clock_behind_ms = at_ms;
         }
         let has_met_member = std::mem::take(&mut gaps.has_admitted_member) && has_new_peer;
 
