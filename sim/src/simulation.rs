@@ -267,7 +267,7 @@ type Generator = fn(u64, bool) -> Plan;
 
 impl Simulation {
     /// The description and generator of a seed's plan. The last digits of the seed select them; see
-    /// `docs/internals/simulation.md`.
+    /// `docs/internals/workloads.md`.
     fn family(&self, seed: u64) -> (&'static str, Generator) {
         match self.world {
             _ if seed % 30 == 19 => ("administrators race to change the same objects", generate_admin_race),
