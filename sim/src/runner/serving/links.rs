@@ -89,7 +89,8 @@ impl ClusterSample<'_> {
             || self.conditions.faults(peer).has_stalled_disk
             || is_unknown;
         link.inbound.update(is_inbound_open && !self.conditions.faults(peer).is_paused, self.at_ms);
-        link.busy.update(is_inbound_open && may_be_busy, self.at_ms);
+        // The rejection is a response, which the peer can send without knowing the node's address.
+        link.busy.update(self.may_reach(node, peer) && may_be_busy, self.at_ms);
     }
 
     /// Manual: "A link that carries less than 40 KiB per round timeout can act as a partition."
