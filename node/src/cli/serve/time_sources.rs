@@ -1,6 +1,7 @@
 //! Compares the system clock with this machine's time sources, which decide a tie between the clocks of two nodes.
 //!
 //! The kernel's synchronization status is not used, because the service's sandbox forbids `adjtimex`.
+#![allow(clippy::disallowed_methods, reason = "only the real system clock can be compared with these sources")]
 
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
