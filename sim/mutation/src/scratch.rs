@@ -174,8 +174,6 @@ impl Scratch {
         for package in OPTIMIZED_PACKAGES {
             cargo.args(package_setting(package, "opt-level=2"));
             cargo.args(package_setting(package, "incremental=true"));
-            // The default for incremental builds, 256, optimizes many more copies of inlined functions.
-            cargo.args(package_setting(package, "codegen-units=16"));
         }
         // As in `make test`, the core checks its own invariants.
         cargo.args(package_setting("symbolon-core", "debug-assertions=true"));
