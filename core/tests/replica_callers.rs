@@ -11,6 +11,7 @@ use symbolon_core::state::{CellId, Client, DataKey, UserCode};
 
 use crate::common::cluster::{Cluster, ForceLookup, RevokeAll, Write, scope, shop_client};
 use crate::common::stall::first_stall;
+use crate::members_common::World;
 
 fn begin_write(cluster: &mut Cluster, holders: RequiredAcks, within_ms: u64) -> CallId {
     let question = scope(&format!("s{}", cluster.elapsed_ms));
@@ -60,6 +61,26 @@ fn unmet_write_concern_times_out() {
     let receipt = receipt(&mut cluster, call).expect("its time is over");
     assert!(!receipt.concern_met);
     assert_eq!(receipt.held_by, [cluster.nodes[1].keys.node()]);
+}
+
+#[test]
+fn expelled_peer_is_no_longer_awaited_but_lowers_no_count() {
+    for (holders, is_met) in
+        [(RequiredAcks::All, true), (RequiredAcks::Reachable, true), (RequiredAcks::AtLeast(2), false)]
+    {
+        let mut world = World::of(3);
+        world.cluster.set_partitioned(0, 2, true);
+        world.cluster.set_partitioned(1, 2, true);
+        let call = begin_write(&mut world.cluster, holders, 20_000);
+        world.cluster.run_ms(100);
+        assert_eq!(receipt(&mut world.cluster, call), None, "{holders:?}");
+
+        world.expel(1, 2);
+        world.cluster.run_ms(if is_met { 3_000 } else { 20_000 });
+        let receipt = receipt(&mut world.cluster, call).expect("the wait has ended");
+        assert_eq!((receipt.concern_met, receipt.peers), (is_met, 1), "{holders:?}");
+        assert_eq!(receipt.held_by, [world.id(1)]);
+    }
 }
 
 /// Writes on the first node, and asserts that the response waits until exactly these peers have the change.

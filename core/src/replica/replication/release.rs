@@ -128,9 +128,11 @@ impl Replica {
         // A quorum for a sign-in does not wait for the entries of earlier changes.
         let audit = if needs_peer_entries { 0 } else { view.recent_audit.last_number() };
         let needed = AckRequirement { vector, arrivals, record, audit, needs_peer_entries };
-        let required_peers = match concern.holders {
-            RequiredAcks::Reachable => self.serving_peers().collect(),
-            _ => Vec::new(),
+        // `All` and `Reachable` name their peers, because a count is wrong once a peer has joined or left.
+        let (required_acks, required_peers) = match concern.holders {
+            RequiredAcks::All => (0, self.gossip.peers.keys().copied().collect()),
+            RequiredAcks::Reachable => (0, self.serving_peers().collect()),
+            RequiredAcks::AtLeast(_) | RequiredAcks::Majority => (wanted, Vec::new()),
         };
         self.gossip.retry_returned_peers(self.clock.tick());
         if !matches!(concern.holders, RequiredAcks::Reachable) {
@@ -140,7 +142,7 @@ impl Replica {
             call,
             answer,
             last_cutoff,
-            required_acks: wanted,
+            required_acks,
             required_peers,
             changed,
             deadline: until,

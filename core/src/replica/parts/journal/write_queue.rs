@@ -181,7 +181,7 @@ pub struct WaitingCaller {
     pub last_cutoff: u64,
     /// The number of peers that must store the change.
     pub required_acks: usize,
-    /// The peers that must be among them.
+    /// The peers that must store it, whatever that number is.
     pub required_peers: Vec<NodeId>,
     pub changed: bool,
     pub deadline: Tick,

@@ -13,6 +13,7 @@ use quota::Quotas;
 
 use super::journal::WaitingCaller;
 use crate::config::MAX_WAITING;
+use crate::crdt::NodeId;
 use crate::gossip::{Gossip, WakeReason};
 use crate::replica::CallId;
 use crate::replica::requests::decide::UndecidedRequest;
@@ -58,6 +59,13 @@ impl PendingRequests {
     /// Defers a response until its changes are replicated.
     pub fn defer_response(&mut self, waiting: WaitingCaller) {
         self.awaiting_acks.push(waiting);
+    }
+
+    /// Stops waiting for the acknowledgments of a former peer. Required counts and quorums stay the same.
+    pub fn stop_awaiting_acks(&mut self, node: NodeId) {
+        for waiting in &mut self.awaiting_acks {
+            waiting.required_peers.retain(|peer| *peer != node);
+        }
     }
 
     /// Returns true if a response is waiting for replication.
