@@ -11,5 +11,6 @@ fn main() -> ExitCode {
     // Where the kernel uses huge pages by default, they would multiply a node's memory. A failure costs only memory.
     #[cfg(target_os = "linux")]
     rustix::thread::disable_transparent_huge_pages(true).ok();
+    symbolon_node::cli::set_commit(symbolon_commit::commit!());
     symbolon_node::cli::run()
 }

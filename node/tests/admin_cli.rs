@@ -96,6 +96,16 @@ fn offline_commands_print_json() {
 }
 
 #[test]
+fn version_names_the_commit_of_the_build() {
+    let reported = json_of(&symbolon(&["--json", "version"]));
+    let is_checkout = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../.git").exists();
+    assert_eq!(reported["commit"].as_str().is_some_and(|commit| commit.len() >= 40), is_checkout, "{reported}");
+
+    let suffix = reported["commit"].as_str().map(|commit| format!(" (commit {commit:.12})")).unwrap_or_default();
+    assert_eq!(text(&symbolon(&["version"]).stdout), format!("symbolon {}{suffix}\n", env!("CARGO_PKG_VERSION")));
+}
+
+#[test]
 fn fields_are_applied_or_refused_by_name() {
     let node = SingleNode::start("");
     let run = |line: &str| node.run_json(&split_args(line), "");

@@ -21,7 +21,7 @@ const MAX_VALIDITY_DAYS: i64 = 825;
 pub(super) enum CertificateCommand {
     /// Create or renew a certificate authority (CA).
     ///
-    /// Anyone who has the CA's key can issue certificates that your clients trust, so do not store it on a node.
+    /// Anyone who has the CA's key can issue certificates that your clients trust, so keep it private.
     Authority {
         /// The directory in which to create ca.pem and ca.key.
         dir: PathBuf,

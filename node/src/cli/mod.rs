@@ -17,6 +17,7 @@ mod locate;
 mod reply;
 mod restore;
 mod serve;
+mod version;
 
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -26,6 +27,7 @@ use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 use symbolon_api::error::ErrorBody;
 
 use self::ask_password::{prompt_for_new_password, prompt_for_password};
+pub use self::version::set_commit;
 use symbolon_server::config::{self, ConfigProblem, Settings, docs};
 use symbolon_server::crypto::{password, provider as crypto};
 use symbolon_server::directory::kerberos;
@@ -84,7 +86,7 @@ enum Command {
     },
     /// Print the manual page.
     Man,
-    /// Print the version.
+    /// Print the version, and the commit from which it was built.
     Version,
 }
 
@@ -193,10 +195,7 @@ fn run_command(command: Command, globals: &live::GlobalArgs) -> Result<(), Failu
             clap_mangen::Man::new(self::command()).render(&mut text).map_err(|e| Failure::Failed(e.to_string()))?;
             print(&String::from_utf8_lossy(&text))
         }
-        Command::Version if globals.json() => {
-            print(&format!("{:#}\n", serde_json::json!({ "version": env!("CARGO_PKG_VERSION") })))
-        }
-        Command::Version => print(concat!("symbolon ", env!("CARGO_PKG_VERSION"), "\n")),
+        Command::Version => version::run(globals.json()),
     }
 }
 
