@@ -47,6 +47,8 @@ pub struct NodeFaults {
     pub clock_fault: Option<u64>,
     /// The nodes to which the link is cut, clogged or silently dead, or whose new address is unknown.
     pub blocked: Vec<usize>,
+    /// Those of `blocked` with which only an open connection is dead, so that a new one still succeeds.
+    pub reconnectable: Vec<usize>,
 }
 
 #[derive(Clone, Default)]

@@ -120,7 +120,8 @@ impl Model {
     fn is_in_minority(&self, plan: &Plan, node: usize) -> bool {
         let is_reachable = |peer: &usize| {
             let (own, other) = (self.conditions.faults(node), self.conditions.faults(*peer));
-            *peer == node || other.process.is_some() && !own.blocked.contains(peer)
+            let has_route = !own.blocked.contains(peer) || own.reconnectable.contains(peer);
+            *peer == node || other.process.is_some() && has_route
         };
         let (reachable, others): (Vec<_>, Vec<_>) = (0..plan.nodes.len()).partition(is_reachable);
         let missed = others.into_iter().filter(|peer| plan.is_in_healed_set(*peer) && plan.runs_current_build(*peer));

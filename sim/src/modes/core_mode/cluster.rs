@@ -289,6 +289,7 @@ impl SimulatedCluster for CoreWorld<'_> {
             has_failed_disk: host.disk.has_failed,
             clock_fault: host.clock.active_fault(),
             blocked: (0..self.nodes.len()).filter(is_blocked).collect(),
+            reconnectable: Vec::new(),
         }
     }
 

@@ -421,6 +421,7 @@ impl SimulatedCluster for TurmoilWorld {
         let process = self.is_active(node).then(|| self.incarnation(node));
         let (disk, network) = (self.hosts[node].disk(), self.network.state());
         let is_blocked = |to: &usize| self.cut.has_fault((node, *to)) || network.clogged.has_fault((node, *to));
+        let dead_links = self.dead_link_peers(node);
         NodeFaults {
             process,
             is_paused: self.pauses[node].is_paused(),
@@ -429,7 +430,10 @@ impl SimulatedCluster for TurmoilWorld {
             has_failing_disk: disk.writes.fails,
             has_failed_disk: self.liveness.has_failed_disk(node),
             clock_fault: self.hosts[node].clock().active_fault(),
-            blocked: (0..self.hosts.len()).filter(is_blocked).chain(self.dead_link_peers(node)).collect(),
+            blocked: (0..self.hosts.len()).filter(is_blocked).chain(dead_links.iter().copied()).collect(),
+            reconnectable: (0..self.hosts.len())
+                .filter(|peer| !is_blocked(peer) && dead_links.contains(peer))
+                .collect(),
         }
     }
 
