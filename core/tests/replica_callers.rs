@@ -83,6 +83,37 @@ fn expelled_peer_is_no_longer_awaited_but_lowers_no_count() {
     }
 }
 
+#[test]
+fn expelling_the_only_peer_ends_the_wait() {
+    let mut world = World::of(2);
+    world.cluster.set_partitioned(0, 1, true);
+    let call = begin_write(&mut world.cluster, RequiredAcks::All, 20_000);
+    world.cluster.run_ms(100);
+    assert_eq!(receipt(&mut world.cluster, call), None);
+
+    world.expel(0, 1);
+    let receipt = receipt(&mut world.cluster, call).expect("the expulsion is durable");
+    assert_eq!((receipt.concern_met, receipt.peers), (true, 0));
+}
+
+#[test]
+fn wait_for_all_includes_a_peer_that_joins() {
+    let mut world = World::of(2);
+    let newcomer = world.add_unjoined();
+    let invitation = world.invite(0).expect("a member can invite");
+    for (from, to) in [(0, 1), (0, newcomer), (1, newcomer)] {
+        world.cluster.set_partitioned(from, to, true);
+    }
+    let call = begin_write(&mut world.cluster, RequiredAcks::All, 20_000);
+    world.cluster.run_ms(100);
+
+    world.request_join(0, newcomer, &invitation).expect("the invitation is valid");
+    world.expel(0, 1);
+    world.cluster.run_ms(20_000);
+    let receipt = receipt(&mut world.cluster, call).expect("the wait has timed out");
+    assert_eq!((receipt.concern_met, receipt.held_by.len(), receipt.peers), (false, 0, 1));
+}
+
 /// Writes on the first node, and asserts that the response waits until exactly these peers have the change.
 #[track_caller]
 fn assert_reachable_write_reaches(cluster: &mut Cluster, peers: &[usize]) {

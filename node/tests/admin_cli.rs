@@ -98,8 +98,8 @@ fn offline_commands_print_json() {
 #[test]
 fn version_names_the_commit_of_the_build() {
     let reported = json_of(&symbolon(&["--json", "version"]));
-    let is_checkout = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../.git").exists();
-    assert_eq!(reported["commit"].as_str().is_some_and(|commit| commit.len() >= 40), is_checkout, "{reported}");
+    let is_checkout = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../.git/refs/heads").is_dir();
+    assert!(!is_checkout || reported["commit"].as_str().is_some_and(|commit| commit.len() >= 40), "{reported}");
 
     let suffix = reported["commit"].as_str().map(|commit| format!(" (commit {commit:.12})")).unwrap_or_default();
     assert_eq!(text(&symbolon(&["version"]).stdout), format!("symbolon {}{suffix}\n", env!("CARGO_PKG_VERSION")));

@@ -8,7 +8,8 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 static COMMIT: OnceLock<&str> = OnceLock::new();
 
-/// Sets the Git commit of this build, or `unknown`. The binary supplies it, so that a commit does not rebuild the library.
+/// Sets the Git commit of this build, or `unknown`. The binary supplies it, so that a commit does not rebuild
+/// the library.
 pub fn set_commit(commit: &'static str) {
     COMMIT.get_or_init(|| commit);
 }

@@ -260,10 +260,6 @@ impl Replica {
             self.gossip.stats.alarms.remove(&node);
             self.presentations.stop_awaiting(node);
             self.questions.note_round_failed(node, false);
-            // An expelled node can lose its peers too, which must not make its writes count as replicated.
-            if self.journal.head().roster.is_member(self.keys.node()) {
-                self.questions.stop_awaiting_acks(node);
-            }
         }
         self.note(Fact::Parted { node });
     }

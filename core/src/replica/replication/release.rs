@@ -31,7 +31,22 @@ impl Replica {
             }
             deferred.into_iter().for_each(|deferred| self.release_effect(deferred));
         }
+        self.stop_awaiting_former_peers();
         self.update_readiness();
+    }
+
+    /// Ends the waits for peers whose departure is durable.
+    fn stop_awaiting_former_peers(&mut self) {
+        let durable = self.journal.durable();
+        // An expelled node can lose its peers too, which must not make its writes count as replicated.
+        if !durable.roster.is_member(self.keys.node()) {
+            return;
+        }
+
+        let is_peer = |node: &NodeId| durable.pinned.contains_key(node) || self.gossip.peers.contains_key(node);
+        if self.questions.retain_required_peers(is_peer) {
+            self.send_replicated_responses();
+        }
     }
 
     /// Handles a disk failure. This incarnation ends, and everything that waited is refused. No caller had been promised anything.
@@ -144,6 +159,7 @@ impl Replica {
             last_cutoff,
             required_acks,
             required_peers,
+            requires_new_peers: concern.holders == RequiredAcks::All,
             changed,
             deadline: until,
             requirement: needed,
@@ -159,7 +175,7 @@ impl Replica {
 
     fn respond_to_waiting(&mut self, waiting: WaitingCaller) {
         let held_by = waiting.requirement.acked_peers(&self.gossip);
-        let concern_met = waiting.is_concern_met(&held_by);
+        let concern_met = waiting.is_concern_met(&held_by, self.gossip.peers.len());
         let WaitingCaller { call, answer, last_cutoff, changed, .. } = waiting;
         let receipt = Receipt {
             changed,

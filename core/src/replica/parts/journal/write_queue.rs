@@ -183,6 +183,8 @@ pub struct WaitingCaller {
     pub required_acks: usize,
     /// The peers that must store it, whatever that number is.
     pub required_peers: Vec<NodeId>,
+    /// Whether peers that join during the wait must store it too.
+    pub requires_new_peers: bool,
     pub changed: bool,
     pub deadline: Tick,
     pub requirement: AckRequirement,
@@ -190,8 +192,9 @@ pub struct WaitingCaller {
 
 impl WaitingCaller {
     /// Returns true if the acknowledgments of these peers meet the write concern.
-    pub fn is_concern_met(&self, acked: &[NodeId]) -> bool {
-        acked.len() >= self.required_acks && self.required_peers.iter().all(|peer| acked.contains(peer))
+    pub fn is_concern_met(&self, acked: &[NodeId], peer_count: usize) -> bool {
+        let required_acks = if self.requires_new_peers { peer_count } else { self.required_acks };
+        acked.len() >= required_acks && self.required_peers.iter().all(|peer| acked.contains(peer))
     }
 }
 

@@ -61,11 +61,16 @@ impl PendingRequests {
         self.awaiting_acks.push(waiting);
     }
 
-    /// Stops waiting for the acknowledgments of a former peer. Required counts and quorums stay the same.
-    pub fn stop_awaiting_acks(&mut self, node: NodeId) {
+    /// Stops waiting for the acknowledgments of former peers, and returns true if there were any. Required counts
+    /// and quorums stay the same.
+    pub fn retain_required_peers(&mut self, is_peer: impl Fn(&NodeId) -> bool) -> bool {
+        let mut has_changed = false;
         for waiting in &mut self.awaiting_acks {
-            waiting.required_peers.retain(|peer| *peer != node);
+            let count = waiting.required_peers.len();
+            waiting.required_peers.retain(&is_peer);
+            has_changed |= waiting.required_peers.len() < count;
         }
+        has_changed
     }
 
     /// Returns true if a response is waiting for replication.
@@ -81,7 +86,8 @@ impl PendingRequests {
     /// Removes and returns the responses whose changes have replicated to enough peers, or that have timed out.
     pub fn take_ready_responses(&mut self, gossip: &Gossip, now: Tick) -> Vec<WaitingCaller> {
         let is_done = |waiting: &WaitingCaller| {
-            waiting.deadline <= now || waiting.is_concern_met(&waiting.requirement.acked_peers(gossip))
+            waiting.deadline <= now
+                || waiting.is_concern_met(&waiting.requirement.acked_peers(gossip), gossip.peers.len())
         };
         let (done, open) = std::mem::take(&mut self.awaiting_acks).into_iter().partition(is_done);
         self.awaiting_acks = open;
