@@ -69,6 +69,7 @@ fn expelled_peer_is_no_longer_awaited_but_lowers_no_count() {
         [(RequiredAcks::All, true), (RequiredAcks::Reachable, true), (RequiredAcks::AtLeast(2), false)]
     {
         let mut world = World::of(3);
+        world.settle();
         world.cluster.set_partitioned(0, 2, true);
         world.cluster.set_partitioned(1, 2, true);
         let call = begin_write(&mut world.cluster, holders, 20_000);
