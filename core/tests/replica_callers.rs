@@ -98,6 +98,28 @@ fn expelling_the_only_peer_ends_the_wait() {
 }
 
 #[test]
+fn node_expelled_during_the_wait_does_not_report_its_write_as_replicated() {
+    for holders in [RequiredAcks::All, RequiredAcks::Reachable] {
+        let mut world = World::of(1);
+        let invitee = world.add_member(0);
+        world.settle();
+        world.cluster.set_partitioned(0, invitee, true);
+        let call = begin_write(&mut world.cluster, holders, 20_000);
+        world.cluster.run_ms(100);
+        assert_eq!(receipt(&mut world.cluster, call), None, "{holders:?}");
+
+        // The operator does not admit the invitee again, so the expelled node loses the only peer that it awaits.
+        world.gone.insert(invitee);
+        world.expel(0, 0);
+        assert!(world.members(0).is_empty(), "{holders:?}");
+
+        world.cluster.run_ms(20_000);
+        let receipt = receipt(&mut world.cluster, call).expect("the wait has ended");
+        assert_eq!((receipt.concern_met, receipt.held_by.len(), receipt.peers), (false, 0, 0), "{holders:?}");
+    }
+}
+
+#[test]
 fn wait_for_all_includes_a_peer_that_joins() {
     let mut world = World::of(2);
     let newcomer = world.add_unjoined();
