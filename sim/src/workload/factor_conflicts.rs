@@ -1,5 +1,5 @@
 //! Predicts when a user must enroll again without a policy: each side of a partition reset the user's factors and set
-//! up a new one, so that every new factor missed a reset. See "Concurrent changes" in `docs/admin/users.md`.
+//! up a new one, so that every new factor missed a reset. See "Concurrent changes" in `docs/reference/accounts.md`.
 
 use super::knowledge::DeliveryStatus;
 use super::model::{Model, NodeKnowledge, delivery_status};
