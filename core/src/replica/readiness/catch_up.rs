@@ -29,7 +29,12 @@ impl Replica {
         // A jump of the clock must not weaken the conditions of a wait that is under way.
         let has_other_gap = !self.journal.head().is_caught_up && self.catch_up.gap() != Gap::Suspension;
         let gap = if has_other_gap { Gap::Interruption } else { gap };
-        self.catch_up = CatchUp::after(gap, self.gossip.next_exchange_id(), self.clock.tick());
+        let mut catch_up = CatchUp::after(gap, self.gossip.next_exchange_id(), self.clock.tick());
+        if !self.journal.head().is_caught_up {
+            catch_up.continue_transfers(&self.catch_up, &wait_context(&self.journal, self.clock.tick()));
+        }
+
+        self.catch_up = catch_up;
         self.journal.mark_behind(self.clock.now());
     }
 

@@ -147,7 +147,7 @@ impl ClusterSample<'_> {
             && (gap.stored[peer].is_none() || views.is_some_and(|(ours, theirs)| may_lack_data(ours, theirs)));
 
         may_have_announced
-            || serving.nodes[node].replies.may_have_replied_since(peer, gap.at_ms)
+            || serving.nodes[node].replies.may_have_replied_since(peer, gap.first_ms)
             || link.busy.since(gap.at_ms)
             || serving.attacks.may_forge(node, peer, gap.at_ms)
     }

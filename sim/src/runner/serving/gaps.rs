@@ -55,6 +55,8 @@ impl GapCause {
 pub(super) struct Gap {
     pub cause: GapCause,
     pub at_ms: u64,
+    /// The time of the first gap since the node last validated.
+    pub first_ms: u64,
     /// What each node had on its disk at that time, unless the disk has been lost since.
     pub stored: Vec<Option<Arc<View>>>,
     /// The peers that have replied to a later request while the node was catching up.
@@ -141,7 +143,9 @@ impl ServingCheck {
     /// Requires the node to catch up with what its peers have stored now. This supersedes any earlier gap.
     pub(super) fn require_gap(&mut self, at_ms: u64, node: usize, cause: GapCause) {
         let stored = self.nodes.iter().map(|history| history.gaps.stored.clone()).collect();
-        self.nodes[node].gaps.open = Some(Gap { cause, at_ms, stored, transfers: BTreeMap::new() });
+        let open = &mut self.nodes[node].gaps.open;
+        let first_ms = open.as_ref().map_or(at_ms, |gap| gap.first_ms);
+        *open = Some(Gap { cause, at_ms, first_ms, stored, transfers: BTreeMap::new() });
     }
 
     fn record_process_end(&mut self, at_ms: u64, node: usize) {

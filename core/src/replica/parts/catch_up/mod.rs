@@ -55,6 +55,14 @@ impl CatchUp {
         CatchUp { gap, gap_at: now, last_exchange, peers: BTreeMap::new(), retry_at: None }
     }
 
+    /// Keeps waiting for the transfers that this gap interrupted, so that one lost round cannot end the wait for them.
+    pub fn continue_transfers(&mut self, interrupted: &CatchUp, context: &WaitContext<'_>) {
+        for (node, _) in interrupted.peers.iter().filter(|(_, peer)| peer.wait.is_transferring(context)) {
+            let wait = PeerWait::Replied(context.now);
+            self.peers.insert(*node, AwaitedPeer { wait, immediate_retries: IMMEDIATE_RETRIES });
+        }
+    }
+
     pub fn gap(&self) -> Gap {
         self.gap
     }

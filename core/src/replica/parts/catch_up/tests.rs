@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use super::peer_wait::{PeerWait, RoundFailure, WaitContext, WaitEvent};
+use super::{AwaitedPeer, CatchUp, Gap};
 use crate::config::GossipConfig;
 use crate::crdt::{ReplicaId, VersionVector};
-use crate::gossip::{Announcement, VectorAge};
+use crate::gossip::{Announcement, ExchangeId, VectorAge};
 use crate::time::Tick;
 
 /// The peer had this many ops at the gap. It may be repeating a delta that lacks the last one.
@@ -150,6 +151,38 @@ impl Run {
 #[test]
 fn every_sequence_of_events_is_safe_and_bounded() {
     assert_eq!(Run::of(&[]).check_continuations(), STEPS.len().pow(SEQUENCE_LENGTH as u32));
+}
+
+#[test]
+fn peer_that_was_given_up_is_awaited_while_its_reply_is_stored() {
+    for failure in [RoundFailure::NoResponse, RoundFailure::Rejected, RoundFailure::Transient] {
+        let mut run = Run::of(&[Step::Fail(failure); 70]);
+        assert!(!run.is_awaited_after(Duration::ZERO), "{failure:?}");
+
+        run.apply(WaitEvent::ReplyMerged);
+        assert!(run.is_awaited_after(run.config.heartbeat * 2), "{failure:?}");
+
+        run.take(Step::Fail(failure));
+        assert!(run.is_awaited_after(run.config.round_timeout), "{failure:?}");
+        assert!(!run.is_awaited_after(run.config.heartbeat * 2), "{failure:?}");
+    }
+}
+
+#[test]
+fn lost_round_after_a_second_gap_does_not_end_a_transfer() {
+    let node = ReplicaId::default().node;
+    let Run { config, wait, now, .. } = Run::of(&[Step::Reply]);
+    let stored = vector(0);
+    let context = WaitContext { now, config: &config, durable: &stored, merged: &stored };
+    let mut first = CatchUp::after(Gap::Start, ExchangeId(0), now);
+    first.peers.insert(node, AwaitedPeer { wait, immediate_retries: 0 });
+
+    let mut second = CatchUp::after(Gap::Interruption, ExchangeId(1), now);
+    second.continue_transfers(&first, &context);
+    second.record(node, WaitEvent::Failed(RoundFailure::NoResponse), &context);
+
+    assert!(second.awaits(node, &context));
+    assert!(!second.awaits(node, &WaitContext { now: now.after(config.heartbeat * 2), ..context }));
 }
 
 #[test]
