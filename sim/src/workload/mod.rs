@@ -69,6 +69,10 @@ impl Workload {
         node: usize,
         step: Perform,
     ) -> Result<CallResult> {
+        if step.operation().needs_http && !matches!(connection, Connection::Http(_)) {
+            anyhow::bail!("`{}` requires turmoil mode; add `--world turmoil`", step.name);
+        }
+
         let mut outcome = Ok(());
         for _ in 0..step.times.unwrap_or(1) {
             let client = Client::new(self.clone(), connection.clone(), node, &step);
