@@ -12,7 +12,7 @@ use symbolon_core::testkit::{self, PASSWORD, USER};
 use symbolon_core::wire::message::WireEntry;
 use symbolon_core::wire::row::{self, MetaRow};
 
-use crate::common::cluster::{Cluster, Disk, ForceLookup, RevokeAll, config, scope};
+use crate::common::cluster::{Cluster, Disk, FaultProfile, ForceLookup, RevokeAll, config, scope};
 use crate::common::requests::login;
 use crate::members_common::{PublishStatements, World};
 
@@ -396,5 +396,17 @@ fn restored_member_merges_no_revocation_before_it_has_verified_its_members() {
         assert_eq!(cluster.send_as(1, receiver, message), expected);
         cluster.run_ms(10);
         assert_eq!(cluster.nodes[receiver].view.entries.get(&id).is_some(), expected.is_ok());
+    }
+}
+
+#[test]
+fn restart_beside_healthy_peers_waits_for_no_timer() {
+    for seed in 0..8 {
+        let mut cluster = Cluster::with_nodes(3);
+        cluster.weather = Some(FaultProfile::new(seed, 0, 0, 10));
+        cluster.reboot(1);
+
+        cluster.run_ms(200);
+        assert_eq!(cluster.unready_reasons(1), [""; 0], "seed {seed}");
     }
 }

@@ -106,8 +106,6 @@ impl Replica {
             return self.retry_awaited_peer(node);
         }
         self.record_for_catch_up(node, WaitEvent::Failed(failure));
-        // Rounds time out after `advance_catch_up` has run.
-        self.schedule_end_of_wait();
     }
 
     pub(in crate::replica) fn record_for_catch_up(&mut self, node: NodeId, event: WaitEvent<'_>) {
@@ -121,6 +119,8 @@ impl Replica {
             self.catch_up.reopen_if_ahead(node, message, &context);
         }
         self.catch_up.record(node, event, &context);
+        // Timeouts, and replies that require no write, end their rounds after `advance_catch_up` has run.
+        self.schedule_end_of_wait();
     }
 
     /// Records that the peer has delivered another part of its delta, which may also contain other peers' changes.
