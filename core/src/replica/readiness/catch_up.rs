@@ -78,6 +78,13 @@ impl Replica {
         self.gossip.peers.keys().any(|node| self.catch_up.awaits(*node, &context))
     }
 
+    /// Records a reply that is merged, and waits for the disk.
+    pub(in crate::replica) fn record_merge_for_catch_up(&mut self, node: NodeId, exchange: ExchangeId) {
+        if self.catch_up.is_after_gap(exchange) {
+            self.catch_up.record_merged_reply(node, &wait_context(&self.journal, self.clock.tick()));
+        }
+    }
+
     /// Records the durable reply that has ended a round.
     pub(in crate::replica) fn record_reply_for_catch_up(
         &mut self,

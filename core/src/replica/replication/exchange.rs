@@ -177,9 +177,7 @@ impl Replica {
             return Ok(());
         }
         let comparison = self.process_round(peer, Incarnation(packet.incarnation), message).map_err(proven)?;
-        if self.catch_up.is_after_gap(exchange) {
-            self.record_for_catch_up(peer, WaitEvent::ReplyMerged);
-        }
+        self.record_merge_for_catch_up(peer, exchange);
         self.journal.defer(DeferredEffect::RoundEnd { peer, exchange, comparison });
         self.update_readiness();
         Ok(())

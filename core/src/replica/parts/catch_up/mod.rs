@@ -36,6 +36,24 @@ pub enum Gap {
 struct AwaitedPeer {
     wait: PeerWait,
     immediate_retries: u8,
+    /// Set by a reply that `wait` does not reflect, because it is not durable yet or predates the gap.
+    reply_deadline: Option<Tick>,
+}
+
+impl AwaitedPeer {
+    fn new(reply_deadline: Option<Tick>) -> AwaitedPeer {
+        AwaitedPeer { wait: PeerWait::Asking, immediate_retries: IMMEDIATE_RETRIES, reply_deadline }
+    }
+
+    /// Until when the peer is awaited because it has replied, even if later rounds fail.
+    fn transfer_deadline(&self, context: &WaitContext<'_>) -> Option<Tick> {
+        let deadline = self.wait.transfer_deadline(context).or(self.reply_deadline)?;
+        (self.wait != PeerWait::Covered && context.now < deadline).then_some(deadline)
+    }
+
+    fn is_awaited(&self, context: &WaitContext<'_>) -> bool {
+        self.wait.is_awaited(context) || self.transfer_deadline(context).is_some()
+    }
 }
 
 /// The wait after the latest gap.
@@ -57,9 +75,10 @@ impl CatchUp {
 
     /// Keeps waiting for the transfers that this gap interrupted, so that one lost round cannot end the wait for them.
     pub fn continue_transfers(&mut self, interrupted: &CatchUp, context: &WaitContext<'_>) {
-        for (node, _) in interrupted.peers.iter().filter(|(_, peer)| peer.wait.is_transferring(context)) {
-            let wait = PeerWait::Replied(context.now);
-            self.peers.insert(*node, AwaitedPeer { wait, immediate_retries: IMMEDIATE_RETRIES });
+        for (node, peer) in &interrupted.peers {
+            if let Some(deadline) = peer.transfer_deadline(context) {
+                self.peers.insert(*node, AwaitedPeer::new(Some(deadline)));
+            }
         }
     }
 
@@ -82,11 +101,20 @@ impl CatchUp {
         }
     }
 
+    /// Awaits a peer whose reply is being stored, even if it was given up. Otherwise, the wait could end during the
+    /// commit of that peer's revocations.
+    pub fn record_merged_reply(&mut self, node: NodeId, context: &WaitContext<'_>) {
+        if let Some(peer) = self.peers.get_mut(&node) {
+            peer.reply_deadline = Some(context.now.after(context.config.heartbeat * 2));
+        }
+    }
+
     /// Begins a new wait for a covered peer if its message announces further changes.
     pub fn reopen_if_ahead(&mut self, node: NodeId, message: &Announcement, context: &WaitContext<'_>) {
         let is_ahead = message.has_backlog || !context.durable.covers(&message.vector);
         if let Some(peer) = self.peers.get_mut(&node).filter(|peer| is_ahead && peer.wait == PeerWait::Covered) {
             peer.wait = PeerWait::Asking;
+            peer.reply_deadline = None;
         }
     }
 
@@ -101,27 +129,25 @@ impl CatchUp {
 
         let added: Vec<NodeId> = peers.keys().copied().filter(|node| !self.peers.contains_key(node)).collect();
         for node in &added {
-            self.peers.insert(*node, AwaitedPeer { wait: PeerWait::Asking, immediate_retries: IMMEDIATE_RETRIES });
+            self.peers.insert(*node, AwaitedPeer::new(None));
         }
         added
     }
 
     /// Returns true unless the peer is covered or given up.
     pub fn awaits(&self, node: NodeId, context: &WaitContext<'_>) -> bool {
-        self.peers.get(&node).is_none_or(|peer| peer.wait.is_awaited(context))
+        self.peers.get(&node).is_none_or(|peer| peer.is_awaited(context))
     }
 
     /// Returns true if the peer was given up although changes that it had announced are missing.
     pub fn has_abandoned_changes(&self, node: NodeId, context: &WaitContext<'_>) -> bool {
-        self.peers
-            .get(&node)
-            .is_some_and(|peer| peer.wait.lacks_announced_changes() && !peer.wait.is_awaited(context))
+        self.peers.get(&node).is_some_and(|peer| peer.wait.lacks_announced_changes() && !peer.is_awaited(context))
     }
 
     /// Returns true if the peer is awaited, and another round with it may begin at once.
     pub fn take_immediate_retry(&mut self, node: NodeId, context: &WaitContext<'_>) -> bool {
         let Some(peer) = self.peers.get_mut(&node) else { return false };
-        let may_retry = peer.immediate_retries > 0 && peer.wait.is_awaited(context);
+        let may_retry = peer.immediate_retries > 0 && peer.is_awaited(context);
         peer.immediate_retries -= u8::from(may_retry);
         may_retry
     }

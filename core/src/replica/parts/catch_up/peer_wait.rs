@@ -25,10 +25,6 @@ pub(super) enum PeerWait {
     Announced(Tick, Transfer),
     /// The peer does not reply, and the changes that it first announced have arrived.
     OneWay,
-    /// The peer had replied by this time, but its reply is not durable yet, or predates the latest gap.
-    Replied(Tick),
-    /// A round has failed before any reply of the peer counted. It is awaited until this time.
-    Interrupted(Tick),
     /// The peer has replied, but this node does not have all of its data yet.
     Receiving(Coverage, Transfer),
     /// This node durably has everything that the peer had at the gap.
@@ -71,8 +67,6 @@ pub enum RoundFailure {
 pub enum WaitEvent<'a> {
     /// A round that began after the gap has failed.
     Failed(RoundFailure),
-    /// The reply to a request from after the gap is merged, and waits for the disk.
-    ReplyMerged,
     /// The reply to a request from after the gap is durable.
     Reply(&'a Announcement),
     /// A request from the peer is durable. It may have been sent before the gap, so it cannot cover the peer.
@@ -130,7 +124,7 @@ impl Transfer {
                 has_progressed |=
                     announced.any(|(author, seq)| seq.min(delta.get(author)) > context.durable.get(author));
             }
-            WaitEvent::Failed(_) | WaitEvent::ReplyMerged | WaitEvent::Review => {}
+            WaitEvent::Failed(_) | WaitEvent::Review => {}
         }
 
         if has_progressed {
@@ -191,10 +185,8 @@ impl PeerWait {
     }
 
     fn successor(&self, event: WaitEvent<'_>, context: &WaitContext<'_>) -> Option<PeerWait> {
-        use PeerWait::{
-            Announced, Asking, Busy, Covered, Interrupted, OneWay, Receiving, Rejecting, Replied, Unreachable,
-        };
-        use WaitEvent::{Failed, Reply, ReplyMerged, Request};
+        use PeerWait::{Announced, Asking, Busy, Covered, OneWay, Receiving, Rejecting, Unreachable};
+        use WaitEvent::{Failed, Reply, Request};
 
         let WaitContext { now, config, .. } = *context;
         match (self, event) {
@@ -202,9 +194,6 @@ impl PeerWait {
             (Receiving(..), Failed(_)) => (!trigger(Mutant::SlowTransferCountsAsDone, true)).then_some(Covered),
             (Receiving(..) | Covered, _) => None,
             (_, Reply(reply)) => Some(Receiving(Coverage::NONE, Transfer::new(reply, context))),
-            // Otherwise, the wait could end during the commit that stores this peer's revocations.
-            (Asking | Rejecting(_) | Busy(_) | Unreachable | OneWay, ReplyMerged) => Some(Replied(now)),
-            (Replied(at), Failed(_)) => Some(Interrupted(at.after(config.heartbeat * 2))),
 
             (Asking, Failed(RoundFailure::NoResponse)) => Some(Unreachable),
             (Asking, Failed(RoundFailure::Rejected)) => Some(Rejecting(now.after(config.round_timeout))),
@@ -226,20 +215,17 @@ impl PeerWait {
     /// Returns false if the peer is covered or given up.
     pub(super) fn is_awaited(&self, context: &WaitContext<'_>) -> bool {
         match self {
-            PeerWait::Asking | PeerWait::Replied(_) => true,
-            PeerWait::Rejecting(until) | PeerWait::Busy(until) | PeerWait::Interrupted(until) => context.now < *until,
+            PeerWait::Asking => true,
+            PeerWait::Rejecting(until) | PeerWait::Busy(until) => context.now < *until,
             PeerWait::Announced(_, transfer) | PeerWait::Receiving(_, transfer) => !transfer.has_stalled(context),
             PeerWait::Unreachable | PeerWait::OneWay | PeerWait::Covered => false,
         }
     }
 
-    /// Returns true if the peer has replied, and its transfer has neither ended nor stalled.
-    pub(super) fn is_transferring(&self, context: &WaitContext<'_>) -> bool {
-        match self {
-            PeerWait::Replied(at) => context.now.since(*at) < context.config.heartbeat * 2,
-            PeerWait::Interrupted(_) | PeerWait::Receiving(..) => self.is_awaited(context),
-            _ => false,
-        }
+    /// When the transfer from a peer that has replied stalls, unless it progresses.
+    pub(super) fn transfer_deadline(&self, context: &WaitContext<'_>) -> Option<Tick> {
+        let PeerWait::Receiving(_, transfer) = self else { return None };
+        Some(transfer.progress_at.after(context.config.heartbeat * 2))
     }
 
     /// Returns true if changes that the peer has announced have not arrived.
@@ -255,10 +241,8 @@ impl PeerWait {
             PeerWait::Unreachable => 3,
             PeerWait::Announced(..) => 4,
             PeerWait::OneWay => 5,
-            PeerWait::Replied(_) => 6,
-            PeerWait::Interrupted(_) => 7,
-            PeerWait::Receiving(..) => 8,
-            PeerWait::Covered => 9,
+            PeerWait::Receiving(..) => 6,
+            PeerWait::Covered => 7,
         }
     }
 }

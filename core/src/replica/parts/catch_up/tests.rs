@@ -154,35 +154,31 @@ fn every_sequence_of_events_is_safe_and_bounded() {
 }
 
 #[test]
-fn peer_that_was_given_up_is_awaited_while_its_reply_is_stored() {
-    for failure in [RoundFailure::NoResponse, RoundFailure::Rejected, RoundFailure::Transient] {
-        let mut run = Run::of(&[Step::Fail(failure); 70]);
-        assert!(!run.is_awaited_after(Duration::ZERO), "{failure:?}");
+fn peer_that_replied_is_awaited_for_two_heartbeats_despite_gaps_and_lost_rounds() {
+    for step in [Step::Reply, Step::Fail(RoundFailure::NoResponse)] {
+        let node = ReplicaId::default().node;
+        let Run { config, wait, now, .. } = Run::of(&[step]);
+        let stored = vector(0);
+        let mut context = WaitContext { now, config: &config, durable: &stored, merged: &stored };
 
-        run.apply(WaitEvent::ReplyMerged);
-        assert!(run.is_awaited_after(run.config.heartbeat * 2), "{failure:?}");
+        let mut catch_up = CatchUp::after(Gap::Start, ExchangeId(0), now);
+        catch_up.peers.insert(node, AwaitedPeer { wait, ..AwaitedPeer::new(None) });
+        if step != Step::Reply {
+            assert!(!catch_up.awaits(node, &context));
+            catch_up.record_merged_reply(node, &context);
+        }
 
-        run.take(Step::Fail(failure));
-        assert!(run.is_awaited_after(run.config.round_timeout), "{failure:?}");
-        assert!(!run.is_awaited_after(run.config.heartbeat * 2), "{failure:?}");
+        for _ in 0..4 {
+            assert!(catch_up.awaits(node, &context), "{step:?}");
+            let mut next = CatchUp::after(Gap::Interruption, ExchangeId(0), context.now);
+            next.continue_transfers(&catch_up, &context);
+            next.record(node, WaitEvent::Failed(RoundFailure::NoResponse), &context);
+
+            catch_up = next;
+            context.now = context.now.after(config.heartbeat / 2);
+        }
+        assert!(!catch_up.awaits(node, &context), "{step:?}");
     }
-}
-
-#[test]
-fn lost_round_after_a_second_gap_does_not_end_a_transfer() {
-    let node = ReplicaId::default().node;
-    let Run { config, wait, now, .. } = Run::of(&[Step::Reply]);
-    let stored = vector(0);
-    let context = WaitContext { now, config: &config, durable: &stored, merged: &stored };
-    let mut first = CatchUp::after(Gap::Start, ExchangeId(0), now);
-    first.peers.insert(node, AwaitedPeer { wait, immediate_retries: 0 });
-
-    let mut second = CatchUp::after(Gap::Interruption, ExchangeId(1), now);
-    second.continue_transfers(&first, &context);
-    second.record(node, WaitEvent::Failed(RoundFailure::NoResponse), &context);
-
-    assert!(second.awaits(node, &context));
-    assert!(!second.awaits(node, &WaitContext { now: now.after(config.heartbeat * 2), ..context }));
 }
 
 #[test]
