@@ -25,6 +25,7 @@ class Program:
     """A background process with a log file. `end`, or leaving a `with` block, stops its process group."""
 
     stdin = subprocess.DEVNULL
+    has_own_session = True
 
     def __init__(self, log: Path, command: Sequence[str | Path], env: dict[str, str] | None = None, user: str | None = None, cwd: Path | None = None):
         self.log, self.command = log, str(command[0])
@@ -37,7 +38,8 @@ class Program:
                 stdin=self.stdin,
                 stdout=out,
                 stderr=out,
-                start_new_session=True,
+                start_new_session=self.has_own_session,
+                process_group=None if self.has_own_session else 0,
             )
 
     def __enter__(self) -> Self:

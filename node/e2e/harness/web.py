@@ -49,15 +49,16 @@ class Reply:
 
 @dataclass
 class Endpoint:
-    """A port on 127.0.0.1, which uses TLS if `trust` is set. `host` is only sent, and never resolved."""
+    """A port at `address`, which uses TLS if `trust` is set. `host` is only sent, and never resolved."""
 
     port: int
     trust: ssl.SSLContext | None = None
     host: str = "127.0.0.1"
     source: str = "127.0.0.1"
+    address: str = "127.0.0.1"
 
     def connect(self) -> Any:
-        connection = socket.create_connection(("127.0.0.1", self.port), REQUEST_S, None if self.source == "127.0.0.1" else (self.source, 0))
+        connection = socket.create_connection((self.address, self.port), REQUEST_S, None if self.source == "127.0.0.1" else (self.source, 0))
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         return self.trust.wrap_socket(connection, server_hostname=self.host) if self.trust else connection
 
