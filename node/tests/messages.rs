@@ -43,6 +43,7 @@ const PARTLY_TRANSLATED_SOURCES: &[&str] = &[
     "node/base/src/config/",
     "node/base/src/formats/mail_message.rs",
     "node/base/src/pki/pem.rs",
+    "node/web/http/src/recipes/failover/",
     "node/web/http/src/recipes/protocols/",
     "node/web/http/src/settings/",
     "node/server/src/node/backups.rs",

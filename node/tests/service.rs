@@ -95,6 +95,7 @@ fn service_notifies_systemd_from_start_to_stop() {
     assert_eq!(unit.check_status(&["--json"]).status.code(), Some(0));
     assert_eq!(symbolon(&["status", "--check", "--url", &origin]).status.code(), Some(0));
     assert_eq!(unit.probe("/livez"), "HTTP/1.1 200 OK");
+    assert_eq!(unit.probe("/readyz?stopping=404"), "HTTP/1.1 200 OK");
     assert_eq!(unit.probe("/metrics"), "HTTP/1.1 200 OK");
     assert_eq!(unit.probe("/api/admin/status"), "HTTP/1.1 404 Not Found", "that port is for probes alone");
 
@@ -105,6 +106,7 @@ fn service_notifies_systemd_from_start_to_stop() {
     unit.signal(Signal::TERM);
     unit.wait_for_notification("STOPPING=1");
     unit.wait_for_notification("STATUS=not ready: stopping");
+    assert_eq!(unit.probe("/readyz?stopping=404"), "HTTP/1.1 404 Not Found");
     assert_eq!(unit.probe("/readyz"), "HTTP/1.1 503 Service Unavailable");
     assert_eq!(unit.probe("/livez"), "HTTP/1.1 200 OK");
     let leaving = unit.check_status(&[]);

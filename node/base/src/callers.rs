@@ -95,7 +95,7 @@ impl Network {
         (bits <= max_bits).then_some(Network { base, prefix_len: bits })
     }
 
-    fn contains(&self, address: IpAddr) -> bool {
+    pub fn contains(&self, address: IpAddr) -> bool {
         let has_same_prefix = |one: u128, other: u128, max_bits: u32| {
             // For `::/0` the shift is 128 bits, which overflows. Every IPv6 address matches then.
             (one ^ other).checked_shr(max_bits - self.prefix_len).unwrap_or(0) == 0

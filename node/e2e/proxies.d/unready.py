@@ -8,7 +8,7 @@ from typing import Any
 
 from harness.web import Handler, Server
 
-# The slowest configuration needs three failed health checks, two seconds apart.
+# The slowest configuration checks every five seconds.
 DETECTION_S = 8
 # Longer than the time for which nginx skips a node that has failed.
 OBSERVATION_S = 12
@@ -49,7 +49,7 @@ class Refusal(Handler):
 
     def do_GET(self) -> None:
         self.read_body()
-        is_health_check = self.path == "/readyz"
+        is_health_check = self.path.partition("?")[0] == "/readyz"
         self.server.refused += not is_health_check
         self.respond(200 if is_health_check and self.server.reports_ready else 503, [("Connection", "close")])
 

@@ -16,6 +16,7 @@ mod configuration;
 mod connection;
 mod directory;
 mod edit;
+mod failover;
 mod fields;
 mod groups;
 mod import;
@@ -30,6 +31,7 @@ mod mail;
 pub(super) mod members;
 mod names;
 mod offboarding;
+mod own_address;
 mod password;
 mod promotion;
 mod protocol_apps;
@@ -143,6 +145,9 @@ pub(super) enum LiveCommand {
     Mail(mail::MailCommand),
     /// Show the readiness, replication lag and clock offset of every node.
     Status(status::StatusArgs),
+    /// Set up failover, so that the issuer URL keeps working while a machine is down.
+    #[command(subcommand)]
+    Failover(failover::FailoverCommand),
     /// Run end-to-end tests against every node.
     ///
     /// The checks create temporary test objects, and delete them afterwards.
@@ -261,6 +266,7 @@ pub(super) fn run(command: LiveCommand, globals: &GlobalArgs) -> Result<(), Fail
         LiveCommand::Apply(args) => args.run(node).await,
         LiveCommand::Export(args) => args.run(node).await,
         LiveCommand::Release(args) => args.run(node).await,
+        LiveCommand::Failover(command) => command.run(node, globals).await,
         LiveCommand::Mail(command) => command.run(node).await,
         LiveCommand::Status(args) => args.run(node).await,
         LiveCommand::Audit(args) => args.run(node).await,
@@ -270,6 +276,12 @@ pub(super) fn run(command: LiveCommand, globals: &GlobalArgs) -> Result<(), Fail
 
 /// Runs a command about members.
 pub(super) fn run_members(command: members::NodeCommand, globals: &GlobalArgs) -> Result<(), Failure> {
+    if let members::NodeCommand::SetAddress { address } = &command {
+        return own_address::set_address(globals, address.as_deref());
+    }
+    if matches!(command, members::NodeCommand::Invite) && own_address::offer_correction(globals)? {
+        return Ok(());
+    }
     if matches!(command, members::NodeCommand::MarkRolledBack) && recovery::mark_stopped_node(globals)? {
         return Ok(());
     }
@@ -364,6 +376,11 @@ async fn submit_change(
 /// Reads the receipt in the response to a change.
 fn read_receipt(reply: Reply, wait: &WaitArgs) -> Result<AppliedChange, Failure> {
     let receipt: Receipt = reply.decode()?;
+    if receipt.not_a_member == Some(true) {
+        let replicated = report_former_member(&receipt, wait);
+        return Ok(AppliedChange { reply, receipt, replicated });
+    }
+
     if receipt.unreplicated_revocation == Some(true) {
         warn_of_unreplicated_revocation();
     }
@@ -378,6 +395,20 @@ fn read_receipt(reply: Reply, wait: &WaitArgs) -> Result<AppliedChange, Failure>
         false => Ok(()),
     };
     Ok(AppliedChange { reply, receipt, replicated })
+}
+
+/// Reports that a change stays on a node that is not a member: as a failure of `--wait`, or else as one warning.
+fn report_former_member(receipt: &Receipt, wait: &WaitArgs) -> Result<(), Failure> {
+    const PROBLEM: &str = "this node has left its cluster or was expelled, so its changes do not reach the members: \
+                           repeat the command on a member";
+    static WARNING: std::sync::Once = std::sync::Once::new();
+
+    if let Some(required) = wait.wait.as_deref().filter(|_| !receipt.concern_met) {
+        return Err(Failure::Unreplicated(format!("--wait {required} is not satisfied: {PROBLEM}")));
+    }
+
+    WARNING.call_once(|| eprintln!("WARNING: {PROBLEM}."));
+    Ok(())
 }
 
 /// Prints the warning once, even if the command makes several changes.

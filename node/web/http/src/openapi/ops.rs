@@ -16,7 +16,9 @@ pub(super) fn monitoring_operations() -> Vec<Operation> {
         get("/livez", "Liveness probe. Succeeds as long as the process is running.")
             .example_response(200, json!({ "alive": true })),
         get("/readyz", "Readiness probe. Returns whether this node can serve requests and, if not, why.")
+            .query_parameters(&[("stopping?", "With `404`, a node that is only draining returns 404.", json!("404"))])
             .example_response(200, ready.clone())
+            .example_response(404, ready.clone())
             .example_response(503, ready),
         get("/metrics", "Returns metrics in the Prometheus text format.").responds_as(200, "text/plain", json!("")),
         get(

@@ -8,6 +8,7 @@ pub(crate) mod names;
 pub(crate) mod peers;
 mod protocol_alarms;
 pub mod readiness_query;
+pub mod redundancy;
 pub mod scim_health;
 pub(crate) mod settings_probe;
 
@@ -15,7 +16,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use axum::extract::State;
+use axum::extract::{RawQuery, State};
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use hyper::header::CONTENT_TYPE;
@@ -51,9 +52,14 @@ pub fn routes() -> Routes {
         .route("/metrics", get(serve_metrics))
 }
 
-async fn serve_readiness(State(app): State<Arc<App>>) -> Response {
+async fn serve_readiness(State(app): State<Arc<App>>, RawQuery(query): RawQuery) -> Response {
     let body = readiness(&app);
-    let status = if body.ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+    let status = match &body.reasons[..] {
+        [] => StatusCode::OK,
+        // HAProxy's convention for a server that finishes its requests, but should get no new connections.
+        [only] if only.name == "stopping" && query.as_deref() == Some("stopping=404") => StatusCode::NOT_FOUND,
+        _ => StatusCode::SERVICE_UNAVAILABLE,
+    };
     // The failover test reads the ID, and a cached response would hide the other nodes from it.
     let node = app.handle.view().identity.node.to_string();
     (status, [(RESPONDER_HEADER, &*node), ("cache-control", "no-store")], to_json(body)).into_response()

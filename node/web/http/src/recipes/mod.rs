@@ -4,7 +4,9 @@
 mod check;
 pub mod connect;
 pub mod docs;
+pub mod failover;
 pub mod fill;
+pub mod key_cache;
 pub mod protocols;
 pub mod quote;
 pub mod roles;
@@ -74,6 +76,9 @@ pub struct Recipe {
     /// The known limitations of the app, and their workarounds.
     #[serde(default)]
     pub limits: Vec<String>,
+    /// How the app caches signing keys; `None` unless it is known to reject a new key for some time.
+    #[serde(default)]
+    pub key_cache: Option<key_cache::KeyCache>,
     /// How many addresses the app has.
     #[serde(default)]
     pub addresses: AddressCount,

@@ -12,9 +12,9 @@ use crate::recipes::protocols::ConnectedApp;
 /// The upstream of an app that has no `upstream_url`.
 pub(super) const DEFAULT_UPSTREAM: &str = "http://127.0.0.1:8080";
 /// Where the proxy reads the certificate of the nodes' private CA.
-pub(super) const CA_FILE: &str = "/etc/symbolon/ca.pem";
+pub(crate) const CA_FILE: &str = "/etc/symbolon/ca.pem";
 /// The public CAs, on Debian, Ubuntu and Alpine.
-pub(super) const SYSTEM_CA_FILE: &str = "/etc/ssl/certs/ca-certificates.crt";
+pub(crate) const SYSTEM_CA_FILE: &str = "/etc/ssl/certs/ca-certificates.crt";
 
 /// Matches a path that is never public. The pattern must be applied without regard to case, and is valid in both RE2
 /// and PCRE.
@@ -149,7 +149,7 @@ fn short_label(id: &str) -> String {
 }
 
 /// A pattern that matches a validated path or DNS name.
-pub(super) fn escape_regex(text: &str) -> String {
+pub(crate) fn escape_regex(text: &str) -> String {
     text.replace('.', "[.]")
 }
 
@@ -162,30 +162,30 @@ pub(super) fn host_pattern(site: &ProxyOrigin) -> String {
 }
 
 /// The host and port, even if the port is the default.
-pub(super) fn host_and_port(origin: &ProxyOrigin) -> String {
+pub(crate) fn host_and_port(origin: &ProxyOrigin) -> String {
     format!("{}:{}", origin.host, origin.port)
 }
 
-pub(super) fn scheme(origin: &ProxyOrigin) -> &'static str {
+pub(crate) fn scheme(origin: &ProxyOrigin) -> &'static str {
     if origin.is_tls { "https" } else { "http" }
 }
 
-pub(super) fn url(origin: &ProxyOrigin) -> String {
+pub(crate) fn url(origin: &ProxyOrigin) -> String {
     format!("{}://{}", scheme(origin), host_and_port(origin))
 }
 
 /// The host and port as a browser sends them in `Host`.
-pub(super) fn authority(origin: &ProxyOrigin) -> String {
+pub(crate) fn authority(origin: &ProxyOrigin) -> String {
     uri::without_default_port(scheme(origin), &host_and_port(origin)).to_owned()
 }
 
-pub(super) fn join_lines(lines: impl IntoIterator<Item = String>) -> String {
+pub(crate) fn join_lines(lines: impl IntoIterator<Item = String>) -> String {
     lines.into_iter().collect::<Vec<_>>().join("\n")
 }
 
 /// Replaces each `<<name>>` in a template. A placeholder on a line of its own stands for any number of lines, which
 /// get its indentation.
-pub(super) fn fill_template(template: &str, values: &[(&str, &str)]) -> String {
+pub(crate) fn fill_template(template: &str, values: &[(&str, &str)]) -> String {
     let values: Vec<(String, &str)> = values.iter().map(|(name, value)| (format!("<<{name}>>"), *value)).collect();
     let mut text = String::new();
     for line in template.lines() {

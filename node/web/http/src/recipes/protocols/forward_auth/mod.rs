@@ -2,7 +2,7 @@
 //! `node/web/recipes/proxies/`, and the recipes of known apps are in `node/web/recipes/forward-auth/`.
 
 mod caddy;
-mod deployment;
+pub(crate) mod deployment;
 mod envoy;
 mod haproxy;
 mod ingress_nginx;
