@@ -14,6 +14,7 @@ use axum::extract::ConnectInfo;
 use axum::response::Response;
 use hyper::Request;
 use hyper::body::Incoming;
+use hyper::header::{CONNECTION, HeaderValue};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -29,6 +30,7 @@ use crate::net::dial::Stream;
 use crate::net::write_timeout::WriteTimeout;
 use crate::pki::tls::{ACME_TLS_ALPN, ClientChain, ServerTls};
 use crate::ports::BoxFuture;
+use crate::runtime::handle::Handle;
 use crate::runtime::shutdown::{StopGuard, StopSignal, wait_for_stop};
 use crate::runtime::task;
 
@@ -51,6 +53,10 @@ const RESERVED_DESCRIPTORS: usize = 64;
 pub(crate) const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
 /// The time that open requests get to finish when the server stops.
 pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a draining server waits for a connection's last request. HTTP/1.1 can announce a close only in a response,
+/// so closing at once would lose the request that a busy client is just sending. The wait must end before a floating
+/// address moves, about two seconds into the drain: the client would then learn of the close from a failed request.
+const LAST_REQUEST_WAIT: Duration = Duration::from_millis(1500);
 
 /// Accepts connections. Simulations use their own implementation.
 pub trait Listen: Send + Sync + 'static {
@@ -103,7 +109,18 @@ pub struct Server<L> {
 
 impl<L: Listen> Server<L> {
     /// Serves until `stop` becomes true, then gives open requests up to [`DRAIN_TIMEOUT`] to finish.
-    pub async fn run(self, mut stop: watch::Receiver<bool>) {
+    pub async fn run(self, stop: watch::Receiver<bool>) {
+        let never_drains = StopGuard::new();
+        self.accept_connections(never_drains.signal(), stop).await;
+    }
+
+    /// Like [`Server::run`], but stops keeping connections alive after [`Handle::begin_drain`], so that clients
+    /// reconnect to the node that takes over.
+    pub async fn run_with_drain(self, node: Handle, stop: watch::Receiver<bool>) {
+        self.accept_connections(node.drain_signal(), stop).await;
+    }
+
+    async fn accept_connections(self, drain: StopSignal, mut stop: watch::Receiver<bool>) {
         let limits = ConnectionLimits::new(self.max_connections);
         let connections = StopGuard::new();
         loop {
@@ -138,6 +155,7 @@ impl<L: Listen> Server<L> {
                 trusted_proxies: self.callers.clone(),
                 tls: self.tls.clone(),
                 responder: self.responder.clone(),
+                drain: drain.clone(),
                 stop: connections.signal(),
             };
             inbound.spawn(Box::new(stream), slot);
@@ -175,6 +193,7 @@ struct InboundConnection {
     trusted_proxies: Arc<TrustedProxies>,
     tls: Option<Arc<ArcSwap<ServerTls>>>,
     responder: Arc<dyn Respond>,
+    drain: StopSignal,
     stop: StopSignal,
 }
 
@@ -229,7 +248,7 @@ impl InboundConnection {
         }
     }
 
-    /// Serves the connection until it ends. Once the server stops, the current request is the last.
+    /// Serves the connection until it ends. Once the server drains or stops, the current request is the last.
     async fn serve(
         self,
         stream: Box<dyn Stream>,
@@ -237,10 +256,15 @@ impl InboundConnection {
         chain: Option<ClientChain>,
         slot: Arc<ConnectionSlot>,
     ) {
-        let InboundConnection { peer, trusted_proxies: callers, responder, stop, .. } = self;
+        let InboundConnection { peer, trusted_proxies: callers, responder, drain, stop, .. } = self;
         let stream = WriteTimeout::new(stream, WRITE_TIMEOUT).with_stall_flag(slot.write_stall_flag());
-        let head_timeout =
-            if callers.is_balancer_or_proxy(peer.ip()) { PROXY_HEADER_READ_TIMEOUT } else { HEADER_READ_TIMEOUT };
+        let is_proxy = callers.is_balancer_or_proxy(peer.ip());
+        let head_timeout = if is_proxy { PROXY_HEADER_READ_TIMEOUT } else { HEADER_READ_TIMEOUT };
+
+        // A proxy connects to the node's own address, which does not move. Its idle connections are safest to close
+        // at the end of the drain, when its health check has stopped it from using them.
+        let closing = wait_until_closing(stop, (!is_proxy).then(|| drain.clone()));
+
         let service = service_fn(move |mut request: Request<Incoming>| {
             // A proxy can send the requests of different clients over one connection.
             let caller = callers.client_address(caller, request.headers());
@@ -249,10 +273,14 @@ impl InboundConnection {
                 request.extensions_mut().insert(certificate);
             }
             let (responder, slot) = (responder.clone(), slot.clone());
+            let drain = drain.clone();
             async move {
                 slot.begin_request();
-                let response = responder.answer(request).await;
+                let mut response = responder.answer(request).await;
                 slot.end_request();
+                if drain.is_stopped() {
+                    response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+                }
                 Ok::<_, Infallible>(response)
             }
         });
@@ -267,7 +295,7 @@ impl InboundConnection {
         let outcome = tokio::select! {
             biased;
             outcome = connection.as_mut() => outcome,
-            () = stop.stopped() => {
+            () = closing => {
                 connection.as_mut().graceful_shutdown();
                 connection.await
             }
@@ -275,6 +303,18 @@ impl InboundConnection {
         if let Err(problem) = outcome {
             tracing::debug!(%caller, %problem, "connection closed with an error");
         }
+    }
+}
+
+/// Resolves when a connection must close even if it is idle: at `stop`, or [`LAST_REQUEST_WAIT`] after `drain`. A
+/// connection that opens during the drain gets the same time for its only request.
+async fn wait_until_closing(stop: StopSignal, drain: Option<StopSignal>) {
+    let Some(drain) = drain else { return stop.stopped().await };
+
+    tokio::select! {
+        biased;
+        () = stop.stopped() => {}
+        () = drain.stopped() => tokio::time::timeout(LAST_REQUEST_WAIT, stop.stopped()).await.unwrap_or_default(),
     }
 }
 

@@ -19,6 +19,7 @@ use symbolon_core::time::{TimeSource, Wall};
 use symbolon_core::wire::audit::{self, AuditEntry};
 use tokio::sync::{Notify, mpsc, oneshot};
 
+use crate::runtime::shutdown::{StopGuard, StopSignal};
 use crate::telemetry::{DriverLoad, EventLogger};
 
 /// The capacity of the driver's queue of requests and frames. When it is full, callers get "busy" and peers get 429.
@@ -105,7 +106,8 @@ pub struct SharedState {
     calls: AtomicUsize,
     writes: AtomicU64,
     is_store_down: AtomicBool,
-    is_draining: AtomicBool,
+    /// Stopped when the node begins to drain.
+    drain: StopGuard,
     notices: (mpsc::Sender<CredentialNotice>, tokio::sync::Mutex<mpsc::Receiver<CredentialNotice>>),
     /// Logs and counts the replica's events.
     pub facts: EventLogger,
@@ -122,7 +124,6 @@ impl SharedState {
     /// Creates the shared state with an initial view.
     pub fn new(view: Arc<View>, facts: EventLogger) -> SharedState {
         let (calls, writes) = (AtomicUsize::new(0), AtomicU64::new(0));
-        let (down, leaving) = (AtomicBool::new(false), AtomicBool::new(false));
         let config = ArcSwap::new(view.config.clone());
         let reconfiguring = tokio::sync::Mutex::default();
         let (sender, receiver) = mpsc::channel(MAX_NOTICES);
@@ -134,8 +135,8 @@ impl SharedState {
             reconfiguring,
             calls,
             writes,
-            is_store_down: down,
-            is_draining: leaving,
+            is_store_down: AtomicBool::new(false),
+            drain: StopGuard::new(),
             notices,
             facts,
         }
@@ -203,7 +204,12 @@ impl Handle {
 
     /// Reports the node as not ready because it will stop soon, so that load balancers send callers elsewhere. Requests that still come are served.
     pub fn begin_drain(&self) {
-        self.shared.is_draining.store(true, Ordering::Relaxed);
+        self.shared.drain.stop();
+    }
+
+    /// The signal that [`Handle::begin_drain`] sends.
+    pub(crate) fn drain_signal(&self) -> StopSignal {
+        self.shared.drain.signal()
     }
 
     /// The reasons why the node is not ready, each as a stable name and a message. Empty if the node is ready.
@@ -219,7 +225,7 @@ impl Handle {
             reasons
                 .push(("store_failed", "the store failed; the replica is restarting from the data on disk".into()));
         }
-        if self.shared.is_draining.load(Ordering::Relaxed) {
+        if self.drain_signal().is_stopped() {
             reasons.push(("stopping", "the node is shutting down and draining connections".into()));
         }
         reasons

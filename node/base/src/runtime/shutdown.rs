@@ -15,6 +15,7 @@ pub async fn wait_for_stop(stop: &mut watch::Receiver<bool>) {
 pub(crate) struct StopGuard(Arc<Semaphore>);
 
 /// The receiving side of a [`StopGuard`].
+#[derive(Clone)]
 pub(crate) struct StopSignal(Arc<Semaphore>);
 
 impl StopGuard {
@@ -25,6 +26,11 @@ impl StopGuard {
     pub(crate) fn signal(&self) -> StopSignal {
         StopSignal(self.0.clone())
     }
+
+    /// Sends the signal without dropping the guard.
+    pub(crate) fn stop(&self) {
+        self.0.close();
+    }
 }
 
 impl Drop for StopGuard {
@@ -34,7 +40,11 @@ impl Drop for StopGuard {
 }
 
 impl StopSignal {
-    /// Resolves once the guard has been dropped.
+    pub(crate) fn is_stopped(&self) -> bool {
+        self.0.is_closed()
+    }
+
+    /// Resolves once the guard has been stopped or dropped.
     pub(crate) async fn stopped(&self) {
         // The semaphore has no permits, so this only returns when it is closed.
         self.0.acquire().await.ok();

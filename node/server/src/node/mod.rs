@@ -350,13 +350,13 @@ impl Node {
         let mtls = for_clients.as_ref().and_then(|server| server.tls.clone());
         let for_health_checks = for_health_checks.map(|listener| health_server(listener, &responder));
         let ldap = ldap.run(responder.ldap_backend(), stop.subscribe());
-        let extra_servers = for_clients.into_iter().chain(for_health_checks).collect();
+        let extra_servers = run_servers(for_clients.into_iter().chain(for_health_checks), &handle, &stop);
         let server =
             Server { listener, tls: tls.clone(), responder: Arc::new(responder.clone()), max_connections, callers };
         let replica_links = maintain_links(link, &handle, &metrics, stop.subscribe());
         let supervisor = Supervisor { ports, keys, shared, scrub_interval, metrics, stop: stop.clone() };
         let services = BackgroundTasks {
-            server: Box::pin(server.run(stop.subscribe())),
+            server: Box::pin(server.run_with_drain(handle.clone(), stop.subscribe())),
             extra_servers,
             ldap,
             replica_links,
@@ -397,6 +397,15 @@ impl Node {
         }
         outcome.unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()))
     }
+}
+
+/// One future for each server, which serves until the node stops.
+fn run_servers(
+    servers: impl Iterator<Item = Server<Arc<TcpListener>>>,
+    handle: &Handle,
+    stop: &watch::Sender<bool>,
+) -> Vec<BoxFuture<()>> {
+    servers.map(|server| Box::pin(server.run_with_drain(handle.clone(), stop.subscribe())) as BoxFuture<()>).collect()
 }
 
 fn health_server(listener: Arc<TcpListener>, responder: &Responder) -> Server<Arc<TcpListener>> {
@@ -529,7 +538,7 @@ struct BackgroundTasks {
     /// Serves `http.listen` until the node stops.
     server: BoxFuture<()>,
     /// The servers for clients with certificates and for health checks.
-    extra_servers: Vec<Server<Arc<TcpListener>>>,
+    extra_servers: Vec<BoxFuture<()>>,
     /// Serves LDAP until the node stops.
     ldap: BoxFuture<()>,
     /// Keeps the replica links open until the node stops.
@@ -584,7 +593,7 @@ impl Supervisor {
         let notifying = async {
             _ = tokio::join!(responder.clone().run_deliveries(), responder.clone().run_user_notifications())
         };
-        let extra: JoinSet<()> = extra_servers.into_iter().map(|server| server.run(stop.subscribe())).collect();
+        let extra: JoinSet<()> = extra_servers.into_iter().collect();
         let serving = async { drop(tokio::join!(server, extra.join_all(), ldap, replica_links)) };
         let shared = self.shared.clone();
         let upkeep = async {
