@@ -60,6 +60,16 @@ fn command_changes_nothing_until_the_file_is_valid_and_confirmed() {
 }
 
 #[test]
+fn dash_reads_one_file_from_standard_input() {
+    let solo = SingleNode::start("");
+    assert_eq!(solo.run(&["import", "csv", "-", "-", "--yes"], "").status.code(), Some(2));
+    assert!(solo.run_failing(&["import", "csv", "-", "--yes"]).contains("standard input"));
+
+    solo.run_json(&["import", "csv", "-", "--yes"], "username,groups\nada,crew\n");
+    assert_eq!(solo.run_json(&["user", "show", "ada"], "")["groups"], json!(["crew"]));
+}
+
+#[test]
 fn directory_addresses_reach_saml_apps_only_if_they_are_trusted() {
     let solo = SingleNode::start("");
     let saml = ["saml_entity_id=sp", "saml_acs_urls=https://sp.example/acs", "saml_name_id=email"];

@@ -73,7 +73,7 @@ pub(in crate::cli) enum ImportCommand {
 
 #[derive(Args)]
 pub(in crate::cli) struct ImportArgs {
-    /// The exported files, or directories that contain them.
+    /// The exported files, or directories that contain them. `-` reads one file from standard input.
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
     /// Print the plan, and change nothing.
@@ -238,6 +238,15 @@ impl ImportArgs {
     }
 
     fn check_usage(&self) -> Result<(), Failure> {
+        let stdin_count = self.files.iter().filter(|file| is_stdin(file)).count();
+        if stdin_count > 1 {
+            return Err(Failure::Usage("standard input can supply only one file: pass `-` once".into()));
+        }
+        if stdin_count == 1 && io::stdin().is_terminal() {
+            let remedy = "redirect a file to it, and do not pass -t to docker or kubectl";
+            return Err(Failure::Usage(format!("`-` reads standard input, which is a terminal: {remedy}")));
+        }
+
         if !self.plan && !self.yes && !io::stdin().is_terminal() {
             return Err(Failure::Usage("standard input is not a terminal: add --plan or --yes".into()));
         }
@@ -461,12 +470,26 @@ fn progress_bar(action: &'static str, batches: &[ImportRequest]) -> ProgressBar 
     bar.with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar())).with_finish(ProgressFinish::AndClear)
 }
 
+fn is_stdin(path: &Path) -> bool {
+    path.as_os_str() == "-"
+}
+
+/// The name of an input in plans and errors.
+fn input_name(path: &Path) -> String {
+    if is_stdin(path) { "standard input".to_owned() } else { show::printable(&path.display().to_string()) }
+}
+
+fn open_input(path: &Path) -> io::Result<Box<dyn Read>> {
+    // Opening /dev/stdin instead would fail for a socket, and for a pipe that belongs to another user.
+    if is_stdin(path) { Ok(Box::new(io::stdin())) } else { Ok(Box::new(std::fs::File::open(path)?)) }
+}
+
 /// Reads the files, and the regular files in the directories. Their total size is checked first.
 fn read_files(arguments: &[PathBuf]) -> Result<Vec<InputFile>, Failure> {
-    let unreadable = |path: &Path, error: io::Error| Failure::Failed(format!("{}: {error}", path.display()));
+    let unreadable = |path: &Path, error: io::Error| Failure::Failed(format!("{}: {error}", input_name(path)));
     let mut paths = Vec::new();
     for argument in arguments {
-        if !argument.is_dir() {
+        if is_stdin(argument) || !argument.is_dir() {
             paths.push(argument.clone());
             continue;
         }
@@ -484,12 +507,13 @@ fn read_files(arguments: &[PathBuf]) -> Result<Vec<InputFile>, Failure> {
         let limit = MAX_BYTES >> 20;
         Failure::Failed(format!(
             "{}: the files exceed the limit of {limit} MiB: import them in parts",
-            path.display()
+            input_name(path)
         ))
     };
     let (mut room, mut sizes) = (MAX_BYTES as u64, Vec::new());
     for path in &paths {
-        let size = std::fs::metadata(path).map_err(|error| unreadable(path, error))?.len();
+        let size =
+            if is_stdin(path) { 0 } else { std::fs::metadata(path).map_err(|error| unreadable(path, error))?.len() };
         room = room.checked_sub(size).ok_or_else(|| too_large(path))?;
         sizes.push(size);
     }
@@ -497,11 +521,11 @@ fn read_files(arguments: &[PathBuf]) -> Result<Vec<InputFile>, Failure> {
     for (path, size) in paths.iter().zip(sizes) {
         // A pipe has no size, so reading is limited as well.
         let (mut bytes, limit) = (Zeroizing::new(Vec::with_capacity(size as usize + 1)), size + room);
-        let read = std::fs::File::open(path).and_then(|file| file.take(limit + 1).read_to_end(&mut bytes));
+        let read = open_input(path).and_then(|file| file.take(limit + 1).read_to_end(&mut bytes));
         room = limit
             .checked_sub(read.map_err(|error| unreadable(path, error))? as u64)
             .ok_or_else(|| too_large(path))?;
-        files.push(InputFile { name: show::printable(&path.display().to_string()), bytes });
+        files.push(InputFile { name: input_name(path), bytes });
     }
     Ok(files)
 }
