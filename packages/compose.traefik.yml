@@ -28,6 +28,10 @@ services:
     image: symbolon:${SYMBOLON_VERSION:-latest}
     hostname: symbolon
     restart: unless-stopped
+    # Options in .env, such as SYMBOLON_LDAP__LISTEN, reach the node. This syntax requires Compose 2.24 or later.
+    env_file:
+      - path: .env
+        required: false
     environment:
       SYMBOLON_ISSUER: https://${SYMBOLON_HOST:?set SYMBOLON_HOST in .env}
       # Traefik terminates TLS. Do not publish this port.

@@ -76,24 +76,27 @@ fn next_yaml_value<'a>(events: &mut dyn Iterator<Item = Event<'a>>) -> Option<Va
     }
 }
 
-/// Replaces `${NAME}`, `${NAME:-default}` and `${NAME:?error}` as Compose does.
+/// Replaces `${NAME}`, `${NAME:-default}` and `${NAME:?error}` as Compose does. It starts with the last one, which may
+/// be the default of another.
 fn interpolate(text: &str, dotenv: &[(&str, &str)]) -> String {
-    let Some((before, rest)) = text.split_once("${") else { return text.to_owned() };
+    let Some((before, rest)) = text.rsplit_once("${") else { return text.to_owned() };
     let (expression, after) = rest.split_once('}').expect("a closing brace");
     let (name, fallback) = expression.split_once(':').unwrap_or((expression, ""));
     let value = dotenv.iter().find(|(known, value)| *known == name && !value.is_empty()).map(|(_, value)| *value);
     let value = value.or(fallback.strip_prefix('-')).unwrap_or_else(|| panic!(".env must set {name}"));
-    format!("{before}{value}{}", interpolate(after, dotenv))
+    interpolate(&format!("{before}{value}{after}"), dotenv)
 }
 
 fn compose(file: &str, dotenv: &[(&str, &str)]) -> Launch {
     let text = read_package_file(file);
     let mut events = Parser::new_from_str(&text).map(|event| event.expect("YAML").0);
     let service = next_yaml_value(&mut events).expect("a document")["services"]["symbolon"].clone();
-    for key in ["command", "entrypoint", "env_file"] {
+    for key in ["command", "entrypoint"] {
         assert!(service[key].is_null(), "this test does not apply {key}");
     }
     let mut launch = image();
+    assert_eq!(service["env_file"], serde_json::json!([{ "path": ".env", "required": "false" }]));
+    launch.environment.extend(dotenv.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())));
     for (name, value) in service["environment"].as_object().expect("a map") {
         launch.environment.insert(name.clone(), interpolate(value.as_str().expect("a scalar"), dotenv));
     }
@@ -105,6 +108,10 @@ fn systemd_unit() -> Launch {
     let values =
         |key: &str| Vec::from_iter(unit.lines().filter_map(|line| line.strip_prefix(key)?.strip_prefix('=')));
     assert_eq!((values("Type"), values("EnvironmentFile")), (vec!["notify"], vec!["-/etc/default/symbolon"]));
+    assert_eq!(
+        ["Restart", "RestartPreventExitStatus", "StartLimitIntervalSec"].map(values),
+        [["always"], ["2"], ["0"]]
+    );
     let mut environment: BTreeMap<_, _> = values("Environment").into_iter().map(assignment).collect();
     environment.extend(config::parse_env_file(&read_package_file("debian/default")));
     environment.insert("STATE_DIRECTORY".into(), format!("/var/lib/{}", values("StateDirectory")[0]));
@@ -249,6 +256,15 @@ fn compose_file_works_with_an_env_file() {
         ("SYMBOLON_PROXIES", "127.0.0.11,127.0.0.12"),
     ];
     assert_life_cycle(compose("compose.yml", &dotenv), port);
+}
+
+#[test]
+fn compose_file_does_not_override_options_in_the_env_file() {
+    for name in
+        ["SYMBOLON_LDAP__LISTEN", "SYMBOLON_HTTP__ADDRESS", "SYMBOLON_HTTP__PROXIES", "SYMBOLON_HTTP__DRAIN_S"]
+    {
+        assert_eq!(compose("compose.yml", &[(name, "value")]).environment[name], "value", "{name}");
+    }
 }
 
 #[test]

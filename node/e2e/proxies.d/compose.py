@@ -27,7 +27,9 @@ def entries(file: str, key: str) -> list[str]:
 
 
 def mapping(file: str, key: str) -> dict[str, str]:
-    return {name: value.strip('"') for name, value in (line.split(": ", 1) for line in entries(file, key))}
+    """The entries of a map, with `${NAME:-default}` replaced by its default."""
+    pairs = (line.split(": ", 1) for line in entries(file, key))
+    return {name: re.sub(r"\$\{\w+:-(\w*)\}", r"\1", value.strip('"')) for name, value in pairs}
 
 
 class DockerApi(Server):
