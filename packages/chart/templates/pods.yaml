@@ -61,11 +61,13 @@ spec:
               path: /readyz
               port: health
             periodSeconds: 5
+            timeoutSeconds: 5
           livenessProbe:
             httpGet:
               path: /livez
               port: health
             periodSeconds: 10
+            timeoutSeconds: 5
             failureThreshold: 6
           securityContext: {{- toYaml .Values.securityContext | nindent 12 }}
           resources: {{- toYaml .Values.resources | nindent 12 }}
