@@ -261,8 +261,8 @@ impl Config {
         std::array::from_fn(|i| hash.as_bytes()[i])
     }
 
-    /// Returns true if a node begins to serve only when it has a key of this algorithm. An RSA key takes long to make, so the node waits
-    /// for one only if apps can register themselves: those may need its signatures at once.
+    /// Returns true if a node waits for a key of this algorithm before it first serves, even if no app uses it. An RSA key
+    /// takes long to generate, so this includes it only if apps can register themselves, and may need it at once.
     pub fn waits_for_key(&self, algorithm: JwsAlgorithm) -> bool {
         let is_urgent = algorithm != JwsAlgorithm::Rs256 || self.registration != Registration::Off;
         self.tokens.signs_with(algorithm) && is_urgent
@@ -448,7 +448,7 @@ pub struct TokenConfig {
     pub stay_ttl: Duration,
     /// Age at which a signing key is succeeded by the next.
     pub key_lifetime: Duration,
-    /// `Cache-Control: max-age` of the JWKS; a rotated key waits this long before it signs.
+    /// `Cache-Control: max-age` of the JWKS; a rotated key waits at least this long before it signs.
     pub jwks_max_age: Duration,
     /// The client for which people get tokens with user name and password alone; empty if that is not possible.
     pub password_login: String,
@@ -506,6 +506,12 @@ impl Default for TokenConfig {
 }
 
 impl TokenConfig {
+    /// How long a scheduled successor is published before it signs. Many apps ignore `jwks_max_age`, so this outlasts
+    /// a cache of one day, unless that would take more than half of a key's lifetime.
+    pub fn key_lead_time(&self) -> Duration {
+        Duration::from_secs(25 * 3600).min(self.key_lifetime / 2)
+    }
+
     /// Whether this node has keys of an algorithm. A node always has the keys that sign access tokens.
     pub fn signs_with(&self, algorithm: JwsAlgorithm) -> bool {
         algorithm == JwsAlgorithm::Es256 || self.id_token_algorithms.contains(&algorithm)

@@ -14,6 +14,8 @@ use symbolon_core::time::{Now, Wall};
 
 use crate::oauth_fixture::{NOW, clock_at, config, soft_crypto};
 
+const HOUR_S: u64 = 3600;
+
 /// A node that carries out the steps of the key life cycle as they come due.
 struct KeyOwner {
     algorithm: JwsAlgorithm,
@@ -140,7 +142,7 @@ fn a_rotated_key_waits_for_caches_and_the_old_one_retires_after_its_last_token()
 }
 
 #[test]
-fn peer_appearing_without_the_key_restarts_the_wait() {
+fn peer_appearing_without_the_key_blocks_activation_but_does_not_restart_the_wait() {
     let mut owner = KeyOwner::new();
     owner.settle(clock_at(0));
     let old = owner.active();
@@ -148,10 +150,9 @@ fn peer_appearing_without_the_key_restarts_the_wait() {
     owner.settle(clock_at(1));
     owner.peers_know = Box::new(|_| false);
     owner.settle(clock_at(50));
-    owner.peers_know = Box::new(|_| true);
-    owner.settle(clock_at(55));
     owner.settle(clock_at(114));
     assert_eq!(owner.active(), old);
+    owner.peers_know = Box::new(|_| true);
     owner.settle(clock_at(115));
     assert_ne!(owner.active(), old);
 }
@@ -170,17 +171,26 @@ fn a_wall_clock_that_jumps_does_not_cut_the_wait_short() {
 }
 
 #[test]
-fn old_key_is_rotated_automatically() {
-    let mut owner = KeyOwner::new();
-    owner.settle(clock_at(0));
-    let old = owner.active();
-    let lifetime = config().tokens.key_lifetime.as_secs();
-    assert!(owner.plan(clock_at(lifetime - 1)).is_empty());
-    owner.settle(clock_at(lifetime));
-    assert_eq!(owner.active(), old);
-    owner.settle(clock_at(lifetime + 60));
-    assert_ne!(owner.active(), old);
-    assert_eq!(owner.active().len(), 1);
+fn scheduled_successor_waits_for_the_lead_time_whatever_the_wall_clock_shows() {
+    for (lifetime, max_age, lead) in
+        [(720 * HOUR_S, 60, 25 * HOUR_S), (10 * HOUR_S, 60, 5 * HOUR_S), (10 * HOUR_S, 6 * HOUR_S, 6 * HOUR_S)]
+    {
+        let mut owner = KeyOwner::new();
+        owner.config.tokens.key_lifetime = Duration::from_secs(lifetime);
+        owner.config.tokens.jwks_max_age = Duration::from_secs(max_age);
+        owner.settle(clock_at(0));
+        let old = owner.active();
+        assert!(owner.plan(clock_at(lifetime - 1)).is_empty());
+
+        owner.settle(clock_at(lifetime));
+        owner.settle(skewed_now(lifetime + lead / 2, 10 * lifetime as i64));
+        owner.settle(clock_at(lifetime + lead - 1));
+        assert_eq!(owner.active(), old);
+
+        owner.settle(clock_at(lifetime + lead));
+        assert_ne!(owner.active(), old);
+        assert_eq!(owner.active().len(), 1);
+    }
 }
 
 #[test]
@@ -189,9 +199,9 @@ fn future_dated_key_is_rotated() {
     owner.settle(skewed_now(0, 10 * 365 * 86_400));
     let old = owner.active();
     owner.settle(clock_at(1));
-    owner.settle(clock_at(61));
+    owner.settle(clock_at(25 * HOUR_S + 1));
     assert_ne!(owner.active(), old);
-    owner.settle(clock_at(62));
+    owner.settle(clock_at(25 * HOUR_S + 2));
     assert_eq!(owner.keys.len(), 2, "once");
 }
 

@@ -4,15 +4,15 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use symbolon_core::admin::{RotateSigningKey, WithdrawSigningKey};
+use symbolon_core::admin::{CreateClient, RotateSigningKey, WithdrawSigningKey};
 use symbolon_core::config::{Config, MAX_FURTHER_KEYS, Registration};
 use symbolon_core::crypto::{Es256Only, JwsAlgorithm, JwsKeys};
 use symbolon_core::keys::signing::max_keys;
 use symbolon_core::oauth::{jwks, jwks_is_complete};
 use symbolon_core::replica::{Event, Table};
-use symbolon_core::state::KeyStage;
+use symbolon_core::state::{Client, KeyStage};
 
-use crate::common::cluster::Cluster;
+use crate::common::cluster::{Cluster, shop_client};
 use crate::common::toy_jws::ToyJws;
 
 const RS256: JwsAlgorithm = JwsAlgorithm::Rs256;
@@ -82,7 +82,7 @@ fn algorithms(cluster: &Cluster, index: usize) -> Vec<String> {
 }
 
 #[test]
-fn a_node_does_not_wait_for_its_rsa_key() {
+fn node_without_rs256_apps_does_not_wait_for_its_rsa_key() {
     let mut cluster = Cluster::unpinned(1);
     let toy = Arc::new(ToyJws::default());
     toy.is_held.store(true, Ordering::Relaxed);
@@ -94,6 +94,33 @@ fn a_node_does_not_wait_for_its_rsa_key() {
     cluster.run_ms(5_000);
     assert_eq!(algorithms(&cluster, 0), ["ES256", "EdDSA", "ML-DSA-44", "RS256"]);
     assert!(signing_kid(&cluster, 0, RS256).is_some());
+}
+
+#[test]
+fn rs256_app_delays_a_node_that_has_not_served_but_never_stops_one_that_has() {
+    let mut cluster = Cluster::unpinned(2);
+    let toy = Arc::new(ToyJws::default());
+    toy.is_held.store(true, Ordering::Relaxed);
+    (0..2).for_each(|index| start_empty(&mut cluster, index, toy.clone()));
+    cluster.run_ms(3_000);
+    cluster.pin_all();
+    cluster.run_ms(5_000);
+
+    let app = Client { id_token_signed_response_alg: Some("RS256".into()), ..shop_client() };
+    cluster.ask(0, CreateClient(app)).expect("the client is valid");
+    cluster.run_ms(5_000);
+    assert!((0..2).all(|index| cluster.unready_reasons(index).is_empty()));
+
+    // Like a new node, this one receives the app only while it catches up.
+    cluster.kill(1);
+    cluster.lose_disk(1);
+    cluster.boot(1).expect("it knows its peer");
+    cluster.run_ms(20_000);
+    assert_eq!(cluster.unready_reasons(1), ["no_signing_key"]);
+
+    toy.is_held.store(false, Ordering::Relaxed);
+    cluster.run_ms(10_000);
+    assert!(cluster.unready_reasons(1).is_empty() && signing_kid(&cluster, 1, RS256).is_some());
 }
 
 #[test]

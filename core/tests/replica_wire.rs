@@ -11,8 +11,8 @@ use symbolon_core::crypto::{JwsPublicKey, Secret32, node_id};
 use symbolon_core::fault::Reject;
 use symbolon_core::state::{
     CellId, Client, ClientAuthMethod, ClientSecret, Collection, CollectionValue, Credential, CutoffVector, EntryId,
-    EntryKind, EntryValue, Group, KeyStage, Membership, NodeRecord, PreviousSecret, Profile, PublishedKey, Scope,
-    Sub, UsersFileMarker, Value, WrappingKeyId, WrappingKeyMeta, status,
+    EntryKind, EntryValue, Group, KeyStage, KeyWait, Membership, NodeRecord, PreviousSecret, Profile, PublishedKey,
+    Scope, Sub, UsersFileMarker, Value, WrappingKeyId, WrappingKeyMeta, status,
 };
 use symbolon_core::time::Wall;
 use symbolon_core::wire::mark::Mark;
@@ -243,6 +243,8 @@ fn rows_match_golden_files() {
     };
     assert_golden("row-meta-v2.hex", &row::encode_meta(&meta));
     assert_eq!(row::read_meta(&row::encode_meta(&meta)), Ok(meta.clone()));
+    let [uptime, downtime] = [11, 12].map(std::time::Duration::from_millis);
+    let wait = KeyWait { is_scheduled: true, uptime, downtime, updated_at: Some(Wall(13)) };
     let meta = MetaRow {
         put_back: Some(Wall(6)),
         active_at: Some(Wall(7)),
@@ -252,6 +254,7 @@ fn rows_match_golden_files() {
         write_sequence: 9,
         is_cloned: true,
         announced: vec![(replica(2), 10)],
+        key_waits: vec![("new".into(), KeyWait::default()), ("waiting".into(), wait)],
         ..meta
     };
     assert_eq!(row::read_meta(&row::encode_meta(&meta)), Ok(meta));

@@ -15,9 +15,9 @@ use crate::active_mutant::ActiveMutant;
 use crate::coverage::Situation;
 use crate::generators::{
     branch_plan, generate, generate_admin_race, generate_candidate, generate_code_redemptions,
-    generate_idle_partition, generate_integrations, generate_mixed, generate_promise, generate_race,
-    generate_recoveries, generate_replacements, generate_scripted, generate_scripted_http, generate_with_load,
-    runs_promise, with_stalled_disk, with_timers_of_seed, with_variations,
+    generate_idle_partition, generate_integrations, generate_key_rotation, generate_mixed, generate_promise,
+    generate_race, generate_recoveries, generate_replacements, generate_scripted, generate_scripted_http,
+    generate_with_load, runs_promise, with_stalled_disk, with_timers_of_seed, with_variations,
 };
 use crate::guidance::{CoverageProbe, outline};
 use crate::modes::{UnsupportedPlan, core_mode, turmoil_mode};
@@ -139,6 +139,7 @@ impl symbolon_engine::World for Simulation {
             ("convergence", verdict.converged_ms.is_some()),
             ("serving", true),
             ("freshness", true),
+            ("one-way", !is_turmoil && plan.steps().any(|step| matches!(step.verb, StepAction::BlockInbound(_)))),
             ("vector", true),
             ("revocation", true),
             ("promises", plan.has_scripts()),
@@ -171,6 +172,7 @@ impl symbolon_engine::World for Simulation {
             "silence" => "drop packets",
             "clog" => "delay messages",
             "change-address" => "change the address",
+            "share-address" => "route the address",
             "blackhole-links" => "blackhole",
             "forge" => "inject a frame",
             "boot-clock" => "restart with the clock off",
@@ -277,6 +279,9 @@ impl Simulation {
             SimulationMode::Quick if seed % 10 == 5 => ("scripted operations", |seed, _| generate_scripted(seed)),
             SimulationMode::Quick if seed % 40 == 18 => {
                 ("a long partition of an idle cluster", |seed, _| generate_idle_partition(seed))
+            }
+            SimulationMode::Quick if seed % 100 == 28 => {
+                ("scheduled key rotation", |seed, _| generate_key_rotation(seed))
             }
             _ if seed % 20 == 13 => ("codes without PKCE", |seed, _| generate_code_redemptions(seed)),
             _ if seed % 100 == 48 => ("repeated recoveries", |seed, _| generate_recoveries(seed)),

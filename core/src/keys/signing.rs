@@ -6,6 +6,7 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -16,8 +17,12 @@ use crate::compact::CompactSort;
 use crate::config::{Config, MAX_FURTHER_KEYS, MAX_TOKEN_KEYS};
 use crate::crypto::{Crypto, JwsAlgorithm, JwsPrivateKey};
 use crate::mutants::{Mutant, enforce, mutate};
-use crate::state::{JwsSigner, KeyStage, PublishedKey, Signer};
+use crate::state::{JwsSigner, KeyStage, KeyWait, PublishedKey, Signer};
 use crate::time::{Now, Tick, Wall};
+
+/// The bounds on how often the progress of a key's wait is written to disk.
+const MIN_CHECKPOINT_INTERVAL: Duration = Duration::from_secs(5);
+const MAX_CHECKPOINT_INTERVAL: Duration = Duration::from_secs(10 * 60);
 
 /// A signing key of this node.
 #[derive(Clone)]
@@ -28,10 +33,10 @@ pub struct OwnKey {
     pub private: Zeroizing<Vec<u8>>,
     /// The parsed private key, ready to sign.
     pub key: JwsPrivateKey,
-    /// The time since which every responding peer has continuously had this key. It is monotonic, so that a
-    /// wall-clock jump cannot shorten the wait for JWKS caches. It is therefore not persisted, and the wait restarts
-    /// after a boot.
+    /// When this process last updated `wait`; `None` until every responding peer has acknowledged the key to it.
     pub acknowledged: Option<Tick>,
+    /// How long an upcoming key has waited for JWKS caches.
+    pub wait: KeyWait,
 }
 
 /// One step of key rotation.
@@ -39,7 +44,7 @@ pub struct OwnKey {
 pub enum KeyStep {
     /// Generate an upcoming key of this algorithm and publish it.
     Mint(JwsAlgorithm),
-    /// Record since when every answering peer has had a key; `None` if some peer lacks the key.
+    /// Every responding peer has the key at this time: begin its wait, or record its progress. `None` suspends it.
     Acknowledge(Arc<str>, Option<Tick>),
     /// The key stops signing, and still verifies tokens until this instant.
     Retire(Arc<str>, Wall),
@@ -47,6 +52,10 @@ pub enum KeyStep {
     Activate(Arc<str>),
     /// The key's last token has expired, or the key was withdrawn: drop it, including its private half.
     Forget(Arc<str>),
+    /// Like `Mint`, for a scheduled rotation: the key also waits for the lead time.
+    MintScheduled(JwsAlgorithm),
+    /// Release a scheduled successor from its lead time, because an administrator requested a rotation.
+    Expedite(Arc<str>),
 }
 
 /// The inputs for planning key rotation, besides the keys themselves.
@@ -68,7 +77,9 @@ pub struct RotationContext<'a> {
 /// * Without an active key the oldest upcoming one that every answering peer knows becomes active at once.
 /// * With one, an upcoming key takes over when all have known it for `jwks_max_age`, and the old one verifies on until every
 ///   token that it may have signed has expired by every clock within the allowed drift.
-/// * A key that is older than `key_lifetime`, or published in the future, gets a successor.
+/// * A key that is older than `key_lifetime`, or published in the future, gets a successor, which also waits for the
+///   [lead time](crate::config::TokenConfig::key_lead_time).
+/// * A wait never restarts, but no key takes over while a responding peer lacks it.
 /// * Keys of an algorithm that the configuration no longer names sign no more.
 pub fn due_steps(keys: &[OwnKey], context: &RotationContext<'_>) -> Vec<KeyStep> {
     let algorithm = context.algorithm;
@@ -100,7 +111,7 @@ pub fn due_steps(keys: &[OwnKey], context: &RotationContext<'_>) -> Vec<KeyStep>
     }
     let is_overdue = active.is_none_or(|active| needs_successor(active, context));
     if is_overdue && upcoming.is_empty() && remaining.len() < max_keys(algorithm) {
-        steps.push(KeyStep::Mint(algorithm));
+        steps.push(if active.is_some() { KeyStep::MintScheduled(algorithm) } else { KeyStep::Mint(algorithm) });
     }
     steps
 }
@@ -115,11 +126,16 @@ pub fn max_keys(algorithm: JwsAlgorithm) -> usize {
     }
 }
 
-/// Plans a manual rotation: generates a key now, unless one is already upcoming or the key limit is reached.
+/// Plans a manual rotation: expedites a scheduled successor, or generates a key. Returns `None` if a manual rotation
+/// is in progress, or the key limit is reached.
 pub fn plan_rotation(keys: &[OwnKey], algorithm: JwsAlgorithm) -> Option<KeyStep> {
-    let is_under_way = keys_with_algorithm(keys, algorithm).any(|key| key.published.stage == KeyStage::Upcoming);
+    let upcoming = keys_with_algorithm(keys, algorithm).find(|key| key.published.stage == KeyStage::Upcoming);
+    if let Some(upcoming) = upcoming {
+        return upcoming.wait.is_scheduled.then(|| KeyStep::Expedite(upcoming.kid()));
+    }
+
     let is_below_limit = keys_with_algorithm(keys, algorithm).count() < max_keys(algorithm);
-    (!is_under_way && is_below_limit).then_some(KeyStep::Mint(algorithm))
+    is_below_limit.then_some(KeyStep::Mint(algorithm))
 }
 
 /// Applies one step. Returns false if it must be retried, because the new key is still being generated.
@@ -128,16 +144,21 @@ pub fn apply(keys: &mut Vec<OwnKey>, step: &KeyStep, crypto: &Crypto, now: Now) 
         keys.iter_mut().filter(|key| *key.published.kid == *kid).for_each(change);
     };
     mutate!(KidReused, {
-        if matches!(step, KeyStep::Mint(_)) && reuse_retired_key(keys) {
+        if matches!(step, KeyStep::Mint(_) | KeyStep::MintScheduled(_)) && reuse_retired_key(keys) {
             return true;
         }
     });
     match step {
-        KeyStep::Mint(algorithm) => match OwnKey::generate(*algorithm, crypto, now.wall) {
-            Some(key) => keys.push(key),
-            None => return false,
-        },
-        KeyStep::Acknowledge(kid, since) => set(keys, kid, &|key| key.acknowledged = *since),
+        KeyStep::Mint(algorithm) | KeyStep::MintScheduled(algorithm) => {
+            let Some(mut key) = OwnKey::generate(*algorithm, crypto, now.wall) else { return false };
+            key.wait.is_scheduled = matches!(step, KeyStep::MintScheduled(_));
+            keys.push(key);
+        }
+        KeyStep::Acknowledge(kid, at) => set(keys, kid, &|key| {
+            key.wait = key.wait_at(now);
+            key.acknowledged = *at;
+        }),
+        KeyStep::Expedite(kid) => set(keys, kid, &|key| key.wait.is_scheduled = false),
         KeyStep::Retire(kid, until) => set(keys, kid, &|key| key.published.stage = KeyStage::Retiring(*until)),
         KeyStep::Activate(kid) => set(keys, kid, &|key| key.published.stage = KeyStage::Active),
         KeyStep::Forget(kid) => keys.retain(|key| key.published.kid != *kid),
@@ -169,14 +190,14 @@ impl OwnKey {
         let public = key.public();
         let kid = thumbprint(&public).into();
         let published = PublishedKey { kid, public, published: now, stage: KeyStage::Upcoming };
-        Some(OwnKey { published, private, key, acknowledged: None })
+        Some(OwnKey { published, private, key, acknowledged: None, wait: KeyWait::default() })
     }
 
     /// A key from its durable parts; `None` if they do not belong together.
     pub fn restore(crypto: &Crypto, private: Zeroizing<Vec<u8>>, published: PublishedKey) -> Option<OwnKey> {
         let key = crypto.jws_key(published.algorithm(), &private)?;
         let is_consistent = key.public() == published.public && thumbprint(&published.public) == *published.kid;
-        is_consistent.then_some(OwnKey { published, private, key, acknowledged: None })
+        is_consistent.then_some(OwnKey { published, private, key, acknowledged: None, wait: KeyWait::default() })
     }
 
     /// The signer of access tokens for this key; `None` unless it is an ES256 key.
@@ -189,6 +210,17 @@ impl OwnKey {
     /// The signer that uses this key for tokens that clients verify.
     pub fn jws_signer(&self) -> JwsSigner {
         JwsSigner { kid: self.kid(), algorithm: self.published.algorithm(), key: self.key.clone() }
+    }
+
+    /// The key's wait, including the time since its last update.
+    fn wait_at(&self, now: Now) -> KeyWait {
+        let mut wait = KeyWait { updated_at: Some(now.wall), ..self.wait };
+        match (self.acknowledged, self.wait.updated_at) {
+            (Some(tick), _) => wait.uptime += now.tick.since(tick),
+            (None, Some(before_restart)) => wait.downtime += now.wall.since(before_restart),
+            (None, None) => {}
+        }
+        wait
     }
 
     fn kid(&self) -> Arc<str> {
@@ -222,16 +254,32 @@ fn is_obsolete(key: &OwnKey, context: &RotationContext<'_>) -> bool {
     is_retired || (context.is_withdrawn)(&key.published.kid)
 }
 
+/// Begins a key's wait, resumes it after a restart, or checkpoints it. Peers acknowledge nothing to a node whose clock
+/// they reject, so a wrong clock at boot does not count as downtime.
 fn plan_acknowledgement(key: &OwnKey, context: &RotationContext<'_>) -> Option<KeyStep> {
-    let is_known = (context.peers_know)(&key.published.kid);
-    let since = is_known.then_some(context.now.tick);
-    (is_known != key.acknowledged.is_some()).then(|| KeyStep::Acknowledge(key.kid(), since))
+    // A restart loses the uptime since the last checkpoint, which matters only until `jwks_max_age` is reached.
+    let max_age = context.config.tokens.jwks_max_age;
+    let interval = match key.wait.uptime < max_age {
+        true => (max_age / 10).clamp(MIN_CHECKPOINT_INTERVAL, MAX_CHECKPOINT_INTERVAL),
+        false => MAX_CHECKPOINT_INTERVAL,
+    };
+
+    let is_due = match key.acknowledged {
+        Some(last) => context.now.tick.since(last) >= interval,
+        None => (context.peers_know)(&key.published.kid),
+    };
+    is_due.then(|| KeyStep::Acknowledge(key.kid(), Some(context.now.tick)))
 }
 
 fn may_activate(key: &OwnKey, is_successor: bool, context: &RotationContext<'_>) -> bool {
-    let waited = |since: Tick| context.now.tick.since(since) >= context.config.tokens.jwks_max_age;
-    // Apps may cache the JWKS for `jwks_max_age`, and could not verify tokens of a key that signs sooner.
-    let known = (context.peers_know)(&key.published.kid) && (!is_successor || key.acknowledged.is_some_and(waited));
+    let tokens = &context.config.tokens;
+    let wait = key.wait_at(context.now);
+
+    // The JWKS advertises `jwks_max_age`, so that part of the wait never depends on the wall clock.
+    let has_waited = wait.uptime >= tokens.jwks_max_age
+        && (!wait.is_scheduled || wait.uptime + wait.downtime >= tokens.key_lead_time());
+
+    let known = (context.peers_know)(&key.published.kid) && (!is_successor || has_waited);
     enforce(Mutant::SignBeforePublish, known)
 }
 

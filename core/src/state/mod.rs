@@ -44,6 +44,7 @@ mod imported_hash;
 mod integrations;
 mod invitation;
 mod issuer;
+mod key_wait;
 mod keycloak;
 mod mark;
 mod mcp;
@@ -151,6 +152,7 @@ pub use integrations::{
 };
 pub use invitation::{InvitationCreator, InvitationStatus, InvitationUse, UserInvitation};
 pub use issuer::TrustedIssuer;
+pub use key_wait::KeyWait;
 pub(crate) use keycloak::check_wildcard_uri;
 pub use keycloak::{REALM_ENDPOINTS, REALM_PROTOCOL_PATH, RealmEndpoint};
 pub(crate) use mark::RevocationMark;

@@ -1,6 +1,8 @@
 //! The encoding of the rows in the store. Their values carry a version, and rows from disk are checked as strictly as input
 //! from a peer.
 
+use std::time::Duration;
+
 use minicbor::Decoder;
 
 use super::cell::{ReplicaTable, read_cell, read_replica, read_seq, write_cell, write_replica};
@@ -12,7 +14,7 @@ use crate::codec::{
 use crate::config::MAX_ADDRESS_BYTES;
 use crate::crdt::{Cell, Digest, Hlc, Incarnation, NodeId, ReplicaId};
 use crate::crypto::Signature;
-use crate::state::{CellId, Collection, EntryId, EntryKind, EntryValue, NodeRecord, PinnedPeer, Value};
+use crate::state::{CellId, Collection, EntryId, EntryKind, EntryValue, KeyWait, NodeRecord, PinnedPeer, Value};
 use crate::time::Wall;
 
 /// The version of all rows. Rows of the previous version are [upgraded](super::upgrade), and a store with any other
@@ -51,6 +53,8 @@ pub struct MetaRow {
     pub is_cloned: bool,
     /// The last change of each author that unreachable peers have announced, and that this node lacks.
     pub announced: Vec<(ReplicaId, u64)>,
+    /// The waits of this node's upcoming signing keys, by key ID.
+    pub key_waits: Vec<(String, KeyWait)>,
 }
 
 /// The key of the meta row.
@@ -249,7 +253,12 @@ pub fn encode_meta(meta: &MetaRow) -> Vec<u8> {
     let flags = || flags.into_iter().filter(|(_, is_set)| *is_set);
     let sequence = Some(meta.write_sequence).filter(|sequence| *sequence > 0);
     let announced = Some(&meta.announced).filter(|announced| !announced.is_empty());
-    let optional = times().count() + sequence.iter().count() + flags().count() + announced.iter().count();
+    let key_waits = Some(&meta.key_waits).filter(|waits| !waits.is_empty());
+    let optional = times().count()
+        + sequence.iter().count()
+        + flags().count()
+        + announced.iter().count()
+        + key_waits.iter().count();
     encode_with(|e| {
         e.array(2)?.u32(VERSION)?.map(5 + optional as u64)?;
         e.u8(0)?.u64(incarnation.0)?;
@@ -260,8 +269,31 @@ pub fn encode_meta(meta: &MetaRow) -> Vec<u8> {
         times().try_for_each(|(key, time)| e.u8(key)?.u64(time.0)?.ok())?;
         sequence.into_iter().try_for_each(|sequence| e.u8(10)?.u64(sequence)?.ok())?;
         flags().try_for_each(|(key, is_set)| e.u8(key)?.bool(is_set)?.ok())?;
-        announced.into_iter().try_for_each(|announced| write_vector(e.u8(12)?, announced))
+        announced.into_iter().try_for_each(|announced| write_vector(e.u8(12)?, announced))?;
+        key_waits.into_iter().try_for_each(|waits| write_key_waits(e.u8(13)?, waits))
     })
+}
+
+fn write_key_waits(e: &mut VecEncoder<'_>, waits: &[(String, KeyWait)]) -> EncodeResult {
+    e.array(waits.len() as u64)?;
+    for (kid, wait) in waits {
+        e.array(5)?.str(kid)?.bool(wait.is_scheduled)?;
+        e.u64(wait.uptime.as_millis() as u64)?.u64(wait.downtime.as_millis() as u64)?;
+        e.u64(wait.updated_at.map_or(0, |at| at.0))?;
+    }
+    Ok(())
+}
+
+fn read_key_wait(d: &mut Decoder<'_>) -> Result<(String, KeyWait), WireFault> {
+    expect_array_len(d, 5)?;
+    let kid = d.str()?.to_owned();
+    let wait = KeyWait {
+        is_scheduled: d.bool()?,
+        uptime: Duration::from_millis(d.u64()?),
+        downtime: Duration::from_millis(d.u64()?),
+        updated_at: Some(Wall(d.u64()?)).filter(|at| at.0 > 0),
+    };
+    Ok((kid, wait))
 }
 
 fn write_vector(e: &mut VecEncoder<'_>, entries: &[(ReplicaId, u64)]) -> EncodeResult {
@@ -296,6 +328,7 @@ pub fn read_meta(bytes: &[u8]) -> Result<MetaRow, WireFault> {
                 10 => meta.write_sequence = d.u64()?,
                 11 => meta.is_cloned = d.bool()?,
                 12 => meta.announced = read_list(d, usize::MAX, read_floor_entry)?,
+                13 => meta.key_waits = read_list(d, usize::MAX, read_key_wait)?,
                 _ => return Ok(false),
             }
             Ok(true)

@@ -78,6 +78,9 @@ pub async fn join(settings: &Settings, string: &str) -> Result<(), String> {
     };
     welcome.save(settings).map_err(|e| format!("{}: {e}", settings.cluster_file().display()))?;
     install_certificate(settings, welcome.certificate.as_ref());
+    for problem in &welcome.key_cache_warnings {
+        tracing::warn!(problem, "this node signs with new keys");
+    }
     match welcome.acme.map_or(Ok(false), |section| section.merge_into_config(settings)) {
         Ok(true) => tracing::info!(file = %settings.file.display(), "added the cluster's ACME options"),
         Ok(false) => {}
@@ -402,6 +405,8 @@ pub struct JoinResponse {
     pub certificate: Option<IssuedCertificate>,
     /// The ACME options that the new node inherits, if the member uses ACME.
     pub acme: Option<AcmeSection>,
+    /// A warning for each app that may reject the new node's tokens until it refreshes its cached keys.
+    pub key_cache_warnings: Vec<String>,
 }
 
 impl JoinResponse {
@@ -456,7 +461,8 @@ impl JoinResponse {
         // Nodes of older versions send no certificate.
         let certificate = serde_json::from_value(answer["certificate"].clone()).ok();
         let acme = serde_json::from_value(answer["acme"].clone()).ok();
-        Some(JoinResponse { file: ClusterFile { key, statements }, peers, certificate, acme })
+        let key_cache_warnings = serde_json::from_value(answer["key_cache_warnings"].clone()).unwrap_or_default();
+        Some(JoinResponse { file: ClusterFile { key, statements }, peers, certificate, acme, key_cache_warnings })
     }
 
     /// Checks that the node that made the invitation signed the whole answer. Otherwise an on-path attacker could leave

@@ -6,6 +6,7 @@ mod arbiters;
 mod audit;
 mod audit_content;
 mod backchannel_logout;
+pub(crate) mod cached_keys;
 mod clock_jumps;
 mod codes;
 mod consents;
@@ -200,6 +201,7 @@ impl Checks {
             ("links", Box::new(links::LinkSecretCheck::new(plan))),
             ("keys", Box::new(keys::SigningKeyCheck::default())),
             ("stages", Box::new(stages::KeyLifecycleCheck::default())),
+            ("cached-keys", Box::new(cached_keys::CachingAppCheck::new(plan))),
             ("wrapping", Box::new(wrapping::WrappingKeyCheck::default())),
             ("strangers", Box::new(uninvited_nodes::UninvitedNodeCheck::default())),
             ("clock-jumps", Box::new(clock_jumps::ClockJumpCheck::default())),

@@ -104,29 +104,32 @@ impl Replica {
     fn apply_key_steps(&mut self, steps: Vec<KeyStep>) -> bool {
         let (mut taken, mut published, mut awaited) = (false, false, false);
         for step in steps {
-            let Some(KeyStepOutcome { row, stage, is_awaited }) =
+            let Some(KeyStepOutcome { row, stage, is_awaited, stores_wait }) =
                 self.signing.apply(&step, &self.crypto, self.clock.now())
             else {
                 continue;
             };
             taken = true;
+            awaited |= is_awaited;
+            if stores_wait {
+                self.journal.mark_meta_dirty();
+            }
             if let Some((row, private)) = row {
                 self.journal.put_secret(row, private.as_ref().map(|private| &private[..]));
             }
             let Some((kid, stage)) = stage else { continue };
             published = true;
-            awaited |= is_awaited;
             self.journal.defer(DeferredEffect::LogEvent(Fact::KeyStage { kid, stage }));
         }
         match (published, awaited) {
-            (true, true) => self.journal.rewrite_record(0),
+            (_, true) => self.journal.rewrite_record(0),
             (true, false) => self.journal.rewrite_record_lazily(),
-            (false, _) => {}
+            (false, false) => {}
         }
         taken
     }
 
-    /// Publishes a new key of each algorithm, unless one is on its way already. Returns whether a rotation was started.
+    /// Publishes a new key of each algorithm, or expedites a scheduled one. Returns whether a rotation was started.
     pub(in crate::replica) fn rotate_signing_keys(&mut self) -> bool {
         let config = self.journal.head().config.clone();
         let wanted = JwsAlgorithm::ALL.into_iter().filter(|algorithm| config.tokens.signs_with(*algorithm));

@@ -14,7 +14,7 @@ use crate::crypto::{Crypto, JwsAlgorithm};
 use crate::gossip::Peer;
 use crate::keys::signing::{self, KeyStep, OwnKey, RotationContext, max_keys};
 use crate::mutants::mutate;
-use crate::state::{JwsSigner, KeyStage, NodeRecord, PublishedKey, Signer, View};
+use crate::state::{Client, JwsSigner, KeyStage, KeyWait, NodeRecord, PublishedKey, Signer, View};
 use crate::time::{Now, Wall};
 use crate::wire::row;
 
@@ -47,8 +47,11 @@ pub struct KeyStepOutcome {
     /// The key that has another stage in this node's record now, and the name of the stage.
     pub stage: Option<(Arc<str>, &'static str)>,
     /// Peers must learn soon of a new key, because it signs only once they have it, and of a retired one. The
-    /// activation of a key can wait: only this node depends on it.
+    /// activation of a key can wait: only this node depends on it. An expedited key also gets a new record, to which the
+    /// request's write concern refers.
     pub is_awaited: bool,
+    /// Whether a key's wait has changed, so that the meta row must be written.
+    pub stores_wait: bool,
 }
 
 impl SigningState {
@@ -72,6 +75,39 @@ impl SigningState {
             may_sign: is_settled,
             ..SigningState::default()
         }
+    }
+
+    /// The waits that must survive a restart.
+    pub fn key_waits(&self) -> Vec<(String, KeyWait)> {
+        let upcoming = self.own_keys.iter().filter(|key| key.published.stage == KeyStage::Upcoming);
+        upcoming
+            .filter(|key| key.wait.must_be_stored())
+            .map(|key| (key.published.kid.to_string(), key.wait))
+            .collect()
+    }
+
+    /// Restores what [`Self::key_waits`] returned in the previous process.
+    pub fn restore_key_waits(&mut self, waits: &[(String, KeyWait)]) {
+        for key in &mut self.own_keys {
+            if let Some((_, wait)) = waits.iter().find(|(kid, _)| **kid == *key.published.kid) {
+                key.wait = *wait;
+            }
+        }
+    }
+
+    /// Returns true if a node needs a key of this algorithm before it first serves.
+    pub fn is_required_to_serve(view: &View, algorithm: JwsAlgorithm) -> bool {
+        let is_used_by = |client: &Client| {
+            let chosen = [
+                &client.id_token_signed_response_alg,
+                &client.userinfo_signed_response_alg,
+                &client.introspection_signed_response_alg,
+            ];
+            chosen.into_iter().flatten().any(|name| name == algorithm.name())
+        };
+        view.config.waits_for_key(algorithm)
+            || (view.config.tokens.signs_with(algorithm)
+                && view.all::<Client>("").any(|(_, client)| is_used_by(client)))
     }
 
     /// Compares the keys with a record of another incarnation of this node. Such a record means that the disk may
@@ -103,7 +139,7 @@ impl SigningState {
     pub fn due_steps(&self, algorithm: JwsAlgorithm, context: &ReplicaContext<'_>) -> Vec<KeyStep> {
         let view = context.head;
         let has_any = self.own_keys.iter().any(|key| key.published.algorithm() == algorithm);
-        if !has_any && !view.config.waits_for_key(algorithm) && !context.durable.readiness.is_ready() {
+        if !has_any && !context.durable.readiness.is_ready() && !Self::is_required_to_serve(view, algorithm) {
             return Vec::new(); // Generating this key now would slow down a node that is starting.
         }
         let rotation = RotationContext {
@@ -120,15 +156,25 @@ impl SigningState {
     pub fn apply(&mut self, step: &KeyStep, crypto: &Crypto, now: Now) -> Option<KeyStepOutcome> {
         let forgotten = match step {
             KeyStep::Forget(kid) => self.own_keys.iter().find(|key| key.published.kid == *kid),
-            KeyStep::Mint(_) | KeyStep::Acknowledge(..) | KeyStep::Retire(..) | KeyStep::Activate(_) => None,
+            KeyStep::Mint(_)
+            | KeyStep::MintScheduled(_)
+            | KeyStep::Expedite(_)
+            | KeyStep::Acknowledge(..)
+            | KeyStep::Retire(..)
+            | KeyStep::Activate(_) => None,
         };
         let mut row = forgotten.map(|key| (private_key_row_id(&key.published), None));
         if !signing::apply(&mut self.own_keys, step, crypto, now) {
             return None;
         }
         let stage = match step {
-            KeyStep::Acknowledge(..) => return Some(KeyStepOutcome::default()),
-            KeyStep::Mint(_) => {
+            KeyStep::Acknowledge(..) => {
+                return Some(KeyStepOutcome { stores_wait: !self.key_waits().is_empty(), ..Default::default() });
+            }
+            KeyStep::Expedite(_) => {
+                return Some(KeyStepOutcome { is_awaited: true, stores_wait: true, ..Default::default() });
+            }
+            KeyStep::Mint(_) | KeyStep::MintScheduled(_) => {
                 let Some(minted) = self.own_keys.last() else { return Some(KeyStepOutcome::default()) };
                 row = Some((private_key_row_id(&minted.published), Some(minted.private.clone())));
                 (minted.published.kid.clone(), "upcoming")
@@ -137,11 +183,11 @@ impl SigningState {
             KeyStep::Retire(kid, _) => (kid.clone(), "retiring"),
             KeyStep::Forget(kid) => (kid.clone(), "retired"),
         };
-        let is_awaited = matches!(step, KeyStep::Mint(_) | KeyStep::Retire(..));
-        Some(KeyStepOutcome { row, stage: Some(stage), is_awaited })
+        let is_awaited = matches!(step, KeyStep::Mint(_) | KeyStep::MintScheduled(_) | KeyStep::Retire(..));
+        Some(KeyStepOutcome { row, stage: Some(stage), is_awaited, stores_wait: false })
     }
 
-    /// The step with which a new key of this algorithm begins, unless one is on its way already.
+    /// The step that begins a manual rotation for this algorithm, unless one is in progress.
     pub fn rotation_step(&self, algorithm: JwsAlgorithm) -> Option<KeyStep> {
         signing::plan_rotation(&self.own_keys, algorithm)
     }

@@ -1,11 +1,12 @@
 //! Determines why this node is not ready, and which alarms it raises. [`View::may`](crate::state::View::may) decides
 //! what the node still does for each reason.
 
+use super::one_way_links;
 use crate::crdt::NodeId;
 use crate::crypto::JwsAlgorithm;
 use crate::fault::Message;
 use crate::mutants::{Mutant, trigger};
-use crate::replica::parts::{ClockDoubts, Stall};
+use crate::replica::parts::{ClockDoubts, SigningState, Stall};
 use crate::replica::{Fact, Replica};
 use crate::state::{Readiness, RejectedInvitee, RoleGroupConflict, View};
 
@@ -47,6 +48,7 @@ pub fn condition_message(name: &str) -> Option<Message> {
         "no_administrator" => Some(no_administrator_message()),
         "invitee_rejected" => Some(invitee_rejected_message()),
         "issuer_mismatch" => Some(issuer_mismatch_message()),
+        one_way_links::ALARM => Some(one_way_links::message()),
         _ => None,
     }
 }
@@ -153,6 +155,8 @@ pub(in crate::replica) struct HealthFlags {
     awaited_peers: String,
     /// The names of the peers that became unreachable before they sent the changes that they had announced.
     peers_with_lost_changes: String,
+    /// The description of the links that work in one direction only.
+    one_way_links: Option<String>,
 }
 
 /// The flags that depend only on the durable view. Readiness is updated far more often than that changes.
@@ -278,6 +282,7 @@ impl HealthFlags {
             (self.offline_too_long, "long_absence", LONG_ABSENCE_MESSAGE),
             (self.clock_vote_tied, "clock_disagreement", clock_tie),
             (!self.peers_with_lost_changes.is_empty(), "changes_missing", undelivered.as_str()),
+            (self.one_way_links.is_some(), one_way_links::ALARM, self.one_way_links.as_deref().unwrap_or_default()),
             (self.role_groups == Some(RoleGroupConflict::Disagreement), "role_groups", ROLE_CONFLICT_ALARM),
             (self.role_groups == Some(RoleGroupConflict::OlderMember), "role_groups", ROLES_UNSUPPORTED_ALARM),
             (self.role_groups == Some(RoleGroupConflict::IgnoredOption), "role_groups", IGNORED_ROLE_OPTION_ALARM),
@@ -328,6 +333,7 @@ impl Replica {
             rejected_invitees: flags.rejected_invitees.clone(),
         };
         let Some(former) = self.journal.set_readiness(&readiness, self.clock.now()) else { return };
+        self.log_one_way_links(&former, flags.one_way_links);
         if former.reasons != readiness.reasons {
             let names = readiness.reasons.iter().map(|(name, _)| *name).collect();
             self.note(Fact::Readiness { reasons: names });
@@ -352,7 +358,7 @@ impl Replica {
             no_wrapping_key: self.journal.durable().wrapping.sealing().is_none(),
             behind_peers: !self.journal.head().is_caught_up && !self.is_recovering(),
             unconfirmed: self.is_recovering(),
-            not_a_member: trigger(Mutant::OutStaysReady, self.is_removed()),
+            not_a_member: trigger(Mutant::OutStaysReady, self.journal.head().is_former_member()),
             rejected_by_peers: self.is_rejected_by_peers(),
             secret_mismatch: self.has_secret_mismatch(),
             // Clocks and a restore have their own reasons and alarms.
@@ -372,6 +378,7 @@ impl Replica {
             without_offboarding: data.without_offboarding,
             awaited_peers: self.peer_names(self.peers_pending_verification()),
             peers_with_lost_changes: self.peer_names(self.peers_with_lost_changes()),
+            one_way_links: self.describe_one_way_links(),
         }
     }
 
@@ -379,19 +386,15 @@ impl Replica {
         nodes.map(|node| self.peer_name(node)).collect::<Vec<_>>().join(", ")
     }
 
-    /// Returns true if this node is no longer a member: it left, was expelled, or was invited only by nodes that are not members
-    /// themselves.
-    fn is_removed(&self) -> bool {
-        let (own, roster) = (self.keys.node(), &self.journal.head().roster);
-        roster.is_removed(own) || (roster.key().is_some() && !roster.is_member(own))
-    }
-
     /// Returns true if the node must not start to serve, because an algorithm lacks an active key. Clients cache the key set, so it must be
-    /// complete when they first read it. When the node serves already, a newly configured algorithm does not stop it.
+    /// complete when they first read it. When the node serves already, a new algorithm or app does not stop it.
     fn lacks_signing_key(&self) -> bool {
         let view = self.journal.durable();
-        let lacks =
-            |algorithm: &JwsAlgorithm| view.config.waits_for_key(*algorithm) && view.jws_signer(*algorithm).is_none();
+        // A new node has caught up before the apps that it received are durable.
+        let lacks = |algorithm: &JwsAlgorithm| {
+            view.jws_signer(*algorithm).is_none()
+                && SigningState::is_required_to_serve(self.journal.head(), *algorithm)
+        };
         view.signer.is_none() || (!self.signing.has_signed() && JwsAlgorithm::OPTIONAL.iter().any(lacks))
     }
 }

@@ -102,6 +102,7 @@ impl Replica {
             has_restored_members: self.recovery.is_verifying_members(),
             is_cloned: self.recovery.is_cloned(),
             announced: self.announced_changes(),
+            key_waits: self.signing.key_waits(),
             ..MetaRow::default()
         };
         let draft = match self.journal.finish_batch(local) {

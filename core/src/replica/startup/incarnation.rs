@@ -127,6 +127,7 @@ impl Replica {
         };
         replica.init_roster();
         replica.recover_secrets(&secrets);
+        replica.signing.restore_key_waits(&meta.key_waits);
         perform!(UndurableViewPublished, {
             replica.journal.publish_loaded_keys();
         });

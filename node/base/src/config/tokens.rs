@@ -44,7 +44,8 @@ pub(super) const OPTIONS: &[ConfigOption] = &[
         key: "tokens.key_lifetime_s",
         kind: number("seconds", 60, 3650 * DAY_S),
         default: Some("2592000"),
-        meaning: "Age at which a signing key is rotated.",
+        meaning: "Age at which a signing key gets a successor. The successor signs 25 hours later, or after \
+                  half of this time if that is shorter.",
         set: |s, v| {
             s.tokens.key_lifetime = v.into_seconds();
             Ok(())
@@ -54,7 +55,7 @@ pub(super) const OPTIONS: &[ConfigOption] = &[
         key: "tokens.jwks_max_age_s",
         kind: number("seconds", 0, DAY_S),
         default: Some("60"),
-        meaning: "How long clients may cache the JWKS. After a rotation, the new key is published for this long \
+        meaning: "How long clients may cache the JWKS. A rotated key is published for at least this long \
                   before it is used for signing.",
         set: |s, v| {
             s.tokens.jwks_max_age = v.into_seconds();

@@ -1,7 +1,9 @@
 //! `symbolon key`: lists, rotates and revokes signing keys.
 
 use clap::Subcommand;
+use symbolon_api::clients::ClientResponse;
 use symbolon_api::keys::SigningKeyInfo;
+use symbolon_server::recipes::key_cache::{self, CachingApp};
 
 use super::connection::{RemoteNode, path_segment};
 use super::show::{self, field};
@@ -19,7 +21,8 @@ pub(in crate::cli) enum KeyCommand {
     },
     /// Rotate this node's signing key.
     ///
-    /// The new key is published immediately. The current key keeps signing until cached key sets have expired.
+    /// Publishes a new key, or expedites a scheduled one. It signs once it has been published for
+    /// `tokens.jwks_max_age_s`. The command names the apps that are known to cache keys for longer.
     Rotate(WaitArgs),
     /// Revoke a signing key of any node. All tokens signed with the key immediately become invalid.
     Withdraw {
@@ -45,12 +48,31 @@ impl KeyCommand {
             KeyCommand::Rotate(wait) => {
                 let applied = submit_change(node, ("POST", "/api/admin/keys/rotate"), None, &wait).await?;
                 let pending = "a key rotation is in progress: see `symbolon key list`";
-                applied.report(node, "published a new signing key", pending).await.map(drop)
+                warn_of_key_caches(node, "a manual rotation does not wait for all apps").await;
+                applied.report(node, "started a key rotation", pending).await.map(drop)
             }
             KeyCommand::Withdraw { kid, wait } => {
                 let path = format!("/api/admin/keys/{}", path_segment(&kid));
-                apply_change(node, ("DELETE", &path), None, &wait, "revoked the signing key").await.map(drop)
+                apply_change(node, ("DELETE", &path), None, &wait, "revoked the signing key").await?;
+                warn_of_key_caches(node, "a revoked key that was active is replaced at once").await;
+                Ok(())
             }
         }
+    }
+}
+
+/// Names the apps that may reject new signing keys, on standard error. A failed request yields no warning, so that it
+/// fails no command.
+pub(super) async fn warn_of_key_caches(node: &RemoteNode, cause: &str) {
+    let clients = fetch_all::<ClientResponse>(node, "clients").await.unwrap_or_default();
+    let apps =
+        clients.iter().filter_map(|(client, _)| CachingApp::from_client(&client.client_id, client.recipe.as_ref()?));
+
+    let lines = key_cache::warnings(&Vec::from_iter(apps));
+    if !lines.is_empty() {
+        eprintln!("symbolon: warning: {cause}. See docs/operate/keys.md.");
+    }
+    for line in lines {
+        eprintln!("  {}", show::printable(&line));
     }
 }

@@ -1,5 +1,6 @@
 //! Commands that manage cluster membership. Inviting and leaving need no key; expelling a node needs the cluster key.
 
+mod keep;
 mod renew;
 
 use std::sync::Arc;
@@ -58,6 +59,13 @@ pub(in crate::cli) enum NodeCommand {
     ///
     /// Run it on the node's host. The first `symbolon node invite` also creates the key if there is none.
     CreateKey,
+    /// Set the address at which peers reach this node. The issuer URL stays the same.
+    ///
+    /// Run it on the node's host, and then restart the node. It changes http.address in the configuration file.
+    SetAddress {
+        /// A URL, host name or IP address that leads only to this node. Defaults to the machine's primary IP address.
+        address: Option<String>,
+    },
     /// List the cluster's members, and who admitted each one.
     List,
     /// Permanently remove this node from the cluster.
@@ -122,6 +130,8 @@ pub(in crate::cli) struct ExpelArgs {
     #[arg(required = true, value_name = "NODE")]
     nodes: Vec<String>,
     /// Keep this member even though its membership was not signed with the cluster key. Can be repeated.
+    ///
+    /// The node on whose host you run the command is kept automatically.
     #[arg(long, value_name = "NODE")]
     keep: Vec<String>,
     /// Treat the nodes as compromised: revoke all sessions, replace the wrapping keys, and reset the passwords and
@@ -157,6 +167,8 @@ impl NodeCommand {
                 // The warning comes first, because the cluster key's message leads directly to the invitation.
                 IssuerWarning::fetch(node).await.iter().for_each(IssuerWarning::print);
                 warn_if_unconfirmed(node).await;
+                super::keys::warn_of_key_caches(node, "a new node signs with new keys").await;
+                ca_key::advise_before_invitation(node).await;
                 let (mut reply, mut key) = (invite().await, None);
                 if reply.is_err() {
                     key = init_cluster_key(node).await?;
@@ -182,6 +194,7 @@ impl NodeCommand {
                 invitations::revoke_node_invitation(node, &invitation, &wait).await
             }
             NodeCommand::CreateKey => create_key(node).await,
+            NodeCommand::SetAddress { .. } => unreachable!("`run_members` handles it without contacting the node"),
             NodeCommand::List if node.json => {
                 let members =
                     node.call(("GET", "/api/admin/members"), None).await?.decode_items::<Member>("members")?;
@@ -315,12 +328,14 @@ async fn expel_nodes(
         return Err(Failure::Usage(message.into()));
     }
     let known = Membership::read(node).await?;
-    let kept = keep.iter().map(|name| known.find_node_to_keep(name)).collect::<Result<Vec<_>, _>>()?;
+    let mut kept = keep.iter().map(|name| known.find_node_to_keep(name)).collect::<Result<Vec<_>, _>>()?;
     let may_repeat =
         compromised || !known.rejected.is_empty() || known.members.iter().any(|member| !member.by_cluster_key);
     let leaving =
         nodes.iter().map(|name| known.find_node_to_expel(name, may_repeat)).collect::<Result<Vec<_>, _>>()?;
-    check_choice(&known, &kept, &leaving)?;
+    let local = keep::local_member(node, &known).await;
+    kept.extend(local.filter(|member| !is_in(member, &kept) && !is_in(member, &leaving)));
+    keep::check_choice(&known, &kept, &leaving)?;
     if !kept.is_empty() && is_unconfirmed(node).await {
         eprintln!(
             "symbolon: warning: this node's database is unconfirmed, so --keep can readmit a node that was expelled \
@@ -343,6 +358,7 @@ async fn expel_nodes(
     if !compromised {
         expelled?;
         print_expel_advice(node, &advice.await)?;
+        ca_key::advise_after_expulsion(node, false).await;
         return if since.is_given() {
             since.fetch_change_report(node, &ids).await?.print_entries(node)
         } else {
@@ -353,6 +369,7 @@ async fn expel_nodes(
     let changed = since.fetch_change_report(node, &ids).await;
     let mut steps = reset_after_compromise(node, &out, advice).await;
     steps.push(changed.and_then(|changed| changed.print_entries(node)));
+    ca_key::advise_after_expulsion(node, true).await;
     let problems: Vec<&str> = steps.iter().filter_map(|step| step.as_ref().err()).map(Failure::message).collect();
     if problems.is_empty() {
         return expelled;
@@ -365,28 +382,6 @@ async fn expel_nodes(
 
 fn is_in(member: &Member, list: &[&Member]) -> bool {
     list.iter().any(|other| other.node_id == member.node_id)
-}
-
-/// Requires one decision about each member that the cluster key has not admitted.
-fn check_choice(known: &Membership, kept: &[&Member], leaving: &[&Member]) -> Result<(), Failure> {
-    if let Some(both) = kept.iter().find(|member| is_in(member, leaving)) {
-        return Err(Failure::Usage(format!("--keep names {}, which is also among the nodes to expel", both.name)));
-    }
-    // A member that the cluster key never admitted may have been invented by a compromised node.
-    let unverified = known
-        .members
-        .iter()
-        .filter(|member| !member.by_cluster_key && !is_in(member, leaving) && !is_in(member, kept));
-    let unverified: Vec<String> = unverified.map(describe_member).collect();
-    if !unverified.is_empty() {
-        return Err(Failure::Usage(format!(
-            "these members were admitted without the cluster key, so a compromised node could have added \
-             them:\n  {}\n\
-             For each one, either pass --keep NODE or add it to the nodes to expel",
-            unverified.join("\n  ")
-        )));
-    }
-    Ok(())
 }
 
 /// An older release gives no date for statements, and accepts but ignores one that precedes the last reset.

@@ -19,6 +19,7 @@ use symbolon_server_http::middleware::read::{self, WaitParams};
 use symbolon_server_http::node_name::name_or_id;
 use symbolon_server_http::pages::problem::problem_page;
 use symbolon_server_http::pages::response::{reject_form, render};
+use symbolon_server_http::recipes::key_cache::{CachingApp, caching_apps};
 
 use super::confirmation::{ConfirmActionPage, ConfirmationTexts};
 use super::frame::{Frame, MenuItem};
@@ -60,6 +61,7 @@ struct AdvancedPage<'a> {
     problems: [String; 2],
     basis: FormBaseline,
     keys: Vec<SigningKeyRow>,
+    caching_apps: Vec<CachingApp>,
     /// The time range that the chart of key lifetimes covers.
     from: Wall,
     to: Wall,
@@ -143,6 +145,7 @@ fn build_page<'a>(console: &Console, view: &'a View, query: &str) -> AdvancedPag
         description,
         problems: Default::default(),
         keys,
+        caching_apps: caching_apps(view),
         from,
         to,
     }
@@ -150,7 +153,7 @@ fn build_page<'a>(console: &Console, view: &'a View, query: &str) -> AdvancedPag
 
 fn render_key(view: &View, key: &TokenKey, from: Wall, now: Wall, to: Wall) -> SigningKeyRow {
     let published = &key.published;
-    let ends = published.published.after(view.config.tokens.key_lifetime);
+    let ends = published.published.after(view.config.tokens.key_lifetime + view.config.tokens.key_lead_time());
     let (stage, until) = match published.stage {
         _ if view.key_is_withdrawn(&published.kid) => (DisplayedKeyStage::Withdrawn, None),
         KeyStage::Upcoming => (DisplayedKeyStage::Upcoming, None),

@@ -16,13 +16,16 @@ use symbolon_server_http::i18n::Texts;
 use symbolon_server_http::i18n::sentence::SafeHtml;
 use symbolon_server_http::middleware::read::WaitParams;
 use symbolon_server_http::node_name::{member_at_same_address, name_or_id};
+use symbolon_server_http::ops::redundancy::Redundancy;
 use symbolon_server_http::pages::launch_url::is_loopback;
 use symbolon_server_http::pages::problem::problem_page;
 use symbolon_server_http::pages::response::{reject_form, render};
 use symbolon_server_http::peer::join;
+use symbolon_server_http::recipes::key_cache::{CachingApp, caching_apps};
 use symbolon_server_http::setup::deployment::{InstallMethod, same_machine_join_command};
+use symbolon_server_http::setup::own_address::shares_issuer_host;
 
-use super::failover::FailoverStatus;
+use super::failover_status::FailoverStatus;
 use super::history::NodeSample;
 use super::render::NodeRow;
 use super::routing_advice::{loopback_notice, unused_port};
@@ -60,6 +63,7 @@ struct NodesPage {
     advice: String,
     /// The only node to which the issuer URL leads.
     issuer_node: Option<Arc<str>>,
+    ca_key_warning: Option<SafeHtml<'static>>,
     failover: FailoverStatus,
     invitations: Vec<OpenInvitation>,
     /// The members that joined with an invitation while another node revoked it.
@@ -104,12 +108,15 @@ struct InvitePage {
     only_here: Option<SafeHtml<'static>>,
     /// The only node to which the issuer URL leads.
     issuer_node: Option<Arc<str>>,
+    /// The commands that give this node its own address, if it has the issuer's host name.
+    set_address: Option<String>,
     /// The command that gives this node a cluster key.
     command: String,
     /// The expiry of a new invitation, and the commands that use it. They are shown only once.
     made: Option<(SafeHtml<'static>, Vec<JoinCommand>)>,
     /// The replication status of a new invitation; `None` if there are no other nodes.
     held: Option<ReplicationStatus>,
+    caching_apps: Vec<CachingApp>,
     problem: String,
 }
 
@@ -132,7 +139,7 @@ struct ExpelPage {
 }
 
 async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
-    probes::refresh_and_wait(&console.app).await;
+    let (redundancy, ()) = tokio::join!(Redundancy::survey(&console.app), probes::refresh_and_wait(&console.app));
     let (app, view) = (&console.app, console.view());
     let caption = app.component::<ClusterMonitor>().with_overview(app, &app.text, |overview| {
         let is_reachable = |id| overview.sample.nodes.iter().any(|node| node.id == id && !node.is_unreachable);
@@ -178,6 +185,7 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
         former,
         advice,
         issuer_node,
+        ca_key_warning: super::overview::ca_key_warning(&redundancy, &app.text),
         failover: FailoverStatus::new(&console, &view),
         invitations,
         joined_despite_revocation,
@@ -227,15 +235,20 @@ async fn show_invite(console: Console, RawQuery(query): RawQuery) -> Result<Resp
 fn invite_page(console: &Console, has_key: bool) -> InvitePage {
     let command = console.app.branding.home.command(&["node", "create-key"]);
     let view = console.view();
+    let issuer = &view.config.issuer;
+    let needs_address = issuer_url::has_real_host(issuer) && shares_issuer_host(&view.config.address, issuer);
+
     InvitePage {
         frame: console.frame(MenuItem::Nodes, ""),
         has_key,
         is_told: false,
         only_here: loopback_notice(&view, &console.app.text),
+        set_address: needs_address.then(|| console.app.branding.home.set_address_commands()),
         issuer_node: issuer_url::sole_issuer_node(&view).map(|node| name_or_id(&view, node)),
         command,
         made: None,
         held: None,
+        caching_apps: caching_apps(&view),
         problem: String::new(),
     }
 }
@@ -280,6 +293,7 @@ async fn invite(console: Console) -> Result<Response, Response> {
                 held: replication,
                 // Following the warning's link would lose the invitation, and the next page covers that step.
                 issuer_node: None,
+                set_address: None,
                 ..page
             })
         }

@@ -15,10 +15,11 @@ use symbolon_server_http::i18n::Texts;
 use symbolon_server_http::i18n::sentence::SafeHtml;
 use symbolon_server_http::node_name::name_or_id;
 use symbolon_server_http::ops;
+use symbolon_server_http::ops::redundancy::{BackupCoverage, Redundancy};
 use symbolon_server_http::pages::response::render;
 
 use super::checklist::{self, ChecklistStep};
-use super::failover::FailoverStatus;
+use super::failover_status::FailoverStatus;
 use super::restore_notice::RestoreNotice;
 use super::{RenderedSample, lock, probes, recent_changes};
 use crate::Console;
@@ -50,12 +51,13 @@ struct OverviewPage<'a> {
     drawn: &'a RenderedSample,
     /// The only node to which the issuer URL leads.
     issuer_node: Option<Arc<str>>,
+    ca_key_warning: Option<SafeHtml<'static>>,
     has_conflicts: bool,
     restore: Option<RestoreNotice>,
     /// The age and the node of the latest backup.
     last_backup: Option<SafeHtml<'a>>,
     has_backup_schedule: bool,
-    /// Why the backups cannot rebuild this node.
+    /// Why the backups cannot rebuild the cluster.
     backup_warning: Option<SafeHtml<'a>>,
     coming: Vec<UpcomingExpiry<'a>>,
     /// The numbers of objects, up to the counting limit.
@@ -88,7 +90,11 @@ struct UpcomingExpiry<'a> {
 }
 
 async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
-    tokio::join!(recent_changes::refresh_and_wait(&console.app), probes::refresh_and_wait(&console.app));
+    let (redundancy, ..) = tokio::join!(
+        Redundancy::survey(&console.app),
+        recent_changes::refresh_and_wait(&console.app),
+        probes::refresh_and_wait(&console.app)
+    );
     let (view, app) = (console.view(), &console.app);
     let rendered = app.component::<ClusterMonitor>().render_latest(app, &app.text);
     let count = |collection| view.ids(collection, "").take(MAX_COUNT + 1).count();
@@ -96,14 +102,22 @@ async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
     let since = Some(app.now().before(RECENT_SIGN_IN));
     let active_users = view.ids(Profile::COLLECTION, "").filter(|user| view.last_recorded_sign_in(user) >= since);
     let active_users = (users <= MAX_USERS_FOR_SIGN_INS).then(|| active_users.count());
-    let (last_backup, backup_warning) = (last_backup(app, &view, &app.text), backup_warning(app, &view, &app.text));
+
+    let last_backup = last_backup(app, &view, &app.text);
+    let coverage = redundancy.backup_coverage();
+    // A cluster without any backups gets the advice to schedule them instead.
+    let has_backups = view.backup_schedule().is_some() || last_backup.is_some();
+    let backup_warning = backup_warning(&coverage, &app.text).filter(|_| has_backups);
+    let is_restorable = last_backup.is_some() && matches!(coverage, BackupCoverage::Restorable);
+
     let failover = FailoverStatus::new(&console, &view);
-    let steps = checklist::steps(&console, apps > 0, last_backup.is_some() && backup_warning.is_none(), &failover);
+    let steps = checklist::steps(&console, apps > 0, is_restorable, &failover);
     render(&OverviewPage {
         frame: console.frame(MenuItem::Overview, &query.unwrap_or_default()),
         drawn: &rendered,
         issuer_node: issuer_url::single_point_of_failure(&view),
         restore: RestoreNotice::from_view(&view),
+        ca_key_warning: ca_key_warning(&redundancy, &app.text),
         has_conflicts: view.conflicts().next().is_some(),
         last_backup,
         has_backup_schedule: view.backup_schedule().is_some(),
@@ -126,13 +140,14 @@ fn last_backup<'a>(app: &App, view: &View, text: &'a Texts) -> Option<SafeHtml<'
     Some(text.backup_status.last(super::render::time_ago(text, created, app.now()), name_or_id(view, node)))
 }
 
-/// A node without any backups gets the advice to schedule them instead.
-fn backup_warning(app: &App, view: &View, text: &Texts) -> Option<SafeHtml<'static>> {
-    let has_backups = view.backup_schedule().is_some() || ops::backups::last_backup_time(app).is_some();
-    let warning = ops::backups::rebuild_warning(app)
-        .filter(|_| has_backups)
-        .or_else(|| ops::backups::directory_warning(app))?;
-    Some(ops::backups::localize_line(text, &warning))
+fn backup_warning(coverage: &BackupCoverage, text: &Texts) -> Option<SafeHtml<'static>> {
+    let (BackupCoverage::Incomplete(warning) | BackupCoverage::InDataDir(warning)) = coverage else { return None };
+    Some(SafeHtml::with_code(&text.localize_sentence(warning)))
+}
+
+/// The text of `ca-key-warning.html`.
+pub(super) fn ca_key_warning(redundancy: &Redundancy, text: &Texts) -> Option<SafeHtml<'static>> {
+    Some(SafeHtml::with_code(&text.localize_sentence(&redundancy.ca_key_warning()?)))
 }
 
 /// The keys and certificates that expire next, the earliest first.
@@ -148,7 +163,7 @@ fn upcoming_expiries<'a>(app: &App, view: &'a View, text: &'a Texts) -> Vec<Upco
         node.token_keys.iter().find(|key| is_signing_key(view, key)).map(|key| (node, key))
     };
     let keys = view.nodes.values().filter_map(signing).map(|(node, key)| UpcomingExpiry {
-        at: key.published.after(view.config.tokens.key_lifetime),
+        at: key.published.after(view.config.tokens.key_lifetime + view.config.tokens.key_lead_time()),
         what: text.key_ends(name_or_id(view, node.node)),
         advice: None,
     });

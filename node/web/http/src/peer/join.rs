@@ -30,6 +30,7 @@ use crate::middleware::read::Json;
 use crate::middleware::routing::{Routes, post};
 use crate::ops;
 use crate::ops::peers::{Peer, peer_info};
+use crate::recipes::key_cache;
 
 /// The burst size and refill interval for join requests from one address.
 const JOIN_BURST: u64 = 50;
@@ -165,6 +166,7 @@ pub(crate) fn join_response(app: &App, info: &PeerInfo, csr: Option<&SignedCerti
         "peers": members.map(|record| gossip::connection_info(record)).collect::<Vec<_>>(),
         "certificate": csr.and_then(|csr| issue_certificate(app, info, csr)),
         "acme": ops::acme_state(app).and_then(|acme| AcmeSection::to_inherit(&acme.settings)),
+        "key_cache_warnings": key_cache::warnings(&key_cache::caching_apps(&view)),
     })
     .to_string()
 }

@@ -207,7 +207,7 @@ fn render_setting(
 }
 
 /// Quotes a value for insertion after `line`, the text of the line so far.
-fn quote_value(syntax: Syntax, inner: Option<Syntax>, line: &str, value: &str) -> String {
+pub(super) fn quote_value(syntax: Syntax, inner: Option<Syntax>, line: &str, value: &str) -> String {
     let within = QuoteContext::at_end_of(line);
     // A certificate has several lines, and each is indented like the first.
     if value.contains('\n') {
@@ -228,7 +228,7 @@ fn quote_value(syntax: Syntax, inner: Option<Syntax>, line: &str, value: &str) -
 }
 
 /// Replaces each placeholder between `<<` and `>>` with its value. `write` formats the value, given the line so far.
-fn substitute(
+pub(super) fn substitute(
     text: &str,
     value_of: impl Fn(&str) -> Option<String>,
     write: impl Fn(&str, &str) -> String,
