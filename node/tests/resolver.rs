@@ -83,8 +83,16 @@ async fn abandoned_lookups_of_one_name_occupy_one_slot() {
 }
 
 #[tokio::test]
-async fn last_answer_covers_an_outage_but_not_a_deleted_name() {
+async fn last_answer_covers_an_outage_that_is_reported_as_an_unknown_name() {
     let dns = Fixture::new(patient());
+    for response in [Ok("192.0.2.1"), Err(NO_SUCH_NAME), Err(NO_SUCH_NAME)] {
+        assert_eq!(dns.resolve_as("a.test", response).await.as_deref(), Some("192.0.2.1:443"));
+    }
+}
+
+#[tokio::test]
+async fn last_answer_covers_an_outage_but_not_a_deleted_name() {
+    let dns = Fixture::new(ResolverLimits { unknown_name_grace: Duration::ZERO, ..patient() });
     for (response, expected) in [
         (Err(OUTAGE), None),
         (Ok("192.0.2.1"), Some("192.0.2.1:443")),
@@ -93,6 +101,8 @@ async fn last_answer_covers_an_outage_but_not_a_deleted_name() {
         (Err(OUTAGE), Some("192.0.2.2:443")),
         (Err(NO_SUCH_NAME), None),
         (Err(OUTAGE), None),
+        (Ok("192.0.2.3"), Some("192.0.2.3:443")),
+        (Err(OUTAGE), Some("192.0.2.3:443")),
     ] {
         assert_eq!(dns.resolve_as("a.test", response).await.as_deref(), expected, "{response:?}");
     }

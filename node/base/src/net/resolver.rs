@@ -57,12 +57,17 @@ pub struct ResolverLimits {
     pub fallback_delay: Duration,
     /// How long an answer remains usable as a fallback. RFC 8767 suggests one to three days.
     pub max_answer_age: Duration,
+    /// How long an answer remains usable once the name is reported as unknown. That can be an outage too: with
+    /// `hosts: files dns myhostname`, glibc returns only the last source's error. The period is short, because the
+    /// addresses of a deleted name may pass to another host.
+    pub unknown_name_grace: Duration,
 }
 
 impl Default for ResolverLimits {
     fn default() -> ResolverLimits {
         let (fallback_delay, max_answer_age) = (Duration::from_secs(1), Duration::from_secs(24 * 3600));
-        ResolverLimits { lookups: 32, answers: 1024, fallback_delay, max_answer_age }
+        let unknown_name_grace = Duration::from_secs(3600);
+        ResolverLimits { lookups: 32, answers: 1024, fallback_delay, max_answer_age, unknown_name_grace }
     }
 }
 
@@ -103,6 +108,8 @@ struct Lookup {
 struct Answer {
     received_at: Instant,
     addresses: Vec<SocketAddr>,
+    /// When a later lookup first reported the name as unknown.
+    unknown_since: Option<Instant>,
     /// Whether its use as a fallback was logged.
     is_reported: bool,
 }
@@ -120,7 +127,7 @@ impl Resolver {
     /// Returns the addresses of a name, or of an IP address without brackets. The caller sets the timeout.
     ///
     /// # Errors
-    /// The name does not exist, or the lookup failed and there is no recent answer.
+    /// The lookup failed, and there is no recent answer.
     pub async fn resolve(&self, host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
         if let Ok(address) = host.parse::<IpAddr>() {
             return Ok(vec![SocketAddr::new(address, port)]);
@@ -181,15 +188,26 @@ impl Shared {
 
     fn finish(&self, host: String, result: &io::Result<Vec<SocketAddr>>) {
         let mut names = self.names();
-        names.running.remove(&host);
+        let lookup = names.running.remove(&host);
+        // A slow failure is most likely a timeout, whatever its message.
+        let was_slow = lookup.is_some_and(|lookup| lookup.started_at.elapsed() >= self.limits.fallback_delay);
+
         match result {
             Ok(addresses) => {
-                let answer = Answer { received_at: Instant::now(), addresses: addresses.clone(), is_reported: false };
+                let answer = Answer {
+                    received_at: Instant::now(),
+                    addresses: addresses.clone(),
+                    unknown_since: None,
+                    is_reported: false,
+                };
                 names.answers.insert(host, answer);
             }
-            Err(error) if is_outage(error) => {}
-            // The name was deleted, and its former addresses may belong to another host by now.
-            Err(_) => drop(names.answers.remove(&host)),
+            Err(error) if was_slow || is_outage(error) => {}
+            Err(_) => {
+                if let Some(answer) = names.answers.get_mut(&host) {
+                    answer.unknown_since.get_or_insert_with(Instant::now);
+                }
+            }
         }
         if names.answers.len() > self.limits.answers {
             let oldest = names.answers.iter().min_by_key(|(_, answer)| answer.received_at);
@@ -203,7 +221,8 @@ impl Shared {
     fn fallback(&self, host: &str) -> Option<Vec<SocketAddr>> {
         let mut names = self.names();
         let answer = names.answers.get_mut(host)?;
-        if answer.received_at.elapsed() >= self.limits.max_answer_age {
+        let is_deleted = answer.unknown_since.is_some_and(|since| since.elapsed() >= self.limits.unknown_name_grace);
+        if is_deleted || answer.received_at.elapsed() >= self.limits.max_answer_age {
             return None;
         }
         if !std::mem::replace(&mut answer.is_reported, true) {
