@@ -1,7 +1,7 @@
 //! `serve` tightens the modes of private files that the node owns, and leaves shared files and other users' files alone.
 
 use std::fs::{self, File, Permissions};
-use std::os::unix::fs::{PermissionsExt, chown};
+use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
@@ -11,7 +11,7 @@ use symbolon_server::storage::permissions::{
 };
 use tempfile::TempDir;
 
-use crate::common::process::serve_command;
+use crate::common::process::{serve_command, symbolon_ok};
 use crate::common::skip::skip;
 use crate::common::wait::eventually;
 use crate::common::{ChildGuard, free_address, path_in, symbolon};
@@ -192,4 +192,38 @@ fn a_command_tightens_the_saved_session() {
     command.args(["--url", &format!("http://{}", free_address()), "user", "list"]).env("XDG_STATE_HOME", dir.path());
     assert_eq!(command.output().expect("the binary runs").status.code(), Some(1), "the file is not a session");
     assert_eq!((mode(directory), mode(session)), (0o700, 0o600));
+}
+
+#[test]
+fn files_that_root_writes_stay_readable_by_the_node() {
+    if !geteuid().is_root() {
+        return skip("requires root, to change the owner of files");
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let path = |name: &str| path_in(dir.path(), name);
+    let access =
+        |name: &str| fs::metadata(path(name)).map(|file| (file.uid(), file.gid(), mode(path(name)))).unwrap();
+    let run = |command: &[&str]| symbolon_ok(&[&["--config", &path("node/symbolon.toml")], command].concat());
+    let issue = || run(&["certificate", "issue", "--ca", &path("ca"), "--new-key"]);
+    let key = "node/tls/server.key";
+
+    symbolon_ok(&["init", &path("node")]);
+    fs::create_dir(path("ca")).unwrap();
+    for name in ["ca", "node", "node/identity.key"] {
+        chown(path(name), Some(OTHER_USER), Some(OTHER_USER)).unwrap();
+    }
+    symbolon_ok(&["certificate", "authority", &path("ca")]);
+    assert_eq!(access("ca/ca.key").0, 0, "a new CA key is not given away");
+
+    for (user, mode) in [(OTHER_USER, 0o600), (0, 0o640)] {
+        chown(path(key), Some(user), Some(OTHER_USER)).unwrap();
+        set_mode(path(key), mode);
+        issue();
+        assert_eq!(access(key), (user, OTHER_USER, mode));
+    }
+
+    fs::remove_dir_all(path("node/tls")).unwrap();
+    issue();
+    run(&["identity", "unprotect"]);
+    assert_eq!([key, "node/identity.key"].map(access), [(OTHER_USER, OTHER_USER, 0o600); 2]);
 }

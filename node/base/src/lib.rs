@@ -13,6 +13,7 @@ mod compat;
 pub mod config;
 pub mod crypto;
 pub mod directory;
+pub mod files;
 pub mod formats;
 pub mod ldap;
 pub mod mail;

@@ -11,6 +11,7 @@ use symbolon_server::date::date_time;
 use symbolon_server::pki::authority::{self, CA_CERT_FILE, CA_KEY_FILE, CertificateAuthority};
 use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::ports::Clock as _;
+use symbolon_server::storage::files::create_parent_dirs;
 use symbolon_server::storage::permissions::create_node_dir;
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
@@ -118,7 +119,7 @@ fn issue_certificate(
             .map_err(|problem| Failure::Usage(format!("{problem}\nTo replace the key, pass --new-key")))?,
         _ => {
             let pair = authority::new_key().map_err(generation_error)?;
-            create_parent(key)?;
+            create_parent_dirs(key).map_err(io_failure(key))?;
             write_atomically(key, Zeroizing::new(pair.serialize_pem()).as_bytes(), 0o600).map_err(io_failure(key))?;
             pair
         }
@@ -129,7 +130,7 @@ fn issue_certificate(
     hosts.extend(extra_hosts);
     let is_renewed = cert.exists();
     let text = ca.issue(&settings.node_name, hosts.clone(), &pair, validity).map_err(generation_error)?;
-    create_parent(cert)?;
+    create_parent_dirs(cert).map_err(io_failure(cert))?;
     write_atomically(cert, text.as_bytes(), 0o644).map_err(io_failure(cert))?;
     let (name, days) = (&settings.node_name, length.as_secs() / DAY.as_secs());
     print(&format!("{}: issued to {name} for {}, valid for {days} days\n", cert.display(), hosts.join(", ")))?;
@@ -146,8 +147,4 @@ fn issue_certificate(
         true => print("A running node loads the certificate within a minute, or immediately on SIGHUP.\n"),
         false => Ok(()),
     }
-}
-
-fn create_parent(path: &Path) -> Result<(), Failure> {
-    path.parent().map_or(Ok(()), |parent| create_node_dir(parent).map_err(io_failure(parent)))
 }

@@ -191,6 +191,7 @@ const BASE: Layers = &[
     &["config"],
     &["crypto"],
     &["callers"],
+    &["files"],
     &["formats", "permissions"],
 ];
 

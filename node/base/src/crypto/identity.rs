@@ -16,6 +16,7 @@ use zeroize::Zeroizing;
 
 use crate::crypto::password::{MAX_PASSWORD_BYTES, derive_key, new_kdf_params};
 use crate::crypto::secret_text;
+use crate::files::{inherit_owner, sync_parent_dir};
 use crate::permissions::OTHERS_BITS;
 
 const HEADER: &str = "symbolon-identity-v1";
@@ -226,22 +227,25 @@ fn with_checksum(content: &[u8]) -> Zeroizing<String> {
 
 /// Writes a file completely or not at all, and syncs it and its directory. Fails if the file exists.
 pub fn write_new(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
-    let temporary = write_temporary(path, bytes, mode)?;
+    // A new secret, such as a CA key, stays with its creator, even in another user's directory.
+    let is_public = mode & OTHERS_BITS != 0;
+    let temporary = write_temporary(path, bytes, mode, is_public)?;
     // Unlike a rename, a hard link never replaces an existing file.
     let linked = fs::hard_link(&temporary, path);
     fs::remove_file(&temporary)?;
     linked?;
-    sync_directory(path)
+    sync_parent_dir(path)
 }
 
 /// Writes a file completely or not at all, and syncs it and its directory. Replaces the file if it exists.
+/// If root calls this, the file keeps its owner, and a new one gets the directory's.
 pub fn write_atomically(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
-    fs::rename(write_temporary(path, bytes, mode)?, path)?;
-    sync_directory(path)
+    fs::rename(write_temporary(path, bytes, mode, true)?, path)?;
+    sync_parent_dir(path)
 }
 
 /// Writes and syncs a file beside this one, and returns its path.
-fn write_temporary(path: &Path, bytes: &[u8], mode: u32) -> io::Result<PathBuf> {
+fn write_temporary(path: &Path, bytes: &[u8], mode: u32, inherits_owner: bool) -> io::Result<PathBuf> {
     let mut temporary = path.as_os_str().to_owned();
     temporary.push(".new");
     let temporary = PathBuf::from(temporary);
@@ -252,18 +256,14 @@ fn write_temporary(path: &Path, bytes: &[u8], mode: u32) -> io::Result<PathBuf> 
         _ => {}
     }
     let mut file = OpenOptions::new().create_new(true).write(true).mode(mode).open(&temporary)?;
-    match file.write_all(bytes).and_then(|()| file.sync_all()) {
+    let owned = if inherits_owner { inherit_owner(&file, path, mode) } else { Ok(()) };
+    match owned.and_then(|()| file.write_all(bytes)).and_then(|()| file.sync_all()) {
         Ok(()) => Ok(temporary),
         Err(problem) => {
             fs::remove_file(&temporary)?;
             Err(problem)
         }
     }
-}
-
-fn sync_directory(path: &Path) -> io::Result<()> {
-    let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    fs::File::open(directory)?.sync_all()
 }
 
 fn checksum(content: &[u8]) -> [u8; CHECKSUM_BYTES] {

@@ -17,6 +17,7 @@ use symbolon_server_base::backup::{
 use symbolon_server_base::config::Settings;
 use symbolon_server_base::crypto::identity::ProtectionKey;
 use symbolon_server_base::crypto::password;
+use symbolon_server_base::files::sync_parent_dir;
 
 use crate::storage::store;
 
@@ -176,13 +177,13 @@ impl<'a> BackupJob<'a> {
 
     /// Moves the archive to its final name, and returns its size.
     pub fn finish(self, snapshot: &Snapshot, target: &Path) -> Result<u64, String> {
-        let directory = target.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-        // A rename is durable only once its directory has been synced.
-        fs::rename(&self.archive_path, target)
-            .and_then(|()| File::open(directory)?.sync_all())
-            .map_err(explain_error)?;
+        let failed = |problem: io::Error| {
+            explain_error(io::Error::new(problem.kind(), format!("{}: {problem}", target.display())))
+        };
+
+        fs::rename(&self.archive_path, target).and_then(|()| sync_parent_dir(target)).map_err(failed)?;
         self.record_backup_time(snapshot);
-        fs::metadata(target).map(|metadata| metadata.len()).map_err(explain_error)
+        fs::metadata(target).map(|metadata| metadata.len()).map_err(failed)
     }
 
     fn record_backup_time(&self, snapshot: &Snapshot) {

@@ -12,6 +12,7 @@ use symbolon_core::state::RecoveryMark;
 use symbolon_core::time::Wall;
 use symbolon_core::wire::position::WritePosition;
 use symbolon_core::wire::row;
+use symbolon_server_base::files::sync_parent_dir;
 use symbolon_server_base::ports::StoreError;
 
 use super::lock::{DatabaseLock, lock_database};
@@ -181,9 +182,7 @@ impl LockedDatabase {
             remove_database_files(&path).map_err(io)?;
         }
         fs::rename(copy, &path).map_err(io)?;
-        let directory = path.parent().unwrap_or(Path::new("/"));
-        // A rename is durable only after its directory has been synced.
-        File::open(directory).and_then(|directory| directory.sync_all()).map_err(io)?;
+        sync_parent_dir(&path).map_err(io)?;
         Ok(preserved)
     }
 

@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use rusqlite::{Connection, ErrorCode, OptionalExtension};
 use symbolon_core::replica::{Row, StoreCheck, Table};
 use symbolon_server_base::crypto::identity::write_atomically;
+use symbolon_server_base::files::sync_parent_dir;
 use symbolon_server_base::ports::StoreError;
 
 use super::sqlite::{connect, create_private_file, for_each_row, prepare_database};
@@ -108,7 +109,7 @@ fn replace_database(path: &Path, peers: &Path, previous: Connection) -> Result<P
     // A hard link keeps the old file without leaving the path empty at any moment.
     let preserved = link_with_suffix(&path, OLD_VERSION_SUFFIX)?;
     fs::rename(&new, &path)?;
-    File::open(path.parent().unwrap_or(Path::new("/")))?.sync_all()?;
+    sync_parent_dir(&path)?;
     Ok(preserved)
 }
 

@@ -1,7 +1,7 @@
 //! Keeps a copy of the trusted (pinned) peers' keys in a file next to the identity file. A node that has lost its
 //! database needs them to authenticate the peers from which it recovers its data. The rows are opaque bytes here.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
@@ -12,6 +12,7 @@ use rusqlite::Connection;
 use symbolon_core::config::MAX_PEERS;
 use symbolon_core::replica::{Row, Table};
 use symbolon_core::wire::row;
+use symbolon_server_base::files::sync_parent_dir;
 
 use super::checksum::Checksums;
 use super::sqlite::{corruption_error, for_each_table_row};
@@ -118,8 +119,7 @@ pub fn write(path: &Path, rows: impl IntoIterator<Item = (Vec<u8>, Vec<u8>)>) ->
     file.write_all(text.as_bytes())?;
     file.sync_all()?;
     fs::rename(&temporary, path)?;
-    let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    File::open(directory)?.sync_all()
+    sync_parent_dir(path)
 }
 
 fn damaged_file_error() -> io::Error {
