@@ -26,7 +26,7 @@ fn has_backup_alarm(solo: &SingleNode) -> bool {
 }
 
 #[test]
-fn retention_deletes_only_the_nodes_own_scheduled_backups() {
+fn retention_deletes_only_the_nodes_own_scheduled_backups_and_counts_only_intact_ones() {
     let solo = SingleNode::start("");
     let directory = solo.dir.path().join("solo/data/backups");
     solo.run_json(&["settings", "set", "backups", "interval_hours=24"], "");
@@ -38,10 +38,12 @@ fn retention_deletes_only_the_nodes_own_scheduled_backups() {
     let kept =
         [own("20200103T000000Z.tar"), own("copy-20200101T000000Z.tar"), own("20200101T000000Z.tar.gz"), of_peer];
     kept.iter().chain([&expired]).for_each(|path| fs::write(path, "").unwrap());
+    fs::copy(&backup, &kept[0]).unwrap();
+    fs::write(own("20200104T000000Z.tar"), &fs::read(&backup).unwrap()[..2000]).unwrap();
     fs::create_dir(own("20200101T000000Z.tar")).unwrap();
     solo.run_json(&["settings", "set", "backups", "keep=2"], "");
     eventually("the oldest backup is deleted", || !expired.exists());
-    assert_eq!(files(&directory).len(), kept.len() + 2);
+    assert_eq!(files(&directory).len(), kept.len() + 3);
     assert!(!has_backup_alarm(&solo));
 }
 

@@ -1,5 +1,6 @@
 //! Backs up this node on the cluster's schedule, and deletes its expired backups.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 use std::sync::Arc;
@@ -11,6 +12,7 @@ use symbolon_core::request::Actor;
 use symbolon_core::state::{Activity, BackupSchedule, DataLoss};
 use symbolon_core::time::Wall;
 use symbolon_core::wire::position::WritePosition;
+use symbolon_server_base::backup::Backup;
 use symbolon_server_base::backup::destination::{Destination, check_space, scheduled_key};
 use symbolon_server_base::config::Settings;
 use symbolon_server_base::ports::{Ports, Workload};
@@ -42,16 +44,55 @@ fn file_stamp(path: &Path) -> FileStamp {
     Some((metadata.len(), metadata.modified().ok()?))
 }
 
-/// Decides whether the latest backup must be replaced before the next one is due.
-#[derive(Clone, Copy, Default)]
+/// Decides whether the latest backup must be replaced before the next one is due, and which backups have expired.
+#[derive(Default)]
 struct Verifier {
     /// The last backup that passed, with the stamps of its file and the key file. It is read again if either changes.
     passed: Option<(Wall, FileStamp, FileStamp)>,
     /// When a backup was last replaced, and the stamp of the key file at that time.
     replaced: Option<(Wall, FileStamp)>,
+    /// Whether each existing backup was intact when its file had this stamp, so that it is read only once.
+    checked: BTreeMap<Wall, (FileStamp, bool)>,
 }
 
 impl Verifier {
+    /// The backups to delete. A damaged one does not count toward those that are kept. It still expires only with age,
+    /// because the failure to read it may be temporary.
+    fn expired_backups(
+        &mut self,
+        destination: &Destination,
+        schedule: BackupSchedule,
+        existing: &[Wall],
+        now: Wall,
+    ) -> Vec<Wall> {
+        self.checked.retain(|created, _| existing.contains(created));
+        if existing.len() <= schedule.keep {
+            return Vec::new();
+        }
+
+        let past = BTreeSet::from_iter(existing.iter().copied().filter(|created| *created <= now));
+        let mut intact = past.into_iter().rev().filter(|created| self.is_intact(destination, *created));
+        let Some(oldest_kept) = intact.nth(schedule.keep.saturating_sub(1)) else { return Vec::new() };
+
+        schedule.expired_backups(existing, now).into_iter().filter(|created| *created < oldest_kept).collect()
+    }
+
+    /// Verifies only the checksums, because a backup with an earlier passphrase can still be restored.
+    fn is_intact(&mut self, destination: &Destination, created: Wall) -> bool {
+        let path = destination.backup_path(created);
+        let stamp = file_stamp(&path);
+        if let Some((_, is_intact)) = self.checked.get(&created).filter(|(checked, _)| *checked == stamp) {
+            return *is_intact;
+        }
+
+        let read = Backup::read(&path);
+        if let Err(problem) = &read {
+            tracing::warn!(%problem, "a scheduled backup is unusable, so an older one is kept");
+        }
+        self.checked.insert(created, (stamp, read.is_ok()));
+        read.is_ok()
+    }
+
     fn needs_replacement(
         &mut self,
         settings: &Settings,
@@ -151,7 +192,8 @@ impl BackupScheduler {
                 (outcome, verifier)
             };
             let outcome;
-            (outcome, verifier) = self.run_job(&live, job).await.unwrap_or_else(|problem| (Err(problem), verifier));
+            (outcome, verifier) =
+                self.run_job(&live, job).await.unwrap_or_else(|problem| (Err(problem), Verifier::default()));
             next_check =
                 Some((schedule, Instant::now() + if outcome.is_ok() { CHECK_INTERVAL } else { RETRY_INTERVAL }));
             match outcome {
@@ -226,9 +268,8 @@ impl BackupScheduler {
         // Backups from before a restore may be newer than the restored one, and the review may show that one is needed.
         existing.retain(|created| restored.is_none_or(|since| *created > since));
         // A current backup exists. This runs at every check, so that the alarm lasts until a deletion succeeds.
-        for file in
-            schedule.expired_backups(&existing, now).into_iter().map(|created| destination.backup_path(created))
-        {
+        for created in verifier.expired_backups(&destination, schedule, &existing, now) {
+            let file = destination.backup_path(created);
             fs::remove_file(&file).map_err(|problem| format!("{}: {problem}", file.display()))?;
             tracing::info!(file = %file.display(), "expired backup deleted");
         }
