@@ -1,5 +1,7 @@
 //! Tests joining a cluster with an invitation and leaving it, using real processes and only the command line.
 
+mod ca_key;
+
 use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -199,6 +201,14 @@ fn nodes_join_by_invitation_and_leave_by_command() {
         readiness["reasons"].as_array().is_some_and(|all| all.len() == 1 && all[0]["name"] == "not_a_member")
     });
 
+    let config = cluster.config("n2");
+    for (wait, code) in [(&[][..], 0), (&["--wait", "all", "--timeout", "1"][..], 3)] {
+        let local =
+            symbolon(&[&["--config", config.as_str(), "scope", "set", "local", "description=x"], wait].concat());
+        assert_eq!(local.status.code(), Some(code), "{local:?}");
+        assert!(String::from_utf8_lossy(&local.stderr).contains("repeat the command on a member"), "{local:?}");
+    }
+
     let again = symbolon(&["--config", &cluster.config("n2"), "cluster", "leave"]);
     assert!(String::from_utf8_lossy(&again.stderr).contains("already left"), "{again:?}");
 
@@ -367,24 +377,6 @@ fn compromise_response_also_expels_the_nodes_that_left() {
     assert!(expelled.status.success(), "{expelled:?}");
     let again = symbolon(&["--config", &cluster.config("n1"), "node", "expel", "n2"]);
     assert!(String::from_utf8_lossy(&again.stderr).contains("already been expelled"), "{again:?}");
-}
-
-#[test]
-fn last_node_with_the_ca_key_is_warned_when_it_leaves() {
-    let mut cluster = Cluster::with_first_node();
-    cluster.add_member("n2", "n1");
-    assert!(cluster.run_with_key("n1", &["node", "renew", "--keep-history"]).status.success());
-    let left = symbolon(&["--config", &cluster.config("n1"), "node", "leave"]);
-    assert!(left.status.success() && String::from_utf8_lossy(&left.stderr).contains("tls/ca.key"), "{left:?}");
-    assert!(!String::from_utf8_lossy(&left.stdout).contains("delete"), "{left:?}");
-    cluster.wait_until("n1 has left", |cluster| cluster.members("n2") == ["n2"]);
-
-    let has_keys_of_n1 =
-        |cluster: &Cluster| cluster.run_json("n2", &["key", "list"]).to_string().contains("retiring");
-    assert!(cluster.run_with_key("n2", &["node", "renew", "--keep-history"]).status.success());
-    assert!(has_keys_of_n1(&cluster));
-    assert!(cluster.run_with_key("n2", &["node", "renew"]).status.success());
-    assert!(!has_keys_of_n1(&cluster));
 }
 
 #[test]

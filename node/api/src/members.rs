@@ -134,6 +134,9 @@ pub struct CaKeyHolders {
     pub path: Option<String>,
     /// The names of the other members that have it and are reachable.
     pub others: Vec<String>,
+    /// Whether members renew the responding node's certificate with that key. False with `tls.offline_ca`.
+    #[schemars(with = "bool")]
+    pub uses_cluster_ca: Option<bool>,
 }
 
 /// The request body that copies the CA key to another member.

@@ -22,8 +22,8 @@ pub struct ClusterStatus {
     pub nodes: Vec<NodeStatus>,
     /// Problems with the cluster-wide settings: `settings_differ`, `settings_conflict`, `settings_unsupported`,
     /// `mail_missing` or `policy_recommended`. Up to 20 objects with conflicting edits are listed as `edit_conflict`,
-    /// and groups whose names differ only in case as `similar_groups`. `backup_incomplete` means that a single node's
-    /// scheduled backups cannot rebuild it.
+    /// and groups whose names differ only in case as `similar_groups`. `backup_incomplete` means that the scheduled
+    /// backups cannot rebuild the cluster, and `ca_key_on_one_node` that only one member has the CA key.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<Condition>,
     /// The users, apps and sources behind the responding node's alarms. Each entry has the name of its alarm.

@@ -2,26 +2,30 @@
 //! configuration, never from the cluster's settings.
 
 use std::fs::{self, DirBuilder, OpenOptions};
-use std::io;
+use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
 use jiff::Timestamp;
 use rustix::fs::Access;
+use sha2::{Digest, Sha256};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::time::Wall;
+use zeroize::Zeroizing;
 
 use super::marker::Marker;
 use super::{Backup, BackupCipher};
 use crate::config::Settings;
 use crate::crypto::identity::ProtectionKey;
 use crate::crypto::{password, provider, secret_text};
+use crate::files::inherit_dir_owner;
 use crate::formats::date::{iso_date, time_of_day};
 
 /// An empty file in the data directory. Its modification time is readable even if another user made the backup.
 const LAST_BACKUP_FILE: &str = "last-backup";
-/// Likewise, for the latest full backup by a command. Scheduled ones do not count, because they expire.
+/// Marks the latest full backup by a command, and contains the hash of its CA key. Scheduled ones do not count,
+/// because they expire.
 const LAST_FULL_BACKUP_FILE: &str = "last-full-backup";
 /// The required free space, in sizes of the database: for the snapshot, the archive, and the database's own growth.
 const FREE_SPACE_FACTOR: u64 = 3;
@@ -144,12 +148,30 @@ pub fn last_backup(data_dir: &Path) -> Option<Wall> {
 
 /// Records a backup.
 pub fn record_backup(data_dir: &Path, created: Wall) -> io::Result<()> {
-    record_time(&data_dir.join(LAST_BACKUP_FILE), created)
+    write_record(&data_dir.join(LAST_BACKUP_FILE), created, &[])
 }
 
 /// Records that the operator has a full backup, which no schedule deletes.
 pub fn record_full_backup(data_dir: &Path, created: Wall) -> io::Result<()> {
-    record_time(&data_dir.join(LAST_FULL_BACKUP_FILE), created)
+    write_record(&data_dir.join(LAST_FULL_BACKUP_FILE), created, &[])
+}
+
+/// Like [`record_full_backup`], and also records which CA key the node has now.
+pub fn record_backed_up_keys(settings: &Settings, created: Wall) -> io::Result<()> {
+    write_record(&settings.data_dir.join(LAST_FULL_BACKUP_FILE), created, &ca_key_hash(settings))
+}
+
+/// Whether the node's CA key is unchanged since its recorded full backup; `None` without such a backup.
+pub fn full_backup_has_current_keys(settings: &Settings) -> Option<bool> {
+    let path = settings.data_dir.join(LAST_FULL_BACKUP_FILE);
+    // An older release leaves the file empty.
+    let is_empty = fs::metadata(&path).ok()?.len() == 0;
+    Some(is_empty || fs::read(&path).is_ok_and(|hash| hash == ca_key_hash(settings)))
+}
+
+fn ca_key_hash(settings: &Settings) -> Vec<u8> {
+    let key = Zeroizing::new(fs::read(settings.tls_cert.with_file_name("ca.key")).unwrap_or_default());
+    Sha256::digest(key.as_slice()).to_vec()
 }
 
 /// Whether the node's identity is in its scheduled backups, or in a recorded full backup.
@@ -158,8 +180,10 @@ pub fn is_identity_backed_up(settings: &Settings) -> bool {
 }
 
 /// The file is replaced instead of opened, because root may own it, or may be the caller.
-fn record_time(path: &Path, created: Wall) -> io::Result<()> {
+fn write_record(path: &Path, created: Wall, content: &[u8]) -> io::Result<()> {
     fs::remove_file(path).unwrap_or_default();
-    let marker = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
+    let mut marker = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
+    inherit_dir_owner(&marker, path)?;
+    marker.write_all(content)?;
     marker.set_modified(UNIX_EPOCH + Duration::from_millis(created.0))
 }

@@ -39,6 +39,13 @@ pub struct CaReport {
     pub has_key: bool,
 }
 
+impl CaReport {
+    /// The key identifier of the certificate's CA; `None` unless Symbolon created that CA.
+    pub fn ca_id(&self) -> Option<&[u8]> {
+        self.ca.as_deref()
+    }
+}
+
 /// The current alarms about the cluster CA. Clones share them.
 #[derive(Clone, Debug, Default)]
 pub struct CaAlarms(Arc<ArcSwap<Vec<CertificateProblem>>>);

@@ -17,6 +17,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use super::identity::{new_passphrase, with_identity_key};
 use super::{Failure, live, load_settings, print};
+use symbolon_server::config::Settings;
 use symbolon_server::crypto::identity::ProtectionKey;
 use symbolon_server::crypto::{identity, provider as crypto};
 use symbolon_server::date::date_time;
@@ -92,16 +93,16 @@ pub(super) fn run(args: &BackupArgs, globals: &live::GlobalArgs) -> Result<(), F
     } else {
         job.finish(&snapshot, &target).map_err(backup_failure)?
     };
-    record_if_full(&settings.data_dir, &manifest);
+    record_if_full(&settings, &manifest);
     print_summary(args, &manifest, &omitted, length, globals.json())
 }
 
 /// Records a full backup, which ends the warning that the node's backups cannot rebuild it.
-pub(super) fn record_if_full(data_dir: &Path, manifest: &Manifest) {
+pub(super) fn record_if_full(settings: &Settings, manifest: &Manifest) {
     if manifest.sealed.is_some()
-        && let Err(problem) = destination::record_full_backup(data_dir, manifest.created_at())
+        && let Err(problem) = destination::record_backed_up_keys(settings, manifest.created_at())
     {
-        eprintln!("symbolon: warning: cannot record the full backup in {}: {problem}", data_dir.display());
+        eprintln!("symbolon: warning: cannot record the full backup in {}: {problem}", settings.data_dir.display());
     }
 }
 

@@ -4,7 +4,7 @@
 mod trust;
 
 use std::collections::BTreeSet;
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, OpenOptions};
 use std::io::{self, IsTerminal, Write, stdin};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
@@ -21,6 +21,7 @@ use symbolon_server::runtime::ports::StoreError;
 use symbolon_server::storage::backup::{
     ArchiveEntry, Backup, BackupCipher, CONFIGURATION, DATABASE, FileOwner, IDENTITY, Manifest, NodeFile, node_files,
 };
+use symbolon_server::storage::files::sync_parent_dir;
 use symbolon_server::storage::permissions::create_node_dir;
 use symbolon_server::storage::store::{self, LockedDatabase};
 
@@ -93,7 +94,7 @@ pub(super) fn run(args: &RestoreArgs, globals: &live::GlobalArgs) -> Result<(), 
     let kept = plan.install_files(&stopped, &mut staged, &backup.manifest)?;
     // With a key file, this may be a scheduled backup, which expires.
     if plan.settings.backup_key_file.is_none() {
-        record_if_full(&plan.settings.data_dir, &backup.manifest);
+        record_if_full(&plan.settings, &backup.manifest);
     }
     let has_peers = peers > 0 || store::has_peers(&plan.settings.peers_file());
     print_summary(&plan, &backup.manifest, &kept, &staged.unknown_owners, has_peers, verifies)
@@ -250,7 +251,7 @@ impl RestorePlan {
                 kept.push(store::link_with_suffix(&part.path, REPLACED_SUFFIX)?);
             }
             fs::rename(staged_path(&part.path), &part.path)?;
-            File::open(parent_dir(&part.path))?.sync_all()
+            sync_parent_dir(&part.path)
         };
         let to_failure = |part: &NodeFile, problem| {
             Failure::Failed(format!("{}: {problem}: run the restore again", part.path.display()))

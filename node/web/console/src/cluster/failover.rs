@@ -1,5 +1,4 @@
-//! The steps from one node to verified failover, and the failover status that other pages show. The issuer URL is
-//! tested only on request, and the result is replicated.
+//! The steps from one node to verified failover. Routing is checked only on request, and the result is replicated.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -14,17 +13,17 @@ use symbolon_core::state::{AppProtocol, Client, FailoverEvidence, InvitationStat
 use symbolon_core::uri;
 use symbolon_server_base::ports::IssuerAnswer;
 use symbolon_server_http::admin::issuer_url;
-use symbolon_server_http::app::App;
 use symbolon_server_http::i18n::Texts;
 use symbolon_server_http::i18n::sentence::SafeHtml;
 use symbolon_server_http::middleware::error::ApiError;
 use symbolon_server_http::middleware::read::{self, WaitParams};
 use symbolon_server_http::node_name::name_or_id;
-use symbolon_server_http::pages::dates::date_element;
+use symbolon_server_http::ops::redundancy::Redundancy;
 use symbolon_server_http::pages::response::{reject_form, render, see_other};
 
+use super::failover_status::{FailoverStatus, drill_results, names};
 use super::routing_advice::RoutingAdvice;
-use super::{ClusterMonitor, RenderedSample, lock, probes};
+use super::{ClusterMonitor, RenderedSample, probes};
 use crate::Console;
 use crate::address::query_issuers;
 use crate::frame::{Frame, MenuItem};
@@ -36,88 +35,9 @@ const MAX_LISTED_APPS: usize = 100;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route(PAGE, get(show, Requirement::VIEW).post(run_test, Requirement::CHANGE))
+        .route(PAGE, get(show, Requirement::VIEW).post(check_routing, Requirement::CHANGE))
         .route("/ui/nodes/failover/confirm", post(confirm, Requirement::CHANGE))
         .route("/ui/nodes/failover/withdraw", post(withdraw, Requirement::CHANGE))
-}
-
-/// Whether failover is known to work, and why. Renders as a badge with the reason.
-#[derive(Template)]
-#[template(path = "console/cluster/failover-status.html")]
-pub(super) struct FailoverStatus {
-    pub(super) evidence: Option<FailoverEvidence>,
-    /// Whether the configuration allows failover at all.
-    is_possible: bool,
-    /// Whether fewer than two of the nodes that the evidence covers are reachable now.
-    is_degraded: bool,
-    label: SafeHtml<'static>,
-    pub(super) reason: SafeHtml<'static>,
-}
-
-impl FailoverStatus {
-    pub(super) fn new(console: &Console, view: &View) -> FailoverStatus {
-        let (texts, text) = (&console.app.text, &console.app.text.failover);
-        let status = |evidence, is_possible, label: SafeHtml<'_>, reason: SafeHtml<'_>| FailoverStatus {
-            evidence,
-            is_possible,
-            is_degraded: false,
-            label: label.into_owned(),
-            reason: reason.into_owned(),
-        };
-        if view.current_nodes().count() < 2 {
-            return status(None, false, text.not_verified(), text.single_node());
-        }
-        if let Some(node) = issuer_url::single_point_of_failure(view) {
-            return status(None, false, text.not_verified(), text.sole_node(node));
-        }
-        let kinds = [FailoverEvidence::Observed, FailoverEvidence::Confirmed];
-        let Some((evidence, record)) = kinds.into_iter().find_map(|it| Some((it, view.failover_record(it)?))) else {
-            return status(None, true, text.not_verified(), text.untested());
-        };
-        let (covered, uncovered): (Vec<NodeId>, Vec<NodeId>) =
-            view.current_nodes().partition(|it| record.covers(*it));
-        let unreachable = unreachable_among(&console.app, &covered);
-        let is_degraded = covered.len() - unreachable.len() < 2;
-        let shared = issuer_url::nodes_share_host(view, &covered).then(|| text.shared_machine());
-        let (day, covered) = (date_element(texts, record.at), names(view, &covered));
-        let (label, reason) = match evidence {
-            FailoverEvidence::Observed => (text.verified(), text.observed(day, covered)),
-            FailoverEvidence::Confirmed => (text.confirmed(), text.stated(day, covered)),
-        };
-        let rest = (!uncovered.is_empty()).then(|| text.uncovered(names(view, &uncovered)));
-        let warning = is_degraded.then(|| text.degraded_reason(names(view, &unreachable)));
-        let reason = SafeHtml::join(warning.into_iter().chain([reason]).chain(shared).chain(rest), " ");
-        let label = if is_degraded { text.degraded() } else { label };
-        FailoverStatus { is_degraded, ..status(Some(evidence), true, label, reason) }
-    }
-
-    /// Whether failover was verified or confirmed, and enough of its nodes are reachable.
-    pub(super) fn is_working(&self) -> bool {
-        self.evidence.is_some() && !self.is_degraded
-    }
-
-    /// The status as a stable keyword.
-    fn keyword(&self) -> &'static str {
-        match self.evidence {
-            Some(_) if self.is_degraded => "degraded",
-            Some(FailoverEvidence::Observed) => "verified",
-            Some(FailoverEvidence::Confirmed) => "confirmed",
-            None => "not-verified",
-        }
-    }
-}
-
-/// Those of `nodes` that were unreachable in the latest sample.
-fn unreachable_among(app: &App, nodes: &[NodeId]) -> Vec<NodeId> {
-    let history = lock(&app.component::<ClusterMonitor>().history);
-    let sampled = history.latest.iter().flat_map(|sample| &sample.nodes);
-    sampled.filter(|node| node.is_unreachable && nodes.contains(&node.id)).map(|node| node.id).collect()
-}
-
-fn names(view: &View, nodes: &[NodeId]) -> String {
-    let mut names = Vec::from_iter(nodes.iter().map(|node| name_or_id(view, *node)));
-    names.sort_unstable();
-    names.join(", ")
 }
 
 #[derive(Template)]
@@ -126,6 +46,7 @@ struct FailoverPage {
     frame: Frame,
     drawn: Arc<RenderedSample>,
     status: FailoverStatus,
+    ca_key_warning: Option<SafeHtml<'static>>,
     has_second_node: bool,
     has_open_invitation: bool,
     issuer: String,
@@ -133,7 +54,10 @@ struct FailoverPage {
     /// The ID and the name of each app that uses forward auth.
     forward_auth_apps: Vec<(String, String)>,
     is_confirmed: bool,
-    /// Whether the test that just ran verified failover despite its findings.
+    drill_results: Vec<SafeHtml<'static>>,
+    /// Whether a routing check just found no problem.
+    is_checked: bool,
+    /// Whether the check that just ran reached several nodes despite its findings.
     has_passed: bool,
     /// What the test that just ran found; empty if it found no problem.
     findings: Vec<SafeHtml<'static>>,
@@ -157,10 +81,13 @@ fn build_page(console: &Console, query: &str) -> FailoverPage {
         frame: console.frame(MenuItem::Nodes, query),
         drawn: app.component::<ClusterMonitor>().render_latest(app, &app.text),
         status: FailoverStatus::new(console, &view),
+        ca_key_warning: None,
         has_second_node: view.current_nodes().count() > 1,
         has_open_invitation: invitations.into_iter().any(|it| it.status == InvitationStatus::Open),
         issuer: view.config.issuer.clone(),
-        routing: RoutingAdvice::new(&view),
+        routing: RoutingAdvice::new(app, &view),
+        drill_results: drill_results(&view, &app.text),
+        is_checked: query == "tested",
         forward_auth_apps: apps.take(MAX_LISTED_APPS).map(|(id, it)| (id.to_string(), it.name.clone())).collect(),
         is_confirmed: view.failover_record(FailoverEvidence::Confirmed).is_some(),
         has_passed: false,
@@ -170,13 +97,14 @@ fn build_page(console: &Console, query: &str) -> FailoverPage {
 }
 
 async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
-    probes::refresh_and_wait(&console.app).await;
-    render(&build_page(&console, &query.unwrap_or_default()))
+    let (redundancy, ()) = tokio::join!(Redundancy::survey(&console.app), probes::refresh_and_wait(&console.app));
+    let ca_key_warning = super::overview::ca_key_warning(&redundancy, &console.app.text);
+    render(&FailoverPage { ca_key_warning, ..build_page(&console, &query.unwrap_or_default()) })
 }
 
-async fn run_test(console: Console) -> Result<Response, ApiError> {
+async fn check_routing(console: Console) -> Result<Response, ApiError> {
     let status = FailoverStatus::new(&console, &console.view());
-    if !status.is_possible {
+    if !status.is_possible() {
         return Ok(render(&FailoverPage { findings: vec![status.reason], ..build_page(&console, "") }));
     }
     let text = &console.app.text.failover;
@@ -188,7 +116,7 @@ async fn run_test(console: Console) -> Result<Response, ApiError> {
     let (view, answers) = (console.view(), &report.answers);
     let members = BTreeSet::from_iter(view.current_nodes());
     let mut findings = explain(&view, &console.app.text, answers);
-    let mut nodes = verified_nodes(&members, answers);
+    let mut nodes = routed_nodes(&members, answers);
     let mut is_refuted = !responders(answers).is_subset(&members);
     if let Some(node) = report.sole_machine().filter(|_| nodes.len() > 1) {
         findings.insert(0, text.sole_machine(name_or_id(&view, node)).into_owned());
@@ -236,7 +164,7 @@ fn responders(answers: &[(IpAddr, IssuerAnswer)]) -> BTreeSet<NodeId> {
 }
 
 /// The members that answered. None count if a foreign node answered too, because sign-ins that reach it fail.
-fn verified_nodes(members: &BTreeSet<NodeId>, answers: &[(IpAddr, IssuerAnswer)]) -> Vec<NodeId> {
+fn routed_nodes(members: &BTreeSet<NodeId>, answers: &[(IpAddr, IssuerAnswer)]) -> Vec<NodeId> {
     let responders = responders(answers);
     if responders.is_subset(members) { Vec::from_iter(responders) } else { Vec::new() }
 }
@@ -268,7 +196,7 @@ fn explain(view: &View, texts: &Texts, answers: &[(IpAddr, IssuerAnswer)]) -> Ve
 async fn confirm(console: Console, request: Request) -> Result<Response, ApiError> {
     let is_stated = read::form(request.into_body()).await?.get("tested").is_some();
     let status = FailoverStatus::new(&console, &console.view());
-    let problem = match (status.is_possible, is_stated) {
+    let problem = match (status.is_possible(), is_stated) {
         (false, _) => status.reason,
         (true, false) => console.app.text.failover.statement_missing().into_owned(),
         (true, true) => {
@@ -292,7 +220,7 @@ mod tests {
     fn a_foreign_node_voids_the_answers_of_members() {
         let [one, two, foreign] = [1, 2, 3].map(|byte| NodeId([byte; 16]));
         let answers = [one, two, foreign].map(|node| (IpAddr::from([192, 0, 2, 1]), IssuerAnswer::Node(node)));
-        assert_eq!(verified_nodes(&[one, two].into(), &answers[..2]), [one, two]);
-        assert!(verified_nodes(&[one, two].into(), &answers).is_empty());
+        assert_eq!(routed_nodes(&[one, two].into(), &answers[..2]), [one, two]);
+        assert!(routed_nodes(&[one, two].into(), &answers).is_empty());
     }
 }

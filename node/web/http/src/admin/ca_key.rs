@@ -19,6 +19,7 @@ use crate::middleware::error::ApiError;
 use crate::middleware::read::Json;
 use crate::middleware::reply::to_json;
 use crate::node_name::name_or_id;
+use crate::ops::redundancy::KeyReport;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
@@ -38,7 +39,8 @@ pub(super) fn routes() -> Routes {
 }
 
 async fn locate(State(app): State<Arc<App>>, _: Admin) -> Response {
-    let mut holders = CaKeyHolders { path: None, others: Vec::new() };
+    let uses_cluster_ca = Some(KeyReport::of_this_node(&app).uses_cluster_ca());
+    let mut holders = CaKeyHolders { path: None, others: Vec::new(), uses_cluster_ca };
     if let Some(files) = &app.ca_files {
         let others = ca_key_holders(files, &app.members).await;
         holders.others = others.into_iter().map(|node| name_or_id(&app.handle.view(), node).to_string()).collect();

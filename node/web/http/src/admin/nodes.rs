@@ -77,6 +77,8 @@ async fn list(State(app): State<Arc<App>>, _: Admin) -> Response {
 
 /// Reports the status of this node, and its view of the other nodes.
 async fn status(State(app): State<Arc<App>>, _: Admin) -> Response {
+    let redundancy = ops::redundancy::Redundancy::survey(&app).await;
+
     // While the store is down, no replica can report. Operators need the status just then, so do not wait for one.
     let stats = match app.handle.is_down() {
         true => None,
@@ -118,10 +120,7 @@ async fn status(State(app): State<Arc<App>>, _: Admin) -> Response {
             crate::settings::report::cluster_warnings(&view),
             ops::conflicts::conflict_warnings(&view),
             role_warnings(&view),
-            Vec::from_iter(
-                ops::backups::schedule_warning(&app)
-                    .map(|detail| Condition { name: "backup_incomplete".into(), detail }),
-            ),
+            redundancy.warnings(view.backup_schedule().is_some()),
             super::names::warnings(&view),
         ]
         .concat(),

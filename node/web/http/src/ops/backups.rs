@@ -22,7 +22,7 @@ pub fn last_backup_time(app: &App) -> Option<Wall> {
     destination::last_backup(&app.settings.node_settings()?.data_dir).filter(|backup_time| *backup_time <= app.now())
 }
 
-fn cannot_rebuild() -> Message {
+pub(super) fn cannot_rebuild() -> Message {
     Message::new(
         "backup_cannot_rebuild",
         "this node cannot be rebuilt if its disk is lost, because no recorded backup has its private keys: run \
@@ -40,7 +40,7 @@ fn same_disk() -> Message {
     )
 }
 
-fn default_directory() -> Message {
+pub(super) fn default_directory() -> Message {
     Message::new(
         "backup_default_directory",
         "scheduled backups are on the database's disk: copy them to another machine, or set `node.backup_dir` to \
@@ -74,7 +74,7 @@ pub fn localize_line(text: &Texts, line: &str) -> SafeHtml<'static> {
     }
 }
 
-/// The warning for a single node whose backups omit its identity. A cluster replaces a lost member instead.
+/// The warning for a single node whose backups omit its identity. [`super::redundancy`] covers clusters.
 pub fn rebuild_warning(app: &App) -> Option<String> {
     let settings = app.settings.node_settings().filter(|_| app.members.other_members().is_empty())?;
     (!destination::is_identity_backed_up(&settings)).then(|| cannot_rebuild().text)

@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use symbolon_core::query::Query;
 pub(super) use symbolon_server_base::certificate::{CA_KEY_QUERY, CA_QUERY, QUERY_KIND as KIND};
-use symbolon_server_base::certificate::{CertificateFiles, CertificateOwner, CertificateRequest};
+use symbolon_server_base::certificate::{CertificateOwner, CertificateRequest};
 
 use crate::app::App;
+use crate::ops::redundancy::KeyReport;
 
 /// Signs the certificate, if this node has the CA key.
 pub(super) fn handle_query(app: &Arc<App>, query: &Query) -> Result<Vec<u8>, String> {
@@ -28,7 +29,7 @@ pub(super) fn handle_query(app: &Arc<App>, query: &Query) -> Result<Vec<u8>, Str
 }
 
 pub(super) fn report_ca(app: &App) -> Result<Vec<u8>, String> {
-    let report = app.ca_files.as_ref().map(CertificateFiles::ca_report).unwrap_or_default();
+    let report = KeyReport::of_this_node(app);
     serde_json::to_vec(&report).map_err(|e| e.to_string())
 }
 

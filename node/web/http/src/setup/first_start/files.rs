@@ -13,6 +13,7 @@ use symbolon_server_base::acme::AcmeSection;
 use symbolon_server_base::config::options::{self, OptionValue};
 use symbolon_server_base::config::{self, Settings};
 use symbolon_server_base::crypto::identity::{self, write_atomically, write_new};
+use symbolon_server_base::files::sync_dir;
 use symbolon_server_base::formats::urls::origin_of;
 use symbolon_server_base::permissions::create_node_dir;
 use symbolon_server_base::pki::authority::{CA_KEY_FILE, CertificateAuthority, node_hosts};
@@ -37,6 +38,8 @@ pub(super) enum UserSource<'a> {
         hash: &'a str,
         /// Whether the administrator chose ACME and accepted the CA's terms.
         uses_acme: bool,
+        /// The node's own address, if the administrator entered one.
+        node_address: Option<&'a str>,
     },
     /// The node joins the cluster of this name, and gets its users from that cluster.
     Invited { cluster: &'a str, invitation: &'a str },
@@ -83,7 +86,7 @@ impl PendingSetup {
             UserSource::Administrator { .. } => &self.settings.cluster_name,
             UserSource::Invited { cluster, .. } => *cluster,
         };
-        let mut config = self.config_text(cluster, issuer, matches!(origin, UserSource::Invited { .. }));
+        let mut config = self.config_text(cluster, issuer, &origin);
         if let UserSource::Administrator { uses_acme: true, .. } = origin {
             // This includes the environment's options, so the file names the CA whose terms were accepted.
             let mut section = AcmeSection::from_settings(&self.settings);
@@ -120,19 +123,21 @@ impl PendingSetup {
         }
         // This rename is the commit point: after it, the next start completes an interrupted setup.
         fs::rename(&staging, self.dir.join(COMMITTED_DIR)).map_err(path_error(&staging))?;
-        fs::File::open(&self.dir).and_then(|dir| dir.sync_all()).map_err(path_error(&self.dir))?;
+        sync_dir(&self.dir).map_err(path_error(&self.dir))?;
         install_staged_files(&self.dir, &self.environment)
     }
 
     /// The configuration of the node. Options of `http` that the environment sets are written into it, too, because commands of another user on
     /// this machine do not have this environment.
-    fn config_text(&self, cluster: &str, issuer: &str, joins: bool) -> String {
+    fn config_text(&self, cluster: &str, issuer: &str, origin: &UserSource<'_>) -> String {
         let Settings { node_name, listen, address, .. } = &self.settings;
-        // A lone node is reached at the origin of the issuer. A node that joins needs an address of its own.
         let issuer_origin = origin_of(issuer);
-        let address = match self.is_set("http.address") {
-            true => Some(&**address),
-            false => (listen.ip().is_unspecified() && !joins).then_some(&*issuer_origin),
+        let address = match origin {
+            UserSource::Administrator { node_address: Some(entered), .. } => Some(*entered),
+            _ if self.is_set("http.address") => Some(&**address),
+            // A single node can use the issuer's origin. Inviting a second node offers to correct that.
+            UserSource::Administrator { .. } => listen.ip().is_unspecified().then_some(&*issuer_origin),
+            UserSource::Invited { .. } => None,
         };
         let http = http_config_lines(&self.settings);
         InitialConfig { cluster, issuer: Some(issuer), name: node_name, listen: *listen, address, http: &http }
@@ -198,7 +203,7 @@ pub(super) fn install_staged_files(dir: &Path, environment: &Environment) -> Res
     move_into_place(&committed.join("identity.invitation"), &settings.invitation_file())?;
     move_into_place(&committed.join("identity.key"), &settings.identity_file)?;
     // The new names are synced to the disk before the old ones are removed.
-    fs::File::open(dir).and_then(|dir| dir.sync_all()).map_err(path_error(dir))?;
+    sync_dir(dir).map_err(path_error(dir))?;
     match fs::remove_file(dir.join(link::KEY_FILE)) {
         Err(problem) if problem.kind() != io::ErrorKind::NotFound => return Err(path_error(dir)(problem)),
         _ => {}
