@@ -110,6 +110,18 @@ fn shared_alarm_comes_from_the_lowest_member_that_has_it_and_others_from_each() 
 }
 
 #[test]
+fn former_member_reports_only_its_removal_and_ends_its_earlier_alarms() {
+    let mut members = Members::new();
+    members.monitors[1] = None;
+    assert_eq!(members.run(10), ["0+node_unreachable"]);
+
+    members.monitors[2] = None;
+    members.set(&[0], Some("not_a_member"));
+    members.alarms[0].push(("changes_missing".into(), "cause".into()));
+    assert_eq!(members.run(120), ["0-node_unreachable", "0+not_a_member"]);
+}
+
+#[test]
 fn further_cause_is_reported_but_changed_wording_is_not() {
     let mut members = Members::new();
     members.set(&[0], Some("removal_unconfirmed"));

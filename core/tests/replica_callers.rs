@@ -137,6 +137,28 @@ fn wait_for_all_includes_a_peer_that_joins() {
     assert_eq!((receipt.concern_met, receipt.held_by.len(), receipt.peers), (false, 0, 1));
 }
 
+#[test]
+fn node_without_peers_meets_a_quorum_only_as_a_member() {
+    for is_expelled in [false, true] {
+        let mut world = World::of(2);
+        if is_expelled {
+            world.expel(1, 0);
+            world.cluster.run_ms(1_000);
+        }
+        world.expel(0, 1);
+
+        for holders in [RequiredAcks::All, RequiredAcks::Majority] {
+            let call = begin_write(&mut world.cluster, holders, 5_000);
+            world.cluster.run_ms(100);
+            let receipt = receipt(&mut world.cluster, call).expect("there is no peer to wait for");
+            assert_eq!(
+                (receipt.peers, receipt.concern_met, receipt.is_former_member),
+                (0, !is_expelled, is_expelled)
+            );
+        }
+    }
+}
+
 /// Writes on the first node, and asserts that the response waits until exactly these peers have the change.
 #[track_caller]
 fn assert_reachable_write_reaches(cluster: &mut Cluster, peers: &[usize]) {

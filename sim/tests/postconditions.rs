@@ -165,6 +165,17 @@ fn miscounted_or_premature_receipt_is_rejected() {
 }
 
 #[test]
+fn receipt_without_peers_meets_a_quorum_only_on_a_member() {
+    for holders in [RequiredAcks::All, RequiredAcks::Majority] {
+        for is_former_member in [false, true] {
+            let receipt = Receipt { concern_met: true, is_former_member, ..Receipt::default() };
+            let concern = WriteConcern { holders, within: Duration::ZERO };
+            assert_eq!(check_receipt(concern, &receipt, None).is_err(), is_former_member);
+        }
+    }
+}
+
+#[test]
 fn repeated_request_gets_a_checked_receipt_before_its_node_crashes() {
     let plan = plan(
         "callers = { wait-permille = 1000 }",

@@ -22,6 +22,8 @@ const QUIET_PERIOD: Duration = Duration::from_secs(3600);
 const MAX_POLL_INTERVAL: Duration = Duration::from_secs(15);
 /// The alarm about a member that does not respond.
 const NODE_UNREACHABLE: &str = "node_unreachable";
+/// The unready reason of a node that has left or was expelled.
+const NOT_A_MEMBER: &str = "not_a_member";
 /// The prefixes of the alarms about the whole cluster. Any other alarm is about the node that raises it.
 const SHARED_ALARMS: &[&str] = &[
     "certificate_ca_",
@@ -146,6 +148,13 @@ impl AlarmMonitor {
         now: Now,
     ) {
         self.recipients.retain(|recipient, _| settings.recipients.contains(recipient));
+
+        // Members reject a former member's queries, and its other alarms describe data that is no longer updated.
+        let (alarms, peers) = match alarms.iter().find(|(name, _)| name == NOT_A_MEMBER) {
+            Some(removal) => (std::slice::from_ref(removal), &[][..]),
+            None => (alarms, peers),
+        };
+
         let lower = peers.iter().filter(|peer| peer.can_notify && peer.node < own);
         let lower = Vec::from_iter(lower.filter_map(|peer| peer.alarms.as_ref()));
         let lost = peers.iter().filter(|peer| peer.alarms.is_none()).map(|peer| {

@@ -42,11 +42,13 @@ pub struct Receipt {
     pub is_revocation: bool,
     /// The greatest number among the cutoffs that the change wrote, or 0. Later cutoffs have greater numbers.
     pub last_cutoff: u64,
+    /// Whether this node has left or was expelled. Members that know this reject its changes.
+    pub is_former_member: bool,
 }
 
 impl Receipt {
-    /// Returns true if the change is a revocation, and the node has peers of which none has acknowledged it.
+    /// Returns true if the change is a revocation, and there are other nodes, of which none has acknowledged it.
     pub fn is_unreplicated_revocation(&self) -> bool {
-        self.is_revocation && self.changed && self.peers > 0 && self.held_by.is_empty()
+        self.is_revocation && self.changed && (self.peers > 0 || self.is_former_member) && self.held_by.is_empty()
     }
 }

@@ -43,6 +43,13 @@ impl View {
         }
     }
 
+    /// Returns true if this node is no longer a member: it left, was expelled, or was invited only by nodes that are
+    /// not members themselves.
+    pub(crate) fn is_former_member(&self) -> bool {
+        let own = self.identity.node;
+        self.roster.is_removed(own) || (self.roster.key().is_some() && !self.roster.is_member(own))
+    }
+
     /// Returns true if this node's data may be arbitrarily old, so that it accepts at most restrictions.
     pub(crate) fn has_stale_data(&self) -> bool {
         self.readiness

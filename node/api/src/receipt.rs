@@ -18,6 +18,10 @@ pub struct Receipt {
     /// that access, and the revocation is lost if this node is lost before it replicates.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unreplicated_revocation: Option<bool>,
+    /// Present and true if the responding node has left or was expelled, and no peer has stored the change. Repeat the
+    /// request on a member.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub not_a_member: Option<bool>,
     /// A consequence of the change that requires attention.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,

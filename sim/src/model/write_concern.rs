@@ -18,6 +18,7 @@ pub fn check_receipt(concern: WriteConcern, receipt: &Receipt, elapsed: Option<D
 
     let is_met = match concern.holders {
         RequiredAcks::AtLeast(required) => replicas >= required,
+        RequiredAcks::Majority | RequiredAcks::All if receipt.is_former_member && replicas == 0 => false,
         RequiredAcks::Majority => 2 * (replicas + 1) > peers + 1,
         RequiredAcks::All => replicas == *peers,
         // A receipt does not show which peers were reachable.

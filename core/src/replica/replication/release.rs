@@ -104,6 +104,7 @@ impl Replica {
         answer: Result<AnyResponse, Unavailable>,
         receipt: Receipt,
     ) {
+        let receipt = Receipt { is_former_member: self.journal.durable().is_former_member(), ..receipt };
         self.out.push(Effect::Answer { call, answer, receipt });
     }
 
@@ -196,7 +197,10 @@ impl Replica {
     }
 
     fn required_acks(&self, holders: RequiredAcks) -> usize {
-        let peers = self.gossip.peers.len();
+        // A former member is not a cluster of one, even if it has no peers left.
+        let min_peers = usize::from(self.journal.durable().is_former_member());
+        let peers = self.gossip.peers.len().max(min_peers);
+
         match holders {
             RequiredAcks::AtLeast(count) => count,
             // This node also stores the change, so half of its peers, rounded up, complete a majority.

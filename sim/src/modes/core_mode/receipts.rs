@@ -4,7 +4,7 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, anyhow};
+use anyhow::{Context as _, Result, anyhow, ensure};
 use symbolon_core::crdt::ArrivalCursor;
 use symbolon_core::request::{
     AnyQuestion, AnyResponse, AuditDetails, Change, Context, Outcome, Receipt, RequiredAcks, WriteConcern,
@@ -159,6 +159,14 @@ impl CoreWorld<'_> {
             if self.nodes[peer].disk.replaced_ms.is_none_or(|replaced_ms| replaced_ms < earliest_ack_ms) {
                 self.check_disk(peer, &replicated).map_err(|problem| anyhow!("despite the receipt, {problem}"))?;
             }
+        }
+
+        let own = state.identity.node;
+        if receipt.is_former_member {
+            let is_member = self.nodes[node].view.as_ref().is_some_and(|view| view.roster.is_member(own));
+            ensure!(!is_member, "the receipt calls a member a former member");
+        } else {
+            ensure!(!state.roster.is_removed(own), "the receipt omits that the node has left or was expelled");
         }
 
         // If the membership changed meanwhile, the required number may refer to either set of peers.

@@ -14,6 +14,7 @@ mod crud;
 pub mod deletions;
 mod directory;
 pub mod enrolment;
+mod failover;
 mod groups;
 pub mod import;
 pub mod import_batches;
@@ -87,6 +88,7 @@ fn declared_routes() -> Routes {
         .merge(scim_sources::routes())
         .merge(app_passwords::routes())
         .merge(nodes::routes())
+        .merge(failover::routes())
         .merge(recovery::routes())
         .merge(members::routes())
         .merge(ca_key::routes())
@@ -119,7 +121,8 @@ fn render_receipt(receipt: &Receipt) -> receipt::Receipt {
     let &Receipt { changed, ref held_by, peers, concern_met, .. } = receipt;
     let held_by = held_by.iter().map(ToString::to_string).collect();
     let unreplicated_revocation = receipt.is_unreplicated_revocation().then_some(true);
-    receipt::Receipt { changed, held_by, peers, concern_met, unreplicated_revocation, warning: None }
+    let not_a_member = (receipt.is_former_member && receipt.held_by.is_empty()).then_some(true);
+    receipt::Receipt { changed, held_by, peers, concern_met, unreplicated_revocation, not_a_member, warning: None }
 }
 
 /// The view for imports and configurations. A node that is behind its peers may lack objects, import markers and

@@ -124,6 +124,8 @@ struct Receipt {
     held_by: Vec<String>,
     peers: usize,
     concern_met: bool,
+    #[serde(default)]
+    not_a_member: bool,
     audit_log: Option<String>,
 }
 
@@ -252,10 +254,14 @@ fn check_counts(world: &TurmoilWorld, exchange: &HttpExchange, receipt: &Receipt
         !changes.iter().any(|it| it.maybe_active_since(asked_ms)) && world.hosts[exchange.node].disk().is_idle();
     if let Some(view) = timeline.view.as_ref().filter(|_| is_stable) {
         ensure!(peers == view.pinned.len(), "with a receipt that counts {peers} of its {} peers", view.pinned.len());
+
+        let is_member = view.roster.is_member(view.identity.node);
+        ensure!(!(is_member && receipt.not_a_member), "with `not_a_member`, although it is a member");
     }
     let is_met = match (wait.parse::<usize>(), wait) {
         (Ok(wanted), _) => held >= wanted,
         _ if !is_stable => return Ok(()),
+        _ if receipt.not_a_member => false,
         (_, "majority") => 2 * (held + 1) > peers + 1,
         _ => held == peers,
     };
