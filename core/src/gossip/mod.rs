@@ -18,6 +18,7 @@ mod delta;
 mod hedge;
 mod invariants;
 mod knowledge;
+mod one_way;
 mod peer;
 mod probe;
 mod reachability;

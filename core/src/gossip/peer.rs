@@ -9,6 +9,7 @@ use super::compose::SentSummary;
 use super::delta::{AbortedTransfer, OutgoingDelta};
 use super::hedge::Hedge;
 use super::knowledge::PeerKnowledge;
+use super::one_way::LinkDirections;
 use super::probe::ProbeState;
 use super::reachability::Reachability;
 use crate::config::{MAX_FRAMES_OF_PEER, MAX_PART_CELLS};
@@ -50,6 +51,7 @@ pub struct Peer {
     /// reply is delivered. Our requests set `resync` meanwhile.
     pub(super) resync_until: Tick,
     pub(super) probe: ProbeState,
+    pub(super) directions: LinkDirections,
     /// The time of the last message from the peer.
     pub last_exchange: Option<Tick>,
     /// No round starts before this time. It is set after a failure.
@@ -174,6 +176,7 @@ impl Peer {
             hedge: Hedge::None,
             resync_until: now,
             probe: ProbeState::new(now),
+            directions: LinkDirections::new(now),
             last_exchange: None,
             not_before: now,
             earliest_retry: now,
@@ -445,6 +448,7 @@ impl Peer {
     pub(super) fn begin_incarnation(&mut self, incarnation: Incarnation) {
         self.incarnation = Some(incarnation);
         self.reachability.failures_despite_contact = 0;
+        self.directions.reset_outbound();
         self.has_matched_entries = false;
         // A restarted peer may have lost data, for example by restoring a backup, so its earlier acknowledgements no
         // longer count.

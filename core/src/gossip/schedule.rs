@@ -374,6 +374,7 @@ impl Gossip {
                 || !peer.is_reachable()
                 || !peer.has_contact_since_doubt()
                 || peer.is_behind_one_way_link()
+                || peer.needs_link_check(&view.config.gossip, now)
         };
         let equal = |peer: &&mut Peer| peer.is_equal(view, record_digest) && !needs_round(peer);
         let Some(peer) = mutate!(NeverSkips, self.peers.get_mut(&node).filter(equal), { None }) else {

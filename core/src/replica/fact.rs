@@ -218,4 +218,9 @@ pub enum Fact {
     },
     /// The data on disk does not match its own digest; the node must come back empty.
     Unsound,
+    /// The `one_way_link` alarm was raised, has changed or has ended.
+    OneWayLinks {
+        /// The links and the remedy; `None` if the alarm has ended.
+        problem: Option<String>,
+    },
 }

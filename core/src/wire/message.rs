@@ -7,6 +7,7 @@ use minicbor::data::Type;
 
 use super::cell::{ReplicaTable, read_cell, read_key, read_replica_index, read_seq, write_cell, write_key};
 use super::compression::{COMPRESSED_COLLECTIONS, compress, decompress};
+pub use super::link_status::LinkStatus;
 use super::mark::{Mark, read_mark, write_mark};
 use crate::codec::{
     EncodeResult, VecEncoder, WireFault, decode_with, encode_into, encode_with, expect_array_len, read_array_len,
@@ -97,6 +98,8 @@ pub struct Message {
     pub audit_stored: u64,
     /// True if the receiver should pause its large delta, because the sender is receiving one from another peer.
     pub wants_pause: bool,
+    /// In a reply: the status of the sender's own rounds with the receiver.
+    pub link_status: LinkStatus,
 }
 
 /// An expiring entry in a gossip message.
@@ -342,6 +345,7 @@ fn write_message(
         audit_entries,
         audit_stored,
         wants_pause,
+        link_status,
     } = message;
     let optional = [
         *resync,
@@ -360,6 +364,7 @@ fn write_message(
         !audit_entries.is_empty(),
         *audit_stored > 0,
         *wants_pause,
+        *link_status != LinkStatus::Normal,
         compresses_part,
     ];
     e.map(10 + optional.iter().filter(|present| **present).count() as u64)?;
@@ -440,6 +445,9 @@ fn write_optional(
     }
     if message.audit_stored > 0 {
         e.u8(24)?.u64(message.audit_stored)?;
+    }
+    if message.link_status != LinkStatus::Normal {
+        e.u8(27)?.u8(message.link_status as u8)?;
     }
     Ok(())
 }
@@ -562,6 +570,7 @@ fn read_message(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<Message, Wir
             24 => message.audit_stored = d.u64()?,
             25 => message.wants_pause = d.bool()?,
             26 => message.part = Some(read_compressed_part(d, table)?),
+            27 => message.link_status = LinkStatus::from_code(d.u8()?),
             // Unknown keys are skipped, so that newer builds can add fields.
             _ => return Ok(false),
         }

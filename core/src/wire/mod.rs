@@ -11,6 +11,7 @@ mod cell;
 pub mod claim;
 pub mod compression;
 pub mod imports;
+mod link_status;
 pub mod mark;
 pub mod message;
 pub mod packet;

@@ -148,6 +148,8 @@ pub struct Cluster {
     pub cut: BTreeSet<(usize, usize)>,
     /// Links on which frames are silently dropped, by (from, to): requests and replies alike.
     pub silent: BTreeSet<(usize, usize)>,
+    /// Nodes that silently drop requests and probes, but receive replies.
+    pub behind_nat: BTreeSet<usize>,
     pub weather: Option<FaultProfile>,
     /// The bandwidth of each connection, in bytes per millisecond.
     pub bandwidth: Option<u64>,
@@ -199,6 +201,7 @@ impl Cluster {
             reports: BTreeMap::new(),
             cut: BTreeSet::new(),
             silent: BTreeSet::new(),
+            behind_nat: BTreeSet::new(),
             weather: None,
             bandwidth: None,
             withholding: BTreeSet::new(),
@@ -502,7 +505,7 @@ impl Cluster {
         self.probes.push((from, to));
 
         let is_blocked = [(from, to), (to, from)].iter().any(|it| self.cut.contains(it) || self.silent.contains(it));
-        if !is_blocked && self.nodes[to].replica.is_some() {
+        if !is_blocked && !self.behind_nat.contains(&to) && self.nodes[to].replica.is_some() {
             self.send((to, from), NetworkMessage::ProbeAnswer { to: from, peer, sent });
         }
     }
@@ -541,6 +544,7 @@ impl Cluster {
                 NetworkMessage::ProbeAnswer { to, peer, sent } => {
                     self.handle(to, Event::ProbeAnswered { peer, sent });
                 }
+                NetworkMessage::Request { to, .. } if self.behind_nat.contains(&to) => {}
                 NetworkMessage::Request { from, to, exchange, frame } => {
                     if self.cut.contains(&(from, to)) || self.nodes[to].replica.is_none() {
                         self.handle(from, Event::Failed { exchange, status: None, reason: None });

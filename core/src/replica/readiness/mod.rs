@@ -5,6 +5,7 @@ mod announced;
 mod catch_up;
 mod clock_repair;
 pub(super) mod conditions;
+mod one_way_links;
 mod overdue_commit;
 mod reachability;
 mod recovery;

@@ -17,6 +17,10 @@ impl Replica {
             let name = self.peer_name(node);
             self.note(Fact::PeerLost { peer: node, name, reason, silent_ms: downtime.as_millis() as u64 });
         }
+
+        if let Some(peer) = self.gossip.peers.get_mut(&node) {
+            peer.record_link_failure(reason.is_some(), &self.journal.head().config.gossip, now);
+        }
     }
 
     /// Records that a round with this peer succeeded, and reports if the peer was lost before.

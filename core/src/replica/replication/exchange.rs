@@ -91,6 +91,7 @@ impl Replica {
             Ok(comparison) => {
                 if let Some(peer) = self.gossip.peers.get_mut(&from) {
                     peer.record_request();
+                    peer.record_link_request(&self.journal.durable().config.gossip, self.clock.tick());
                 }
                 // The reply acknowledges the peer's data, so it waits until that data is durable.
                 self.journal.defer(DeferredEffect::RoundReply { call, peer: from, nonce, comparison });
@@ -151,6 +152,7 @@ impl Replica {
             }
             Body::Message(message) => *message,
         };
+        self.gossip.peers.entry(peer).and_modify(|peer| peer.record_link_reply(message.link_status));
         if has_clock_drift {
             // The peer accepted the request, so one of the clocks has jumped since.
             let now = self.clock.tick();
@@ -358,12 +360,14 @@ impl Replica {
             let request = peer.compare_message(local, comparison);
             let (message, sent) = peer.compose(local);
             peer.assume_delivered(local, sent);
+            let link_status = peer.outbound_status();
             replica.record_for_catch_up(node, WaitEvent::Request(&request));
             replica.retry_awaited_peer(node);
             let wants_pause = replica.gossip.should_pause_delta(node, local.view, local.now);
             Some(Message {
                 answers: Some(nonce),
                 wants_pause,
+                link_status,
                 is_absent: replica.withholds_confirmation(node),
                 ..message
             })

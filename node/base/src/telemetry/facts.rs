@@ -111,6 +111,8 @@ impl EventLogger {
             Fact::PeerBack { peer, name, away_ms } => {
                 info!(%peer, %name, away_s = away_ms / 1000, "peer is reachable again");
             }
+            Fact::OneWayLinks { problem: Some(problem) } => warn!(problem, "a link works in one direction only"),
+            Fact::OneWayLinks { problem: None } => info!("the one_way_link alarm has ended"),
             Fact::Joined { node } => info!(%node, "a node joined the cluster"),
             Fact::Parted { node } => warn!(%node, "a node left the cluster or was expelled"),
             Fact::InvitedTwice { one, other } => {

@@ -399,6 +399,7 @@ const EXPLAINED_CONDITIONS: &[&str] = &[
     "no_signing_key",
     "clock_disagreement",
     "changes_missing",
+    "one_way_link",
     "offboarding_unsupported",
     "role_groups",
     "no_administrator",

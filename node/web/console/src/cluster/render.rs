@@ -139,7 +139,11 @@ impl AdviceFragment<'_> {
             "delivery_failing" => text.delivery_alarms.failing(),
             "delivery_paused" => text.delivery_alarms.paused(),
             name => match condition_message(name) {
-                Some(message) => SafeHtml::with_code(&text.localize(&message)),
+                Some(message) => {
+                    // The affected objects may precede the message.
+                    let objects = problem.detail.strip_suffix(&message.text).unwrap_or_default();
+                    SafeHtml::with_code(&format!("{objects}{}", text.localize(&message)))
+                }
                 None => SafeHtml::with_code(&text.localize_text(&problem.detail)),
             },
         }
