@@ -16,8 +16,12 @@ pub struct HostFaults {
     /// Requests that cannot reach the node time out instead of failing at once.
     pub is_silent: bool,
     pub has_silent_address: bool,
+    /// Peers' requests and probes do not reach the node, but their replies do.
+    pub blocks_inbound: bool,
     /// The port in the node's address, once a step has changed that address.
     pub changed_port: Option<u16>,
+    /// The node that receives requests to this node's address while this node is down or partitioned.
+    pub address_fallback: Option<usize>,
     pub kib_per_s: Option<NonZeroU64>,
     pub is_disk_full: bool,
     /// The error of the wall clock at the next start.
@@ -45,7 +49,8 @@ pub struct NodeFaults {
     pub has_failed_disk: bool,
     /// The number of the latest fault of the wall clock, while it lasts.
     pub clock_fault: Option<u64>,
-    /// The nodes to which the link is cut, clogged or silently dead, or whose new address is unknown.
+    /// The nodes to which the link is cut, clogged or silently dead, whose new address is unknown, or that block
+    /// inbound requests.
     pub blocked: Vec<usize>,
     /// Those of `blocked` with which only an open connection is dead, so that a new one still succeeds.
     pub reconnectable: Vec<usize>,

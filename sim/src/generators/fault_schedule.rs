@@ -54,6 +54,7 @@ pub(super) fn generate_faults(seed: u64, is_turmoil: bool) -> (Plan, Vec<Range<u
             schedule.add_slow_transfer(period)
         }
         15..=16 if is_cluster => schedule.add_long_absence(period),
+        17 if is_cluster => schedule.add_one_way_link(period),
         _ => {}
     }
     if rng.at(4).permille(450) {
@@ -262,6 +263,21 @@ impl ScheduleBuilder {
         self.run_workload(1_000);
         self.at_ms += self.plan.recovery_ms();
         self.run_workload(4_500);
+    }
+
+    /// A node is behind NAT until its peers must have noticed that. Any node may restart at the beginning.
+    fn add_one_way_link(&mut self, rng: KeyedRng) {
+        let wait_ms = self.plan.one_way_detection_ms();
+        let lasts = Some(Span::from_ms(wait_ms + 5_000));
+        self.add_step(rng.at(0).below(self.nodes), BlockInbound { yes: TrueFlag, lasts });
+        if rng.at(1).permille(400) {
+            self.add_step(rng.at(2).below(self.nodes), Kill { yes: TrueFlag, lasts: Some(Span::from_ms(100)) });
+        }
+
+        self.run_workload(2_000);
+        self.at_ms += wait_ms;
+        self.run_workload(4_000);
+        self.at_ms += self.plan.recovery_ms();
     }
 
     /// The last node dies, leaves or is expelled. The first may then be restored from an earlier backup.

@@ -299,6 +299,12 @@ impl Plan {
         2_500 + (2 * (gossip.heartbeat + gossip.interval) + 3 * gossip.round_timeout).as_millis() as u64
     }
 
+    /// The time from a failed request until both ends of a one-way link must have raised an alarm, in milliseconds.
+    pub(crate) fn one_way_detection_ms(&self) -> u64 {
+        let gossip = self.gossip.config();
+        2_500 + (gossip.heartbeat + 4 * gossip.round_timeout + 10 * gossip.interval).as_millis() as u64
+    }
+
     /// The time that a transfer of this many cells takes beyond one round, in milliseconds.
     pub fn transfer_ms(&self, cells: usize) -> u64 {
         let round_ms = 2 * (self.weather.latency.max.ms() + self.weather.commit.max.ms());

@@ -21,6 +21,8 @@ pub fn update(cluster: &mut dyn SimulatedCluster) {
         let wall = cluster.now(node).wall;
         let mut faults = cluster.faults(node);
         faults.blocked.extend(addresses::peers_with_unknown_address(cluster, node));
+        let hosts = &cluster.run().conditions.hosts;
+        faults.blocked.extend((0..hosts.len()).filter(|peer| *peer != node && hosts[*peer].blocks_inbound));
         faults.blocked.sort_unstable();
         faults.blocked.dedup();
 

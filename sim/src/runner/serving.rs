@@ -9,6 +9,7 @@ mod catch_up;
 mod gaps;
 mod links;
 mod missing;
+mod one_way;
 mod replies;
 mod stalled_disk;
 
@@ -24,6 +25,7 @@ use symbolon_core::time::Wall;
 use self::attacks::Attacks;
 use self::gaps::GapHistory;
 use self::links::LinkHistory;
+use self::one_way::OneWayLinks;
 pub(crate) use self::replies::DeliveredReply;
 use self::replies::ReplyHistory;
 use self::stalled_disk::CommitHistory;
@@ -68,6 +70,7 @@ pub struct ServingCheck {
     pub(crate) log: ReplicationLog,
     decoder: Option<FrameDecoder>,
     attacks: Attacks,
+    pub(crate) one_way_links: OneWayLinks,
     /// A node has lacked the keys of an older member, so it may have enabled a feature that excludes that member.
     may_overlook_older: bool,
     /// Such a feature is in use.
@@ -195,6 +198,7 @@ pub(super) fn check_serving(cluster: &mut dyn SimulatedCluster) {
     sample.record_links(&mut serving);
     let failure =
         nodes.into_iter().find_map(|node| sample.check_node(&mut serving, node, &cluster.run().tally).err());
+    let failure = failure.or_else(|| sample.check_one_way_links(&mut serving, &cluster.run().tally).err());
     serving.log.discard_before(at_ms.saturating_sub(RETENTION_MS.max(2 * sample.drift_ms())));
     cluster.run_mut().serving = serving;
     failure.into_iter().for_each(|failure| cluster.run_mut().checks.record_failure(failure));

@@ -134,6 +134,7 @@ pub fn heal(cluster: &mut dyn SimulatedCluster) {
     }
     for node in nodes {
         conditions::set_host_faults(cluster, node, |host| host.kib_per_s = None);
+        conditions::set_host_faults(cluster, node, |host| host.blocks_inbound = false);
         if !plan.is_member(node) {
             cluster.kill(node);
         } else if plan.is_in_healed_set(node) && cluster.incarnation(node) > 0 {

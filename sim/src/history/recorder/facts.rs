@@ -63,6 +63,8 @@ impl Recorder {
             Fact::RolledBack { .. } => plain("detect that the database was rolled back".into()),
             Fact::Unconfirmed { .. } => return, // The reasons for not being ready show it.
             Fact::Confirmed { by } => plain(format!("{} confirms this node's database", self.node_name(*by))),
+            Fact::OneWayLinks { problem: Some(_) } => alarm("a link works in one direction only".into()),
+            Fact::OneWayLinks { problem: None } => return,
             Fact::InvitedTwice { one, other } => alarm(format!(
                 "{} and {} joined with the same invitation",
                 self.node_name(*one),

@@ -1,5 +1,6 @@
 //! The simulated network. The fault profile determines whether a message is delayed, duplicated, corrupted or lost.
 
+use symbolon_core::admission::is_wrong_responder;
 use symbolon_core::fault::Reject;
 use symbolon_core::replica::{CallId, Destination, Event, ExchangeId};
 use symbolon_core::time::Wall;
@@ -30,19 +31,28 @@ impl CoreWorld<'_> {
         let rng = self.run.chance.at(LINK_RNG_STREAM);
         let mut faults = self.sampler.sample(message, &self.run.plan.weather, hosts, self.run.healed, rng);
 
-        faults.silent |= hosts[to].is_silent && self.cut.has_fault((from, to));
+        let is_blocked = hosts[to].blocks_inbound && matches!(kind, MessageKind::Request);
+        let is_cut = is_blocked || self.cut.has_fault((from, to));
+        if is_blocked {
+            let delivers_replies = !self.cut.has_fault((from, to)) && !self.clogged.has_fault((from, to));
+            self.run.serving.one_way_links.record_blocked_request((from, to), delivers_replies, self.at_ms);
+        }
+
+        faults.silent |= hosts[to].is_silent && is_cut;
         self.apply_targeted_fault(from, to, &mut faults);
-        let loss = if self.cut.has_fault((from, to)) {
-            Some(LossReason::Cut)
-        } else {
-            faults.lost.then_some(LossReason::Weather)
-        };
+        let loss = if is_cut { Some(LossReason::Cut) } else { faults.lost.then_some(LossReason::Weather) };
         (faults, loss)
     }
 
     /// The index of the node that has this destination's address now, whatever its ID.
     pub(super) fn resolve_destination(&self, to: &Destination) -> Option<usize> {
         self.nodes.iter().position(|node| node.config.address == *to.address)
+    }
+
+    /// The node that currently receives the sender's requests to this peer in its place.
+    fn address_fallback(&self, from: usize, peer: usize) -> Option<usize> {
+        let fallback = self.run.conditions.hosts[peer].address_fallback?;
+        (self.nodes[peer].replica.is_none() || self.cut.has_fault((from, peer))).then_some(fallback)
     }
 
     /// Sends a request to an address that no node has. It fails as if the intended receiver were down.
@@ -69,6 +79,7 @@ impl CoreWorld<'_> {
             incarnation: self.nodes[from].incarnation,
             exchange,
             from: peer,
+            intended: peer,
             requested_ms: self.at_ms,
             is_cut_silent: false,
             message,
@@ -103,8 +114,31 @@ impl CoreWorld<'_> {
         let (faults, loss) = self.sample_faults(from, to, frame.len(), MessageKind::Request);
         let loss = loss.or(self.abandoned.discards_request((from, to), self.at_ms).then_some(LossReason::Weather));
         let is_cut_silent = faults.silent || self.run.conditions.hosts[to].is_silent;
-        let reply_to = ReplyTo { node: from, incarnation, exchange, from: to, requested_ms, is_cut_silent, message };
+        let reply_to = ReplyTo {
+            node: from,
+            incarnation,
+            exchange,
+            from: to,
+            intended: to,
+            requested_ms,
+            is_cut_silent,
+            message,
+        };
         let at_ms = self.at_ms + faults.span_ms;
+        if let Some(fallback) = self.address_fallback(from, to) {
+            // The history shows the message as lost, because its intended receiver never gets it.
+            self.with_recorder(|recorder| recorder.record_loss(message, loss.unwrap_or(LossReason::Down)));
+            let reply_to = Some(ReplyTo { from: fallback, ..reply_to });
+            let request = WorldEvent::Request {
+                from,
+                to: fallback,
+                bytes: frame,
+                name: Some(name),
+                reply_to,
+                message: MAX_ENTRIES,
+            };
+            return self.schedule(at_ms, request);
+        }
         if let Some(loss) = loss {
             self.with_recorder(|recorder| recorder.record_loss(message, loss));
             if !faults.silent {
@@ -231,6 +265,9 @@ impl CoreWorld<'_> {
                     self.with_recorder(|recorder| recorder.record_corruption(message));
                 }
                 Ok(frame)
+            }
+            Err(_) if is_wrong_responder(self.nodes[to.intended].keys.node(), Some(self.nodes[node].keys.node())) => {
+                Err(None)
             }
             Err(reject) => Err(Some(reject)),
         };

@@ -48,6 +48,9 @@ impl CoreWorld<'_> {
         let target = &self.nodes[to];
         let is_blocked =
             [(from, to), (to, from)].into_iter().any(|link| self.cut.has_fault(link) || self.clogged.has_fault(link));
-        target.replica.is_some() && !target.paused.is_paused() && !is_blocked
+        target.replica.is_some()
+            && !target.paused.is_paused()
+            && !is_blocked
+            && !self.run.conditions.hosts[to].blocks_inbound
     }
 }

@@ -48,12 +48,21 @@ impl Dial for PeerDial {
         };
 
         let silent = self.0.has_silent_address(&host).then_some(None);
-        Box::pin(tcp::race_connections(silent.into_iter().chain([Some(host)]).collect(), move |address| async move {
-            match address {
-                Some(host) => SimDial.dial(host, port).await,
-                None => std::future::pending().await,
+        let fallback = self.0.fallback_host(&host);
+        let connection =
+            tcp::race_connections(silent.into_iter().chain([Some(host)]).collect(), move |address| async move {
+                match address {
+                    Some(host) => SimDial.dial(host, port).await,
+                    None => std::future::pending().await,
+                }
+            });
+
+        Box::pin(async move {
+            match (connection.await, fallback) {
+                (Err(_), Some(fallback)) => SimDial.dial(fallback, PORT).await,
+                (outcome, _) => outcome,
             }
-        }))
+        })
     }
 }
 
@@ -191,6 +200,9 @@ async fn send_with_faults(
     let faults = network.sample_faults(Transmission { link, kind: MessageKind::Request, bytes, at_ms: true_ms() });
     let is_discarded = network.state().abandoned.discards_request(link, true_ms());
     delay_message(network, link, faults.span_ms).await;
+    if network.blocks_inbound(link.1) {
+        return drop_message(id, network.is_failure_silent(link, &faults)).await;
+    }
     if faults.lost || is_discarded {
         return drop_message(id, faults.silent).await;
     }

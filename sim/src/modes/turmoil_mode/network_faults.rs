@@ -76,7 +76,7 @@ impl NetworkFaults {
     pub(super) fn sample_probe_delay_ms(&self, from: usize, origin: &str, at_ms: u64) -> Option<u64> {
         let to = self.node_at(origin)?;
         let is_discarded = self.state().abandoned.discards_request((from, to), at_ms);
-        if is_discarded || self.is_clogged((from, to)) || self.is_clogged((to, from)) {
+        if is_discarded || self.blocks_inbound(to) || self.is_clogged((from, to)) || self.is_clogged((to, from)) {
             return None;
         }
 
@@ -142,6 +142,16 @@ impl NetworkFaults {
         let state = self.state();
         let at = state.captured.len().checked_sub(1 + usize::try_from(back).ok()?)?;
         state.captured.get(at).cloned()
+    }
+
+    /// The host that accepts the connections which this host cannot accept.
+    pub(super) fn fallback_host(&self, host: &str) -> Option<String> {
+        let fallback = self.state().hosts.get(self.node_at(host)?)?.address_fallback?;
+        Some(self.nodes[fallback].clone())
+    }
+
+    pub(super) fn blocks_inbound(&self, node: usize) -> bool {
+        self.state().hosts.get(node).is_some_and(|host| host.blocks_inbound)
     }
 
     pub(super) fn has_silent_address(&self, host: &str) -> bool {

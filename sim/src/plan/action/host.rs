@@ -34,6 +34,16 @@ pub struct SlowLink {
     pub lasts: Option<Span>,
 }
 
+/// Peers' requests do not reach the node, as behind NAT. Its own requests and their replies are delivered.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct BlockInbound {
+    #[serde(rename = "block-inbound")]
+    pub yes: TrueFlag,
+    #[serde(rename = "for")]
+    pub lasts: Option<Span>,
+}
+
 /// Every commit fails, also after a restart.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -42,4 +52,12 @@ pub struct FillDisk {
     pub yes: TrueFlag,
     #[serde(rename = "for")]
     pub lasts: Option<Span>,
+}
+
+/// From now on, the node's address leads to another node whenever a peer cannot connect to the node itself.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ShareAddress {
+    #[serde(rename = "share-address")]
+    pub with: String,
 }

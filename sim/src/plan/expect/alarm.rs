@@ -19,6 +19,7 @@ const CORE_ALARMS: &[&str] = &[
     "long_absence",
     "no_administrator",
     "offboarding_unsupported",
+    "one_way_link",
     "outdated_node",
     "role_groups",
     "rolled_back",

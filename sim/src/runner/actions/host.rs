@@ -3,7 +3,7 @@
 use super::impact::{Impact, has_sockets};
 use super::{Action, ActionDefinition, duration_suffix};
 use crate::environment::conditions::HostFaults;
-use crate::plan::action::{FillDisk, Silence, SilenceMode, SlowLink};
+use crate::plan::action::{BlockInbound, FillDisk, ShareAddress, Silence, SilenceMode, SlowLink};
 use crate::runner::Nodes;
 use crate::runner::conditions::{free_disk_space, set_host_faults};
 
@@ -38,6 +38,18 @@ impl ActionDefinition for Silence {
     }
 }
 
+impl ActionDefinition for ShareAddress {
+    fn action(&self) -> Action<'_> {
+        Action::new(format!("from now on, route the address to {} whenever down or partitioned", self.with))
+            .with_node(&self.with)
+            .simulated_only(SIMULATED_ONLY_REASON)
+            .with_effect(move |nodes, node| match nodes.plan().node_index(&self.with) {
+                Some(other) if other != node => inject(nodes, node, |host| host.address_fallback = Some(other)),
+                _ => Impact::NoEffect("the address already leads to this node"),
+            })
+    }
+}
+
 impl ActionDefinition for SlowLink {
     fn action(&self) -> Action<'_> {
         let title = format!("slow the link to {} KiB/s{}", self.kib_per_s, duration_suffix(self.lasts));
@@ -45,6 +57,19 @@ impl ActionDefinition for SlowLink {
             let impact = inject(nodes, node, |host| host.kib_per_s = Some(self.kib_per_s));
             nodes.schedule_fault_end(self.lasts, move |nodes| {
                 set_host_faults(nodes, node, |host| host.kib_per_s = None)
+            });
+            impact
+        })
+    }
+}
+
+impl ActionDefinition for BlockInbound {
+    fn action(&self) -> Action<'_> {
+        let title = format!("block requests from peers{}", duration_suffix(self.lasts));
+        Action::new(title).simulated_only(SIMULATED_ONLY_REASON).with_effect(move |nodes, node| {
+            let impact = inject(nodes, node, |host| host.blocks_inbound = true);
+            nodes.schedule_fault_end(self.lasts, move |nodes| {
+                set_host_faults(nodes, node, |host| host.blocks_inbound = false)
             });
             impact
         })

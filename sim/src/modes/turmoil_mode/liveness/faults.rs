@@ -83,6 +83,7 @@ pub(super) fn sample_faults(world: &mut TurmoilWorld) {
         is_disturbed |= periods.into_iter().any(ActivePeriod::is_active);
         is_disturbed |= world.cut.affects_node(node) || world.network.state().clogged.affects_node(node);
         is_disturbed |= world.run.conditions.hosts[node].has_silent_address;
+        is_disturbed |= world.run.conditions.hosts[node].blocks_inbound;
         is_disturbed |= !world.run.conditions.faults(node).blocked.is_empty();
         world.liveness.faults.clock |= timeline.had_wrong_clock;
         world.liveness.faults.data_loss |= timeline.data_loss.has_occurred();
