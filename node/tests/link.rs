@@ -326,6 +326,23 @@ fn peer_request(peer: NodeId, origin: &str) -> PeerRequest {
 }
 
 #[tokio::test]
+async fn response_counts_only_if_it_comes_from_the_intended_peer() {
+    let member = Member::start("off", None).await;
+    let origin = member.world.settings.address.clone();
+    let http = HttpNet::new(Arc::new(TcpDial), tls::node_client_config(None).expect("no file is read"));
+
+    for (peer, is_intended) in [(member.id(), true), (NodeId([1; 16]), false)] {
+        for path in ["/api/gossip/sync", "/api/gossip/query"] {
+            let request = PeerRequest { path, ..peer_request(peer, &origin) };
+            let error = http.exchange(request).await.expect_err("the frame is malformed");
+            assert_eq!([error.status.is_some(), error.reason.is_some()], [is_intended; 2], "{error:?}");
+        }
+        assert_eq!(http.probe(member.id(), peer, origin.as_str().into()).await, is_intended);
+    }
+    stop(vec![member]).await;
+}
+
+#[tokio::test]
 async fn http_response_without_the_link_secret_is_rejected() {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let origin = format!("http://{}", listener.local_addr().expect("it listens"));

@@ -66,6 +66,16 @@ pub fn is_listed(view: &View, node: NodeId, now: Wall) -> bool {
             && !view.nodes.values().any(|record| is_successor(&record))
 }
 
+/// Whether a response comes from another node than the `intended` peer, whose address may have moved to another member
+/// or to the sender itself. The transport must then report the peer as unreachable, because a rejection by any other
+/// node reveals nothing about the sender's membership.
+///
+/// A response without an ID, as from an older release, is attributed to the peer. The ID needs no authentication: an
+/// attacker who can alter it can also drop the response.
+pub fn is_wrong_responder(intended: NodeId, responder: Option<NodeId>) -> bool {
+    responder.is_some_and(|responder| responder != intended)
+}
+
 /// Finds the pinned peer whose gossip key has this subject key identifier.
 ///
 /// # Errors

@@ -11,6 +11,7 @@ use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::{Bytes, Incoming};
 use hyper::{HeaderMap, Request, Response, header};
 use rustls::ClientConfig;
+use symbolon_core::admission::is_wrong_responder;
 use symbolon_core::config::MAX_PEERS;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::fault::Reject;
@@ -23,7 +24,8 @@ use crate::ports::{BoxFuture, Net, NetError, Payload, PeerRequest};
 pub const FRAME_CONTENT_TYPE: &str = "application/pkcs7-mime";
 /// The endpoint for queries between members that the replica does not answer.
 pub const QUERY_PATH: &str = "/api/gossip/query";
-/// The header with the sender's node id. It only serves logs and limits, since the frame itself proves its sender.
+/// The header with the unauthenticated ID of the node that sends a request or a response. In requests, it only serves
+/// logs and limits, since the frame itself proves its sender.
 pub const NODE_ID_HEADER: &str = "x-symbolon-node-id";
 /// The header with the intended recipient's node ID. The proof of the link secret covers that ID, so without the
 /// header, a node that has taken over the recipient's address would report a different secret.
@@ -42,6 +44,8 @@ const MAX_IDLE_TIME: Duration = Duration::from_secs(60);
 const PROBE_PATH: &str = "/livez";
 /// Allows for a probe's three round trips on a satellite link, and limits the connections to a dead peer to two.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+/// The pause between two warnings about an address that leads to the wrong node.
+const WARNING_INTERVAL: Duration = Duration::from_secs(600);
 
 /// Exchanges frames with peers over HTTP.
 pub struct HttpNet {
@@ -51,12 +55,19 @@ pub struct HttpNet {
 struct PeerConnectionPool {
     dialler: Dialler,
     idle: Mutex<BTreeMap<Arc<str>, (Connection, tokio::time::Instant)>>,
+    /// When a response from the wrong node was last logged.
+    warned_at: Mutex<Option<tokio::time::Instant>>,
 }
 
 impl HttpNet {
     /// Connects through `dial`. Peers must have a certificate that `tls` trusts.
     pub fn new(dial: Arc<dyn Dial>, tls: Arc<ClientConfig>) -> HttpNet {
-        HttpNet { inner: Arc::new(PeerConnectionPool { dialler: Dialler::new(dial, tls), idle: Mutex::default() }) }
+        let pool = PeerConnectionPool {
+            dialler: Dialler::new(dial, tls),
+            idle: Mutex::default(),
+            warned_at: Mutex::default(),
+        };
+        HttpNet { inner: Arc::new(pool) }
     }
 }
 
@@ -71,10 +82,11 @@ impl Net for HttpNet {
         })
     }
 
-    fn probe(&self, sender: NodeId, _peer: NodeId, origin: Arc<str>) -> BoxFuture<bool> {
+    fn probe(&self, sender: NodeId, peer: NodeId, origin: Arc<str>) -> BoxFuture<bool> {
         let inner = self.inner.clone();
         Box::pin(async move {
-            let Ok(Some(connection)) = tokio::time::timeout(PROBE_TIMEOUT, inner.probe(sender, &origin)).await else {
+            let Ok(Some(connection)) = tokio::time::timeout(PROBE_TIMEOUT, inner.probe(sender, peer, &origin)).await
+            else {
                 return false;
             };
             inner.store_idle(&origin, connection);
@@ -104,7 +116,7 @@ impl PeerConnectionPool {
     }
 
     /// Returns a new connection on which the peer has answered. Errors are discarded, because rounds report the same.
-    async fn probe(&self, sender: NodeId, origin: &str) -> Option<Connection> {
+    async fn probe(&self, sender: NodeId, peer: NodeId, origin: &str) -> Option<Connection> {
         let target = Target::parse(origin).ok()?;
         let request = Request::get(PROBE_PATH)
             .header(header::HOST, &target.authority)
@@ -114,6 +126,7 @@ impl PeerConnectionPool {
 
         let mut connection = self.dialler.connect(&target).await.ok()?;
         let (head, body) = connection.send_request(request).await.ok()?.into_parts();
+        self.check_responder(peer, origin, &head.headers).ok()?;
         Limited::new(body, MAX_REFUSAL_BYTES).collect().await.ok()?;
         head.status.is_success().then_some(connection)
     }
@@ -125,6 +138,9 @@ impl PeerConnectionPool {
         response: Response<Incoming>,
     ) -> Result<Vec<u8>, NetError> {
         let (head, body) = response.into_parts();
+        // A connection to the wrong node is not kept, because a new one may reach the peer.
+        self.check_responder(request.peer, &request.origin, &head.headers)?;
+
         let success = head.status.is_success();
         let limit = if success { request.max_reply_bytes } else { MAX_REFUSAL_BYTES };
         let body = Limited::new(body, limit).collect().await.map(|body| body.to_bytes());
@@ -148,6 +164,27 @@ impl PeerConnectionPool {
                 problem: head.status.to_string(),
             }),
         }
+    }
+
+    /// Fails as if the peer were unreachable if another node has responded at its address.
+    fn check_responder(&self, peer: NodeId, origin: &str, headers: &HeaderMap) -> Result<(), NetError> {
+        let responder = headers.get(NODE_ID_HEADER).and_then(|value| value.to_str().ok()?.parse::<NodeId>().ok());
+        if !is_wrong_responder(peer, responder) {
+            return Ok(());
+        }
+
+        let mut warned_at = self.warned_at.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        if warned_at.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL) {
+            *warned_at = Some(tokio::time::Instant::now());
+            tracing::warn!(
+                %peer,
+                address = origin,
+                responder = responder.map(|id| id.to_string()),
+                "a peer's address leads to a different node, so the peer counts as unreachable; if it still exists, \
+                 run `symbolon node set-address` on its host"
+            );
+        }
+        Err(net_error(format!("{origin} leads to a different node")))
     }
 
     fn take_idle(&self, origin: &str) -> Option<Connection> {

@@ -15,11 +15,12 @@ use axum::body::Body;
 use axum::extract::ConnectInfo;
 use axum::response::{IntoResponse, Response};
 use hyper::body::Incoming;
-use hyper::header::DATE;
+use hyper::header::{DATE, HeaderValue};
 use hyper::{Method, Request};
 use symbolon_core::crypto::SigningKey;
 use symbolon_server_base::cluster::link::Links;
 use symbolon_server_base::cluster::members::PeerQueryClient;
+use symbolon_server_base::cluster::peer_http::NODE_ID_HEADER;
 use symbolon_server_base::ldap::Backend;
 use symbolon_server_base::net::server;
 use symbolon_server_base::ports::{BoxFuture, Ports};
@@ -122,6 +123,12 @@ impl Responder {
         ldap::ldap_backend(&self.app)
     }
 
+    /// Identifies this node in a response, so that a peer notices if it has reached the wrong node.
+    fn add_node_id(&self, response: &mut Response) {
+        let id = self.app.handle.view().identity.node.to_string();
+        response.headers_mut().insert(NODE_ID_HEADER, HeaderValue::try_from(id).expect("a node ID is hexadecimal"));
+    }
+
     /// Selects the handler. The two busiest endpoints bypass the router, which allocates for each of its layers.
     /// Boxing keeps the size of their futures out of all other requests.
     fn dispatch(&self, request: Request<Incoming>, route: RouteGroup, is_check: bool) -> ResponseFuture<'_> {
@@ -157,6 +164,8 @@ impl server::Respond for Responder {
             let is_scim = request.uri().path().starts_with(scim::BASE_PATH);
             let page_context = (!is_check && error::accepts_html(request.headers()))
                 .then(|| pages::PageContext::new(&self.app, request.headers(), request.uri()));
+            let is_from_peer = matches!(route, RouteGroup::Sync | RouteGroup::Gossip | RouteGroup::Ops)
+                && request.headers().contains_key(NODE_ID_HEADER);
             let mut response = catch_panic(self.dispatch(request, route, is_check)).await;
             let content = response.extensions_mut().remove::<error::ErrorContent>();
             let error = content.as_ref().map(|content| content.error);
@@ -175,6 +184,9 @@ impl server::Respond for Responder {
             }
             if let Some(realm_cors) = realm_cors {
                 realm_cors.allow_credentials(response.headers_mut());
+            }
+            if is_from_peer {
+                self.add_node_id(&mut response);
             }
             let now = self.app.clock.now();
             response.headers_mut().insert(DATE, date_header(now.wall));
