@@ -95,6 +95,7 @@ fn fixed_seeds_draw_configuration_changes_and_dead_links() {
 
     let core = Vec::from_iter((0..200).map(|seed| SimulationMode::Quick.with_mutant(None).draw(seed)));
     assert!(core.iter().any(|plan| has_action(plan, "change-address")));
+    assert!(core.iter().any(|plan| has_action(plan, "share-address")));
     assert!(core.iter().any(|plan| has_action(plan, "reconfigure")));
     assert!(core.iter().any(|plan| plan.gossip.thresholds.incarnations.is_some()));
     assert!(core.iter().all(|plan| plan.link == LinkSetting::None));

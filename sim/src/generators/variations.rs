@@ -2,11 +2,13 @@
 //! changes, and the reduction to a single fault. They have their own random stream, so the rest of a plan stays.
 
 use super::default_timers::uses_default_timers;
-use super::generate::{FAULT_PHASE_MS, one_of, step};
+use super::generate::{FAULT_PHASE_MS, FIRST_STEP_MS, one_of, step};
 use super::mixed::with_steps;
 use super::scripted::pick;
 use super::thresholds::lower_thresholds;
-use crate::plan::action::{BlackholeLinks, ChangeAddress, Kill, Reconfigure, ReloadableOption, TrueFlag};
+use crate::plan::action::{
+    BlackholeLinks, ChangeAddress, Kill, Reconfigure, ReloadableOption, ShareAddress, TrueFlag,
+};
 use crate::plan::{FaultProfile, KeyedRng, LinkSetting, Plan, PlanItem, Span, Step, StepAction};
 
 const RNG_KEY: u64 = 88;
@@ -18,6 +20,7 @@ const LINK_PERMILLE: u64 = 350;
 const DEAD_LINK_PERMILLE: u64 = 750;
 const THRESHOLDS_PERMILLE: u64 = 500;
 const ADDRESS_PERMILLE: u64 = 250;
+const SHARED_ADDRESS_PERMILLE: u64 = 100;
 const RECONFIGURE_PERMILLE: u64 = 200;
 const SINGLE_FAULT_PERMILLE: u64 = 150;
 
@@ -38,6 +41,9 @@ pub(crate) fn with_variations(mut plan: Plan, is_turmoil: bool) -> Plan {
     // Only one node moves. Two that moved without contact in between would need an operator.
     if plan.heals.is_empty() && rng.at(4).permille(ADDRESS_PERMILLE) {
         steps.extend(repeat_on_one_node(&plan, rng.at(5), rng.at(6).between(1, 2), address_change));
+    }
+    if plan.heals.is_empty() && rng.at(40).permille(SHARED_ADDRESS_PERMILLE) {
+        steps.extend(shared_address(&plan, rng.at(41)));
     }
     if uses_default_timers(plan.seed) {
         return with_steps(plan, steps);
@@ -67,8 +73,7 @@ fn has_random_requests(plan: &Plan) -> bool {
 
 /// Steps on a random founding member, spread over the fault phase so that requests follow each of them.
 fn repeat_on_one_node(plan: &Plan, rng: KeyedRng, count: u64, action: impl Fn(KeyedRng) -> StepAction) -> Vec<Step> {
-    let members =
-        Vec::from_iter((0..plan.nodes.len()).filter(|node| plan.starts_first(*node) && plan.is_member(*node)));
+    let members = founding_members(plan);
     if members.is_empty() {
         return Vec::new();
     }
@@ -80,6 +85,28 @@ fn repeat_on_one_node(plan: &Plan, rng: KeyedRng, count: u64, action: impl Fn(Ke
         step(FIRST_FAULT_MS + number * part_ms + rng.at(0).below(part_ms), node, action(rng.at(1)))
     };
     (0..count).map(generate).collect()
+}
+
+fn founding_members(plan: &Plan) -> Vec<usize> {
+    (0..plan.nodes.len()).filter(|node| plan.starts_first(*node) && plan.is_member(*node)).collect()
+}
+
+/// Lets one member take over the addresses of the others. Half of the plans also stop one of those for most of the
+/// fault phase, because a node acts on rejections only once they have lasted for several seconds.
+fn shared_address(plan: &Plan, rng: KeyedRng) -> Vec<Step> {
+    let mut others = founding_members(plan);
+    if others.len() < 2 {
+        return Vec::new();
+    }
+    let survivor = others.remove(rng.at(0).below(others.len() as u64) as usize);
+
+    let share = ShareAddress { with: plan.nodes[survivor].clone() };
+    let mut steps = Vec::from_iter(others.iter().map(|node| step(FIRST_STEP_MS, *node as u64, share.clone().into())));
+    if rng.at(1).permille(500) {
+        let lasts = Some(Span::from_ms(FAULT_PHASE_MS - FIRST_FAULT_MS - rng.at(2).between(100, 1_000)));
+        steps.push(step(FIRST_FAULT_MS, pick(rng.at(3), &others) as u64, Kill { yes: TrueFlag, lasts }.into()));
+    }
+    steps
 }
 
 fn address_change(rng: KeyedRng) -> StepAction {

@@ -54,6 +54,8 @@ pub(super) struct ReplyTo {
     pub incarnation: u64,
     pub exchange: ExchangeId,
     pub from: usize,
+    /// The peer for which the request was meant. With a shared address, another node may respond.
+    pub intended: usize,
     pub requested_ms: u64,
     /// True if the node gets no error when a cut drops the request or its reply in flight.
     pub is_cut_silent: bool,
