@@ -216,6 +216,24 @@ async fn setup_link_creates_a_node_on_the_same_port() {
 }
 
 #[tokio::test]
+async fn entered_node_address_is_validated_and_appears_in_invitations() {
+    let mut fixture = SetupFixture::new(&[]);
+    let token = fixture.serve();
+    for (address, status) in [("0.0.0.0", 400), ("localhost", 303)] {
+        let fields = [("address", "id.example"), ("node_address", address), ("name", "eva"), ("password", PASSWORD)];
+        fixture.submit_setup_form(&token, &fields).await.expect(status);
+    }
+    fixture.wait_until_ready().await;
+
+    assert!(fixture.run(&["node", "invite"]).1.starts_with(&fixture.own_address()));
+    assert_eq!(fixture.issuer(), "https://id.example");
+
+    // A change of the file would have no effect.
+    fixture.environment.push(("SYMBOLON_HTTP__ADDRESS", fixture.own_address()));
+    assert_eq!(fixture.run(&["node", "set-address", "127.0.0.1"]).0, Some(2));
+}
+
+#[tokio::test]
 async fn setup_signs_in_only_the_browser_with_the_ticket_and_only_once() {
     // Only administrators get the passkey offer, so the user must be in the configured group.
     let mut fixture = SetupFixture::new(&[("SYMBOLON_USERS__ADMIN_GROUP", "ops")]);

@@ -1,5 +1,5 @@
 //! Two real nodes: an app without PKCE signs users in with either one killed, and the commands and the console warn
-//! if the issuer URL leads to only one of them. Failover counts only once it was observed or confirmed.
+//! if the issuer URL leads to only one of them. Only a drill verifies failover; the suite `power-loss` runs whole drills.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
@@ -186,9 +186,27 @@ async fn node_whose_address_has_the_issuers_name_is_advised_to_change_its_addres
         let pair = NodePair::start_first(arguments).await;
         for page in ["/ui/nodes/invite", "/ui/nodes/failover"] {
             let text = html(&pair.send(0, page, None).await.expect(200));
-            assert_eq!(text.contains("first set http.address"), is_advised, "{page} with {arguments:?}");
+            assert_eq!(text.contains("node set-address"), is_advised, "{page} with {arguments:?}");
         }
     }
+}
+
+#[tokio::test]
+async fn set_address_keeps_an_implied_issuer_and_lets_a_node_join() {
+    let mut pair = NodePair::start_first(&["--address", "https://id.example.org"]).await;
+    let (invitation, warnings) = pair.run(0, &["node", "invite"]);
+    assert!(invitation.starts_with("id.example.org/") && warnings.contains("node set-address"), "{warnings}");
+
+    let unreachable = pair.cluster.nodes[0].run(&["node", "set-address", "192.0.2.7"], "");
+    assert_eq!(unreachable.status.code(), Some(2), "the node listens on a loopback address");
+
+    pair.run(0, &["node", "set-address", &pair.addresses()[0].ip().to_string()]);
+    pair.cluster.nodes[0].stop();
+    pair.serve(0);
+
+    assert!(!pair.add_second_node().contains("set-address"));
+    let discovery = pair.send(1, "/.well-known/openid-configuration", None).await.expect(200).json();
+    assert_eq!(discovery["issuer"], "https://id.example.org");
 }
 
 #[tokio::test]
@@ -295,7 +313,7 @@ async fn pair_behind_balancer() -> (NodePair, Arc<Balancer>, String) {
 }
 
 #[tokio::test]
-async fn failover_is_verified_only_while_the_latest_test_reached_two_nodes() {
+async fn routing_counts_as_checked_only_while_the_latest_check_reached_two_nodes() {
     let (pair, balancer, _) = pair_behind_balancer().await;
     pair.send(0, "/ui/nodes/failover", None).await.expect(200);
     pair.expect_failover(0, "not-verified").await;
@@ -307,7 +325,7 @@ async fn failover_is_verified_only_while_the_latest_test_reached_two_nodes() {
 
     balancer.route_to(&pair.addresses());
     pair.submit("/ui/nodes/failover", "").await.expect(303);
-    pair.expect_failover(1, "verified").await;
+    pair.expect_failover(1, "routed").await;
 
     balancer.route_to(&pair.addresses()[1..]);
     pair.submit("/ui/nodes/failover", "").await.expect(200);
@@ -315,18 +333,59 @@ async fn failover_is_verified_only_while_the_latest_test_reached_two_nodes() {
 }
 
 #[tokio::test]
-async fn local_trial_is_verified_with_a_note_and_degraded_while_a_node_is_down() {
-    let (mut pair, balancer, _) = pair_behind_balancer().await;
+async fn local_trial_passes_the_routing_check_but_cannot_be_drilled() {
+    let (pair, balancer, _) = pair_behind_balancer().await;
     balancer.route_to(&pair.addresses());
     pair.submit("/ui/nodes/failover", "").await.expect(303);
-    pair.expect_failover(0, "verified").await;
+    pair.expect_failover(0, "routed").await;
     let page = html(&pair.send(0, "/ui/nodes/failover", None).await.expect(200));
     assert!(page.contains("share one machine") && page.contains("id=\"test-limits\""), "{page}");
+
+    for (flags, code, problem) in [
+        (&[][..], 1, "one machine"),
+        (&["--skip", "n9"], 2, "no such node"),
+        (&["--unplug-command", "true"], 2, "--reconnect-command"),
+    ] {
+        let output = pair.cluster.nodes[0].run(&[&["check", "failover"], flags].concat(), "");
+        assert!(output.status.code() == Some(code) && stderr_text(&output).contains(problem), "{output:?}");
+    }
+}
+
+#[tokio::test]
+async fn failover_is_verified_only_while_every_member_has_passed_a_drill() {
+    let (mut pair, _balancer, issuer) = pair_behind_balancer().await;
+    let report = pair.send(0, "/api/admin/failover", None).await.expect(200).json();
+    let [one, two] = [0, 1].map(|index| report["nodes"][index]["node_id"].as_str().expect("an ID"));
+    let record = async |issuer: &str, node: &str, survivor: &str, gap_ms: Option<u32>| {
+        let body = json!({ "issuer": issuer, "nodes": [node], "survivors": [survivor], "gap_ms": gap_ms });
+        pair.send(0, "/api/admin/failover", Some(("application/json", body.to_string()))).await
+    };
+    record(&issuer, "n9", one, Some(100)).await.expect(404);
+
+    for (issuer, node, survivor, gap_ms, status) in [
+        (&*issuer, two, one, Some(100), "not-verified"),
+        ("https://former.example", one, two, Some(100), "not-verified"),
+        (&issuer, one, one, Some(100), "not-verified"),
+        (&issuer, one, two, Some(2100), "verified"),
+        (&issuer, one, two, None, "failed"),
+        // The failure also discarded the other member's result.
+        (&issuer, one, two, Some(2100), "not-verified"),
+        (&issuer, two, one, Some(100), "verified"),
+    ] {
+        record(issuer, node, survivor, gap_ms).await.expect(204);
+        pair.expect_failover(0, status).await;
+    }
+    pair.expect_failover(1, "verified").await;
 
     pair.cluster.stop(1);
     pair.expect_failover(0, "degraded").await;
     pair.serve(1);
     pair.expect_failover(0, "verified").await;
+
+    let invitation = pair.run(0, &["node", "invite"]).0;
+    pair.cluster.add_node(&["--join", invitation.trim()]);
+    pair.serve(2);
+    pair.expect_failover(0, "not-verified").await;
 }
 
 #[tokio::test]
@@ -338,7 +397,7 @@ async fn passed_failover_test_still_shows_a_failing_backend() {
     tokio::spawn(async move { while broken.accept().await.is_ok() {} });
     let page = html(&pair.submit("/ui/nodes/failover", "").await.expect(200));
     assert!(page.contains("id=\"findings\"") && page.contains("the request failed"), "{page}");
-    pair.expect_failover(0, "verified").await;
+    pair.expect_failover(0, "routed").await;
 }
 
 #[tokio::test]

@@ -38,8 +38,8 @@ impl IssuerWarning {
         eprintln!(
             "symbolon: warning: the issuer URL {issuer} points only to node {node}, so the cluster is \
              not highly available: no user can sign in while {node} is down.\n  Set cluster.issuer on \
-             every node to a name that resolves to all nodes. To keep the current name, first set http.address \
-             on {node} to a URL that reaches only that node. See docs/operate/issuer-url.md."
+             every node to a name that resolves to all nodes. To keep the current name, first run \
+             `symbolon node set-address` on {node}. See docs/operate/issuer-url.md."
         );
     }
 }

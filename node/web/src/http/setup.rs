@@ -56,6 +56,8 @@ struct SetupPage<'a> {
     address: &'a str,
     /// Whether the configuration already sets the public address.
     is_chosen: bool,
+    /// The node's own address; `None` if the form does not ask for it.
+    node_address: Option<&'a str>,
     name: &'a str,
     min_password_chars: usize,
     acme: Option<AcmeOffer<'a>>,
@@ -194,6 +196,7 @@ impl<'a> SetupRequest<'a> {
         &'b self,
         token: &'b str,
         address: &'b str,
+        node_address: &'b str,
         name: &'b str,
         problem: Option<SafeHtml<'b>>,
     ) -> SetupPage<'b> {
@@ -216,6 +219,7 @@ impl<'a> SetupRequest<'a> {
             token,
             address: configured.unwrap_or(address),
             is_chosen: configured.is_some(),
+            node_address: self.state.asks_for_node_address().then_some(node_address),
             name,
             min_password_chars: MIN_PASSWORD_CHARS,
             problem,
@@ -236,10 +240,12 @@ fn query_token(address: &Uri) -> &str {
 
 async fn show_form(State(state): State<Arc<SetupState>>, headers: HeaderMap, address: Uri) -> Response {
     let (caller, token) = (SetupRequest::new(&state, &headers, &address), query_token(&address));
-    match state.is_valid_token(token) {
-        true => render(&caller.page(token, &caller.proposed_address(), DEFAULT_ADMIN_NAME, None)),
-        false => caller.invalid_link_page(),
+    if !state.is_valid_token(token) {
+        return caller.invalid_link_page();
     }
+
+    let node_address = state.proposed_node_address().unwrap_or_default();
+    render(&caller.page(token, &caller.proposed_address(), &node_address, DEFAULT_ADMIN_NAME, None))
 }
 
 async fn submit_form(
@@ -256,10 +262,11 @@ async fn submit_form(
     let form = read::form(request.into_body()).await?;
     let field = |name: &str| form.get(name).unwrap_or_default();
     let (issuer, name) = (field("address"), field("name"));
+    let node_address = field("node_address");
     let text = &caller.text.setup;
     let uses_acme = form.get("acme").is_some();
     let show_error = |problem: SafeHtml<'_>| {
-        let mut page = caller.page(token, issuer, name, Some(problem));
+        let mut page = caller.page(token, issuer, node_address, name, Some(problem));
         page.acme.iter_mut().for_each(|offer| offer.is_checked = uses_acme && offer.is_shown);
         Ok(reject_form(&page))
     };
@@ -268,8 +275,13 @@ async fn submit_form(
     if form.get("again").is_some_and(|again| again != *password) {
         return show_error(text.differ());
     }
-    let submission =
-        SetupForm { address: issuer.to_owned(), name: name.to_owned(), password: password.clone(), uses_acme };
+    let submission = SetupForm {
+        address: issuer.to_owned(),
+        name: name.to_owned(),
+        password: password.clone(),
+        uses_acme,
+        node_address: node_address.to_owned(),
+    };
     match state.create_node(submission).await {
         Ok(()) => {
             tracing::info!(by = %peer.ip(), "setup form submitted and node created");
@@ -281,6 +293,7 @@ async fn submit_form(
             Ok(response)
         }
         Err(SetupError::InvalidAddress) => show_error(text.wrong_address()),
+        Err(SetupError::InvalidNodeAddress) => show_error(text.wrong_node_address()),
         Err(SetupError::Insecure) => show_error(text.insecure()),
         Err(SetupError::Acme) => show_error(text.acme_unavailable()),
         Err(SetupError::Name(reason)) => show_error(text.wrong_name(&*caller.text.localize_text(&reason))),

@@ -83,6 +83,25 @@ impl Deployment {
             .join(" ")
     }
 
+    /// The commands that give the node its machine's address, and restart it if a service manager runs it.
+    pub fn set_address_commands(&self) -> String {
+        let command = format!("{} {HOST_ADDRESS_EXPRESSION}", self.command(&["node", "set-address"]));
+        match self.restart_command() {
+            Some(restart) => format!("{command} &&\n  {restart}"),
+            None => command,
+        }
+    }
+
+    /// The command that restarts the node, if it is known.
+    pub fn restart_command(&self) -> Option<String> {
+        match self {
+            Deployment::Machine => Some("sudo systemctl restart symbolon".to_owned()),
+            Deployment::Container(host) if is_container_id(host) => Some(format!("docker restart {host}")),
+            Deployment::Container(_) => Some("docker compose restart symbolon".to_owned()),
+            Deployment::Pod(..) | Deployment::Elsewhere(_) => None,
+        }
+    }
+
     /// The ways in which Symbolon may be installed on another machine. The most likely is the one used on this machine.
     pub fn install_methods(&self) -> [InstallMethod; 3] {
         use InstallMethod::{Compose, Package, Program};

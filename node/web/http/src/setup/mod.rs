@@ -4,6 +4,7 @@ pub mod branding;
 pub mod deployment;
 pub mod first_start;
 pub mod new_node;
+pub mod own_address;
 
 // Released names.
 #[doc(hidden)]

@@ -8,6 +8,7 @@ use symbolon_core::time::Wall;
 use symbolon_server_base::config::acme::{self, AcmeSettings};
 use symbolon_server_base::crypto::password::{self, MAX_PASSWORD_BYTES};
 use symbolon_server_base::formats::urls::{origin_of, with_default_scheme};
+use symbolon_server_base::pki::authority::CA_KEY_FILE;
 use tokio::sync::{Mutex, watch};
 use zeroize::Zeroizing;
 
@@ -15,6 +16,7 @@ use super::files::UserSource;
 use super::link::SetupLock;
 use super::{PendingSetup, now};
 use crate::i18n::Languages;
+use crate::setup::own_address;
 
 /// The state that the setup page's handlers share.
 pub struct SetupState {
@@ -34,12 +36,16 @@ pub struct SetupForm {
     pub password: Zeroizing<String>,
     /// Whether the box for an ACME certificate, which accepts the CA's terms, was checked.
     pub uses_acme: bool,
+    /// The address at which peers reach this node; empty for the default.
+    pub node_address: String,
 }
 
 /// Why the setup form did not create a node.
 #[derive(Debug)]
 pub enum SetupError {
     InvalidAddress,
+    /// The node's own address is invalid, or the configuration already sets it.
+    InvalidNodeAddress,
     /// This server uses TLS, but the entered address is not HTTPS.
     Insecure,
     /// An ACME certificate was requested, but is not available for this server or host name.
@@ -78,6 +84,22 @@ impl SetupState {
         self.pending.chosen_issuer()
     }
 
+    /// Whether the form asks for the node's own address, because it is neither set nor implied by the listener.
+    pub fn asks_for_node_address(&self) -> bool {
+        !self.has_node_address() && self.pending.settings.listen.ip().is_unspecified()
+    }
+
+    fn has_node_address(&self) -> bool {
+        self.pending.has_config || self.pending.is_set("http.address")
+    }
+
+    /// The initial value of that field. An operator's own certificate is unlikely to cover an IP address.
+    pub fn proposed_node_address(&self) -> Option<String> {
+        let settings = &self.pending.settings;
+        let uses_own_ca = settings.tls_cert.with_file_name(CA_KEY_FILE).exists();
+        if self.asks_for_node_address() && uses_own_ca { own_address::propose(settings) } else { None }
+    }
+
     /// The display name of this server (`pages.name`); empty if the operator chose none.
     pub fn name(&self) -> &str {
         &self.pending.settings.pages_name
@@ -101,6 +123,12 @@ impl SetupState {
             Some(issuer) => issuer.to_owned(),
             None => parse_issuer(&form.address, self.uses_tls())?,
         };
+        let node_address = match form.node_address.trim() {
+            "" => None,
+            _ if self.has_node_address() => return Err(SetupError::InvalidNodeAddress),
+            typed => Some(own_address::parse(typed, &self.pending.settings).ok_or(SetupError::InvalidNodeAddress)?),
+        };
+
         let uses_acme = form.uses_acme;
         if uses_acme && (self.acme_offer().is_none() || !acme::is_public_name(&acme::url_host(&issuer))) {
             return Err(SetupError::Acme);
@@ -119,7 +147,9 @@ impl SetupState {
         let pending = self.pending.clone();
         let task = tokio::task::spawn_blocking(move || {
             let hash = password::hash(&password, &pending.crypto)?;
-            pending.create_node(UserSource::Administrator { name: &name, hash: &hash, uses_acme }, &issuer)
+            let node_address = node_address.as_deref();
+            pending
+                .create_node(UserSource::Administrator { name: &name, hash: &hash, uses_acme, node_address }, &issuer)
         });
         task.await.unwrap_or_else(|panic| Err(panic.to_string())).map_err(SetupError::Failed)?;
         self.created.send_replace(true);
