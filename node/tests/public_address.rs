@@ -79,5 +79,6 @@ async fn node_with_a_public_address_offers_the_steps_for_other_machines() {
     }
     assert!(!page.contains("127.0.0.1:8444") && !page.contains("id=\"only-here\""), "{page}");
     let page = html(&alice.get("/ui/nodes/failover").await.expect(200));
+    assert!(page.contains("--as keepalived") && page.contains("check failover<"), "{page}");
     assert!(page.contains("id=\"records\"") && !page.contains("id=\"local-issuer\""), "{page}");
 }

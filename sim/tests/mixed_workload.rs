@@ -138,6 +138,8 @@ fn failover_evidence_and_default_scopes_follow_the_model_across_a_partition() {
         // The withdrawal wins, although this confirmation is later.
         "on = 'n2', do = { perform = 'confirm-failover' }",
         "on = 'n1', do = { perform = 'test-failover', by = 'root' }",
+        "on = 'n1', do = { perform = 'drill-failover', by = 'script' }",
+        "on = 'n2', do = { perform = 'drill-failover' }",
         "on = 'n1', do = { perform = 'set-default-scopes', app = 'wiki' }",
         "do = { heal = true }",
         "do = { wait = '5s' }",

@@ -12,6 +12,19 @@ pub struct RecordFailoverTest {
     pub nodes: Vec<NodeId>,
 }
 
+/// Records what a drill measured while one machine was down.
+#[derive(Debug)]
+pub struct RecordFailoverDrill {
+    /// The URL that was tested.
+    pub issuer: String,
+    /// The IDs of the members on that machine.
+    pub nodes: Vec<String>,
+    /// The IDs of the members that answered meanwhile.
+    pub survivors: Vec<String>,
+    /// The longest gap in service, or `None` if the drill failed.
+    pub gap_ms: Option<u32>,
+}
+
 /// Records an administrator's statement that the issuer URL fails over between the current nodes.
 #[derive(Debug)]
 pub struct ConfirmFailover;
@@ -22,7 +35,7 @@ pub struct WithdrawFailoverConfirmation;
 
 fn record(on: &Context<'_>, evidence: FailoverEvidence, nodes: impl Iterator<Item = NodeId>) -> DecisionResult {
     let nodes = nodes.take(MAX_FAILOVER_NODES).map(|node| node.to_string()).collect_tree();
-    let record = FailoverRecord { issuer: on.state.config.issuer.clone(), at: on.now.wall, nodes };
+    let record = FailoverRecord { issuer: on.state.config.issuer.clone(), at: on.now.wall, nodes, gap_ms: None };
     Ok(((), vec![Change::put(evidence.id(), &record)?]))
 }
 
@@ -34,6 +47,35 @@ impl Decision for RecordFailoverTest {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
         record(on, FailoverEvidence::Observed, self.nodes.iter().copied())
+    }
+}
+
+impl Decision for RecordFailoverDrill {
+    type Value = ();
+    type Fault = Refusal;
+
+    const NAME: &'static str = "drill_failover";
+
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+        let is_member = |id: &String| on.state.current_nodes().any(|node| node.to_string() == *id);
+        if let Some(unknown) = self.nodes.iter().chain(&self.survivors).find(|id| !is_member(id)) {
+            return Err(Refusal::not_found("node", unknown).into());
+        }
+
+        let nodes = self.survivors.iter().take(MAX_FAILOVER_NODES).cloned().collect_tree();
+        let record = FailoverRecord { issuer: self.issuer.clone(), at: on.now.wall, nodes, gap_ms: self.gap_ms };
+
+        let mut changes = Vec::new();
+        for node in on.state.current_nodes() {
+            let id = FailoverRecord::drill_id(node);
+            if self.nodes.contains(&node.to_string()) {
+                changes.push(Change::put(id, &record)?);
+            } else if self.gap_ms.is_none() {
+                // The fix will change the routing, so the other machines must be tested again.
+                changes.extend(Change::remove_if_present::<FailoverRecord>(on.state, &id));
+            }
+        }
+        Ok(((), changes))
     }
 }
 

@@ -53,7 +53,7 @@ pub use conflicts::ResolveConflict;
 pub use crud::{PutItem, RemoveItem};
 pub use explain_access::{AccessExplanation, ExplainAccess, SignInObstacle};
 pub use factors::ResetFactors;
-pub use failover::{ConfirmFailover, RecordFailoverTest, WithdrawFailoverConfirmation};
+pub use failover::{ConfirmFailover, RecordFailoverDrill, RecordFailoverTest, WithdrawFailoverConfirmation};
 pub use groups::{AddGroup, DeleteGroup, EditGroup, FinishGroupDeletion, PrepareGroupDeletion, SetMembership};
 pub use hosts::{HostFault, JoinByHost};
 pub use invitations::{

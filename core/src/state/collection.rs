@@ -118,7 +118,7 @@ pub const COLLECTIONS: &[CollectionInfo] = &[
     typed_collection::<AppRule>(Commit12eaf8d, Ordinary),
     typed_collection::<AppDenial>(Commit12eaf8d, Ordinary),
     typed_collection::<super::Exposure>(Release::Current, By(guard::guard_exposure)),
-    typed_collection::<super::FailoverRecord>(Release::Current, NoToken),
+    typed_collection::<super::FailoverRecord>(Release::Current, By(super::FailoverRecord::guard)),
     typed_collection::<super::RoleGroups>(Release::Current, Administrators),
     CollectionInfo { guard: NoToken, ..progress_collection::<super::PendingReview>() },
 ];

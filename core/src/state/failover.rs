@@ -5,20 +5,22 @@ use std::collections::BTreeSet;
 use minicbor::{Decode, Encode};
 
 use super::text::{MAX_URI_BYTES, check_text};
-use super::{Collection, CollectionValue, View};
+use super::{Collection, CollectionValue, Guard, Permission, Value, View};
 use crate::crdt::NodeId;
 use crate::fault::Invalid;
 use crate::time::Wall;
 
 /// The maximum number of nodes that one record lists.
 pub(crate) const MAX_FAILOVER_NODES: usize = 64;
+/// The ID of a member's drill result is this prefix and the node ID.
+const DRILL_PREFIX: &str = "drill/";
 
-/// How failover was established.
+/// Evidence that is weaker than a drill.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FailoverEvidence {
-    /// Several nodes answered a test at the issuer URL.
+    /// Several nodes answered a routing check at the issuer URL.
     Observed,
-    /// An administrator confirmed it, because a test cannot observe a standby node.
+    /// An administrator confirmed failover.
     Confirmed,
 }
 
@@ -32,7 +34,7 @@ impl FailoverEvidence {
     }
 }
 
-/// The nodes to which an issuer URL was found to lead.
+/// The nodes to which an issuer URL was found to lead. In a drill, those that answered while a member was down.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct FailoverRecord {
@@ -44,9 +46,22 @@ pub struct FailoverRecord {
     /// The IDs of the nodes.
     #[n(2)]
     pub(crate) nodes: BTreeSet<String>,
+    /// The longest gap in service. Present only for a drill that passed.
+    #[n(3)]
+    pub gap_ms: Option<u32>,
 }
 
 impl FailoverRecord {
+    pub(crate) fn drill_id(node: NodeId) -> String {
+        format!("{DRILL_PREFIX}{node}")
+    }
+
+    /// Scripts may run drills, but only a signed-in administrator can confirm failover without one.
+    pub(super) fn guard(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
+        let guard = if id.starts_with(DRILL_PREFIX) { Guard::Ordinary } else { Guard::NoToken };
+        guard.permissions(state, id, value)
+    }
+
     /// Whether the evidence covers this node.
     pub fn covers(&self, node: NodeId) -> bool {
         self.nodes.contains(&node.to_string())
@@ -78,5 +93,19 @@ impl View {
         let record = self.get::<FailoverRecord>(evidence.id())?;
         let covered = self.current_nodes().filter(|node| record.covers(*node)).count();
         (record.issuer == self.config.issuer && covered >= 2).then_some(record)
+    }
+
+    /// The result of the latest drill in which this node's machine was down, if it is about the current issuer URL. A
+    /// pass lapses when all the nodes that took over are gone.
+    pub fn drill_record(&self, node: NodeId) -> Option<&FailoverRecord> {
+        let record = self.get::<FailoverRecord>(&FailoverRecord::drill_id(node))?;
+        let has_survivor = self.current_nodes().any(|other| other != node && record.covers(other));
+        (record.issuer == self.config.issuer && (has_survivor || record.gap_ms.is_none())).then_some(record)
+    }
+
+    /// Whether every member has passed the drill.
+    pub fn is_failover_verified(&self) -> bool {
+        let has_passed = |node| self.drill_record(node).is_some_and(|record| record.gap_ms.is_some());
+        self.current_nodes().count() >= 2 && self.current_nodes().all(has_passed)
     }
 }

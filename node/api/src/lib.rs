@@ -23,6 +23,7 @@ pub mod clients;
 pub mod configuration;
 pub mod directory;
 pub mod error;
+pub mod failover;
 pub mod groups;
 pub mod health;
 pub mod import;

@@ -139,7 +139,7 @@ class Balancer(Wire):
         self.ports = cycle([urlsplit(origin).port for origin in origins])
 
 
-@scene("an administrator verifies failover")
+@scene("an administrator checks the routing for failover")
 def failover(stage: Stage, person: Person) -> None:
     balancer = Balancer()
     issuer = balancer.origin.replace("localhost", "127.0.0.1")
@@ -153,15 +153,37 @@ def failover(stage: Stage, person: Person) -> None:
     administer(person, "/ui/overview")
     says(person, "Both nodes are in sync")
     person.page.get_by_role("link", name="Set up failover").first.click()
-    person.press("Run the test")
+    person.press("Check routing")
     person.read(f"No answer came from {person.name}-2")
     person.read("to a load balancer that forwards to every node")
     person.page.get_by_text("Confirm failover manually", exact=True).click()
     person.look("failover-not-verified")
     balancer.route_to(*origins)
-    person.press("Run the test")
-    expect(person.page.locator("[data-failover=verified]")).to_be_visible()
-    person.look("failover-verified")
+    person.press("Check routing")
+    expect(person.page.locator("[data-failover=routed]")).to_be_visible()
+    person.look("failover-routed")
+    second.end()
+
+
+@scene("an administrator follows the results of a failover drill", plain=False)
+def drill(stage: Stage, person: Person) -> None:
+    first = person.node = stage.begin_node(f"{person.name}-1", LIVELY, host="id.localhost", wire=Wire())
+    # The console compares host names, so this spelling of 127.0.0.1 counts as another machine.
+    wire = Wire()
+    wire.origin = wire.origin.replace("localhost", "127.1")
+    second = stage.begin_node(f"{person.name}-2", {**LIVELY, "CLUSTER__ISSUER": first.origin}, invitation=first.invitation(), wire=wire)
+    first.run("user", "add", person.name, text="correct horse 7\n")
+    administer(person, "/ui/nodes/failover")
+    person.press("Load balancer")
+    person.look("failover-methods")
+
+    one, two = (node["node_id"] for node in first.run("status"))
+    post = "result => fetch('/api/admin/failover', {method: 'POST', headers: {'content-type': 'application/json'}, body: JSON.stringify(result)})"
+    for node, survivor, gap_ms, status in [(one, two, None, "failed"), (one, two, 2100, "not-verified"), (two, one, 100, "verified")]:
+        person.page.evaluate(post, {"issuer": first.origin, "nodes": [node], "survivors": [survivor], "gap_ms": gap_ms})
+        person.page.reload()
+        expect(person.page.locator(f"[data-failover={status}]")).to_be_visible()
+        person.look(f"failover-drill-{status}")
     second.end()
 
 

@@ -162,6 +162,14 @@ impl Target {
         })
     }
 
+    /// The current addresses of the host.
+    ///
+    /// # Errors
+    /// The name cannot be resolved.
+    pub async fn resolve(&self) -> io::Result<Vec<std::net::SocketAddr>> {
+        super::resolver::resolve_uncached(&self.host, self.port).await
+    }
+
     /// The same destination, with the TLS server name of `other` if both use TLS.
     pub(crate) fn with_server_name_of(self, other: Target) -> Target {
         Target { tls_server_name: self.tls_server_name.map(|own| other.tls_server_name.unwrap_or(own)), ..self }

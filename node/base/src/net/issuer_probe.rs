@@ -26,6 +26,7 @@ const TIMEOUT: Duration = Duration::from_secs(6);
 const MAX_RESPONSE_BYTES: usize = 64 << 10;
 
 /// Requests the readiness endpoint below the issuer URL.
+#[derive(Clone, Default)]
 pub struct IssuerProbe {
     /// The CA files that are trusted in addition to the system's trust store.
     cas: Vec<PathBuf>,
@@ -50,41 +51,84 @@ impl IssuerProbe {
         IssuerProbe { cas, cluster_ca: node.tls_cert.with_file_name(CA_CERT_FILE) }
     }
 
+    /// Also trusts the CA in this file.
+    pub fn trusting(mut self, ca: Option<PathBuf>) -> IssuerProbe {
+        self.cas.extend(ca);
+        self
+    }
+
+    /// A client for one address of the issuer URL.
+    ///
+    /// # Errors
+    /// The URL is invalid, or a CA file cannot be read.
+    pub fn client(&self, issuer: &str, address: IpAddr) -> Result<IssuerClient, String> {
+        let cas = Vec::from_iter(self.cas.iter().chain(self.cluster_ca.is_file().then_some(&self.cluster_ca)));
+        let trust = tls::issuer_client_config(&cas).map_err(|problem| problem.to_string())?;
+
+        let target = Target::parse(issuer)?;
+        let root = issuer.trim_end_matches('/').split_once(&target.authority).map_or("", |(_, path)| path);
+        let dialler = Dialler::new(Arc::new(FixedAddress(address)), trust);
+        Ok(IssuerClient { dialler, target, path: format!("{root}/readyz") })
+    }
+
     /// See [`Connector::probe_issuer`](crate::ports::Connector::probe_issuer).
     pub fn run(&self, issuer: &str, address: IpAddr, requests: usize) -> BoxFuture<Vec<IssuerAnswer>> {
-        let (issuer, mut cas) = (issuer.trim_end_matches('/').to_owned(), self.cas.clone());
-        cas.extend(self.cluster_ca.is_file().then(|| self.cluster_ca.clone()));
+        let (probe, issuer) = (self.clone(), issuer.to_owned());
         Box::pin(async move {
-            let dialler = match tls::issuer_client_config(&cas) {
-                Ok(trust) => Dialler::new(Arc::new(FixedAddress(address)), trust),
-                Err(problem) => return vec![IssuerAnswer::Failed(problem.to_string())],
+            let client = match probe.client(&issuer, address) {
+                Ok(client) => client,
+                Err(problem) => return vec![IssuerAnswer::Failed(problem)],
             };
             let (deadline, mut answers) = (Instant::now() + TIMEOUT, Vec::new());
             // A balancer that prefers the node with the fewest connections moves on only if they stay open.
             let mut open = Vec::new();
             while answers.len() < requests && !matches!(answers.last(), Some(IssuerAnswer::Failed(_))) {
-                match timeout_at(deadline, request_once(&dialler, &issuer, &mut open)).await {
-                    Ok(answer) => answers.push(answer.unwrap_or_else(IssuerAnswer::Failed)),
+                // Each request gets a new connection, because a TCP load balancer chooses the node once for each.
+                let mut connection = None;
+                match timeout_at(deadline, client.request(&mut connection)).await {
+                    Ok(answer) => answers.push(answer),
                     Err(_) => answers.push(IssuerAnswer::Failed(format!("no response within {TIMEOUT:?}"))),
                 }
+                open.extend(connection);
             }
             answers
         })
     }
 }
 
-/// Uses a new connection, because a TCP load balancer chooses the node once per connection.
-async fn request_once(dialler: &Dialler, issuer: &str, open: &mut Vec<Connection>) -> Result<IssuerAnswer, String> {
-    let target = Target::parse(issuer)?;
-    let root = issuer.split_once(&target.authority).map_or("", |(_, path)| path);
-    let request = Request::get(format!("{root}/readyz")).header(HOST, &target.authority);
-    let request = request.header(CACHE_CONTROL, "no-cache").body(Full::default()).map_err(|e| e.to_string())?;
-    let mut connection = dialler.connect(&target).await?;
-    let (head, body) = connection.send_request(request).await.map_err(|e| e.to_string())?.into_parts();
-    if Limited::new(body, MAX_RESPONSE_BYTES).collect().await.is_ok() {
-        open.push(connection);
+/// Requests the readiness endpoint at one address of the issuer URL.
+pub struct IssuerClient {
+    dialler: Dialler,
+    target: Target,
+    path: String,
+}
+
+impl IssuerClient {
+    /// Sends one request, without a timeout, and leaves a reusable connection in `idle`. Like other HTTP clients, it
+    /// retries on a new connection if the idle one was closed.
+    pub async fn request(&self, idle: &mut Option<Connection>) -> IssuerAnswer {
+        if let Some(connection) = idle.take()
+            && let Ok(answer) = self.send(connection, idle).await
+        {
+            return answer;
+        }
+
+        match self.dialler.connect(&self.target).await {
+            Ok(connection) => self.send(connection, idle).await.unwrap_or_else(IssuerAnswer::Failed),
+            Err(problem) => IssuerAnswer::Failed(problem),
+        }
     }
-    let node = head.headers.get(RESPONDER_HEADER).and_then(|id| id.to_str().ok()?.parse().ok());
-    let ready_node = node.filter(|_| head.status.is_success());
-    Ok(ready_node.map_or(IssuerAnswer::Status(head.status.as_u16()), IssuerAnswer::Node))
+
+    async fn send(&self, mut connection: Connection, idle: &mut Option<Connection>) -> Result<IssuerAnswer, String> {
+        let request = Request::get(&self.path).header(HOST, &self.target.authority);
+        let request = request.header(CACHE_CONTROL, "no-cache").body(Full::default()).map_err(|e| e.to_string())?;
+        let (head, body) = connection.send_request(request).await.map_err(|e| e.to_string())?.into_parts();
+        if Limited::new(body, MAX_RESPONSE_BYTES).collect().await.is_ok() {
+            *idle = Some(connection);
+        }
+
+        let node = head.headers.get(RESPONDER_HEADER).and_then(|id| id.to_str().ok()?.parse().ok());
+        let ready_node = node.filter(|_| head.status.is_success());
+        Ok(ready_node.map_or(IssuerAnswer::Status(head.status.as_u16()), IssuerAnswer::Node))
+    }
 }

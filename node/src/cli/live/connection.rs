@@ -31,6 +31,7 @@ use crate::cli::{Failure, env_var, load_settings, locate};
 use symbolon_server::cluster::peer_http::SECRET_HEADER;
 use symbolon_server::crypto::{identity, provider as crypto};
 use symbolon_server::net::client::{Client, NodeResponse, ServerTrust};
+use symbolon_server::net::issuer_probe::IssuerProbe;
 use symbolon_server::runtime::clock;
 
 /// The environment variable with the API token for `--url`.
@@ -143,6 +144,19 @@ impl GlobalArgs {
         origins.iter().try_for_each(|origin| client.check_origin(origin).map(drop)).map_err(Failure::Usage)?;
         let (origin, auth) = (origins[0].clone(), NodeAuth::Token(["Bearer ", token].concat().into(), origins));
         Ok(RemoteNode { peer_client: client.clone(), client, origin, json: self.json, auth })
+    }
+
+    /// A probe of the issuer URL that trusts the system's CAs, and those that this command trusts for its node.
+    pub(super) fn issuer_probe(&self) -> Result<IssuerProbe, Failure> {
+        if self.url.is_empty() {
+            return Ok(IssuerProbe::new(&load_settings(&self.config_path()?)?));
+        }
+
+        let ca = match env_var(TOKEN_VARIABLE).map(Zeroizing::new) {
+            Some(_) => env_var(CA_VARIABLE).map(PathBuf::from),
+            None => SavedSession::read(&self.url)?.ca,
+        };
+        Ok(IssuerProbe::default().trusting(ca))
     }
 
     /// Whether the command prints JSON.

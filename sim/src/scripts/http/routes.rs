@@ -414,6 +414,8 @@ const ADMIN_API: &[RouteRow] = &[
     ("GET", "/api/admin/keys/wrapping", Admin, ""),
     ("PUT", "/api/admin/keys/wrapping", Granted, r#"{"key": "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"}"#),
     ("GET", "/api/admin/nodes", Admin, ""),
+    ("GET", "/api/admin/failover", Admin, ""),
+    ("POST", "/api/admin/failover", FreshAdmin, r#"{"issuer":"x","nodes":["x"],"survivors":[],"gap_ms":null}"#),
     ("POST", "/api/admin/nodes/seed", Granted, "{}"),
     ("POST", "/api/admin/database/accept", NoToken, ""),
     ("POST", "/api/admin/database/resume", NoToken, ""),

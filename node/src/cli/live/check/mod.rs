@@ -4,6 +4,7 @@
 mod app;
 mod browser;
 mod certificate;
+mod drill;
 mod jwt;
 mod report;
 mod round_robin;
@@ -51,6 +52,12 @@ pub(in crate::cli) enum CheckCommand {
         #[command(flatten)]
         args: round_robin::LoopArgs,
     },
+    /// Verify failover: measure the gap at the issuer URL while you unplug each machine in turn.
+    ///
+    /// A machine cannot observe its own outage. On a member, the drill tests the other machines, and a second run on
+    /// one of them completes it. From any other machine, one run with --url tests them all.
+    #[command(after_help = drill::EXIT_CODES)]
+    Failover(drill::DrillArgs),
 }
 
 /// Which nodes are checked: those that `--url` names, else all that the asked node knows.
@@ -82,7 +89,11 @@ struct CheckedNode {
 
 impl CheckCommand {
     pub(super) async fn run(self, globals: &GlobalArgs) -> Result<(), Failure> {
-        let (CheckCommand::Golden { which, .. } | CheckCommand::Loop { which, .. }) = &self;
+        let which = match &self {
+            CheckCommand::Golden { which, .. } | CheckCommand::Loop { which, .. } => which,
+            // The drill also depends on the nodes that it does not unplug.
+            CheckCommand::Failover(_) => &NodeSelection { skip: Vec::new() },
+        };
         let check = match which.resolve_nodes(globals).await {
             Ok(check) => check,
             Err(failure @ Failure::Usage(_)) => return Err(failure),
@@ -99,6 +110,7 @@ impl CheckCommand {
         let outcome = match self {
             CheckCommand::Golden { args, .. } => args.run(&check).await,
             CheckCommand::Loop { args, .. } => args.run(&check).await,
+            CheckCommand::Failover(args) => args.run(&check, globals).await,
         };
         check.report.finish(outcome)
     }

@@ -140,7 +140,7 @@ impl CheckReport {
         }
         let mut all = self.summary.into_inner();
         all.insert("passed".into(), outcome.is_ok().into());
-        let problem = outcome.as_ref().err().map(Failure::message);
+        let problem = outcome.as_ref().err().map(Failure::message).filter(|message| !message.is_empty());
         all.insert("problem".into(), problem.into());
         all.insert("steps".into(), self.steps.into_inner().into());
         show::json(&Value::Object(all)).and(outcome)

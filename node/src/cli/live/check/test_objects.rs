@@ -211,7 +211,7 @@ impl TestObject {
 }
 
 impl InterruptSignals {
-    fn listen() -> std::io::Result<InterruptSignals> {
+    pub(super) fn listen() -> std::io::Result<InterruptSignals> {
         let [one, two, three] = [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()].map(signal);
         Ok(InterruptSignals { signals: [one?, two?, three?], is_ending: false })
     }

@@ -362,6 +362,7 @@ impl AuditFormatter<'_> {
             "clear_clone" => [done.clone_cleared(), refused.saved(object)],
             "review_restore" => [done.restore_reviewed(), refused.saved(object)],
             "test_failover" => [self.text.failover.was_tested(), refused.saved(object)],
+            "drill_failover" => [self.text.failover.was_drilled(), refused.saved(object)],
             "confirm_failover" => [self.text.failover.was_confirmed(), refused.saved(object)],
             "withdraw_failover_confirmation" => [self.text.failover.was_withdrawn(), refused.saved(object)],
             "resume_node" => [done.node_resumed(), refused.saved(object)],

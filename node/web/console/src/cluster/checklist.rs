@@ -3,7 +3,7 @@
 use symbolon_server_http::admin::issuer_url;
 use symbolon_server_http::i18n::sentence::SafeHtml;
 
-use super::failover::FailoverStatus;
+use super::failover_status::FailoverStatus;
 use crate::Console;
 
 pub(super) struct ChecklistStep<'a> {

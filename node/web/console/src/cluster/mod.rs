@@ -5,6 +5,7 @@ mod checklist;
 mod delivery_links;
 mod events;
 mod failover;
+mod failover_status;
 mod history;
 mod mesh;
 mod nodes;

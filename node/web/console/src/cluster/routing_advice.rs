@@ -1,16 +1,19 @@
-//! Generates the DNS records and the load balancer configuration that route the issuer URL to every node.
+//! The commands, proxy configurations and DNS records with which the failover page routes the issuer URL to every node.
 
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use symbolon_core::state::View;
 use symbolon_core::uri;
-use symbolon_server_base::formats::urls::{path_prefix, without_brackets};
+use symbolon_server_base::formats::urls::without_brackets;
 use symbolon_server_http::admin::issuer_url;
 use symbolon_server_http::i18n::Texts;
 use symbolon_server_http::i18n::sentence::SafeHtml;
 use symbolon_server_http::node_name::name_or_id;
+use symbolon_server_http::pages::PageContext;
 use symbolon_server_http::pages::launch_url::is_loopback;
+use symbolon_server_http::recipes::failover::{Layout, Member, Proxy, ProxyOptions};
+use symbolon_server_http::setup::deployment::Deployment;
 
 pub(crate) const EXAMPLE_HOST: &str = "id.example.org";
 /// The lowest port that is proposed for a load balancer on the nodes' machine.
@@ -26,8 +29,13 @@ pub(super) struct RoutingAdvice {
     pub(super) records: String,
     /// The nodes' addresses, one per line.
     pub(super) backends: String,
-    /// `None` if TCP passthrough cannot work, because a proxy must terminate TLS or strip a path.
-    pub(super) haproxy: Option<String>,
+    /// The commands that set up keepalived on one machine. Its file depends on that machine's interfaces.
+    pub(super) keepalived: String,
+    /// The configuration for TCP passthrough, or why that cannot work.
+    pub(super) haproxy: Result<String, String>,
+    /// The command that prints the configuration of a proxy that terminates TLS.
+    pub(super) proxy_command: String,
+    pub(super) drill_command: String,
     /// Whether all nodes share one machine, where only a load balancer can reach them all.
     pub(super) is_local: bool,
     /// The commands that start HAProxy on the machine of all nodes.
@@ -37,7 +45,7 @@ pub(super) struct RoutingAdvice {
 }
 
 impl RoutingAdvice {
-    pub(super) fn new(view: &View) -> RoutingAdvice {
+    pub(super) fn new(app: &PageContext, view: &View) -> RoutingAdvice {
         let issuer = &view.config.issuer;
         let is_example = !issuer_url::has_real_host(issuer);
         let host = if is_example { EXAMPLE_HOST } else { uri::host(issuer) };
@@ -46,10 +54,11 @@ impl RoutingAdvice {
             |url: &&str| url.bytes().all(|byte| byte.is_ascii_alphanumeric() || b":/.-_[]".contains(&byte));
         let mut addresses = Vec::from_iter(issuer_url::member_addresses(view).map(|(_, url)| url).filter(is_plain));
         addresses.sort_unstable();
-        let uses_tls = addresses.iter().chain([&issuer.as_str()]).all(|url| url.starts_with("https://"));
-        let can_pass_through = uses_tls && path_prefix(issuer).is_empty();
-        let (is_local, local_issuer) = (is_local(view), proposed_local_issuer(view));
-        let balancer = local_issuer.as_ref().unwrap_or(issuer);
+
+        let is_local = is_local(view);
+        let local_issuer = proposed_local_issuer(view);
+        let trial = generate(app, view, local_issuer.as_ref().unwrap_or(issuer), Proxy::HaproxyTrial);
+
         RoutingAdvice {
             host: if is_local { uri::host(issuer) } else { host }.to_owned(),
             is_example,
@@ -57,8 +66,11 @@ impl RoutingAdvice {
             port: port(issuer).to_owned(),
             records: Vec::from_iter(addresses.iter().map(|url| dns_record(host, url))).join("\n"),
             backends: addresses.join("\n"),
-            haproxy: can_pass_through.then(|| remote_haproxy(host, issuer, &addresses)),
-            local_haproxy: (can_pass_through && is_local).then(|| local_haproxy(balancer, &addresses)),
+            keepalived: keepalived_commands(&app.branding.home),
+            haproxy: generate(app, view, &issuer.replacen(uri::host(issuer), host, 1), Proxy::HaproxyPassthrough),
+            proxy_command: app.branding.home.command(&["failover", "settings", "--as", "nginx"]),
+            drill_command: command_on_any_member(&app.branding.home, &["check", "failover"]),
+            local_haproxy: trial.ok().filter(|_| is_local).map(|config| trial_commands(&config)),
             is_local,
             local_issuer,
         }
@@ -105,40 +117,39 @@ fn dns_record(host: &str, node: &str) -> String {
     }
 }
 
-fn remote_haproxy(host: &str, issuer: &str, nodes: &[&str]) -> String {
-    let options = format!(
-        "send-proxy-v2 check-send-proxy check-ssl check-sni {host} verify required ca-file /etc/symbolon/ca.pem"
-    );
-    haproxy(&format!(":{}", port(issuer)), &options, nodes)
+/// The generator's output for the current members, or its translated refusal.
+fn generate(app: &PageContext, view: &View, issuer: &str, proxy: Proxy) -> Result<String, String> {
+    let members = Vec::from_iter(issuer_url::member_addresses(view).map(|(node, address)| Member {
+        name: name_or_id(view, node).to_string(),
+        address: address.to_owned(),
+        is_self: node == view.identity.node,
+    }));
+
+    let generated = Layout::new(issuer, &members).and_then(|layout| layout.proxy(proxy, &ProxyOptions::default()));
+    generated.map(|file| file.text.trim_end().to_owned()).map_err(|problem| app.text.localize_sentence(&problem))
 }
 
-/// A trial needs no PROXY header, so the nodes' configuration stays as it is. The health check does not leave the
-/// machine, and clients still verify the nodes' certificates. Debian keeps HAProxy outside a regular user's `PATH`.
-fn local_haproxy(issuer: &str, nodes: &[&str]) -> String {
-    let interface =
-        if is_loopback(issuer) { uri::host(issuer).replace("localhost", "127.0.0.1") } else { String::new() };
-    let config = haproxy(&format!("{interface}:{}", port(issuer)), "check-ssl verify none", nodes);
+/// A container's ID differs between machines, so this names the Compose service instead.
+fn command_on_any_member(deployment: &Deployment, arguments: &[&str]) -> String {
+    match deployment {
+        Deployment::Container(_) => Deployment::Container("symbolon".into()).command(arguments),
+        _ => deployment.command(arguments),
+    }
+}
+
+fn keepalived_commands(deployment: &Deployment) -> String {
+    // A container cannot see the host's interfaces.
+    let network = if matches!(deployment, Deployment::Container(_)) { "/24 --interface eth0" } else { "" };
+    let generator = command_on_any_member(deployment, &["failover", "settings"]);
     format!(
-        "cat > symbolon-haproxy.cfg <<'END'\n{config}\nEND\nPATH=\"$PATH:/usr/sbin\" haproxy -f symbolon-haproxy.cfg"
+        "{generator} \\\n  --as keepalived --floating-address 192.0.2.10{network} |\n  \
+         sudo install -D -m 644 /dev/stdin /etc/keepalived/keepalived.conf\nsudo apt install keepalived curl nftables"
     )
 }
 
-fn haproxy(bind: &str, server_options: &str, nodes: &[&str]) -> String {
-    let server = |(at, url): (usize, &&str)| format!("\n    server node{} {}:{}", at + 1, uri::host(url), port(url));
-    let servers = String::from_iter(nodes.iter().enumerate().map(server));
+/// Debian keeps HAProxy outside a regular user's `PATH`.
+fn trial_commands(config: &str) -> String {
     format!(
-        "frontend id
-    mode tcp
-    bind {bind}
-    timeout client 50s
-    default_backend symbolon
-
-backend symbolon
-    mode tcp
-    balance leastconn
-    timeout connect 5s
-    timeout server 50s
-    option httpchk GET /readyz
-    default-server check on-marked-down shutdown-sessions {server_options}{servers}"
+        "cat > symbolon-haproxy.cfg <<'END'\n{config}\nEND\nPATH=\"$PATH:/usr/sbin\" haproxy -f symbolon-haproxy.cfg"
     )
 }
