@@ -263,7 +263,7 @@ impl InboundConnection {
 
         // A proxy connects to the node's own address, which does not move. Its idle connections are safest to close
         // at the end of the drain, when its health check has stopped it from using them.
-        let closing = wait_until_closing(stop, (!is_proxy).then(|| drain.clone()));
+        let closing = wait_until_closing(stop, drain.clone(), is_proxy);
 
         let service = service_fn(move |mut request: Request<Incoming>| {
             // A proxy can send the requests of different clients over one connection.
@@ -308,8 +308,14 @@ impl InboundConnection {
 
 /// Resolves when a connection must close even if it is idle: at `stop`, or [`LAST_REQUEST_WAIT`] after `drain`. A
 /// connection that opens during the drain gets the same time for its only request.
-async fn wait_until_closing(stop: StopSignal, drain: Option<StopSignal>) {
-    let Some(drain) = drain else { return stop.stopped().await };
+async fn wait_until_closing(stop: StopSignal, drain: StopSignal, is_proxy: bool) {
+    if is_proxy {
+        // A proxy without health checks connects until the listener closes, and cannot repeat a POST that it has sent.
+        if drain.is_stopped() {
+            tokio::time::sleep(LAST_REQUEST_WAIT).await;
+        }
+        return stop.stopped().await;
+    }
 
     tokio::select! {
         biased;
