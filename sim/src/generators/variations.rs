@@ -42,7 +42,7 @@ pub(crate) fn with_variations(mut plan: Plan, is_turmoil: bool) -> Plan {
     if plan.heals.is_empty() && rng.at(4).permille(ADDRESS_PERMILLE) {
         steps.extend(repeat_on_one_node(&plan, rng.at(5), rng.at(6).between(1, 2), address_change));
     }
-    if plan.heals.is_empty() && rng.at(40).permille(SHARED_ADDRESS_PERMILLE) {
+    if plan.heals.is_empty() && rng.at(195).permille(SHARED_ADDRESS_PERMILLE) {
         steps.extend(shared_address(&plan, rng.at(41)));
     }
     if uses_default_timers(plan.seed) {

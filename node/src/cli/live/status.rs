@@ -320,7 +320,8 @@ pub(super) async fn fetch_statistics(address: &str) -> Option<Statistics> {
 fn address_taken_report(member: &NodeStatus, other: &str, nodes: &[NodeStatus]) -> ReadinessSummary {
     let name = nodes.iter().find(|node| node.node_id == other).map_or("another node", |node| &node.name);
     let detail = format!(
-        "{} now belongs to {name} ({other}). If this member is permanently gone, run `symbolon node expel {}`",
+        "{} now belongs to {name} ({other}). If this member still exists, give it its own address with `symbolon \
+         node set-address` on its host. If it is permanently gone, run `symbolon node expel {}`",
         member.address, member.node_id
     );
     ReadinessSummary {

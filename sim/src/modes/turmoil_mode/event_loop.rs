@@ -191,6 +191,8 @@ impl TurmoilWorld {
         self.poll_scripts();
         self.skip_downtime();
         self.network.state().hosts.clone_from(&self.run.conditions.hosts);
+        let stopped = (0..self.hosts.len()).filter(|node| !self.hosts[*node].incarnation().runs).collect();
+        self.network.state().stopped = stopped;
         let outcome = self.sim.step();
         self.at_ms += STEP_MS;
         self.latencies.resample_busy_links(&self.sim, &self.network, self.at_ms);

@@ -47,8 +47,13 @@ impl Dial for PeerDial {
             return Box::pin(std::future::ready(Err(io::ErrorKind::ConnectionRefused.into())));
         };
 
-        let silent = self.0.has_silent_address(&host).then_some(None);
+        // Turmoil refuses a connection across a partition, but leaves one to a crashed host pending.
         let fallback = self.0.fallback_host(&host);
+        if let Some(fallback) = fallback.clone().filter(|_| self.0.is_stopped(&host)) {
+            return SimDial.dial(fallback, PORT);
+        }
+
+        let silent = self.0.has_silent_address(&host).then_some(None);
         let connection =
             tcp::race_connections(silent.into_iter().chain([Some(host)]).collect(), move |address| async move {
                 match address {

@@ -39,6 +39,8 @@ pub(super) struct FaultState {
     pub cut: LinkFaults,
     pub clogged: LinkFaults,
     pub hosts: Vec<HostFaults>,
+    /// The nodes without a process.
+    pub stopped: Vec<usize>,
     /// The links whose receiver refused the latest exchange with 401 or 403.
     pub refusing: BTreeSet<(usize, usize)>,
     pub abandoned: AbandonedPeers,
@@ -152,6 +154,10 @@ impl NetworkFaults {
 
     pub(super) fn blocks_inbound(&self, node: usize) -> bool {
         self.state().hosts.get(node).is_some_and(|host| host.blocks_inbound)
+    }
+
+    pub(super) fn is_stopped(&self, host: &str) -> bool {
+        self.node_at(host).is_some_and(|node| self.state().stopped.contains(&node))
     }
 
     pub(super) fn has_silent_address(&self, host: &str) -> bool {
