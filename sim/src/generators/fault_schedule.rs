@@ -267,6 +267,9 @@ impl ScheduleBuilder {
 
     /// A node is behind NAT until its peers must have noticed that. Any node may restart at the beginning.
     fn add_one_way_link(&mut self, rng: KeyedRng) {
+        // The alarm has a time limit only if the fanout covers all peers, as the default does in small clusters.
+        self.plan.gossip.fanout = None;
+
         let wait_ms = self.plan.one_way_detection_ms();
         let lasts = Some(Span::from_ms(wait_ms + 5_000));
         self.add_step(rng.at(0).below(self.nodes), BlockInbound { yes: TrueFlag, lasts });
