@@ -55,8 +55,8 @@ pub(crate) const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
 pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a draining server waits for a connection's last request. HTTP/1.1 can announce a close only in a response,
 /// so closing at once would lose the request that a busy client is just sending. The wait must end before a floating
-/// address moves, about two seconds into the drain: the client would then learn of the close from a failed request.
-const LAST_REQUEST_WAIT: Duration = Duration::from_millis(1500);
+/// address moves, at least 1.6 s into the drain: the client would then learn of the close from a failed request.
+const LAST_REQUEST_WAIT: Duration = Duration::from_millis(1250);
 
 /// Accepts connections. Simulations use their own implementation.
 pub trait Listen: Send + Sync + 'static {
@@ -309,11 +309,15 @@ impl InboundConnection {
 /// Resolves when a connection must close even if it is idle: at `stop`, or [`LAST_REQUEST_WAIT`] after `drain`. A
 /// connection that opens during the drain gets the same time for its only request.
 async fn wait_until_closing(stop: StopSignal, drain: StopSignal, is_proxy: bool) {
-    if is_proxy {
-        // A proxy without health checks connects until the listener closes, and cannot repeat a POST that it has sent.
-        if drain.is_stopped() {
-            tokio::time::sleep(LAST_REQUEST_WAIT).await;
+    if drain.is_stopped() {
+        // This wait outlasts `stop`: a client or a proxy without health checks connects until the listener closes, and
+        // cannot repeat a POST that it has sent.
+        tokio::time::sleep(LAST_REQUEST_WAIT).await;
+        if !is_proxy {
+            return;
         }
+    }
+    if is_proxy {
         return stop.stopped().await;
     }
 
