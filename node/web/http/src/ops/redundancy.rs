@@ -22,6 +22,8 @@ use crate::node_name::name_or_id;
 
 /// How long a survey waits before it uses a member's previous report. A later response serves the next survey.
 const SURVEY_TIMEOUT: Duration = Duration::from_millis(300);
+/// The first survey of a member waits longer, because there is no previous report.
+const FIRST_SURVEY_TIMEOUT: Duration = Duration::from_secs(2);
 const QUERY_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A member's response to [`CA_QUERY`]. An older release sends and reads only `ca`.
@@ -71,7 +73,8 @@ impl KeyReport {
 }
 
 /// The latest report of each other member, so that a warning neither appears nor clears because one is restarting.
-struct PeerReports(Mutex<BTreeMap<NodeId, KeyReport>>);
+/// `None` for a member that was asked, and has never responded.
+struct PeerReports(Mutex<BTreeMap<NodeId, Option<KeyReport>>>);
 
 impl Component for PeerReports {
     fn new(_: BucketHashKey) -> PeerReports {
@@ -79,7 +82,7 @@ impl Component for PeerReports {
     }
 }
 
-fn peer_reports(app: &App) -> MutexGuard<'_, BTreeMap<NodeId, KeyReport>> {
+fn peer_reports(app: &App) -> MutexGuard<'_, BTreeMap<NodeId, Option<KeyReport>>> {
     app.component::<PeerReports>().0.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -87,7 +90,7 @@ async fn refresh_report(app: Arc<App>, node: NodeId) {
     if let Ok(Ok(response)) = timeout(QUERY_TIMEOUT, app.members.send_query(node, CA_QUERY, &[])).await
         && let Ok(report) = serde_json::from_slice(&response)
     {
-        peer_reports(&app).insert(node, report);
+        peer_reports(&app).insert(node, Some(report));
     }
 }
 
@@ -120,8 +123,9 @@ impl Redundancy {
     /// Asks all members at once.
     pub async fn survey(app: &Arc<App>) -> Redundancy {
         let peers = app.members.other_members();
+        let is_first = peers.iter().any(|node| !peer_reports(app).contains_key(node));
         let queries = Vec::from_iter(peers.iter().map(|node| task::spawn(refresh_report(app.clone(), *node))));
-        let deadline = Instant::now() + SURVEY_TIMEOUT;
+        let deadline = Instant::now() + if is_first { FIRST_SURVEY_TIMEOUT } else { SURVEY_TIMEOUT };
         for query in queries {
             timeout_at(deadline, query).await.ok();
         }
@@ -130,12 +134,15 @@ impl Redundancy {
         let own = (view.identity.node, KeyReport::of_this_node(app));
         let mut reports = peer_reports(app);
         reports.retain(|node, _| peers.contains(node));
+        let known =
+            Vec::from_iter(peers.iter().filter_map(|node| Some((*node, reports.entry(*node).or_default().clone()?))));
+        let has_all_members = known.len() == peers.len();
 
-        let members = [own].into_iter().chain(reports.clone()).map(|(node, report)| {
+        let members = [own].into_iter().chain(known).map(|(node, report)| {
             let unique = view.nodes.get(&node).filter(|record| record.name == name_or_id(&view, node));
             MemberKeys { name: unique.map_or_else(|| node.to_string(), |record| record.name.to_string()), report }
         });
-        Redundancy { members: members.collect(), has_all_members: reports.len() == peers.len() }
+        Redundancy { members: members.collect(), has_all_members }
     }
 
     /// The members with this node's CA. There are none if the operator keeps that CA offline.
