@@ -10,6 +10,7 @@ import json
 import re
 import shlex
 from collections.abc import Callable
+from pathlib import Path
 
 from failover_clients import Clients
 from failover_setups import FLOATING_ADDRESS, ISSUER, ISSUER_HOST
@@ -74,11 +75,14 @@ class Machine(Member):
         for command, expected in block:
             if command == "sudo systemctl restart symbolon":
                 self.restart_service()
-            elif command == "sudo apt install keepalived curl":
+            elif command == "sudo apt install keepalived curl nftables":
                 self.host.start("keepalived", "keepalived", "--dont-fork", "--log-console", "--no-syslog")
             elif command == "sudo symbolon status":
                 # A member is briefly out of sync after each change.
-                until("the status matches the page", lambda: matches(expected, self.shell(command)))
+                try:
+                    until("the status matches the page", lambda: matches(expected, self.shell(command)))
+                except AssertionError as error:
+                    raise AssertionError(f"{error}:\n{self.shell(command)}") from None
             else:
                 output = self.shell(command.replace("…", invitation), typed)
                 check(f"{self.name}: {command}", matches(expected, output), output)
@@ -87,6 +91,9 @@ class Machine(Member):
     def shell(self, command: str, typed: str = "") -> str:
         if self.port != 443:
             command = re.sub(r"SYMBOLON_HTTP__ADDRESS=\S+", rf"\g<0>:{self.port}", command)
+        if Path("/.dockerenv").exists():
+            # The suite itself runs in a container, so the generator requires the flags that the page lists for Compose.
+            command = re.sub(r"--floating-address \S+", r"\g<0>/24 --interface eth0", command)
         command = command.replace("/etc/traefik", shlex.quote(str(self.traefik_dir)))
         return self.execute("bash", "-o", "pipefail", "-c", f"exec 2>&1; {command}", typed=typed)
 
@@ -123,7 +130,7 @@ class HomeLab:
 
         invite, join, copy_key = section("Add the second machine")
         invited = first.follow(invite)
-        self.cluster_key = find(r"cluster key is (\w+)", invited)
+        self.cluster_key = find(r"cluster key is (\S+)", invited)
         self.join("m2", 12, join, invited)
         first.follow(copy_key)
 
@@ -166,7 +173,8 @@ class HomeLab:
             return drill.process.poll() is not None
 
         until("the drill ends", follow_instructions, 300)
-        output = drill.log.read_text()
+        # These reminders appear only if a machine is slow to return.
+        output = re.sub(r"(?m)^Waiting: .*", "", drill.log.read_text())
         check(f"{machine.name}: {command}", drill.process.returncode == exit_code and matches(expected, output), output)
 
 
