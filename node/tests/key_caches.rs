@@ -1,14 +1,12 @@
 //! Tests that a join and a manual key rotation name the apps that cache signing keys, and the remedy.
 
-use std::io::{BufRead, BufReader};
-use std::process::Stdio;
-
 use symbolon_server::recipes::key_cache::{CachingApp, warnings};
 use symbolon_server::recipes::{RecipeValues, built_in_recipes};
 
 use crate::common::browser::html;
 use crate::common::process::{serve_command, serve_until, symbolon_ok};
-use crate::common::{ChildGuard, TEST_TIMEOUT, TestNode, free_address, init_node_dir_with_rsa, path_in, symbolon};
+use crate::common::wait::eventually;
+use crate::common::{ChildGuard, TestNode, free_address, init_node_dir_with_rsa, path_in, symbolon};
 
 const REMEDY: &str = "php occ user_oidc:provider 'home' --clientid='nextcloud'";
 
@@ -34,11 +32,11 @@ fn invitation_join_and_rotation_name_only_the_apps_that_cache_keys() {
     let [_, at_rotation] = run(&["key", "rotate"]);
 
     symbolon_ok(&["init", &path("n2"), "--listen", &free_address().to_string(), "--join", invitation.trim()]);
-    let mut second = ChildGuard::spawn(serve_command(&path("n2/symbolon.toml")).stderr(Stdio::piped()));
-    let log = BufReader::new(second.0.stderr.take().expect("it is piped"));
-    let (sender, receiver) = std::sync::mpsc::channel();
-    std::thread::spawn(move || sender.send(log.lines().map_while(Result::ok).find(|line| line.contains("new keys"))));
-    let at_join = receiver.recv_timeout(TEST_TIMEOUT).ok().flatten().expect("the new node logs a warning");
+    let log = std::fs::File::create(path("n2.log")).expect("the directory is writable");
+    let _second = ChildGuard::spawn(serve_command(&path("n2/symbolon.toml")).stderr(log));
+    let read_log = || std::fs::read_to_string(path("n2.log")).expect("the log exists");
+    eventually("the new node logs the remedy", || read_log().contains(REMEDY));
+    let at_join = read_log();
 
     for warning in [at_invitation, at_rotation, at_join] {
         assert!(warning.contains("60 min") && warning.contains(REMEDY) && !warning.contains("grafana"), "{warning}");
