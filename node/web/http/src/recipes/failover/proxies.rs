@@ -22,6 +22,17 @@ timeout server 30s
 # A request on a pooled connection to a dead machine could not be retried.
 option http-server-close";
 
+/// Backup servers would not do in TCP mode: their connections would stay open after another node became ready.
+const HAPROXY_TCP_FRONTEND: &str = "\
+# In a rolling restart, wait for the check of the node that has just returned.
+tcp-request inspect-delay 2s
+tcp-request content accept if { nbsrv(symbolon) gt 0 } || WAIT_END";
+
+const HAPROXY_BACKUPS: &str = "\
+# In a rolling restart, a node may drain before the previous one has passed a check.
+option allbackups
+<<servers>>";
+
 const NGINX_NODE_TLS: &str = "
 # Nodes normally require TLS 1.3, which nginx before 1.23.4 does not enable by default.
 proxy_ssl_protocols TLSv1.3;
@@ -174,10 +185,13 @@ impl Layout {
         // Members' names make HAProxy's log readable, but it requires them to be plain and unique.
         let names = self.nodes.iter().map(|node| &node.name).filter(|name| is_plain(name, "-._"));
         let has_usable_names = BTreeSet::from_iter(names).len() == self.nodes.len();
-        let servers = self.nodes.iter().zip(1..).map(|(node, number)| {
-            let name = if has_usable_names { node.name.clone() } else { format!("node{number}") };
-            format!("server {name} {}", host_and_port(&node.origin))
-        });
+        let servers = |suffix: &str, flags: &str| {
+            join_lines(self.nodes.iter().zip(1..).map(|(node, number)| {
+                let name = if has_usable_names { node.name.clone() } else { format!("node{number}") };
+                format!("server {name}{suffix} {}{flags}", host_and_port(&node.origin))
+            }))
+        };
+        let backups = fill_template(HAPROXY_BACKUPS, &[("servers", &servers(":any", " backup no-check"))]);
 
         fill_template(
             HAPROXY,
@@ -185,11 +199,12 @@ impl Layout {
                 ("global", only_if(is_http, "global\n    tune.bufsize 32768\n\n")),
                 ("mode", if is_http { "http" } else { "tcp" }),
                 ("bind", &bind),
-                ("frontend", &only_if(is_http, frontend)),
+                ("frontend", if is_http { &frontend } else { HAPROXY_TCP_FRONTEND }),
                 ("balance", if options.is_local { "first" } else { "leastconn" }),
                 ("backend", if is_http { HAPROXY_HTTP_BACKEND } else { "timeout server 50s" }),
                 ("server_options", &self.haproxy_server_options(proxy, options)),
-                ("servers", &join_lines(servers)),
+                ("servers", &servers("", "")),
+                ("backups", &only_if(is_http, backups)),
             ],
         )
     }
