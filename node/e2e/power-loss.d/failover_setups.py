@@ -1,5 +1,6 @@
 """Clusters behind each failover method. Their configurations are the unchanged output of `symbolon failover settings`."""
 
+from itertools import cycle
 from pathlib import Path
 
 from harness.checks import eventually, until
@@ -121,6 +122,11 @@ class Balancer(Cluster):
 
         enable_proxy(self.host, self.members[0], proxy, *flags)
         self.wait_for_issuer(self.host.address)
+        self.turns = cycle(self.members)
+
+    def active(self) -> Member:
+        """Alternates, because forwarded TCP connections stay with the survivor of the previous fault."""
+        return next(self.turns)
 
 
 class DnsRecords(Cluster):

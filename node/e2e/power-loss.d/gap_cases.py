@@ -78,7 +78,7 @@ def run_trials(cluster: Cluster, clients: Clients, fault: str) -> list[Trial]:
 
 def report(fault: str, client: str, observations: list[Observation], limits: Limits) -> bool:
     """Prints a client's results, and returns whether they are within the limits."""
-    gaps = [observation.gap_s for observation in observations if not observation.interrupted]
+    gaps = [observation.gap_s for observation in observations if fault == "restarts" or not observation.interrupted]
     requests = [request for observation in observations for request in observation.new_requests]
     interrupted = [request for observation in observations for request in observation.interrupted]
     if fault == "restarts":
