@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use symbolon_api::failover::DrilledNode;
 use symbolon_server::net::dial::Target;
-use tokio::net::TcpStream;
+use symbolon_server::net::tcp;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
@@ -83,7 +83,7 @@ impl Machine {
 }
 
 async fn presence_at(address: SocketAddr) -> Presence {
-    let Ok(attempt) = timeout(SILENCE, TcpStream::connect(address)).await else { return Presence::Silent };
+    let Ok(attempt) = timeout(SILENCE, tcp::connect(address)).await else { return Presence::Silent };
     match attempt.map_err(|error| error.kind()) {
         Ok(_) => Presence::Accepting,
         Err(ErrorKind::ConnectionRefused | ErrorKind::ConnectionReset) => Presence::Refusing,
