@@ -155,7 +155,7 @@ def failover(stage: Stage, person: Person) -> None:
     person.page.get_by_role("link", name="Set up failover").first.click()
     person.press("Check routing")
     person.read(f"No answer came from {person.name}-2")
-    person.read("to a load balancer that forwards to every node")
+    person.read("they need a load balancer on a separate port")
     person.page.get_by_text("Confirm failover manually", exact=True).click()
     person.look("failover-not-verified")
     balancer.route_to(*origins)

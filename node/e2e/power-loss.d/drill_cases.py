@@ -9,6 +9,7 @@ import json
 import os
 import signal
 import subprocess
+import time
 from collections.abc import Callable
 from typing import Any
 
@@ -32,7 +33,8 @@ class Drill:
         host.lan.cleanup.callback(self.process.kill)
 
     def wait_for(self, text: str) -> None:
-        until(f"the drill prints {text!r}", lambda: text in self.log.read_text(), 120)
+        until(f"the drill prints {text!r}", lambda: self.process.poll() is not None or text in self.log.read_text(), 120)
+        assert text in self.log.read_text(), self.log.read_text()
 
     def expect(self, what: str, code: int, problem: str = "") -> Any:
         report = json.loads(self.process.communicate(timeout=300)[0])
@@ -51,6 +53,9 @@ def floating_address(lan: Lan) -> None:
 
     drill = drill_on(standby)
     drill.wait_for(f"Unplug {active.name}")
+    # Requests that the machine has acknowledged, but will never answer, must not fail the drill.
+    active.send_signal(signal.SIGSTOP)
+    time.sleep(0.3)
     active.host.power_off()
     drill.wait_for(f"Reconnect {active.name}")
     active.host.power_on()

@@ -9,6 +9,7 @@ use std::time::Duration;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::Request;
 use hyper::header::{CACHE_CONTROL, HOST};
+use socket2::{SockRef, TcpKeepalive};
 use tokio::time::{Instant, timeout_at};
 
 use super::dial::{Connection, Dial, Dialler, Stream, Target};
@@ -22,6 +23,7 @@ use crate::ports::{BoxFuture, IssuerAnswer};
 pub const RESPONDER_HEADER: &str = "x-symbolon-node-id";
 /// The time limit for all requests to one address.
 const TIMEOUT: Duration = Duration::from_secs(6);
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
 /// The longest response that is read.
 const MAX_RESPONSE_BYTES: usize = 64 << 10;
 
@@ -40,7 +42,15 @@ struct FixedAddress(IpAddr);
 impl Dial for FixedAddress {
     fn dial(&self, _: String, port: u16) -> BoxFuture<io::Result<Box<dyn Stream>>> {
         let address = SocketAddr::new(self.0, port);
-        Box::pin(async move { Ok(Box::new(tcp::connect(address).await?) as Box<dyn Stream>) })
+        Box::pin(async move {
+            let stream = tcp::connect(address).await?;
+
+            // If a machine acknowledges a request and then loses power, nothing is retransmitted. Only a keepalive
+            // probe makes the address's next owner reset the connection.
+            let keepalive = TcpKeepalive::new().with_time(KEEPALIVE_INTERVAL).with_interval(KEEPALIVE_INTERVAL);
+            SockRef::from(&stream).set_tcp_keepalive(&keepalive)?;
+            Ok(Box::new(stream) as Box<dyn Stream>)
+        })
     }
 }
 
