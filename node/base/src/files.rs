@@ -1,11 +1,11 @@
 //! File system operations that must also work on network shares, and for commands that run as root.
 
 use std::fs::{self, File, Permissions};
-use std::io::{self, ErrorKind};
+use std::io::{self, ErrorKind, Read, Write};
 use std::os::unix::fs::{MetadataExt, PermissionsExt, fchown};
 use std::path::Path;
 
-use rustix::fs::{Mode, OFlags};
+use rustix::fs::{AtFlags, Mode, OFlags};
 use rustix::process::geteuid;
 
 use crate::permissions::create_node_dir;
@@ -53,12 +53,15 @@ pub fn create_parent_dirs(path: &Path) -> io::Result<()> {
     inherit_dir_owner(&created.into(), directory)
 }
 
-/// Keeps a file that root creates with `mode` readable by the node. It gets the owner and group of the file at `path`
-/// that it replaces, or else those of the directory.
-pub(crate) fn inherit_owner(file: &File, path: &Path, mode: u32) -> io::Result<()> {
-    let Ok(replaced) = fs::metadata(path) else { return inherit_dir_owner(file, path) };
-
+/// Keeps a file that root has created at `temporary` with `mode` readable by the node. It gets the owner and group of
+/// the file that it replaces, at `path` in the same directory, or else those of the directory.
+pub(crate) fn inherit_owner(file: &File, temporary: &Path, path: &Path, mode: u32) -> io::Result<()> {
     change_as_root(|| {
+        let directory = containing_dir(file, temporary)?;
+        let Ok(replaced) = open_entry(&directory, path).and_then(|entry| entry.metadata()) else {
+            return inherit_dir_owner(file, temporary);
+        };
+
         fchown(file, Some(replaced.uid()), Some(replaced.gid()))?;
         // The node reads a file that root owns through its group, or because it is public.
         if replaced.uid() == 0 {
@@ -68,10 +71,69 @@ pub(crate) fn inherit_owner(file: &File, path: &Path, mode: u32) -> io::Result<(
     })
 }
 
-/// Gives a file that root creates at `path` the owner and group of its directory.
+/// Gives a file that root has created at `path` the owner and group of its directory.
 pub(crate) fn inherit_dir_owner(file: &File, path: &Path) -> io::Result<()> {
-    let directory = fs::metadata(parent_dir(path))?;
-    change_as_root(|| fchown(file, Some(directory.uid()), Some(directory.gid())))
+    change_as_root(|| {
+        let directory = containing_dir(file, path)?.metadata()?;
+        fchown(file, Some(directory.uid()), Some(directory.gid()))
+    })
+}
+
+/// Opens the directory of `path`, and verifies that it contains `file`. The node's user could otherwise swap a link in
+/// that path, and become the owner of a file in one of root's directories.
+fn containing_dir(file: &File, path: &Path) -> io::Result<File> {
+    let directory = File::open(parent_dir(path))?;
+    let entry = open_entry(&directory, path)?.metadata()?;
+    let created = file.metadata()?;
+
+    if entry.dev() != created.dev() || entry.ino() != created.ino() {
+        return Err(changed_meanwhile(path));
+    }
+    Ok(directory)
+}
+
+/// Opens the last component of `path` in `directory`, unless it is a symbolic link.
+fn open_entry(directory: &File, path: &Path) -> io::Result<File> {
+    let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
+    Ok(rustix::fs::openat(directory, path.file_name().unwrap_or_default(), flags, Mode::empty())?.into())
+}
+
+fn changed_meanwhile(path: &Path) -> io::Error {
+    io::Error::other(format!("another process changed {} meanwhile", path.display()))
+}
+
+/// Atomically replaces a file that still contains `expected`, and keeps its owner and mode. All steps use one
+/// directory handle, so that a swapped link cannot make root overwrite another file.
+///
+/// # Errors
+/// The file has other contents, or an error of the file system.
+pub fn replace_unchanged(path: &Path, expected: &[u8], contents: &[u8]) -> io::Result<()> {
+    let path = fs::canonicalize(path)?;
+    let directory = File::open(parent_dir(&path))?;
+    let original = open_entry(&directory, &path)?;
+    let metadata = original.metadata()?;
+
+    let mut current = Vec::new();
+    original.take(expected.len() as u64 + 1).read_to_end(&mut current)?;
+    if !metadata.is_file() || current != expected {
+        return Err(changed_meanwhile(&path));
+    }
+
+    let name = path.file_name().unwrap_or_default();
+    let mut temporary = name.to_owned();
+    temporary.push(".replacement");
+    // A crash may have left this name behind.
+    rustix::fs::unlinkat(&directory, &temporary, AtFlags::empty()).unwrap_or_default();
+
+    let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC;
+    let mut file = File::from(rustix::fs::openat(&directory, &temporary, flags, Mode::RUSR | Mode::WUSR)?);
+    file.write_all(contents)?;
+    fchown(&file, Some(metadata.uid()), Some(metadata.gid()))?;
+    file.set_permissions(metadata.permissions())?;
+    file.sync_all()?;
+
+    rustix::fs::renameat(&directory, &temporary, &directory, name)?;
+    sync_parent_dir(&path)
 }
 
 fn change_as_root(change: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
@@ -97,5 +159,12 @@ mod tests {
 
         let error = sync_parent_dir(Path::new("/proc/missing/backup.tar")).unwrap_err();
         assert!(error.to_string().contains("/proc/missing"), "{error}");
+    }
+
+    #[test]
+    fn directory_of_another_file_is_rejected() {
+        let path = Path::new("/dev/null");
+        containing_dir(&File::open(path).unwrap(), path).unwrap();
+        containing_dir(&File::open("/dev/zero").unwrap(), path).unwrap_err();
     }
 }

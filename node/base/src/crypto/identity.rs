@@ -256,7 +256,7 @@ fn write_temporary(path: &Path, bytes: &[u8], mode: u32, inherits_owner: bool) -
         _ => {}
     }
     let mut file = OpenOptions::new().create_new(true).write(true).mode(mode).open(&temporary)?;
-    let owned = if inherits_owner { inherit_owner(&file, path, mode) } else { Ok(()) };
+    let owned = if inherits_owner { inherit_owner(&file, &temporary, path, mode) } else { Ok(()) };
     match owned.and_then(|()| file.write_all(bytes)).and_then(|()| file.sync_all()) {
         Ok(()) => Ok(temporary),
         Err(problem) => {

@@ -1,8 +1,6 @@
 //! `symbolon node set-address`, and the offer to run it before a node with the issuer's address invites another.
 
-use std::io::{self, IsTerminal, Write};
-use std::os::unix::fs::{MetadataExt, fchown};
-use std::path::Path;
+use std::io::{self, IsTerminal};
 use std::sync::mpsc;
 use std::time::Duration;
 use std::{fs, thread};
@@ -13,6 +11,7 @@ use symbolon_server::net::dial::Target;
 use symbolon_server::pki::tls::bare_host;
 use symbolon_server::setup::deployment::Deployment;
 use symbolon_server::setup::own_address::{self, shares_issuer_host};
+use symbolon_server::storage::files::replace_unchanged;
 use toml::de::DeTable;
 
 use super::connection::GlobalArgs;
@@ -137,7 +136,8 @@ fn store_address(settings: &Settings, address: &str) -> Result<(), Failure> {
         ))
     };
 
-    let text = config::read_text(path).map_err(failed)?;
+    let original = fs::read(path).map_err(failed)?;
+    let text = config::decode_text(&original).map_err(io::Error::other).map_err(failed)?;
     let mut text = with_option(&text, "http", "address", address).map_err(failed)?;
     let changed = parse_settings(path, &text)?;
     if changed.address != address {
@@ -153,7 +153,7 @@ fn store_address(settings: &Settings, address: &str) -> Result<(), Failure> {
         text = with_option(&text, "cluster", "issuer", &settings.issuer).map_err(failed)?;
         parse_settings(path, &text)?;
     }
-    replace_file(path, &text).map_err(failed)
+    replace_unchanged(path, &original, text.as_bytes()).map_err(failed)
 }
 
 /// Sets a text option in a TOML document, and preserves its comments and layout.
@@ -180,25 +180,21 @@ fn with_option(text: &str, section: &str, name: &str, value: &str) -> io::Result
     Ok(edited)
 }
 
-/// Replaces a file atomically. It keeps its owner and mode, so that the node can read it after a change by root.
-fn replace_file(path: &Path, text: &str) -> io::Result<()> {
-    let path = fs::canonicalize(path)?;
-    let original = fs::metadata(&path)?;
-    let directory = path.parent().unwrap_or(&path);
-
-    let mut file = tempfile::NamedTempFile::new_in(directory)?;
-    file.write_all(text.as_bytes())?;
-    fchown(file.as_file(), Some(original.uid()), Some(original.gid()))?;
-    file.as_file().set_permissions(original.permissions())?;
-    file.as_file().sync_all()?;
-
-    file.persist(&path)?;
-    fs::File::open(directory)?.sync_all()
-}
-
 #[cfg(test)]
 mod tests {
-    use super::with_option;
+    use super::{fs, replace_unchanged, with_option};
+
+    #[test]
+    fn file_with_other_contents_is_not_replaced() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        fs::write(&file, "theirs").unwrap();
+
+        replace_unchanged(file.path(), b"ours", b"new").unwrap_err();
+        assert_eq!(fs::read(&file).unwrap(), b"theirs");
+
+        replace_unchanged(file.path(), b"theirs", b"new").unwrap();
+        assert_eq!(fs::read(&file).unwrap(), b"new");
+    }
 
     #[test]
     fn option_is_set_in_every_toml_layout() {
