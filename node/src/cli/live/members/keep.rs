@@ -1,8 +1,9 @@
 //! Decides which members an expulsion keeps.
 
 use symbolon_api::members::Member;
+use symbolon_api::statistics::Statistics;
 
-use super::{Membership, RemoteNode, describe_member, is_in, is_unconfirmed};
+use super::{Membership, RemoteNode, describe_member, is_in};
 use crate::cli::Failure;
 
 /// The member that is kept without `--keep`: the one whose identity file this command uses, which therefore is the
@@ -13,7 +14,8 @@ pub(super) async fn local_member<'a>(node: &RemoteNode, known: &'a Membership) -
         known.members.iter().find(|member| member.node_id == id && member.member && !member.by_cluster_key)?;
 
     // A restored node may have been expelled since its backup.
-    (!is_unconfirmed(node).await).then_some(local)
+    let statistics = node.get::<Statistics>("/api/gossip/stats").await.ok()?;
+    (statistics.unconfirmed != Some(true)).then_some(local)
 }
 
 /// Requires one decision about each member that the cluster key has not admitted.
