@@ -92,8 +92,11 @@ pub(super) fn run(args: &RestoreArgs, globals: &live::GlobalArgs) -> Result<(), 
         .mark_members_unverified(&staged_path(&database), plan.settings.peers_file().exists())
         .map_err(backup_failure)?;
     let kept = plan.install_files(&stopped, &mut staged, &backup.manifest)?;
+    // The node may have received the CA key after this backup.
+    let ca_key = plan.settings.tls_cert.with_file_name("ca.key");
+    let has_all_keys = !ca_key.exists() || plan.files.iter().any(|(file, _)| file.path == ca_key);
     // With a key file, this may be a scheduled backup, which expires.
-    if plan.settings.backup_key_file.is_none() {
+    if has_all_keys && plan.settings.backup_key_file.is_none() {
         record_if_full(&plan.settings, &backup.manifest);
     }
     let has_peers = peers > 0 || store::has_peers(&plan.settings.peers_file());
