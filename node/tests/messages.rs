@@ -39,6 +39,7 @@ const ROUTES_CRATE: &str = "node/web/http/src/";
 const NON_ROUTE_MODULES: &[&str] = &["compat.rs", "i18n/", "recipes/", "settings/", "setup/"];
 /// Sources whose sentences may have translations: the console shows those that validate settings and CSV files.
 const PARTLY_TRANSLATED_SOURCES: &[&str] = &[
+    "core/src/replica/readiness/one_way_links.rs",
     "node/import/src/",
     "node/base/src/config/",
     "node/base/src/formats/mail_message.rs",

@@ -92,18 +92,17 @@ fn a_command_waits_for_a_node_that_has_only_just_begun() {
     let text = std::fs::read_to_string(&config).expect("init made it");
     std::fs::write(&config, text.replace("[http]\n", "[http]\nplain = true\n")).expect("ours");
     let begun = r#"{"error":"unavailable","message":"this node has only just begun: try again in a moment"}"#;
-    // The first two requests ask whether the issuer URL depends on one node, and whether the database is confirmed.
-    let answers = [
-        ("200 OK", "{}"),
-        ("200 OK", "{}"),
-        ("503 Service Unavailable", begun),
-        ("201 Created", r#"{"invitation":"a string"}"#),
-    ];
+    let answers = [("503 Service Unavailable", begun), ("201 Created", r#"{"invitation":"a string"}"#)];
     let node = std::thread::spawn(move || {
-        for (status, body) in answers {
+        let mut answers = answers.into_iter().peekable();
+        while answers.peek().is_some() {
             let (mut stream, _) = listener.accept().expect("a command");
-            let lines = BufReader::new(stream.try_clone().expect("a socket")).lines();
-            lines.map_while(Result::ok).find(|line| line.is_empty()).expect("the end of the head");
+            let mut lines = BufReader::new(stream.try_clone().expect("a socket")).lines().map_while(Result::ok);
+            let is_invitation = lines.next().expect("a request line").starts_with("POST ");
+            lines.find(|line| line.is_empty()).expect("the end of the head");
+
+            // The other requests only collect warnings.
+            let (status, body) = answers.next_if(|_| is_invitation).unwrap_or(("200 OK", "{}"));
             let length = body.len();
             let head = format!(
                 "HTTP/1.1 {status}\r\nContent-Type: application/json\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n"

@@ -254,6 +254,7 @@ fn alarm_codes_match_the_manual_and_core_mode_accepts_exactly_those_of_the_repli
     let read = |file: &str| std::fs::read_to_string(format!("{}/../{file}", env!("CARGO_MANIFEST_DIR"))).unwrap();
     let (manual, source) = (read("docs/reference/readiness.md"), read("core/src/replica/readiness/conditions.rs"));
     let replica = source.split_once("fn alarms(").unwrap().1.split_once("\n    }\n").unwrap().0;
+    let replica = replica.to_owned() + &read("core/src/replica/readiness/one_way_links.rs");
     let rows = manual.split_once("## Alarms").unwrap().1.lines().filter_map(|row| row.split('|').nth(1));
     let mut codes = Vec::from_iter(rows.flat_map(|cell| cell.split('`').skip(1).step_by(2)));
     for code in &codes {
