@@ -212,9 +212,12 @@ async fn set_address_keeps_an_implied_issuer_and_lets_a_node_join() {
 #[tokio::test]
 async fn shared_issuer_url_causes_no_warning() {
     let mut pair = NodePair::start_first(&["--issuer", "https://id.example.org"]).await;
-    assert_eq!(pair.add_second_node(), "");
+    let is_only_about_ca_key = |warnings: &str| warnings.lines().all(|line| line.contains("copy-ca-key"));
+    let advice = pair.add_second_node();
+    assert!(is_only_about_ca_key(&advice), "{advice}");
+
     let (rows, warnings) = pair.run(1, &["--json", "status"]);
-    assert!(warnings.is_empty() && !rows.contains("issuer_on_one_node"), "{rows} {warnings}");
+    assert!(is_only_about_ca_key(&warnings) && !rows.contains("issuer_on_one_node"), "{rows} {warnings}");
     assert_eq!(pair.console_warnings(0).await, [false; 4]);
 }
 

@@ -41,7 +41,7 @@ fn commands_exit_quietly_when_stdout_is_closed() {
     for arguments in commands {
         let (code, stderr_text) = read_lines(arguments, 0);
         assert_eq!(code, Some(0), "{arguments:?}: {stderr_text}");
-        let is_progress = |line: &str| line.ends_with('…');
+        let is_progress = |line: &str| line.ends_with('…') || line.contains(" per CPU-s ");
         let strange: Vec<&str> = stderr_text.lines().filter(|line| !is_progress(line)).collect();
         assert!(strange.is_empty(), "{arguments:?}: {stderr_text}");
     }

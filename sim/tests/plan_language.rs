@@ -133,7 +133,7 @@ const ACTIONS: &[&str] = &[
     "slow-link = 16",
     "block-inbound = true",
     "change-address = true",
-    "share-address = 'n2'",
+    "share-address = \"n2\"",
     "reconfigure = \"access-ttl\", to = \"5s\"",
     "blackhole-links = true",
     "fill-disk = true",
