@@ -35,6 +35,16 @@ pub fn sync_dir(directory: &Path) -> io::Result<()> {
     })
 }
 
+/// Opens a file for writing without truncating it, or creates it with mode 600. Rejects a symbolic link, through which
+/// the directory's owner could make root write another file.
+///
+/// # Errors
+/// `path` is a symbolic link, or an error of the file system.
+pub fn open_private_file(path: &Path) -> io::Result<File> {
+    let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+    Ok(rustix::fs::open(path, flags, Mode::RUSR | Mode::WUSR)?.into())
+}
+
 /// Creates the missing directories above `path`. If root does so, they belong to the owner of their parent.
 ///
 /// # Errors

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io;
-use std::os::unix::fs::{MetadataExt, chown};
+use std::os::unix::fs::{MetadataExt, lchown};
 use std::path::Path;
 
 const PASSWD_FILE: &str = "/etc/passwd";
@@ -33,7 +33,8 @@ impl FileOwner {
         }
         let id = |file, wanted: &str| find_entry(file, |name, _| name == wanted).map(|(_, id)| id);
         let Some(user) = id(PASSWD_FILE, &self.user) else { return Ok(false) };
-        chown(path, Some(user), id(GROUP_FILE, &self.group)).map(|()| true)
+        // The node's user could have replaced the file with a link to one of root's.
+        lchown(path, Some(user), id(GROUP_FILE, &self.group)).map(|()| true)
     }
 }
 

@@ -2,9 +2,8 @@
 //! once it is complete. Errors are messages for the operator.
 
 use std::error::Error;
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use symbolon_core::crypto::Crypto;
@@ -17,7 +16,7 @@ use symbolon_server_base::backup::{
 use symbolon_server_base::config::Settings;
 use symbolon_server_base::crypto::identity::ProtectionKey;
 use symbolon_server_base::crypto::password;
-use symbolon_server_base::files::sync_parent_dir;
+use symbolon_server_base::files::{open_private_file, sync_parent_dir};
 
 use crate::storage::store;
 
@@ -64,8 +63,7 @@ impl<'a> BackupJob<'a> {
         let directory = directory.map_err(|problem| format!("{}: {problem}", data_dir.display()))?;
         let failed = |problem: io::Error| format!("{}: {problem}", file.display());
         // Do not truncate before the lock is held, because another process may be writing this file.
-        let archive =
-            OpenOptions::new().create(true).truncate(false).write(true).mode(0o600).open(&file).map_err(failed)?;
+        let archive = open_private_file(&file).map_err(failed)?;
         match archive.try_lock() {
             Ok(()) => {}
             Err(fs::TryLockError::WouldBlock) => {

@@ -1,9 +1,9 @@
 //! The lock that keeps two processes from writing one database.
 
-use std::fs::{File, OpenOptions, TryLockError};
-use std::os::unix::fs::OpenOptionsExt;
+use std::fs::{File, TryLockError};
 use std::path::Path;
 
+use symbolon_server_base::files::open_private_file;
 use symbolon_server_base::ports::StoreError;
 
 /// Holds the lock until it is dropped.
@@ -21,8 +21,7 @@ impl Drop for DatabaseLock {
 pub(super) fn lock_database(path: &Path) -> Result<DatabaseLock, StoreError> {
     let lock_path = path.with_extension("lock");
     let io = |source| StoreError::Io { path: lock_path.clone(), source };
-    let file =
-        OpenOptions::new().create(true).truncate(false).write(true).mode(0o600).open(&lock_path).map_err(io)?;
+    let file = open_private_file(&lock_path).map_err(io)?;
     match file.try_lock() {
         Ok(()) => Ok(DatabaseLock(file)),
         Err(TryLockError::WouldBlock) => Err(StoreError::Locked(path.to_owned())),
