@@ -141,3 +141,42 @@ fn restore_prompts_on_the_terminal_while_the_backup_comes_from_a_pipe() {
     assert!(restore.0.wait().expect("it ends").success());
     assert!(Path::exists(&home.path().join("n2/identity.key")));
 }
+
+#[test]
+fn full_backup_is_recorded_only_with_the_ca_key_and_a_confirmed_database() {
+    let home = used_node();
+    let record = home.path().join("n1/data/last-full-backup");
+    let key = home.path().join("n1/tls/ca.key");
+    let aside = home.path().join("ca.key");
+
+    let with_key = back_up(&home);
+    fs::rename(&key, &aside).unwrap();
+    let without_key = back_up(&home);
+    fs::rename(&aside, &key).unwrap();
+
+    for (backup, is_recorded) in [(with_key, true), (without_key, false)] {
+        fs::remove_file(&record).unwrap();
+        home.run_ok(&["restore", "-", "n1", "--key-file", "-", "--force"], &[PASSPHRASE, &backup].concat());
+        assert_eq!(record.exists(), is_recorded);
+    }
+
+    home.run_ok(&["--config", CONFIG, "backup", "-", "--force"], PASSPHRASE);
+    assert!(!record.exists(), "the restored database is unconfirmed");
+}
+
+#[test]
+fn backup_and_restore_reject_links_in_place_of_their_working_files() {
+    let home = used_node();
+    let stream = [PASSPHRASE, &back_up(&home)].concat();
+    let other = home.path().join("other");
+    fs::write(&other, "unchanged").unwrap();
+
+    fs::remove_file(home.path().join("n1/data/symbolon.lock")).unwrap();
+    for name in ["n1/data/symbolon.lock", "n1/data/backup.tar.unfinished"] {
+        std::os::unix::fs::symlink(&other, home.path().join(name)).unwrap();
+    }
+
+    assert_eq!(home.run(&["--config", CONFIG, "backup", "-"], PASSPHRASE).status.code(), Some(1));
+    assert_eq!(home.run(&["restore", "-", "n1", "--key-file", "-", "--force"], &stream).status.code(), Some(1));
+    assert_eq!(fs::read(&other).unwrap(), b"unchanged");
+}

@@ -1,5 +1,7 @@
 //! The CA key and the backups while members join, leave and are lost.
 
+use symbolon_server::storage::backup::destination;
+
 use super::*;
 use crate::common::process::stderr_text;
 
@@ -56,4 +58,26 @@ fn sole_ca_key_and_incomplete_backups_are_reported_until_the_first_node_is_repla
 
     let stolen = cluster.run_with_key("n2", &["node", "expel", "n1", "--compromised"]);
     assert!(stderr_text(&stolen).contains("create a new CA"), "{stolen:?}");
+}
+
+#[test]
+fn new_ca_key_outdates_a_scheduled_backup_and_the_record_of_an_older_release() {
+    let cluster = Cluster::with_first_node();
+    let mut settings = config::read(Path::new(&cluster.config("n1")), []).unwrap();
+    let node = identity::load(&settings.identity_file, None, &crypto::production()).unwrap().node();
+    let key_file = cluster.dir.path().join("backup.key");
+    write_secret(&key_file, &cluster.key);
+    settings.backup_key_file = Some(key_file);
+    let passphrase = destination::scheduled_key(&settings).unwrap();
+
+    let scheduled = destination::Destination::open(&settings, node).unwrap();
+    let now = real_time();
+    assert!(cluster.run_with_key("n1", &["backup", scheduled.backup_path(now).to_str().unwrap()]).status.success());
+    destination::record_full_backup(&settings.data_dir, now).unwrap();
+    scheduled.verify(now, passphrase.as_ref()).unwrap();
+    assert_eq!(destination::full_backup_has_current_keys(&settings), Some(true));
+
+    std::fs::write(destination::ca_key_path(&settings), "another key").unwrap();
+    assert!(scheduled.verify(now, passphrase.as_ref()).unwrap_err().contains("CA key"));
+    assert_eq!(destination::full_backup_has_current_keys(&settings), Some(false));
 }

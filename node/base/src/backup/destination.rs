@@ -15,7 +15,7 @@ use symbolon_core::time::Wall;
 use zeroize::Zeroizing;
 
 use super::marker::Marker;
-use super::{Backup, BackupCipher};
+use super::{Backup, BackupCipher, NodeFile, node_files};
 use crate::config::Settings;
 use crate::crypto::identity::ProtectionKey;
 use crate::crypto::{password, provider, secret_text};
@@ -36,6 +36,7 @@ pub struct Destination {
     prefix: String,
     /// `None` for the default directory, which is on the database's disk.
     marker: Option<Marker>,
+    ca_key: Option<NodeFile>,
 }
 
 impl Destination {
@@ -45,7 +46,8 @@ impl Destination {
         let directory = settings.backup_dir.clone().unwrap_or_else(|| settings.data_dir.join("backups"));
         let marker_path = directory.join(format!("destination-{node}.txt"));
         let marker = settings.backup_dir.is_some().then(|| Marker::new(&marker_path, &settings.data_dir));
-        let destination = Destination { directory, prefix: format!("scheduled-{node}"), marker };
+        let ca_key = ca_key_file(settings);
+        let destination = Destination { directory, prefix: format!("scheduled-{node}"), marker, ca_key };
         if let Some(marker) = &destination.marker {
             marker.check(|| destination.list().is_ok_and(|backups| !backups.is_empty()))?;
         }
@@ -84,7 +86,8 @@ impl Destination {
         Ok(self.list()?.into_iter().filter(|created| *created <= now).max())
     }
 
-    /// Reads the whole backup from this time. Fails if it is damaged, or is not a full backup that `key` decrypts.
+    /// Reads the whole backup from this time. Fails if it is damaged. With a `key`, it must also be a full backup that
+    /// this key decrypts, and contain the node's current CA key.
     pub fn verify(&self, created: Wall, key: Option<&ProtectionKey>) -> Result<(), String> {
         let path = self.backup_path(created);
         let backup = Backup::read(&path).map_err(|problem| problem.to_string())?;
@@ -95,7 +98,12 @@ impl Destination {
         let secret = key.derive_secret(derivation).map_err(|problem| format!("{}: {problem}", path.display()))?;
         let cipher = BackupCipher::new(provider::production(), secret);
         // The checksums cover all members, so decrypting one is enough to check the key.
-        backup.extract(&member.name, Some(&cipher), &mut io::sink()).map(drop).map_err(|problem| problem.to_string())
+        backup.extract(&member.name, Some(&cipher), &mut io::sink()).map_err(|problem| problem.to_string())?;
+
+        if self.ca_key.as_ref().is_some_and(|file| lacks_file(&backup, Some(&cipher), file)) {
+            return Err(format!("{} lacks the node's current CA key", path.display()));
+        }
+        Ok(())
     }
 
     /// The times of the regular files that have exactly the names of this node's scheduled backups.
@@ -164,13 +172,37 @@ pub fn record_backed_up_keys(settings: &Settings, created: Wall) -> io::Result<(
 /// Whether the node's CA key is unchanged since its recorded full backup; `None` without such a backup.
 pub fn full_backup_has_current_keys(settings: &Settings) -> Option<bool> {
     let path = settings.data_dir.join(LAST_FULL_BACKUP_FILE);
-    // An older release leaves the file empty.
-    let is_empty = fs::metadata(&path).ok()?.len() == 0;
-    Some(is_empty || fs::read(&path).is_ok_and(|hash| hash == ca_key_hash(settings)))
+    let record = fs::metadata(&path).ok()?;
+
+    // An older release records only the backup's time.
+    if record.len() == 0 {
+        let key = fs::metadata(ca_key_path(settings)).ok();
+        return Some(key.is_none_or(|key| key.modified().ok() <= record.modified().ok()));
+    }
+    Some(fs::read(&path).is_ok_and(|hash| hash == ca_key_hash(settings)))
+}
+
+/// Whether the node has a CA key that is not in this backup.
+pub fn lacks_ca_key(backup: &Backup, cipher: Option<&BackupCipher>, settings: &Settings) -> bool {
+    ca_key_file(settings).is_some_and(|file| lacks_file(backup, cipher, &file))
+}
+
+fn lacks_file(backup: &Backup, cipher: Option<&BackupCipher>, file: &NodeFile) -> bool {
+    let Ok(current) = fs::read(&file.path).map(Zeroizing::new) else { return file.path.is_file() };
+    !backup.read_member(&file.name, cipher).is_ok_and(|archived| archived == Some(current))
+}
+
+/// Where the node stores the CA key, if it has one.
+pub fn ca_key_path(settings: &Settings) -> PathBuf {
+    settings.tls_cert.with_file_name("ca.key")
+}
+
+fn ca_key_file(settings: &Settings) -> Option<NodeFile> {
+    node_files(&settings.file, settings).into_iter().find(|file| file.path == ca_key_path(settings))
 }
 
 fn ca_key_hash(settings: &Settings) -> Vec<u8> {
-    let key = Zeroizing::new(fs::read(settings.tls_cert.with_file_name("ca.key")).unwrap_or_default());
+    let key = Zeroizing::new(fs::read(ca_key_path(settings)).unwrap_or_default());
     Sha256::digest(key.as_slice()).to_vec()
 }
 

@@ -13,7 +13,7 @@ use symbolon_core::state::{Activity, BackupSchedule, DataLoss};
 use symbolon_core::time::Wall;
 use symbolon_core::wire::position::WritePosition;
 use symbolon_server_base::backup::Backup;
-use symbolon_server_base::backup::destination::{Destination, check_space, scheduled_key};
+use symbolon_server_base::backup::destination::{Destination, ca_key_path, check_space, scheduled_key};
 use symbolon_server_base::config::Settings;
 use symbolon_server_base::ports::{Ports, Workload};
 use symbolon_server_base::runtime::handle::Handle;
@@ -44,13 +44,20 @@ fn file_stamp(path: &Path) -> FileStamp {
     Some((metadata.len(), metadata.modified().ok()?))
 }
 
+/// The stamps of the files whose change outdates a full backup.
+#[derive(Clone, Copy, PartialEq)]
+struct KeyStamps {
+    passphrase: FileStamp,
+    ca_key: FileStamp,
+}
+
 /// Decides whether the latest backup must be replaced before the next one is due, and which backups have expired.
 #[derive(Default)]
 struct Verifier {
-    /// The last backup that passed, with the stamps of its file and the key file. It is read again if either changes.
-    passed: Option<(Wall, FileStamp, FileStamp)>,
-    /// When a backup was last replaced, and the stamp of the key file at that time.
-    replaced: Option<(Wall, FileStamp)>,
+    /// The last backup that passed, with the stamps of its file and the keys. It is read again if one changes.
+    passed: Option<(Wall, FileStamp, KeyStamps)>,
+    /// When a backup was last replaced, and the stamps of the keys at that time.
+    replaced: Option<(Wall, KeyStamps)>,
     /// Whether each existing backup was intact when its file had this stamp, so that it is read only once.
     checked: BTreeMap<Wall, (FileStamp, bool)>,
 }
@@ -100,7 +107,10 @@ impl Verifier {
         now: Wall,
     ) -> Result<bool, String> {
         let Some(latest) = destination.latest(now)? else { return Ok(true) };
-        let key_stamp = settings.backup_key_file.as_deref().and_then(file_stamp);
+        let key_stamp = KeyStamps {
+            passphrase: settings.backup_key_file.as_deref().and_then(file_stamp),
+            ca_key: file_stamp(&ca_key_path(settings)),
+        };
         let stamps = Some((latest, file_stamp(&destination.backup_path(latest)), key_stamp));
         if self.passed == stamps {
             return Ok(false);

@@ -93,7 +93,10 @@ pub(super) fn run(args: &BackupArgs, globals: &live::GlobalArgs) -> Result<(), F
     } else {
         job.finish(&snapshot, &target).map_err(backup_failure)?
     };
-    record_if_full(&settings, &manifest);
+    // An unconfirmed database may be empty, and then cannot rebuild the cluster.
+    if !snapshot.is_unconfirmed {
+        record_if_full(&settings, &manifest);
+    }
     print_summary(args, &manifest, &omitted, length, globals.json())
 }
 

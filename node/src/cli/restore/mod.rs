@@ -18,6 +18,7 @@ use super::{Failure, confirm, live, parse_settings, print};
 use symbolon_server::config::{self, Settings};
 use symbolon_server::crypto::provider as crypto;
 use symbolon_server::runtime::ports::StoreError;
+use symbolon_server::storage::backup::destination::lacks_ca_key;
 use symbolon_server::storage::backup::{
     ArchiveEntry, Backup, BackupCipher, CONFIGURATION, DATABASE, FileOwner, IDENTITY, Manifest, NodeFile, node_files,
 };
@@ -93,8 +94,7 @@ pub(super) fn run(args: &RestoreArgs, globals: &live::GlobalArgs) -> Result<(), 
         .map_err(backup_failure)?;
     let kept = plan.install_files(&stopped, &mut staged, &backup.manifest)?;
     // The node may have received the CA key after this backup.
-    let ca_key = plan.settings.tls_cert.with_file_name("ca.key");
-    let has_all_keys = !ca_key.exists() || plan.files.iter().any(|(file, _)| file.path == ca_key);
+    let has_all_keys = !lacks_ca_key(&backup, seal.as_ref(), &plan.settings);
     // With a key file, this may be a scheduled backup, which expires.
     if has_all_keys && plan.settings.backup_key_file.is_none() {
         record_if_full(&plan.settings, &backup.manifest);
