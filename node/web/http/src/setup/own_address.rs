@@ -65,8 +65,10 @@ pub fn parse(typed: &str, settings: &Settings) -> Option<String> {
 
 fn is_destination(host: &str) -> bool {
     match without_brackets(host).parse::<IpAddr>() {
-        Ok(ip) => !ip.is_unspecified(),
-        Err(_) => !host.is_empty() && host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte)),
+        Ok(ip) => !ip.is_unspecified() && !ip.is_multicast(),
+        // A mistyped IP address or a lone port is not a host name. Resolvers read 192.168.1 as 192.168.0.1.
+        Err(_) if host.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.') => false,
+        Err(_) => host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte)),
     }
 }
 
@@ -96,6 +98,13 @@ mod tests {
         for typed in ["", "0.0.0.0", "::", "http://n1", "n1/path", "eva@n1", "n1:0", "n1:65536", "n1,n2", "https://"]
         {
             assert_eq!(parse(typed, &settings), None, "{typed:?}");
+        }
+    }
+
+    #[test]
+    fn mistyped_ip_addresses_are_refused() {
+        for typed in ["192.0.2", "192.0.2.300", "https://192.0.2:443", "8443", "224.0.0.1"] {
+            assert_eq!(parse(typed, &listening_on("0.0.0.0:8443")), None, "{typed}");
         }
     }
 
