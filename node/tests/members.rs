@@ -1,6 +1,7 @@
 //! Tests joining a cluster with an invitation and leaving it, using real processes and only the command line.
 
 mod ca_key;
+mod keep;
 
 use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt;
