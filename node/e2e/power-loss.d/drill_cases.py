@@ -1,6 +1,7 @@
 """Runs `symbolon check failover` against setups that survive a power loss, and setups that only appear to.
 
   drill            a floating address: one drill on each member, the first with an operator who cuts the power
+  drill-firewall   a floating address, with host firewalls that drop VRRP or clients
   drill-remote     a load balancer: one scripted drill from another machine, with an API token
   drill-failures   an unresolvable issuer, a lone proxy on a member, a port forward, and outages that prove nothing
   drill-dns        DNS records, with healthy, unready and dead nodes"""
@@ -13,7 +14,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from failover_setups import ISSUER, ISSUER_HOST, Balancer, Cluster, DnsRecords, FloatingAddress, enable_proxy
+from failover_setups import FLOATING_ADDRESS, ISSUER, ISSUER_HOST, Balancer, Cluster, DnsRecords, FloatingAddress, enable_proxy
 from harness.checks import check, until
 from harness.lan import Host, Lan, Member
 
@@ -64,6 +65,30 @@ def floating_address(lan: Lan) -> None:
     check("the gap includes the address's move", report["machines"][0]["gap_ms"] > 300, report)
 
     drill_on(active, *SCRIPTED).expect("a drill on the other member verifies failover", VERIFIED)
+
+    owner = cluster.active()
+    report = drill_on(owner, *SCRIPTED).expect("a repeated drill without a takeover confirms nothing", INCOMPLETE)
+    check("the active machine remains", report["remaining"] == [owner.name], report)
+
+
+def firewall(lan: Lan) -> None:
+    cluster = FloatingAddress(lan, 2)
+    hosts = [member.host for member in cluster.members]
+    active = cluster.active()
+    (standby,) = (member for member in cluster.members if member is not active)
+
+    def drop(packets: str) -> None:
+        chain = f"chain incoming {{ type filter hook input priority 0; iif eth0 {packets} drop; }}"
+        for host in hosts:
+            host.run("nft", f"add table inet firewall; delete table inet firewall; table inet firewall {{ {chain}; }}")
+
+    drop(f"ip saddr != {{ {active.host.address}, {standby.host.address} }} tcp dport 443")
+    drill_on(standby, *SCRIPTED).expect("a firewall that admits only members fails", FAILED, "from the floating address")
+
+    drop("ip protocol 112")
+    until("both machines have the address", lambda: all(host.has_address(FLOATING_ADDRESS) for host in hosts))
+    report = drill_on(active, *SCRIPTED).expect("a firewall that drops VRRP fails", FAILED, "from the floating address")
+    check("no machine was unplugged", "machines" not in report, report)
 
 
 def remote(lan: Lan) -> None:
@@ -144,6 +169,7 @@ def dns_records(lan: Lan) -> None:
 
 CASES: dict[str, Callable[[Lan], None]] = {
     "drill": floating_address,
+    "drill-firewall": firewall,
     "drill-remote": remote,
     "drill-failures": failures,
     "drill-dns": dns_records,

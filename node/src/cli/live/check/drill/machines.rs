@@ -7,6 +7,7 @@ use std::time::Duration;
 use symbolon_api::failover::DrilledNode;
 use symbolon_server::net::dial::Target;
 use symbolon_server::net::tcp;
+use tokio::net::{TcpSocket, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
@@ -80,10 +81,30 @@ impl Machine {
         }
         strongest
     }
+
+    /// Whether the machine is up, but silent on the port of `floating` for connections from that address.
+    pub(super) async fn ignores(&self, floating: SocketAddr) -> bool {
+        let mut strongest = Presence::Unknown;
+        for address in self.addresses.iter().filter(|address| address.is_ipv4() == floating.is_ipv4()) {
+            let target = SocketAddr::new(address.ip(), floating.port());
+            strongest = strongest.max(classify(connect_from(floating.ip(), target)).await);
+        }
+        strongest == Presence::Silent && self.presence().await == Presence::Accepting
+    }
+}
+
+async fn connect_from(source: IpAddr, target: SocketAddr) -> io::Result<TcpStream> {
+    let socket = if source.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
+    socket.bind(SocketAddr::new(source, 0))?;
+    socket.connect(target).await
 }
 
 async fn presence_at(address: SocketAddr) -> Presence {
-    let Ok(attempt) = timeout(SILENCE, tcp::connect(address)).await else { return Presence::Silent };
+    classify(tcp::connect(address)).await
+}
+
+async fn classify(connection: impl Future<Output = io::Result<TcpStream>>) -> Presence {
+    let Ok(attempt) = timeout(SILENCE, connection).await else { return Presence::Silent };
     match attempt.map_err(|error| error.kind()) {
         Ok(_) => Presence::Accepting,
         Err(ErrorKind::ConnectionRefused | ErrorKind::ConnectionReset) => Presence::Refusing,
@@ -114,13 +135,24 @@ fn is_own_address(address: SocketAddr) -> bool {
     address.ip().is_loopback() || source_address(address).is_ok_and(|source| source == address.ip())
 }
 
+/// Whether this machine has the address, possibly as a secondary one.
+pub(super) fn is_assigned(address: SocketAddr) -> bool {
+    if address.is_ipv6() {
+        return is_own_address(address);
+    }
+
+    // Linux never selects a secondary IPv4 address as the source. It routes from a bound address only if that is local,
+    // even with `ip_nonlocal_bind`.
+    UdpSocket::bind((address.ip(), 0)).and_then(|socket| socket.connect(address)).is_ok()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[tokio::test]
     async fn stopped_process_is_not_a_silent_machine() {
-        let socket = tokio::net::TcpSocket::new_v4().unwrap();
+        let socket = TcpSocket::new_v4().unwrap();
         socket.bind((Ipv4Addr::LOCALHOST, 0).into()).unwrap();
         let machine = Machine { nodes: Vec::new(), addresses: vec![socket.local_addr().unwrap()], is_own: false };
         assert_eq!(machine.presence().await, Presence::Refusing);

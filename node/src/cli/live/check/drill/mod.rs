@@ -3,6 +3,7 @@
 //! A machine cannot observe its own outage, so a drill on a member tests only the other machines. The cluster stores
 //! one result per member, and the results of several drills add up.
 
+mod floating;
 mod gaps;
 mod machines;
 mod outage;
@@ -28,8 +29,11 @@ use crate::cli::live::{show, time_args};
 
 pub(super) const EXIT_CODES: &str = "Exit codes: 0 verified, 1 failed, 2 usage or configuration error, 4 the tested \
                                      machines passed, but others remain.";
-const REMEDY: &str = "Use a floating address, or a load balancer on another machine: see \
+const REMEDY: &str = "With a floating address, check that keepalived runs on every machine. Otherwise, set one up, \
+                      or a load balancer on another machine: see \
                       `symbolon failover settings --help` and docs/operate/issuer-url.md";
+const MEMBER_SCOPE: &str = "This covers only requests from the machines that ran the drills. To test your clients' \
+                            route and the firewalls on it, run the drill on a client's machine with --url.";
 /// How often a result is sent. A load balancer needs a few seconds to notice that a node is back.
 const RECORD_ATTEMPTS: usize = 5;
 
@@ -78,9 +82,12 @@ impl DrillArgs {
         drill.resolve_issuer(&globals.issuer_probe()?.trusting(self.ca_file.clone())).await?;
         let selected = drill.select_machines()?;
         drill.check_issuer_addresses().await?;
+        drill.check_floating_address().await?;
 
-        drill.test_machines(selected).await?;
-        drill.summarize().await
+        let still_active = drill.test_machines(selected).await?;
+        // Unplugging only standby machines cannot confirm that an earlier verdict is still true.
+        let to_repeat = if cluster.verified { still_active } else { BTreeSet::new() };
+        drill.summarize(&to_repeat).await
     }
 }
 
@@ -101,7 +108,12 @@ impl Drill<'_> {
             }
 
             let client = probe.client(&self.issuer, address).map_err(Failure::Usage)?;
-            self.endpoints.push(Arc::new(Endpoint { address, client, members: members.clone() }));
+            self.endpoints.push(Arc::new(Endpoint {
+                address,
+                port: target.port(),
+                client,
+                members: members.clone(),
+            }));
         }
 
         if self.endpoints.is_empty() {
@@ -154,12 +166,14 @@ impl Drill<'_> {
         Ok(())
     }
 
-    async fn test_machines(&self, mut remaining: Vec<&Machine>) -> Result<(), Failure> {
+    /// If only standby machines were unplugged, returns the IDs of the nodes that served the issuer URL.
+    async fn test_machines(&self, mut remaining: Vec<&Machine>) -> Result<BTreeSet<String>, Failure> {
         let mut signals = InterruptSignals::listen()
             .map_err(|problem| Failure::Failed(format!("cannot install signal handlers: {problem}")))?;
         self.announce(&format!("Testing {}. If failover does not work, users will notice an outage.", self.issuer));
 
         let mut results = Vec::new();
+        let mut still_active = BTreeSet::new();
         while !remaining.is_empty() {
             interruptible(&mut signals, self.await_cluster()).await?;
             let started_at = tokio::time::Instant::now();
@@ -169,6 +183,14 @@ impl Drill<'_> {
             let responders = traffic.responders(started_at);
             let active = remaining.iter().position(|machine| responders.iter().any(|id| machine.has_node(id)));
             let machine = remaining.remove(active.unwrap_or(0));
+            if active.is_some() {
+                still_active.clear();
+            } else {
+                self.announce(&format!("note: {} is on standby, so this step tests no takeover", machine.name()));
+                if results.is_empty() {
+                    still_active = responders;
+                }
+            }
 
             let outcome = self.test_machine(machine, traffic, &mut signals, &mut results).await;
             self.check.report.set_field("machines", json!(results));
@@ -176,7 +198,8 @@ impl Drill<'_> {
         }
 
         // Behind a load balancer, the summary may come from a node that has yet to receive the last result.
-        interruptible(&mut signals, self.await_cluster()).await
+        interruptible(&mut signals, self.await_cluster()).await?;
+        Ok(still_active)
     }
 
     async fn test_machine(
@@ -207,6 +230,11 @@ impl Drill<'_> {
             self.await_cluster().await
         };
         let recovered = interruptible(signals, recovery).await;
+        if recovered.is_ok() && gap_ms.is_some() {
+            // The address may have moved here, and the returning machine may have taken it too.
+            self.check_floating_address().await?;
+        }
+
         let recorded = self.record(machine, &verdict).await;
         combine([self.require_pass(machine, &verdict), recovered, recorded])
     }
@@ -238,15 +266,22 @@ impl Drill<'_> {
         Ok(())
     }
 
-    /// Reports whether this drill and earlier ones cover every machine.
-    async fn summarize(&self) -> Result<(), Failure> {
-        let cluster: FailoverReport = self.check.node.get(PATH).await?;
+    /// Reports whether this drill and earlier ones cover every machine. The nodes in `to_repeat` count as untested.
+    async fn summarize(&self, to_repeat: &BTreeSet<String>) -> Result<(), Failure> {
+        let mut cluster: FailoverReport = self.check.node.get(PATH).await?;
+        for node in cluster.nodes.iter_mut().filter(|node| to_repeat.contains(&node.node_id)) {
+            node.gap_ms = None;
+        }
+
         let untested = cluster.nodes.iter().filter(|node| node.gap_ms.is_none());
         let remaining = Vec::from_iter(untested.map(|node| show::printable(&node.name)));
         self.check.report.set_field("remaining", json!(remaining));
 
-        if cluster.verified {
+        if cluster.verified && remaining.is_empty() {
             self.announce("Failover is verified: every machine has passed, in this drill or an earlier one.");
+            if self.machines.iter().any(|machine| machine.is_own) {
+                self.announce(MEMBER_SCOPE);
+            }
             return Ok(());
         }
 

@@ -21,6 +21,7 @@ const REQUEST_INTERVAL: Duration = Duration::from_millis(100);
 /// One address of the issuer URL.
 pub(super) struct Endpoint {
     pub(super) address: IpAddr,
+    pub(super) port: u16,
     pub(super) client: IssuerClient,
     /// The IDs of the nodes that may answer.
     pub(super) members: Vec<String>,
