@@ -1,10 +1,12 @@
-//! Tests that a join and a manual key rotation name the apps that cache signing keys, and the remedy.
+//! Tests that a join and a manual key rotation name the apps that cache signing keys, and the remedy, and the
+//! other warnings of `symbolon key`.
 
 use symbolon_server::recipes::key_cache::{CachingApp, warnings};
 use symbolon_server::recipes::{RecipeValues, built_in_recipes};
 
 use crate::common::browser::html;
 use crate::common::process::{serve_command, serve_until, symbolon_ok};
+use crate::common::solo::SingleNode;
 use crate::common::wait::eventually;
 use crate::common::{ChildGuard, TestNode, free_address, init_node_dir_with_rsa, path_in, symbolon};
 
@@ -66,4 +68,40 @@ fn every_recorded_command_renders_and_warnings_are_bounded() {
         assert_eq!(app.command.is_some(), cache.clear.is_some(), "{name}");
         assert_eq!(warnings(&vec![app; 100]).len(), 21);
     }
+}
+
+fn kids_in_stage(solo: &SingleNode, stage: &str) -> Vec<String> {
+    let keys = solo.run_json(&["key", "list"], "");
+    let matching = keys.as_array().expect("a list").iter().filter(|key| key["stage"] == stage);
+    matching.map(|key| key["kid"].as_str().expect("a key ID").to_owned()).collect()
+}
+
+#[test]
+fn withdrawal_names_the_existing_successor_and_accepts_a_leading_hyphen() {
+    let solo = SingleNode::start("");
+    assert!(solo.run_failing(&["key", "show", "-x1"]).contains("symbolon key list"));
+    assert!(!solo.run_failing(&["key", "withdraw", "-x1"]).contains("Usage"));
+
+    solo.run_json(&["key", "rotate"], "");
+    let active = kids_in_stage(&solo, "active").remove(0);
+    let successor = kids_in_stage(&solo, "upcoming").remove(0);
+    let withdraw = |kid: &str| {
+        let output = solo.run(&["key", "withdraw", kid, "--yes"], "");
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8_lossy(&output.stderr).into_owned()
+    };
+
+    assert!(withdraw(&active).contains(&format!("key withdraw {successor}")));
+    assert!(!withdraw(&successor).contains("key withdraw"));
+}
+
+#[test]
+fn rotation_warns_only_of_an_algorithm_at_its_key_limit() {
+    let solo = SingleNode::start("[tokens]\njwks_max_age_s = 0\nid_token_algorithms = [\"ES256\", \"ML-DSA-44\"]");
+    eventually("both keys sign", || kids_in_stage(&solo, "active").len() == 2);
+    assert!(solo.run_json(&["key", "rotate"], "")["warning"].is_null());
+    eventually("both keys are replaced", || kids_in_stage(&solo, "retiring").len() == 2);
+
+    let warning = solo.run_json(&["key", "rotate"], "")["warning"].to_string();
+    assert!(warning.contains("ML-DSA-44") && !warning.contains("ES256"), "{warning}");
 }

@@ -17,6 +17,7 @@ pub(in crate::cli) enum KeyCommand {
     /// Show a signing key.
     Show {
         /// The key ID (`kid`).
+        #[arg(allow_hyphen_values = true)]
         kid: String,
     },
     /// Rotate this node's signing key.
@@ -27,6 +28,7 @@ pub(in crate::cli) enum KeyCommand {
     /// Revoke a signing key of any node. All tokens signed with the key immediately become invalid.
     Withdraw {
         /// The key ID (`kid`).
+        #[arg(allow_hyphen_values = true)]
         kid: String,
         #[command(flatten)]
         wait: WaitArgs,
@@ -37,7 +39,8 @@ impl KeyCommand {
     pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
         match self {
             KeyCommand::List => {
-                list::<SigningKeyInfo>(node, "keys", &[field("kid"), field("stage"), field("owner")]).await
+                list::<SigningKeyInfo>(node, "keys", &[field("kid"), field("stage"), field("owner"), field("alg")])
+                    .await
             }
             KeyCommand::Show { kid } => {
                 let all = fetch_all::<SigningKeyInfo>(node, "keys").await?;
@@ -53,12 +56,31 @@ impl KeyCommand {
             }
             KeyCommand::Withdraw { kid, wait } => {
                 let path = format!("/api/admin/keys/{}", path_segment(&kid));
+                let successor = find_successor(node, &kid).await;
                 apply_change(node, ("DELETE", &path), None, &wait, "revoked the signing key").await?;
+
+                if let Some(successor) = successor {
+                    eprintln!(
+                        "symbolon: warning: an existing key of the same node takes over. If it may have leaked too, \
+                         run `symbolon key withdraw {}`.",
+                        show::printable(&successor)
+                    );
+                }
                 warn_of_key_caches(node, "a revoked key that was active is replaced at once").await;
                 Ok(())
             }
         }
     }
+}
+
+/// The ID of the upcoming key that would replace this active key. A failed request must not prevent a revocation, so
+/// it yields `None`.
+async fn find_successor(node: &RemoteNode, kid: &str) -> Option<String> {
+    let keys = fetch_all::<SigningKeyInfo>(node, "keys").await.ok()?;
+    let (active, _) = keys.iter().find(|(key, _)| key.kid == kid && key.stage == "active")?;
+    let (successor, _) =
+        keys.iter().find(|(key, _)| key.stage == "upcoming" && key.owner == active.owner && key.alg == active.alg)?;
+    Some(successor.kid.clone())
 }
 
 /// Names the apps that may reject new signing keys, on standard error. A failed request yields no warning, so that it

@@ -10,6 +10,8 @@ use hyper::StatusCode;
 use serde_json::json;
 use symbolon_api::keys::{KeyList, NewWrappingKey, SigningKeyInfo, WrappingKeyInfo};
 use symbolon_core::admin::{RotateSigningKey, SetWrappingKey, WithdrawSigningKey};
+use symbolon_core::crypto::JwsAlgorithm;
+use symbolon_core::keys::signing::max_keys;
 use symbolon_core::state::{KeyStage, TokenKey, View};
 use zeroize::Zeroizing;
 
@@ -93,8 +95,30 @@ async fn rotate_signing_key(
     admin: Admin,
     Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
+    let warning = key_limit_warning(&app.handle.view());
     let ((), receipt) = commit_change(&app, admin, RotateSigningKey, &wait).await?;
-    Ok((StatusCode::ACCEPTED, to_json(render_receipt(&receipt))).into_response())
+
+    let mut receipt = render_receipt(&receipt);
+    receipt.warning = warning;
+    Ok((StatusCode::ACCEPTED, to_json(receipt)).into_response())
+}
+
+/// Names the algorithms for which this node publishes as many keys as it may, none of which is a successor.
+fn key_limit_warning(view: &View) -> Option<String> {
+    let record = view.nodes.get(&view.identity.node)?;
+    let is_full = |algorithm: &JwsAlgorithm| {
+        let keys = record.token_keys.iter().filter(|key| key.algorithm() == *algorithm);
+        keys.filter(|key| key.stage != KeyStage::Upcoming).count() >= max_keys(*algorithm)
+    };
+
+    let names = Vec::from_iter(JwsAlgorithm::ALL.into_iter().filter(is_full).map(|algorithm| algorithm.name()));
+    (!names.is_empty()).then(|| {
+        format!(
+            "this node has reached its limit of {} keys: if `symbolon key list` shows no new one, rotate again after \
+             a retiring key has expired or been withdrawn",
+            names.join(" and ")
+        )
+    })
 }
 
 async fn withdraw_signing_key(
