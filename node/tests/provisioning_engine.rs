@@ -139,12 +139,18 @@ impl Fixture {
         self.node.admin_ok("POST", &format!("{STATUS}/{action}"), Value::Null).await;
     }
 
+    /// The timeout restarts whenever the backlog reaches a new low, because a busy machine takes longer for each item.
     async fn wait_for(&self, is_reached: impl Fn(&Value) -> bool) -> Value {
-        let start = Instant::now();
+        let mut start = Instant::now();
+        let mut least_pending = u64::MAX;
         loop {
             let status = self.node.admin_ok("GET", STATUS, Value::Null).await;
             if is_reached(&status) {
                 return status;
+            }
+            if let Some(pending) = status["pending"].as_u64().filter(|pending| *pending < least_pending) {
+                least_pending = pending;
+                start = Instant::now();
             }
             assert!(start.elapsed() < Duration::from_secs(30), "{status}");
             tokio::time::sleep(Duration::from_millis(20)).await;

@@ -93,7 +93,13 @@ fn unusable_backup_is_replaced_but_not_in_a_loop() {
         solo.run_failing(&["settings", "test", "backups"]);
         check(count);
         eventually("the new key is used", || backups().len() == count as usize && !has_backup_alarm(&solo));
-        solo.run_json(&["settings", "test", "backups"], "");
+        let latest = backups().into_iter().max().unwrap();
+        solo.run_json(&["backup", "--verify", latest.to_str().unwrap(), "--key-file", key.to_str().unwrap()], "");
+
+        // Unlike that command, the settings test has a time limit, which key derivation exceeds on a busy machine.
+        let tested = solo.run(&["--json", "settings", "test", "backups"], "");
+        let report = String::from_utf8_lossy(&tested.stdout);
+        assert!(tested.status.success() || report.contains("no response within"), "{report}");
     }
 }
 

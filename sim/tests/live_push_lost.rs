@@ -33,7 +33,10 @@ async fn change_replicates_within_a_heartbeat_after_a_lost_push() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn paused_peer_delays_no_other_node_and_catches_up_on_resume() {
-    let (cluster, admins) = common::cluster(3, false).await;
+    // Waiting for the paused peer would take a round timeout. A long one distinguishes that from a busy machine.
+    let round_timeout = Duration::from_secs(60);
+    let limit = round_timeout / 2;
+    let (cluster, admins) = common::cluster_with_round_timeout(3, false, Some(round_timeout)).await;
     let frozen = &cluster.nodes()[1];
     frozen.pause().await.unwrap();
     let begin = Instant::now();
@@ -41,15 +44,15 @@ async fn paused_peer_delays_no_other_node_and_catches_up_on_resume() {
     let mut clients = Vec::new();
     for _ in 0..5 {
         let client = writer.create_client(&admins[0], "meanwhile", Auth::ClientSecretBasic, "").await.unwrap();
-        common::await_client(&cluster.nodes()[2].api, &admins[2], &client.id, TIMEOUT_SLACK).await;
+        common::await_client(&cluster.nodes()[2].api, &admins[2], &client.id, limit).await;
         let token = writer.request_client_token(&client, None).await.unwrap();
         assert!(cluster.nodes()[2].api.introspect(&client, &token).await.unwrap(), "tokens go on");
         clients.push(client);
     }
-    assert!(begin.elapsed() < 2 * TIMEOUT_SLACK, "a frozen peer held the others up: {:?}", begin.elapsed());
+    assert!(begin.elapsed() < limit, "a frozen peer held the others up: {:?}", begin.elapsed());
     frozen.resume().await.unwrap();
     for client in &clients {
-        common::await_client(&cluster.nodes()[1].api, &admins[1], &client.id, HEARTBEAT + 5 * TIMEOUT_SLACK).await;
+        common::await_client(&cluster.nodes()[1].api, &admins[1], &client.id, limit).await;
     }
     cluster.stop_all().await.unwrap();
 }

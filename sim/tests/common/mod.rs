@@ -23,7 +23,17 @@ pub const HEARTBEAT: Duration = Duration::from_secs(2);
 
 /// Starts a cluster, and waits until its nodes have joined and hold the same state.
 pub async fn cluster(nodes: usize, proxies: bool) -> (Cluster, Vec<Session>) {
+    cluster_with_round_timeout(nodes, proxies, None).await
+}
+
+/// Like [`cluster`]. `None` selects the default round timeout.
+pub async fn cluster_with_round_timeout(
+    nodes: usize,
+    proxies: bool,
+    round_timeout: Option<Duration>,
+) -> (Cluster, Vec<Session>) {
     let gossip = GossipSettings {
+        round_timeout: round_timeout.map(Span),
         interval: Some(Span(Duration::from_millis(200))),
         heartbeat: Some(Span(HEARTBEAT)),
         ..GossipSettings::default()
