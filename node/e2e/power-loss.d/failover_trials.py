@@ -1,6 +1,7 @@
 """Injects faults, and computes what each client saw."""
 
 import random
+import signal
 import time
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
@@ -42,6 +43,14 @@ def crash(member: Member) -> Iterator[float]:
 
 
 @contextmanager
+def freeze(member: Member) -> Iterator[float]:
+    """The machine still acknowledges requests, so clients have nothing to retransmit."""
+    member.send_signal(signal.SIGSTOP)
+    yield time.time()
+    member.send_signal(signal.SIGCONT)
+
+
+@contextmanager
 def disk_fault(member: Member, switch: Path) -> Iterator[float]:
     switch.touch()
     start = time.time()
@@ -59,6 +68,7 @@ FAULTS: dict[str, Fault] = {
     "active": lambda cluster: power_loss(cluster.active()),
     "standby": lambda cluster: power_loss(standby(cluster)),
     "kill": lambda cluster: crash(cluster.active()),
+    "frozen": lambda cluster: freeze(cluster.active()),
     "hung-disk": lambda cluster: disk_fault(member := cluster.active(), cluster.disks[member].stall_file),
     "unready": lambda cluster: disk_fault(member := cluster.active(), cluster.disks[member].full_file),
 }

@@ -41,6 +41,7 @@ FLOATING_LIMITS = {
     "active": Limits(median_gap_s=3, gap_s=5),
     "standby": Limits(median_gap_s=3, gap_s=5),
     "kill": Limits(),
+    "frozen": Limits(gap_s=20),
     "hung-disk": Limits(gap_s=20),
     "unready": Limits(),
     "restarts": Limits(failed_http_requests=0),
