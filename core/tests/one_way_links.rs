@@ -2,7 +2,7 @@
 
 use symbolon_core::replica::Fact;
 
-use crate::common::cluster::Cluster;
+use crate::common::cluster::{Cluster, FaultProfile};
 
 /// The alarm's log events on a node: true for a start or a change, and false for an end.
 fn events(cluster: &Cluster, index: usize) -> Vec<bool> {
@@ -76,6 +76,17 @@ fn restarts_and_partitions_raise_no_alarm() {
         cluster.kill(1);
         cluster.run_ms(outage_ms);
         cluster.boot(1).expect("its disk is intact");
+        cluster.run_ms(3_000);
+    }
+    assert!(events(&cluster, 0).is_empty() && events(&cluster, 1).is_empty());
+}
+
+#[test]
+fn lossy_link_raises_no_alarm() {
+    let mut cluster = Cluster::with_nodes(2);
+    cluster.weather = Some(FaultProfile::new(1, 300, 0, 20));
+    for change in 0..200 {
+        cluster.define_scope(change % 2, &format!("scope-{change}"));
         cluster.run_ms(3_000);
     }
     assert!(events(&cluster, 0).is_empty() && events(&cluster, 1).is_empty());

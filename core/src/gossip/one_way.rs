@@ -17,6 +17,10 @@ const MIN_OCCURRENCES: u32 = 3;
 /// The occurrences must span this many round timeouts, because a peer that starts or stops refuses connections while
 /// it sends requests.
 const MIN_ROUND_TIMEOUTS: u32 = 2;
+/// A slow or lossy link also fails several rounds in a row, but almost never loses this many messages in a row.
+const MIN_CONSECUTIVE_LOSSES: u32 = 12;
+/// This many occurrences suffice even if probes are answered, as they are by a broken proxy or by the wrong node.
+const CONCLUSIVE_OCCURRENCES: u32 = 16;
 /// After this many failed rounds without a message, the peer may be unreachable in both directions.
 const OUTAGE_AFTER_FAILURES: u32 = 3;
 
@@ -26,6 +30,8 @@ pub(super) struct LinkDirections {
     has_sent_request: bool,
     /// True if a round got no response after the peer's last message.
     has_unanswered_round: bool,
+    /// The rounds and probes without a response, since the last response to either.
+    consecutive_losses: u32,
     outbound: Outbound,
     /// The status of the peer's rounds with this node, from its last reply.
     inbound: LinkStatus,
@@ -45,6 +51,7 @@ impl LinkDirections {
             first_seen,
             has_sent_request: false,
             has_unanswered_round: false,
+            consecutive_losses: 0,
             outbound: Outbound::Normal,
             inbound: LinkStatus::Normal,
         }
@@ -53,7 +60,17 @@ impl LinkDirections {
     /// Discards the failed rounds, because the peer has responded, or an outage explains them.
     pub fn reset_outbound(&mut self) {
         self.has_unanswered_round = false;
+        self.consecutive_losses = 0;
         self.outbound = Outbound::Normal;
+    }
+
+    /// Records a round or a probe that got no response.
+    pub fn record_loss(&mut self) {
+        self.consecutive_losses = self.consecutive_losses.saturating_add(1);
+    }
+
+    pub fn record_probe_answer(&mut self) {
+        self.consecutive_losses = 0;
     }
 }
 
@@ -74,7 +91,9 @@ impl Peer {
             Outbound::Suspect { since, occurrences } => {
                 let occurrences = occurrences.saturating_add(1);
                 let has_lasted = now.since(since) >= config.round_timeout * MIN_ROUND_TIMEOUTS;
-                if has_lasted && occurrences >= MIN_OCCURRENCES {
+                let is_silent = link.consecutive_losses >= MIN_CONSECUTIVE_LOSSES;
+                let required = if is_silent { MIN_OCCURRENCES } else { CONCLUSIVE_OCCURRENCES };
+                if has_lasted && occurrences >= required {
                     Outbound::OneWay
                 } else {
                     Outbound::Suspect { since, occurrences }
@@ -105,6 +124,7 @@ impl Peer {
             self.directions.reset_outbound();
         } else {
             self.directions.has_unanswered_round = true;
+            self.directions.record_loss();
         }
     }
 

@@ -1,8 +1,9 @@
 //! Decides when to probe a peer that does not respond, and what an answer to a probe means.
 //!
 //! Rounds with an unreachable peer back off, because each one is composed, signed and encrypted, and because failures
-//! are counted. A probe carries no data and is not authenticated. Its answer only makes this node send a request
-//! sooner: it does not count as contact, and an unanswered probe does not count as a failure.
+//! are counted. A probe carries no data and is not authenticated. Its answer makes this node send a request sooner,
+//! and delays the alarm for a one-way link. It does not count as contact, and an unanswered probe does not count as a
+//! failure.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -120,6 +121,7 @@ impl Peer {
     /// Handles the answer to the probe that left at `sent`. Returns true if the open round has stalled.
     pub(crate) fn record_probe_answer(&mut self, sent: Tick, now: Tick) -> bool {
         self.probe.is_unanswered = false;
+        self.directions.record_probe_answer();
         if self.next_probe_at().is_none() {
             return false;
         }
@@ -162,7 +164,12 @@ impl Gossip {
     /// Returns a peer whose probe is due, and records that the probe is sent now.
     pub(crate) fn take_due_probe(&mut self, now: Tick) -> Option<NodeId> {
         let (_, node) = self.next_probe().filter(|(at, _)| *at <= now)?;
-        self.peers.get_mut(&node)?.probe.record_probe(now);
+        let peer = self.peers.get_mut(&node)?;
+        if peer.probe.is_unanswered {
+            peer.directions.record_loss();
+        }
+
+        peer.probe.record_probe(now);
         self.probe_budget.spend(now);
         Some(node)
     }

@@ -302,7 +302,7 @@ impl Plan {
     /// The time from a failed request until both ends of a one-way link must have raised an alarm, in milliseconds.
     pub(crate) fn one_way_detection_ms(&self) -> u64 {
         let gossip = self.gossip.config();
-        2_500 + (gossip.heartbeat + 4 * gossip.round_timeout + 10 * gossip.interval).as_millis() as u64
+        15_000 + (gossip.heartbeat + 4 * gossip.round_timeout + 10 * gossip.interval).as_millis() as u64
     }
 
     /// The time that a transfer of this many cells takes beyond one round, in milliseconds.
