@@ -23,6 +23,8 @@ pub struct RecordFailoverDrill {
     pub survivors: Vec<String>,
     /// The longest gap in service, or `None` if the drill failed.
     pub gap_ms: Option<u32>,
+    /// True if the machine served no requests before it went down.
+    pub was_standby: bool,
 }
 
 /// Records an administrator's statement that the issuer URL fails over between the current nodes.
@@ -35,7 +37,8 @@ pub struct WithdrawFailoverConfirmation;
 
 fn record(on: &Context<'_>, evidence: FailoverEvidence, nodes: impl Iterator<Item = NodeId>) -> DecisionResult {
     let nodes = nodes.take(MAX_FAILOVER_NODES).map(|node| node.to_string()).collect_tree();
-    let record = FailoverRecord { issuer: on.state.config.issuer.clone(), at: on.now.wall, nodes, gap_ms: None };
+    let record =
+        FailoverRecord { issuer: on.state.config.issuer.clone(), at: on.now.wall, nodes, ..Default::default() };
     Ok(((), vec![Change::put(evidence.id(), &record)?]))
 }
 
@@ -63,12 +66,21 @@ impl Decision for RecordFailoverDrill {
         }
 
         let nodes = self.survivors.iter().take(MAX_FAILOVER_NODES).cloned().collect_tree();
-        let record = FailoverRecord { issuer: self.issuer.clone(), at: on.now.wall, nodes, gap_ms: self.gap_ms };
+        let mut record = FailoverRecord {
+            issuer: self.issuer.clone(),
+            at: on.now.wall,
+            nodes,
+            gap_ms: self.gap_ms,
+            was_standby: None,
+        };
 
         let mut changes = Vec::new();
         for node in on.state.current_nodes() {
             let id = FailoverRecord::drill_id(node);
             if self.nodes.contains(&node.to_string()) {
+                // A pass on standby does not contradict an earlier takeover.
+                let had_takeover = on.state.drill_record(node).is_some_and(FailoverRecord::shows_takeover);
+                record.was_standby = Some(self.was_standby && !had_takeover);
                 changes.push(Change::put(id, &record)?);
             } else if self.gap_ms.is_none() {
                 // The fix will change the routing, so the other machines must be tested again.

@@ -49,11 +49,18 @@ pub struct FailoverRecord {
     /// The longest gap in service. Present only for a drill that passed.
     #[n(3)]
     pub gap_ms: Option<u32>,
+    /// True if the machine served no requests before it went down, so that no other had to take over.
+    #[n(4)]
+    pub(crate) was_standby: Option<bool>,
 }
 
 impl FailoverRecord {
     pub(crate) fn drill_id(node: NodeId) -> String {
         format!("{DRILL_PREFIX}{node}")
+    }
+
+    pub(crate) fn shows_takeover(&self) -> bool {
+        self.gap_ms.is_some() && self.was_standby != Some(true)
     }
 
     /// Scripts may run drills, but only a signed-in administrator can confirm failover without one.
@@ -103,9 +110,11 @@ impl View {
         (record.issuer == self.config.issuer && (has_survivor || record.gap_ms.is_none())).then_some(record)
     }
 
-    /// Whether every member has passed the drill.
+    /// Whether every member has passed the drill, and at least one of them with a takeover. Machines that all have the
+    /// floating address each serve their own drill, and so pass without one.
     pub fn is_failover_verified(&self) -> bool {
         let has_passed = |node| self.drill_record(node).is_some_and(|record| record.gap_ms.is_some());
-        self.current_nodes().count() >= 2 && self.current_nodes().all(has_passed)
+        let shows_takeover = |node| self.drill_record(node).is_some_and(FailoverRecord::shows_takeover);
+        self.current_nodes().all(has_passed) && self.current_nodes().any(shows_takeover)
     }
 }

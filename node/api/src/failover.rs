@@ -47,4 +47,7 @@ pub struct DrillResult {
     /// The longest gap in service, or `null` if the drill failed.
     #[serde(deserialize_with = "Option::deserialize")]
     pub gap_ms: Option<u32>,
+    /// True if the machine served no requests before it went down. Failover is verified only if some machine did.
+    #[serde(default)]
+    pub was_standby: bool,
 }

@@ -90,6 +90,16 @@ def firewall(lan: Lan) -> None:
     report = drill_on(active, *SCRIPTED).expect("a firewall that drops VRRP fails", FAILED, "from the floating address")
     check("no machine was unplugged", "machines" not in report, report)
 
+    # Like a container, this hides from the drill that its machine has the issuer's address.
+    alias = lan.address(20)
+    lan.set_names({ISSUER_HOST: alias})
+    translation = f"type nat hook output priority -100; ip daddr {alias} dnat to {FLOATING_ADDRESS}"
+    for member in cluster.members:
+        member.host.run("nft", f"table ip container {{ chain outgoing {{ {translation}; }}; }}")
+        until(f"{member.name} has the address", lambda: member.host.has_address(FLOATING_ADDRESS))
+        report = drill_on(member, *SCRIPTED).expect(f"a drill on {member.name} without a takeover verifies nothing", INCOMPLETE)
+    check("both machines have passed", report["remaining"] == [], report)
+
 
 def remote(lan: Lan) -> None:
     cluster = Balancer(lan, "haproxy")

@@ -126,9 +126,11 @@ async fn record_drill(cx: &Client) -> Outcome {
             nodes: vec![id.to_string()],
             survivors: vec![view.identity.node.to_string()],
             gap_ms: has_passed.then_some(2000),
+            was_standby: cx.one_in(2),
         };
         let body = json!({
             "issuer": drill.issuer, "nodes": drill.nodes, "survivors": drill.survivors, "gap_ms": drill.gap_ms,
+            "was_standby": drill.was_standby,
         });
         request.send(admin.send_change(drill, api_route("POST failover", body))).await?;
         if !has_passed {

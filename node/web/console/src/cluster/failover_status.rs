@@ -92,7 +92,9 @@ fn assess<'a>(app: &'a PageContext, view: &View) -> (Level, SafeHtml<'a>) {
 
     if confirmation.is_none() && !drills.is_empty() {
         let remaining = Vec::from_iter(members.into_iter().filter(|node| view.drill_record(*node).is_none()));
-        return (Level::Untested, text.drill_incomplete(names(view, &remaining)));
+        let reason =
+            if remaining.is_empty() { text.no_takeover() } else { text.drill_incomplete(names(view, &remaining)) };
+        return (Level::Untested, reason);
     }
 
     let Some(record) = confirmation.or_else(|| view.failover_record(FailoverEvidence::Observed)) else {

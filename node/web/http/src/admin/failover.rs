@@ -56,7 +56,7 @@ async fn record(
     State(app): State<Arc<App>>,
     admin: Admin,
     Params(wait): Params<WaitParams>,
-    Json(DrillResult { issuer, nodes, survivors, gap_ms }): Json<DrillResult>,
+    Json(DrillResult { issuer, nodes, survivors, gap_ms, was_standby }): Json<DrillResult>,
 ) -> Result<Response, ApiError> {
-    apply_change(&app, admin, RecordFailoverDrill { issuer, nodes, survivors, gap_ms }, &wait).await
+    apply_change(&app, admin, RecordFailoverDrill { issuer, nodes, survivors, gap_ms, was_standby }, &wait).await
 }

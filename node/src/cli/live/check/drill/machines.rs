@@ -85,11 +85,20 @@ impl Machine {
     /// Whether the machine is up, but silent on the port of `floating` for connections from that address.
     pub(super) async fn ignores(&self, floating: SocketAddr) -> bool {
         let mut strongest = Presence::Unknown;
-        for address in self.addresses.iter().filter(|address| address.is_ipv4() == floating.is_ipv4()) {
+        for address in self.addresses.iter().filter(|address| shares_interface(**address, floating)) {
             let target = SocketAddr::new(address.ip(), floating.port());
             strongest = strongest.max(classify(connect_from(floating.ip(), target)).await);
         }
         strongest == Presence::Silent && self.presence().await == Presence::Accepting
+    }
+}
+
+/// Whether `peer` is reached through the floating address's interface. A member behind a tunnel has no route back to
+/// that address. With IPv6, the source addresses do not reveal the interface, so the /64 networks must match.
+fn shares_interface(peer: SocketAddr, floating: SocketAddr) -> bool {
+    match (peer.ip(), floating.ip()) {
+        (IpAddr::V6(peer), IpAddr::V6(floating)) => peer.segments()[..4] == floating.segments()[..4],
+        _ => source_address(peer).ok() == source_address(floating).ok(),
     }
 }
 

@@ -28,12 +28,15 @@ use crate::cli::live::connection::GlobalArgs;
 use crate::cli::live::{show, time_args};
 
 pub(super) const EXIT_CODES: &str = "Exit codes: 0 verified, 1 failed, 2 usage or configuration error, 4 the tested \
-                                     machines passed, but others remain.";
+                                     machines passed, but the test is incomplete.";
 const REMEDY: &str = "With a floating address, check that keepalived runs on every machine. Otherwise, set one up, \
                       or a load balancer on another machine: see \
                       `symbolon failover settings --help` and docs/operate/issuer-url.md";
 const MEMBER_SCOPE: &str = "This covers only requests from the machines that ran the drills. To test your clients' \
                             route and the firewalls on it, run the drill on a client's machine with --url.";
+const NO_TAKEOVER: &str = "Failover is not verified, because no drill has seen a takeover. If `ip -brief address` \
+                           lists the floating address on several machines, allow VRRP (IP protocol 112) through \
+                           their firewalls. Then repeat the drill on a machine that does not have the address.";
 /// How often a result is sent. A load balancer needs a few seconds to notice that a node is back.
 const RECORD_ATTEMPTS: usize = 5;
 
@@ -180,15 +183,14 @@ impl Drill<'_> {
             let traffic = interruptible(&mut signals, self.start_traffic()).await?;
 
             // Unplugging the active machine first makes a floating address move in every step.
-            let responders = traffic.responders(started_at);
-            let active = remaining.iter().position(|machine| responders.iter().any(|id| machine.has_node(id)));
+            let active = remaining.iter().position(|machine| traffic.has_reached(machine));
             let machine = remaining.remove(active.unwrap_or(0));
             if active.is_some() {
                 still_active.clear();
             } else {
                 self.announce(&format!("note: {} is on standby, so this step tests no takeover", machine.name()));
                 if results.is_empty() {
-                    still_active = responders;
+                    still_active = traffic.responders(started_at);
                 }
             }
 
@@ -246,11 +248,12 @@ impl Drill<'_> {
 
     fn result(&self, machine: &Machine, verdict: &Verdict) -> DrillResult {
         let (gap_ms, survivors) = match verdict {
-            Verdict::Passed { gap, survivors } => (u32::try_from(gap.as_millis()).ok(), survivors.clone()),
+            Verdict::Passed { gap, survivors, .. } => (u32::try_from(gap.as_millis()).ok(), survivors.clone()),
             Verdict::Failed(_) => (None, Vec::new()),
         };
         let nodes = machine.nodes.iter().map(|node| node.node_id.clone()).collect();
-        DrillResult { issuer: self.issuer.clone(), nodes, survivors, gap_ms }
+        let was_standby = matches!(verdict, Verdict::Passed { was_standby: true, .. });
+        DrillResult { issuer: self.issuer.clone(), nodes, survivors, gap_ms, was_standby }
     }
 
     async fn record(&self, machine: &Machine, verdict: &Verdict) -> Result<(), Failure> {
@@ -283,6 +286,11 @@ impl Drill<'_> {
                 self.announce(MEMBER_SCOPE);
             }
             return Ok(());
+        }
+
+        if remaining.is_empty() {
+            self.announce(NO_TAKEOVER);
+            return Err(Failure::NegativeResult);
         }
 
         self.announce(&format!("Failover is not verified yet. Still to test: {}.", remaining.join(", ")));

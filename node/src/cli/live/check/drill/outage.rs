@@ -26,7 +26,7 @@ const REMINDER_INTERVAL: Duration = Duration::from_secs(15);
 
 /// What the outage of a machine showed. An outage that shows nothing is an error instead, and is not recorded.
 pub(super) enum Verdict {
-    Passed { gap: Duration, survivors: Vec<String> },
+    Passed { gap: Duration, survivors: Vec<String>, was_standby: bool },
     Failed(String),
 }
 
@@ -132,6 +132,7 @@ impl Drill<'_> {
 
     async fn observe(&self, machine: &Machine, traffic: &mut Traffic) -> Result<Verdict, String> {
         let name = machine.name();
+        let was_standby = !traffic.has_reached(machine);
         let silence = timeout(self.args.timeout, await_silence(machine, traffic)).await;
         silence.map_err(|_| format!("{name} did not go down within {:?} (--timeout)", self.args.timeout))??;
 
@@ -150,7 +151,9 @@ impl Drill<'_> {
             }
 
             match gap {
-                Ok(gap) if is_complete => return Ok(Verdict::Passed { gap, survivors: Vec::from_iter(survivors) }),
+                Ok(gap) if is_complete => {
+                    return Ok(Verdict::Passed { gap, survivors: Vec::from_iter(survivors), was_standby });
+                }
                 Ok(_) => sleep(POLL_INTERVAL).await,
                 Err(problem) if self.reaches_any_machine().await => return Ok(Verdict::Failed(problem)),
                 Err(_) => return Err(lost_network(machine)),

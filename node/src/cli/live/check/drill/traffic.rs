@@ -14,6 +14,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::gaps::{Sample, Timeline};
+use super::machines::Machine;
 
 /// The pause between the requests of one client.
 const REQUEST_INTERVAL: Duration = Duration::from_millis(100);
@@ -98,6 +99,11 @@ impl Traffic {
 
     pub(super) fn has_recovered(&self, since: Instant) -> bool {
         self.clients.iter().all(|client| client.timeline.has_recovered(since))
+    }
+
+    /// Whether the machine has answered any of the measured requests.
+    pub(super) fn has_reached(&self, machine: &Machine) -> bool {
+        self.responders(self.measured_since).iter().any(|id| machine.has_node(id))
     }
 
     /// The IDs of the members that answered requests sent after `since`.
