@@ -168,6 +168,19 @@ fn floating_address_requires_a_node_or_proxy_on_the_issuers_port() {
     assert!(text.contains("https://10.0.0.1:8443/readyz"), "{text}");
 }
 
+/// keepalived 2.3.3 disables a check whose directory is a symbolic link, as /bin is, and runs without it.
+#[test]
+fn keepalived_avoids_linked_directories_and_waits_for_its_interface() {
+    let direct = floating("10.0.0.10/24");
+    let proxied = FloatingOptions { is_behind_proxy: true, has_other_listeners: true, ..direct.clone() };
+    for (addresses, options) in [(DIRECT, direct), (BEHIND_PROXY, proxied)] {
+        let (text, _) = keepalived(ISSUER, &addresses, &options).unwrap();
+        assert_eq!(text.matches("script \"/usr/bin/").count(), text.matches("vrrp_script ").count(), "{text}");
+        assert!(!text.contains("\"/bin/"), "{text}");
+        assert!(text.contains("dynamic_interfaces"), "{text}");
+    }
+}
+
 #[test]
 fn command_prints_the_members_and_refuses_flags_without_effect() {
     let mut cluster = TestCluster::empty();

@@ -154,6 +154,12 @@ impl FailoverCommand {
             eprintln!("symbolon: warning: {warning}");
         }
         eprintln!("This configuration belongs in {path}.");
+        if args.format == Format::Haproxy {
+            eprintln!("Keep that file's existing global section, without which HAProxy runs as root.");
+        }
+        if args.format == Format::Caddy {
+            eprintln!("Use a current Caddy release, such as 2.11. Caddy 2.6 from Debian 12 and 13 is too old.");
+        }
         if args.format == Format::Keepalived {
             eprintln!("Generate it on each machine, and install keepalived, curl and nftables there.");
         } else {
@@ -274,6 +280,9 @@ impl SettingsArgs {
             .floating_address
             .ok_or("--as keepalived requires --floating-address, with an unused address in the machines' network")?;
         let (interface, prefix_len) = self.interface_and_prefix(floating, *is_on_host, warnings)?;
+        if *is_on_host && interfaces::is_gateway(floating.ip) {
+            return Err(format!("a router already has the address {}: choose an unused one", floating.ip));
+        }
 
         let mut resolved = BTreeMap::new();
         for origin in layout.origins() {
