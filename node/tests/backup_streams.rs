@@ -160,8 +160,10 @@ fn full_backup_is_recorded_only_with_the_ca_key_and_a_confirmed_database() {
         assert_eq!(record.exists(), is_recorded);
     }
 
-    home.run_ok(&["--config", CONFIG, "backup", "-", "--force"], PASSPHRASE);
+    let unconfirmed = home.run_ok(&["--config", CONFIG, "backup", "-", "--force"], PASSPHRASE).stdout;
     assert!(!record.exists(), "the restored database is unconfirmed");
+    home.run_ok(&["restore", "-", "n1", "--key-file", "-", "--force"], &[PASSPHRASE, &unconfirmed].concat());
+    assert!(!record.exists(), "the backup of that database is also unconfirmed");
 }
 
 #[test]

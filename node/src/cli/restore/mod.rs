@@ -87,6 +87,7 @@ pub(super) fn run(args: &RestoreArgs, globals: &live::GlobalArgs) -> Result<(), 
     }
     let mut staged = StagedFiles::default();
     let peers = plan.stage_files(&backup, seal.as_ref(), &mut staged)?;
+    let is_confirmed = matches!(store::is_unconfirmed(&staged_path(&database), plan.keys.node()), Ok(false));
     let stopped = lock.map_or_else(|| LockedDatabase::acquire(&database).map_err(running), Ok)?;
     // An existing peers file is kept, and records every expulsion that the node had received.
     let verifies = stopped
@@ -96,7 +97,7 @@ pub(super) fn run(args: &RestoreArgs, globals: &live::GlobalArgs) -> Result<(), 
     // The node may have received the CA key after this backup.
     let has_all_keys = !lacks_ca_key(&backup, seal.as_ref(), &plan.settings);
     // With a key file, this may be a scheduled backup, which expires.
-    if has_all_keys && plan.settings.backup_key_file.is_none() {
+    if is_confirmed && has_all_keys && plan.settings.backup_key_file.is_none() {
         record_if_full(&plan.settings, &backup.manifest);
     }
     let has_peers = peers > 0 || store::has_peers(&plan.settings.peers_file());
