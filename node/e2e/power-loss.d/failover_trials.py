@@ -36,6 +36,14 @@ def power_loss(member: Member) -> Iterator[float]:
 
 
 @contextmanager
+def pulled_cable(member: Member) -> Iterator[float]:
+    """Unlike after a power loss, the machine returns with its old connections."""
+    member.host.unplug()
+    yield time.time()
+    member.host.reconnect()
+
+
+@contextmanager
 def crash(member: Member) -> Iterator[float]:
     member.kill()
     yield time.time()
@@ -67,6 +75,7 @@ def standby(cluster: Cluster) -> Member:
 FAULTS: dict[str, Fault] = {
     "active": lambda cluster: power_loss(cluster.active()),
     "standby": lambda cluster: power_loss(standby(cluster)),
+    "cable": lambda cluster: pulled_cable(cluster.active()),
     "kill": lambda cluster: crash(cluster.active()),
     "frozen": lambda cluster: freeze(cluster.active()),
     "hung-disk": lambda cluster: disk_fault(member := cluster.active(), cluster.disks[member].stall_file),

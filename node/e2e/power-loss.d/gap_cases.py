@@ -40,6 +40,7 @@ class Limits:
 FLOATING_LIMITS = {
     "active": Limits(median_gap_s=3, gap_s=5),
     "standby": Limits(median_gap_s=3, gap_s=5),
+    "cable": Limits(median_gap_s=3, gap_s=5),
     "kill": Limits(),
     "frozen": Limits(gap_s=20),
     "hung-disk": Limits(gap_s=20),
