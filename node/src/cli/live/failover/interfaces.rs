@@ -6,15 +6,15 @@ use std::net::{IpAddr, Ipv6Addr};
 use symbolon_server::net::callers::Network;
 
 /// A route without a gateway.
-pub(super) struct LinkRoute {
-    pub(super) interface: String,
+pub(crate) struct LinkRoute {
+    pub(crate) interface: String,
     pub(super) prefix_len: u32,
     destination: IpAddr,
     metric: u32,
 }
 
 /// The route to the network of `address`, optionally only on one interface.
-pub(super) fn find_route(address: IpAddr, interface: Option<&str>) -> Option<LinkRoute> {
+pub(crate) fn find_route(address: IpAddr, interface: Option<&str>) -> Option<LinkRoute> {
     best_route(&read_table(address)?, address, interface)
 }
 

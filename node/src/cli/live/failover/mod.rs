@@ -1,6 +1,6 @@
 //! `symbolon failover settings`: prints the configuration that routes the issuer URL to every node.
 
-mod interfaces;
+pub(super) mod interfaces;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

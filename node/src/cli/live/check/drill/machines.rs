@@ -11,6 +11,7 @@ use tokio::net::{TcpSocket, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
+use crate::cli::live::failover::interfaces::find_route;
 use crate::cli::live::show;
 
 /// A machine is silent if it ignores a connection attempt for this long, which allows for one retransmission.
@@ -93,13 +94,10 @@ impl Machine {
     }
 }
 
-/// Whether `peer` is reached through the floating address's interface. A member behind a tunnel has no route back to
-/// that address. With IPv6, the source addresses do not reveal the interface, so the /64 networks must match.
+/// Whether `peer` is on the floating address's link. A member at another site only replicates.
 fn shares_interface(peer: SocketAddr, floating: SocketAddr) -> bool {
-    match (peer.ip(), floating.ip()) {
-        (IpAddr::V6(peer), IpAddr::V6(floating)) => peer.segments()[..4] == floating.segments()[..4],
-        _ => source_address(peer).ok() == source_address(floating).ok(),
-    }
+    let Some(route) = find_route(floating.ip(), None) else { return false };
+    peer.is_ipv4() == floating.is_ipv4() && find_route(peer.ip(), Some(&route.interface)).is_some()
 }
 
 async fn connect_from(source: IpAddr, target: SocketAddr) -> io::Result<TcpStream> {
