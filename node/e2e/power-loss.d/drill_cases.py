@@ -70,6 +70,10 @@ def floating_address(lan: Lan) -> None:
     report = drill_on(owner, *SCRIPTED).expect("a repeated drill without a takeover confirms nothing", INCOMPLETE)
     check("the active machine remains", report["remaining"] == [owner.name], report)
 
+    Member(Host(lan, "m3", 13), 443).create("--join", owner.invitation())
+    report = drill_on(owner, *SCRIPTED).expect("the same applies after a join", INCOMPLETE)
+    check("the active machine still remains", report["remaining"] == [owner.name], report)
+
 
 def firewall(lan: Lan) -> None:
     cluster = FloatingAddress(lan, 2)

@@ -87,9 +87,10 @@ impl DrillArgs {
         drill.check_issuer_addresses().await?;
         drill.check_floating_address().await?;
 
+        let is_repeated = selected.iter().flat_map(|machine| &machine.nodes).any(|node| node.gap_ms.is_some());
         let still_active = drill.test_machines(selected).await?;
         // Unplugging only standby machines cannot confirm that an earlier verdict is still true.
-        let to_repeat = if cluster.verified { still_active } else { BTreeSet::new() };
+        let to_repeat = if is_repeated { still_active } else { BTreeSet::new() };
         drill.summarize(&to_repeat).await
     }
 }
