@@ -102,6 +102,7 @@ const MESSAGE_FRAGMENTS: &[&str] = &["cannot be ", "does not "];
 const IGNORED_PREFIXES: &[&str] = &[
     "`symbolon apply`",
     "`symbolon node accept-database`",
+    "this node has reached its limit of ",
     " out of ",
     "$apr1$ ",
     "$gy$ ",
