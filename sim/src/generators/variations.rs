@@ -55,6 +55,11 @@ pub(crate) fn with_variations(mut plan: Plan, is_turmoil: bool) -> Plan {
     if rng.at(9).permille(THRESHOLDS_PERMILLE) {
         lower_thresholds(&mut plan.gossip, rng.at(10));
     }
+    // This attack signs changes for a past incarnation. If the same key also closes that incarnation without them,
+    // it has equivocated, which the cluster reports but cannot repair.
+    if plan.steps().any(|step| matches!(step.verb, StepAction::LieAboutTime(_))) {
+        plan.gossip.thresholds.incarnations = None;
+    }
     if let Some(incarnations) = plan.gossip.thresholds.incarnations.filter(|_| plan.heals.is_empty()) {
         steps.extend(repeat_on_one_node(&plan, rng.at(11), incarnations as u64, brief_restart));
     }
