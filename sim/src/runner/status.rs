@@ -32,6 +32,24 @@ struct NodeLogs {
     writes: u64,
 }
 
+impl NodeLogs {
+    /// Keeps the latest entry of each action. A peer's entries can arrive twice and out of order, so their IDs decide.
+    fn record_audit_entry(&mut self, entry: Value) {
+        let Some(action) = entry["action"].as_str() else { return };
+        let stored = self.audit.get(action).and_then(stream_and_position);
+        let is_older =
+            stored.zip(stream_and_position(&entry)).is_some_and(|(old, new)| old.0 == new.0 && new.1 < old.1);
+        if !is_older {
+            self.audit.insert(action.to_owned(), entry);
+        }
+    }
+}
+
+/// The two halves of a replicated audit entry's ID.
+fn stream_and_position(entry: &Value) -> Option<(&str, &str)> {
+    entry["entry_id"].as_str()?.split_at_checked(16)
+}
+
 impl SceneLogs {
     pub(super) fn new(plan: &Plan) -> SceneLogs {
         let reads_logs = |entry: &PlanEntry| match &entry.what {
@@ -69,7 +87,7 @@ impl RunState {
                 logs.writes += 1;
                 let lines = rows.iter().filter(|row| row.table == Table::Audit).filter_map(|row| row.value.as_ref());
                 let entries = lines.filter_map(|line| serde_json::from_slice::<Value>(line).ok());
-                logs.audit.extend(entries.filter_map(|entry| Some((entry["action"].as_str()?.to_owned(), entry))));
+                entries.for_each(|entry| logs.record_audit_entry(entry));
             }
             _ => {}
         }
