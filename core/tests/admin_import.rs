@@ -243,6 +243,7 @@ fn user_who_loses_a_factor_has_no_password_and_no_reset_link() {
             [false, true, true],
         ),
         (UserRecord { disabled: true, ..base("j") }, Some("disabled"), [true, false, false]),
+        (UserRecord { password_hash: Some("{CRYPT}!".to_owned().into()), ..base("k") }, Some("disabled"), [false; 3]),
     ];
     for (record, notice, expected) in cases {
         let name = record.name.clone();

@@ -129,7 +129,7 @@ async fn interrupted_import_completes_after_a_restart_and_every_user_is_in_the_a
         let report = send(&world, "/api/admin/import", batch).await.expect(200).json();
         assert_eq!((&report["users"]["created"], &report["changed"]), (&json!(created), &json!(created > 0)));
     }
-    for name in ["user200", "user259"] {
+    for name in ["user200", "user99"] {
         let log = world.json("GET", &format!("/api/admin/audit?subject={name}"), None).await.expect(200).json();
         assert!(
             log["lines"].as_array().is_some_and(|lines| lines.len() == 1 && lines[0]["action"] == "import"),
@@ -145,7 +145,7 @@ fn users_who_share_an_email_address_have_one_notice_each_even_in_different_batch
     let with_email = |number| {
         let email = match number {
             0 => "Shared@example.org".to_owned(),
-            USER_COUNT => "shared@example.org".to_owned(),
+            99 => "shared@example.org".to_owned(),
             2 => "user1@example.org".to_owned(),
             _ => format!("user{number}@example.org"),
         };
@@ -160,8 +160,30 @@ fn users_who_share_an_email_address_have_one_notice_each_even_in_different_batch
     for _ in 0..2 {
         report_shared_emails(&batches, &mut report);
         let found = Vec::from_iter(report.notices.iter().map(|notice| format!("{} {}", notice.code, notice.name)));
-        assert_eq!(found, ["shared_email user0".to_owned(), format!("shared_email user{USER_COUNT}")]);
+        assert_eq!(found, ["shared_email user0", "shared_email user99"]);
     }
+}
+
+#[test]
+fn users_of_a_large_import_are_sorted_across_batches() {
+    let batches = split_import(records((0..USER_COUNT).rev().map(user)), &options()).expect("valid records");
+    assert!(batches.iter().flat_map(|batch| &batch.records.users).is_sorted_by_key(|user| &user.name));
+}
+
+#[test]
+fn skipped_user_may_have_an_invalid_row_and_their_denials_are_reported() {
+    let solo = SingleNode::start("");
+    let rows = "username,status\nada,active\nbob,unknown\n";
+    let report = solo.run_json(&["import", "csv", "-", "--yes", "--skip-user", "bob"], rows);
+    assert_eq!([&report["users"]["created"], &report["users"]["skipped"]], [&json!(1); 2]);
+
+    let file = path_in(solo.dir.path(), "configuration.yml");
+    let configuration = "totp: {disable: true}\nwebauthn: {disable: true}\naccess_control:\n  \
+        default_policy: one_factor\n  rules: [{domain: cam.example.org, policy: deny, subject: 'user:ada'}]\n";
+    std::fs::write(&file, configuration).expect("a writable file");
+    let users = "users:\n  ada: {displayname: Ada}\n";
+    let plan = solo.run_json(&["import", "authelia", "-", &file, "--plan", "--skip-user", "ada"], users);
+    assert!(plan["notes"].to_string().contains("app deny"), "{plan}");
 }
 
 #[test]
@@ -169,8 +191,8 @@ fn batches_respect_the_limits_and_duplicates_between_them_are_found() {
     let count = |users: Vec<ImportedUser>| split_import(records(users.into_iter()), &options()).map(|all| all.len());
     let plain = |number| ImportedUser { password: Some("secret".to_owned().into()), ..user(number) };
     let large = |number, bytes| ImportedUser { needs_link: Some("x".repeat(bytes)), ..user(number) };
-    assert_eq!(count((0..50).map(plain).collect()), Ok(1));
-    assert_eq!(count((0..51).map(plain).collect()), Ok(2));
+    assert_eq!(count((0..10).map(plain).collect()), Ok(1));
+    assert_eq!(count((0..11).map(plain).collect()), Ok(2));
     assert_eq!(count(vec![large(0, 600 << 10), large(1, 600 << 10)]), Ok(2));
     let duplicate = ImportedUser { name: "USER0".into(), ..user(USER_COUNT) };
     for (users, row) in

@@ -7,6 +7,7 @@ mod slowest;
 use data_encoding::HEXLOWER;
 use sha2::{Digest as _, Sha256};
 
+pub use self::formats::{is_cleartext_scheme, is_locked};
 pub use self::slowest::SlowestHashes;
 use crate::fault::Invalid;
 use crate::request::{Change, Context};

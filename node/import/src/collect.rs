@@ -2,8 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use jiff::Timestamp;
+use jiff::tz::Offset;
 use serde_json::{Map, Value};
 use symbolon_api::import::{ImportedGroup, ImportedUser, Note};
+use symbolon_core::fault::Message;
 use symbolon_core::state::name::normalize_name;
 
 use crate::{InputFile, MAX_BYTES, MAX_ERRORS, MAX_USERS, ParseResult, ParsedExport, note_at, sniff};
@@ -89,6 +92,20 @@ impl ImportCollector {
         }
         let profile = description.map(|text| ("description".to_owned(), text.into())).into_iter().collect();
         self.source.records.groups.push(ImportedGroup { location: location.into(), name: name.into(), profile });
+    }
+
+    /// Warns if an enabled user's account has an expiry, in seconds since 1970.
+    pub(crate) fn note_future_expiry(&mut self, location: &str, expiry_s: Option<i64>) {
+        let expiry = expiry_s.and_then(|expiry_s| Timestamp::from_second(expiry_s).ok());
+        let Some(expiry) = expiry else { return };
+
+        let day = Offset::UTC.to_datetime(expiry).date();
+        let message = Message::new(
+            "csv_future_expiry",
+            "the account's expiry is not imported: disable the user on {day}",
+            &[&day],
+        );
+        self.source.notes.push(crate::note_with_reason(location, message));
     }
 
     /// Warns if plain passwords of the users from this position on may be hashes.

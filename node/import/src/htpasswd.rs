@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use symbolon_api::import::{ImportedUser, Note};
+use symbolon_core::login::foreign_hash;
 use zeroize::Zeroizing;
 
 use crate::collect::ImportCollector;
@@ -112,7 +113,7 @@ fn parse_user(line: &str) -> Result<ImportedUser, &'static str> {
         Some("") => {}
         Some(password) => user.password = Some(Zeroizing::new(password.to_owned())),
         None if hash.is_empty() => {}
-        None if hash.starts_with(['!', '*']) => user.disabled = true,
+        None if foreign_hash::is_locked(hash) => user.disabled = true,
         // Docker Compose requires every dollar sign to be doubled.
         None if hash.starts_with("$$") => user.password_hash = Some(Zeroizing::new(hash.replace("$$", "$"))),
         // An unmarked value is a DES hash on Unix, so it must never become the password.

@@ -3,6 +3,7 @@
 //! Each source has a module with a function `read`. Readers perform no I/O. They check the format of a file; the node
 //! checks names, hashes and conflicts with existing data.
 
+mod active_directory;
 pub mod authelia;
 mod collect;
 pub mod csv;
@@ -13,6 +14,8 @@ pub mod ldif;
 pub mod pocket_id;
 mod representable;
 mod sniff;
+#[cfg(test)]
+mod tests;
 pub mod text;
 
 use symbolon_api::error::ErrorReason;
@@ -58,6 +61,12 @@ pub fn note_at(location: impl Into<String>, message: impl Into<String>) -> Note 
 pub(crate) fn note_with_reason(location: &str, message: Message) -> Note {
     let reason = ErrorReason::from_parts(message.id, &message.args, message.field.as_deref()).map(Box::new);
     Note { reason, ..note_at(location, message.text) }
+}
+
+/// The time that decides which accounts have expired, in seconds since 1970.
+fn now_s() -> i64 {
+    let now = std::time::UNIX_EPOCH.elapsed().map_or(0, |elapsed| elapsed.as_secs());
+    i64::try_from(now).unwrap_or(jiff::Timestamp::MAX.as_second())
 }
 
 // Released names.

@@ -2,6 +2,7 @@
 
 use data_encoding::{BASE64_NOPAD, BASE64URL_NOPAD};
 use symbolon_core::fault::Message;
+use symbolon_core::login::foreign_hash;
 
 /// The identifiers of hashes in the modular crypt format, such as `$2y$…`.
 const CRYPT_IDS: &[&str] =
@@ -85,10 +86,40 @@ pub(crate) fn is_hash(value: &str) -> bool {
     is_crypt || split_hash_scheme(value).is_some_and(|(_, rest)| !rest.is_empty())
 }
 
-/// Whether a value is a locked hash. `passwd -l` and LDAP Account Manager insert `!` before it, and Solaris `*LK*`.
-pub(crate) fn is_locked_hash(value: &str) -> bool {
-    let (scheme, rest) = split_hash_scheme(value).unwrap_or(("", value));
-    rest.starts_with("*LK*") || rest.starts_with('!') && (!scheme.is_empty() || is_hash(rest.trim_start_matches('!')))
+/// Whether a value is a [lock](foreign_hash::is_locked) in a field that can also contain plain passwords. There,
+/// `!important` is a password, so the marker must stand alone, have a name, or belong to a hash.
+pub(crate) fn is_locked_password(value: &str) -> bool {
+    const LOCK_NAMES: [&str; 5] = ["lk", "al", "locked", "disabled", "retired"];
+
+    let value = value.trim();
+    if !foreign_hash::is_locked(value) || is_masked(value) {
+        return false;
+    }
+
+    let rest = value.trim_start_matches(['!', '*']);
+    let name = rest.split(['!', '*']).next().unwrap_or_default();
+    let is_unknown_crypt = rest.starts_with('$') && rest.matches('$').count() >= 3;
+    is_placeholder(rest)
+        || LOCK_NAMES.iter().any(|known| name.eq_ignore_ascii_case(known))
+        || is_hash(rest)
+        || is_unknown_crypt
+        || is_des_hash(rest)
+        || resembles_hash(rest)
+        || [value, rest].into_iter().any(is_unmarked_hash)
+}
+
+/// Whether an export has withheld the password, as with `****` or `None`. Unlike the placeholders `!` and `*`, that
+/// does not lock the account.
+pub(crate) fn is_masked(value: &str) -> bool {
+    is_placeholder(value) && !value.trim_start_matches('*').starts_with('!') && value != "*"
+}
+
+/// Whether a value has the shape of a traditional or an extended DES crypt hash.
+fn is_des_hash(value: &str) -> bool {
+    let (text, length) = value.strip_prefix('_').map_or((value, 13), |extended| (extended, 19));
+    let is_crypt_text = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"./".contains(&byte));
+    // The last character encodes only four bits.
+    text.len() == length && is_crypt_text && text.ends_with(|last| ".26AEIMQUYcgkosw".contains(last))
 }
 
 /// Whether a value stands for a missing or masked password, as `!!`, `****`, `None` and `[redacted]` do.
@@ -111,15 +142,12 @@ pub(crate) fn is_unmarked_hash(value: &str) -> bool {
 pub(crate) fn resembles_hash(value: &str) -> bool {
     /// The sizes of digests from MD5 to SHA-512, alone and with common salts, and of ASP.NET Identity's hashes.
     const HASH_BYTES: [usize; 14] = [16, 20, 24, 28, 32, 36, 40, 48, 49, 61, 64, 68, 72, 80];
-    let is_crypt_text = value.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"./".contains(&byte));
-    // The last character of a DES hash encodes only four bits.
-    let is_des = value.len() == 13 && is_crypt_text && value.ends_with(|last| ".26AEIMQUYcgkosw".contains(last));
     let is_digest = [BASE64_NOPAD, BASE64URL_NOPAD].iter().any(|alphabet| {
         let decoded = alphabet.decode(value.trim_end_matches('=').as_bytes()).map(zeroize::Zeroizing::new);
         decoded.is_ok_and(|bytes| HASH_BYTES.contains(&bytes.len()))
     });
     // Unlike a word, a hash almost always has a capital letter after its first character.
-    (is_des || is_digest) && value.bytes().skip(1).any(|byte| byte.is_ascii_uppercase())
+    (is_des_hash(value) || is_digest) && value.bytes().skip(1).any(|byte| byte.is_ascii_uppercase())
 }
 
 /// The lines of a text that uses LF, CRLF or CR.

@@ -91,6 +91,8 @@ impl ImportPass<'_> {
         }
         match self.import_password(position, user, name, (sub, profile))? {
             Ok(password) => changes.extend(password),
+            // The notice would advise sending a link to a locked-out user.
+            Err(_) if user.has_locked_hash() => {}
             Err(why) => consequences.push(Consequence::PasswordLost(why.problem)),
         }
         // A disabled user cannot receive a link.

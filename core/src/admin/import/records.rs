@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value as Json;
 use zeroize::Zeroizing;
 
+use crate::login::foreign_hash;
 use crate::state::name::normalize_name;
 
 /// How records are imported. The keys of the maps and the names to skip are names in the source.
@@ -138,6 +139,18 @@ pub struct PasskeyRecord {
     pub second_factor: bool,
     /// Whether it may be copied to the user's other devices.
     pub synced: bool,
+}
+
+impl UserRecord {
+    /// Whether the source has locked the account through its password hash.
+    pub(super) fn has_locked_hash(&self) -> bool {
+        self.password_hash.as_ref().is_some_and(|hash| foreign_hash::is_locked(hash))
+    }
+
+    /// Whether the user is imported as disabled. A locked user who only lost their password could request a reset.
+    pub(super) fn is_disabled(&self) -> bool {
+        self.disabled || self.has_locked_hash()
+    }
 }
 
 impl Options {

@@ -76,7 +76,7 @@ impl<'a> ImportPass<'a> {
         }
         let mut profile = normalized_profile(user, raw_name, &name)?;
         let by_app = self.app_subjects(user, |id| self.is_app_of_source(id));
-        let (email, is_disabled, source) = (profile.email.as_deref(), user.disabled, &self.options.source);
+        let (email, is_disabled, source) = (profile.email.as_deref(), user.is_disabled(), &self.options.source);
         let source = SourceSubjects { source, sub: user.sub.as_deref(), by_app: &by_app, email, is_disabled };
         let imported::ImportedSubjects { sub, changes: subjects, .. } =
             imported::derive_subjects(state, &name, source)?;
@@ -242,7 +242,7 @@ impl<'a> ImportPass<'a> {
             // The imported user no longer has this name, and a new owner must not receive their subjects.
             return Ok(());
         }
-        if user.disabled && self.on.state.user(name).is_some_and(|existing| !existing.is_disabled) {
+        if user.is_disabled() && self.on.state.user(name).is_some_and(|existing| !existing.is_disabled) {
             self.add_notices(&user.location, name, vec![Consequence::StillEnabled]);
         }
         let first_change = self.changes.len();

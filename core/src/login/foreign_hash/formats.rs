@@ -73,6 +73,26 @@ static CRYPT64: LazyLock<Encoding> = LazyLock::new(|| {
 /// A scheme, a salt and an output.
 type HashParts = (HashScheme, Vec<u8>, Vec<u8>);
 
+/// Whether a stored password hash marks its account as locked. Every import disables such a user.
+///
+/// By the convention of shadow(5), a lock is a leading `!` or `*`, with or without the former hash: `!$6$…`, Solaris's
+/// `*LK*` or FreeBSD's `*LOCKED*`. In a directory, it may follow a `{SCHEME}`.
+pub fn is_locked(hash: &str) -> bool {
+    let hash = hash.trim_ascii();
+    let (scheme, rest) = hash.strip_prefix('{').and_then(|tagged| tagged.split_once('}')).unwrap_or(("", hash));
+
+    // Every hash of MySQL starts with an asterisk.
+    let is_mysql = rest.strip_prefix('*').is_some_and(|digest| {
+        digest.len() == 40 && digest.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'A'..=b'F'))
+    });
+    rest.trim_ascii().starts_with(['!', '*']) && !is_mysql && !is_cleartext_scheme(scheme)
+}
+
+/// Whether a `{SCHEME}` with this name is followed by the password itself.
+pub fn is_cleartext_scheme(scheme: &str) -> bool {
+    ["CLEARTEXT", "CLEAR", "PLAIN"].iter().any(|name| name.eq_ignore_ascii_case(scheme))
+}
+
 pub(super) fn parse_hash_parts(text: &str) -> Result<HashParts, Invalid> {
     let django = || text.strip_prefix("argon2").filter(|rest| rest.starts_with("$argon2"));
     let inner = WRAPPER_PREFIXES
@@ -80,8 +100,7 @@ pub(super) fn parse_hash_parts(text: &str) -> Result<HashParts, Invalid> {
         .find_map(|wrapper| strip_prefix_nocase(text, wrapper))
         .or_else(django)
         .unwrap_or(text);
-    // By the convention of shadow(5), these prefixes disable a password.
-    if inner.starts_with(['!', '*']) {
+    if is_locked(text) {
         return Err(invalid_hash("the password is locked at the source"));
     }
     let (name, parts) = parse_by_prefix(inner).ok_or_else(|| unsupported_error(inner))?;

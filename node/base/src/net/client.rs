@@ -185,8 +185,11 @@ impl Client {
         let is_configuration = request.uri().path().starts_with(symbolon_api::configuration::PATH);
         // Deleting a large group takes many writes.
         let deletes_group = request.method() == "DELETE" && request.uri().path().contains("/api/admin/groups/");
+        // An import hashes plain passwords, and is discarded if the client disconnects.
+        let is_import = request.uri().path().starts_with("/api/admin/import");
         // A provisioning status examines every user.
-        let is_slow = is_configuration || deletes_group || request.uri().path().contains("/provisioning");
+        let is_slow =
+            is_configuration || is_import || deletes_group || request.uri().path().contains("/provisioning");
         let (timeout, max_bytes) = if is_slow { CONFIGURATION_LIMITS } else { (TIMEOUT, MAX_RESPONSE_BYTES) };
         let timeout = if request.uri().path() == "/api/auth/login" { SIGN_IN_TIMEOUT } else { timeout };
         let limit = timeout + Duration::from_millis(wait_ms.unwrap_or(0));

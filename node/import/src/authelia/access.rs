@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use symbolon_api::import::Note;
 
 use super::field::Field;
+use crate::representable::quote_name;
 
 /// The maximum number of subjects in the rules of one app.
 pub const MAX_SUBJECTS: usize = 256;
@@ -92,8 +93,8 @@ pub struct Access<'a> {
     pub groups: BTreeSet<&'a str>,
     pub denied: BTreeSet<&'a str>,
     pub second_factor: bool,
-    /// Why the rules have no equivalent. The app then admits no users.
-    pub inexpressible: Option<String>,
+    /// Why the rules have no equivalent. If there is any reason, the app admits no users.
+    pub problems: Vec<String>,
 }
 
 impl<'a> Access<'a> {
@@ -101,51 +102,84 @@ impl<'a> Access<'a> {
     pub fn from_rules(rules: &[&Rule<'a>], default: Policy) -> Self {
         let end = rules.iter().position(|rule| rule.matches_everything());
         let default = end.map_or(default, |end| rules[end].policy);
-        let mut rules = &rules[..end.unwrap_or(rules.len())];
+        let reachable = &rules[..end.unwrap_or(rules.len())];
+
         // A last rule with the default policy changes nothing, whichever requests it matches.
-        while let [earlier @ .., last] = rules
+        let mut effective = reachable;
+        while let [earlier @ .., last] = effective
             && last.policy == default
         {
-            rules = earlier;
+            effective = earlier;
         }
-        let uses = |policy| default == policy || rules.iter().any(|rule| rule.policy == policy);
-        let access = match Access::convert(rules, default) {
-            _ if uses(Policy::Bypass) => Err("some of its requests need no sign-in".to_owned()),
-            Ok(_) if uses(Policy::OneFactor) && uses(Policy::TwoFactor) => {
-                Err("only some of its users need a second factor".to_owned())
-            }
-            access => access,
-        };
-        let access = access.unwrap_or_else(|reason| Access { inexpressible: Some(reason), ..Access::default() });
-        Access { second_factor: uses(Policy::TwoFactor), ..access }
+        let exact = Access::convert(effective, default);
+        if exact.problems.is_empty() {
+            return exact;
+        }
+
+        // The administrator will open the app with a rule of their own. Every denial must survive that, even one
+        // that the default policy made redundant.
+        Access { everyone: false, groups: BTreeSet::new(), ..Access::convert(reachable, default) }
     }
 
-    fn convert(rules: &[&Rule<'a>], default: Policy) -> Result<Self, String> {
-        if rules.iter().map(|rule| rule.subjects.len()).sum::<usize>() > MAX_SUBJECTS {
-            return Err(format!("its rules have more than {MAX_SUBJECTS} subjects"));
+    /// Converts what has an equivalent, and lists the rest as problems.
+    fn convert(rules: &[&Rule<'a>], default: Policy) -> Self {
+        let uses = |policy| default == policy || rules.iter().any(|rule| rule.policy == policy);
+        let mut access =
+            Access { everyone: default != Policy::Deny, second_factor: uses(Policy::TwoFactor), ..Access::default() };
+        if uses(Policy::Bypass) {
+            access.problems.push("some of its requests need no sign-in".to_owned());
         }
-        let mut access = Access { everyone: default != Policy::Deny, ..Access::default() };
+        if uses(Policy::OneFactor) && uses(Policy::TwoFactor) {
+            access.problems.push("only some of its users need a second factor".to_owned());
+        }
+
+        let mut subjects = 0;
         for rule in rules {
-            let refuse = |problem: &str| Err(format!("the rule at {} {problem}", rule.location));
-            if let Some(condition) = rule.conditions.first() {
-                return refuse(&format!("depends on {}", crate::representable::quote_name(condition)));
+            subjects += rule.subjects.len().max(1);
+            if subjects > MAX_SUBJECTS {
+                access.problems.push(format!(
+                    "its rules have more than {MAX_SUBJECTS} subjects, so not even denials are imported from {} onward",
+                    rule.location
+                ));
+                break;
             }
-            for subject in &rule.subjects {
-                match (subject, rule.policy) {
-                    (Subject::User(_), Policy::Deny) if !access.groups.is_empty() => {
-                        return refuse("denies a user only outside certain groups");
-                    }
-                    (Subject::User(name), Policy::Deny) => drop(access.denied.insert(name)),
-                    (Subject::User(_), _) => return refuse("admits individual users"),
-                    (Subject::Group(_), Policy::Deny) => return refuse("denies a group"),
-                    (Subject::Group(name), _) => drop(access.groups.insert(name)),
-                    (Subject::Other, _) => return refuse("combines subjects, or names a client"),
-                }
-            }
+            access.add_rule(rule);
         }
+
         if access.everyone {
             access.groups.clear();
         }
-        Ok(access)
+        access
+    }
+
+    fn add_rule(&mut self, rule: &Rule<'a>) {
+        let mut problems = Vec::new();
+        for subject in &rule.subjects {
+            match (subject, rule.policy) {
+                // A denial with a condition becomes unconditional, which is stricter.
+                (Subject::User(name), Policy::Deny) => {
+                    self.denied.insert(name);
+                    if !self.groups.is_empty() {
+                        problems.push(format!("denies {} only outside certain groups", quote_name(name)));
+                    }
+                }
+                (Subject::User(_), _) => problems.push("admits individual users".to_owned()),
+                (Subject::Group(name), Policy::Deny) => {
+                    problems.push(format!("denies the group {}", quote_name(name)))
+                }
+                (Subject::Group(name), _) => drop(self.groups.insert(name)),
+                (Subject::Other, Policy::Deny) => problems.push("denies combined subjects or a client".to_owned()),
+                (Subject::Other, _) => problems.push("combines subjects, or names a client".to_owned()),
+            }
+        }
+        if let Some(condition) = rule.conditions.first() {
+            let effect = if rule.policy == Policy::Deny { "denies access depending" } else { "depends" };
+            problems.push(format!("{effect} on {}", quote_name(condition)));
+        }
+
+        problems.dedup();
+        if !problems.is_empty() {
+            self.problems.push(format!("the rule at {} {}", rule.location, problems.join(" and ")));
+        }
     }
 }

@@ -22,6 +22,7 @@ use symbolon_api::import::{ImportedApp, ImportedGroup, ImportedUser, Note};
 use self::access::Access;
 use self::field::Field;
 use self::files::{Config, Document, FileKind};
+use crate::representable::quote_name;
 use crate::{InputFile, MAX_BYTES, MAX_ERRORS, ParseResult, ParsedExport, note_at, sniff};
 
 /// The maximum number of OpenID Connect clients, of access control rules, and of domains in those rules.
@@ -178,12 +179,34 @@ impl Reader {
             self.add_group(group, &app.location);
             app.groups.insert((*group).to_owned());
         }
-        for index in access.denied.iter().filter_map(|name| self.users.get(*name)) {
-            self.source.records.users[*index].denied_apps.insert(app.client_id.clone());
+
+        let mut denied = Vec::new();
+        let mut unknown = Vec::new();
+        for name in &access.denied {
+            if let Some(index) = self.users.get(*name) {
+                self.source.records.users[*index].denied_apps.insert(app.client_id.clone());
+                denied.push(quote_name(name));
+            } else {
+                unknown.push(quote_name(name));
+            }
         }
-        if let Some(reason) = &access.inexpressible {
-            let remedy = "set its access rule with `symbolon app set APP for=GROUP`";
-            self.add_note(&app.location, format!("the app admits no users, because {reason}: {remedy}"));
+        if !unknown.is_empty() {
+            let message = format!(
+                "the denial of {} is not imported, because the users file has no such user: if they have an account \
+                 here, use `symbolon app deny`",
+                unknown.join(", ")
+            );
+            self.add_note(&app.location, message);
+        }
+
+        if !access.problems.is_empty() {
+            let reasons = access.problems.join("; ");
+            let remedy = "choose groups that respect these rules, and run `symbolon app set APP for=GROUP`";
+            self.add_note(&app.location, format!("the app admits no users, because {reasons}: {remedy}"));
+            if !denied.is_empty() {
+                let message = format!("these users stay denied when you open the app: {}", denied.join(", "));
+                self.add_note(&app.location, message);
+            }
         }
         self.source.records.apps.push(app);
     }

@@ -24,6 +24,8 @@ struct SiteRule<'a> {
     public_paths: Vec<String>,
     /// Whether the rule matches no other requests.
     has_exact_paths: bool,
+    /// The public paths that the rule exempts only for requests without a query.
+    queryless_paths: Vec<String>,
 }
 
 impl<'a> SiteRule<'a> {
@@ -48,6 +50,7 @@ impl<'a> SiteRule<'a> {
         let mut conditional = Rule::read(field, None)?;
         conditional.conditions.insert(0, if has_regex { "domain_regex" } else { "domain" });
         let (mut public_paths, mut has_exact_paths) = (Vec::new(), false);
+        let mut queryless_paths = Vec::new();
         if rule.policy == Policy::Bypass
             && rule.conditions == ["resources"]
             && field.get("subject")?.items().is_empty()
@@ -57,6 +60,9 @@ impl<'a> SiteRule<'a> {
                 let (paths, is_exact) = paths_from_regex(expression).unwrap_or_default();
                 let fits = public_paths.len() + paths.len() <= MAX_PUBLIC_PATHS;
                 has_exact_paths &= is_exact && fits;
+                if fits && expression.strip_suffix('$').is_some_and(|rest| !rest.ends_with(['?', '*'])) {
+                    queryless_paths.extend(paths.iter().cloned());
+                }
                 public_paths.extend(paths.into_iter().filter(|_| fits));
             }
         }
@@ -66,6 +72,7 @@ impl<'a> SiteRule<'a> {
             pattern: (!suffixes.is_empty()).then_some((conditional, suffixes)),
             public_paths,
             has_exact_paths,
+            queryless_paths,
         })
     }
 
@@ -105,7 +112,8 @@ impl Reader {
         }
         let mut ids: BTreeSet<String> = self.source.records.apps.iter().map(|app| app.client_id.clone()).collect();
         for (site, location) in sites {
-            let Site { rules: applicable, public_paths, lost_exemption } = Site::for_host(&rules, &site);
+            let Site { rules: applicable, public_paths, queryless_paths, lost_exemption } =
+                Site::for_host(&rules, &site);
             if applicable.first().is_some_and(|rule| rule.matches_everything() && rule.policy == Policy::Bypass) {
                 self.add_note(
                     location,
@@ -120,6 +128,9 @@ impl Reader {
                     rule.location
                 );
                 self.add_note(&location, problem);
+            }
+            for path in queryless_paths {
+                self.add_note(&location, any_query_note(path));
             }
             let mut client_id = site.replacen("*.", "wildcard.", 1);
             while !ids.insert(client_id.clone()) {
@@ -139,12 +150,21 @@ impl Reader {
     }
 }
 
+fn any_query_note(path: &str) -> String {
+    format!(
+        "the public path {path} admits any query, whereas Authelia admitted none: if that is unsafe, run \
+         `symbolon app set APP public_paths-={path}`"
+    )
+}
+
 /// The rules of one host or wildcard.
 #[derive(Default)]
 struct Site<'r, 'a> {
     /// The rules that may apply, apart from those that exempt only some requests from sign-in.
     rules: Vec<&'r Rule<'a>>,
     public_paths: BTreeSet<&'r String>,
+    /// The public paths that admit more than their rule did.
+    queryless_paths: BTreeSet<&'r String>,
     /// The first exemption that the public paths do not cover.
     lost_exemption: Option<&'r Rule<'a>>,
 }
@@ -167,6 +187,7 @@ impl<'r, 'a> Site<'r, 'a> {
                     && site.rules.is_empty()
                     && site.public_paths.len() + entry.public_paths.len() <= MAX_PUBLIC_PATHS;
                 site.public_paths.extend(entry.public_paths.iter().filter(|_| is_public));
+                site.queryless_paths.extend(entry.queryless_paths.iter().filter(|_| is_public));
                 if !(is_public && entry.has_exact_paths) {
                     site.lost_exemption.get_or_insert(rule);
                 }
@@ -182,18 +203,19 @@ impl<'r, 'a> Site<'r, 'a> {
 }
 
 /// The public paths for requests that a regular expression matches, and whether they cover all such requests. Authelia
-/// matches the path with its query, so `^/health$` has none: a public path allows any query.
+/// matches the path with its query, so the public path for `^/health$` is wider: it allows any query.
 fn paths_from_regex(expression: &str) -> Option<(Vec<String>, bool)> {
     let rest = expression.strip_prefix('^')?;
-    let forms: [(&str, &[&str], bool); 8] = [
+    let forms: [(&str, &[&str], bool); 9] = [
         ("([/?].*)?$", &["", "/"], true),
         (r"(\?.*)?$", &[""], true),
         ("/.*$", &["/"], true),
         ("/.*", &["/"], true),
         ("/", &["/"], true),
-        // These also match longer names, such as `/apis` for `^/api`.
+        // Except for `$`, these also match longer names, such as `/apis` for `^/api`.
         (".*$", &["", "/"], false),
         (".*", &["", "/"], false),
+        ("$", &[""], true),
         ("", &["", "/"], false),
     ];
     let (literal, endings, is_exact) = forms

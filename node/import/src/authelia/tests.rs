@@ -261,6 +261,38 @@ fn rules_are_converted_exactly_or_admit_no_users() {
 }
 
 #[test]
+fn closed_app_keeps_user_denials_in_any_order_and_notes_the_others() {
+    let denial = "policy: deny, subject: [user:ada, user:stranger]";
+    for obstacle in [
+        "policy: one_factor, networks: [10.0.0.0/8]",
+        "policy: one_factor, subject: user:bob",
+        "policy: two_factor, subject: [[group:a, group:b]]",
+    ] {
+        for [first, second] in [[denial, obstacle], [obstacle, denial]] {
+            let rules = [first, second, "policy: deny, subject: group:interns"];
+            let rules = rules.map(|rule| format!("{{domain: a.example.org, {rule}}}")).join(", ");
+            let source = parse_with(USERS, &format!("access_control: {{rules: [{rules}]}}")).unwrap();
+
+            let app = &source.records.apps[0];
+            assert!(!app.everyone && app.groups.is_empty(), "{rules}");
+            let denials = Value::from_iter(source.records.users.iter().map(|user| json!(user.denied_apps)));
+            assert_eq!(denials, json!([["a.example.org"], []]), "{rules}");
+            assert!(has_note(&source, "interns") && has_note(&source, "stranger"), "{:?}", source.notes);
+        }
+    }
+}
+
+#[test]
+fn public_path_is_noted_if_its_rule_excluded_queries() {
+    for (expression, is_noted) in [("^/health$", true), (r"^/health(\?.*)?$", false)] {
+        let rule = format!("{{domain: a.example.org, policy: bypass, resources: ['{expression}']}}");
+        let source = parse_with(USERS, &format!("access_control: {{rules: [{rule}]}}")).unwrap();
+        assert_eq!(source.records.apps[0].profile["public_paths"], json!(["/health"]));
+        assert_eq!(has_note(&source, "any query"), is_noted, "{expression}");
+    }
+}
+
+#[test]
 fn each_domain_becomes_an_app_with_the_rules_that_reach_it() {
     let config = r"
 access_control:
@@ -283,7 +315,7 @@ access_control:
         ["a.example.com", true, [], null],
         ["a.example.net", false, [], null],
         ["b.example.com", false, [], null],
-        ["feed.example.org", false, ["staff"], null],
+        ["feed.example.org", false, ["staff"], ["/index"]],
         ["secret.example.org", false, [], null],
         ["wiki.example.org", false, ["staff"], ["/a.b/", "/api", "/api/"]],
     ]);
@@ -300,7 +332,7 @@ fn a_bypass_rule_without_an_equivalent_requires_a_sign_in_instead() {
     let restricted = "{domain: a.example.org, policy: deny, subject: user:ada}";
     let cases = [
         (resources("'^/api/.*$'"), json!(["/api/"]), false),
-        (resources("'^/api/.*$', '^/health$', '/feed/', '^.*$', '^/', '^/a/|/b/'"), json!(["/api/"]), true),
+        (resources("'^/api/.*$', '^/health/$', '^/$', '/feed/', '^.*$', '^/', '^/a/|/b/'"), json!(["/api/"]), true),
         (resources("'^/api.*$', '^/rpc', '^/a\\.*', '^/b/?.*$'"), json!(["/api", "/api/", "/rpc", "/rpc/"]), true),
         (resources(&many), json!(first), true),
         (bypass("networks: [10.0.0.0/8]"), Value::Null, true),

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
 use symbolon_api::import::{ImportedUser, Note};
+use symbolon_core::login::foreign_hash;
 use zeroize::Zeroizing;
 
 use super::clients::oidc_option_path;
@@ -104,7 +105,8 @@ impl Reader {
         if self.users.contains_key(name) {
             return Err(entry.error("is also in another users file: remove one"));
         }
-        let Secret { plain, hash } = Secret::from_digest(entry.get("password")?)?;
+        let Secret { plain, mut hash } = Secret::from_digest(entry.get("password")?)?;
+        let is_locked = hash.take_if(|hash| foreign_hash::is_locked(hash)).is_some();
         let mut profile = read_profile(entry)?;
         let custom = self.extra_claims(entry.get("extra")?, claims, &location)?;
         if !custom.is_empty() {
@@ -124,7 +126,7 @@ impl Reader {
         let user = ImportedUser {
             name: name.into(),
             groups: groups.into_iter().map(str::to_owned).collect(),
-            disabled: entry.get("disabled")?.as_bool()?,
+            disabled: entry.get("disabled")?.as_bool()? || is_locked,
             password: plain,
             password_hash: hash,
             location,

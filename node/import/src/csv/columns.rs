@@ -56,6 +56,20 @@ pub enum Field {
     Claim(String),
     /// A custom claim with a list of values.
     ListClaim(String),
+    /// Active Directory's `userAccountControl`. An empty cell is an error.
+    AccountControl,
+    /// Active Directory's `accountExpires`.
+    AccountExpires,
+}
+
+impl Field {
+    /// Whether the column states if the user is disabled.
+    pub fn is_status(&self) -> bool {
+        matches!(
+            self,
+            Field::Disabled | Field::Status | Field::NewStatus | Field::AccountControl | Field::AccountExpires
+        )
+    }
 }
 
 /// The field's own column name.
@@ -68,7 +82,7 @@ impl fmt::Display for Field {
             Field::EmailVerified => "email_verified",
             Field::Groups => "groups",
             Field::Disabled => "disabled",
-            Field::Status | Field::NewStatus => "status",
+            Field::Status | Field::NewStatus | Field::AccountControl | Field::AccountExpires => "status",
             Field::Administrator => "administrator",
             Field::SecondFactor => "second_factor",
             Field::Password => "password",
@@ -125,7 +139,7 @@ const COLUMN_NAMES: &[(Field, &str, &str)] = &[
         Field::Disabled,
         "disabled isdisabled accountdisabled suspended issuspended blocked isblocked blocksignin blockcredential \
          signinblocked locked islocked lockedout accountlocked inactive deactivated archived deleted banned \
-         deaktiviert gesperrt inaktiv desactive bloque suspendu inactif",
+         deaktiviert gesperrt inaktiv desactive bloque suspendu inactif nsaccountlock logindisabled dspwpaccountdisabled",
         "",
     ),
     (
@@ -135,6 +149,8 @@ const COLUMN_NAMES: &[(Field, &str, &str)] = &[
         "",
     ),
     (Field::NewStatus, "newstatus", ""),
+    (Field::AccountControl, "useraccountcontrol", ""),
+    (Field::AccountExpires, "accountexpires", ""),
     (Field::Administrator, "administrator admin isadmin administrateur", ""),
     (Field::SecondFactor, "2svenrolled secondfactor mfa mfaenabled 2fa 2faenabled", ""),
     (Field::Password, "password initialpassword passwordprofile passwort kennwort motdepasse", ""),
@@ -244,11 +260,13 @@ pub(super) fn parse(header: &Row) -> Result<Vec<Column>, String> {
             };
             let slot = if let Field::ListClaim(name) = field { Field::Claim(name.clone()) } else { field.clone() };
             let first = *chosen.entry(slot).or_insert(index);
-            if first == index || [Field::Groups, Field::Disabled, Field::Status, PHONE].contains(field) {
+            // Synonyms, such as PowerShell's `EmailAddress` and `mail`, are compared in each row.
+            let is_synonym = !fallbacks && matches!(field, Field::Profile(_));
+            if first == index || is_synonym || [Field::Groups, Field::Disabled, Field::Status, PHONE].contains(field)
+            {
                 fields[index] = Some(field.clone());
             } else if !fallbacks || header_key(headers[first]) == header_key(headers[index]) {
-                let (first, second) = (headers[first], headers[index]);
-                return Err(format!("the columns \"{first}\" and \"{second}\" are duplicates: remove one of them"));
+                return Err(duplicate_error(headers[first], headers[index]));
             }
         }
     }
@@ -260,6 +278,10 @@ pub(super) fn parse(header: &Row) -> Result<Vec<Column>, String> {
         Column { header: if words.is_empty() { column_letter(index) } else { words.join(" ") }, field }
     };
     Ok(headers.iter().copied().zip(fields).enumerate().map(column).collect())
+}
+
+pub(super) fn duplicate_error(first: &str, second: &str) -> String {
+    format!("the columns \"{first}\" and \"{second}\" are duplicates: remove one of them")
 }
 
 /// The letter that a spreadsheet shows above the column at `index`.

@@ -7,12 +7,19 @@ mod table;
 mod tests;
 mod update;
 
-use symbolon_api::import::Note;
+use std::collections::BTreeMap;
+
+use symbolon_api::import::{ImportOptions, ImportedUser, Note};
+use symbolon_core::admin::import::{Options, Selection};
+use symbolon_core::fault::Message;
 
 pub use self::columns::{Column, Field};
+use self::row::ParsedRow;
 use self::table::{Row, Table};
 pub use self::update::{take_updates, update_rows};
 use crate::collect::ImportCollector;
+use crate::ldif::dn::Dn;
+use crate::ldif::groups::GroupResolver;
 use crate::{InputFile, ParseResult, note_at, sniff, text};
 
 const DELIMITERS: [u8; 4] = *b",;\t|";
@@ -27,26 +34,42 @@ pub fn read(files: &[InputFile]) -> ParseResult {
 
 /// Like [`read`], and also returns how the columns of all files were understood, even if rows have errors.
 pub fn read_with_columns(files: &[InputFile]) -> (ParseResult, Vec<Column>) {
-    read_files(files, false)
+    read_with_options(files, &ImportOptions::default(), false)
 }
 
 /// Like [`read_with_columns`], for files that update existing users. Every row must have all of its cells.
 pub fn read_for_update(files: &[InputFile]) -> (ParseResult, Vec<Column>) {
-    read_files(files, true)
+    read_with_options(files, &ImportOptions::default(), true)
 }
 
-fn read_files(files: &[InputFile], is_update: bool) -> (ParseResult, Vec<Column>) {
-    let (mut collector, mut columns) = (ImportCollector::new(files), Vec::new());
+/// Like [`read_with_columns`] or [`read_for_update`], but does not validate the rows that `options` skip.
+pub fn read_with_options(
+    files: &[InputFile],
+    options: &ImportOptions,
+    is_update: bool,
+) -> (ParseResult, Vec<Column>) {
+    let options = Options {
+        users: Selection { map: options.map_users.clone(), skip: options.skip_users.clone() },
+        groups: Selection { map: options.map_groups.clone(), skip: options.skip_groups.clone() },
+        ..Options::default()
+    };
+    let mut reader = CsvReader { collector: ImportCollector::new(files), options, is_update, ..CsvReader::default() };
+
+    let mut columns = Vec::new();
     for file in files {
-        if collector.is_stopped() {
+        if reader.collector.is_stopped() {
             break;
         }
-        match read_file(file, &mut collector, is_update) {
+        match reader.read_file(file) {
             Ok(found) => columns.extend(found),
-            Err(error) => collector.add_error(error),
+            Err(error) => reader.collector.add_error(error),
         }
     }
-    (collector.finish(files), columns)
+
+    if !reader.collector.is_stopped() {
+        reader.directory_groups.assign_groups(&BTreeMap::new(), &mut reader.collector);
+    }
+    (reader.collector.finish(files), columns)
 }
 
 /// Precedes the row number in a location.
@@ -62,46 +85,91 @@ fn location(file: &InputFile, row: usize) -> String {
     format!("{}{ROW_SEPARATOR}{row}", file.name)
 }
 
-fn read_file(file: &InputFile, collector: &mut ImportCollector, is_update: bool) -> Result<Vec<Column>, Note> {
-    if let Some(message) = sniff::binary_format_error(&file.bytes) {
-        return Err(note_at(&file.name, message));
-    }
-    let text = text::decode(file).map_err(|error| encoding_error(file).unwrap_or(error))?;
-    let (text, declared) = without_sep_line(&text);
-    let (delimiter, header) = find_header(text, declared).ok_or_else(|| missing_header(file, text, declared))?;
-    let columns = columns::parse(&header).map_err(|message| note_at(location(file, header.number), message))?;
-    columns::column_notes(&columns).into_iter().for_each(|message| collector.add_note(&file.name, message));
+/// The rows that were read so far.
+#[derive(Default)]
+struct CsvReader {
+    collector: ImportCollector,
+    /// The groups that rows give as distinguished names.
+    directory_groups: GroupResolver,
+    options: Options,
+    is_update: bool,
+}
 
-    let table = Table::new(text, delimiter);
-    let first_user = collector.source.records.users.len();
-    let mut has_hashes_as_passwords = false;
-    for row in table.rows().filter(|row| row.number > header.number && !row.is_empty()) {
-        let location = location(file, row.number);
-        if row.cells().eq(header.cells()) {
-            // Concatenated files repeat the header.
-        } else if row.number == header.number + 1 && row::is_template_example(&row) {
-            collector.add_note(&location, "this is the example row of the template, and is not imported");
-        } else {
-            match row::parse_user(&row, &columns, &location, is_update) {
-                Ok(parsed) => {
-                    has_hashes_as_passwords |= parsed.has_hash_as_password;
-                    collector.add_user(parsed.user);
+impl CsvReader {
+    fn read_file(&mut self, file: &InputFile) -> Result<Vec<Column>, Note> {
+        if let Some(message) = sniff::binary_format_error(&file.bytes) {
+            return Err(note_at(&file.name, message));
+        }
+        let text = text::decode(file).map_err(|error| encoding_error(file).unwrap_or(error))?;
+        let (text, declared) = without_sep_line(&text);
+        let (delimiter, header) = find_header(text, declared).ok_or_else(|| missing_header(file, text, declared))?;
+        let columns = columns::parse(&header).map_err(|message| note_at(location(file, header.number), message))?;
+        columns::column_notes(&columns).into_iter().for_each(|message| self.collector.add_note(&file.name, message));
+
+        let table = Table::new(text, delimiter);
+        let first_user = self.collector.source.records.users.len();
+        let mut has_hashes_as_passwords = false;
+        for row in table.rows().filter(|row| row.number > header.number && !row.is_empty()) {
+            let location = location(file, row.number);
+            if row.cells().eq(header.cells()) {
+                // Concatenated files repeat the header.
+            } else if row.number == header.number + 1 && row::is_template_example(&row) {
+                self.collector.add_note(&location, "this is the example row of the template, and is not imported");
+            } else if let Some(user) = self.skipped_user(&row, &columns, &location) {
+                self.add_row(ParsedRow::from_user(user));
+            } else {
+                match row::parse_user(&row, &columns, &location, self.is_update) {
+                    Ok(parsed) => {
+                        has_hashes_as_passwords |= parsed.has_hash_as_password;
+                        self.add_row(parsed);
+                    }
+                    Err(message) => self.collector.add_error(note_at(location, message)),
                 }
-                Err(message) => collector.add_error(note_at(location, message)),
+            }
+            if self.collector.is_stopped() {
+                break;
             }
         }
-        if collector.is_stopped() {
-            break;
+        self.collector.note_suspected_hashes(first_user);
+        if has_hashes_as_passwords {
+            self.collector
+                .add_note(&file.name, "the password column contains password hashes, which are imported as hashes");
         }
+        if let Some(row) = table.malformed_row {
+            self.collector.add_error(quote_error(file, row));
+        }
+        Ok(columns)
     }
-    collector.note_suspected_hashes(first_user);
-    if has_hashes_as_passwords {
-        collector.add_note(&file.name, "the password column contains password hashes, which are imported as hashes");
+
+    /// The record for a row that the options skip. It has only the names that the options refer to, because an option
+    /// that matches no record is an error.
+    fn skipped_user(&self, row: &Row, columns: &[Column], location: &str) -> Option<ImportedUser> {
+        let Options { users, groups, .. } = &self.options;
+        if users.skip.is_empty() {
+            return None;
+        }
+
+        let mut user = row::identify_user(row, columns, location);
+        user.groups.retain(|name| groups.map.contains_key(name) || groups.skip.contains(name));
+        self.options.username(&user.name).is_none().then_some(user)
     }
-    if let Some(row) = table.malformed_row {
-        collector.add_error(quote_error(file, row));
+
+    fn add_row(&mut self, row: ParsedRow) {
+        let ParsedRow { mut user, group_dns, expiry_s, .. } = row;
+        let Some(dns) = group_dns.iter().map(|text| Dn::parse_single(text)).collect::<Option<Vec<_>>>() else {
+            let message = Message::new(
+                "csv_group_dn",
+                "a group's distinguished name is not valid: correct it, and separate several with semicolons",
+                &[],
+            );
+            return self.collector.add_error(crate::note_with_reason(&user.location, message));
+        };
+
+        user.disabled |= expiry_s.is_some_and(|expiry_s| expiry_s <= crate::now_s());
+        self.collector.note_future_expiry(&user.location, expiry_s.filter(|_| !user.disabled));
+        self.directory_groups.add_member_of(dns, &user.location);
+        self.collector.add_user(user);
     }
-    Ok(columns)
 }
 
 /// Removes Excel's `sep=;` line, which spreadsheets do not show as a row, and returns its delimiter.

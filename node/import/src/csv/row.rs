@@ -1,11 +1,15 @@
 //! Converts a row to a user. Errors name the column but never its value, which could be a misplaced password.
 
+use std::collections::BTreeMap;
+
 use serde_json::{Map, Value};
 use symbolon_api::import::ImportedUser;
+use symbolon_core::login::foreign_hash;
 use zeroize::Zeroizing;
 
-use super::columns::{Column, EMAIL, Field, PHONE, normalize_name};
+use super::columns::{Column, EMAIL, Field, PHONE, duplicate_error, normalize_name};
 use super::table::{Row, trim};
+use crate::active_directory::{self, AccountControl};
 use crate::collect::fill_display_name;
 use crate::sniff;
 
@@ -21,6 +25,7 @@ const NEEDS_PASSWORD_STATUSES: &str =
 /// What databases and people write instead of leaving a cell empty.
 const EMPTY_CELL_MARKERS: [&str; 5] = ["NULL", "\\N", "N/A", "n/a", "-"];
 const FORMULA_ERRORS: [&str; 8] = ["#N/A", "#REF!", "#NAME?", "#VALUE!", "#ERROR!", "#NV", "#BEZUG!", "#WERT!"];
+const LOST_FACTOR_REASON: &str = "a second factor cannot be imported from a CSV file";
 
 /// A user, while the cells of their row are being read.
 #[derive(Default)]
@@ -28,6 +33,10 @@ pub(super) struct ParsedRow {
     pub(super) user: ImportedUser,
     /// Whether the password column contained a hash.
     pub(super) has_hash_as_password: bool,
+    /// The groups that are given as distinguished names. Their names depend on the other rows.
+    pub(super) group_dns: Vec<String>,
+    /// When the account expires, in seconds since 1970.
+    pub(super) expiry_s: Option<i64>,
     claims: Map<String, Value>,
     has_hash_function: bool,
     is_password_temporary: bool,
@@ -40,6 +49,29 @@ pub(super) fn is_template_example(row: &Row) -> bool {
         || row.cells().any(|cell| cell == "myPassword1234")
 }
 
+/// Reads only the name and the groups of a row, which may be invalid. The user is disabled, because their status is
+/// unknown.
+pub(super) fn identify_user(row: &Row, columns: &[Column], location: &str) -> ImportedUser {
+    let values = |field: Field| {
+        let cells = row.cells().zip(columns).filter(move |(_, column)| column.field.as_ref() == Some(&field));
+        cells.map(|(cell, _)| without_formula_escapes(cell_value(cell))).filter(|value| !value.is_empty())
+    };
+    let name = [Field::Username, Field::UsernameAndEmail, EMAIL].into_iter().flat_map(&values).next();
+
+    ImportedUser {
+        location: location.to_owned(),
+        name: name.map(|name| name.as_str().to_owned()).unwrap_or_default(),
+        groups: values(Field::Groups).flat_map(|value| parse_list(&value)).collect(),
+        disabled: true,
+        ..ImportedUser::default()
+    }
+}
+
+/// A cell without padding. It is empty if it only has a marker such as `NULL`.
+fn cell_value(cell: &str) -> &str {
+    Some(trim(cell)).filter(|value| !EMPTY_CELL_MARKERS.contains(value)).unwrap_or_default()
+}
+
 pub(super) fn parse_user(
     row: &Row,
     columns: &[Column],
@@ -48,6 +80,7 @@ pub(super) fn parse_user(
 ) -> Result<ParsedRow, String> {
     check_hash_is_whole(row)?;
     check_shape(row, columns, is_update)?;
+    check_synonyms(row, columns)?;
     let mut parsed = ParsedRow::default();
     for (cell, Column { header, field }) in row.cells().zip(columns) {
         if let Some(field) = field {
@@ -66,6 +99,21 @@ pub(super) fn parse_user(
     }
     user.location = location.to_owned();
     Ok(parsed)
+}
+
+/// Rejects different values in two columns for the same claim. Only phone numbers may differ.
+fn check_synonyms(row: &Row, columns: &[Column]) -> Result<(), String> {
+    let mut seen = BTreeMap::new();
+    for (value, Column { header, field }) in row.cells().map(cell_value).zip(columns) {
+        if value.is_empty() || !matches!(field, Some(Field::Profile(_))) || *field == Some(PHONE) {
+            continue;
+        }
+        let (first_header, first_value) = *seen.entry(field).or_insert((header, value));
+        if first_value != value {
+            return Err(duplicate_error(first_header, header));
+        }
+    }
+    Ok(())
 }
 
 /// Rejects an unquoted hash such as `$argon2id$v=19$m=8,t=3,p=4$…`, whose parts would fill the next columns.
@@ -93,7 +141,8 @@ fn check_shape(row: &Row, columns: &[Column], is_update: bool) -> Result<(), Str
     {
         return Err("this row looks like a comment or a total, not a user: delete the row".to_owned());
     }
-    let is_status = |column: &Column| matches!(column.field, Some(Field::Disabled | Field::Status));
+    let is_status =
+        |column: &Column| column.field.as_ref().is_some_and(|it| it.is_status() && *it != Field::NewStatus);
     // In an update, a missing or truncated cell would remove groups or replace a stored value.
     if count < expected && (is_update || count == 1 || columns[count..].iter().any(is_status)) {
         return Err(format!("this row has only {count} of {expected} cells: add the missing ones"));
@@ -102,9 +151,13 @@ fn check_shape(row: &Row, columns: &[Column], is_update: bool) -> Result<(), Str
 }
 
 impl ParsedRow {
+    pub(super) fn from_user(user: ImportedUser) -> ParsedRow {
+        ParsedRow { user, ..ParsedRow::default() }
+    }
+
     fn read_cell(&mut self, field: &Field, column: &str, cell: &str) -> Result<(), String> {
-        let value = Some(trim(cell)).filter(|value| !EMPTY_CELL_MARKERS.contains(value)).unwrap_or_default();
-        if value.is_empty() && *field != Field::Status {
+        let value = cell_value(cell);
+        if value.is_empty() && !matches!(field, Field::Status | Field::AccountControl) {
             return Ok(());
         }
         check_value(field, column, value)?;
@@ -125,7 +178,18 @@ impl ParsedRow {
                 user.profile.entry(*claim).or_insert_with(|| value.into());
             }
             Field::EmailVerified => drop(user.profile.insert("email_verified".to_owned(), flag()?.into())),
-            Field::Groups => user.groups.extend(parse_list(value)),
+            Field::Groups => {
+                // The items of a JSON array are literal names, so that an exported group keeps its name.
+                let (dns, names): (Vec<_>, Vec<_>) =
+                    parse_list(value).into_iter().partition(|item| !value.starts_with('[') && resembles_dn(item));
+                self.group_dns.extend(dns);
+                user.groups.extend(names);
+            }
+            Field::AccountControl | Field::AccountExpires => match value.parse() {
+                Ok(flags) if *field == Field::AccountControl => self.read_account_control(AccountControl(flags)),
+                Ok(ticks) => self.expiry_s = active_directory::expiry_s(ticks),
+                Err(_) => self.read_cell(&Field::Status, column, cell)?,
+            },
             Field::Disabled => user.disabled |= is_one_of(&normalize_name(value), DISABLED_WORDS) || flag()?,
             Field::Status | Field::NewStatus if is_one_of(&status_word(value), NEEDS_PASSWORD_STATUSES) => {
                 self.is_password_temporary = true;
@@ -133,10 +197,10 @@ impl ParsedRow {
             Field::Status | Field::NewStatus => user.disabled |= !is_enabled(value).ok_or_else(status)?,
             Field::Administrator => user.administrator = flag()?,
             Field::SecondFactor if is_enabled(value).map_or_else(flag, Ok)? => {
-                user.needs_link = Some("a second factor cannot be imported from a CSV file".to_owned());
+                user.needs_link = Some(LOST_FACTOR_REASON.to_owned());
             }
             Field::SecondFactor => {}
-            Field::Password | Field::PasswordHash if sniff::is_placeholder(value) => {}
+            Field::Password | Field::PasswordHash if sniff::is_masked(value) => {}
             Field::Password => user.password = Some(Zeroizing::new(cell.to_owned())),
             Field::PasswordHash => user.password_hash = Some(Zeroizing::new(value.to_owned())),
             Field::HashFunction => self.has_hash_function = true,
@@ -148,20 +212,29 @@ impl ParsedRow {
         Ok(())
     }
 
+    fn read_account_control(&mut self, flags: AccountControl) {
+        self.user.disabled |= flags.is_disabled() || flags.is_machine();
+        if flags.requires_smartcard() {
+            self.user.needs_link = Some(LOST_FACTOR_REASON.to_owned());
+        }
+    }
+
     /// Moves a hash out of the password column. Otherwise, the hash itself would be a valid password.
     fn resolve_password(&mut self) -> Result<(), String> {
         let user = &mut self.user;
+        // Without a password but enabled, a locked-out user could request a reset link.
+        let is_locked = if self.has_hash_function { foreign_hash::is_locked } else { sniff::is_locked_password };
+        user.disabled |= user.password.take_if(|value| is_locked(trim(value))).is_some();
+        user.disabled |= user.password_hash.take_if(|hash| foreign_hash::is_locked(hash)).is_some();
+
         if user.password.is_some() && user.password_hash.is_some() {
             return Err("this row has both a password and a password hash: remove one of them".to_owned());
         }
-        let is_hash =
-            |value: &str| sniff::is_hash(value) || sniff::is_locked_hash(value) || sniff::is_unmarked_hash(value);
+        let is_hash = |value: &str| sniff::is_hash(value) || sniff::is_unmarked_hash(value);
         if let Some(hash) = user.password.take_if(|value| self.has_hash_function || is_hash(trim(value))) {
             user.password_hash = Some(Zeroizing::new(trim(&hash).to_owned()));
             self.has_hash_as_password = true;
         }
-        // Without a password but enabled, the user could request a reset link.
-        user.disabled |= user.password_hash.take_if(|hash| sniff::is_locked_hash(hash)).is_some();
         if self.is_password_temporary && (user.password.is_some() || user.password_hash.is_some()) {
             user.needs_link.get_or_insert_with(|| "the file marks the password as temporary".to_owned());
         }
@@ -215,9 +288,28 @@ fn is_enabled(value: &str) -> Option<bool> {
 
 /// The items of a cell. A JSON array allows items that contain a separator.
 fn parse_list(value: &str) -> Vec<String> {
-    let split = |_| value.split([',', ';', '|', '\n', '\r']).map(str::to_owned).collect();
-    let items: Vec<String> = serde_json::from_str(value).unwrap_or_else(split);
+    let items: Vec<String> = serde_json::from_str(value).unwrap_or_else(|_| split_list(value));
     items.iter().map(|item| trim(item)).filter(|item| !item.is_empty()).map(str::to_owned).collect()
+}
+
+/// Splits a list at its separators, except for the commas and the escaped characters in distinguished names.
+fn split_list(value: &str) -> Vec<String> {
+    let has_escapes = resembles_dn(value);
+    let mut is_escaped = false;
+    let parts = value.split(|char: char| {
+        let is_separator = !is_escaped && matches!(char, ';' | '|' | '\n' | '\r');
+        is_escaped = has_escapes && !is_escaped && char == '\\';
+        is_separator
+    });
+
+    let items = parts.flat_map(|part| if resembles_dn(part) { vec![part] } else { part.split(',').collect() });
+    items.map(str::to_owned).collect()
+}
+
+/// Whether a comma is followed by a directory's container, as in `CN=Sales,OU=Groups`.
+fn resembles_dn(text: &str) -> bool {
+    let mut parents = text.split(',').skip(1).filter_map(|part| part.split_once('='));
+    parents.any(|(attribute, _)| is_one_of(&attribute.trim().to_ascii_lowercase(), "cn ou o dc"))
 }
 
 /// Removes the apostrophes that an export puts before a formula sign wherever a spreadsheet may start a cell.

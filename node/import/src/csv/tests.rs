@@ -119,7 +119,7 @@ fn cells_are_converted_to_fields() {
 #[test]
 fn stored_hash_never_becomes_the_password() {
     let digests = [32, 40, 64, 128].map(|length| "a1".repeat(length / 2));
-    let others = ["$wp$2y$10$abc".to_owned(), format!("*{}", digests[1]), format!("!{}", "xY".repeat(20))];
+    let others = ["$wp$2y$10$abc".to_owned(), format!("*{}", digests[1].to_uppercase())];
     for hash in digests.iter().chain(&others) {
         assert_eq!(
             first_user(&format!("login,password\nada,{hash}")),
@@ -133,7 +133,7 @@ fn stored_hash_never_becomes_the_password() {
 
 #[test]
 fn placeholder_never_becomes_the_password() {
-    for value in ["!", "!!", "!*", "x", "XXXXXXXX", "*NP*", "None", "NaN", "(null)", "[REDACTED]", "<hidden>"] {
+    for value in ["****", "x", "XXXXXXXX", "*NP*", "None", "NaN", "(null)", "[REDACTED]", "<hidden>"] {
         assert_eq!(first_user(&format!("login,password\nada,{value}")), json!({ "name": "ada" }), "{value}");
     }
     for password in ["none of these", "!x7!", "(nullable)"] {
@@ -142,15 +142,7 @@ fn placeholder_never_becomes_the_password() {
 }
 
 #[test]
-fn locked_hash_disables_the_user_and_temporary_password_needs_a_link() {
-    for column in ["password", "password_hash"] {
-        for hash in ["!$6$abc", "{CRYPT}!$6$abc", "*LK*", "*LK*$5$abc"] {
-            assert_eq!(
-                first_user(&format!("login,{column}\nada,{hash}")),
-                json!({ "name": "ada", "disabled": true })
-            );
-        }
-    }
+fn temporary_password_needs_a_link() {
     for (cells, needs_link) in [("s3cret,TRUE", true), ("s3cret,FALSE", false), ("****,TRUE", false)] {
         let user = first_user(&format!("login,password,Change Password at Next Sign-In\nada,{cells}"));
         assert_eq!(user["needs_link"].is_string(), needs_link, "{cells}");
@@ -178,7 +170,13 @@ fn errors_name_the_spreadsheet_row_and_the_cause() {
         (b"username,name\n#REF!,Ada\n", "f, row 2", "formula"),
         (b"username;phone\nada;4,91E+11\n", "f, row 2", "rounded"),
         (b"username,password,hash\nada,s3cret,s3cret\n", "f, row 2", "both"),
-        (b"email,E-Mail\na@example.org,b@example.org\n", "f, row 1", "duplicates"),
+        (b"email,E-Mail\na@example.org,b@example.org\n", "f, row 2", "duplicates"),
+        (b"username,login\nada,ada\n", "f, row 1", "duplicates"),
+        (b"username,userAccountControl\nada,\n", "f, row 2", "status"),
+        (b"username,accountExpires\nada,1/2/2020\n", "f, row 2", "status"),
+        (b"username;groups\nada;CN=a,DC=org,CN=b,DC=org\n", "f, row 2", "distinguished"),
+        (b"username;groups\nada;CN=a,DC=org CN=b,DC=org\n", "f, row 2", "distinguished"),
+        (b"username;groups\nada;staff,CN=a,DC=org\n", "f, row 2", "distinguished"),
         (b"ada,s3cret\n", "f", "no header"),
         (b"username,email\n", "f", "no users"),
         (b"", "f", "empty"),
@@ -262,5 +260,43 @@ fn groups_that_look_alike_get_a_warning() {
     {
         let notes = parse(format!("username,groups\nada,\u{e9}quipe\nzoe,{other}\n")).unwrap().notes;
         assert_eq!(notes.iter().any(|note| note.message.contains("separate groups")), is_noted, "{other}");
+    }
+}
+
+#[test]
+fn active_directory_groups_are_named_by_their_cn_and_never_merged() {
+    let text = r#"SamAccountName,EmailAddress,mail,Groups
+ada,ada@example.org,ada@example.org,"CN=Sales,OU=Groups,DC=example,DC=org;CN=Staff,OU=Berlin,DC=org"
+bob,,bob@example.org,"CN=Staff,OU=Paris,DC=org|CN=R\;D\, East,DC=org|a,b"
+cy,,,"[""CN=Literal,DC=org""]"
+"#;
+    let expected = json!([
+        { "name": "ada", "profile": { "email": "ada@example.org" }, "groups": ["Berlin/Staff", "Sales"] },
+        { "name": "bob", "profile": { "email": "bob@example.org" }, "groups": ["Paris/Staff", "R;D, East", "a", "b"] },
+        { "name": "cy", "groups": ["CN=Literal,DC=org"] },
+    ]);
+    assert_eq!(users_json(parse(text)), expected);
+    assert_eq!(parse(text).unwrap().records.groups.len(), 7);
+}
+
+#[test]
+fn skipped_row_is_not_validated_and_adds_only_groups_that_an_option_names() {
+    let skipping = |name: &str| ImportOptions {
+        skip_users: [name.to_owned()].into(),
+        skip_groups: ["named".to_owned()].into(),
+        ..ImportOptions::default()
+    };
+    for (row, name) in [
+        ("Bob,,named|own,unknown", "bob"),
+        ("bob,#REF!,named,active", "bob"),
+        ("bob,,named", "bob"),
+        (",bob@example.org,named,active,surplus", "bob@example.org"),
+    ] {
+        let files = [file("f", format!("username,email,groups,status\nada,,,active\n{row}\n"))];
+        for is_update in [false, true] {
+            let records = read_with_options(&files, &skipping(name), is_update).0.unwrap().records;
+            assert_eq!((records.users.len(), records.groups.len()), (2, 1), "{row}");
+            assert_error(read_with_options(&files, &skipping("ada"), is_update).0, "f, row 3", "");
+        }
     }
 }

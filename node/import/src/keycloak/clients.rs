@@ -415,9 +415,15 @@ impl AppConverter<'_, '_> {
     }
 
     fn convert_access(&mut self) {
+        // A disabled client keeps its restrictions too, because an administrator may open it later.
+        if self.client.consent_required == Some(true) {
+            self.set("consent_required", true);
+        }
+        self.app.second_factor = self.context.flow.requires_second_factor || has_acr_setting(self.client);
+
         if self.is_disabled() {
             let message = "the client or its realm is disabled, so the app has no users, grant types or secret";
-            return self.add_difference(message, "set them when the app is needed again");
+            self.add_difference(message, "set them when the app is needed again");
         }
         if self.client.authorization_services_enabled == Some(true) {
             self.add_difference(
@@ -426,15 +432,11 @@ impl AppConverter<'_, '_> {
             );
         }
         let lost_rules = unsupported_access_rules(self.context, self.client);
-        self.app.everyone = lost_rules.is_empty();
+        self.app.everyone = lost_rules.is_empty() && !self.is_disabled();
         for rule in lost_rules {
             let remedy = "allow groups with `symbolon app set ID for=GROUP`";
             self.add_difference(&format!("no user has access, because {rule} not imported"), remedy);
         }
-        if self.client.consent_required == Some(true) {
-            self.set("consent_required", true);
-        }
-        self.app.second_factor = self.context.flow.requires_second_factor || has_acr_setting(self.client);
         if self.app.second_factor {
             let message =
                 "the app requires a second factor of all users, because Keycloak required one of some or all";

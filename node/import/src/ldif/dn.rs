@@ -3,7 +3,7 @@
 use symbolon_core::dn::DnSyntax;
 
 /// A distinguished name.
-pub(super) struct Dn {
+pub(crate) struct Dn {
     /// The normalized form: lowercase, without optional spaces, and with one way of escaping.
     pub(super) key: String,
     /// The lowercase attribute and the original value of each component, starting with the entry's own.
@@ -25,6 +25,14 @@ impl Dn {
             components.push(component.join("+"));
         }
         Some(Dn { key: components.join(","), parts })
+    }
+
+    /// Like [`Dn::parse`], but rejects several DNs that are joined by commas or spaces, which would parse as one.
+    pub(crate) fn parse_single(text: &str) -> Option<Dn> {
+        let dn = Dn::parse(text)?;
+        let mut domain = dn.parts.iter().skip_while(|(attribute, _)| attribute != "dc");
+        let is_joined = domain.any(|(attribute, value)| attribute == "cn" || value.contains('='));
+        (!is_joined).then_some(dn)
     }
 
     /// The attribute and the value that name the entry.

@@ -4,10 +4,12 @@
 
 use std::collections::BTreeMap;
 
+use symbolon_core::fault::Message;
+
 use super::dn::Dn;
 use super::entry::Entry;
 use crate::collect::ImportCollector;
-use crate::note_at;
+use crate::{note_at, note_with_reason};
 
 const GROUP_CLASSES: [&str; 7] =
     ["groupOfNames", "groupOfUniqueNames", "groupOfMembers", "posixGroup", "group", "ipaUserGroup", "groupOfURLs"];
@@ -21,7 +23,7 @@ const ADMIN_GROUP_PREFIXES: [&str; 3] =
 
 /// All groups, and the references between users and groups. Entries may refer to later ones.
 #[derive(Default)]
-pub(super) struct GroupResolver {
+pub(crate) struct GroupResolver {
     groups: Vec<Group>,
     /// The position in `groups`, by normalized DN.
     positions: BTreeMap<String, usize>,
@@ -140,8 +142,14 @@ impl GroupResolver {
         self.users.push(UserMemberships { uid, primary: posix.into_iter().chain(windows).collect(), groups });
     }
 
+    /// Adds the next user of a source that has no directory entries, but only the DNs of each user's groups.
+    pub(crate) fn add_member_of(&mut self, dns: Vec<Dn>, location: &str) {
+        let groups = dns.into_iter().map(|dn| self.find_or_add_group(dn, location)).collect();
+        self.users.push(UserMemberships { uid: String::new(), primary: Vec::new(), groups });
+    }
+
     /// Adds the groups to the result, and to its users, whose positions `users` has by normalized DN.
-    pub(super) fn assign_groups(mut self, users: &BTreeMap<String, usize>, collector: &mut ImportCollector) {
+    pub(crate) fn assign_groups(mut self, users: &BTreeMap<String, usize>, collector: &mut ImportCollector) {
         self.resolve_members(users, collector);
         self.make_names_unique(collector);
         let mut last_member = vec![None; self.groups.len()];
@@ -197,14 +205,21 @@ impl GroupResolver {
         let mut locations = BTreeMap::new();
         for group in &mut self.groups {
             if counts[&group.name.to_lowercase()] > 1 {
-                let message =
-                    format!("several groups are named \"{}\": this one becomes \"{}\"", group.name, group.path);
-                collector.add_note(&group.location, message);
+                let message = Message::new(
+                    "csv_group_named_by_path",
+                    "several groups are named {name:?}: this one becomes {path:?}",
+                    &[&group.name, &group.path],
+                );
+                collector.source.notes.push(note_with_reason(&group.location, message));
                 group.name.clone_from(&group.path);
             }
             if let Some(first) = locations.insert(group.name.to_lowercase(), &group.location) {
-                let message = format!("this group has the same name as the one at {first}: rename one of them");
-                collector.add_error(note_at(&group.location, message));
+                let message = Message::new(
+                    "csv_group_same_path",
+                    "this group has the same name as the one at {first}: rename one of them",
+                    &[&first],
+                );
+                collector.add_error(note_with_reason(&group.location, message));
             }
         }
     }

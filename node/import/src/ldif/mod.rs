@@ -1,8 +1,8 @@
 //! Reads users and groups from LDIF (RFC 2849), as OpenLDAP, Active Directory, FreeIPA and lldap export it.
 
-mod dn;
+pub(crate) mod dn;
 mod entry;
-mod groups;
+pub(crate) mod groups;
 mod roles;
 #[cfg(test)]
 mod tests;
@@ -10,7 +10,6 @@ mod user;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use jiff::Timestamp;
 use symbolon_api::import::Note;
 
 use self::dn::Dn;
@@ -22,8 +21,7 @@ use crate::{InputFile, ParseResult, note_at, sniff, text};
 
 /// Reads the entries of all files, in any order. Accounts that have expired by now are disabled.
 pub fn read(files: &[InputFile]) -> ParseResult {
-    let now = std::time::UNIX_EPOCH.elapsed().map_or(0, |elapsed| elapsed.as_secs());
-    read_at(files, i64::try_from(now).unwrap_or(Timestamp::MAX.as_second()))
+    read_at(files, crate::now_s())
 }
 
 /// Like [`read`], at a given time in seconds since 1970.

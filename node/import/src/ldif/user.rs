@@ -1,14 +1,14 @@
 //! Converts a directory entry to a user: name, profile, permanent identifier, status and password.
 
 use data_encoding::HEXLOWER;
-use jiff::Timestamp;
 use jiff::civil::DateTime;
-use jiff::tz::Offset;
 use symbolon_api::import::ImportedUser;
+use symbolon_core::login::foreign_hash;
 use zeroize::Zeroizing;
 
 use super::dn::Dn;
 use super::entry::Entry;
+use crate::active_directory::{self, AccountControl};
 use crate::collect::{ImportCollector, fill_display_name};
 use crate::sniff;
 
@@ -36,13 +36,6 @@ const PROFILE_ATTRIBUTES: [(&str, &[&str]); 5] = [
 const LOCK_FLAGS: [&str; 3] = ["nsaccountlock", "ds-pwp-account-disabled", "logindisabled"];
 const OTP_ATTRIBUTES: [&str; 5] = ["oathtotptoken", "oathhotptoken", "oathsecret", "yubikeyid", "ipapasskey"];
 
-/// Flags of `userAccountControl` (MS-ADTS, section 2.2.16).
-const ACCOUNT_DISABLED: i64 = 0x2;
-const MACHINE_OR_TRUST_ACCOUNT: i64 = 0x800 | 0x1000 | 0x2000;
-const SMARTCARD_REQUIRED: i64 = 0x4_0000;
-/// The seconds from 1601, where Active Directory starts counting, to 1970.
-const SINCE_1601_S: i64 = 11_644_473_600;
-
 pub(super) fn is_user(entry: &Entry) -> bool {
     match entry.has_attribute("objectclass") {
         true => entry.has_any("objectclass", &USER_CLASSES) && !entry.has_any("objectclass", &["computer"]),
@@ -57,8 +50,8 @@ pub(super) fn convert_user(
     now_s: i64,
     collector: &mut ImportCollector,
 ) -> Result<Option<ImportedUser>, String> {
-    let flags = parse_number(entry, "userAccountControl")?.unwrap_or(0);
-    if flags & MACHINE_OR_TRUST_ACCOUNT != 0 || entry.has_any("samaccountname", &["krbtgt"]) {
+    let flags = AccountControl(parse_number(entry, "userAccountControl")?.unwrap_or(0));
+    if flags.is_machine() || entry.has_any("samaccountname", &["krbtgt"]) {
         return Ok(None);
     }
     let Some(name) = username(entry, dn) else {
@@ -75,7 +68,7 @@ pub(super) fn convert_user(
     user.sub = permanent_id(entry);
 
     let end_s = account_expiry_s(entry)?;
-    user.disabled = flags & ACCOUNT_DISABLED != 0
+    user.disabled = flags.is_disabled()
         || LOCK_FLAGS.iter().flat_map(|flag| entry.text_values(flag)).any(|locked| !locked.eq_ignore_ascii_case("false"))
         || entry.has_attribute("pwdaccountlockedtime")
         || entry.first_text("sambaacctflags").is_some_and(|flags| flags.contains('D'))
@@ -90,20 +83,14 @@ pub(super) fn convert_user(
             "the account is locked after failed sign-ins, and is imported as disabled",
         );
     }
-    if let Some(end) = end_s.filter(|_| !user.disabled).and_then(|end_s| Timestamp::from_second(end_s).ok()) {
-        let day = Offset::UTC.to_datetime(end).date();
-        collector.add_note(
-            &user_location(&user),
-            format!("the account's expiry is not imported: disable the user on {day}"),
-        );
-    }
+    collector.note_future_expiry(&user_location(&user), end_s.filter(|_| !user.disabled));
 
     let must_change_password = entry.has_any("pwdreset", &["true"])
         || parse_number(entry, "shadowLastChange")? == Some(0)
         || parse_time(entry, "krbPasswordExpiration")?.is_some_and(|end_s| end_s <= now_s);
     if OTP_ATTRIBUTES.iter().any(|attribute| entry.has_attribute(attribute))
         || entry.has_any("ipauserauthtype", &["otp", "radius", "pkinit", "idp", "passkey"])
-        || flags & SMARTCARD_REQUIRED != 0
+        || flags.requires_smartcard()
     {
         user.needs_link = Some(LOST_FACTOR_REASON.to_owned());
     } else if must_change_password {
@@ -143,6 +130,9 @@ fn permanent_id(entry: &Entry) -> Option<String> {
 
 fn read_password(entry: &Entry, user: &mut ImportedUser, collector: &mut ImportCollector) {
     let values: Vec<&str> = entry.values("userpassword").filter_map(|value| str::from_utf8(value).ok()).collect();
+    let is_locked = values.first().is_some_and(|value| sniff::is_locked_password(value));
+    user.disabled |= is_locked;
+
     let is_otp = |(scheme, _): (&str, &str)| scheme.to_ascii_uppercase().starts_with("TOTP");
     if values.iter().filter_map(|value| sniff::split_hash_scheme(value)).any(is_otp) {
         // The value contains the TOTP secret.
@@ -153,13 +143,11 @@ fn read_password(entry: &Entry, user: &mut ImportedUser, collector: &mut ImportC
         collector
             .add_note(&user_location(user), "the user has several passwords, of which only the first is imported");
     }
-    let Some(&value) = values.first() else { return };
+    let Some(&value) = values.first().filter(|_| !is_locked) else { return };
     let (scheme, rest) = sniff::split_hash_scheme(value).unwrap_or(("", value));
-    let is_cleartext = ["CLEARTEXT", "CLEAR", "PLAIN"].contains(&scheme.to_ascii_uppercase().as_str());
     match rest.trim() {
         rest if sniff::is_placeholder(rest) => {}
-        _ if is_cleartext => user.password = Some(Zeroizing::new(rest.to_owned())),
-        _ if sniff::is_locked_hash(value) => user.disabled = true,
+        _ if foreign_hash::is_cleartext_scheme(scheme) => user.password = Some(Zeroizing::new(rest.to_owned())),
         _ if sniff::is_hash(value) => user.password_hash = Some(Zeroizing::new(value.trim().to_owned())),
         _ => user.password = Some(Zeroizing::new(value.to_owned())),
     }
@@ -167,12 +155,10 @@ fn read_password(entry: &Entry, user: &mut ImportedUser, collector: &mut ImportC
 
 /// When the account expires, in seconds since 1970.
 fn account_expiry_s(entry: &Entry) -> Result<Option<i64>, String> {
-    // In units of 100 ns. 0 and the largest value mean never.
-    let windows = parse_number(entry, "accountExpires")?.filter(|ticks| (1..i64::MAX).contains(ticks));
     // In days. 0 and -1 mean never, and 99999 is the customary way to write it.
     let shadow = parse_number(entry, "shadowExpire")?.filter(|day| (1..99_999).contains(day));
     let ends = [
-        windows.map(|ticks| ticks / 10_000_000 - SINCE_1601_S),
+        parse_number(entry, "accountExpires")?.and_then(active_directory::expiry_s),
         shadow.map(|day| day * 86_400),
         parse_time(entry, "krbPrincipalExpiration")?,
         parse_time(entry, "pwdEndTime")?,

@@ -129,15 +129,20 @@ impl ImportCommand {
                 if !matches!(&args.files[..], [file] if !file.is_dir()) {
                     return Err(Failure::Usage("--update requires exactly one file".into()));
                 }
+                let options = args.options()?;
                 let read = |files: &[InputFile]| {
-                    let (parsed, columns) = csv::read_for_update(files);
+                    let (parsed, columns) = csv::read_with_options(files, &options, true);
                     args.update_columns.get_or_init(|| columns);
                     parsed
                 };
                 args.run(node, "csv", &read, None).await
             }
             ImportCommand::Csv { args, update: false, trust_email } => {
-                args.run(node, "csv", &|files| Ok(csv::read(files)?.with_email_trust(trust_email)), None).await
+                let options = args.options()?;
+                let read = |files: &[InputFile]| {
+                    csv::read_with_options(files, &options, false).0.map(|it| it.with_email_trust(trust_email))
+                };
+                args.run(node, "csv", &read, None).await
             }
             ImportCommand::Keycloak { args, realm, realm_args } => {
                 args.check_usage()?;
@@ -168,13 +173,14 @@ impl ImportArgs {
         self.check_usage()?;
         let mut options = self.options()?;
         let parsed = read(&read_files(&self.files)?);
-        let ParsedExport { mut records, notes, realm } =
+        let ParsedExport { mut records, mut notes, realm } =
             parsed.map_err(|errors| ImportPlan::from_errors(errors).report_failure(node))?;
         if realm.is_some() {
             keycloak::rename_client_references(&mut records, &options.map_apps);
         }
         let default = || realm.as_ref().map_or_else(|| format.to_owned(), |realm| format!("{format}/{realm}"));
         options.source = self.source.clone().unwrap_or_else(default);
+        notes.extend(self.skipped_denials(&records));
         let invitees = self.invitees(node, &records).await?;
         let updates = self.take_updates(node, &mut records, &options).await?;
         let batches =
@@ -281,9 +287,7 @@ impl ImportArgs {
     /// Adapts the plan's notices and notes to `--invite` and `--update`.
     fn adjust_advice(&self, plan: &mut ImportPlan) {
         plan.report.notices.retain(|notice| !self.invite || notice.code != "no_password");
-        let is_status = |column: &&csv::Column| {
-            matches!(column.field, Some(csv::Field::Disabled | csv::Field::Status | csv::Field::NewStatus))
-        };
+        let is_status = |column: &&csv::Column| column.field.as_ref().is_some_and(csv::Field::is_status);
         if let Some(column) = self.update_columns.get().into_iter().flatten().find(is_status) {
             let message = "an update never enables a user: use `symbolon user bulk enable`".to_owned();
             plan.notes.push(Note { location: format!("column {}", column.header), message, reason: None });
@@ -292,6 +296,20 @@ impl ImportArgs {
 
     fn is_skipped(&self, name: &str) -> bool {
         self.skip_user.iter().any(|skipped| normalize_name(skipped) == normalize_name(name))
+    }
+
+    /// Notes the denials of skipped users, who are often skipped because they already have an account.
+    fn skipped_denials(&self, records: &Records) -> Vec<Note> {
+        let mut notes = Vec::new();
+        for user in records.users.iter().filter(|user| !user.denied_apps.is_empty() && self.is_skipped(&user.name)) {
+            let message = format!(
+                "the user is skipped, so their denial for {} is not imported: if they have an account here, use \
+                 `symbolon app deny`",
+                Vec::from_iter(user.denied_apps.iter().map(String::as_str)).join(", ")
+            );
+            notes.push(symbolon_import::note_at(&user.location, message));
+        }
+        notes
     }
 
     /// The normalized names of the users whom `--invite` covers.

@@ -19,8 +19,11 @@ use crate::middleware::error::to_api_reason;
 
 /// The maximum size of a request.
 pub(super) const MAX_BODY_BYTES: usize = 1 << 20;
-/// The maximum number of plain passwords in a request, so that hashing them does not outlast a client's timeout.
+/// The maximum number of plain passwords in a request.
 pub(super) const MAX_PLAIN_PASSWORDS: usize = 50;
+/// The number of plain passwords that fills a batch. A timeout discards the whole batch, so even a slow host must
+/// hash them before a client or a proxy gives up.
+const PASSWORDS_PER_BATCH: usize = 10;
 
 /// Fills batches in order.
 struct BatchSplitter {
@@ -50,7 +53,7 @@ impl BatchSplitter {
             self.errors.push(Note { location: location.to_owned(), message, reason: None });
         }
         let is_full = self.records == MAX_IMPORT_BATCH
-            || self.passwords + passwords > MAX_PLAIN_PASSWORDS
+            || self.passwords + passwords > PASSWORDS_PER_BATCH
             || self.bytes.saturating_add(bytes) > self.room_bytes;
         // After an error no batch is sent, and copies of oversized options could exhaust the memory.
         if is_full && self.errors.is_empty() {
@@ -68,7 +71,13 @@ impl BatchSplitter {
 ///
 /// # Errors
 /// The first errors that need no cluster to be found: duplicates, missing records, and options without effect.
-pub fn split_import(records: Records, options: &ImportOptions) -> Result<Vec<ImportRequest>, Vec<Note>> {
+pub fn split_import(mut records: Records, options: &ImportOptions) -> Result<Vec<ImportRequest>, Vec<Note>> {
+    // Users with adjacent names share database pages, so a sorted batch rewrites far fewer of them. A small import
+    // gains nothing, and its plan is easier to read in the order of the file.
+    if records.users.len() > MAX_IMPORT_BATCH {
+        records.users.sort_by_cached_key(|user| normalize_name(&user.name));
+    }
+
     let empty = ImportRequest { options: options.clone(), records: Records::default(), partial: true };
     let (room_bytes, batches) = (MAX_BODY_BYTES.saturating_sub(json_bytes(&empty)), vec![empty.clone()]);
     let mut splitter = BatchSplitter {
