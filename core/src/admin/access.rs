@@ -52,11 +52,11 @@ pub(super) fn change_rule(state: &View, client: &str, patch: &Json) -> Result<Op
         }
     };
     let rule = previous.replace_with(patched_rule(state, &previous, patch)?);
-    // Disabling an app that a configuration has disabled keeps that configuration from enabling it.
-    let takes_over = patch["for"] == json!([]) && state.is_restricted_by_apply(AppRule::COLLECTION, client);
+    // Disabling an app denies all users, so it is repeated like any other denial.
+    let must_rewrite = patch["for"] == json!([]) && must_rewrite_denial(state, AppRule::COLLECTION, client);
     match stored.as_slice() {
         [] if rule.is_open() => Ok(None),
-        [Some(one)] if **one == rule && !takes_over => Ok(None),
+        [Some(one)] if **one == rule && !must_rewrite => Ok(None),
         // An app without a rule admits all users, so an open rule need not be stored.
         _ if rule.is_open() => Ok(Some(Change::remove::<AppRule>(client))),
         _ => {

@@ -10,7 +10,7 @@ use crate::login::exposure;
 use crate::login::membership_origin::record_manual_change;
 use crate::mutants::mutate;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal, Revocation};
-use crate::state::{CutoffSubject, Group, Membership, NameClaimant, Namespace, View, WriteKind};
+use crate::state::{CollectionValue, CutoffSubject, Group, Membership, NameClaimant, Namespace, View, WriteKind};
 
 /// The most memberships that one step of a group's deletion removes. All other writes wait for the step.
 const DELETION_BATCH: usize = 500;
@@ -239,6 +239,11 @@ impl Decision for SetMembership {
         let is_withheld = on.state.confers_role(&self.group) && on.state.withholds_role(&self.user, &self.group);
         let mut changes = match (on.state.of_user::<Membership>(&self.user, &id).is_some(), self.belongs) {
             (true, true) if !is_withheld => Vec::new(),
+            // This wins against an addition that the node has not received. It overrides no group mapping, because
+            // that would block the future grants of a user who may never have been a member.
+            (false, false) if on.state.records_absent_removal(Membership::COLLECTION) => {
+                return Ok(((), vec![Change::remove::<Membership>(&id)]));
+            }
             (false, false) => Vec::new(),
             (_, true) => {
                 vec![Change::put(id, &Membership { sub: mutate!(GroupsInherited, Some(user.sub), { None }) })?]

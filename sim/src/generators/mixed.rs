@@ -59,7 +59,7 @@ const RACE_OPERATIONS: &[(&[&str], &[&str])] = &[
     (&["edit-provider"], &[]),
     (&["edit-issuer", "edit-rule"], &[]),
     (&["edit-group", "edit-scope"], &[]),
-    (&["edit-role"], &["apply-admin"]),
+    (&["edit-role"], &["apply-admin", "revoke-role", "revoke-role"]),
     (&["edit-role", "begin-request"], &["disable-user", "delete-user", "add-user"]),
     (&["edit-role", "apply-admin", "apply bot"], &["set-password bot", "apply"]),
     (&["add-link desk", "use-link", "apply-admin"], &["sign-in", "change-password", "add-link bot", "escalate"]),

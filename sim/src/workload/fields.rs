@@ -29,7 +29,8 @@ pub(super) struct Field {
     pub read: Arc<ReadFn>,
 }
 
-/// A request that gave a field another value than its node showed. Other writes may have recorded nothing.
+/// A request that gave a field another value than its node showed, or removed a membership. Other writes may have
+/// recorded nothing.
 #[derive(Clone)]
 pub(super) struct Edit {
     pub event: usize,

@@ -196,6 +196,16 @@ impl<'a> Request<'a> {
         self.sets(is_edited(field.object), true).sets(field.fact, value)
     }
 
+    /// Removes a membership. A node with peers records that even if it does not have the membership.
+    pub fn removes_membership(self, field: Field) -> Self {
+        let view = self.client.workload.model().view(self.client.node);
+        let mut request = self.edits(field.clone(), false);
+        if !view.pinned.is_empty() && (field.read)(&view).is_some() {
+            request.edit = Some((field, false));
+        }
+        request
+    }
+
     /// The request requires an administrator's full authority if this is true.
     pub fn privileged_if(mut self, condition: Condition) -> Self {
         self.rules.is_privileged = Some(condition);

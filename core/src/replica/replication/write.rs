@@ -38,14 +38,16 @@ impl Replica {
         }
     }
 
-    /// Removes a cell in this replica's name; false if nothing was live.
+    /// Removes a cell in this replica's name; false if nothing was written.
     pub(in crate::replica) fn remove(&mut self, key: CellId) -> bool {
         if let Some((counter, value)) = self.journal.head().deletion_counter_update(&key) {
             self.write(counter, value);
         }
         let (view, stamp) = (self.journal.head(), self.clock.stamp());
         match view.deletion_marker(key.collection) {
-            _ if view.value(key.collection, &key.id).is_none() => false,
+            _ if view.value(key.collection, &key.id).is_none() && !view.records_absent_removal(key.collection) => {
+                false
+            }
             Some(marker) => {
                 self.journal.write(key, marker, stamp);
                 true

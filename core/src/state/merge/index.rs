@@ -185,6 +185,12 @@ impl View {
         trigger(Mutant::DeletionLosesMerge, is_needed).then(|| Value::from_bytes(DELETION_MARKER))
     }
 
+    /// Whether a removal is written even if this node has no value to remove. A peer may have added a member that
+    /// this node has not received, and only a marker wins against that.
+    pub(crate) fn records_absent_removal(&self, collection: Collection) -> bool {
+        collection == Membership::COLLECTION && self.deletion_marker(collection).is_some()
+    }
+
     /// Whether a cell had a deletion marker when the index was last updated.
     pub(crate) fn had_deletion_marker(&self, id: &CellId) -> bool {
         self.merges.markers.contains(id)

@@ -79,6 +79,12 @@ impl FieldArguments {
         }
     }
 
+    /// The items that `-=` removes from a list, as they were typed.
+    pub(super) fn removed_items(&self, field: &str) -> Vec<&str> {
+        let removals = self.changes.iter().filter(|(name, op, _)| name == field && *op == FieldOp::Remove);
+        removals.flat_map(|(_, _, values)| values).filter_map(Value::as_str).collect()
+    }
+
     /// The fields to send in order to change the `stored` object.
     pub(super) async fn applied_to(&self, node: &RemoteNode, stored: &Value) -> Result<Map<String, Value>, Failure> {
         let mut fields = self.fields.clone();

@@ -1,9 +1,9 @@
-//! Rename support for `symbolon user` and `symbolon group`. Responses identify users and groups by their original
+//! Renames users and groups, and resolves duplicate users. Responses identify users and groups by their original
 //! names, and have the current names in separate fields.
 
 use serde_json::{Value, json};
 use symbolon_api::groups::GroupResponse;
-use symbolon_api::names::{NameConflict, NewName};
+use symbolon_api::names::{NameConflict, NewName, UserMerge, UserSeparation};
 use symbolon_core::state::name::normalize_name;
 
 use super::connection::{RemoteNode, path_segment};
@@ -16,6 +16,44 @@ const CURRENT_NAME_FIELDS: [(&str, &str); 3] =
     [("username", "current_username"), ("groups", "current_groups"), ("name", "current_name")];
 /// The fields whose values are lists of groups.
 const GROUP_LISTS: [&str; 3] = ["groups", "for", "token_groups"];
+
+#[derive(clap::Args)]
+pub(in crate::cli) struct MergeArgs {
+    /// The user who remains.
+    name: String,
+    /// The user who is deleted.
+    duplicate: String,
+    #[command(flatten)]
+    wait: WaitArgs,
+}
+
+impl MergeArgs {
+    pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
+        let MergeArgs { name, duplicate, wait } = self;
+        let path = format!("/api/admin/users/{}/merge", path_segment(&name));
+        let done = format!("merged user {duplicate} into {name}");
+        apply_change(node, ("POST", &path), Some(&json!(UserMerge { duplicate })), &wait, &done).await.map(drop)
+    }
+}
+
+#[derive(clap::Args)]
+pub(in crate::cli) struct SeparateArgs {
+    /// The username.
+    name: String,
+    /// The other user. Without it, the current reports that a SCIM source should manage the user end.
+    other: Option<String>,
+    #[command(flatten)]
+    wait: WaitArgs,
+}
+
+impl SeparateArgs {
+    pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
+        let SeparateArgs { name, other, wait } = self;
+        let path = format!("/api/admin/users/{}/separate", path_segment(&name));
+        let done = format!("marked user {name} as separate from {}", other.as_deref().unwrap_or("SCIM sources"));
+        apply_change(node, ("POST", &path), Some(&json!(UserSeparation { other })), &wait, &done).await.map(drop)
+    }
+}
 
 /// Renames the user or the group at `path`, which the message calls `what`.
 pub(super) async fn rename(
@@ -46,7 +84,7 @@ pub(super) fn show_list<T>(
 }
 
 /// The original name of a group, if it exists.
-async fn group_key(node: &RemoteNode, typed: &str) -> Result<Option<String>, Failure> {
+pub(super) async fn group_key(node: &RemoteNode, typed: &str) -> Result<Option<String>, Failure> {
     let answer = node.raw_response(("GET", &format!("/api/admin/groups/{}", path_segment(typed))), None).await?;
     Ok(answer.body["name"].as_str().filter(|_| answer.status == 200).map(str::to_owned))
 }

@@ -13,7 +13,7 @@ use super::app_passwords::AppPasswordCommand;
 use super::bulk::{BulkCommand, UserListArgs};
 use super::connection::{RemoteNode, path_segment};
 use super::edit::ReadMode;
-use super::fields::FieldSchema;
+use super::fields::{FieldArguments, FieldSchema};
 use super::promotion::PromotionArgs;
 use super::show::{self, column, field};
 use super::{
@@ -116,6 +116,13 @@ pub(in crate::cli) enum UserCommand {
         #[command(flatten)]
         wait: WaitArgs,
     },
+    /// Merge a duplicate from a directory, provider or SCIM source into a user.
+    ///
+    /// The duplicate's external accounts, denials, disabling and scheduled offboarding pass to the user. The duplicate
+    /// is deleted, with its credentials and manual memberships. A directory's password replaces the user's own.
+    Merge(names::MergeArgs),
+    /// Mark a user as separate, which ends the warnings and alarms about a possible duplicate.
+    Separate(names::SeparateArgs),
     /// Disable a user, which blocks sign-in and revokes their sessions.
     Disable {
         /// The username.
@@ -217,9 +224,8 @@ pub(in crate::cli) fn known_fields() -> FieldSchema {
 async fn read_changes(
     node: &RemoteNode,
     path: &str,
-    typed: &[String],
+    fields: &FieldArguments,
 ) -> Result<(Map<String, Value>, Option<Vec<String>>), Failure> {
-    let fields = known_fields().read(typed)?;
     if fields.read_mode() == ReadMode::Nothing {
         return Ok((fields.applied_to(node, &Value::Null).await?, None));
     }
@@ -253,6 +259,29 @@ async fn set_groups(
         apply_change(node, (method, &endpoint), None, wait, &format!("{action} {group}")).await?;
     }
     Ok(!steps.is_empty())
+}
+
+/// Applies `groups-=` to the existing groups that are not `listed` for the user, because the node may not have
+/// received the membership yet. Returns whether the node recorded a removal.
+async fn leave_unlisted_groups(
+    node: &RemoteNode,
+    path: &str,
+    fields: &FieldArguments,
+    listed: &[String],
+    wait: &WaitArgs,
+) -> Result<bool, Failure> {
+    let mut has_changed = false;
+    for typed in fields.removed_items("groups") {
+        let Some(group) = names::group_key(node, typed).await?.filter(|key| !listed.contains(key)) else { continue };
+
+        let endpoint = format!("{path}/groups/{}", path_segment(&group));
+        let applied = submit_change(node, ("DELETE", &endpoint), None, wait).await?;
+        if applied.receipt.changed {
+            applied.report(node, &format!("removed the user from {group}"), super::UNCHANGED_MESSAGE).await?;
+            has_changed = true;
+        }
+    }
+    Ok(has_changed)
 }
 
 /// Removes the `groups` field from the typed fields, and returns its names. `groups=` means no groups.
@@ -440,6 +469,8 @@ impl UserCommand {
                     .await
                     .map(drop)
             }
+            UserCommand::Merge(arguments) => arguments.run(node).await,
+            UserCommand::Separate(arguments) => arguments.run(node).await,
             UserCommand::Offboard(arguments) => arguments.run(node).await,
             UserCommand::AppPasswords(command) => command.run(node).await,
             UserCommand::Hash => print_password_hash(),
@@ -455,18 +486,20 @@ async fn update_user(
     promotion: &PromotionArgs,
     wait: &WaitArgs,
 ) -> Result<(), Failure> {
-    let (mut profile, known) = read_changes(node, path, fields).await?;
+    let fields = known_fields().read(fields)?;
+    let (mut profile, known) = read_changes(node, path, &fields).await?;
     let groups = take_groups(&mut profile)?;
     let mut body = UserBody { profile, ..UserBody::default() };
     if password {
         prompt_password(&mut body, name)?;
     }
-    if let Some(groups) = groups
-        && set_groups(node, path, known, &groups, promotion, wait).await?
-        && body.profile.is_empty()
-        && !password
-    {
-        return Ok(());
+    if let Some(groups) = groups {
+        let listed = Vec::from_iter(known.iter().flatten().chain(&groups).cloned());
+        let mut has_changed = set_groups(node, path, known, &groups, promotion, wait).await?;
+        has_changed |= leave_unlisted_groups(node, path, &fields, &listed, wait).await?;
+        if has_changed && body.profile.is_empty() && !password {
+            return Ok(());
+        }
     }
     let done = format!("updated user {name}");
     apply_change(node, ("PATCH", path), Some(&json!(body)), wait, &done).await.map(drop)

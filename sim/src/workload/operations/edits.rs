@@ -24,6 +24,8 @@ pub(super) const OPERATIONS: &[Operation] = &[
     operation("edit-provider", 1, "CALLER changes a provider", |cx| Box::pin(edit_object(cx, PROVIDER))),
     operation("edit-role", 1, "CALLER toggles USER's membership in admins", |cx| Box::pin(edit_role(cx)))
         .for_users(EDITED_USERS),
+    operation("revoke-role", 1, "CALLER removes USER from admins", |cx| Box::pin(revoke_role(cx)))
+        .for_users(EDITED_USERS),
     operation("apply-app", 1, "CALLER applies the file for APP", |cx| Box::pin(apply(cx, App(cx.app))))
         .for_apps(EDITED_APPS),
     operation("apply-admin", 1, "CALLER applies a file with USER in admins", |cx| Box::pin(apply(cx, User(cx.user))))
@@ -320,17 +322,26 @@ async fn add_or_delete(admin: &Admin<'_>, target: EditedObject, adds: bool) -> O
     request.send(send).await
 }
 
+fn admin_membership(user: &'static str) -> Field {
+    let read = Arc::new(move |view: &View| view.user(user).map(|_| view.is_member(user, ADMINS)));
+    Field { object: user, fact: is_member(user, ADMINS), stricter: Some(false), is_existence: true, read }
+}
+
+/// Removes the user whether or not this node has received their membership.
+async fn revoke_role(cx: &Client) -> Outcome {
+    let admin = cx.admin().await?;
+    users::set_membership(&admin, admin.request().removes_membership(admin_membership(cx.user)), ADMINS, false).await
+}
+
 async fn edit_role(cx: &Client) -> Outcome {
     let user = cx.user;
-    let read = Arc::new(move |view: &View| view.user(user).map(|_| view.is_member(user, ADMINS)));
+    let field = admin_membership(user);
     let retitle =
         |belongs| cx.retitle(if belongs { "CALLER adds USER to admins" } else { "CALLER removes USER from admins" });
     // If the caller cannot sign in, the title shows what they intended.
     retitle(cx.expected_value(is_member(user, ADMINS)) != Some(true));
-    let (admin, belongs) = (cx.admin().await?, read(&cx.snapshot().view) != Some(true));
+    let (admin, belongs) = (cx.admin().await?, (field.read)(&cx.snapshot().view) != Some(true));
     retitle(belongs);
-    let field =
-        Field { object: user, fact: is_member(user, ADMINS), stricter: Some(false), is_existence: true, read };
     users::set_membership(&admin, admin.request().edits(field, belongs), ADMINS, belongs).await
 }
 
