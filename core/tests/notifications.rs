@@ -3,9 +3,14 @@
 use std::time::Duration;
 
 use serde_json::Value as Json;
+use symbolon_core::config::Upstream;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::delivery::webhook::{TextMessage, WebhookMessage};
-use symbolon_core::delivery::{AlarmMonitor, AlarmNotice, AlarmRecipient, NotificationSettings, PeerObservation};
+use symbolon_core::delivery::{
+    AlarmMonitor, AlarmNotice, AlarmRecipient, NotificationSettings, ObservedCause, OutboundRequest, PeerObservation,
+};
+use symbolon_core::fault::Message;
+use symbolon_core::login::ExternalIdentity;
 use symbolon_core::state::{Identity, SectionSettings, SettingValue, Webhook};
 use symbolon_core::time::{Now, Tick, Wall};
 
@@ -18,6 +23,8 @@ struct Members {
     /// `None` while the member is down.
     monitors: [Option<AlarmMonitor>; 3],
     alarms: [Vec<(String, String)>; 3],
+    /// They replace a member's `alarms`.
+    causes: [Vec<ObservedCause>; 3],
     is_recipient_down: bool,
     now_ms: u64,
     delivered: Vec<AlarmNotice>,
@@ -32,7 +39,16 @@ impl Members {
         assert_eq!(settings.recipients, [], "notifications are opt-in");
         settings.recipients.push(AlarmRecipient::Email("ops@example.org".into()));
         let (monitors, alarms) = ([(); 3].map(|()| Some(AlarmMonitor::default())), Default::default());
-        Members { identities, settings, monitors, alarms, is_recipient_down: false, now_ms: 0, delivered: Vec::new() }
+        Members {
+            identities,
+            settings,
+            monitors,
+            alarms,
+            causes: Default::default(),
+            is_recipient_down: false,
+            now_ms: 0,
+            delivered: Vec::new(),
+        }
     }
 
     fn set(&mut self, members: &[usize], name: Option<&str>) {
@@ -41,11 +57,27 @@ impl Members {
         }
     }
 
+    fn set_leavers(&mut self, member: usize, users: &[&str]) {
+        let cause = |user: &&str| {
+            let message = Message::new("leaver", "see webhook.push: {user:?} for {age} ms", &[user, &self.now_ms]);
+            ObservedCause::new("removal_unconfirmed", &message)
+        };
+        self.causes[member] = users.iter().map(cause).collect();
+        self.set(&[member], users.first().map(|_| "removal_unconfirmed"));
+    }
+
+    fn last_request(&self, webhook: &Webhook) -> OutboundRequest {
+        let notices = &self.delivered[self.delivered.len() - 1..];
+        let text = TextMessage::for_alarms("id.example", "n1.example", notices);
+        WebhookMessage::for_alarms(&self.identities[0], notices, text, "").to_request(webhook, Wall(0))
+    }
+
     fn peers_of(&self, own: NodeId) -> Vec<PeerObservation> {
         let observe = |(at, peer): (usize, &Identity)| PeerObservation {
             node: peer.node,
             name: peer.name.to_string(),
             can_notify: true,
+            causes: self.causes[at].iter().map(|cause| cause.key).collect(),
             alarms: self.monitors[at].as_ref().map(|_| self.alarms[at].iter().map(|it| it.0.clone()).collect()),
         };
         self.identities.iter().enumerate().filter(|(_, peer)| peer.node != own).map(observe).collect()
@@ -61,7 +93,10 @@ impl Members {
             for (at, own) in self.identities.iter().map(|it| it.node).enumerate() {
                 let peers = self.peers_of(own);
                 let Some(monitor) = &mut self.monitors[at] else { continue };
-                monitor.observe(&self.settings, (own, &self.alarms[at]), &peers, now);
+                match &self.causes[at][..] {
+                    [] => monitor.observe(&self.settings, (own, &self.alarms[at]), &peers, now),
+                    causes => monitor.observe_causes(&self.settings, own, causes, &peers, now),
+                }
                 let notices = monitor.pending(recipient, now.tick);
                 if notices.is_empty() {
                     continue;
@@ -194,4 +229,110 @@ fn names_stay_text_and_messages_fit_in_every_format() {
     assert!(!texts[2].contains("{{") && run["type"] == "TextRun");
     assert_eq!(standard["type"], "alarm.raised");
     assert!(standard["data"]["events"][0]["details"][0].as_str().unwrap().starts_with(name));
+}
+
+fn webhook(format: &str, url: &str) -> Webhook {
+    let mut settings = SectionSettings::default();
+    settings.values.insert("format".into(), SettingValue::Text(format.into()));
+    settings.values.insert("url".into(), SettingValue::Text(url.into()));
+    Webhook::from_settings("chat", &settings)
+}
+
+#[test]
+fn cause_that_replaces_another_is_reported_first_and_under_a_new_id() {
+    let mut members = Members::new();
+    let id = |members: &Members| {
+        members.last_request(&webhook("standard", "")).headers.into_iter().find(|(name, _)| *name == "webhook-id")
+    };
+    members.set_leavers(0, &["ann", "ben"]);
+    assert_eq!(members.run(10), ["0+removal_unconfirmed"]);
+    let first_id = id(&members);
+
+    members.set_leavers(0, &["ben"]);
+    assert!(members.run(10).is_empty());
+    members.set_leavers(0, &["ben", "cem"]);
+    assert_eq!(members.run(10), ["0+removal_unconfirmed"]);
+    assert!(members.delivered[1].details[0].contains("cem"));
+    assert_ne!(id(&members), first_id);
+
+    members.set_leavers(0, &[]);
+    assert_eq!(members.run(10), ["0-removal_unconfirmed"]);
+    members.set_leavers(0, &["ben"]);
+    assert_eq!(members.run(10), ["0+removal_unconfirmed"]);
+}
+
+#[test]
+fn further_causes_share_a_message_and_recur_only_after_an_hour() {
+    let mut members = Members::new();
+    let steps: [(&[&str], u64, usize); 8] = [
+        (&["ann"], 10, 1),
+        (&["ann", "ben"], 1, 1),
+        (&["ann", "ben", "cem"], 1, 0),
+        (&["ann", "ben", "cem", "dan"], 10, 1),
+        (&["ann"], 30, 0),
+        (&["ann", "ben"], 10, 0),
+        (&["ann"], 61, 0),
+        (&["ann", "ben"], 10, 1),
+    ];
+    for (step, (users, minutes, messages)) in steps.into_iter().enumerate() {
+        members.set_leavers(0, users);
+        assert_eq!(members.run(minutes).len(), messages, "step {step}");
+    }
+}
+
+#[test]
+fn cause_that_no_lower_member_has_is_reported() {
+    let mut members = Members::new();
+    (0..3).for_each(|member| members.set_leavers(member, &["ann"]));
+    assert_eq!(members.run(10), ["0+removal_unconfirmed"]);
+
+    members.set_leavers(2, &["ann", "ben"]);
+    assert_eq!(members.run(10), ["2+removal_unconfirmed"]);
+}
+
+#[test]
+fn only_user_supplied_values_get_invisible_characters() {
+    let mut members = Members::new();
+    members.set_leavers(0, &["\"evil.example"]);
+    members.run(3);
+
+    let text = String::from_utf8(members.last_request(&webhook("ntfy", "")).body).unwrap();
+    assert!(text.contains("evil.\u{200b}example") && text.matches('\u{200b}').count() == 1, "{text}");
+}
+
+#[test]
+fn only_unversioned_urls_of_discord_get_a_version() {
+    for (configured, requested) in [
+        ("https://discord.com/api/webhooks/1/a", "https://discord.com/api/v10/webhooks/1/a"),
+        ("https://ptb.discordapp.com/api/webhooks/1/a", "https://ptb.discordapp.com/api/v10/webhooks/1/a"),
+        ("https://discord.com/api/v9/webhooks/1/a", "https://discord.com/api/v9/webhooks/1/a"),
+        ("https://relay.example/api/webhooks/1/a", "https://relay.example/api/webhooks/1/a"),
+    ] {
+        let webhook = webhook("discord", configured);
+        assert_eq!(WebhookMessage::test(&webhook, 0, "").to_request(&webhook, Wall(0)).url, requested);
+    }
+}
+
+#[test]
+fn chat_messages_are_combined_without_truncation() {
+    let chat = webhook("discord", "");
+    let part = WebhookMessage::test(&chat, 0, "");
+    let mut whole = part.clone();
+    assert!(!whole.try_append(&part, &webhook("standard", "")));
+
+    let appended = (0..100).take_while(|_| whole.try_append(&part, &chat)).count();
+    let body = String::from_utf8(whole.to_request(&chat, Wall(0)).body).unwrap();
+    assert!(appended > 10 && body.matches("this destination.").count() == appended + 1, "{body}");
+}
+
+#[test]
+fn groups_that_are_not_names_are_detected() {
+    let provider = Upstream { groups_claim: "groups".into(), ..Upstream::default() };
+    for (groups, is_unreadable) in
+        [(r#"[{"name":"a"}]"#, true), (r#"["a",7]"#, true), ("7", true), (r#"["a"]"#, false), ("[]", false)]
+    {
+        let claims = serde_json::from_str(&format!(r#"{{"groups":{groups}}}"#)).unwrap();
+        let identity = ExternalIdentity { upstream: "work".into(), subject: "1".into(), claims, authenticated: None };
+        assert_eq!(identity.has_unreadable_groups(&provider), is_unreadable, "{groups}");
+    }
 }

@@ -298,16 +298,17 @@ async fn slow_acceptance_is_awaited_and_does_not_block_other_messages() {
     let mut server =
         Smtp::start(&dir.path().join("node/tls"), SmtpBehavior { after_dot: EndOfDataAction::Wait, ..PLAIN }).await;
     let (mailer, meters) = mailer(dir.path(), &server, &[]);
-    for _ in 0..5 {
+    for _ in 0..3 {
         mailer.send_in_background(message("eva@example.org"));
     }
-    for _ in 0..4 {
+    for _ in 0..2 {
         server.next_mail().await;
     }
+    assert!(server.is_empty(), "only two connections are open");
     advance_time(120).await;
     server.next_mail().await;
     assert!(!meters.render_recorded().contains("symbolon_mails_total{"), "{}", meters.render_recorded());
-    server.release(5);
-    wait_for_count(&meters, "sent", 5).await;
+    server.release(3);
+    wait_for_count(&meters, "sent", 3).await;
     assert!(server.is_empty());
 }

@@ -6,9 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::{Backoff, RetryState};
-use crate::compact::CollectTree;
+use super::{Backoff, ObservedCause, RetryState};
 use crate::crdt::NodeId;
+use crate::fault::Message;
 use crate::state::{Capability, SectionName, SettingValue, View};
 use crate::time::{Now, Tick, Wall};
 
@@ -24,25 +24,6 @@ const MAX_POLL_INTERVAL: Duration = Duration::from_secs(15);
 const NODE_UNREACHABLE: &str = "node_unreachable";
 /// The unready reason of a node that has left or was expelled.
 const NOT_A_MEMBER: &str = "not_a_member";
-/// The prefixes of the alarms about the whole cluster. Any other alarm is about the node that raises it.
-const SHARED_ALARMS: &[&str] = &[
-    "certificate_ca_",
-    "changes_missing",
-    "delivery_",
-    "directory_",
-    "edit_conflict",
-    "invitation_used_twice",
-    "issuer_mismatch",
-    "name_conflict",
-    "no_administrator",
-    "offboarding_unsupported",
-    "outdated_node",
-    "removal_",
-    "renames_unsupported",
-    "role_groups",
-    "saml_",
-    "scim_",
-];
 
 /// Where alarms are sent.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -94,6 +75,15 @@ pub struct PeerObservation {
     pub can_notify: bool,
     /// The names of its alarms; `None` if it is unreachable.
     pub alarms: Option<Vec<String>>,
+    /// The keys of their causes. An older build reports none.
+    pub causes: Vec<u64>,
+}
+
+impl PeerObservation {
+    fn has_cause(&self, cause: &ObservedCause) -> bool {
+        let has_alarm = self.alarms.as_ref().is_some_and(|names| names.contains(&cause.name));
+        has_alarm && (self.causes.is_empty() || self.causes.contains(&cause.key))
+    }
 }
 
 /// The start or the end of an alarm.
@@ -101,7 +91,7 @@ pub struct PeerObservation {
 pub struct AlarmNotice {
     /// The name of the alarm, or of the reason why the node is not ready.
     pub name: String,
-    /// Its latest descriptions, which can name users.
+    /// Its latest descriptions, which can name users. Those that are new to the recipient come first.
     pub details: Vec<String>,
     /// When it was raised.
     pub raised_at: Wall,
@@ -110,6 +100,16 @@ pub struct AlarmNotice {
     /// Whether its next interruptions will not be reported.
     pub is_flapping: bool,
     peer: Option<NodeId>,
+    /// The cause of each description.
+    pub(super) causes: Vec<ObservedCause>,
+    /// When it last gained a cause.
+    pub(super) extended_at: Tick,
+}
+
+impl AlarmNotice {
+    fn with_causes(&self, causes: Vec<ObservedCause>) -> AlarmNotice {
+        AlarmNotice { details: causes.iter().map(|cause| cause.text.clone()).collect(), causes, ..self.clone() }
+    }
 }
 
 /// An alarm's name, and the unreachable member if it is about one.
@@ -122,12 +122,16 @@ struct TrackedAlarm {
     absent_since: Option<Tick>,
     raises: u32,
     raised: Option<AlarmNotice>,
+    /// When each cause was last present. One that returns within [`QUIET_PERIOD`] is not new.
+    recent_causes: BTreeMap<u64, Tick>,
 }
 
 #[derive(Debug, Default)]
 struct RecipientState {
     /// The alarms that the recipient knows to be raised.
     reported: BTreeMap<AlarmKey, AlarmNotice>,
+    /// The recent causes of those alarms that it has received.
+    known_causes: BTreeMap<AlarmKey, BTreeSet<u64>>,
     retry: RetryState,
 }
 
@@ -139,7 +143,7 @@ pub struct AlarmMonitor {
 }
 
 impl AlarmMonitor {
-    /// Records the names and descriptions of this node's alarms and unready reasons, and the state of its peers.
+    /// Like [`AlarmMonitor::observe_causes`], for names and descriptions. Only its position identifies each cause.
     pub fn observe(
         &mut self,
         settings: &NotificationSettings,
@@ -147,36 +151,53 @@ impl AlarmMonitor {
         peers: &[PeerObservation],
         now: Now,
     ) {
+        let causes = Vec::from_iter(alarms.iter().enumerate().map(|(index, (name, detail))| {
+            let position = alarms[..index].iter().filter(|(other, _)| other == name).count();
+            ObservedCause::from_text(name, position.to_string(), detail)
+        }));
+        self.observe_causes(settings, own, &causes, peers, now);
+    }
+
+    /// Records the causes of this node's alarms and unready reasons, and the state of its peers.
+    pub fn observe_causes(
+        &mut self,
+        settings: &NotificationSettings,
+        own: NodeId,
+        causes: &[ObservedCause],
+        peers: &[PeerObservation],
+        now: Now,
+    ) {
         self.recipients.retain(|recipient, _| settings.recipients.contains(recipient));
 
         // Members reject a former member's queries, and its other alarms describe data that is no longer updated.
-        let (alarms, peers) = match alarms.iter().find(|(name, _)| name == NOT_A_MEMBER) {
+        let (causes, peers) = match causes.iter().find(|cause| cause.name == NOT_A_MEMBER) {
             Some(removal) => (std::slice::from_ref(removal), &[][..]),
-            None => (alarms, peers),
+            None => (causes, peers),
         };
 
-        let lower = peers.iter().filter(|peer| peer.can_notify && peer.node < own);
-        let lower = Vec::from_iter(lower.filter_map(|peer| peer.alarms.as_ref()));
+        let lower = Vec::from_iter(peers.iter().filter(|it| it.can_notify && it.node < own && it.alarms.is_some()));
         let lost = peers.iter().filter(|peer| peer.alarms.is_none()).map(|peer| {
-            let detail = format!("{} is unreachable: start it, or check the network", peer.name);
-            ((NODE_UNREACHABLE.to_owned(), Some(peer.node)), detail, lower.is_empty())
+            let detail = Message::from(format!("{} is unreachable: start it, or check the network", peer.name));
+            (ObservedCause::new(NODE_UNREACHABLE, &detail), Some(peer.node), lower.is_empty())
         });
-        let local = alarms.iter().map(|(name, detail)| {
-            // Some shared alarms are visible only on some nodes, so a lower member must have the alarm too.
-            let is_shared = SHARED_ALARMS.iter().any(|prefix| name.starts_with(prefix));
-            ((name.clone(), None), detail.clone(), !is_shared || lower.iter().all(|theirs| !theirs.contains(name)))
+        let local = causes.iter().map(|cause| {
+            // Some causes of cluster-wide alarms are visible only on some nodes, so a lower member must have this one.
+            let is_covered = cause.is_cluster_wide && lower.iter().any(|peer| peer.has_cause(cause));
+            (cause.clone(), None, !is_covered)
         });
-        let mut present = BTreeMap::<AlarmKey, Vec<String>>::new();
-        for (key, detail, is_responsible) in lost.chain(local) {
+
+        let mut present = BTreeMap::<AlarmKey, Vec<ObservedCause>>::new();
+        for (cause, peer, is_responsible) in lost.chain(local) {
+            let key = (cause.name.clone(), peer);
             // An alarm does not clear merely because a lower member has returned.
             if is_responsible || self.alarms.get(&key).is_some_and(|alarm| alarm.raised.is_some()) {
                 self.alarms.entry(key.clone()).or_default();
-                present.entry(key).or_default().push(detail);
+                present.entry(key).or_default().push(cause);
             }
         }
         self.alarms.retain(|key, alarm| match present.remove(key) {
-            Some(details) => {
-                alarm.record_presence(key, details, settings.delay, now);
+            Some(causes) => {
+                alarm.record_presence(key, causes, settings.delay, now);
                 true
             }
             None => alarm.record_absence(settings.delay, now.tick) < QUIET_PERIOD,
@@ -189,16 +210,29 @@ impl AlarmMonitor {
         if now < state.retry.not_before {
             return Vec::new();
         }
-        let raised =
-            Vec::from_iter(self.alarms.iter().filter_map(|(key, alarm)| Some((key, alarm.raised.as_ref()?))));
-        let keys = raised.iter().map(|(key, _)| *key).collect_tree::<BTreeSet<_>>();
-        // A further cause, such as a second leaver, is reported too. Changed wording alone is not.
-        let new = raised
-            .iter()
-            .filter(|(key, it)| state.reported.get(*key).is_none_or(|sent| sent.details.len() < it.details.len()))
-            .map(|(_, it)| (*it).clone());
-        let ended = state.reported.iter().filter(|(key, _)| !keys.contains(key));
-        new.chain(ended.map(|(_, it)| AlarmNotice { is_cleared: true, is_flapping: false, ..it.clone() })).collect()
+
+        let mut notices = Vec::new();
+        for (key, alarm) in &self.alarms {
+            let Some(notice) = &alarm.raised else { continue };
+            let mut known = state.known_causes.get_mut(key);
+            if let Some(known) = &mut known {
+                known.retain(|cause| alarm.recent_causes.contains_key(cause));
+            }
+
+            // New causes come first, because a long message is truncated.
+            let is_new = |cause: &ObservedCause| known.as_ref().is_none_or(|known| !known.contains(&cause.key));
+            let (new, old): (Vec<_>, Vec<_>) = notice.causes.iter().cloned().partition(is_new);
+            if !new.is_empty() {
+                notices.push(notice.with_causes([new, old].concat()));
+            }
+        }
+
+        for (key, sent) in &state.reported {
+            if self.alarms.get(key).is_none_or(|alarm| alarm.raised.is_none()) {
+                notices.push(AlarmNotice { is_cleared: true, is_flapping: false, ..sent.clone() });
+            }
+        }
+        notices
     }
 
     /// Records that a recipient has accepted these notices.
@@ -209,7 +243,9 @@ impl AlarmMonitor {
             let key = (notice.name.clone(), notice.peer);
             if notice.is_cleared {
                 state.reported.remove(&key);
+                state.known_causes.remove(&key);
             } else {
+                state.known_causes.entry(key.clone()).or_default().extend(notice.causes.iter().map(|it| it.key));
                 state.reported.insert(key, notice);
             }
         }
@@ -224,22 +260,35 @@ impl AlarmMonitor {
 }
 
 impl TrackedAlarm {
-    fn record_presence(&mut self, (name, peer): &AlarmKey, details: Vec<String>, delay: Duration, now: Now) {
+    fn record_presence(&mut self, (name, peer): &AlarmKey, causes: Vec<ObservedCause>, delay: Duration, now: Now) {
         self.absent_since = None;
         let has_lasted = now.tick.since(*self.since.get_or_insert(now.tick)) >= delay;
         if let Some(notice) = &mut self.raised {
-            notice.details = details;
+            if causes.iter().any(|cause| !self.recent_causes.contains_key(&cause.key)) {
+                // Causes that follow each other closely share one message.
+                if now.tick.since(notice.extended_at) < delay {
+                    return;
+                }
+                notice.extended_at = now.tick;
+            }
+            *notice = notice.with_causes(causes);
         } else if has_lasted {
             self.raises += 1;
             self.raised = Some(AlarmNotice {
                 name: name.clone(),
-                details,
+                details: causes.iter().map(|cause| cause.text.clone()).collect(),
                 raised_at: now.wall,
                 is_cleared: false,
                 is_flapping: self.raises >= MAX_RAISES,
                 peer: *peer,
+                causes,
+                extended_at: now.tick,
             });
         }
+
+        let current = self.raised.iter().flat_map(|notice| &notice.causes);
+        self.recent_causes.extend(current.map(|cause| (cause.key, now.tick)));
+        self.recent_causes.retain(|_, seen| now.tick.since(*seen) < QUIET_PERIOD);
     }
 
     /// Returns how long the alarm has been absent.

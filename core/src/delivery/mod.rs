@@ -8,14 +8,18 @@
 //! SCIM apps and webhooks, which are called destinations.
 
 mod alarms;
+mod causes;
 mod freshness;
+mod health;
 mod outbound;
 mod progress;
 mod schedule;
 pub mod webhook;
 
 pub use alarms::{AlarmMonitor, AlarmNotice, AlarmRecipient, NotificationSettings, PeerObservation};
+pub use causes::{Alarm, AlarmCause, ObservedCause};
 pub use freshness::Freshness;
+pub use health::{Dependency, DependencyHealth, FailureKind, HealthRecord};
 pub use outbound::{Failure, MAX_RESPONSE_BYTES, OutboundRequest, OutboundResponse, RetryAfter, SendResult, Verdict};
 pub use progress::{CommitProgress, clear_failure, obsolete_records, record_activity, record_failure};
 pub use schedule::{Backoff, DeliverySchedule, Pending, RetryState, TAKEOVER_DELAY, sender_rank};

@@ -2,6 +2,7 @@
 //! against a snapshot of the node's state, and returns a response with the changes to store. This module performs no
 //! I/O.
 
+mod app_logout;
 mod assertion;
 mod authorization_details;
 mod authorize;
@@ -44,10 +45,11 @@ mod upstream;
 mod userinfo;
 mod verify;
 
+pub use app_logout::{AppLogoutSchedule, LogoutFailure, SendAppLogout};
 #[doc(hidden)]
 pub use authorize::AccessDenied as Turned;
 pub(crate) use authorize::SamlHandover;
-pub(crate) use authorize::site_sign_in_url;
+pub(crate) use authorize::SiteAttempt;
 pub use authorize::{
     AccessDenied, App, Authorization, Authorize, AuthorizeWithReason, ConfirmSignIn, ConsentPrompt, GrantConsent,
     McpConsent, NeedsFreshSignIn, ParResponse, PushRequest, RevokeConsent, pkce_challenge,
@@ -85,8 +87,8 @@ pub use secret_upgrade::UpgradeSecret;
 pub use token::{GrantedTokens, IssueToken, TokenReply};
 pub(crate) use token_user::validate_access_token;
 pub use upstream::{
-    ProbeResponse, ProbeStep, StartUpstreamSignIn, UpstreamCallback, UpstreamCallbackResult, UpstreamRedirect,
-    probe_upstream,
+    ProbeResponse, ProbeStep, ProviderRefusal, StartUpstreamSignIn, UpstreamCallback, UpstreamCallbackResult,
+    UpstreamRedirect, probe_upstream,
 };
 pub use userinfo::{BearerError, UserInfo, UserInfoReply};
 pub use verify::{PresentedToken, SignatureCache, TokenError, VerifiedToken, verify};

@@ -25,8 +25,8 @@ pub use change::Change;
 pub use classify::is_revocation;
 pub use decision::{Decision, DecisionResult, EarlyExit};
 pub use outcome::{
-    Context, DirectoryQuery, DirectoryResponse, Outcome, Unavailable, UpstreamRequest, UrlSource, Work, WorkResult,
-    WorkResults,
+    Context, DirectoryQuery, DirectoryResponse, FailedCall, Outcome, Unavailable, UpstreamRequest, UrlSource, Work,
+    WorkResult, WorkResults,
 };
 pub use receipt::{Receipt, RequiredAcks, WriteConcern};
 pub(crate) use revoke::Revocation;

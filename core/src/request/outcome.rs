@@ -205,6 +205,8 @@ pub enum WorkResult {
         /// Whether the provider answered just now. Otherwise this is a cached answer.
         is_new: bool,
     },
+    /// A request to an upstream provider failed for a known reason, and no cached response replaces it.
+    CallFailed(Box<FailedCall>),
     /// The directory's response.
     Attested(DirectoryResponse),
     /// Whether the changes have replicated to a quorum.
@@ -218,6 +220,21 @@ pub enum WorkResult {
         /// Whether the app confirmed the logout token.
         heard: bool,
     },
+}
+
+/// A failed request to an upstream provider.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FailedCall {
+    /// The URL.
+    pub address: String,
+    /// Whether it is the token endpoint, which authenticates this server.
+    pub is_token_request: bool,
+    /// The HTTP status, if the provider responded.
+    pub status: Option<u16>,
+    /// The OAuth error code, which can be empty.
+    pub error: String,
+    /// A description for administrators. It does not quote the body, which could repeat a secret.
+    pub problem: String,
 }
 
 /// The reason why a request could not be decided. A retry, or another node, may succeed.
@@ -365,8 +382,17 @@ impl WorkResults {
     pub fn provider_response(&self, wanted: &str) -> Option<(Option<&str>, bool)> {
         self.results.iter().rev().find_map(|result| match result {
             WorkResult::Called { address, text, is_new } if address == wanted => Some((text.as_deref(), *is_new)),
+            WorkResult::CallFailed(call) if call.address == wanted => Some((None, true)),
             _ => None,
         })
+    }
+
+    /// The latest result, if it is that of a failed request to an upstream provider.
+    pub(crate) fn failed_call(&self) -> Option<&FailedCall> {
+        match self.results.last()? {
+            WorkResult::CallFailed(call) => Some(call),
+            _ => None,
+        }
     }
 
     /// Whether an app confirmed its logout token; `None` if none was sent yet.
@@ -418,6 +444,7 @@ impl std::fmt::Debug for WorkResult {
             WorkResult::RsaKey(_) => "RsaKey",
             WorkResult::Fetched { .. } => "Fetched",
             WorkResult::Called { .. } => "Called",
+            WorkResult::CallFailed(_) => "CallFailed",
             WorkResult::Attested(_) => "Attested",
             WorkResult::Settled(_) => "Settled",
             WorkResult::Arbitrated(_) => "Arbitrated",

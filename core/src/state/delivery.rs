@@ -62,8 +62,8 @@ impl DeliveryFailure {
     pub(crate) const MAX_PROBLEM_BYTES: usize = 256;
     /// One mistaken response must not delay deactivations for days.
     pub(crate) const MAX_RETRY_AFTER: Duration = Duration::from_secs(3600);
-    /// Longer than a receiver's restart.
-    const ALARM_DELAY: Duration = Duration::from_secs(300);
+    /// How long a failure lasts before it raises an alarm. This is longer than a receiver's restart.
+    pub const ALARM_DELAY: Duration = Duration::from_secs(300);
 
     /// Whether the failure has lasted long enough for an alarm.
     pub fn is_persistent(&self, now: Wall) -> bool {

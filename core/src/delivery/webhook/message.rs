@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::mem::take;
+use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -9,12 +10,19 @@ use hmac::{Hmac, KeyInit, Mac};
 use serde_json::{Value as Json, json};
 use sha2::Sha256;
 
-use super::TextMessage;
+use super::{TextMessage, escape_values};
 use crate::compact::{CollectTree, CompactSort};
 use crate::delivery::{AlarmNotice, OutboundRequest, SendResult, Verdict};
-use crate::state::{Identity, View, WEBHOOK_EVENTS, Webhook, WebhookAttempt};
+use crate::state::{Identity, View, WEBHOOK_EVENTS, Webhook, WebhookAttempt, WebhookFormat};
 use crate::time::Wall;
 use crate::wire::audit::{AuditEntry, FieldChange};
+
+/// Discord accepts 30 messages a minute in one channel. This is well below the delay after which a peer takes over.
+const CHAT_INTERVAL: Duration = Duration::from_secs(2);
+/// The longest quotation from a receiver's response, in characters.
+const MAX_REPLY_CHARS: usize = 200;
+/// Shorter parts of a URL or a header are not redacted, because they occur in unrelated text.
+const MIN_REDACTED_BYTES: usize = 6;
 
 /// The content of one request. It is the same for every webhook, node and attempt.
 #[derive(Clone, Debug)]
@@ -43,8 +51,13 @@ impl WebhookMessage {
             }
             event
         };
-        let lines = events.iter().map(|(kind, subject)| format!("{kind}: {subject}"));
-        let text = TextMessage::with_lines(&format!("{} by {}", entry.action, entry.actor), lines);
+        let lines = events.iter().map(|(kind, subject)| match *kind {
+            // Only administrators name sections.
+            "settings.updated" => format!("{kind}: {subject}"),
+            _ => format!("{kind}: {}", escape_values(subject, &[subject])),
+        });
+        let actor = escape_values(&entry.actor, &[&entry.actor]);
+        let text = TextMessage::with_lines(&format!("{} by {actor}", entry.action), lines);
         let mut data = json!(entry);
         data["events"] = events.iter().map(describe).collect();
         let types = events.iter().map(|(kind, _)| *kind).collect();
@@ -67,8 +80,10 @@ impl WebhookMessage {
         let kind = |notice: &AlarmNotice| if notice.is_cleared { "alarm.cleared" } else { "alarm.raised" };
         let event = |it: &AlarmNotice| json!({ "type": kind(it), "subject": it.name, "details": it.details });
         let data = json!({ "node": &*node.name, "events": Vec::from_iter(notices.iter().map(event)) });
-        let content = notices.iter().map(|it| format!(" {} {} {}", kind(it), it.name, it.raised_at.0));
-        let hash = blake3::hash((node.node.to_string() + &String::from_iter(content)).as_bytes());
+
+        // Receivers discard repeated IDs, so a further cause of the same alarm needs its own.
+        let times = String::from_iter(notices.iter().map(|it| format!(" {} {}", it.raised_at.0, it.extended_at.0)));
+        let hash = blake3::hash(format!("{}{times} {} {}", node.node, text.title, text.body).as_bytes());
         WebhookMessage::new(hash.to_hex()[..32].to_owned(), notices.iter().map(kind).collect(), timestamp, data, text)
     }
 
@@ -82,6 +97,15 @@ impl WebhookMessage {
         webhook.options.sends_events && self.types.iter().any(|kind| webhook.selects(kind))
     }
 
+    /// Adds the next message to this one, if the webhook is a chat and both fit into one request.
+    pub fn try_append(&mut self, next: &WebhookMessage, webhook: &Webhook) -> bool {
+        let is_appended = webhook.chat_interval().is_some() && self.text.try_append(&next.text);
+        if is_appended {
+            self.id = blake3::hash(format!("{}{}", self.id, next.id).as_bytes()).to_hex()[..32].to_owned();
+        }
+        is_appended
+    }
+
     /// The request for an attempt at `now`. It has two signatures during a rotation.
     pub fn to_request(&self, webhook: &Webhook, now: Wall) -> OutboundRequest {
         let chat_body = self.text.to_chat_body(webhook.options.format);
@@ -90,7 +114,7 @@ impl WebhookMessage {
         let signatures = Vec::from_iter(webhook.signing_keys(now).iter().map(|key| sign(key, &content)));
         OutboundRequest {
             method: "POST",
-            url: webhook.url.clone(),
+            url: webhook.request_url(),
             headers: vec![
                 ("content-type", media_type.to_owned()),
                 ("webhook-id", self.id.clone()),
@@ -118,6 +142,38 @@ impl WebhookMessage {
             },
             settings_written: view.webhook_written(webhook),
             number: 0,
+        }
+    }
+}
+
+impl Webhook {
+    /// The pause between two requests with events, if the receiver is a chat service.
+    pub fn chat_interval(&self) -> Option<Duration> {
+        (self.options.format != WebhookFormat::Standard).then_some(CHAT_INTERVAL)
+    }
+
+    /// The beginning of an error response on one line, without the secrets of the URL and the headers.
+    pub fn quote_reply(&self, body: &[u8]) -> String {
+        let path = self.url.splitn(4, '/').nth(3).unwrap_or_default();
+        let secrets = self.options.headers.iter().map(|(_, value)| value.as_str()).chain([path]);
+        let parts = secrets.flat_map(|secret| secret.split(['/', '?', '&', '=', ' ']));
+
+        let mut reply = String::from_utf8_lossy(body).into_owned();
+        for part in parts.filter(|part| part.len() >= MIN_REDACTED_BYTES) {
+            reply = reply.replace(part, "(redacted)");
+        }
+        reply.replace(char::is_control, " ").trim().chars().take(MAX_REPLY_CHARS).collect()
+    }
+
+    /// The URL that Discord displays has no version. That selects API 6, whose `Retry-After` is in milliseconds.
+    fn request_url(&self) -> String {
+        let is_discord = |origin: &str| {
+            let host = origin.trim_start_matches("https://").trim_start_matches("canary.").trim_start_matches("ptb.");
+            matches!(host, "discord.com" | "discordapp.com")
+        };
+        match self.url.split_once("/api/webhooks/") {
+            Some((origin, rest)) if is_discord(origin) => format!("{origin}/api/v10/webhooks/{rest}"),
+            _ => self.url.clone(),
         }
     }
 }

@@ -11,3 +11,4 @@ pub(crate) use progress::queue_early_entry;
 pub use progress::{WebhookBatch, first_deliverable, is_unsent, obsolete_records, search_range};
 pub use queue::{AttemptOutcome, Backlog, WebhookQueue};
 pub use text::TextMessage;
+pub(super) use text::escape_values;

@@ -69,6 +69,7 @@ pub struct WebhookQueue {
     failed_retries: u32,
     retried_by_peers: u64,
     is_receiver_down: bool,
+    was_message_rejected: bool,
 }
 
 impl Default for WebhookQueue {
@@ -82,6 +83,7 @@ impl Default for WebhookQueue {
             failed_retries: 0,
             retried_by_peers: 0,
             is_receiver_down: false,
+            was_message_rejected: false,
         }
     }
 }
@@ -164,6 +166,12 @@ impl WebhookQueue {
         entry_state(view, webhook, key) != EntryState::Done
     }
 
+    /// Whether the next request may contain several entries. After a rejection it must not, or one unacceptable entry
+    /// would block the others permanently.
+    pub fn may_combine(&self) -> bool {
+        !self.was_message_rejected
+    }
+
     /// Removes an entry that needs no request.
     pub fn skip(&mut self, key: AuditKey) {
         self.unsent.keys.remove(&key);
@@ -194,6 +202,7 @@ impl WebhookQueue {
             _ => {}
         }
         self.is_receiver_down = matches!(outcome, AttemptOutcome::ReceiverFailed(_));
+        self.was_message_rejected = matches!(outcome, AttemptOutcome::MessageFailed(_));
         outcome
     }
 

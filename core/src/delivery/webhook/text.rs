@@ -1,5 +1,5 @@
-//! Messages for people, and their bodies for chat services. Users choose their own names, so no part of a message may
-//! become a mention, a link or markup.
+//! Messages for people, and their bodies for chat services. Users choose their own names, so no user-supplied value may
+//! become a mention, a link or markup. The remaining text is unchanged, so that commands can be copied from it.
 
 use serde_json::json;
 
@@ -25,9 +25,10 @@ pub struct TextMessage {
 }
 
 impl TextMessage {
+    /// The caller must have escaped all user-supplied values.
     pub(super) fn with_lines(title: &str, lines: impl IntoIterator<Item = String>) -> TextMessage {
-        let lines = Vec::from_iter(lines.into_iter().map(|line| inert_line(&line)));
-        TextMessage { title: inert_line(title), body: lines.join("\n") }
+        let lines = Vec::from_iter(lines.into_iter().map(|line| single_line(&line)));
+        TextMessage { title: single_line(title), body: lines.join("\n") }
     }
 
     /// The message in which `node` of the cluster at `host` reports these notices.
@@ -42,7 +43,7 @@ impl TextMessage {
                 true => format!("{} has cleared. It was:", notice.name),
                 false => format!("{} needs attention:", notice.name),
             });
-            lines.extend(notice.details.iter().take(MAX_DETAILS).map(|detail| format!("• {detail}")));
+            lines.extend(notice.causes.iter().take(MAX_DETAILS).map(|cause| format!("• {}", cause.escaped_text)));
             let omitted = notice.details.len().saturating_sub(MAX_DETAILS);
             lines.extend((omitted > 0).then(|| format!("• {omitted} more: see the console")));
             let flapping = "This alarm keeps recurring, so it clears only after an hour without it.";
@@ -59,6 +60,16 @@ impl TextMessage {
         )
     }
 
+    /// Appends another message, unless a chat service's limit would truncate the result.
+    pub(super) fn try_append(&mut self, next: &TextMessage) -> bool {
+        let body = format!("{}\n\n{}\n{}", self.body, next.title, next.body);
+        let fits = escape_for_slack(&format!("{}\n{body}", self.title)).len() <= MAX_CHAT_BYTES;
+        if fits {
+            self.body = body;
+        }
+        fits
+    }
+
     /// The media type and the body for a chat service; `None` for the standard format.
     pub(super) fn to_chat_body(&self, format: WebhookFormat) -> Option<(&'static str, String)> {
         let text = format!("{}\n{}", self.title, self.body);
@@ -66,7 +77,7 @@ impl TextMessage {
             WebhookFormat::Standard => return None,
             WebhookFormat::Ntfy => return Some(("text/plain; charset=utf-8", truncate(&text, MAX_CHAT_BYTES))),
             WebhookFormat::Slack => {
-                let text = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
+                let text = escape_for_slack(&text);
                 json!({ "text": truncate(&text, MAX_CHAT_BYTES), "mrkdwn": false, "unfurl_links": false })
             }
             // Discord renders Markdown everywhere except in code.
@@ -89,23 +100,39 @@ impl TextMessage {
     }
 }
 
-/// One line in which nothing is recognized as a URL, a domain name, an address or a mention.
-fn inert_line(text: &str) -> String {
+fn escape_for_slack(text: &str) -> String {
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
+}
+
+fn single_line(text: &str) -> String {
     // These start a new line, or change the direction of the text that follows.
     let is_layout =
         |char: char| char.is_control() || matches!(char, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-    let (text, mut line) = (truncate(text, MAX_LINE_BYTES).replace(is_layout, " "), String::new());
-    let mut chars = text.chars().peekable();
-    while let Some(char) = chars.next() {
-        line.push(char);
-        let joins = |next: &char| match char {
-            '@' | '.' => !next.is_whitespace(),
-            ':' => *next == '/',
+    truncate(text, MAX_LINE_BYTES).replace(is_layout, " ")
+}
+
+/// Escapes each occurrence of the values in a line, so that none is recognized as a URL, a domain name or an address.
+/// Mentions are escaped everywhere.
+pub(crate) fn escape_values(text: &str, values: &[&str]) -> String {
+    let mut escaped = String::new();
+    let mut value_end = 0;
+    for (at, char) in text.char_indices() {
+        let starting_here = values.iter().filter(|value| text[at..].starts_with(**value));
+        value_end = starting_here.map(|value| at + value.len()).fold(value_end, usize::max);
+
+        let is_in_value = at < value_end;
+        let rest = &text[at + char.len_utf8()..];
+        let joins_next = rest.starts_with(|next: char| !next.is_whitespace());
+        let needs_break = match char {
+            '@' => is_in_value || !text[..at].ends_with(|previous: char| previous.is_ascii_alphanumeric()),
+            '.' => is_in_value,
+            ':' => is_in_value && rest.starts_with('/'),
             _ => false,
         };
-        line.extend(chars.peek().is_some_and(joins).then_some(ZERO_WIDTH_SPACE));
+        escaped.push(char);
+        escaped.extend((joins_next && needs_break).then_some(ZERO_WIDTH_SPACE));
     }
-    line
+    escaped
 }
 
 fn truncate(text: &str, max_bytes: usize) -> String {

@@ -31,6 +31,14 @@ impl ExternalIdentity {
         find_claim(&self.claims, &upstream.groups_claim).is_some()
     }
 
+    /// Whether the groups claim contains values that are not names, such as objects in an array. They grant nothing.
+    pub fn has_unreadable_groups(&self, upstream: &Upstream) -> bool {
+        match find_claim(&self.claims, &upstream.groups_claim) {
+            Some(Value::Array(values)) => !values.iter().all(Value::is_string),
+            other => matches!(other, Some(Value::Bool(_) | Value::Number(_))),
+        }
+    }
+
     /// Whether the provider leaves the groups out because there are too many. Entra ID does so, and names an address where they could be asked for.
     pub fn has_group_overage(&self, upstream: &Upstream) -> bool {
         let claim = &upstream.groups_claim;

@@ -6,6 +6,7 @@ use serde_json::{Map, Value};
 use zeroize::Zeroizing;
 
 use super::id_token::{self, ExpectedClaims, MAX_SUBJECT_CHARS};
+use super::refusal::ProviderRefusal;
 use super::{
     FLOW_TTL_MS, MAX_CLOCK_SKEW_S, Metadata, UpstreamLogin, bearer_request, fetch, find_provider, github, hash,
     parse_object, redirect_uri, userinfo,
@@ -44,6 +45,8 @@ pub struct UpstreamCallbackResult {
     pub ties: Vec<u8>,
     /// The upstream account, or why there is none.
     pub who: Result<ExternalIdentity, UpstreamFault>,
+    /// The provider's own reason for a failure, if it is known.
+    pub refusal: Option<ProviderRefusal>,
 }
 
 impl Question for UpstreamCallback {
@@ -63,13 +66,19 @@ impl Question for UpstreamCallback {
                     request: None,
                     ties: Vec::new(),
                     who: Err(fault),
+                    refusal: None,
                 });
             }
         };
         let identity = self.fetch_identity(on, &flow);
-        let returned = |identity| UpstreamCallbackResult {
+        let returned = |identity: Result<ExternalIdentity, UpstreamFault>| UpstreamCallbackResult {
             request: Some(flow.resume_query),
             ties: flow.link_session,
+            refusal: match &identity {
+                Err(UpstreamFault::Declined) => ProviderRefusal::from_response(&self.answer),
+                Err(UpstreamFault::Unreachable) => on.known.failed_call().map(ProviderRefusal::from_call),
+                _ => None,
+            },
             who: identity,
         };
         match identity {

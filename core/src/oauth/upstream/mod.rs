@@ -10,11 +10,13 @@ mod id_token;
 mod metadata;
 mod probe;
 mod redirect;
+mod refusal;
 mod userinfo;
 
 pub use callback::{UpstreamCallback, UpstreamCallbackResult};
 pub use probe::{ProbeResponse, ProbeStep, probe_upstream};
 pub use redirect::{StartUpstreamSignIn, UpstreamRedirect};
+pub use refusal::ProviderRefusal;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;

@@ -13,9 +13,10 @@ use crate::state::View;
 /// An authorization code that no provider has issued. It also has the form of a PKCE verifier.
 const DUMMY_CODE: &str = "symbolon-settings-test-0000000000000000000000";
 /// The errors with which a token endpoint rejects a client: those of RFC 6749, section 5.2, and GitHub's.
-const INVALID_CLIENT_ERRORS: [&str; 3] = ["invalid_client", "unauthorized_client", "incorrect_client_credentials"];
+pub(super) const INVALID_CLIENT_ERRORS: [&str; 3] =
+    ["invalid_client", "unauthorized_client", "incorrect_client_credentials"];
 /// The errors with which a token endpoint rejects only the code.
-const INVALID_CODE_ERRORS: [&str; 2] = ["invalid_grant", "bad_verification_code"];
+pub(super) const INVALID_CODE_ERRORS: [&str; 2] = ["invalid_grant", "bad_verification_code"];
 
 /// The status and body of a provider's response, or why there is none.
 pub type ProbeResponse = Result<(u16, String), String>;

@@ -11,7 +11,7 @@ impl Mailer {
     /// error contains no address or link.
     pub async fn deliver(&self, mail: Message) -> Result<bool, DeliveryError> {
         let report = QueuedMail { to: mask_address(&mail.to), metrics: self.metrics.clone(), is_finished: false };
-        let Err(DeliveryError { is_final, problem, is_unconfirmed }) =
+        let Err(DeliveryError { is_final, problem, is_unconfirmed, .. }) =
             attempt_delivery(&*self.server, &self.send_slots, Arc::new(mail)).await
         else {
             report.finish("sent", "");

@@ -26,8 +26,9 @@ use crate::telemetry::Metrics;
 pub const MAX_QUEUED: usize = 256;
 /// The maximum number of queued notifications. The rest of the queue is reserved for links that users are waiting for.
 pub const MAX_NOTIFICATIONS: usize = MAX_QUEUED / 2;
-/// The maximum number of mails that are sent concurrently, not counting slow ones.
-const MAX_CONCURRENT: usize = 4;
+/// The maximum number of mails that are sent concurrently, not counting slow ones. Microsoft 365 allows three
+/// connections, which leaves one for an alarm.
+const MAX_CONCURRENT: usize = 2;
 /// An attempt that takes longer than this continues, but no longer delays other mails.
 const SLOW_ATTEMPT_THRESHOLD: Duration = Duration::from_secs(5);
 /// How long [`Mailer::submit`] waits for the first attempt.
@@ -219,7 +220,7 @@ pub fn mask_address(address: &str) -> String {
 }
 
 /// Redacts what a mail server's reply may quote from a message: email addresses and sign-in links.
-fn redact(text: &str) -> String {
+pub fn redact(text: &str) -> String {
     let is_delimiter = |char: char| char.is_whitespace() || "<>()[]\"',;".contains(char);
     let word = |word: &str| match word {
         _ if word.contains('@') => mask_address(word),

@@ -136,9 +136,10 @@ impl SmtpRelay {
 
     /// Sends one mail. Returns the last reply of the server.
     async fn deliver(&self, mail: &Message) -> Result<String, DeliveryError> {
-        let invalid = |summary| DeliveryError::new(true, format!("{summary} is not a valid email address"));
-        let to = with_ascii_domain(&mail.to).ok_or_else(|| invalid("the recipient"))?;
-        let address = with_ascii_domain(&self.from.address).ok_or_else(|| invalid("mail.from"))?;
+        let invalid = |summary| format!("{summary} is not a valid email address");
+        let to = with_ascii_domain(&mail.to).ok_or_else(|| DeliveryError::mail_specific(invalid("the recipient")))?;
+        let address =
+            with_ascii_domain(&self.from.address).ok_or_else(|| DeliveryError::new(true, invalid("mail.from")))?;
         let from = Sender { address, name: self.from.name.clone() };
         let (mut client, extensions) = self.open_session().await?;
         let mut parameters = Parameters::new();
@@ -150,14 +151,14 @@ impl SmtpRelay {
                      its domain: use an ASCII address, or another mail server",
                     self.server
                 );
-                return Err(DeliveryError::new(true, problem));
+                return Err(DeliveryError { is_mail_specific: !to.is_ascii(), ..DeliveryError::new(true, problem) });
             }
             parameters.add("SMTPUTF8");
         }
         let mail_from = client.mail_from(&from.address, &parameters).await;
         mail_from.map_err(|e| self.command_error(SENDER_REJECTED, e))?;
         let result = client.rcpt_to(&to, &Parameters::new()).await;
-        result.map_err(|e| self.command_error("rejected the recipient address", e))?;
+        result.map_err(|e| self.recipient_error(e))?;
         let reply = self.transmit(&mut client, &mail.encode(&from, &to)).await?;
         tokio::time::timeout(QUIT_TIMEOUT, client.quit()).await.ok();
         Ok(format_reply(&reply))
@@ -334,7 +335,14 @@ impl SmtpRelay {
             is_final: true,
             problem: format!("{} {reason} after the end of the message: {UNCONFIRMED_SUFFIX}", self.server),
             is_unconfirmed: true,
+            is_mail_specific: true,
         })
+    }
+
+    /// The failure of `RCPT TO`. Servers also refuse to relay at this point, with a status of 5.7.x (RFC 3463).
+    fn recipient_error(&self, error: mail_send::Error) -> DeliveryError {
+        let is_mail_specific = matches!(&error, mail_send::Error::UnexpectedReply(reply) if reply.esc[..2] != [5, 7]);
+        DeliveryError { is_mail_specific, ..self.command_error("rejected the recipient address", error) }
     }
 
     /// A transient error for a server that could not be reached.
@@ -421,11 +429,7 @@ impl Mail for Smtp {
         Box::pin(async move {
             match server {
                 Some(server) => server.send(mail).await,
-                None => Err(DeliveryError {
-                    is_final: true,
-                    problem: "no mail server is configured (mail.server)".to_owned(),
-                    is_unconfirmed: false,
-                }),
+                None => Err(DeliveryError::new(true, "no mail server is configured (mail.server)".to_owned())),
             }
         })
     }

@@ -18,7 +18,7 @@ use hyper::header::HeaderValue;
 use hyper::http::request::Builder;
 use hyper::http::response::Parts;
 use hyper::{Request, Response, StatusCode, header};
-use symbolon_core::request::{UpstreamRequest, UrlSource, WorkResult};
+use symbolon_core::request::{FailedCall, UpstreamRequest, UrlSource, WorkResult};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
@@ -147,25 +147,37 @@ impl Fetcher {
         let (is_post, form) = (form.is_some(), form.map(|form| form.to_string()));
         let response = self.exchange(UrlSource::Administrator, request, form, Some(MAX_PROVIDER_BYTES)).await;
         let has_failed = is_document && !cache.record_response(&address, response.as_ref().ok(), Instant::now());
+        let failure = |status, error, problem| FailedCall {
+            address: address.clone(),
+            is_token_request: is_post,
+            status,
+            error,
+            problem,
+        };
         let text = match response {
             // Some token endpoints report errors with status 200.
             Ok((head, body)) if head.status.is_success() && (!is_post || oauth_error_code(&body).is_empty()) => {
-                str::from_utf8(&body).ok().map(Arc::from)
+                Ok(str::from_utf8(&body).ok().map(Arc::from))
             }
             Ok((head, body)) => {
                 let (status, error) = (head.status, oauth_error_code(&body));
                 tracing::warn!(address, %status, error, "an upstream provider rejected a request");
-                None
+                let problem = format!("{address} returned status {} {error}", status.as_u16());
+                Err(failure(Some(status.as_u16()), error, problem.trim_end().to_owned()))
             }
             Err(problem) => {
                 tracing::warn!(address, problem, "cannot reach an upstream provider");
-                None
+                Err(failure(None, String::new(), format!("the request to {address} failed: {problem}")))
             }
         };
         let stale = cache
             .get_stale(&address, TtlBounds::PROVIDER, Instant::now())
             .filter(|_| has_failed && accepts_stale && !bypass_cache);
-        WorkResult::Called { address, is_new: stale.is_none(), text: stale.or(text) }
+        match (stale, text) {
+            (Some(stale), _) => WorkResult::Called { address, text: Some(stale), is_new: false },
+            (None, Ok(text)) => WorkResult::Called { address, text, is_new: true },
+            (None, Err(failure)) => WorkResult::CallFailed(Box::new(failure)),
+        }
     }
 
     /// Sends a request to an upstream provider for a test. The response is neither cached nor logged.

@@ -392,12 +392,19 @@ pub struct DeliveryError {
     pub problem: String,
     /// Whether the whole message was transmitted without a reply, so that it may have been delivered.
     pub is_unconfirmed: bool,
+    /// Whether the error is specific to this mail or its recipient, so that it is not a failure of the server.
+    pub is_mail_specific: bool,
 }
 
 impl DeliveryError {
     /// The error for a mail that was certainly not delivered.
     pub fn new(is_final: bool, problem: String) -> DeliveryError {
-        DeliveryError { is_final, problem, is_unconfirmed: false }
+        DeliveryError { is_final, problem, is_unconfirmed: false, is_mail_specific: false }
+    }
+
+    /// The error for a mail that can never be sent, although others can.
+    pub fn mail_specific(problem: String) -> DeliveryError {
+        DeliveryError { is_mail_specific: true, ..DeliveryError::new(true, problem) }
     }
 }
 

@@ -20,6 +20,8 @@ const MAX_DRIFT_MS: u64 = 1000;
 const COMMANDS_WITH_PEERS: [&str; 5] = ["nodes=all", "/test", "action=test", "RECEIVED", "/deliveries"];
 /// Parts of the commands whose results depend on a SCIM app or a webhook receiver.
 const COMMANDS_WITH_RECEIVERS: [&str; 5] = ["/test", "RECEIVED", "/deliveries", "provisioning", "/offboarding"];
+/// Occurs in the procedures that receive alarms.
+const ALARM_WEBHOOK: &str = r#""send":"alarms""#;
 
 /// How a line of a procedure is refused.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -81,7 +83,11 @@ impl Dependencies {
     /// What can explain that this line is refused. `None` if it must succeed.
     pub fn explain(&self, cx: &Client, line: &str, symptom: Symptom) -> Option<&'static str> {
         let has_mail_fault = self.has_mail_fault || cx.gateway().external_services(cx.node).mail_fault().is_some();
-        let has_receiver_fault = needs_failed_receiver(cx, line);
+        // A node waits for all recipients of one notification before it sends the next.
+        let may_wait_for_recipient = line.starts_with("RECEIVED")
+            && self.text.contains(ALARM_WEBHOOK)
+            && cx.workload.receivers().state().outages.iter().any(|outage| outage.host.ends_with("x.hooks.example"));
+        let has_receiver_fault = may_wait_for_recipient || needs_failed_receiver(cx, line);
         let (now, model) = (cx.now(), cx.workload.model());
         if model.is_undisturbed() {
             return None;
@@ -145,6 +151,7 @@ impl Dependencies {
 
         let mut sections = GLOBAL_SECTIONS.iter().chain(["pages", "keycloak", "backups"].iter().filter(names));
         let has_new_settings = is_written(forbids_address_changes().name())
+            || self.text.contains(ALARM_WEBHOOK) && is_written(is_saved("notifications").name())
             || sections.any(|it| is_written(is_saved(it).name()) || is_written(is_edited(it).name()));
 
         let is_administrator = is_active(ROOT) & has_role(ROOT, ADMINS) & !has_factor(ROOT);

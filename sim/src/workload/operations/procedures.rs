@@ -11,6 +11,7 @@
 //! | `HEADERS`, `TEXT TEXT` | Yields the latest status and headers, or the text |
 //! | `MAIL PREFIX`, `LOGOUTS` | Yields the new email for an address, or the claims of the node's logout tokens |
 //! | `RECEIVED HOST [TEXT]` | Yields what a SCIM app or a webhook receiver has, after waiting for the text |
+//! | `ACCOUNT HOST NAME` | A SCIM app creates an account itself |
 //! | `as NAME` | Switches to another browser. That of `root` has the administrator's session |
 //! | `wait MS` | Lets time pass |
 //! | `header NAME VALUE` | Adds a header to the next request |
@@ -123,6 +124,7 @@ procedures! { INTEGRATIONS:
     "manage-integrations" "an administrator adds, edits and removes integrations in the console",
     "receive-scim" "a SCIM source provisions a user and a group",
     "use-webhook" "an administrator adds a webhook, redelivers a message and rotates the secret",
+    "receive-alarms" "a chat receives an alarm, and then a cause that replaces the first",
     "manage-scim-source" "an administrator creates tokens for a SCIM source and removes it",
 }
 
@@ -333,6 +335,7 @@ impl ProcedureRunner<'_> {
             "HEADERS" => return page.map(|page| (None, format!("status {} {:?}", page.status, page.headers))),
             "MAIL" => return Ok((None, email::receive_mail(cx, path).await)),
             "RECEIVED" => return Ok((None, integrations::await_received(cx, path, body).await)),
+            "ACCOUNT" => return Ok((None, integrations::create_own_account(cx, path, body))),
             "LOGOUTS" => {
                 let tokens = cx.gateway().external_services(cx.node).logout_tokens();
                 return Ok((None, tokens.iter().map(|token| unverified_claims(token).to_string()).collect()));

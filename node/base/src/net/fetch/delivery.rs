@@ -26,6 +26,9 @@ use crate::pki::tls;
 const MAX_IDLE_TIME: Duration = Duration::from_millis(500);
 /// The number of cached clients. Beyond it, the least recently used one is dropped.
 const MAX_IDLE_CLIENTS: usize = 128;
+/// The limits for the body of an error response that the caller does not depend on.
+const MAX_ERROR_BYTES: usize = 4096;
+const ERROR_BODY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Sends deliveries. It follows no redirects, and the caller sets the timeout.
 pub struct DeliveryClient {
@@ -96,7 +99,15 @@ impl OriginClient {
         };
         let response = connection.send(request).await?;
         let status = response.status().as_u16();
-        let (head, body) = match read_response(response, outbound.reads_body.then_some(MAX_RESPONSE_BYTES)).await {
+        let retry_after = response.headers().get(RETRY_AFTER).and_then(parse_retry_after);
+        if status >= 400 && !outbound.reads_body {
+            // The body may explain the refusal, but its size or delay must not hide the status.
+            let read = tokio::time::timeout(ERROR_BODY_TIMEOUT, read_response(response, Some(MAX_ERROR_BYTES))).await;
+            let body = read.ok().and_then(Result::ok).map(|(_, body)| body.to_vec()).unwrap_or_default();
+            return Ok(OutboundResponse { status, retry_after, body });
+        }
+
+        let (_, body) = match read_response(response, outbound.reads_body.then_some(MAX_RESPONSE_BYTES)).await {
             // The status confirms the change. Some apps also return the whole group, however large it is.
             Err(_) if outbound.method == "PATCH" && outbound.url.contains("/Groups/") => {
                 return Ok(OutboundResponse { status, retry_after: None, body: Vec::new() });
@@ -104,7 +115,6 @@ impl OriginClient {
             result => result?,
         };
         self.connection = Some((connection, Instant::now()));
-        let retry_after = head.headers.get(RETRY_AFTER).and_then(parse_retry_after);
         Ok(OutboundResponse { status, retry_after, body: body.into() })
     }
 

@@ -9,6 +9,7 @@ use symbolon_server_http::edit_form::{FieldKind, Snapshot};
 use symbolon_server_http::i18n::Texts;
 use symbolon_server_http::i18n::sentence::SafeHtml;
 use symbolon_server_http::ops::backups::localize_line;
+use symbolon_server_http::ops::dependencies::section_failures;
 use symbolon_server_http::pages::{Site, response};
 
 use super::draft::{SettingsDraft, TEST_INPUT};
@@ -212,6 +213,12 @@ fn warnings(text: &Texts, section: &SettingsSection, outcome: &SubmitOutcome) ->
     deletion.into_iter().chain(section.warnings.iter().chain(tested).map(|line| localize_line(text, line))).collect()
 }
 
+/// The current failures of the servers that the form configures.
+fn failures(console: &Console, form: &SettingsForm) -> Vec<SafeHtml<'static>> {
+    let messages = form.section_name().into_iter().flat_map(|section| section_failures(&console.app, &section));
+    messages.map(|message| crate::message_html::render_sentence(&console.app.text, &message)).collect()
+}
+
 /// Sorts the inputs into the form's topics, and omits those that remain empty.
 fn cards<'a>(
     text: &'a Texts,
@@ -245,7 +252,10 @@ pub(super) fn render(
         let is_stored = section.secrets.contains(spec.key)
             || spec.control == Control::Image && section.values.contains_key(spec.key);
         let captions = labels::field_texts(text, form.area, spec.key);
-        let groups = (spec.control == Control::Groups).then(|| GroupPicker::new(&view, spec.key, value.lines()));
+        let groups = (spec.control == Control::Groups).then(|| GroupPicker {
+            typed: draft.rejected_groups.get(spec.key).cloned().unwrap_or_default(),
+            ..GroupPicker::new(&view, spec.key, value.lines())
+        });
         FormInput {
             control: spec.control,
             is_stored,
@@ -276,7 +286,7 @@ pub(super) fn render(
     response::render(&FormPage {
         presets: if is_preset_applied || !matches!(outcome, SubmitOutcome::None) { Vec::new() } else { presets },
         hints: hints.iter().map(|hint| SafeHtml::with_code(&text.localize_text(hint))).collect(),
-        warnings: warnings(text, section, &outcome),
+        warnings: failures(console, form).into_iter().chain(warnings(text, section, &outcome)).collect(),
         is_read_only: section.source == "file",
         can_remove: section.source == "cluster"
             && (form.area.is_list() || matches!(form.area, SettingsArea::Mail | SettingsArea::Directory)),

@@ -23,6 +23,7 @@ use crate::delivery::webhooks as sender;
 use crate::middleware::error::ApiError;
 use crate::middleware::read::{Params, PathParams, WaitParams};
 use crate::middleware::reply::to_json;
+use crate::ops::dependencies::alarm_webhook_problem;
 use crate::settings::candidate::UpdateMode;
 
 pub(super) fn routes() -> Routes {
@@ -88,7 +89,12 @@ fn unavailable(problem: String) -> ApiError {
 }
 
 pub async fn status(app: &App, view: &View, webhook: &Webhook) -> Result<WebhookStatus, ApiError> {
-    let failing = view.failing_webhook_messages(webhook);
+    let failing_events = view.failing_webhook_messages(webhook);
+    let logged_problem = view.webhook_log(webhook).into_iter().find_map(|attempt| attempt.problem);
+    // All undelivered alarms form one message.
+    let alarm_problem = alarm_webhook_problem(app, webhook);
+    let failing = failing_events + usize::from(alarm_problem.is_some());
+
     let state = match (webhook.is_paused, view.is_webhook_disabled(webhook), failing) {
         (true, ..) => "paused",
         (_, true, _) => "disabled",
@@ -102,7 +108,7 @@ pub async fn status(app: &App, view: &View, webhook: &Webhook) -> Result<Webhook
         state: state.to_owned(),
         pending: sender::count_unsent(app, view, webhook).await.map_err(unavailable)?,
         failing,
-        problem: view.webhook_log(webhook).into_iter().find_map(|attempt| attempt.problem).filter(|_| failing > 0),
+        problem: logged_problem.filter(|_| failing_events > 0).or(alarm_problem),
     })
 }
 

@@ -3,6 +3,7 @@
 pub mod audit_events;
 pub mod component;
 pub(crate) mod cookies;
+mod health;
 mod revocation_probe;
 mod signing_queue;
 
@@ -32,6 +33,7 @@ use tokio::sync::watch;
 
 use self::audit_events::RefusalLogLimits;
 use self::component::{Component, ComponentMap};
+use self::health::{MonitoredMail, SharedHealth};
 use self::signing_queue::SigningQueue;
 use crate::limit::BucketHashKey;
 use crate::settings::live::LiveSettings;
@@ -58,6 +60,7 @@ pub struct App {
     pub(crate) acceptor: Option<Arc<dyn Acceptor>>,
     pub(crate) pods: Option<Arc<dyn PodVerifier>>,
     pub mailer: Mailer,
+    pub(crate) health: Arc<SharedHealth>,
     pub(crate) trusted_proxies: Arc<TrustedProxies>,
     refusals: RefusalLogLimits,
     pub(crate) signing_queue: SigningQueue,
@@ -121,11 +124,14 @@ impl App {
             options;
         let config = handle.view().config.clone();
         let key = BucketHashKey(*ports.crypto.bytes());
+        let health = Arc::new(SharedHealth::new(handle.clone(), ports.clock.clone()));
+        let mail = Arc::new(MonitoredMail { server: ports.mail, health: health.clone() });
         App {
             crypto: ports.crypto,
             signer,
             clock: ports.clock,
-            mailer: Mailer::new(ports.mail, meters.clone()),
+            mailer: Mailer::new(mail, meters.clone()),
+            health,
             metrics: meters,
             storage: ports.storage,
             blocking_pool: ports.blocking_pool,

@@ -14,6 +14,7 @@ mod cluster;
 mod health;
 pub mod logout;
 pub mod provisioning;
+pub(crate) mod refused_changes;
 mod sender;
 pub(crate) mod version_vector;
 pub(crate) mod webhooks;

@@ -62,9 +62,9 @@ async fn track_removals(app: Arc<App>, section: SectionName) {
     loop {
         let vector = app.handle.view().cells.vector().clone();
         let read = |it: &StatusTracker, view: &View| {
-            (it.unconfirmed_removals(view), it.progress(view, app.now()), it.departures(view))
+            (it.unconfirmed_removals(view), it.progress(view, app.now()), it.departures(view), it.removal_updates())
         };
-        if let Some((removals, progress, departures)) = with_current_tracker(&app, &id, read).await {
+        if let Some((removals, progress, departures, updates)) = with_current_tracker(&app, &id, read).await {
             let overdue = removals.iter().find(|removal| removal.is_overdue(app.clock.now().tick));
             if let Some(removal) = overdue.filter(|_| !was_overdue) {
                 tracing::warn!(problem = removal.message.text, "a removal is unconfirmed");
@@ -74,8 +74,13 @@ async fn track_removals(app: Arc<App>, section: SectionName) {
             if app.handle.view().may_deliver() {
                 app.commit_progress(Vec::from_iter(progress), None).await;
                 commit_records(&app, departures, None).await;
+                if !updates.is_empty() {
+                    let changes = move |view: &View| Vec::from_iter(updates.iter().filter_map(|it| it.change(view)));
+                    app.commit_progress_with(changes, None).await;
+                }
             }
         }
+        super::refused_changes::record_status(&app, &id, provisioning_status(&app, &id).await);
         tokio::time::sleep(TRACKING_DELAY).await;
         let changed = app.handle.wait_for_view(|view| *view.cells.vector() != vector);
         tokio::time::timeout(IDLE_INTERVAL, changed).await.unwrap_or_default();
@@ -306,6 +311,9 @@ impl Provisioner {
         let result = self.send_accounts(batch, &mut accounts).await;
         self.commit(accounts.iter().filter_map(AccountSync::outcome).collect(), None).await;
         let now = self.tick();
+        if accounts.iter().any(AccountSync::needs_comparison) {
+            self.schedule.note_doubt(now);
+        }
         for id in batch.ids.iter().take(accounts.len()) {
             self.planner.note_attempt(batch.lane, id, result.is_ok(), now);
         }
@@ -382,7 +390,9 @@ impl Provisioner {
                 ComparisonStep::Yield => yield_now().await,
                 ComparisonStep::Done => return Ok(true),
             }
-            if self.tick() >= deadline || comparison.updates.len() >= MAX_FINDINGS_PER_WRITE {
+            if self.tick() >= deadline
+                || comparison.updates.len() + comparison.changes.len() >= MAX_FINDINGS_PER_WRITE
+            {
                 return Ok(false);
             }
         }

@@ -1,5 +1,6 @@
 //! Sends audit entries to webhooks. The core's [`WebhookQueue`] decides which ones; this module reads and sends them.
 
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use symbolon_core::delivery::Verdict;
@@ -91,26 +92,32 @@ async fn send_batch(
     cx: &mut Delivery,
     queue: &mut WebhookQueue,
     webhook: &Webhook,
-    messages: Vec<(AuditKey, Option<WebhookMessage>)>,
+    mut messages: VecDeque<(AuditKey, Option<WebhookMessage>)>,
 ) -> Result<(), String> {
     let (app, mut batch, mut outcome, mut has_delivered) = (cx.app.clone(), WebhookBatch::default(), None, false);
     let deadline = app.clock.now().tick.after(MAX_BATCH_TIME);
-    for (key, message) in messages {
+    let mut pause = None;
+    while !messages.is_empty() {
         // An edit must apply to the very next message, which may be newer than the edit.
         let Some(view) = cx.view().filter(|view| view.webhook(&webhook.name).as_ref() == Some(webhook)) else {
             break;
         };
-        let message = message.filter(|it| it.is_for(webhook) && WebhookQueue::is_undelivered(&view, webhook, key));
-        let Some(message) = message else {
-            queue.skip(key);
-            batch.0.push((key, None));
-            continue;
+        let Some(CombinedMessage { whole, parts }) = take_next(&mut messages, queue, &mut batch, &view, webhook)
+        else {
+            break;
         };
-        let result = cx.send(message.to_request(webhook, app.now())).await;
-        batch.0.push((key, Some(message.attempt(&view, webhook, &result, app.now()))));
-        outcome = Some(queue.record_result(key, &result, app.clock.now()));
+
+        let result = cx.send(whole.to_request(webhook, app.now())).await;
+        for (key, message) in parts {
+            batch.0.push((key, Some(message.attempt(&view, webhook, &result, app.now()))));
+            outcome = Some(queue.record_result(key, &result, app.clock.now()));
+        }
         has_delivered |= matches!(outcome, Some(AttemptOutcome::Delivered));
-        if matches!(outcome, Some(AttemptOutcome::ReceiverFailed(_))) || app.clock.now().tick >= deadline {
+        pause = webhook.chat_interval();
+        if pause.is_some()
+            || matches!(outcome, Some(AttemptOutcome::ReceiverFailed(_)))
+            || app.clock.now().tick >= deadline
+        {
             break;
         }
     }
@@ -126,7 +133,47 @@ async fn send_batch(
         }
         Some(AttemptOutcome::Delivered) | None => {}
     }
-    commit(&app, webhook.clone(), batch).await
+    commit(&app, webhook.clone(), batch).await?;
+
+    if let Some(pause) = pause {
+        // The events that occur meanwhile share the next request.
+        tokio::time::sleep(pause).await;
+    }
+    Ok(())
+}
+
+/// The content of one request, and the entries that it reports. Only a chat service gets several at once.
+struct CombinedMessage {
+    whole: WebhookMessage,
+    parts: Vec<(AuditKey, WebhookMessage)>,
+}
+
+/// Removes the messages for the next request, and records the entries that need none as skipped.
+fn take_next(
+    messages: &mut VecDeque<(AuditKey, Option<WebhookMessage>)>,
+    queue: &mut WebhookQueue,
+    batch: &mut WebhookBatch,
+    view: &View,
+    webhook: &Webhook,
+) -> Option<CombinedMessage> {
+    let mut combined = None;
+    while let Some((key, message)) = messages.pop_front() {
+        let message = message.filter(|it| it.is_for(webhook) && WebhookQueue::is_undelivered(view, webhook, key));
+        let Some(message) = message else {
+            queue.skip(key);
+            batch.0.push((key, None));
+            continue;
+        };
+
+        let next = combined.get_or_insert_with(|| CombinedMessage { whole: message.clone(), parts: Vec::new() });
+        let fits = next.parts.is_empty() || queue.may_combine() && next.whole.try_append(&message, webhook);
+        if !fits {
+            messages.push_front((key, Some(message)));
+            break;
+        }
+        next.parts.push((key, message));
+    }
+    combined
 }
 
 async fn commit(app: &App, webhook: Webhook, batch: WebhookBatch) -> Result<(), String> {
@@ -201,6 +248,9 @@ pub(crate) async fn send_test(app: &App, mut webhook: Webhook) -> Result<String,
     let result = app.send_outbound(message.to_request(&webhook, app.now())).await;
     match Verdict::of(&result, app.now()) {
         Verdict::Success => result.map(|response| format!("HTTP {}", response.status)),
-        Verdict::Retry(failure) | Verdict::Rejected(failure) => Err(failure.problem),
+        Verdict::Retry(failure) | Verdict::Rejected(failure) => {
+            let reply = result.map(|response| webhook.quote_reply(&response.body)).unwrap_or_default();
+            Err(if reply.is_empty() { failure.problem } else { format!("{} ({reply})", failure.problem) })
+        }
     }
 }

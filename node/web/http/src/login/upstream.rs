@@ -12,16 +12,16 @@ use symbolon_core::login::{
     ExternalIdentity, FirstFactorResult, IssuedSession, LinkUpstream, LogInFromUpstream, MAX_LINKED_ACCOUNTS,
     Session, UpstreamFault,
 };
-use symbolon_core::oauth::{
-    Form, MAX_FORM_BYTES, StartUpstreamSignIn, UpstreamCallback, UpstreamCallbackResult, UpstreamRedirect,
-};
+use symbolon_core::oauth::{Form, MAX_FORM_BYTES, StartUpstreamSignIn, UpstreamCallback, UpstreamCallbackResult};
 use symbolon_core::request::{Actor, Question};
 use symbolon_core::uri;
 use symbolon_server_base::telemetry::SignInMethod;
 
-use super::shown_user;
+use super::provider_health;
 use super::sign_in::{SignInContext, SignInStep, TICKET_COOKIE, TICKET_MAX_AGE_S};
 use super::sign_in_pages::{local_return_path, query_or_default, redirect_page, render_sign_in, signed_in_page};
+use super::upstream_cookies::AttemptCookies;
+use super::{pending, shown_user};
 use crate::app::App;
 use crate::i18n::Texts;
 use crate::i18n::sentence::SafeHtml;
@@ -33,11 +33,8 @@ use crate::pages::response::{render, see_other};
 use crate::pages::{PageContext, Site};
 use crate::session::{CallerSession, from_cookie, sign_in_and_return};
 
-/// The cookie that binds the callback to the browser that began the sign-in, and its lifetime.
-const STATE_COOKIE: &str = "symbolon_journey";
-const STATE_MAX_AGE_S: u64 = 3600;
 /// The parameters of an authorization response that are used. Only Apple sends `user`.
-const RESPONSE_PARAMETERS: [&str; 5] = ["code", "state", "iss", "error", "user"];
+const RESPONSE_PARAMETERS: [&str; 6] = ["code", "state", "iss", "error", "error_description", "user"];
 
 pub fn routes() -> Routes {
     Routes::new()
@@ -62,14 +59,16 @@ async fn redirect_to_provider(
     Path(upstream): Path<String>,
     peer: ConnectInfo<SocketAddr>,
     RawQuery(query): RawQuery,
+    headers: HeaderMap,
 ) -> Response {
     let request = query.unwrap_or_default();
-    let question = StartUpstreamSignIn { upstream, request: request.clone(), ties: None };
+    let question = StartUpstreamSignIn { upstream: upstream.clone(), request: request.clone(), ties: None };
     match app.execute(anonymous_actor(peer), question, None).await {
-        Ok((Ok(UpstreamRedirect { address, cookie }), _)) => {
-            with_cookie(see_other(&address), state_cookie(&app, &cookie, STATE_MAX_AGE_S))
+        Ok((Ok(redirect), _)) => AttemptCookies::begin(&app, &headers, &redirect, see_other(&redirect.address)),
+        Ok((Err(fault), _)) => {
+            provider_health::record_failed_start(&app, upstream, fault);
+            failure_page(&app, peer, Some(&request), fault).await
         }
-        Ok((Err(fault), _)) => failure_page(&app, peer, Some(&request), fault).await,
         Err(unavailable) => unavailable_page(&app, &unavailable.to_string()),
     }
 }
@@ -86,10 +85,14 @@ async fn callback(
         return failure_page(&app, peer, None, UpstreamFault::Damaged).await;
     };
     let visitor = SignInContext::in_browser(&app, peer.ip(), &headers);
-    let question = UpstreamCallback { upstream: upstream.clone(), answer, cookie: visitor.read_cookie(STATE_COOKIE) };
-    let UpstreamCallbackResult { request, ties: link_sid, who: identity } =
+    let cookies = AttemptCookies::new(&app, &headers, answer.get("state"));
+    let question = UpstreamCallback { upstream: upstream.clone(), answer, cookie: cookies.value() };
+    let UpstreamCallbackResult { request, ties: link_sid, who: identity, refusal } =
         match app.execute(anonymous_actor(peer), question, None).await {
-            Ok((returned, _)) => returned,
+            Ok((returned, _)) => {
+                provider_health::record_callback(&app, &upstream, &returned);
+                returned
+            }
             Err(unavailable) => return unavailable_page(&app, &unavailable.to_string()),
         };
     let request = request.as_deref();
@@ -103,12 +106,15 @@ async fn callback(
             if link_sid.is_empty() {
                 app.metrics.count_sign_in(SignInMethod::Provider, failure_label(fault));
             }
-            app.audit_refusal(&anonymous_actor(peer), UpstreamCallback::NAME, upstream, &fault.to_string());
-            failure_page(&app, peer, request.filter(|_| link_sid.is_empty()), fault).await
+            let reason = provider_health::audit_reason(fault, refusal);
+            app.audit_refusal_message(&anonymous_actor(peer), UpstreamCallback::NAME, upstream, &reason);
+            // If the attempt is unknown, the browser may still have the request of the app that sent the user.
+            let stored = pending::stored_request(visitor);
+            failure_page(&app, peer, request.or(stored.as_deref()).filter(|_| link_sid.is_empty()), fault).await
         }
     };
-    // The code is used up in any case, so its cookie is deleted.
-    with_cookie(response, state_cookie(&app, "", 0))
+    // Any outcome ends a recognized attempt. Otherwise the cookie may belong to another tab.
+    if request.is_some() { cookies.delete(response) } else { response }
 }
 
 /// Receives a response with `response_mode=form_post`, and redirects to [`callback`]. Browsers send no `Lax` cookies
@@ -200,6 +206,14 @@ fn warn_of_missing_groups(app: &App, who: &ExternalIdentity) {
             "the upstream provider omitted this user's groups because there are too many, so memberships are \
              unchanged. Configure the provider to send only the groups assigned to this server"
         );
+    } else if who.has_unreadable_groups(upstream) {
+        tracing::warn!(
+            upstream = who.upstream,
+            subject = who.subject,
+            groups_claim = upstream.groups_claim,
+            "the upstream provider's groups claim contains values that are not strings, so this user is not in those \
+             groups. Configure the provider to send an array of names, or change groups_claim"
+        );
     } else if !who.has_groups_claim(upstream) {
         tracing::warn!(
             upstream = who.upstream,
@@ -244,6 +258,7 @@ async fn start_link(
     Path(upstream): Path<String>,
     CallerSession(session): CallerSession,
     RawQuery(query): RawQuery,
+    headers: HeaderMap,
 ) -> Response {
     if let Err(refused) = shown_user::check_query(query.as_deref(), &session.user) {
         return refused.into_response();
@@ -253,10 +268,10 @@ async fn start_link(
         .execute(actor, StartUpstreamSignIn { upstream, request: String::new(), ties: Some(session) }, None)
         .await
     {
-        Ok((Ok(UpstreamRedirect { address, cookie }), _)) => with_cookie(
-            redirect_page(&app, app.text.common.one_moment(), address),
-            state_cookie(&app, &cookie, STATE_MAX_AGE_S),
-        ),
+        Ok((Ok(redirect), _)) => {
+            let page = redirect_page(&app, app.text.common.one_moment(), redirect.address.clone());
+            AttemptCookies::begin(&app, &headers, &redirect, page)
+        }
         Ok((Err(fault), _)) => error_page(&app, fault),
         Err(unavailable) => unavailable_page(&app, &unavailable.to_string()),
     }
@@ -362,9 +377,4 @@ fn anonymous_actor(ConnectInfo(peer): ConnectInfo<SocketAddr>) -> Actor {
 fn with_cookie(mut response: Response, cookie: HeaderValue) -> Response {
     response.headers_mut().append(SET_COOKIE, cookie);
     response
-}
-
-/// The state cookie is `Lax`, because the browser must send it when the provider redirects back from another site.
-fn state_cookie(app: &App, value: &str, max_age_s: u64) -> HeaderValue {
-    app.set_cookie(&app.cookie_name(STATE_COOKIE), value, "Lax", max_age_s)
 }

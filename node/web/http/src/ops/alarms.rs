@@ -1,15 +1,17 @@
 //! Sends this node's alarms by email and webhook, as the core's [`AlarmMonitor`] decides. It never waits for the
 //! replica or the database, so that it also reports their failure.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use symbolon_core::crdt::NodeId;
 use symbolon_core::delivery::webhook::{TextMessage, WebhookMessage};
 use symbolon_core::delivery::{
-    AlarmMonitor, AlarmNotice, AlarmRecipient, Failure, NotificationSettings, PeerObservation, Verdict,
+    AlarmMonitor, AlarmNotice, AlarmRecipient, Dependency, Failure, FailureKind, NotificationSettings,
+    PeerObservation, Verdict,
 };
-use symbolon_core::state::{Capability, View};
+use symbolon_core::state::Capability;
 use symbolon_core::{fault, uri};
 use symbolon_server_base::cluster::members::PeerQueryError;
 use symbolon_server_base::formats::mail_message::Message;
@@ -20,9 +22,12 @@ use crate::app::App;
 use crate::delivery::webhooks::{send_test, timestamp};
 use crate::i18n::sentence::SafeHtml;
 use crate::ops;
+use crate::ops::dependencies::PeerWebhookFailures;
 use crate::ops::readiness_query::{self, NodeReport};
 
-/// A hanging mail server delays the next observation by at most this time.
+/// The longest wait for the emails to other recipients.
+const MAIL_TURN_TIMEOUT: Duration = Duration::from_secs(15);
+/// The longest time for one email, so that a hanging mail server does not stop the observations.
 const MAIL_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub async fn run(app: Arc<App>) {
@@ -31,69 +36,74 @@ pub async fn run(app: Arc<App>) {
         let settings = NotificationSettings::from_view(&app.handle.view());
         if settings.recipients.is_empty() {
             monitor = AlarmMonitor::default();
+            app.component::<PeerWebhookFailures>().0.store(Arc::default());
             app.handle.wait_for_view(|view| !NotificationSettings::from_view(view).recipients.is_empty()).await;
             continue;
         }
+
         let queries = app.members.other_members().into_iter().map(|peer| observe_peer(app.clone(), peer));
-        let peers = JoinSet::from_iter(queries).join_all().await;
+        let (peers, failures): (Vec<_>, Vec<_>) = JoinSet::from_iter(queries).join_all().await.into_iter().unzip();
+        app.component::<PeerWebhookFailures>().0.store(Arc::new(failures.into_iter().flatten().collect()));
+
         let view = app.members.view();
-        monitor.observe(&settings, (view.identity.node, &own_alarms(&app, &view)), &peers, app.clock.now());
+        let causes = ops::causes::observe(&app, &view, &ops::readiness(&app));
+        monitor.observe_causes(&settings, view.identity.node, &causes, &peers, app.clock.now());
         send_pending(&app, &mut monitor, &settings).await;
-        tokio::time::sleep(settings.poll_interval()).await;
+
+        let delay_changed =
+            app.handle.wait_for_view(|view| NotificationSettings::from_view(view).delay != settings.delay);
+        tokio::time::timeout(settings.poll_interval(), delay_changed).await.unwrap_or_default();
     }
 }
 
-async fn observe_peer(app: Arc<App>, node: NodeId) -> PeerObservation {
-    let alarms = match app.members.send_query(node, readiness_query::KIND, &[]).await {
-        Ok(answer) => {
-            let alarms = serde_json::from_slice::<NodeReport>(&answer).map(|report| report.readiness.alarms);
-            Some(alarms.unwrap_or_default().into_iter().map(|alarm| alarm.name).collect())
-        }
-        Err(PeerQueryError::Older | PeerQueryError::Refused(_)) => Some(Vec::new()),
-        Err(PeerQueryError::Lost(_)) => None,
-    };
+/// Returns a peer's alarms, and the errors of the webhooks that do not accept them.
+async fn observe_peer(app: Arc<App>, node: NodeId) -> (PeerObservation, BTreeMap<String, String>) {
+    let response = app.members.send_query(node, readiness_query::KIND, &[]).await;
+    let is_reachable = !matches!(response, Err(PeerQueryError::Lost(_)));
+    let report = response.ok().and_then(|body| serde_json::from_slice::<NodeReport>(&body).ok());
+    let (alarms, causes, failing_webhooks) =
+        report.map(|it| (it.readiness.alarms, it.causes, it.failing_webhooks)).unwrap_or_default();
+
     let view = app.members.view();
-    let name = view.nodes.get(&node).map_or_else(|| node.to_string(), |record| record.name.to_string());
-    PeerObservation { node, name, can_notify: view.shares_capability(node, Capability::NOTIFICATIONS), alarms }
-}
-
-/// The names and descriptions of the unready reasons and alarms. Details for administrators replace the public text.
-fn own_alarms(app: &App, view: &View) -> Vec<(String, String)> {
-    let health = ops::readiness(app);
-    let details = if health.alarms.is_empty() { Vec::new() } else { ops::alarm_details(app, view) };
-    let causes = crate::delivery::alarm_causes(app, view);
-    let reasons = health.reasons.iter().filter(|reason| health.alarms.iter().all(|alarm| alarm.name != reason.name));
-    let mut all = Vec::from_iter(reasons.map(|it| (it.name.clone(), format!("not ready: {}", it.detail))));
-    for alarm in &health.alarms {
-        let before = all.len();
-        let named = details.iter().filter(|(name, _)| *name == alarm.name);
-        all.extend(named.map(|(_, detail)| (alarm.name.clone(), detail.text.clone())));
-        if all.len() == before {
-            all.push((alarm.name.clone(), alarm.detail.clone()));
-            for (_, destination) in causes.iter().filter(|(name, _)| *name == alarm.name) {
-                let problem = view.delivery_failure(destination).map(|it| format!(": {}", it.problem));
-                all.push((alarm.name.clone(), format!("{}{}", destination.section, problem.unwrap_or_default())));
-            }
-        }
-    }
-    all
+    let observation = PeerObservation {
+        node,
+        name: view.nodes.get(&node).map_or_else(|| node.to_string(), |record| record.name.to_string()),
+        can_notify: view.shares_capability(node, Capability::NOTIFICATIONS),
+        alarms: is_reachable.then(|| alarms.into_iter().map(|alarm| alarm.name).collect()),
+        causes,
+    };
+    (observation, failing_webhooks)
 }
 
 async fn send_pending(app: &Arc<App>, monitor: &mut AlarmMonitor, settings: &NotificationSettings) {
     let mut attempts = JoinSet::new();
+    // Emails take turns, because mail servers limit the connections of one account.
+    let mail_turn = Arc::new(tokio::sync::Mutex::new(()));
     for recipient in &settings.recipients {
         let notices = monitor.pending(recipient, app.clock.now().tick);
         if !notices.is_empty() {
             let (app, recipient) = (app.clone(), recipient.clone());
-            attempts.spawn(async move { (send(&app, &recipient, &notices).await, recipient, notices) });
+            let mail_turn = mail_turn.clone();
+            attempts.spawn(async move {
+                let _turn = match recipient {
+                    AlarmRecipient::Email(_) => tokio::time::timeout(MAIL_TURN_TIMEOUT, mail_turn.lock()).await.ok(),
+                    AlarmRecipient::Webhook(_) => None,
+                };
+                (send(&app, &recipient, &notices).await, recipient, notices)
+            });
         }
     }
     for (result, recipient, notices) in attempts.join_all().await {
         match result {
-            Some(Ok(())) => monitor.record_delivery(&recipient, notices),
+            Some(Ok(())) => {
+                monitor.record_delivery(&recipient, notices);
+                app.health.lock().record_success(&Dependency::Recipient(recipient));
+            }
             Some(Err(Failure { problem, retry_after })) => {
                 tracing::warn!(?recipient, problem, "cannot send an alarm notification; will retry");
                 monitor.record_failure(&recipient, retry_after, app.clock.now().tick);
+                // The resulting alarm is also sent to this recipient, so its recovery cannot go unnoticed.
+                app.health.record_failure(Dependency::Recipient(recipient), FailureKind::Lasting, &problem);
             }
             None => {}
         }

@@ -3,7 +3,9 @@
 pub mod alarms;
 pub mod backups;
 pub mod ca_certificate;
+mod causes;
 pub(crate) mod conflicts;
+pub mod dependencies;
 pub(crate) mod names;
 pub(crate) mod peers;
 mod protocol_alarms;
@@ -99,12 +101,19 @@ pub fn readiness(app: &App) -> Readiness {
     alarms.extend(scim_health::alarms(app, &view).iter().map(to_condition));
     alarms.extend(kerberos_alarm(app, &view).iter().map(to_condition));
     alarms.extend(saml_alarms(&view, app.now()).iter().map(to_condition));
+    causes::add_alarms(app, &view, &mut alarms);
     Readiness { ready: reasons.is_empty(), reasons, alarms, version: env!("CARGO_PKG_VERSION").to_owned() }
 }
 
 /// Sentences that name the users, apps and sources behind this node's alarms, each with the name of its alarm. Unlike
 /// the alarms themselves, they are only for administrators.
 pub fn alarm_details(app: &App, view: &View) -> Vec<(&'static str, Message)> {
+    let causes = causes::current(app, view).into_iter().map(|cause| (cause.alarm.name, cause.message));
+    scim_alarm_details(app, view).into_iter().chain(causes).collect()
+}
+
+/// The details of the alarms about unconfirmed removals and SCIM sources.
+fn scim_alarm_details(app: &App, view: &View) -> Vec<(&'static str, Message)> {
     [app.removal_alarm_details(view), scim_health::alarm_details(app, view)].concat()
 }
 

@@ -65,6 +65,12 @@ pub(crate) async fn run(app: &App, request: &ProbeRequest, to: Option<String>) -
         Ok(None) => single_result(Err(NOT_CONFIGURED.to_owned())),
         Err(invalid) => single_result(Err(invalid.to_string())),
     };
+    if request.tests_current
+        && !report.has_failed
+        && let Some(section) = SectionName::parse(&request.section)
+    {
+        app.health.lock().record_passed_test(&section);
+    }
     report.lines.extend(overridden.map(|_| match request.tests_current {
         true => "tested the values in this node's configuration file, which overrides this section".to_owned(),
         false => {

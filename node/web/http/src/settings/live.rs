@@ -166,11 +166,11 @@ impl Mail for OverridablePort<dyn Mail> {
 
     fn send(&self, message: Arc<Message>) -> BoxFuture<Result<String, DeliveryError>> {
         let view = self.settings.handle.view();
-        let relay = match message.needs_trusted_mail && view.lesser_role_may_read_mail() {
-            true => Err(UNTRUSTED_MAIL_SETTINGS_ERROR.to_owned()),
-            false => self.settings.cluster_relay(&view),
-        };
-        match relay {
+        if message.needs_trusted_mail && view.lesser_role_may_read_mail() {
+            let error = DeliveryError::mail_specific(UNTRUSTED_MAIL_SETTINGS_ERROR.to_owned());
+            return Box::pin(std::future::ready(Err(error)));
+        }
+        match self.settings.cluster_relay(&view) {
             Ok(Some(relay)) => relay.send(message),
             Ok(None) => self.local.send(message),
             Err(problem) => Box::pin(std::future::ready(Err(DeliveryError::new(true, problem)))),
