@@ -62,6 +62,8 @@ async fn the_catalog_and_the_settings_page_distinguish_tested_recipes() {
         let (_, entry) = catalog.split_once(&format!("{name}\"")).expect("every recipe is listed");
         let (is_tested, label) = first_tested_badge(entry);
         assert_eq!(is_tested, !tried.is_empty(), "{name}");
+        let has_source = name.strip_prefix("?recipe=").is_some_and(|it| !built_in_recipes()[it].source.is_empty());
+        assert_eq!(label.contains("source code"), has_source && !is_tested, "{name}: {label}");
         if let Some((version, date)) = tried.split_once(", ") {
             assert!(label.contains(version) && label.contains(&date[..4]), "{name}: {label}");
         }

@@ -127,6 +127,35 @@ fn settings_have_the_values_that_the_app_expects() {
 }
 
 #[test]
+fn recipes_state_what_new_users_and_refreshes_require() {
+    for name in ["gitea", "grafana", "immich", "vaultwarden"] {
+        assert!(recipe(name).needs.contains(&"email".to_owned()), "{name}");
+    }
+    assert!(recipe("vaultwarden").limits.concat().contains("SSO_AUTH_ONLY_NOT_SESSION=true"));
+    assert!(!settings("vaultwarden", HTTPS).contains("SSO_AUTH_ONLY"), "offboarding ends sessions by default");
+    assert!(settings("paperless", HTTPS).contains("Name=paperless-users\nUISettings=All\nDocument"));
+}
+
+#[test]
+fn environment_files_quote_whole_values() {
+    for (name, key, value, expected) in [
+        ("open-webui", "admin", "it", "ALLOWED_ROLES=open-webui-users,it\n"),
+        ("open-webui", "admin", "Eva's", "ALLOWED_ROLES=\"open-webui-users,Eva's\"\n"),
+        ("homebox", "place", "Lab #1", "BUTTON_TEXT='Sign in with Lab #1'\n"),
+        ("grafana", "admin", "it", "PATH=contains(groups[*], 'it')"),
+        ("grafana", "admin", "Eva's", r#"PATH="contains(groups[*], 'Eva\\'s')"#),
+        ("paperless", "place", "Eva's", "PROVIDERS={\"openid_connect\""),
+        ("paperless", "place", "Lab #1", "PROVIDERS='{\"openid_connect\""),
+    ] {
+        let mut values = values_at(name, HTTPS);
+        values.insert(key.into(), value.into());
+        let context = RenderContext { values, way: Some("env".into()), ..RenderContext::default() };
+        let text: String = recipe(name).settings(&context).unwrap().into_iter().map(|it| it.text).collect();
+        assert!(text.contains(expected), "{name} with {value}: {text}");
+    }
+}
+
+#[test]
 fn the_page_after_sign_out_is_registered() {
     // The last column is the setting that names the page, for apps that do not choose it themselves.
     for (name, path, setting) in [
@@ -252,7 +281,7 @@ fn app_add_names_users_whose_address_is_not_verified() {
 }
 
 /// A node whose pages browsers find at [`ISSUER`], with an API session of an administrator.
-async fn start_node() -> TestNode {
+pub(crate) async fn start_node() -> TestNode {
     TestNode::start_with_admin_in(init_node_dir_with_rsa(), &[]).await
 }
 
@@ -284,19 +313,25 @@ async fn console_limits_access_to_the_roles_unless_a_rule_is_given_or_inherited(
     }
 }
 
-/// Signs in to an app with these further query parameters. Returns the userinfo response, or `None` if no code is issued.
-async fn userinfo(browser: &mut Browser<'_>, id: &str, query: &str) -> Option<Value> {
+/// Signs in to an app with further scopes or parameters. Returns the userinfo response, or `None` if no code is issued.
+pub(crate) async fn userinfo(browser: &mut Browser<'_>, id: &str, query: &str) -> Option<Value> {
     let (world, path) = (browser.world, format!("/api/admin/clients/{id}"));
-    let secret = world.json("POST", &format!("{path}/secret"), Some(json!({}))).await.expect(200).json();
     let app = world.json("GET", &path, None).await.expect(200).json();
+    let mut secret = String::new();
+    if app["token_endpoint_auth_method"] != "none" {
+        let method = json!({ "token_endpoint_auth_method": "client_secret_post" });
+        world.json("PATCH", &path, Some(method)).await.expect(200);
+        let rotated = world.json("POST", &format!("{path}/secret"), Some(json!({}))).await.expect(200).json();
+        secret = format!("&client_secret={}", rotated["client_secret"].as_str().expect("a secret"));
+    }
+
     let client = format!("client_id={id}&redirect_uri={}", app["redirect_uris"][0].as_str().expect("a URI"));
     let pkce = format!("code_challenge={}&code_challenge_method=S256", pkce_challenge(VERIFIER));
-    let request = format!("/authorize?{client}&response_type=code&scope=openid+profile+email&{pkce}{query}");
+    let request = format!("/authorize?{client}&response_type=code&{pkce}&scope=openid+profile+email{query}");
     let response = browser.get(&request).await;
     let (_, code) = response.headers.get("location")?.to_str().expect("text").split_once("?code=")?;
-    let (code, secret) = (code.split('&').next()?, secret["client_secret"].as_str().expect("a secret"));
-    let form =
-        format!("grant_type=authorization_code&code={code}&{client}&code_verifier={VERIFIER}&client_secret={secret}");
+    let code = code.split('&').next()?;
+    let form = format!("grant_type=authorization_code&code={code}&{client}&code_verifier={VERIFIER}{secret}");
     let mut response = world.post_form("/token", None, &form).await;
     // The node creates its first RSA key in the background, once a client needs one.
     for _ in 0..600 {

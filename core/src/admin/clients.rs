@@ -360,6 +360,7 @@ impl Decision for DeleteClient {
         ];
         changes.extend(Change::remove_if_present::<ImportedSecret>(on.state, &self.id));
         changes.extend(super::logos::logo_removal(on.state, &self.id));
+        changes.extend(super::app_roles::role_removals(on.state, &self.id, client));
         changes.extend(apps::deletion_changes(on, &self.id, client));
         changes.extend(super::settings::provisioning_removal(on, &self.id)?);
         perform!(DenyLoses, {

@@ -3,6 +3,7 @@
 
 mod access;
 mod api_tokens;
+mod app_roles;
 pub mod apply;
 mod authorize;
 mod bulk;
@@ -10,6 +11,7 @@ mod clients;
 mod conflicts;
 mod crud;
 mod default_scopes;
+mod duplicates;
 mod explain_access;
 mod factors;
 mod failover;
@@ -43,6 +45,7 @@ pub use api_tokens::{
     DEFAULT_TOKEN_LIFETIME, MAX_ACTIVE_TOKENS, MAX_INACTIVE_TOKENS, MAX_RECENTLY_EXPIRED_TOKENS, RevokeApiToken,
     TransferApiToken, api_token_id,
 };
+pub use app_roles::ROLE_ATTRIBUTE_PREFIX;
 pub use authorize::{OnBehalfOf, Principal, RecheckOnBehalfOf, authorize};
 pub use bulk::{BulkEdit, BulkStep, selected_user};
 pub use clients::{
@@ -51,6 +54,7 @@ pub use clients::{
 };
 pub use conflicts::ResolveConflict;
 pub use crud::{PutItem, RemoveItem};
+pub use duplicates::{MergeUsers, SeparateUser};
 pub use explain_access::{AccessExplanation, ExplainAccess, SignInObstacle};
 pub use factors::ResetFactors;
 pub use failover::{ConfirmFailover, RecordFailoverDrill, RecordFailoverTest, WithdrawFailoverConfirmation};

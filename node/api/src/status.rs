@@ -24,6 +24,8 @@ pub struct ClusterStatus {
     /// `mail_missing` or `policy_recommended`. Up to 20 objects with conflicting edits are listed as `edit_conflict`,
     /// and groups whose names differ only in case as `similar_groups`. `backup_incomplete` means that the scheduled
     /// backups cannot rebuild the cluster, and `ca_key_on_one_node` that only one member has the CA key.
+    /// `duplicate_users`, `scim_users_unmanaged` and `users_file_collision` name users who need a decision.
+    /// `shared_role_claim` means that a role in one app applies to another.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<Condition>,
     /// The users, apps and sources behind the responding node's alarms. Each entry has the name of its alarm.

@@ -7,6 +7,7 @@ use serde_json::{Map, Value, json};
 use symbolon_api::clients::{ClientResponse, ClientSecret};
 use symbolon_core::state::AppProtocol;
 
+use super::app_roles::{self, ConvertRolesArgs};
 use super::connection::{GlobalArgs, RemoteNode, path_segment};
 use super::fields::ACCESS_FIELD;
 use super::protocol_apps::{self, AddArguments, RegisteredApp};
@@ -51,6 +52,11 @@ pub(in crate::cli) enum AppCommand {
     },
     /// Upload or remove an app's logo.
     Logo(super::logo::LogoArgs),
+    /// Convert the roles that recipes stored as group claims, so that each applies only to its own app.
+    ///
+    /// Every app receives a group's claims. This command replaces them with attributes that only one app maps. The
+    /// settings in the apps do not change. If the command is interrupted, run it again.
+    ConvertRoles(ConvertRolesArgs),
     #[command(flatten)]
     Registered(clients::RegisteredClientCommand),
 }
@@ -78,6 +84,7 @@ impl AppCommand {
         match self {
             AppCommand::Add(add) => add.run(node, globals).await,
             AppCommand::Logo(logo) => logo.run(node).await,
+            AppCommand::ConvertRoles(convert) => convert.run(node).await,
             AppCommand::Settings { name, way } => print_app_settings(node, globals, &name, way).await,
             AppCommand::Registered(clients::RegisteredClientCommand::Delete { id, wait }) => {
                 delete(node, &id, &wait).await
@@ -152,9 +159,10 @@ impl AddAppArgs {
         values.extend(request.chosen.clone());
         warn_of_loopback(&values);
         let (mut outcome, mut first, mut unrestricted) = (Ok(()), None, Vec::new());
+        let mut roles = Some(request.role_mappings());
         for (suffix, profile) in request.profiles(&values).map_err(Failure::Usage)? {
             let (id, prefix) = id_and_prefix(&request.id, &suffix);
-            let (client, applied) = register_client(node, &id, profile, &self.wait).await?;
+            let (client, applied) = app_roles::register(node, &id, profile, &mut roles, &self.wait).await?;
             let ClientSecret { client_secret, .. } = applied.reply.decode()?;
             outcome = outcome.and(applied.replicated);
             unrestricted.extend(client.groups.is_none().then(|| id.clone()));
@@ -162,7 +170,8 @@ impl AddAppArgs {
             values.extend(client_secret.map(|secret| (format!("{prefix}secret"), secret.to_string())));
             first.get_or_insert(client);
         }
-        for (group, body) in request.role_groups() {
+        for (group, claims) in request.role_groups() {
+            let body = roles.as_ref().map_or(claims, |roles| roles.group_patch(group));
             let path = format!("/api/admin/groups/{}", path_segment(group));
             let saved = submit_change(node, ("PUT", &path), Some(&body), &self.wait).await;
             let Ok(AppliedChange { receipt, replicated, .. }) = saved else {
@@ -197,6 +206,13 @@ impl AddAppArgs {
             if !request.typed.contains_key(ACCESS_FIELD) {
                 show::line(&access_note(&request.id, rule, admitted.as_ref()))?;
             }
+        }
+
+        // The app is registered, so a failure to list the others must not fail the command.
+        if request.recipe.role.iter().any(|role| role.has_default_group(&request.chosen))
+            && let Ok(clients) = super::fetch_all(node, "clients").await
+        {
+            app_roles::warn_of_shared_groups(request.recipe, &request.id, &request.chosen, &clients);
         }
         outcome
     }
@@ -325,7 +341,7 @@ async fn apply_default_rule(
 }
 
 /// The IDs of the additional clients that an app's recipe registered.
-async fn extra_clients(node: &RemoteNode, id: &str) -> Result<Vec<String>, Failure> {
+pub(super) async fn extra_clients(node: &RemoteNode, id: &str) -> Result<Vec<String>, Failure> {
     let path = |id: &str| format!("/api/admin/clients/{}", path_segment(id));
     let client: ClientResponse = node.get(&path(id)).await?;
     let recipe = client
@@ -349,7 +365,8 @@ async fn delete(node: &RemoteNode, id: &str, wait: &WaitArgs) -> Result<(), Fail
     for extra in extra_clients(node, id).await? {
         apply_change(node, ("DELETE", &path(&extra)), None, wait, &format!("deleted {extra}")).await?;
     }
-    apply_change(node, ("DELETE", &path(id)), None, wait, &format!("deleted {id}")).await.map(drop)
+    let done = format!("deleted {id}{}", super::provisioning::deletion_note(node, id).await);
+    apply_change(node, ("DELETE", &path(id)), None, wait, &done).await.map(drop)
 }
 
 async fn print_app_settings(
@@ -421,11 +438,7 @@ fn split_recipe_options(
         }
     }
     for role in &recipe.role {
-        let group = chosen.entry(role.name.clone()).or_insert_with(|| role.group.clone());
-        if role.fixed && *group != role.group {
-            let message = format!("{} requires the group name {} for this role", recipe.title, role.group);
-            return Err(Failure::Usage(format!("{}={group}: {message}", role.name)));
-        }
+        chosen.entry(role.name.clone()).or_insert_with(|| role.group.clone());
     }
     for (name, ask) in &recipe.ask {
         if !chosen.contains_key(name) {

@@ -3,6 +3,7 @@
 
 mod api_tokens;
 mod app_passwords;
+mod app_roles;
 mod apps;
 mod audit;
 mod bulk;

@@ -125,6 +125,8 @@ struct CatalogEntry {
     kind: Option<AppKind>,
     /// The app version and the date of the recipe's last test; empty if it is untested.
     tried: &'static str,
+    /// The version of the app's source code with which the recipe was compared; empty if there was none.
+    source: &'static str,
 }
 
 impl CatalogEntry {
@@ -137,6 +139,7 @@ impl CatalogEntry {
             path: format!("/ui/apps/new?recipe={name}"),
             kind: None,
             tried: &recipe.tried,
+            source: &recipe.source,
         });
         let others = ProtocolChoice::recipes().filter_map(|choice| {
             let recipe = choice.recipe.as_ref()?;
@@ -147,6 +150,7 @@ impl CatalogEntry {
                 path: choice.path(),
                 kind: Some(choice.kind()),
                 tried: choice.tested_with(),
+                source: "",
             })
         });
         openid.chain(others)
@@ -168,7 +172,7 @@ impl CatalogEntry {
     }
 
     fn test_label(&self, frame: &Frame) -> SafeHtml<'static> {
-        test_label(&frame.text, self.tried)
+        test_label(&frame.text, self.tried, self.source)
     }
 }
 

@@ -12,7 +12,7 @@ use symbolon_core::admin::{
 };
 use symbolon_core::fault::Message;
 use symbolon_core::request::{Receipt, Refusal};
-use symbolon_core::state::{Client, Group, NameClaimant, Namespace};
+use symbolon_core::state::{Capability, Client, Group, NameClaimant, Namespace};
 use symbolon_server_http::i18n::Texts;
 use symbolon_server_http::i18n::sentence::SafeHtml;
 use symbolon_server_http::middleware::error::ApiError;
@@ -32,15 +32,16 @@ use super::{AppIcon, AppKind, catalog};
 use crate::frame::{Frame, MenuItem};
 use crate::routing::{Requirement, Routes, get};
 use crate::search::GroupPicker;
-use crate::users::{SAVED_FORM_PARAM, require_recent_login_keeping_form};
 use crate::{Console, query_param};
 
 /// The recipe name in the URL for an app without a recipe.
 const NO_RECIPE: &str = "none";
 
 pub(super) fn routes() -> Routes {
-    Routes::new()
-        .route("/ui/apps/new", get(show_recipes, Requirement::VIEW).post(submit_new_app, Requirement::CHANGE))
+    Routes::new().route(
+        "/ui/apps/new",
+        get(show_recipes, Requirement::VIEW).post(submit_new_app, Requirement::CHANGE.with_fresh_sign_in()),
+    )
 }
 
 #[derive(Template)]
@@ -149,12 +150,11 @@ impl FieldErrors {
 
 impl NewAppForm<'_> {
     pub(super) fn new<'a>(console: &Console, form: &'a FormFields, problems: FieldErrors) -> NewAppForm<'a> {
-        NewAppForm { form, groups: GroupPicker::new(&console.view(), "for", chosen_groups(console, form)), problems }
-    }
-
-    /// Whether the form holds unsaved input from before the administrator signed in again.
-    pub(super) fn is_unsaved(&self) -> bool {
-        self.problems.is_empty() && !self.form.is_empty()
+        let view = console.view();
+        let note = console.app.text.new_app.create_group().to_plain_text();
+        let groups = GroupPicker::new(&view, "for", GroupPicker::accepted(&view, form, "for"))
+            .offering(&GroupPicker::rejected(&view, form, "for"), &note);
+        NewAppForm { form, groups, problems }
     }
 
     /// The submitted value of a field, or its initial value if none was submitted.
@@ -171,11 +171,7 @@ async fn show_recipes(console: Console, RawQuery(query): RawQuery) -> Response {
     if let Err(sign_in) = console.require_recent_sign_in() {
         return sign_in;
     }
-    // Restore the input from before the administrator signed in again.
-    let restored = query_param(&query, SAVED_FORM_PARAM)
-        .and_then(|form| FormFields::parse(form.as_bytes()).ok())
-        .unwrap_or_default();
-    render_form(&console, &chosen, NewAppForm::new(&console, &restored, FieldErrors::default()))
+    render_form(&console, &chosen, NewAppForm::new(&console, &FormFields::default(), FieldErrors::default()))
 }
 
 fn render_form(console: &Console, chosen: &str, typed: NewAppForm<'_>) -> Response {
@@ -183,15 +179,16 @@ fn render_form(console: &Console, chosen: &str, typed: NewAppForm<'_>) -> Respon
     match built_in_recipe(chosen) {
         Some(recipe) => {
             let recipe = &recipe.localized(&console.app.text);
-            let inputs = recipe_inputs(&console.app.text, recipe);
+            let suggested = recipe.suggested_values(&console.view());
+            let inputs = recipe_inputs(&console.app.text, recipe, &suggested);
             form_response(&RecipePage { frame, recipe, known_as: chosen, asked: inputs, typed }, has_errors)
         }
         None => form_response(&GenericAppPage { frame, typed }, has_errors),
     }
 }
 
-/// The inputs of the recipe's form. Group names that are fixed by the app are omitted.
-fn recipe_inputs<'a>(text: &'a Texts, recipe: &'a Recipe) -> Vec<RecipeInput<'a>> {
+/// The inputs of the recipe's form.
+fn recipe_inputs<'a>(text: &'a Texts, recipe: &'a Recipe, suggested: &'a RecipeValues) -> Vec<RecipeInput<'a>> {
     let questions = recipe.ask.iter().map(|(name, ask)| RecipeInput {
         field: format!("chosen-{name}"),
         label: SafeHtml::escape(name),
@@ -199,10 +196,10 @@ fn recipe_inputs<'a>(text: &'a Texts, recipe: &'a Recipe) -> Vec<RecipeInput<'a>
         help: SafeHtml::with_code(&ask.about),
         is_group: false,
     });
-    let roles = recipe.role.iter().filter(|role| !role.fixed).map(|role| RecipeInput {
+    let roles = recipe.role.iter().map(|role| RecipeInput {
         field: format!("chosen-{}", role.name),
         label: text.new_app.group_of(&role.name),
-        first: &role.group,
+        first: &suggested[&role.name],
         help: text.new_app.group_help(&role.about),
         is_group: true,
     });
@@ -214,14 +211,9 @@ pub(super) fn form_response(page: &impl Template, has_errors: bool) -> Response 
 }
 
 async fn submit_new_app(console: Console, request: Request) -> Result<Response, ApiError> {
-    let body = read::body(request.into_body(), read::MAX_FORM_BYTES).await?;
-    let submitted = FormFields::parse(&body)?;
+    let submitted = read::form(request.into_body()).await?;
     let chosen =
         submitted.get("recipe").filter(|name| built_in_recipe(name).is_some()).unwrap_or(NO_RECIPE).to_owned();
-    if let Err(sign_in) = require_recent_login_keeping_form(&console, &format!("/ui/apps/new?recipe={chosen}"), &body)
-    {
-        return Ok(sign_in);
-    }
     let connected = match built_in_recipe(&chosen) {
         Some(recipe) => register_from_recipe(&console, &chosen, recipe, &submitted).await,
         None => register_generic(&console, &submitted).await,
@@ -250,16 +242,24 @@ async fn register_from_recipe(
     let ids: Vec<String> = profiles.iter().map(|(suffix, _)| id_and_prefix(&wanted.id, suffix).0).collect();
     // Check all IDs first, so that a taken ID does not leave the recipe partly registered.
     check_ids_unused(console, &ids)?;
+    check_typed_groups(console, form)?;
     let wait = WaitParams::from_form(form.get("wait"));
     let mut last = Receipt::default();
+
+    // While a member lacks claim mappings, roles are custom claims, and `symbolon status` reports shared ones.
+    let roles = wanted.role_mappings();
+    let maps_roles =
+        roles.replaces_fixed_group || console.view().members_without(Capability::CLAIM_MAPPINGS).is_empty();
     for (suffix, profile) in profiles {
+        let profile = if maps_roles { roles.add_to(profile) } else { profile };
         let (id, prefix) = id_and_prefix(&wanted.id, &suffix);
         let (secret, receipt) = register_client(console, &id, profile, &wait).await?;
         values.insert(format!("{prefix}id"), id);
         values.extend(secret.map(|secret| (format!("{prefix}secret"), secret.to_string())));
         last = receipt;
     }
-    for (group, fields) in wanted.role_groups() {
+    for (group, claims) in wanted.role_groups() {
+        let fields = if maps_roles { roles.group_patch(group) } else { claims };
         last = upsert_group(console, group, fields, &wait).await?.unwrap_or(last);
     }
     last = create_missing_groups(console, form, &wait).await?.unwrap_or(last);
@@ -275,11 +275,12 @@ fn with_existing_groups(
     let view = console.view();
     for role in &recipe.role {
         let Some(group) = chosen.get_mut(&role.name) else { continue };
-        if !role.fixed {
+        let is_fixed = role.fixed && *group == role.group;
+        if !is_fixed {
             *group = view.resolve_group(group).to_owned();
         }
         if view.get::<Group>(group).is_none() {
-            let by = if role.fixed { NameClaimant::Automation } else { NameClaimant::Administrator };
+            let by = if is_fixed { NameClaimant::Automation } else { NameClaimant::Administrator };
             let claimed = view.claim_name(Namespace::Groups, group, by);
             let describe = |fault| console.translate_error(Refusal::from(fault).into()).message;
             claimed.map_err(|fault| FieldErrors::single("", describe(fault)))?;
@@ -291,6 +292,16 @@ fn with_existing_groups(
 /// The keys of the groups that were chosen in the form, which need not exist.
 fn chosen_groups(console: &Console, form: &FormFields) -> Vec<String> {
     GroupPicker::submitted(&console.view(), form, "for")
+}
+
+/// Refuses an unknown name in the group picker's search field, until the administrator chooses to create that group.
+pub(super) fn check_typed_groups(console: &Console, form: &FormFields) -> Result<(), FieldErrors> {
+    let view = console.view();
+    let rejected = GroupPicker::rejected(&view, form, "for");
+    match rejected.iter().find_map(|name| crate::users::unknown_group_error(console, &view, name)) {
+        Some(problem) => Err(FieldErrors::single("for", problem)),
+        None => Ok(()),
+    }
 }
 
 /// Who may use the app, as fields of its profile. Without a group the field is omitted, so that the rule of a deleted
@@ -378,6 +389,7 @@ async fn register_generic(console: &Console, form: &FormFields) -> Result<Respon
     let mut values = common_values(&console.app, &[]);
     with_defaults(&mut profile, &values);
     check_ids_unused(console, std::slice::from_ref(&id))?;
+    check_typed_groups(console, form)?;
     let (secret, receipt) = register_client(console, &id, profile, &wait).await?;
     let receipt = create_missing_groups(console, form, &wait).await?.unwrap_or(receipt);
     values.insert("id".into(), id.clone());
@@ -426,8 +438,8 @@ fn parse_app_urls(console: &Console, recipe: &Recipe, form: &FormFields) -> Resu
 
 /// Reads the values chosen for a recipe's roles and questions from the form.
 fn parse_choices(console: &Console, recipe: &Recipe, form: &FormFields) -> Result<RecipeValues, FieldErrors> {
-    let (mut chosen, mut problems) = (recipe.default_values(), FieldErrors::default());
-    let roles = recipe.role.iter().filter(|role| !role.fixed).map(|role| &role.name);
+    let (mut chosen, mut problems) = (recipe.suggested_values(&console.view()), FieldErrors::default());
+    let roles = recipe.role.iter().map(|role| &role.name);
     for name in roles.chain(recipe.ask.keys()) {
         let typed = form.get(&format!("chosen-{name}")).map(str::trim).filter(|typed| !typed.is_empty());
         chosen.extend(typed.map(|typed| (name.clone(), typed.to_owned())));

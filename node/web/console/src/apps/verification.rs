@@ -1,5 +1,5 @@
-//! Describes whether an app's setup instructions (its recipe) were tested against the real app, or only written from
-//! its documentation.
+//! Describes whether an app's setup instructions (its recipe) were tested against the real app, checked against
+//! its source code, or only written from its documentation.
 
 use symbolon_core::time::Wall;
 use symbolon_server_base::formats::date::parse_midnight_s;
@@ -15,10 +15,11 @@ fn last_test(tried: &str) -> Option<(&str, Wall)> {
     Some((version, Wall(midnight_s * 1000)))
 }
 
-/// A short label for the catalog, from a recipe's field `tried`.
-pub(super) fn test_label(texts: &Texts, tried: &str) -> SafeHtml<'static> {
+/// A short label for the catalog, from a recipe's fields `tried` and `source`.
+pub(super) fn test_label(texts: &Texts, tried: &str, source: &str) -> SafeHtml<'static> {
     match last_test(tried) {
         Some((version, at)) => texts.recipe_test.tested(version, format_date(texts, at)).into_owned(),
+        None if !source.is_empty() => texts.recipe_test.source_checked().into_owned(),
         None => texts.recipe_test.untested().into_owned(),
     }
 }
@@ -36,6 +37,7 @@ impl RecipeVerification {
         let guide = recipe.guide.first().map_or("", String::as_str);
         let sentence = match test {
             Some((version, at)) => text.tested_lead(&recipe.title, version, format_date(texts, at)),
+            None if !recipe.source.is_empty() => text.source_checked_lead(guide, &recipe.title),
             None => text.untested_lead(guide, &recipe.title),
         };
         RecipeVerification { is_tested: test.is_some(), sentence: sentence.in_new_tab() }

@@ -120,8 +120,10 @@ async fn status(State(app): State<Arc<App>>, _: Admin) -> Response {
             crate::settings::report::cluster_warnings(&view),
             ops::conflicts::conflict_warnings(&view),
             role_warnings(&view),
+            crate::recipes::role_claims::shared_claim_warnings(&view),
             redundancy.warnings(view.backup_schedule().is_some()),
             super::names::warnings(&view),
+            super::duplicates::warnings(&view),
         ]
         .concat(),
         name_conflicts: super::names::conflicts(&view),

@@ -39,6 +39,10 @@ impl ConnectRequest<'_> {
         let roles = self.recipe.role.iter().filter(|role| role.claims.is_empty());
         let groups: Vec<&String> = roles.map(|role| &self.chosen[&role.name]).collect();
         for (suffix, profile) in &mut profiles {
+            // The app must not receive the replaced group, whose members have the role in other apps.
+            if self.recipe.role.iter().any(|role| role.replaces_fixed_group(&self.chosen)) {
+                profile.remove("token_groups");
+            }
             profile.entry("token_groups").or_insert_with(|| json!(groups));
             profile.entry("id_token_claims").or_insert(true.into());
             if suffix.is_empty() {
@@ -59,7 +63,7 @@ impl ConnectRequest<'_> {
         Ok(profiles)
     }
 
-    /// The group of each role, and the claims that the group's members get.
+    /// The group of each role, and its custom claims for a cluster that cannot use [`Self::role_mappings`].
     pub fn role_groups(&self) -> impl Iterator<Item = (&String, Value)> {
         self.recipe.role.iter().map(|role| {
             let fields = if role.claims.is_empty() { json!({}) } else { json!({ "claims": role.claims }) };

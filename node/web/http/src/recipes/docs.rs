@@ -67,10 +67,10 @@ fn recipe_section(name: &str, recipe: &Recipe) -> String {
         AddressCount::One => format!(" https://{name}.example.org"),
         AddressCount::Several => format!(" https://{name}-1.example.org https://{name}-2.example.org"),
     };
-    let roles = recipe.role.iter().map(|role| match role.fixed {
-        true => format!("Each member of the `{}` group {}.", role.group, role.about),
-        false => format!("`{}={}`: each member of this group {}.", role.name, role.group, role.about),
-    });
+    let roles = recipe
+        .role
+        .iter()
+        .map(|role| format!("`{}={}`: each member of this group {}.", role.name, role.group, role.about));
     let parameters = recipe.ask.iter().map(|(name, parameter)| match &parameter.default {
         Some(default) => format!("`{name}={default}`: {}.", parameter.about),
         None => format!("`{name}=…` (required): {}.", parameter.about),

@@ -1,5 +1,6 @@
 //! Fills in recipes: produces the client registrations for an app at its addresses, and the app's own settings.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value};
@@ -189,11 +190,7 @@ fn render_setting(
         let mut lines = Vec::new();
         for line in text.lines().filter(|line| !line.trim().is_empty()) {
             let Some((name, value)) = line.split_once('=') else { continue };
-            // Leave out the quoting of an environment file, but keep that of the syntax inside the value.
-            let value = substitute(value, value_of, |line, value| match QuoteContext::at_end_of(line) {
-                QuoteContext::Nothing => value.to_owned(),
-                within => inner.unwrap_or(Syntax::Env).quote(value, within),
-            })?;
+            let value = substitute(value, value_of, |line, value| escape_in_variable(*inner, line, value))?;
             lines.push(format!("  {name}: {}", Value::from(value.replace('$', "$$"))));
         }
         return Ok(FilledSetting {
@@ -203,7 +200,50 @@ fn render_setting(
             fields,
         });
     }
-    Ok(FilledSetting { place, syntax: *syntax, text: substitute(text, value_of, write)?, fields })
+
+    let text = match syntax {
+        Syntax::Env => {
+            let lines = text.split('\n').map(|line| render_env_line(line, *inner, context));
+            lines.collect::<Result<Vec<_>, _>>()?.join("\n")
+        }
+        _ => substitute(text, value_of, write)?,
+    };
+    Ok(FilledSetting { place, syntax: *syntax, text, fields })
+}
+
+/// Escapes a value for the syntax inside an environment variable, but not for the file that sets the variable.
+fn escape_in_variable(inner: Option<Syntax>, line: &str, value: &str) -> String {
+    match QuoteContext::at_end_of(line) {
+        QuoteContext::Nothing => value.to_owned(),
+        within => inner.unwrap_or(Syntax::Env).quote(value, within),
+    }
+}
+
+/// Renders a line of an environment file. Parsers remove only quotes that enclose a variable's whole value.
+fn render_env_line(line: &str, inner: Option<Syntax>, context: &RenderContext) -> Result<String, String> {
+    let value_of = |name: &str| context.placeholder_value(name);
+    let unquoted = line.split_once('=').filter(|(_, template)| !template.starts_with(['"', '\'']));
+    let Some((name, template)) = unquoted else {
+        return substitute(line, value_of, |line, value| quote_value(Syntax::Env, inner, line, value));
+    };
+
+    // `docker run --env-file` keeps all quotes, so they are added only if an inserted value requires them.
+    let needs_quotes = Cell::new(false);
+    let mut value = substitute(template, value_of, |line, value| {
+        let escaped = escape_in_variable(inner, line, value);
+        let is_special = match QuoteContext::at_end_of(line) {
+            QuoteContext::Nothing => Syntax::Env.quote(value, QuoteContext::Nothing) != value,
+            _ => escaped.contains(['#', '$', '\\']),
+        };
+        needs_quotes.set(needs_quotes.get() || is_special);
+        escaped
+    })?;
+    if needs_quotes.get() {
+        value = Syntax::Env.quote(&value, QuoteContext::Nothing);
+    }
+
+    let name = substitute(name, value_of, |_, value| value.to_owned())?;
+    Ok(format!("{name}={value}"))
 }
 
 /// Quotes a value for insertion after `line`, the text of the line so far.

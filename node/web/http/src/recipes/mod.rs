@@ -9,6 +9,7 @@ pub mod fill;
 pub mod key_cache;
 pub mod protocols;
 pub mod quote;
+pub mod role_claims;
 pub mod roles;
 pub mod values;
 
@@ -140,10 +141,10 @@ pub struct Role {
     pub group: String,
     /// What users with the role may do.
     pub about: String,
-    /// Whether the app recognises the role only by this exact group name.
+    /// Whether the app recognises the role only by this exact group name. Another group is mapped to that name.
     #[serde(default)]
     pub fixed: bool,
-    /// The claims that the group's members get, for apps that need more than the group's name.
+    /// The claims that the group's members get in this app, for apps that need more than the group's name.
     #[serde(default)]
     pub claims: Map<String, Value>,
 }
