@@ -130,7 +130,8 @@ fn directory_account_cannot_take_over_user_with_same_name() {
     let mut fixture = Fixture::new();
     fixture.world.put("ada", &Profile::default());
     fixture.world.put("ada", &EVA);
-    assert_eq!(fixture.log_in("ada", "hers").expect("she is somebody else").user, "ada-2");
+    assert_eq!(fixture.log_in("ada", "hers").expect_err("the name is a local user's"), LoginFault::BadCredentials);
+    assert_eq!(fixture.log_in("ada@example.org", "hers").expect("a separate user").user, "ada-2");
 }
 
 #[test]

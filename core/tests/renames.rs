@@ -292,11 +292,7 @@ fn verified_addresses_and_former_names_are_withheld_by_claimant() {
         (Visitor, false),
     ] {
         let is_free = |name| view(&cluster).claim_name(symbolon_core::state::Namespace::Users, name, by).is_ok();
-        assert_eq!(
-            ["new", "Ada@example.org", "Tom"].map(is_free),
-            [true, by == UsersFile, gets_former_name],
-            "{by:?}"
-        );
+        assert_eq!(["new", "Ada@example.org", "Tom"].map(is_free), [true, false, gets_former_name], "{by:?}");
     }
     cluster.ask(0, rename_user("ada", "ada@example.org")).expect("her own address");
 }

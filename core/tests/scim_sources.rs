@@ -548,3 +548,102 @@ fn mappable_attributes_follow_the_source() {
         assert_eq!(attributes.get("scim_department"), stored.as_ref());
     }
 }
+
+/// Adds the user `local`, who has eva's address.
+fn add_local_user(f: &mut Fixture, is_verified: bool) {
+    let profile = json!({ "email": "eva@work.example", "email_verified": is_verified });
+    f.ask(AddUser { profile, ..new_user("local", &[], None) }).expect("a new user");
+}
+
+fn possible_leavers(f: &Fixture) -> Vec<&str> {
+    f.view().possible_leavers().map(|leaver| leaver.user).collect()
+}
+
+#[test]
+fn every_match_with_an_unmanaged_user_needs_a_decision_that_lasts() {
+    let emails = json!([{ "value": "x@corp.example" }, { "value": "EVA@work.example" }]);
+    let by_address = json!({ "userName": "x", "emails": emails });
+    for fields in [json!({ "userName": "local@corp.example" }), json!({ "userName": "Eva@work.example" }), by_address]
+    {
+        let mut f = Fixture::new(1);
+        add_local_user(&mut f, fields["emails"].is_array());
+        assert!(matches!(f.create(Users, fields.clone()), Err(Refusal::Collision(_))), "{fields}");
+
+        f.approve(fields["userName"].as_str().unwrap(), None);
+        let id = f.create(Users, fields).unwrap().id;
+        f.set_active(&id, false).unwrap();
+        assert!(possible_leavers(&f).is_empty() && f.view().duplicate_users(1).is_empty());
+    }
+}
+
+#[test]
+fn later_match_is_reported_at_a_deactivation_until_it_is_dismissed() {
+    let mut f = Fixture::new(1);
+    let id = f.hire().id;
+    f.set_active(&id, false).unwrap();
+    add_local_user(&mut f, false);
+    for active in [false, true] {
+        f.set_active(&id, active).unwrap();
+        assert_eq!(possible_leavers(&f).is_empty(), active);
+    }
+
+    f.delete(Users, &id);
+    f.ask(RemoveSettings { section: SectionName::ScimSource(SOURCE.into()) }).unwrap();
+    assert_eq!(possible_leavers(&f), ["local"]);
+    f.ask(SeparateUser { user: "local".into(), other: None }).unwrap();
+    assert!(possible_leavers(&f).is_empty() && f.view().is_active_user("local"));
+}
+
+#[test]
+fn merged_user_receives_the_sources_groups_and_a_concurrent_deactivation() {
+    let mut f = Fixture::new(2);
+    f.concurrently([&|f| _ = f.hire(), &|f| add_local_user(f, false)]);
+    assert_eq!(f.view().duplicate_users(10).len(), 1);
+    let id = f.view().scim_ids(SOURCE, Users)[0].to_owned();
+    f.create(Groups, json!({ "displayName": "IT", "members": [id] })).unwrap();
+
+    let merge = |f: &mut Fixture| f.ask(MergeUsers { user: "local".into(), duplicate: "eva".into() }).unwrap();
+    f.concurrently([&merge, &|f| _ = f.set_active(&id, false).unwrap()]);
+    assert!(f.view().user("eva").is_none() && !f.view().is_active_user("local"));
+
+    // Otherwise the source could not rehire the person.
+    assert_eq!(f.set_active(&id, true), Ok(true));
+    assert!(f.view().is_admin("local"));
+    assert_eq!(f.sign_in("s1", "e1").as_deref(), Ok("local"));
+}
+
+#[test]
+fn linked_user_is_reported_when_the_external_id_changes_and_after_the_sources_removal() {
+    let mut f = Fixture::new(1);
+    let id = hire_with_local_duplicate(&mut f, true);
+    f.patch(Users, &id, json!({ "externalId": "e2" })).unwrap();
+    assert_eq!(f.view().orphaned_users(SOURCE), ["local"]);
+
+    f.patch(Users, &id, json!({ "externalId": "e1", "active": false })).unwrap();
+    f.ask(RemoveSettings { section: SectionName::ScimSource(SOURCE.into()) }).unwrap();
+    let view = f.view();
+    assert!(view.scim_source_names().flat_map(|source| view.unmanaged_leavers(source)).eq(["local"]));
+}
+
+#[test]
+fn refused_sign_in_reports_a_user_whose_duplicate_is_already_gone() {
+    for is_deleted in [false, true] {
+        let mut f = Fixture::new(1);
+        let id = f.hire().id;
+        let source = f.view().scim_source(SOURCE).unwrap();
+        f.ask(new_user("local", &[], plain(PASSWORD))).unwrap();
+        let session = f.cluster.sign_in(0, "local", PASSWORD).session;
+        f.ask(LinkUpstream { who: work_identity("s1", &json!({})), session }).unwrap();
+        f.set_active(&id, false).unwrap();
+        if is_deleted {
+            f.ask(DeleteUser { name: "eva".into() }).unwrap();
+        }
+
+        for expected in [vec!["local"], Vec::new()] {
+            assert_eq!(f.view().unmanaged_provider_users(&source), expected);
+            assert_eq!(f.sign_in("s1", "e1"), Err(UpstreamFault::Disabled));
+            assert_eq!([possible_leavers(&f), f.view().orphaned_users(SOURCE)].concat(), expected);
+            f.ask(SeparateUser { user: "local".into(), other: None }).unwrap();
+        }
+    }
+}

@@ -545,3 +545,20 @@ async fn body_with_too_many_values_is_refused_before_it_is_parsed() {
         assert_error(send(item, count).await, 400, "invalidSyntax");
     }
 }
+
+#[tokio::test]
+async fn duplicate_is_reported_with_a_command_and_its_alarm_outlasts_the_source() {
+    let source = Source::start().await;
+    let node = &source.nodes[0];
+    let (_, user) = source.create("Users", employee("Eva")).await;
+    node.json("POST", "/api/admin/users", Some(json!({ "username": "eva" }))).await.expect(201);
+    let warnings = node.admin_get("status").await["warnings"].to_string();
+    assert!(warnings.contains("`symbolon user merge eva eva@example.org`"), "{warnings}");
+    assert!(source.alarms().await.is_empty());
+
+    source.patch(&user, &[op("replace", "active", false)]).await.expect(200);
+    node.json("DELETE", "/api/admin/settings/scim.hr?wait=0", None).await.expect(200);
+    assert_eq!(source.alarms().await, ["scim_requests_refused"]);
+    node.json("POST", "/api/admin/users/eva/separate?wait=0", Some(json!({}))).await.expect(200);
+    assert!(source.alarms().await.is_empty());
+}

@@ -15,8 +15,8 @@ use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Ea
 use crate::state::text::check_name;
 use crate::state::{
     AppPassword, CellId, CollectionValue, Credential, EmailChange, Enrolments, FactorResets, FormerSubjects, Group,
-    ImportedPassword, Membership, NameClaimant, Namespace, OffboardingRecord, OffboardingSchedule, Profile, ScimMark,
-    SentInvitation, Sub, UpstreamIdentity, UsersFileMarker, View, WriteKind, name, status,
+    ImportedPassword, Membership, NameClaimError, NameClaimant, Namespace, OffboardingRecord, OffboardingSchedule,
+    Profile, ScimMark, SentInvitation, Sub, UpstreamIdentity, UsersFileMarker, View, WriteKind, name, status,
 };
 use crate::time::Wall;
 
@@ -318,41 +318,55 @@ pub fn import_users_file(state: &View, now: Wall) -> Vec<Change> {
 
 /// Like [`import_users_file`], for a selection of the users file.
 pub(crate) fn import_users<'a>(state: &View, users: impl Iterator<Item = &'a StaticUser>, now: Wall) -> Vec<Change> {
-    let mut changes = Vec::new();
-    let mut groups = BTreeSet::new();
     let marker = UsersFileMarker { policy_defaults: state.initial_defaults_version() };
-    let is_new = |name: &str| state.get::<UsersFileMarker>(name).is_none();
-    for user in users.filter(|user| is_new(&user.name)) {
-        let mut put = || -> Result<Vec<Change>, Refusal> {
-            check_name("user", &user.name)?;
-            let mut changes = vec![Change::put(user.name.as_str(), &marker)?];
-            if state.claim_name(Namespace::Users, &user.name, NameClaimant::UsersFile).is_err() {
-                // The marker is still written, so that this entry is not imported later when the name becomes free.
-                return Ok(changes);
-            }
-            let profile = Profile { protected: user.protected.then_some(true), ..Profile::default() };
-            let sub = Sub::for_file_user(&state.config.cluster, &user.name);
-            changes.extend(new_user_changes(&user.name, profile, sub, Some(user.password_hash.clone()), now)?);
-            for group in &user.groups {
-                check_name("group", group)?;
-                let group = state.group_key(group);
-                let is_missing = state.get::<Group>(group).is_none();
-                if is_missing && state.claim_name(Namespace::Groups, group, NameClaimant::UsersFile).is_err() {
-                    continue;
-                }
-                if is_missing && groups.insert(group.to_owned()) {
-                    let protected = (group == state.admin_group()).then_some(true);
-                    changes.push(Change::put(group, &Group { protected, ..Group::default() })?);
-                    changes.extend(Change::clear_previous_groups(state, &[group]));
-                }
-                changes.push(Change::put(Membership::id(&user.name, group), &Membership { sub: Some(sub) })?);
-            }
-            Ok(changes)
-        };
-        // The users file was validated when it was read. A user who exceeds the state's size limits is skipped.
-        changes.extend(put().unwrap_or_default());
+    let mut changes = Vec::new();
+    // Each entry's names are also checked against those of the entries before it.
+    let mut after = state.clone();
+
+    for user in users.filter(|user| state.get::<UsersFileMarker>(&user.name).is_none()) {
+        // An entry that collides, or exceeds the state's size limits, gets no marker, so it can be corrected.
+        let own = import_user(&after, user, marker, now).unwrap_or_default();
+        let names = [Profile::COLLECTION, Sub::COLLECTION, Group::COLLECTION];
+        for change in own.iter().filter(|change| change.cell().is_some_and(|cell| names.contains(&cell.collection))) {
+            change.preview(&mut after);
+        }
+        changes.extend(own);
     }
     changes
+}
+
+/// The changes that import one entry of the users file, with all of its groups.
+fn import_user(state: &View, user: &StaticUser, marker: UsersFileMarker, now: Wall) -> Result<Vec<Change>, Refusal> {
+    check_name("user", &user.name)?;
+    let mut changes = vec![Change::put(user.name.as_str(), &marker)?];
+    match state.claim_name(Namespace::Users, &user.name, NameClaimant::UsersFile) {
+        Ok(_) => {}
+        Err(NameClaimError::Collision(collision)) => return Err(Refusal::Collision(collision)),
+        // The marker is still written, so that this entry is not imported later when the name becomes free.
+        Err(_) => return Ok(changes),
+    }
+
+    let profile = Profile { protected: user.protected.then_some(true), ..Profile::default() };
+    let sub = Sub::for_file_user(&state.config.cluster, &user.name);
+    changes.extend(new_user_changes(&user.name, profile, sub, Some(user.password_hash.clone()), now)?);
+
+    for group in &user.groups {
+        check_name("group", group)?;
+        let group = state.group_key(group);
+        if state.get::<Group>(group).is_none() {
+            match state.claim_name(Namespace::Groups, group, NameClaimant::UsersFile) {
+                Ok(_) => {}
+                // Joining the similar group could grant a role, and omitting this one could evade a policy.
+                Err(NameClaimError::Collision(collision)) => return Err(Refusal::Collision(collision)),
+                Err(_) => continue,
+            }
+            let protected = (group == state.admin_group()).then_some(true);
+            changes.push(Change::put(group, &Group { protected, ..Group::default() })?);
+            changes.extend(Change::clear_previous_groups(state, &[group]));
+        }
+        changes.push(Change::put(Membership::id(&user.name, group), &Membership { sub: Some(sub) })?);
+    }
+    Ok(changes)
 }
 
 /// Applies a patch to a profile. An email address is validated only when it changes, so stored addresses remain

@@ -21,7 +21,7 @@ use crate::fault::Message;
 use crate::mutants::mutate;
 use crate::request::{Change, Context, Decision, DecisionResult, DirectoryQuery, DirectoryResponse, EarlyExit, Work};
 use crate::state::name::normalize_name;
-use crate::state::{Activity, Credential, DataKey, ImportedPassword, Namespace, Sub, View};
+use crate::state::{Activity, Credential, DataKey, ImportedPassword, Namespace, Sub, UpstreamIdentity, View};
 
 /// The hash that is checked when there is no such user, so that the attempt takes as long as for a real user: Argon2id
 /// with the parameters of real hashes.
@@ -209,6 +209,14 @@ impl LogIn {
         EarlyExit::Missing(on.state.newer_lookup(DataKey::User(user_key.to_string())), fault)
     }
 
+    /// Whether the typed name belongs to a local user, and the directory account has no user yet. A new user would
+    /// have none of the local user's denials, second factors or disabling.
+    fn would_duplicate_local_user(&self, state: &View, directory: &Upstream, subject: &str) -> bool {
+        let is_local = |user: Arc<str>| !state.credential(&user).is_some_and(Credential::is_in_directory);
+        state.user_with_same_name(&self.username).is_some_and(is_local)
+            && state.upstream_identity(&UpstreamIdentity::id(directory.account_issuer(), subject)).is_none()
+    }
+
     fn check_in_directory(
         &self,
         on: &Context<'_>,
@@ -240,6 +248,10 @@ impl LogIn {
                 return Err(EarlyExit::Work(Work::AskDirectory(DirectoryQuery::Password { username, password })));
             }
         };
+        if self.would_duplicate_local_user(on.state, directory, &subject) {
+            return Err(self.reject_unless_stale(on, LoginFault::BadCredentials));
+        }
+
         let identity = ExternalIdentity { upstream: directory.name.clone(), subject, claims, authenticated: None };
         let (result, mut changes) = upstream::sign_in(&identity, directory, on, amr::PASSWORD).map_err(|stop| {
             stop.map(|fault| match fault {

@@ -7,10 +7,10 @@ use super::membership_origin::{OriginMark, Origins, stored_mappings};
 use super::{ExternalIdentity, UpstreamFault};
 use crate::compact::CollectTree;
 use crate::config::Upstream;
-use crate::request::Change;
+use crate::request::{Change, EarlyExit};
 use crate::state::{
-    CollectionValue, Group, Membership, NameClaimant, Namespace, ScimFact, ScimLookup, ScimMark, ScimRecord,
-    SectionName, StoredSection, Sub, View, status,
+    CollectionValue, Group, Membership, NameClaimant, Namespace, PossibleLeaver, ScimFact, ScimLookup, ScimMark,
+    ScimRecord, SectionName, StoredSection, Sub, View, status,
 };
 
 /// What the sources of a provider know about an account that signs in there.
@@ -29,23 +29,52 @@ impl<'a> ProvisionedAccount<'a> {
         identity: &ExternalIdentity,
         upstream: &Upstream,
         account: &str,
-    ) -> Result<ProvisionedAccount<'a>, UpstreamFault> {
-        let (mut found, mut was_deleted) = (ProvisionedAccount::default(), false);
+    ) -> Result<ProvisionedAccount<'a>, EarlyExit<UpstreamFault>> {
+        let mut found = ProvisionedAccount::default();
+        let mut deleted_in = None;
+        // This sign-in may be the first evidence that an unmanaged user is a person whom the source has provisioned.
+        let unmanaged = state.upstream_identity(account).filter(|owner| state.is_unmanaged(&owner.user));
+
         for source in state.scim_sources().filter(|source| source.provider == upstream.name) {
             let Some(value) = identity.link_value(upstream, &source.link_claim) else {
                 // Without the claim, a deleted user could return as a new one.
                 state.upstream_identity(account).ok_or(UpstreamFault::Stranger)?;
                 continue;
             };
-            match state.scim_matches(&source.name, Namespace::Users, ScimLookup::ExternalId, &value).first() {
-                Some(&(key, _)) if state.is_denied(status::USERS, key) => return Err(UpstreamFault::Disabled),
-                Some(&(key, record)) => found.user = found.user.or(record.sub.map(|sub| (key, sub))),
-                None => was_deleted |= state.has_scim_mark(&ScimFact::Deleted.id(&source.name, &value, "")),
-            }
             let mark = ScimFact::Account.id(&source.name, &format!("{} {value}", source.link_claim), account);
             found.changes.extend((!state.has_scim_mark(&mark)).then(|| Change::scim_mark(mark)));
+
+            match state.scim_matches(&source.name, Namespace::Users, ScimLookup::ExternalId, &value).first() {
+                Some(&(key, record)) if state.is_denied(status::USERS, key) => {
+                    let leaver = unmanaged.zip(record.sub).filter(|_| state.is_disabled_by_scim(key));
+                    let report = leaver.map(|(owner, provisioned)| {
+                        PossibleLeaver { source: &source.name, user: &owner.user, sub: owner.sub, provisioned }
+                            .mark_id()
+                    });
+                    return Err(found.refuse(state, report));
+                }
+                Some(&(key, record)) => found.user = found.user.or(record.sub.map(|sub| (key, sub))),
+                None if state.has_scim_mark(&ScimFact::Deleted.id(&source.name, &value, "")) => {
+                    deleted_in = Some(source.name.clone());
+                }
+                None => {}
+            }
         }
-        if was_deleted && found.user.is_none() { Err(UpstreamFault::Disabled) } else { Ok(found) }
+
+        let Some(source) = deleted_in.filter(|_| found.user.is_none()) else { return Ok(found) };
+        let orphan = unmanaged.filter(|owner| !state.has_scim_mark(&ScimMark::unmanaged_id(owner.sub)));
+        let report = orphan.and_then(|owner| state.local_user_mark(ScimFact::Orphan, &source, &owner.user));
+        Err(found.refuse(state, report))
+    }
+
+    /// Refuses the sign-in. `report` is the mark that raises an alarm about the account's unmanaged user, who may still
+    /// have other sign-in methods.
+    fn refuse(mut self, state: &View, report: Option<String>) -> EarlyExit<UpstreamFault> {
+        let Some(mark) = report.filter(|mark| !state.has_scim_mark(mark)) else {
+            return UpstreamFault::Disabled.into();
+        };
+        self.changes.push(Change::scim_mark(mark));
+        EarlyExit::Punished(UpstreamFault::Disabled, self.changes)
     }
 }
 

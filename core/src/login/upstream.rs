@@ -143,10 +143,11 @@ pub(super) fn sign_in(
     if !on.state.may(Activity::Issue(on.now)) {
         return Err(UpstreamFault::NotReady.into());
     }
-    if !identity.is_in_allowed_group(upstream) {
-        return Err(UpstreamFault::NotAllowed.into());
-    }
     let id = UpstreamIdentity::id(upstream.account_issuer(), &identity.subject);
+    if !identity.is_in_allowed_group(upstream) {
+        let changes = identity.withdraw_mapped_groups(on.state, upstream, &id);
+        return Err(EarlyExit::Punished(UpstreamFault::NotAllowed, changes));
+    }
     if on.state.is_upstream_disabled(&id) {
         return Err(UpstreamFault::Disabled.into());
     }
@@ -326,6 +327,22 @@ impl ExternalIdentity {
         if state.scim_source_of(Namespace::Users, user).is_none() {
             changes.extend(self.update_profile(state, upstream, user));
         }
+        changes
+    }
+
+    /// The changes that remove the owner of a refused account from the provider's mapped groups. The owner could
+    /// otherwise keep using their role with a password or a passkey.
+    fn withdraw_mapped_groups(&self, state: &View, upstream: &Upstream, account: &str) -> Vec<Change> {
+        let Some(owner) = state.upstream_identity(account) else { return Vec::new() };
+        // An incomplete claim does not show that the user has left, and a directory user's groups are the directory's.
+        if self.has_group_overage(upstream) || state.credential(&owner.user).is_some_and(Credential::is_in_directory)
+        {
+            return Vec::new();
+        }
+
+        let without_groups = ExternalIdentity { claims: Map::new(), ..self.clone() };
+        let mut changes = without_groups.membership_changes(state, upstream, &owner.user, Some(owner.sub));
+        sync_mapped_groups(state, &owner.user, &mut changes);
         changes
     }
 

@@ -145,6 +145,20 @@ impl View {
         by_form.into_values().filter(|keys| keys.len() > 1)
     }
 
+    /// The entries of this node's users file that are not imported, because their name or one of their groups could be
+    /// mistaken for another.
+    pub fn users_file_collisions(&self) -> impl Iterator<Item = (&str, NameCollision)> {
+        let collision = move |namespace, name: &str| match self.claim_name(namespace, name, NameClaimant::UsersFile) {
+            Err(NameClaimError::Collision(collision)) => Some(collision),
+            _ => None,
+        };
+        let pending = self.config.users.iter().filter(|user| self.get::<UsersFileMarker>(&user.name).is_none());
+        pending.filter_map(move |user| {
+            let in_groups = || user.groups.iter().find_map(|group| collision(Namespace::Groups, group));
+            Some((user.name.as_str(), collision(Namespace::Users, &user.name).or_else(in_groups)?))
+        })
+    }
+
     /// Like [`View::group_key`], but also finds the only group whose key differs from the text in case. It reads all
     /// groups unless there is an exact match.
     pub fn resolve_group<'a>(&'a self, typed: &'a str) -> &'a str {
@@ -166,8 +180,7 @@ impl View {
         }
         let spelling = validate_username(typed, by)?;
         let owner = if let NameClaimant::Rename(key) = by { key } else { "" };
-        // Only the operator writes the users file, and an entry that is skipped is never imported.
-        if by != NameClaimant::UsersFile && self.is_other_users_email(&name, owner) {
+        if self.is_other_users_email(&name, owner) {
             return Err(NameClaimError::Collision(NameCollision::Address(name)));
         }
         // Apps may identify accounts by username, so a name that no administrator chose must not take over a former
@@ -252,7 +265,7 @@ impl View {
         {
             return Err(NameClaimError::Taken(Namespace::Groups, name.to_owned()));
         }
-        if matches!(by, NameClaimant::Administrator | NameClaimant::Rename(_))
+        if matches!(by, NameClaimant::Administrator | NameClaimant::UsersFile | NameClaimant::Rename(_))
             && let Some(key) = self.groups_with_same_name(name).find(|key| !by.owns_key(key))
         {
             return Err(NameClaimError::Collision(NameCollision::Group(key.to_owned())));

@@ -7,7 +7,8 @@ use serde_json::{Map, Value as Json};
 
 use super::name::normalize_name;
 use super::{
-    CellId, Collection, CollectionValue, Group, Namespace, ScimSource, Sub, UpstreamIdentity, Value, View, status,
+    CellId, Collection, CollectionValue, Group, Namespace, ScimSource, StoredSection, Sub, UpstreamIdentity, Value,
+    View, status,
 };
 use crate::compact::CollectTree;
 use crate::config::Upstream;
@@ -99,8 +100,8 @@ pub(crate) enum ScimFact {
     /// The source deactivated or deleted a person who is also a local user, and may not disable that user. The value
     /// is empty, and the mark's key is the subject and the key of that user.
     Leaver,
-    /// The provisioned duplicate of a local user was deleted, so the source can no longer deactivate that person. The
-    /// value and the key are those of a `Leaver` mark.
+    /// The provisioned duplicate of a local user was deleted or got another `externalId`, so the source can no longer
+    /// deactivate that person. The value and the key are those of a `Leaver` mark.
     Orphan,
 }
 
@@ -478,10 +479,9 @@ impl View {
         marked.filter(|user| self.scim_source_of(Namespace::Users, user).is_none()).collect()
     }
 
-    /// Whether the source can compare an `externalId` with this account.
-    pub(crate) fn knows_link_claim(&self, source: &ScimSource, account: &str) -> bool {
-        let prefix = ScimFact::Account.prefix(&source.name);
-        let mut marks = self.ids(ScimMark::COLLECTION, &prefix).take_while(|id| id.starts_with(&prefix));
-        source.link_claim == "sub" || marks.any(|id| id.ends_with(account))
+    /// The names of all sources, including removed ones, whose leavers are still reported.
+    pub fn scim_source_names(&self) -> impl Iterator<Item = &str> {
+        // A removed section leaves a tombstone.
+        self.ids(StoredSection::COLLECTION, "scim.").map_while(|id| id.strip_prefix("scim."))
     }
 }

@@ -179,6 +179,19 @@ impl View {
         addresses.flat_map(|address| self.aliases.candidate_users(&address)).collect()
     }
 
+    /// A user's normalized email addresses, verified or not. Concurrent edits can leave several.
+    pub(super) fn addresses_of(&self, user: &str) -> Vec<String> {
+        let profile = self.cell(Profile::COLLECTION, user).into_iter();
+        profile.flat_map(|cell| email_addresses(cell, true).chain(email_addresses(cell, false))).collect()
+    }
+
+    /// The users who have this email address, verified or not. It decodes no profile.
+    pub(super) fn users_with_address<'a>(&'a self, typed: &str) -> impl Iterator<Item = &'a Arc<str>> + use<'a> {
+        let address = normalize_name(typed);
+        let candidates = if address.contains('@') { self.aliases.candidate_users(&address) } else { &[] };
+        candidates.iter().filter(move |user| self.addresses_of(user).contains(&address))
+    }
+
     /// Whether any user has this email address, verified or not.
     pub fn is_address_in_use(&self, address: &str) -> bool {
         let address = normalize_name(address);

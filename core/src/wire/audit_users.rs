@@ -33,6 +33,7 @@ impl AuditEntry {
             "login" | "passkey_login" | "second_factor" | "renew_session" | "enroll" | "forgot_password" => subject,
             "use_link" | "add_passkey_by_link" | "confirm_email_change" | "end_session" | "end_sessions" => subject,
             "edit_user" | "rename_user" | "delete_user" | "reset_factors" | "revoke_app_passwords" => subject,
+            "merge_users" | "separate_user" => subject,
             "offboard_user" | "schedule_offboarding" | "cancel_offboarding" => subject,
             "make_link" | "set_disabled" | "recheck_user" => subject.split_once(' ')?.1,
             "set_membership" | "set_denial" => subject.split_once(" into ").or(subject.split_once(" out of "))?.0,

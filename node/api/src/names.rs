@@ -1,4 +1,4 @@
-//! The API types for renaming users and groups.
+//! The API types for renaming users and groups, and for resolving duplicate users.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -20,4 +20,21 @@ pub struct NameConflict {
     pub owner: String,
     /// The name that is in conflict.
     pub name: String,
+}
+
+/// The request body that merges a duplicate into a user.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct UserMerge {
+    /// The username of the duplicate, which is deleted.
+    pub duplicate: String,
+}
+
+/// The request body that marks a user as separate.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct UserSeparation {
+    /// The other user's username. Without it, the current reports that a SCIM source should manage the user end.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub other: Option<String>,
 }

@@ -6,8 +6,10 @@ use serde_json::json;
 
 use super::{Consequence, GroupRecord, ImportPass, RecordProblem, check_mapping_unchanged};
 use crate::admin::apply_json_patch;
+use crate::compact::CollectTree;
 use crate::fault::Message;
 use crate::request::Change;
+use crate::state::name::normalize_name;
 use crate::state::text::check_name;
 use crate::state::{
     AppRule, Client, CollectionValue, CrudCollection, Group, ImportMarker, NameClaimant, Namespace, Scope, View,
@@ -32,6 +34,9 @@ pub(super) enum GroupTarget {
 
 /// The IDs of the apps whose rules name each group. A rule can name a group that does not exist.
 type AppsByGroup<'a> = BTreeMap<&'a str, Vec<String>>;
+
+/// The key of each existing or new group, by its normalized form.
+type Spellings = BTreeMap<String, String>;
 
 fn apps_by_group(state: &View) -> AppsByGroup<'_> {
     let mut apps = AppsByGroup::new();
@@ -71,8 +76,12 @@ impl<'a> ImportPass<'a> {
             return;
         }
         let named_by = apps_by_group(self.on.state);
+        // Normalizing the names once for each batch keeps an import of many groups fast.
+        let keys = self.on.state.ids(Group::COLLECTION, "");
+        let mut spellings: Spellings = keys.map(|key| (normalize_name(key), key.to_string())).collect_tree();
+
         for group in groups {
-            let outcome = self.add_group(group, &named_by);
+            let outcome = self.add_group(group, &named_by, &mut spellings);
             if outcome.is_err() {
                 // Users and apps that name this group must not each report another error for it.
                 self.groups.insert(&group.name, GroupTarget::None);
@@ -83,7 +92,12 @@ impl<'a> ImportPass<'a> {
         self.changes.extend(Change::clear_previous_groups(self.on.state, &created));
     }
 
-    fn add_group(&mut self, record: &'a GroupRecord, named_by: &AppsByGroup<'_>) -> Result<(), RecordProblem> {
+    fn add_group(
+        &mut self,
+        record: &'a GroupRecord,
+        named_by: &AppsByGroup<'_>,
+        spellings: &mut Spellings,
+    ) -> Result<(), RecordProblem> {
         let (state, options, name) = (self.on.state, self.options, record.name.as_str());
         if options.groups.skip.contains(name) {
             self.report.groups.skipped += 1;
@@ -104,6 +118,16 @@ impl<'a> ImportPass<'a> {
                 self.add_notices(&record.location, key, vec![Consequence::GroupFieldsIgnored]);
             }
         } else {
+            let spelling = spellings.entry(normalize_name(key)).or_insert_with(|| key.to_owned());
+            // No other group's name may prevent a role's group from being created.
+            if spelling.as_str() != key && !state.confers_role(key) {
+                return Err(RecordProblem(Message::new(
+                    "import_group_similar",
+                    "the group {name:?} differs from {other:?} only in case or spacing: join that group or choose \
+                     another name with --map-group OLD=NEW, or leave it out with --skip-group",
+                    &[&key, &spelling.as_str()],
+                )));
+            }
             self.create_group(key, group)?;
             self.report.groups.created += 1;
             // An access rule can already name the group, so creating it gives its members access to that app.

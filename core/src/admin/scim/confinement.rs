@@ -4,8 +4,8 @@ use super::links::approved_user;
 use crate::admin::authorize::permissions_for;
 use crate::request::{Change, is_revocation};
 use crate::state::{
-    Alias, AliasOwner, ApiToken, CellId, CollectionValue, Group, Membership, Namespace, Permission, Profile,
-    ScimFact, ScimMark, ScimRecord, ScimSource, Sub, SubjectOwner, TokenDenial, Value, View, status,
+    Alias, AliasOwner, ApiToken, CellId, CollectionValue, Group, Membership, Namespace, Permission, PossibleLeaver,
+    Profile, ScimFact, ScimMark, ScimRecord, ScimSource, Sub, SubjectOwner, TokenDenial, Value, View, status,
 };
 
 struct Confinement<'a> {
@@ -105,6 +105,7 @@ impl Confinement<'_> {
             ScimRecord::COLLECTION => self.may_write_record(id, value.and_then(Value::read))?,
             // A repeated deactivation may change nothing else.
             ScimMark::COLLECTION if id.starts_with(&ScimFact::Leaver.id(&self.source.name, "", "")) => true,
+            ScimMark::COLLECTION if id.starts_with(PossibleLeaver::PREFIX) => true,
             ScimMark::COLLECTION
             | AliasOwner::COLLECTION
             | SubjectOwner::COLLECTION

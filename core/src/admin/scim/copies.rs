@@ -3,12 +3,12 @@
 
 use serde_json::json;
 
-use super::{StepResult, Transaction, deletion_mark, not_found};
+use super::{StepResult, Transaction, deletion_mark, forget_resource, not_found};
 use crate::admin::{EditGroup, EditUser, SetDisabled};
-use crate::request::{Change, Context};
+use crate::request::{Change, Context, Refusal};
 use crate::state::{
     CellId, CollectionValue, Group, Membership, Namespace, OffboardingSchedule, Profile, ScimFact, ScimLookup,
-    ScimMark, ScimRecord, Sub, SubjectOwner, status,
+    ScimMark, ScimRecord, ScimSource, Sub, SubjectOwner, status,
 };
 
 /// The changes that merge the copies of one resource; none if no resource needs that.
@@ -23,6 +23,27 @@ pub(crate) fn merge_next_copies(on: &Context<'_>) -> Vec<Change> {
     Vec::new()
 }
 
+/// The changes that give a provisioned duplicate's resource to an unmanaged user, and delete the duplicate. It becomes
+/// a merged copy, so its concurrent deactivation on another node still reaches the user.
+pub(in crate::admin) fn move_resource(
+    on: &Context<'_>,
+    source: ScimSource,
+    duplicate: &str,
+    user: &str,
+) -> StepResult<Vec<Change>> {
+    let kind = Namespace::Users;
+    let record = on.state.scim_record(kind, duplicate).ok_or_else(|| Refusal::not_found("user", duplicate))?;
+    let record = ScimRecord { sub: on.state.get::<Sub>(user).copied(), ..record.clone() };
+
+    let mut transaction = Transaction::new(on, source, kind);
+    // A removed source may have managed the user.
+    transaction.write(forget_resource(on.state, kind, user));
+    transaction.write(vec![Change::put(record.cell_id(kind, user), &record)?]);
+    transaction.write(record.index_ids(kind, user).into_iter().map(Change::scim_mark).collect());
+    transaction.merge_copy(user, &record, duplicate)?;
+    Ok(transaction.changes)
+}
+
 impl<'a> Transaction<'a> {
     /// Finds a resource's key and record, and merges its other copies into it.
     pub(super) fn open(&mut self, id: &str) -> StepResult<(&'a str, &'a ScimRecord)> {
@@ -30,29 +51,37 @@ impl<'a> Transaction<'a> {
         let copies = before.scim_matches(&self.source.name, self.kind, ScimLookup::Id, id);
         let &(key, record) = copies.iter().min_by_key(|it| it.0).ok_or_else(|| not_found(before, self.kind, id))?;
         for &(copy, _) in copies.iter().filter(|it| it.0 != key) {
-            self.inherit_memberships(id, key, copy)?;
-            self.inherit_disabling(key, copy)?;
-            self.inherit_offboarding(id, key, copy)?;
-            if self.is_protected(copy) {
-                self.set_protected(key, true)?;
-                self.set_protected(copy, false)?;
-            }
-            // The resource still exists, so the marks about its ID stay. They also lead `settle` to the copy's key.
-            let facts = [ScimFact::Granted, ScimFact::Retired, ScimFact::Attribute(self.kind, ScimLookup::Id)];
-            let mut kept = Vec::from(facts.map(|fact| fact.id(&record.source, id, "")));
-            kept.extend(before.scim_record(self.kind, copy).and_then(deletion_mark));
-            kept.push(ScimFact::Orphan.id(&record.source, "", ""));
-            let mut deletion = self.deletion(copy)?;
-            deletion
-                .retain(|it| it.cell().is_none_or(|cell| !kept.iter().any(|id| cell.id.starts_with(id.as_str()))));
-            // The remaining user still has this subject, so it must not be reserved as that of a deleted one.
-            if let Some(sub) = record.sub {
-                let owner = CellId::of::<SubjectOwner>(sub.to_string());
-                deletion.retain(|it| it.cell().is_none_or(|cell| *cell != owner));
-            }
-            self.write(deletion);
+            self.merge_copy(key, record, copy)?;
         }
         Ok((key, record))
+    }
+
+    /// Deletes a copy, after passing on its memberships and restrictions to `key`, which has this record.
+    fn merge_copy(&mut self, key: &str, record: &ScimRecord, copy: &str) -> StepResult {
+        let before = self.on.state;
+        let id = record.id.as_str();
+
+        self.inherit_memberships(id, key, copy)?;
+        self.inherit_disabling(key, copy)?;
+        self.inherit_offboarding(id, key, copy)?;
+        if self.is_protected(copy) {
+            self.set_protected(key, true)?;
+            self.set_protected(copy, false)?;
+        }
+        // The resource still exists, so the marks about its ID stay. They also lead `settle` to the copy's key.
+        let facts = [ScimFact::Granted, ScimFact::Retired, ScimFact::Attribute(self.kind, ScimLookup::Id)];
+        let mut kept = Vec::from(facts.map(|fact| fact.id(&record.source, id, "")));
+        kept.extend(before.scim_record(self.kind, copy).and_then(deletion_mark));
+        kept.push(ScimFact::Orphan.id(&record.source, "", ""));
+        let mut deletion = self.deletion(copy)?;
+        deletion.retain(|it| it.cell().is_none_or(|cell| !kept.iter().any(|id| cell.id.starts_with(id.as_str()))));
+        // The remaining user still has this subject, so it must not be reserved as that of a deleted one.
+        if let Some(sub) = record.sub {
+            let owner = CellId::of::<SubjectOwner>(sub.to_string());
+            deletion.retain(|it| it.cell().is_none_or(|cell| *cell != owner));
+        }
+        self.write(deletion);
+        Ok(())
     }
 
     /// Also applies the deletion, restrictions and new groups of a copy on a node that had not received the merge.

@@ -8,7 +8,7 @@ use crate::compact::CollectTree;
 use crate::fault::{Invalid, Message};
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal};
 use crate::state::text::check_text;
-use crate::state::{NameCollision, Namespace, ScimFact, ScimMark, ScimRecord, ScimSource, Sub, View};
+use crate::state::{NameCollision, Namespace, PossibleLeaver, ScimFact, ScimMark, ScimRecord, ScimSource, Sub, View};
 
 /// The key of an approval that links no existing user.
 const SEPARATE: &str = "separate";
@@ -64,28 +64,42 @@ impl<'a> Transaction<'a> {
         Ok(user)
     }
 
-    /// An unprovisioned user who has the record's name, or who resembles it and has an account whose ID is unknown.
+    /// An unmanaged user who has the record's account, name or address.
     fn possible_duplicate(&self, record: &ScimRecord) -> Option<String> {
-        let (state, source, name) = (self.on.state, &self.source, record.name(Namespace::Users));
-        if let Some(user) = state.linked_user(source, record) {
-            return Some(user.to_owned());
+        let state = self.on.state;
+        let linked = state.linked_user(&self.source, record).map(str::to_owned);
+        linked.or_else(|| state.unmanaged_matches(record).first().map(|user| user.to_string()))
+    }
+
+    /// Records that the new user `sub` is none of the users whom the record matches, as an administrator has decided.
+    pub(super) fn separate_from_matches(&mut self, record: &ScimRecord, sub: Sub) {
+        let state = self.on.state;
+        let others = state.unmanaged_matches(record).into_iter().filter_map(|user| state.get::<Sub>(&user));
+        self.write(others.map(|other| Change::scim_mark(ScimMark::separation_id(sub, *other))).collect());
+    }
+
+    /// Reports the unmanaged users who match a deactivated record, or ends these reports at its activation. A match can
+    /// arise after the record's creation, or on the other side of a partition.
+    pub(super) fn report_possible_leavers(&mut self, record: &ScimRecord, active: bool) {
+        let Some(provisioned) = record.sub else { return };
+        let state = &self.state;
+        let mut changes = Vec::new();
+
+        if active {
+            let own = state.recorded_possible_leavers().filter(|leaver| leaver.provisioned == provisioned);
+            changes.extend(own.map(|leaver| Change::remove::<ScimMark>(&leaver.mark_id())));
+        } else {
+            // A user with the record's account is certainly the leaver, and is disabled or reported as such.
+            let linked = state.linked_user(&self.source, record);
+            for user in state.unmanaged_matches(record) {
+                let Some(&sub) = state.get::<Sub>(&user) else { continue };
+                let mark = PossibleLeaver { source: &self.source.name, user: &user, sub, provisioned }.mark_id();
+                if linked != Some(&*user) && !state.has_scim_mark(&mark) {
+                    changes.push(Change::scim_mark(mark));
+                }
+            }
         }
-        let namesake = state.find_by_username(&name).filter(|user| !self.is_former_name_of(user, &name));
-        let holder = namesake.or_else(|| state.find_by_address(&name));
-        if let Some(user) = holder.filter(|user| state.scim_source_of(Namespace::Users, user).is_none()) {
-            return Some(user.to_string());
-        }
-        let emails = record.attribute("emails");
-        let addresses = emails.as_array().into_iter().flatten().filter_map(|email| email["value"].as_str());
-        let mut similar = addresses.chain([name.as_str()]).flat_map(|text| {
-            // A sign-in names a new user after the first part of an address.
-            let local_part = text.split_once('@').map_or(text, |(local_part, _)| local_part);
-            [state.find_by_username(local_part), state.find_by_address(text), state.find_by_unverified_address(text)]
-        });
-        let has_unknown_id = |user: &str| {
-            state.unprovisioned_accounts(source, user).iter().any(|account| !state.knows_link_claim(source, account))
-        };
-        similar.find_map(|found| found.filter(|user| has_unknown_id(user))).map(|user| user.to_string())
+        self.write(changes);
     }
 }
 

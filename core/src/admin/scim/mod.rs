@@ -13,6 +13,7 @@ use serde_json::json;
 
 pub(super) use self::confinement::check_confined;
 pub(crate) use self::copies::merge_next_copies;
+pub(super) use self::copies::move_resource;
 pub use self::links::ApproveScimLink;
 pub(super) use self::users::check_identity_sources;
 use super::{DeleteGroup, DeleteUser};
@@ -261,10 +262,7 @@ fn audit_details(before: &View, source: &str, kind: Namespace, id: &str) -> Audi
 pub(super) fn forget_resource(state: &View, kind: Namespace, key: &str) -> Vec<Change> {
     let mut changes = Vec::new();
     if kind == Namespace::Users {
-        let marks = state.scim_sources().flat_map(|source| {
-            [ScimFact::Leaver, ScimFact::Orphan].map(|fact| state.local_user_mark(fact, &source.name, key))
-        });
-        changes.extend(marks.filter_map(|mark| Change::remove_if_present::<ScimMark>(state, &mark?)));
+        changes.extend(clear_leaver_marks(state, key));
     }
     for record in state.stored_scim_records(kind, key) {
         changes.push(Change::remove::<ScimRecord>(&record.cell_id(kind, key)));
@@ -287,6 +285,16 @@ pub(super) fn forget_resource(state: &View, kind: Namespace, key: &str) -> Vec<C
         changes.push(Change::scim_mark(ScimFact::Retired.id(source, id, "")));
     }
     changes
+}
+
+/// The changes that end the alarms about a user whom a source could not deactivate.
+pub(super) fn clear_leaver_marks(state: &View, user: &str) -> Vec<Change> {
+    let facts = [ScimFact::Leaver, ScimFact::Orphan];
+    let certain =
+        state.scim_source_names().flat_map(|source| facts.map(|fact| state.local_user_mark(fact, source, user)));
+    let possible = state.recorded_possible_leavers().filter(|leaver| leaver.user == user);
+    let marks = certain.flatten().chain(possible.map(|leaver| leaver.mark_id()));
+    marks.filter_map(|mark| Change::remove_if_present::<ScimMark>(state, &mark)).collect()
 }
 
 /// The mark for the local user who is the same person as this provisioned user, if there is one.

@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value as Json, json};
 
-use super::{StepResult, Transaction, forget_resource, name_stem};
+use super::{StepResult, Transaction, forget_resource, name_stem, orphan_mark};
 use crate::admin::users::{new_user_changes, patch_profile};
 use crate::admin::{EditUser, RenameUser, SetDisabled};
 use crate::compact::CollectTree;
@@ -34,6 +34,7 @@ impl Transaction<'_> {
                 let key = claim_username(before, &name, NameClaimant::Automation)?;
                 let profile = patch_profile(&Profile::default(), &self.profile_patch(&key, None, record))?;
                 self.write(new_user_changes(&key, profile, id, None, self.on.now.wall)?);
+                self.separate_from_matches(record, id);
                 key
             }
         };
@@ -52,6 +53,11 @@ impl Transaction<'_> {
     }
 
     pub(super) fn update_user(&mut self, key: &str, old: &ScimRecord, new: &ScimRecord) -> StepResult {
+        if old.external_id() != new.external_id() {
+            // The former ID may be the only connection to a second user of the same person.
+            self.write(Vec::from_iter(orphan_mark(&self.state, old).map(Change::scim_mark)));
+        }
+
         let name = new.name(self.kind);
         if !is_same_name(&old.name(self.kind), &name) && !self.needs_other_name(&name, key) {
             claim_username(&self.state, &name, NameClaimant::Rename(key))?;
@@ -80,7 +86,7 @@ impl Transaction<'_> {
     }
 
     /// Whether a user who has reserved this name now has another one, locally or at this source.
-    pub(super) fn is_former_name_of(&self, user: &str, name: &str) -> bool {
+    fn is_former_name_of(&self, user: &str, name: &str) -> bool {
         self.owns(Namespace::Users, user) || !is_same_name(self.state.user_name(user), name)
     }
 
@@ -135,6 +141,8 @@ impl Transaction<'_> {
 
     /// A sign-in on a node that lacked the record may have created a second user, whose access must end as well.
     pub(super) fn set_unprovisioned_active(&mut self, record: &ScimRecord, active: bool) -> StepResult {
+        self.report_possible_leavers(record, active);
+
         let Some(user) = self.state.linked_user(&self.source, record).map(str::to_owned) else { return Ok(()) };
         let is_adoptable = self.state.is_adoptable_by_id(&self.source, &user);
         // The source cannot disable a local user with a role, and will not repeat its request, so the alarm must last.

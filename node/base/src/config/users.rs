@@ -121,8 +121,8 @@ pub fn parse_users_with_warnings(path: &Path, text: &str) -> Result<(Vec<StaticU
         }
         if let Some(earlier) = normalized_names.insert(name::normalize_name(&name), name.clone()) {
             let problem = format!(
-                "name: {name:?} and {earlier:?} differ only in case or Unicode form, and are separate users: remove \
-                 one of the entries if they are the same person"
+                "name: {name:?} and {earlier:?} differ only in case or Unicode form, so only the first can be \
+                 imported: rename or remove one of the entries"
             );
             warnings.push((start, problem));
         }

@@ -41,7 +41,9 @@ struct SourcePage<'a> {
 
 fn page<'a>(console: &'a Console, view: &'a View, name: &str, query: &str) -> Result<SourcePage<'a>, Response> {
     let unknown = || ApiError::from(Refusal::not_found("section", format!("scim.{name}"))).into_response();
-    let source = describe_source(view, view.scim_source(name).ok_or_else(unknown)?, console.app.now());
+    let source = view.scim_source(name).ok_or_else(unknown)?;
+    let unmanaged = scim_health::unmanaged_users_warning(view, &source);
+    let source = describe_source(view, source, console.app.now());
     let own = view.all::<ApiToken>("").filter(|(_, token)| token.source_name() == Some(name));
     let mut tokens = Vec::from_iter(own.filter_map(|(id, token)| token_row(console, view, id, token)));
     tokens.sort_by_key(|row| (!row.is_active, row.token.created));
@@ -51,7 +53,9 @@ fn page<'a>(console: &'a Console, view: &'a View, name: &str, query: &str) -> Re
         .filter(|(alarm, detail)| {
             *alarm != "scim_token_expiring" && message_html::argument(detail, "source") == Some(name)
         })
-        .map(|(_, detail)| message_html::render(&console.app.text, detail))
+        .map(|(_, detail)| detail)
+        .chain(&unmanaged)
+        .map(|detail| message_html::render(&console.app.text, detail))
         .collect();
     let frame = console.frame(MenuItem::Settings, query);
     Ok(SourcePage { frame, source, warnings, tokens, new_token: "", days: "366", problem: "" })

@@ -14,6 +14,9 @@ impl AuditFormatter<'_> {
         let (offboarding, scheduled) = (&self.text.offboarding, event.details["scheduled_ms"].as_u64().map(Wall));
         Some(match event.action {
             "rename_user" => [text.user_renamed(detail("former_name"), detail("name")), text.not_renamed(who())],
+            "merge_users" => [text.users_merged(detail("name"), who()), not_changed()],
+            "separate_user" if detail("name").is_empty() => [text.user_unmanaged(who()), not_changed()],
+            "separate_user" => [text.users_separated(who(), detail("name")), not_changed()],
             "rename_group" => [
                 text.group_renamed(detail("former_name"), detail("name")),
                 text.not_renamed(self.render_item("groups", event)),

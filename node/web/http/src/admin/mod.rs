@@ -13,6 +13,7 @@ mod configuration;
 mod crud;
 pub mod deletions;
 mod directory;
+mod duplicates;
 pub mod enrolment;
 mod failover;
 mod groups;
@@ -78,6 +79,7 @@ fn declared_routes() -> Routes {
         .merge(offboarding::routes())
         .merge(groups::routes())
         .merge(names::routes())
+        .merge(duplicates::routes())
         .merge(import::routes())
         .merge(bulk::routes())
         .merge(invitations::routes())

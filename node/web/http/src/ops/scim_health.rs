@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use symbolon_core::fault::Message;
 use symbolon_core::state::{
-    ApiToken, CollectionValue, Namespace, Permission, ScimLookup, SectionName, StoredSection, View, status,
+    ApiToken, CollectionValue, Namespace, Permission, ScimLookup, ScimSource, SectionName, StoredSection, View,
+    status,
 };
 use symbolon_core::time::Wall;
 
@@ -22,6 +23,8 @@ const REFUSAL_TTL: Duration = Duration::from_secs(25 * 3600);
 const MAX_REFUSALS: usize = 20;
 /// Names and causes quote the request, and are truncated to this length.
 const MAX_QUOTED_CHARS: usize = 300;
+/// The most users that one warning names.
+const MAX_NAMED_USERS: usize = 100;
 
 const REFUSED: &str = "scim_requests_refused";
 const EXPIRING: &str = "scim_token_expiring";
@@ -165,27 +168,9 @@ pub(crate) fn alarms(app: &App, view: &View) -> Vec<(&'static str, String)> {
 pub fn alarm_details(app: &App, view: &View) -> Vec<(&'static str, Message)> {
     let now = app.now();
     let mut details = app.component::<RefusedRequests>().details(view, now);
+    details.extend(leaver_details(view).into_iter().map(|message| (REFUSED, message)));
     for source in view.scim_sources() {
         let name = source.name.as_str();
-        let leavers = view.unmanaged_leavers(name);
-        for user in &leavers {
-            let message = Message::new(
-                "scim_leaver_has_role",
-                "the SCIM source {source} deactivated the person who is also the local user {user:?}, but cannot \
-                 disable a local user with a role: disable this user",
-                &[&name, &view.user_name(user)],
-            );
-            details.push((REFUSED, message));
-        }
-        for user in view.orphaned_users(name).into_iter().filter(|user| !leavers.contains(user)) {
-            let message = Message::new(
-                "scim_user_orphaned",
-                "the SCIM source {source} can no longer deactivate the local user {user:?}, because their \
-                 provisioned duplicate was deleted: provision this person again from the source",
-                &[&name, &view.user_name(user)],
-            );
-            details.push((REFUSED, message));
-        }
         let is_own = |token: &ApiToken| token.source_name() == Some(name);
         // A source that is still being set up has neither tokens nor users.
         let is_connected = || {
@@ -213,6 +198,64 @@ pub fn alarm_details(app: &App, view: &View) -> Vec<(&'static str, Message)> {
         }
     }
     details
+}
+
+/// The active users who may have left, and whom their source cannot deactivate.
+fn leaver_details(view: &View) -> Vec<Message> {
+    let mut details = Vec::new();
+    for name in view.scim_source_names() {
+        let leavers = view.unmanaged_leavers(name);
+        for user in &leavers {
+            let message = Message::new(
+                "scim_leaver_has_role",
+                "the SCIM source {source} deactivated the person who is also the local user {user:?}, but cannot \
+                 disable a local user with a role: disable this user",
+                &[&name, &view.user_name(user)],
+            );
+            details.push(message);
+        }
+
+        // Removing a source does not resolve its leavers, but it can no longer be expected to deactivate other users.
+        if view.scim_source(name).is_none() {
+            continue;
+        }
+        for user in view.orphaned_users(name).into_iter().filter(|user| !leavers.contains(user)) {
+            let message = Message::new(
+                "scim_user_orphaned",
+                "the SCIM source {source} can no longer deactivate the local user {user:?}, because their \
+                 provisioned duplicate was deleted or got another externalId: provision this person again from the \
+                 source, merge the two users, or disable this user",
+                &[&name, &view.user_name(user)],
+            );
+            details.push(message);
+        }
+    }
+
+    details.extend(view.possible_leavers().map(|leaver| {
+        Message::new(
+            "scim_possible_leaver",
+            "the SCIM source {source} deactivated a person who may also be the active user {user:?}: disable this \
+             user, or run `symbolon user separate` with this name if they are another person",
+            &[&leaver.source, &view.user_name(leaver.user)],
+        )
+    }));
+    details
+}
+
+/// Lists the users of a source's provider whom no source manages, if there are any. This reads all users, and is
+/// normal before a source's first synchronization, so it is not an alarm.
+pub fn unmanaged_users_warning(view: &View, source: &ScimSource) -> Option<Message> {
+    let users = view.unmanaged_provider_users(source);
+    let names = Vec::from_iter(users.iter().take(MAX_NAMED_USERS).map(|user| view.user_name(user)));
+    (!users.is_empty()).then(|| {
+        Message::new(
+            "scim_users_unmanaged",
+            "the SCIM source {source} cannot deactivate some users of its provider ({count} in total: {users}): \
+             provision them from the source, disable them, or run `symbolon user separate` for each one that should \
+             stay unmanaged",
+            &[&source.name, &users.len(), &names.join(", ")],
+        )
+    })
 }
 
 const TOKEN_WARNING_S: u64 = 30 * 24 * 3600;
