@@ -20,22 +20,22 @@ const BEFORE_RESTORATION: usize = BEFORE_LIST + 2;
 
 /// An app with one group, which a removal by list empties. It rejects filtered paths, and its searches find nothing.
 #[derive(Default)]
-struct App {
-    users: BTreeMap<String, Value>,
+pub(crate) struct App {
+    pub users: BTreeMap<String, Value>,
     members: BTreeSet<String>,
     /// The number of requests before a 429.
     budget: usize,
     /// The status with which reading an account fails.
-    read_error: Option<u16>,
+    pub read_error: Option<u16>,
     /// The status with which adding members fails.
     addition_error: Option<u16>,
-    quirk: Option<Quirk>,
+    pub quirk: Option<Quirk>,
 }
 
 /// Can respond instead of the app, given the method and the path.
 type Quirk = fn(&App, &str, &str) -> Option<ScimResult>;
 
-fn rejection(status: u16) -> ScimResult {
+pub(crate) fn rejection(status: u16) -> ScimResult {
     Err(ScimError { status, problem: format!("HTTP {status}"), ..ScimError::default() })
 }
 
@@ -82,7 +82,7 @@ impl App {
         Ok(Value::Null)
     }
 
-    fn listing(&self) -> ScimResult {
+    pub fn listing(&self) -> ScimResult {
         Ok(json!({ "totalResults": self.users.len(), "Resources": Vec::from_iter(self.users.values()) }))
     }
 
@@ -95,10 +95,10 @@ impl App {
 }
 
 /// Sends batches as a node does.
-struct Sender {
-    it: Fixture,
-    planner: Planner,
-    app: App,
+pub(crate) struct Sender {
+    pub it: Fixture,
+    pub planner: Planner,
+    pub app: App,
 }
 
 impl Sender {
@@ -151,16 +151,21 @@ impl Sender {
     }
 
     /// Sends one batch with a new planner, as another node would.
-    fn take_over(&mut self) {
+    pub fn take_over(&mut self) {
         self.planner = self.it.planner();
         self.send(1, UNLIMITED);
     }
 
-    fn compare(&mut self) {
+    pub fn compare(&mut self) {
         self.app.budget = UNLIMITED;
         let (view, target) = (self.it.view(), self.it.target());
         let mut comparison = Comparison::new(view, &target, self.it.cluster.now(0).wall);
-        while let ComparisonStep::Send(request) = comparison.step(&self.planner, view) {
+        loop {
+            let request = match comparison.step(&self.planner, view) {
+                ComparisonStep::Send(request) => request,
+                ComparisonStep::Yield => continue,
+                ComparisonStep::Done => break,
+            };
             comparison.receive(
                 &self.planner,
                 view,
@@ -169,6 +174,7 @@ impl Sender {
         }
         let mut changes = comparison.completion(&self.planner, view);
         changes.extend(comparison.updates.iter().filter_map(|update| update.change(view)));
+        changes.append(&mut comparison.changes);
         self.it.commit(changes);
     }
 

@@ -19,8 +19,8 @@ use crate::settings_general::save_section;
 
 pub(crate) struct Fixture {
     pub cluster: Cluster,
-    app: String,
-    tracker: StatusTracker,
+    pub app: String,
+    pub tracker: StatusTracker,
 }
 
 impl Fixture {
@@ -122,8 +122,17 @@ impl Fixture {
         steps
     }
 
+    /// Stores the open removals, as a node does after each update.
+    pub fn store_removals(&mut self) {
+        self.update();
+        let updates = self.tracker.removal_updates();
+        self.commit(Vec::from_iter(updates.iter().filter_map(|update| update.change(self.view()))));
+        self.update();
+        assert!(self.tracker.removal_updates().is_empty());
+    }
+
     /// The IDs and texts of the alarm's details, if nothing changes for this long.
-    fn alarm_after_s(&mut self, seconds: u64) -> String {
+    pub fn alarm_after_s(&mut self, seconds: u64) -> String {
         self.update();
         let then = self.cluster.now(0).tick.after(Duration::from_secs(seconds));
         let overdue = self.tracker.unconfirmed_removals(self.view()).into_iter().filter(|it| it.is_overdue(then));

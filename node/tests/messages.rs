@@ -18,6 +18,7 @@ const MESSAGE_SOURCES: &[&str] = &[
     "core/src/request/",
     "core/src/login/",
     "core/src/oauth/",
+    "core/src/provisioning/open_removals.rs",
     "core/src/provisioning/removals.rs",
     "core/src/replica/requests/decide.rs",
     "core/src/replica/readiness/conditions.rs",

@@ -59,13 +59,17 @@ async fn api(world: &TestNode, method: &str, path: &str, body: Value, status: u1
 }
 
 async fn wait_for_state(world: &TestNode, state: &str) -> Value {
+    wait_for(world, |status| status["state"] == state).await
+}
+
+async fn wait_for(world: &TestNode, is_reached: impl Fn(&Value) -> bool) -> Value {
     let start = Instant::now();
     loop {
         let status = api(world, "GET", STATUS, Value::Null, 200).await;
-        if status["state"] == state {
+        if is_reached(&status) {
             return status;
         }
-        assert!(start.elapsed() < Duration::from_secs(30), "not {state}: {status}");
+        assert!(start.elapsed() < Duration::from_secs(30), "{status}");
         tokio::time::sleep(Duration::from_millis(25)).await;
     }
 }
@@ -172,7 +176,39 @@ async fn cli_approves_and_reports_the_confirmation_of_an_offboarding() {
     run("settings set provisioning.crm paused=true");
     assert!(offboard("tom").contains("deactivation pending: provisioning is paused"));
     assert!(node.run_failing(&["provisioning", "approve", "crm"]).contains("paused"));
+    eventually("the removal is stored", || run("provisioning status crm")["open_removals"][0]["user"] == "tom");
     let removal = node.run(&["settings", "remove", "provisioning.crm"], "");
     assert!(String::from_utf8_lossy(&removal.stdout).contains("stay active"));
     assert_eq!(run("provisioning list"), json!([]));
+
+    assert!(String::from_utf8_lossy(&node.run(&["provisioning", "list"], "").stdout).contains("tom in crm"));
+    assert_eq!(run("provisioning dismiss crm --all")["changed"], true);
+    assert!(node.run_failing(&["provisioning", "dismiss", "crm", "--all"]).contains("no open removals"));
+
+    run(&format!("settings set provisioning.crm url={} token=scim-token", app.url));
+    assert!(String::from_utf8_lossy(&node.run(&["app", "delete", "crm"], "").stdout).contains("stay active"));
+}
+
+#[tokio::test]
+async fn removal_outlasts_its_app_until_the_console_dismisses_it() {
+    let app = start_app(Arc::new(AtomicBool::new(true))).await;
+    let world = start_node(&app).await;
+    api(&world, "POST", APPROVE, Value::Null, 204).await;
+    wait_for_state(&world, "in_sync").await;
+    world.admin_ok("PUT", "users/bob/offboarding", json!({})).await;
+    wait_for(&world, |status| status["open_removals"][0]["user"] == "bob").await;
+
+    world.admin_ok("DELETE", "clients/crm", Value::Null).await;
+    let list = api(&world, "GET", "provisioning", Value::Null, 200).await;
+    assert_eq!(list["stopped_removals"][0]["user"], "bob");
+    for (users, status) in [(json!([]), 400), (json!(["bob", "alice"]), 404)] {
+        api(&world, "POST", &format!("{STATUS}/dismiss"), json!({ "users": users }), status).await;
+    }
+
+    let mut alice = Browser::new(&world);
+    alice.password("alice").await.expect(200);
+    assert!(html(&alice.get(PAGE).await.expect(200)).contains(r#"name="dismiss" value="bob""#));
+    alice.post(PAGE, &[("dismiss", "bob")]).await.expect(303);
+    alice.get(PAGE).await.expect(404);
+    assert!(api(&world, "GET", "audit", Value::Null, 200).await.to_string().contains(r#""dismissed":["bob"]"#));
 }

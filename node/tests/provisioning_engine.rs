@@ -11,6 +11,8 @@ use crate::common::TestNode;
 use crate::common::browser::{Browser, ISSUER};
 use crate::common::receiver::{MockReceiver, Received, Reply};
 
+mod presets;
+
 const STATUS: &str = "clients/crm/provisioning";
 
 /// It ignores `startIndex`, returns groups without members, and removes members only by a list of values.
@@ -586,6 +588,8 @@ async fn chosen_name_adopts_an_account_only_after_an_approval() {
     let approve = format!("/api/admin/{STATUS}/approve");
     it.node.json("POST", &approve, Some(json!({ "plan_id": both["plan_id"] }))).await.expect(409);
     it.node.json("POST", &approve, Some(json!({ "plan_id": one["plan_id"] }))).await.expect(204);
+    it.wait_for(|status| status["open_removals"][0]["cause"] == "active_account").await;
+    it.node.admin_ok("POST", &format!("{STATUS}/dismiss"), json!({ "users": ["boss"] })).await;
     assert_eq!(it.synchronized_accounts().await, ["boss", "eva+"]);
     assert!(it.node.admin_ok("GET", "audit", Value::Null).await.to_string().contains(r#""adoptions":["eva"]"#));
 }

@@ -10,10 +10,11 @@ use super::desired::{Account, Difference, Lane, PendingAction};
 use super::listing::{Pager, Paging};
 use super::membership::{MemberRemoval, Removed};
 use super::scim::{self, ScimError, ScimRequest, ScimResult, USERS};
+use super::unmanaged::{account_names, user_names};
 use super::{Planner, Preset};
 use crate::crdt::{Cell, Dot};
 use crate::request::Change;
-use crate::state::provisioning::{Presence, check_remote_id};
+use crate::state::provisioning::{ACCOUNT_STATUS, Presence, check_remote_id};
 use crate::state::{CellId, ProvisionedUser, View};
 use crate::time::Wall;
 
@@ -128,6 +129,7 @@ pub struct AccountSync {
     has_intent: bool,
     /// Whether a request was returned, whose outcome must be recorded.
     pub(super) has_sent: bool,
+    has_unverified_removal: bool,
 }
 
 impl AccountSync {
@@ -148,8 +150,12 @@ impl AccountSync {
             conflict: None,
             problem: None,
             has_intent: false,
+            has_unverified_removal: false,
             has_sent: false,
         };
+        let names = user_names(view, id, &sync.account.record);
+        sync.account.record.remember_names(names);
+
         let Account { record, desired, .. } = &sync.account;
         // A verified address identifies its user, even if they chose it.
         sync.has_chosen_name = record.remote_id.is_none()
@@ -206,6 +212,11 @@ impl AccountSync {
             record.problem.clone_from(&self.problem);
         }
         self.has_sent.then(|| self.update(record, true))
+    }
+
+    /// Whether the attempt has left a removal unverified, which a comparison may be able to verify.
+    pub fn needs_comparison(&self) -> bool {
+        self.has_unverified_removal
     }
 
     fn update(&self, record: ProvisionedUser, has_sent: bool) -> RecordUpdate {
@@ -280,6 +291,7 @@ impl AccountSync {
             }
             self.is_identified = true;
             self.appears_inactive = scim::is_active(user) == Some(false);
+            self.account.record.remember_names(account_names(user));
         }
         let Account { record, desired, .. } = &mut self.account;
         match step {
@@ -320,7 +332,8 @@ impl AccountSync {
                 if removed == Removed::Confirmed && (self.appears_inactive || record.active != Presence::Present) {
                     record.groups_to_recheck.get_or_insert_default().insert(removal.group().to_owned());
                 }
-                record.unverified = record.unverified.or((removed == Removed::Unverified).then_some(true));
+                record.set_unverified(removal.group(), removed == Removed::Unverified);
+                self.has_unverified_removal |= removed == Removed::Unverified;
                 Ok(self.next_step())
             }
         }
@@ -380,7 +393,10 @@ impl AccountSync {
             return Err(ScimError::new("the app accepted the request, but did not change the account's status"));
         }
         record.confirm(if is_active { Presence::Present } else { Presence::Absent }, now);
-        record.unverified = (found.is_none() && !is_active).then_some(true);
+        if found.is_none() && !is_active {
+            record.set_unverified(ACCOUNT_STATUS, true);
+            self.has_unverified_removal = true;
+        }
         Ok(self.next_step())
     }
 

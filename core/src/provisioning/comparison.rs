@@ -19,12 +19,13 @@ use super::desired::{SCAN_STEP, record_ids};
 use super::listing::{Pager, Paging};
 use super::membership::{requires_search, shows_members};
 use super::scim::{self, GROUPS, NO_SUCH_ID, ScimError, ScimRequest, ScimResult, USERS};
+use super::unmanaged::AccountInventory;
 use super::{Planner, Preset, RecordUpdate, TargetMark, digest};
 use crate::apps::subject_for_app;
 use crate::compact::{CollectTree, CompactSort};
 use crate::crdt::VersionVector;
 use crate::request::Change;
-use crate::state::provisioning::{Presence, ledger_id};
+use crate::state::provisioning::{ACCOUNT_STATUS, Presence, ledger_id};
 use crate::state::text::check_name;
 use crate::state::{
     CellId, CollectionValue, ProvisionedGroup, ProvisionedUser, ProvisioningMark, ProvisioningTarget, Sub,
@@ -115,6 +116,8 @@ enum Query {
     UnconfirmedAccount(String),
     /// The groups of the account under review.
     GroupsOf(String),
+    /// An unmanaged account that an earlier comparison found, but that the pages lacked.
+    Unmanaged(String),
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -131,7 +134,7 @@ struct Review {
     update: RecordUpdate,
 }
 
-/// One pass over an app: first its groups, then its pages of users, then each record of the ledger.
+/// One pass over an app: its groups, its pages of users, each record of the ledger, and then the unmanaged accounts.
 #[derive(Debug, Default)]
 pub struct Comparison {
     started: Wall,
@@ -151,6 +154,10 @@ pub struct Comparison {
     /// The managed accounts in the pages, by the hash of their remote ID and ledger ID.
     listed: BTreeMap<u64, Observation>,
     pager: Pager,
+    is_fully_listed: bool,
+    inventory: AccountInventory,
+    /// Whether the app is known to reveal members, so that a missing one verifies a removal.
+    shows_members: bool,
     /// Whether the app does not reveal members, so that a missing one is not lost.
     hides_members: bool,
     /// Whether the app is known to reveal members only to a search.
@@ -164,7 +171,7 @@ pub struct Comparison {
     review: Option<Review>,
     /// Corrections of user records, for the caller to take and commit.
     pub updates: Vec<RecordUpdate>,
-    /// Corrections of group records, likewise.
+    /// Corrections of group records and unmanaged accounts, likewise.
     pub changes: Vec<Change>,
     /// Whether concurrent changes left a difference undecided.
     pub needs_repeat: bool,
@@ -187,6 +194,8 @@ impl Comparison {
             is_hourly: comparison_age(view, target, now) >= INTERVAL,
             queries: [Query::Page, Query::FilterTest].into_iter().chain(groups).collect(),
             queries_memberships: true,
+            inventory: AccountInventory::new(view, target),
+            shows_members: shows_members(view, target) == Some(true),
             hides_members: shows_members(view, target) == Some(false),
             requires_search: requires_search(view, target),
             ..Comparison::default()
@@ -208,16 +217,23 @@ impl Comparison {
                     Query::FilterTest => ScimRequest::search(GROUPS, "members.value", NO_SUCH_ID),
                     Query::Page => self.pager.request(ScimRequest::list_users()),
                     Query::Duplicate(id, _) => ScimRequest::set_active(id, false),
-                    Query::Account(id) | Query::DuplicateStatus(id, _) => ScimRequest::read(USERS, id),
+                    Query::Account(id) | Query::Unmanaged(id) | Query::DuplicateStatus(id, _) => {
+                        ScimRequest::read(USERS, id)
+                    }
                     Query::UnconfirmedAccount(id) => ScimRequest::search(USERS, "externalId", id),
                     Query::GroupsOf(id) => ScimRequest::search(GROUPS, "members.value", id),
                 });
             }
             self.finish_review();
             let prefix = ledger_id(planner.target().generation, "");
-            let Some(id) = record_ids(view, prefix, &self.last_record).next() else { return ComparisonStep::Done };
-            self.begin_review(view, &id);
-            self.last_record = id;
+            if let Some(id) = record_ids(view, prefix, &self.last_record).next() {
+                self.begin_review(view, &id);
+                self.last_record = id;
+            } else if let Some(remote_id) = self.inventory.next_unseen() {
+                self.queries.push(Query::Unmanaged(remote_id));
+            } else if !self.inventory.advance(&planner.scope, view, &mut self.changes) {
+                return ComparisonStep::Done;
+            }
         }
         ComparisonStep::Yield
     }
@@ -245,6 +261,9 @@ impl Comparison {
             } else if !self.hides_members {
                 for (group, members) in &self.members {
                     correct_membership(&mut record, group, members.contains(&hash));
+                    if self.shows_members {
+                        record.set_unverified(group, false);
+                    }
                 }
                 if !is_old && record != stored {
                     (record, self.needs_repeat) = (stored.clone(), true);
@@ -297,6 +316,15 @@ impl Comparison {
             (Query::DuplicateStatus(id, external_id), Ok(user)) if scim::is_active(&user) == Some(true) => {
                 self.active_duplicates.insert(external_id, id);
             }
+            (Query::Unmanaged(id), _) if planner.owner(view, &id).is_some() => self.inventory.note_resolved(&id),
+            (Query::Unmanaged(id), Ok(user)) if scim::remote_id(&user, "id").is_ok() => {
+                self.inventory.note_account(&id, &user);
+            }
+            (Query::Unmanaged(id), Err(error))
+                if error.status == 404 || error.is_refusal() && self.is_fully_listed =>
+            {
+                self.inventory.note_resolved(&id);
+            }
             (query, result) => self.receive_for_review(planner, view, &query, result),
         }
     }
@@ -331,12 +359,15 @@ impl Comparison {
             self.has_failed = true;
             return;
         };
-        if self.pager.advance(page) == Paging::More {
-            self.queries.push(Query::Page);
+        match self.pager.advance(page) {
+            Paging::More => self.queries.push(Query::Page),
+            end => self.is_fully_listed = end == Paging::Complete,
         }
+
         for user in users {
             let Ok(remote_id) = scim::remote_id(user, "id") else { continue };
             if let Some(id) = planner.owner(view, &remote_id) {
+                self.inventory.note_resolved(&remote_id);
                 // Without an entry, the review reads the account, and forgets it if it is another person's.
                 if view.provisioned_user(id).is_some_and(|record| !scim::is_other_account(user, &record)) {
                     self.listed.insert(digest(&[remote_id.as_str(), &**id]), observe(planner, view, id, user));
@@ -344,12 +375,14 @@ impl Comparison {
             } else if scim::is_active(user) == Some(true) && planner.is_duplicate(view, &remote_id, user) {
                 let external_id = scim::text(user, "externalId").unwrap_or_default();
                 self.queries.push(Query::Duplicate(remote_id, external_id.to_owned()));
-            } else if let Some((id, record)) = orphan_record(planner, view, user, remote_id)
+            } else if let Some((id, record)) = orphan_record(planner, view, user, remote_id.clone())
                 && self.orphans.insert(id.clone())
             {
                 self.updates.push(RecordUpdate::removal(view, &id).with_record(record));
                 // The groups were read before this account counted as managed.
                 self.needs_repeat = true;
+            } else {
+                self.inventory.note_account(&remote_id, user);
             }
         }
     }
@@ -387,10 +420,13 @@ impl Comparison {
                     && scim::text(&list, "nextCursor").is_none();
                 for group in self.members.keys().filter(|group| is_complete || ids.contains(group)) {
                     correct_membership(record, group, ids.contains(group));
+                    if self.shows_members {
+                        record.set_unverified(group, false);
+                    }
                 }
             }
             // Without this filter, the groups count as empty, unless they are known to omit their members.
-            (Query::GroupsOf(_), Err(ScimError { status: 400 | 501, .. })) => {
+            (Query::GroupsOf(_), Err(ScimError { status: 400 | 412 | 501, .. })) => {
                 self.queries_memberships = false;
                 self.hides_members |= self.requires_search;
                 for group in self.members.keys().filter(|_| !self.hides_members) {
@@ -414,6 +450,11 @@ impl Comparison {
             changes.extend(TargetMark::ComparisonFailed.set(view, target, view.read.wall, 0));
             return changes;
         }
+        changes.extend(if self.is_fully_listed && !self.inventory.is_truncated {
+            TargetMark::ListingIncomplete.clear(view, target)
+        } else {
+            TargetMark::ListingIncomplete.note(target)
+        });
         changes.extend(TargetMark::Compared.set(view, target, self.started, 0));
         changes.extend(TargetMark::ComparisonFailed.clear(view, target));
         // A group that is no longer sent was kept until now, to detect members that late requests have added.
@@ -481,6 +522,9 @@ fn corrected(recorded: Presence, is_present: bool) -> Presence {
 fn correct_account(record: &mut ProvisionedUser, observation: Observation) {
     if record.active == Presence::Absent && observation.is_active == Some(true) {
         record.is_contradicted = Some(true);
+    }
+    if record.active == Presence::Absent && observation.is_active == Some(false) {
+        record.set_unverified(ACCOUNT_STATUS, false);
     }
     record.active = observation.is_active.map_or(record.active, |is_active| corrected(record.active, is_active));
     record.digest = record.digest.filter(|_| !observation.has_other_attributes);

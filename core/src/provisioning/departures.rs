@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use super::adoption::has_unreviewed_name;
 use super::desired::{Account, DesiredAccount};
+use super::unmanaged::user_names;
 use super::{Planner, RecordUpdate, TargetMark};
 use crate::state::provisioning::Presence;
 use crate::state::{ProvisionedUser, ProvisioningTarget, View};
@@ -52,8 +53,9 @@ impl Departures {
                 self.pending.insert(id.clone(), for_search(record.clone()));
             }
         } else if let Some(desired) = &account.desired {
-            let prepared =
+            let mut prepared =
                 ProvisionedUser { confirmed_at: record.confirmed_at, ..prepare(view, target, id, desired) };
+            prepared.remember_names(record.known_names.clone().unwrap_or_default());
             self.unrecorded.insert(id.clone(), prepared);
         // A newer confirmation is the result of the search.
         } else if let Some(prepared) = prepared.filter(|it| it.confirmed_at == record.confirmed_at)
@@ -85,6 +87,7 @@ fn prepare(view: &View, target: &ProvisioningTarget, id: &str, desired: &Desired
         external_id: desired.external_id.clone(),
         user_name,
         has_chosen_name: is_unproven.then_some(true),
+        known_names: Some(user_names(view, id, &ProvisionedUser::default())),
         ..ProvisionedUser::default()
     })
 }
@@ -96,6 +99,7 @@ fn for_search(record: ProvisionedUser) -> ProvisionedUser {
         user_name: record.user_name,
         has_chosen_name: record.has_chosen_name,
         conflict_email: record.conflict_email,
+        known_names: record.known_names,
         creation_status: record.creation_status.or(Some(0)),
         active: Presence::InDoubt,
         ..ProvisionedUser::default()

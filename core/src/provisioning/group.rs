@@ -80,7 +80,7 @@ impl GroupSync {
             }
             return Ok(record.remote_id.clone());
         }
-        let is_rejected = result.as_ref().is_err_and(|error| matches!(error.status, 400 | 501));
+        let is_rejected = result.as_ref().is_err_and(ScimError::is_definite);
         if is_rejected && !self.has_searched && !self.needs_plain_search {
             self.needs_plain_search = true;
             return Ok(None);

@@ -4,11 +4,13 @@ use serde_json::json;
 
 use super::PendingAdoption;
 use super::adoption::approval_id;
+use super::open_removals::obsolete_dismissals;
 use crate::compact::CollectTree;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal};
 use crate::state::provisioning::ledger_id;
 use crate::state::{
-    CellId, CollectionValue, ProvisionedGroup, ProvisionedUser, ProvisioningMark, ProvisioningTarget, View,
+    CellId, CollectionValue, ProvisionedGroup, ProvisionedUser, ProvisioningMark, ProvisioningTarget,
+    UnmanagedAccount, View,
 };
 use crate::time::Wall;
 
@@ -43,6 +45,8 @@ pub enum TargetMark {
     ComparisonFailed,
     /// The app has revealed a member only to a search, so a group that shows none proves nothing without one.
     MembersSearched,
+    /// The last comparison could not list all the app's accounts.
+    ListingIncomplete,
 }
 
 impl TargetMark {
@@ -62,6 +66,7 @@ impl TargetMark {
             TargetMark::RemovalUnchecked => "unchecked",
             TargetMark::ComparisonFailed => "comparison-failed",
             TargetMark::MembersSearched => "members-searched",
+            TargetMark::ListingIncomplete => "listing-incomplete",
         }
     }
 
@@ -199,8 +204,13 @@ impl Decision for SyncProvisioning {
 /// Removes up to `limit` records of targets that no longer exist.
 pub fn obsolete_records(view: &View, limit: usize) -> Vec<Change> {
     let current = Vec::from_iter(view.provisioning_targets().map(|target| ledger_id(target.generation, "")));
-    let mut changes = Vec::new();
-    for collection in [ProvisioningMark::COLLECTION, ProvisionedGroup::COLLECTION, ProvisionedUser::COLLECTION] {
+    let mut changes = obsolete_dismissals(view, limit);
+    for collection in [
+        ProvisioningMark::COLLECTION,
+        UnmanagedAccount::COLLECTION,
+        ProvisionedGroup::COLLECTION,
+        ProvisionedUser::COLLECTION,
+    ] {
         let mut ids = view.ids(collection, "");
         while let Some(id) = ids.next().filter(|_| changes.len() < limit && view.knows(collection)) {
             match current.iter().find(|prefix| id.starts_with(prefix.as_str())) {

@@ -92,7 +92,7 @@ impl MembershipCheck {
             return Ok(self.receive_group(result));
         }
         let list = match result {
-            Err(error) if !error.is_refusal() && error.status != 404 => return Err(error),
+            Err(error) if !error.is_definite() => return Err(error),
             other => other.unwrap_or_default(),
         };
         let is_group = |group: &Json| scim::remote_id(group, "id").is_ok_and(|id| id == self.group);

@@ -26,12 +26,14 @@ mod guard;
 mod listing;
 mod marks;
 mod membership;
+mod open_removals;
 mod planner;
 mod preset;
 mod removals;
 mod scim;
 mod status;
 mod tracker;
+mod unmanaged;
 
 pub use account::{AccountSync, RecordUpdate};
 pub use adoption::PendingAdoption;
@@ -40,15 +42,17 @@ pub use desired::{Lane, PendingAction};
 pub use group::{GroupSync, MemberAdditions};
 pub(crate) use marks::hold_activations;
 pub use marks::{ApproveProvisioning, SyncProvisioning, TargetMark, obsolete_records};
+pub use open_removals::{DismissRemovals, RemovalStatus, apps_with_open_removals, open_removals};
 pub use planner::{Batch, Planner};
 pub use preset::{Preset, warns_of_name_id};
-pub use removals::UnconfirmedRemoval;
+pub use removals::{RemovalUpdate, UnconfirmedRemoval};
 pub use scim::{ScimError, ScimRequest, ScimResult, check_connection, may_concern_one_item, parse_response};
 pub use status::{
     AccountState, AccountStatus, MAX_STATUS_ITEMS, PendingItem, PlanCounts, ProvisioningState, ProvisioningStatus,
     StatusScan, user_accounts,
 };
 pub use tracker::StatusTracker;
+pub use unmanaged::{UnmanagedAccountStatus, unmanaged_accounts};
 
 use crate::state::{Destination, ProvisioningTarget, SectionName};
 

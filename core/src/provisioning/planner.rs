@@ -23,6 +23,8 @@ use serde_json::Value as Json;
 
 use super::desired::{Account, AccountScan, Lane, SCAN_STEP, TargetScope, record_ids};
 use super::guard::{GUARDED_LANES, MIN_REMOVAL_LIMIT, RemovalGuard};
+use super::open_removals::{in_ledger, removal_id};
+use super::unmanaged::{matched_user, matched_users};
 use super::{TargetMark, digest, scim};
 use crate::crdt::{Cell, VersionVector};
 use crate::delivery::{Backoff, Freshness};
@@ -30,7 +32,8 @@ use crate::request::Change;
 use crate::state::provisioning::ledger_id;
 use crate::state::{
     Alias, AppDenial, CellId, CollectionValue, Credential, FormerSubjects, Membership, Namespace, OffboardingRecord,
-    Profile, ProvisionedUser, ProvisioningTarget, Sub, SubjectOwner, UpstreamIdentity, View, status,
+    OpenRemoval, Profile, ProvisionedUser, ProvisioningTarget, Sub, SubjectOwner, UnmanagedAccount, UpstreamIdentity,
+    View, status,
 };
 use crate::time::{Now, Tick, Wall};
 
@@ -67,9 +70,9 @@ struct QueueEntry {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Queue {
+struct Queue {
     entries: BTreeMap<Arc<str>, QueueEntry>,
-    pub by_time: BTreeSet<(Tick, Arc<str>)>,
+    by_time: BTreeSet<(Tick, Arc<str>)>,
     burst: Burst,
     /// Replaces [`MAX_BATCH_ITEMS`] after an interruption.
     batch_limit: Option<usize>,
@@ -105,11 +108,11 @@ impl Queue {
         }
     }
 
-    pub fn ids(&self) -> impl Iterator<Item = &Arc<str>> {
+    fn ids(&self) -> impl Iterator<Item = &Arc<str>> {
         self.entries.keys()
     }
 
-    pub fn set_goal(&mut self, id: &Arc<str>, goal: Option<u64>, now: Tick) {
+    fn set_goal(&mut self, id: &Arc<str>, goal: Option<u64>, now: Tick) {
         if goal.is_some() && !self.entries.contains_key(id) {
             self.burst.note_item(now);
         }
@@ -207,6 +210,10 @@ impl Planner {
         self.dirty.extend(self.queues[Lane::Add as usize].ids().cloned());
     }
 
+    pub(super) fn is_scanning(&self) -> bool {
+        self.scan.is_some()
+    }
+
     /// Performs a bounded part of the update. Returns false once it is complete.
     pub fn advance(&mut self, view: &View, now: Tick) -> bool {
         self.advance_with(view, now, &mut |_, _, _| {})
@@ -243,6 +250,12 @@ impl Planner {
         match cell.collection {
             ProvisionedUser::COLLECTION if id.starts_with(&ledger_id(self.scope.target.generation, "")) => {
                 self.dirty.insert(id.clone());
+            }
+            OpenRemoval::COLLECTION if id.starts_with(&removal_id(&self.scope.target.app, "")) => {
+                self.dirty.insert(in_ledger(self.scope.target.generation, id).into());
+            }
+            UnmanagedAccount::COLLECTION if id.starts_with(&ledger_id(self.scope.target.generation, "")) => {
+                self.dirty.extend(matched_user(id).map(Arc::<str>::from));
             }
             Profile::COLLECTION => {
                 self.note_user(view, id);
@@ -290,6 +303,7 @@ impl Planner {
         let prefix = ProvisionedUser::id_prefix(generation, user);
         let queued = self.queues[Lane::Add as usize].entries.range(Arc::<str>::from(prefix.as_str())..);
         self.dirty.extend(queued.map(|(id, _)| id.clone()).take_while(|id| id.starts_with(&prefix)));
+        self.dirty.extend(matched_users(view, &prefix));
         self.dirty.extend(record_ids(view, prefix, ""));
         if let Some(sub) = view.get::<Sub>(user) {
             self.dirty.insert(ProvisionedUser::id(generation, user, *sub).into());

@@ -44,7 +44,7 @@ const PRESETS: &[Preset] = &[
         ..STANDARD
     },
     Preset { name: "github", links_by_name_id: true, ..STANDARD },
-    Preset { name: "gitlab", removes_by_list: true, ..STANDARD },
+    Preset { name: "gitlab", updates: &[], removes_by_list: true, ..STANDARD },
     Preset { name: "open-webui", updates: &[UserName, ExternalId, DisplayName], ..EMAIL_NAMES },
     Preset { name: "sentry", updates: &[], ..EMAIL_NAMES },
     Preset { name: "zulip", updates: &[UserName, DisplayName], uses_formatted_name: true, ..EMAIL_NAMES },

@@ -66,7 +66,12 @@ impl ScimError {
 
     /// Whether the app refuses this kind of read, so that a retry cannot succeed.
     pub(super) fn is_refusal(&self) -> bool {
-        self.suggests_alternative() || self.status == 403
+        self.suggests_alternative() || matches!(self.status, 403 | 412)
+    }
+
+    /// Whether the app has rejected the request itself. Apps use many statuses for a query that they do not support.
+    pub(super) fn is_definite(&self) -> bool {
+        matches!(self.status, 400..=499 | 501)
     }
 
     /// Whether the app cannot change the attribute, whatever its value.

@@ -3,6 +3,7 @@
 use super::adoption::CHOSEN_NAME;
 use super::desired::{Account, PendingAction, TargetScope};
 use super::marks::can_approve_activations;
+use super::open_removals::{Cause, RemovalStatus, list_removals};
 use super::planner::needs_more_than;
 use super::{Planner, StatusTracker, TargetMark, destination};
 use crate::delivery::Freshness;
@@ -29,7 +30,7 @@ pub enum ProvisioningState {
     ActivationsHeld,
     /// Activations and additions wait for unreachable members, or for approval.
     WaitingForPeers,
-    /// The app is unavailable, or rejects an item.
+    /// The app is unavailable, rejects an item, or has a leaver's unmanaged account.
     Failing,
     /// Changes or a requested comparison are in progress.
     Pending,
@@ -138,6 +139,12 @@ pub struct ProvisioningStatus {
     pub compared_at: Option<Wall>,
     /// Whether a requested comparison is unfinished.
     pub is_sync_requested: bool,
+    /// Up to [`MAX_STATUS_ITEMS`] removals that are neither confirmed nor dismissed.
+    pub open_removals: Vec<RemovalStatus>,
+    /// The number of leavers whose name or address an unmanaged account has.
+    pub leavers_with_accounts: usize,
+    /// Whether the last comparison could not list all the app's accounts.
+    pub is_listing_incomplete: bool,
 }
 
 impl ProvisioningStatus {
@@ -151,7 +158,7 @@ impl ProvisioningStatus {
     }
 
     /// Adds the groups and the state to the numbers of the users.
-    pub(super) fn complete(self, planner: &Planner, view: &View) -> ProvisioningStatus {
+    pub(super) fn complete(self, planner: &Planner, view: &View, is_closing_removals: bool) -> ProvisioningStatus {
         let (target, sizes, mut status) = (planner.target(), planner.lane_sizes(), self);
         if let ProvisionedGroups::Listed(names) = &target.groups {
             status
@@ -168,6 +175,8 @@ impl ProvisioningStatus {
         }
         let has = |mark: TargetMark| mark.get(view, target).is_some();
         let held = planner.held_removal_lanes(view);
+        status.open_removals = list_removals(view, &target.app, &held, MAX_STATUS_ITEMS);
+        status.is_listing_incomplete = has(TargetMark::ListingIncomplete);
         status.held_removals = held.into_iter().map(|lane| sizes[lane as usize]).sum();
         status.compared_at = TargetMark::Compared.get(view, target).map(|mark| mark.at);
         status.is_sync_requested = has(TargetMark::SyncRequested);
@@ -183,8 +192,8 @@ impl ProvisioningStatus {
             (status.held_removals > 0, ProvisioningState::RemovalsHeld),
             (can_approve_activations(view, target), ProvisioningState::ActivationsHeld),
             (is_waiting, ProvisioningState::WaitingForPeers),
-            (status.error.is_some() || status.failing > 0, ProvisioningState::Failing),
-            (status.pending > 0 || status.is_sync_requested, ProvisioningState::Pending),
+            (status.error.is_some() || status.failing + status.leavers_with_accounts > 0, ProvisioningState::Failing),
+            (status.pending > 0 || status.is_sync_requested || is_closing_removals, ProvisioningState::Pending),
         ];
         status.state = states.into_iter().find_map(|(applies, state)| applies.then_some(state)).unwrap_or_default();
         status
@@ -284,14 +293,18 @@ pub fn user_accounts(view: &View, user: &str) -> Vec<AccountStatus> {
         let id = ProvisionedUser::id(target.generation, user, *view.get::<Sub>(user)?);
         let scope = TargetScope::read(view, target);
         let account = scope.account(view, &id);
+        let unmanaged = Cause::find_open(&scope, view, &id).into_iter().find(Cause::is_active_account);
         let (state, confirmed_at) = match (account.desired.is_some(), account.record.active) {
             (true, Presence::Present) => (AccountState::Active, account.record.confirmed_at),
             (true, _) => (AccountState::ActivationPending, None),
-            (false, Presence::Absent) => (AccountState::Deactivated, Some(account.record.confirmed_at?)),
+            (false, Presence::Absent) if unmanaged.is_none() => {
+                (AccountState::Deactivated, Some(account.record.confirmed_at?))
+            }
             (false, _) => (AccountState::DeactivationPending, None),
         };
         let failure = view.delivery_failure(&destination(&scope.target)).map(|failure| failure.problem.clone());
         let error = failure.or_else(|| account_problem(&account)).filter(|_| confirmed_at.is_none());
+        let error = unmanaged.map(|cause| cause.message().text).or(error);
         let is_unverified = state == AccountState::Deactivated && account.record.unverified == Some(true);
         Some(AccountStatus { app: scope.target.app, state, confirmed_at, is_unverified, error })
     }))

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::departures::Departures;
 use super::desired::{Account, PendingAction, TargetScope};
-use super::removals::{Removals, UnconfirmedRemoval};
+use super::removals::{RemovalUpdate, Removals, UnconfirmedRemoval};
 use super::status::{account_problem, shown_name};
 use super::{MAX_STATUS_ITEMS, PendingItem, Planner, ProvisioningStatus, RecordUpdate};
 use crate::request::Change;
@@ -137,7 +137,7 @@ impl StatusTracker {
     pub fn advance(&mut self, view: &View, now: Tick) -> bool {
         self.planner.advance_with(view, now, &mut |scope, id, account| {
             self.tally.replace(id, Summary::new(scope, view, id, account));
-            self.removals.note(view, id, account, now);
+            self.removals.note(view, &scope.target, id, account);
             self.departures.note(view, &scope.target, id, account);
         })
     }
@@ -150,12 +150,18 @@ impl StatusTracker {
             let error = if *is_ok { None } else { account_problem(&self.planner.scope.account(view, id)) };
             PendingItem { name: shown_name(view, id).to_owned(), action: *action, error }
         }));
-        status.complete(&self.planner, view)
+        status.leavers_with_accounts = self.removals.with_active_account.len();
+        status.complete(&self.planner, view, self.removals.has_obsolete_record())
     }
 
-    /// The oldest removals that the app has not confirmed, given the view of the last complete update.
+    /// The unconfirmed removals that the alarm reports, given the view of the last complete update.
     pub fn unconfirmed_removals(&self, view: &View) -> Vec<UnconfirmedRemoval> {
-        self.removals.oldest(&self.planner, view)
+        self.removals.for_alarm(&self.planner, view)
+    }
+
+    /// The open removals to store or to remove after an update.
+    pub fn removal_updates(&self) -> Vec<RemovalUpdate> {
+        self.removals.updates()
     }
 
     /// The records to commit for users who have lost access, and may have an account that the ledger lacks.
@@ -163,7 +169,7 @@ impl StatusTracker {
         self.departures.updates(view)
     }
 
-    /// The progress record to commit after an update, so that the alarm is raised again after a restart.
+    /// The progress record to commit after an update, so that older members raise the alarm too.
     pub fn progress(&self, view: &View, now: Wall) -> Option<Change> {
         self.removals.mark(view, self.planner.target(), now)
     }

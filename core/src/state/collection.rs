@@ -63,6 +63,8 @@ pub const COLLECTIONS: &[CollectionInfo] = &[
     progress_collection::<super::ProvisionedUser>(),
     progress_collection::<super::ProvisionedGroup>(),
     CollectionInfo { guard: Settings, ..progress_collection::<super::ProvisioningMark>() },
+    CollectionInfo { guard: Settings, ..progress_collection::<super::OpenRemoval>() },
+    progress_collection::<super::UnmanagedAccount>(),
     typed_collection::<Authenticator>(Commit12eaf8d, Account),
     typed_collection::<Passkey>(Commit12eaf8d, By(guard::guard_passkey)),
     typed_collection::<RecoveryCodes>(Commit12eaf8d, Account),

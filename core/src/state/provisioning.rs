@@ -16,7 +16,11 @@ use crate::time::Wall;
 const MAX_REMOTE_ID_BYTES: usize = 256;
 /// The space for a record's unfinished restorations, which is enough for about 1,200 UUIDs.
 const MAX_RESTORATION_BYTES: usize = 48 << 10;
-const SEPARATOR: char = '\u{1f}';
+/// The number of current and former names and addresses that a record keeps.
+const MAX_KNOWN_NAMES: usize = 16;
+pub(crate) const SEPARATOR: char = '\u{1f}';
+/// Stands for an account's deactivation among the groups from which it is removed. No remote ID is empty.
+pub(crate) const ACCOUNT_STATUS: &str = "";
 
 /// Whether an account is active in the app, or is a member of a group there.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
@@ -96,6 +100,12 @@ pub struct ProvisionedUser {
     /// Set if the app has shown the account as active after its deactivation, so that a new one must be verified.
     #[n(19)]
     pub(crate) is_contradicted: Option<bool>,
+    /// The hashes of the names and addresses that the user or the account has had, the latest last.
+    #[n(20)]
+    pub(crate) known_names: Option<Vec<u64>>,
+    /// What `unverified` refers to: the remote IDs of groups, or [`ACCOUNT_STATUS`].
+    #[n(21)]
+    pub(crate) unverified_parts: Option<BTreeSet<String>>,
 }
 
 /// The other members of a group, which some apps remove together with the requested one.
@@ -189,6 +199,38 @@ impl ProvisionedUser {
         if matches!(presence, Presence::Absent | Presence::Present) {
             self.set_restoration(group, &Restoration::default());
         }
+        if presence == Presence::Present {
+            self.set_unverified(group, false);
+        }
+    }
+
+    /// The removals that the app has accepted, but not shown. Older members do not record which they are.
+    pub(crate) fn unverified_removals(&self) -> BTreeSet<String> {
+        match self.unverified {
+            Some(true) => self.unverified_parts.clone().unwrap_or_else(|| [ACCOUNT_STATUS.to_owned()].collect_tree()),
+            _ => BTreeSet::new(),
+        }
+    }
+
+    /// Records whether the removal from a group, or [`ACCOUNT_STATUS`], is unverified.
+    pub(crate) fn set_unverified(&mut self, part: &str, is_unverified: bool) {
+        let mut parts = self.unverified_removals();
+        let has_changed = if is_unverified { parts.insert(part.to_owned()) } else { parts.remove(part) };
+        if has_changed {
+            self.unverified = (!parts.is_empty()).then_some(true);
+            self.unverified_parts = self.unverified.map(|_| parts);
+        }
+    }
+
+    /// Adds hashes to `known_names`, and drops the oldest beyond the limit.
+    pub(crate) fn remember_names(&mut self, names: Vec<u64>) {
+        for name in names {
+            let known = self.known_names.get_or_insert_default();
+            if !known.contains(&name) {
+                known.push(name);
+                known.drain(..known.len().saturating_sub(MAX_KNOWN_NAMES));
+            }
+        }
     }
 
     /// Stores as many of the members as fit, starting with the first. Without members, it removes the entry.
@@ -211,7 +253,8 @@ impl ProvisionedUser {
 
     /// Records the status that the app has shown for the account.
     pub(crate) fn confirm(&mut self, active: Presence, now: Wall) {
-        (self.active, self.confirmed_at, self.unverified) = (active, Some(now), None);
+        (self.active, self.confirmed_at) = (active, Some(now));
+        self.set_unverified(ACCOUNT_STATUS, false);
         self.is_contradicted = None;
         for group in self.groups_to_recheck.take_if(|_| active == Presence::Present).into_iter().flatten() {
             self.groups.entry(group).or_insert(Presence::InDoubt);
@@ -229,6 +272,7 @@ impl ProvisionedUser {
         (self.remote_id, self.digest, self.tolerated, self.former_external_id) = (None, None, None, None);
         self.groups.clear();
         (self.restorations, self.groups_to_recheck) = (None, None);
+        (self.unverified, self.unverified_parts) = (None, None);
         if self.active == Presence::Present {
             self.active = Presence::Lost;
         }
@@ -236,7 +280,10 @@ impl ProvisionedUser {
 
     /// Combines the records of two senders. The order in which the app applied their requests is unknown, so
     /// everything on which they disagree is in doubt.
-    pub(crate) fn merge(self, other: ProvisionedUser) -> ProvisionedUser {
+    pub(crate) fn merge(mut self, mut other: ProvisionedUser) -> ProvisionedUser {
+        self.remember_names(other.known_names.take().unwrap_or_default());
+        other.unverified_removals().iter().for_each(|part| self.set_unverified(part, true));
+
         let is_same = self.remote_id == other.remote_id;
         let is_unknown = is_same && self.remote_id.is_none();
         let merge = |one: Presence, other| if is_same { one.merge(other) } else { one.merge(other).doubted() };
@@ -245,7 +292,9 @@ impl ProvisionedUser {
             groups: groups.map(|id| (id.clone(), merge(self.membership(id), other.membership(id)))).collect_tree(),
             active: merge(self.active, other.active),
             digest: self.digest.filter(|_| is_same && self.digest == other.digest),
-            unverified: self.unverified.max(other.unverified),
+            unverified: self.unverified,
+            unverified_parts: self.unverified_parts,
+            known_names: self.known_names,
             awaits_adoption: self.awaits_adoption.max(other.awaits_adoption).filter(|_| is_unknown),
             is_unlisted: self.is_unlisted.max(other.is_unlisted).filter(|_| is_unknown),
             groups_to_recheck: self

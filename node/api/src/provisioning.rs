@@ -8,6 +8,9 @@ use serde::{Deserialize, Serialize};
 pub struct ProvisioningList {
     /// The status of each app.
     pub apps: Vec<AppProvisioning>,
+    /// The first 100 open removals of each app that was deleted, or is no longer provisioned.
+    #[serde(default)]
+    pub stopped_removals: Vec<OpenRemoval>,
 }
 
 /// What an app has confirmed, and what it has yet to receive.
@@ -71,6 +74,48 @@ pub struct AppProvisioning {
     pub compared_at: Option<u64>,
     /// Whether a requested comparison has yet to finish.
     pub sync_requested: bool,
+    /// The first 100 removals that are neither confirmed nor dismissed.
+    #[serde(default)]
+    pub open_removals: Vec<OpenRemoval>,
+    /// The first 1,000 active accounts that the last comparison found, and that Symbolon does not manage.
+    #[serde(default)]
+    pub unmanaged_accounts: Vec<UnmanagedAccount>,
+    /// Whether the last comparison could not list all the app's accounts.
+    #[serde(default)]
+    pub listing_incomplete: bool,
+}
+
+/// Access that a user has lost, but may still have in an app.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct OpenRemoval {
+    /// The app's client ID.
+    pub client_id: String,
+    /// The user's current name, or the login name of a deleted user.
+    pub user: String,
+    /// When a node first noticed the removal, in Unix seconds.
+    pub since: u64,
+    /// The first that applies of `stopped`, `pending`, `active_account`, `unverified` and `unchecked`.
+    pub cause: String,
+    /// The problem and the remedy of each cause.
+    pub problems: Vec<String>,
+}
+
+/// An active account in an app that Symbolon does not manage.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct UnmanagedAccount {
+    /// Its name in the app.
+    pub name: String,
+    /// The user who has or had its name or email address.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user: Option<String>,
+}
+
+/// The request body that dismisses open removals.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RemovalDismissal {
+    /// The `user` of 1 to 100 open removals.
+    pub users: Vec<String>,
 }
 
 /// The number of pending changes of each kind.

@@ -46,6 +46,10 @@ pub(super) fn add_obstructions(plan: &Plan, windows: &[Range<u64>], steps: &mut 
     };
     // The first sign-in creates the directory's user.
     add(rng.at(0), connected_ms + 200, ("sign-in", "employee"));
+    if rng.at(4).permille(400) {
+        // This user leaves during the setup, so the app's existing account may never be adopted.
+        add(rng.at(5), connected_ms, pick(rng.at(6), &LOSSES[..3]));
+    }
     let (early, late) = (&windows[..windows.len().div_ceil(2)], &windows[windows.len() / 2..]);
     for rng in (0..rng.at(1).below(4)).map(|number| rng.at(2).at(number)) {
         let at_ms = if rng.at(5).permille(250) { connected_ms + rng.at(6).below(300) } else { time_in(rng, early) };

@@ -14,6 +14,8 @@ const POLL_MS: u64 = 15_000;
 /// The share of runs that keep watching healthy apps for as long as a false alarm may take to appear.
 const WATCH_PERMILLE: u64 = 50;
 const WATCH_RNG_KEY: u64 = 510;
+/// A requested comparison can reveal further removals, so the operator reviews them several times.
+const MAX_REVIEWS: usize = 4;
 
 /// Runs an operation on these nodes, and waits for its end. Returns false once the run has failed.
 fn perform(cluster: &mut dyn SimulatedCluster, nodes: &[usize], name: &str) -> bool {
@@ -82,10 +84,20 @@ pub(super) fn await_clear_reports(cluster: &mut dyn SimulatedCluster, first: usi
     if !cluster.plan().has_workload() || !workload.has_provisioned_app(first) {
         return;
     }
-    let deadline_ms = deadline_ms.max(cluster.at_ms() + BASE_TIMEOUT_MS);
+    let mut reviews = 0;
+    let mut deadline_ms = deadline_ms.max(cluster.at_ms() + BASE_TIMEOUT_MS);
     let mut watch_ms =
         if cluster.run().chance.at(WATCH_RNG_KEY).permille(WATCH_PERMILLE) { ALARM_TIMEOUT_MS } else { 0 };
     while let Some(nodes) = read_reports(cluster) {
+        if let Some(node) = nodes.iter().find(|node| reviews < MAX_REVIEWS && workload.needs_review(**node)) {
+            reviews += 1;
+            deadline_ms = deadline_ms.max(cluster.at_ms() + BASE_TIMEOUT_MS);
+            if !perform(cluster, &[*node], "review-scim") || !cluster.pass_until(cluster.at_ms() + POLL_MS) {
+                return;
+            }
+            continue;
+        }
+
         let find = |node: &usize| Some((*node, workload.find_false_alarm(*node, cluster.now(*node), nodes.len())?));
         let problem = nodes.iter().find_map(find);
         let wait_ms = match problem {

@@ -5,13 +5,16 @@
 //! account as `deactivated`, and every node raises the alarm. A removal that is reported as unverified is exempt only
 //! if the app really refuses reads. A healthy app has no pending removal, and causes no alarm if a majority of the
 //! members can compare it.
+//!
+//! After a comparison, an app's own active account with a disabled user's name is an open removal. The operator
+//! resolves only those removals that the real accounts justify, so any other remains as a false alarm.
 
 use serde_json::Value;
 use symbolon_core::state::{Profile, ProvisioningTarget};
 use symbolon_core::time::Now;
 
 use super::Workload;
-use super::integrations::Leftover;
+use super::integrations::{Leftover, UNMANAGED_PREFIX};
 use super::model::Model;
 use crate::environment::receivers::host_of;
 use crate::environment::scim_app::{Quirk, text};
@@ -32,6 +35,23 @@ pub(super) struct NodeReport {
 pub(crate) enum RemovalProblem {
     FalseSuccess(String),
     NoAlarm(String),
+}
+
+/// What the operator does about a node's report on healthy apps.
+pub(super) enum Remedy {
+    Sync {
+        app: String,
+    },
+    Dismiss {
+        app: String,
+        user: String,
+    },
+    /// Deactivates an unmanaged account in the app, or dismisses it.
+    Resolve {
+        target: ProvisioningTarget,
+        account: String,
+        user: String,
+    },
 }
 
 fn items(list: &Value) -> impl Iterator<Item = &Value> {
@@ -81,8 +101,61 @@ impl Model {
         let is_concealed = if leftover.is_active { app.has(Quirk::RefusesReads) } else { app.conceals_members() };
         // Drift counts from its detection, which requires reading the app.
         let may_be_drift = receivers.hosts_with_late_writes.contains(host) && (target.is_paused || is_concealed);
-        may_be_drift
-            || is_concealed && report.status(&target.app)["unverified_removals"].as_u64().is_some_and(|it| it > 0)
+        let is_unverified = report.status(&target.app)["unverified_removals"].as_u64().is_some_and(|it| it > 0);
+        may_be_drift || is_concealed && is_unverified && (report.has_alarm() || !leftover.is_active)
+    }
+
+    /// A disabled user whose name an app's own active account has, without a report or a dismissal.
+    fn unreported_leaver(&self, node: usize, target: &ProvisioningTarget) -> Option<String> {
+        let view = self.view(node);
+        let receivers = self.integrations.receivers.state();
+        let app = receivers.apps.get(host_of(&target.url))?;
+        let status = self.integrations.reports.get(&node)?.status(&target.app);
+
+        app.users.by_id.iter().find_map(|(id, account)| {
+            let name = text(&account["userName"]);
+            let is_own = account["externalId"].is_null() && !app.patched_users.contains(id);
+            let is_leaver = account["active"] == true && view.user(name).is_some_and(|user| user.is_disabled);
+            let is_known = items(&status["open_removals"])
+                .any(|it| it["user"] == name || it["user"] == view.user_name(name))
+                || self.integrations.dismissed_accounts.contains(&(target.app.clone(), name.to_owned()));
+            (is_own && is_leaver && !is_known).then(|| name.to_owned())
+        })
+    }
+
+    /// What the manual asks of the operator, given that all managed accounts are up to date.
+    pub(super) fn remedies(&self, node: usize) -> Vec<Remedy> {
+        let Some(report) = self.integrations.reports.get(&node) else { return Vec::new() };
+        let view = self.view(node);
+        let dismiss =
+            |it: &Value| Remedy::Dismiss { app: text(&it["client_id"]).into(), user: text(&it["user"]).into() };
+        let mut remedies = Vec::from_iter(items(&report.provisioning["stopped_removals"]).map(dismiss));
+
+        for target in view.provisioning_targets() {
+            let status = report.status(&target.app);
+            let mut needs_sync = self.unreported_leaver(node, &target).is_some();
+            for removal in items(&status["open_removals"]) {
+                match text(&removal["cause"]) {
+                    "unverified" => remedies.push(dismiss(removal)),
+                    "unchecked" => needs_sync |= status["listing_incomplete"] == true,
+                    "active_account" => {
+                        needs_sync = true;
+                        let matching =
+                            items(&status["unmanaged_accounts"]).filter(|it| it["user"] == removal["user"]);
+                        let names =
+                            matching.map(|it| text(&it["name"])).filter(|it| !it.starts_with(UNMANAGED_PREFIX));
+                        remedies.extend(names.map(|name| Remedy::Resolve {
+                            target: target.clone(),
+                            account: name.to_owned(),
+                            user: text(&removal["user"]).to_owned(),
+                        }));
+                    }
+                    _ => {}
+                }
+            }
+            remedies.extend(needs_sync.then_some(Remedy::Sync { app: target.app }));
+        }
+        remedies
     }
 }
 
@@ -101,6 +174,10 @@ impl Workload {
 
     pub(crate) fn forget_reports(&self) {
         self.model().integrations.reports.clear();
+    }
+
+    pub(crate) fn needs_review(&self, node: usize) -> bool {
+        !self.model().remedies(node).is_empty()
     }
 
     pub(crate) fn has_report(&self, node: usize) -> bool {
@@ -126,7 +203,7 @@ impl Workload {
         false_success.map(RemovalProblem::FalseSuccess).or(no_alarm.map(RemovalProblem::NoAlarm))
     }
 
-    /// What a node's latest report wrongly shows as unconfirmed, given that all apps are healthy and up to date.
+    /// What a node's latest report wrongly shows or omits, given that all apps are healthy and up to date.
     /// `senders` is the number of ready members whose release supports provisioning.
     pub(crate) fn find_false_alarm(&self, node: usize, now: Now, senders: usize) -> Option<String> {
         let model = self.model();
@@ -140,7 +217,17 @@ impl Workload {
             format!("{} is healthy, but a removal stays pending: {}", host_of(text(&app["url"])), app["items"])
         });
         // Removals count as unconfirmed until an app's first comparison, which requires a majority.
-        let is_false = report.has_alarm() && 2 * senders > view.pinned.len() + 1;
-        pending.or_else(|| is_false.then(|| format!("all apps are healthy, but the node raises {ALARM}")))
+        let can_compare = 2 * senders > view.pinned.len() + 1;
+        let is_false = report.has_alarm() && can_compare;
+        let unreported = view.provisioning_targets().filter(|_| can_compare).find_map(|target| {
+            let name = model.unreported_leaver(node, &target)?;
+            Some(format!(
+                "at {}, the disabled user {name} has an active account without a report",
+                host_of(&target.url)
+            ))
+        });
+        pending
+            .or(unreported)
+            .or_else(|| is_false.then(|| format!("all apps are healthy, but the node raises {ALARM}")))
     }
 }

@@ -48,6 +48,8 @@ pub(super) struct Integrations {
     pub overridden_hosts: BTreeSet<String>,
     /// What each ready node has returned to the latest `read-scim-status`.
     pub reports: BTreeMap<usize, NodeReport>,
+    /// The client ID and the name of each unmanaged account that the operator has dismissed.
+    pub dismissed_accounts: BTreeSet<(String, String)>,
     pub source_token: String,
     /// The IDs that the source has received for each user or group, and the names that it has tried to delete.
     pub source_ids: BTreeMap<&'static str, Vec<String>>,

@@ -292,7 +292,7 @@ impl RegisteredClientCommand {
                 applied.replicated
             }
             RegisteredClientCommand::Delete { id, wait } => {
-                let done = format!("deleted client {id}");
+                let done = format!("deleted client {id}{}", super::provisioning::deletion_note(node, &id).await);
                 apply_change(node, ("DELETE", &path(&id)), None, &wait, &done).await.map(drop)
             }
         }

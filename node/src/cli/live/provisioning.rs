@@ -4,18 +4,20 @@ use std::io::{self, IsTerminal};
 
 use clap::Subcommand;
 use serde_json::json;
-use symbolon_api::provisioning::{AppProvisioning, ProvisioningApproval};
+use symbolon_api::provisioning::{
+    AppProvisioning, OpenRemoval, ProvisioningApproval, ProvisioningList, RemovalDismissal,
+};
 use symbolon_core::time::Wall;
 use symbolon_server::date::date_time;
 
 use super::connection::{RemoteNode, path_segment};
 use super::show::{self, column, field};
-use super::{WaitArgs, apply_bodyless_change, clients, show_list, submit_change};
+use super::{WaitArgs, apply_bodyless_change, apply_change, clients, show_list, submit_change};
 use crate::cli::{Failure, confirm};
 
 #[derive(Subcommand)]
 pub(in crate::cli) enum ProvisioningCommand {
-    /// List the apps for which provisioning is set up.
+    /// List the apps for which provisioning is set up, and all open removals.
     List,
     /// Show an app's plan: what is pending or failing, and why.
     #[command(alias = "show", alias = "plan")]
@@ -30,6 +32,19 @@ pub(in crate::cli) enum ProvisioningCommand {
         /// Do not ask for confirmation. The command asks only if standard input is a terminal.
         #[arg(long, short)]
         yes: bool,
+        #[command(flatten)]
+        wait: WaitArgs,
+    },
+    /// End the alarm for open removals that you have checked in the app.
+    Dismiss {
+        /// The app's client ID or name. For a deleted app, its client ID.
+        app: String,
+        /// The users, as `symbolon provisioning list` names them.
+        #[arg(required_unless_present = "all")]
+        users: Vec<String>,
+        /// Dismiss all the app's listed removals, which are at most 100.
+        #[arg(long, conflicts_with = "users")]
+        all: bool,
         #[command(flatten)]
         wait: WaitArgs,
     },
@@ -55,7 +70,9 @@ impl ProvisioningCommand {
                     field("failing"),
                     field("url"),
                 ];
-                show_list::<AppProvisioning>(node, reply.decode_items("apps")?, &columns)
+                let removals = all_removals(reply.decode()?);
+                show_list::<AppProvisioning>(node, reply.decode_items("apps")?, &columns)?;
+                if node.json { Ok(()) } else { print_removals(&removals) }
             }
             ProvisioningCommand::Status { app } => {
                 let reply = node.call(("GET", &status_path(node, &app).await?), None).await?;
@@ -64,6 +81,8 @@ impl ProvisioningCommand {
                     return show::json(&reply.json);
                 }
                 print_status(&status)?;
+                print_unmanaged_accounts(&status)?;
+                print_removals(&status.open_removals)?;
                 let hint = format!(
                     "\nTo approve this plan: symbolon provisioning approve {}",
                     show::printable(&status.client_id)
@@ -71,6 +90,9 @@ impl ProvisioningCommand {
                 status.plan_id.map_or(Ok(()), |_| show::line(&hint))
             }
             ProvisioningCommand::Approve { app, yes, wait } => approve(node, &app, yes, &wait).await,
+            ProvisioningCommand::Dismiss { app, users, all, wait } => {
+                dismiss(node, &app, (!all).then_some(users), &wait).await
+            }
             ProvisioningCommand::Sync { app, wait } => {
                 let path = format!("{}/sync", status_path(node, &app).await?);
                 let done = format!("requested a comparison with {app}");
@@ -82,6 +104,15 @@ impl ProvisioningCommand {
 
 async fn status_path(node: &RemoteNode, app: &str) -> Result<String, Failure> {
     Ok(format!("/api/admin/clients/{}/provisioning", path_segment(&clients::resolve_id(node, app).await?)))
+}
+
+/// What to append to the report of an app's deletion.
+pub(super) async fn deletion_note(node: &RemoteNode, id: &str) -> &'static str {
+    let path = format!("/api/admin/clients/{}/provisioning", path_segment(id));
+    match node.call(("GET", &path), None).await {
+        Ok(_) => "; its provisioned accounts stay active until you deactivate them in the app",
+        Err(_) => "",
+    }
 }
 
 async fn approve(node: &RemoteNode, app: &str, yes: bool, wait: &WaitArgs) -> Result<(), Failure> {
@@ -101,6 +132,55 @@ async fn approve(node: &RemoteNode, app: &str, yes: bool, wait: &WaitArgs) -> Re
     applied.report(node, &format!("approved the plan for {app}"), unchanged).await.map(drop)
 }
 
+/// Without `users`, it dismisses all that are listed.
+async fn dismiss(node: &RemoteNode, app: &str, users: Option<Vec<String>>, wait: &WaitArgs) -> Result<(), Failure> {
+    let removals = all_removals(node.get("/api/admin/provisioning").await?);
+    // Another app's name can equal a deleted app's ID.
+    let is_listed = removals.iter().any(|removal| removal.client_id == app);
+    let id = if is_listed { app.to_owned() } else { clients::resolve_id(node, app).await? };
+
+    let listed = removals.into_iter().filter(|removal| removal.client_id == id).map(|removal| removal.user);
+    let users = users.unwrap_or_else(|| listed.collect());
+    if users.is_empty() {
+        return Err(Failure::Failed(format!("{app} has no open removals: see `symbolon provisioning list`")));
+    }
+
+    let path = format!("/api/admin/clients/{}/provisioning/dismiss", path_segment(&id));
+    let done = format!("dismissed the removal of {} from {app}", show::printable(&users.join(", ")));
+    apply_change(node, ("POST", &path), Some(&json!(RemovalDismissal { users })), wait, &done).await.map(drop)
+}
+
+fn all_removals(list: ProvisioningList) -> Vec<OpenRemoval> {
+    list.apps.into_iter().flat_map(|app| app.open_removals).chain(list.stopped_removals).collect()
+}
+
+fn print_removals(removals: &[OpenRemoval]) -> Result<(), Failure> {
+    if removals.is_empty() {
+        return Ok(());
+    }
+
+    show::line("\nOpen removals:")?;
+    for OpenRemoval { client_id, user, since, problems, .. } in removals {
+        let since = date_time(Wall::from_seconds(*since));
+        show::line(&show::printable(&format!("  {user} in {client_id}, since {since}")))?;
+        problems.iter().try_for_each(|problem| show::line(&show::printable(&format!("    {problem}"))))?;
+    }
+    show::line("To dismiss one after checking the app: symbolon provisioning dismiss APP USER")
+}
+
+fn print_unmanaged_accounts(status: &AppProvisioning) -> Result<(), Failure> {
+    if status.listing_incomplete {
+        show::line("\nThe app does not list all its accounts. Check it for accounts of former users.")?;
+    }
+    if status.unmanaged_accounts.is_empty() {
+        return Ok(());
+    }
+
+    show::line("\nActive accounts that Symbolon does not manage:")?;
+    let rows = Vec::from_iter(status.unmanaged_accounts.iter().map(|account| json!(account)));
+    show::table(&[column("account", "name"), column("matches", "user")], &rows)
+}
+
 fn describe_state(status: &AppProvisioning) -> String {
     match status.state.as_str() {
         "paused" => format!(
@@ -116,6 +196,9 @@ fn describe_state(status: &AppProvisioning) -> String {
             was revoked since the backup."
                 .into()
         }
+        "failing" if status.failing == 0 && status.error.is_none() => {
+            "Failing: users who have lost access may still have active accounts.".into()
+        }
         "failing" => "Failing. Changes are retried automatically.".into(),
         "waiting_for_peers" => {
             "Additions are waiting for unreachable nodes. Approve them only if those nodes are down: \
@@ -123,6 +206,7 @@ fn describe_state(status: &AppProvisioning) -> String {
                 .into()
         }
         "pending" => "Syncing.".into(),
+        "in_sync" if !status.open_removals.is_empty() => "All changes were sent, but some removals are open.".into(),
         "in_sync" => "In sync: the app has confirmed every change.".into(),
         other => other.into(),
     }

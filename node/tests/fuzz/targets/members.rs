@@ -87,6 +87,8 @@ pub const COLLECTION_CHECKS: &[fn(&[u8]) -> bool] = &[
     round_trips::<ProvisioningMark>,
     round_trips::<symbolon_core::state::PendingReview>,
     round_trips::<symbolon_core::state::FailoverRecord>,
+    round_trips::<symbolon_core::state::OpenRemoval>,
+    round_trips::<symbolon_core::state::UnmanagedAccount>,
 ];
 
 pub fn fuzz_stored_value(data: &[u8]) -> bool {
@@ -211,6 +213,9 @@ fn integration_seeds() -> Vec<Vec<u8>> {
         encode_value(&ProvisioningMark::default()),
         encode_value(&symbolon_core::state::PendingReview::default()),
         encode_value(&symbolon_core::state::FailoverRecord::default()),
+        encode_value(&symbolon_core::state::OpenRemoval::default()),
+        // An unmanaged account with the ID "1" and the name "a".
+        vec![0xa2, 0, 0x61, b'1', 1, 0x61, b'a'],
     ]
 }
 

@@ -4,7 +4,7 @@ use super::integrations::{add_local_account, call, connect_app, or_skip};
 use super::*;
 use crate::environment::receivers::host_of;
 use crate::environment::scim_app::{Quirk, ScimApp};
-use crate::workload::deprovisioning::NodeReport;
+use crate::workload::deprovisioning::{NodeReport, Remedy};
 
 pub(super) const OPERATIONS: &[Operation] = &[
     operation("connect-existing-scim", 1, "CALLER provisions APP, which already has accounts", |cx| {
@@ -22,6 +22,8 @@ pub(super) const OPERATIONS: &[Operation] = &[
         Box::pin(repair_apps(cx))
     })
     .over_http(),
+    operation("review-scim", 1, "the operator resolves the open removals", |cx| Box::pin(review_removals(cx)))
+        .over_http(),
     operation("read-scim-status", 1, "the operator reads the alarms and the provisioning status", |cx| {
         Box::pin(read_status(cx))
     })
@@ -73,6 +75,38 @@ async fn repair_apps(cx: &Client) -> Outcome {
         }
     }
     Ok(())
+}
+
+async fn review_removals(cx: &Client) -> Outcome {
+    let admin = cx.admin().await?;
+    let remedies = cx.workload.model().remedies(cx.node);
+    for remedy in remedies {
+        let (app, action, body) = match remedy {
+            Remedy::Sync { app } => (app, "sync", json!({})),
+            Remedy::Dismiss { app, user } => (app, "dismiss", json!({ "users": [user] })),
+            Remedy::Resolve { target, account, user } => {
+                if cx.one_in(2) && deactivate_own_account(cx, host_of(&target.url), &account) {
+                    continue;
+                }
+                cx.workload.model().integrations.dismissed_accounts.insert((target.app.clone(), account));
+                (target.app, "dismiss", json!({ "users": [user] }))
+            }
+        };
+        ignore_refusal(call(&admin, format!("POST clients/{app}/provisioning/{action}"), body).await)?;
+    }
+    Ok(())
+}
+
+/// Returns false if the app has no account of its own with this name.
+fn deactivate_own_account(cx: &Client, host: &str, name: &str) -> bool {
+    let receivers = cx.workload.receivers();
+    let mut state = receivers.state();
+    let mut accounts = state.apps.get_mut(host).into_iter().flat_map(|app| app.users.by_id.values_mut());
+    let Some(account) = accounts.find(|it| it["userName"] == name && it["externalId"].is_null()) else {
+        return false;
+    };
+    account["active"] = json!(false);
+    true
 }
 
 async fn read_status(cx: &Client) -> Outcome {

@@ -69,6 +69,13 @@ pub(super) fn add_local_account(app: &mut ScimApp, user_name: &str) {
     app.users.create(json!({ "userName": user_name, "name": name, "active": true })).expect("the account is valid");
 }
 
+/// Returns what the app has afterwards.
+pub(super) fn create_own_account(cx: &Client, host: &str, user_name: &str) -> String {
+    let receivers = cx.workload.receivers();
+    add_local_account(receivers.state().apps.entry(host.to_owned()).or_default(), user_name);
+    receivers.state().contents(host)
+}
+
 async fn approve(admin: &Admin<'_>, host: &str) -> Outcome {
     let route = api_route(format!("POST clients/{}/provisioning/approve", admin.cx.app), json!({}));
     admin.request().sets(is_approved(host), true).send(admin.send_http(route)).await.map(drop)

@@ -5,7 +5,8 @@ use axum::extract::{RawQuery, Request};
 use axum::response::Response;
 use hyper::StatusCode;
 use symbolon_core::provisioning::{
-    PendingAction, PendingItem, ProvisioningState, ProvisioningStatus, SyncProvisioning,
+    DismissRemovals, PendingAction, PendingItem, ProvisioningState, ProvisioningStatus, RemovalStatus,
+    SyncProvisioning, open_removals,
 };
 use symbolon_core::request::Receipt;
 use symbolon_core::state::Client;
@@ -22,6 +23,9 @@ use crate::Console;
 use crate::frame::{Frame, MenuItem};
 use crate::routing::{Requirement, Routes, get};
 
+/// Separates the users in a button's value. No username contains it.
+const USER_SEPARATOR: &str = "\t";
+
 pub(super) fn routes() -> Routes {
     Routes::new()
         .route("/ui/apps/{id}/provisioning", get(show, Requirement::VIEW).post(submit, Requirement::PROVISIONING))
@@ -35,6 +39,9 @@ struct ProvisioningPage<'a> {
     name: &'a str,
     /// `None` until provisioning is set up.
     report: Option<(&'a ProvisioningReport, StateSummary<'a>)>,
+    /// A deleted app keeps this page while it has open removals.
+    is_deleted: bool,
+    removals: Vec<RemovalStatus>,
     problem: &'a str,
 }
 
@@ -66,6 +73,9 @@ impl<'a> StateSummary<'a> {
                 ("bad", text.needs_approval(), text.removals_lead(status.held_removals))
             }
             ProvisioningState::ActivationsHeld => ("bad", text.needs_approval(), text.restored_lead()),
+            ProvisioningState::Failing if status.leavers_with_accounts > 0 => {
+                ("bad", texts.node_status.needs_attention(), text.removals_open())
+            }
             ProvisioningState::Failing if only_awaits_adoptions(status) => {
                 ("warn", text.needs_approval(), text.waiting_adoptions(status.waiting_adoptions))
             }
@@ -73,8 +83,11 @@ impl<'a> StateSummary<'a> {
             ProvisioningState::WaitingForPeers => ("warn", text.waiting(), text.waiting_lead()),
             ProvisioningState::Pending if status.pending == 0 => ("warn", text.pending(), text.sync_requested()),
             ProvisioningState::Pending => ("warn", text.pending(), text.pending_lead(status.pending)),
+            ProvisioningState::InSync if !status.open_removals.is_empty() => {
+                ("warn", texts.node_status.needs_attention(), text.removals_open())
+            }
             ProvisioningState::InSync if status.unverified_removals > 0 => {
-                ("warn", texts.node_status.needs_attention(), text.unverified_removals(status.unverified_removals))
+                ("ok", text.in_sync(), text.unverified_removals(status.unverified_removals))
             }
             ProvisioningState::InSync => ("ok", text.in_sync(), text.in_sync_lead()),
         };
@@ -114,6 +127,10 @@ impl ProvisioningPage<'_> {
             .then_some(status.waiting_adoptions)
     }
 
+    fn listed_users(&self) -> String {
+        Vec::from_iter(self.removals.iter().map(|removal| removal.user.as_str())).join(USER_SEPARATOR)
+    }
+
     fn item_label(&self, item: &PendingItem) -> SafeHtml<'_> {
         self.action_label(item.action)
     }
@@ -139,12 +156,19 @@ impl ProvisioningPage<'_> {
 
 async fn render_page(console: &Console, id: &str, query: &str, problem: &str) -> Response {
     let view = console.view();
-    let Some(client) = view.get::<Client>(id) else { return app_not_found(console) };
+    let client = view.get::<Client>(id);
     let report = ProvisioningReport::for_app(&console.app, &view, id).await.ok();
+    let removals = report.as_ref().map_or_else(|| open_removals(&view, id), |it| it.status.open_removals.clone());
+    if client.is_none() && removals.is_empty() {
+        return app_not_found(console);
+    }
+
     render(&ProvisioningPage {
         frame: console.frame(MenuItem::Apps, query),
         segment: path_segment(id).into_owned(),
-        name: &client.name,
+        name: client.map_or(id, |client| &client.name),
+        is_deleted: client.is_none(),
+        removals,
         report: report.as_ref().map(|report| (report, StateSummary::new(&console.app.text, &report.status))),
         problem,
     })
@@ -156,13 +180,20 @@ async fn show(console: Console, PathParams(id): PathParams, RawQuery(query): Raw
 
 async fn submit(console: Console, PathParams(id): PathParams, request: Request) -> Result<Response, ApiError> {
     let form = read::form(request.into_body()).await?;
-    let result = match form.get("approve") {
-        Some(plan_id) => approve(&console, &id, plan_id).await,
-        None => console.apply_change(SyncProvisioning { app: id.clone() }, &WaitParams::default()).await,
+    let result = match (form.get("approve"), form.get("dismiss")) {
+        (Some(plan_id), _) => approve(&console, &id, plan_id).await,
+        (None, Some(users)) => {
+            let users = users.split(USER_SEPARATOR).map(str::to_owned).collect();
+            console.apply_change(DismissRemovals { app: id.clone(), users }, &WaitParams::default()).await
+        }
+        (None, None) => console.apply_change(SyncProvisioning { app: id.clone() }, &WaitParams::default()).await,
     };
     Ok(match result {
         Ok(((), receipt)) => {
-            console.redirect_with_notice(&format!("/ui/apps/{}/provisioning", path_segment(&id)), "saved", &receipt)
+            let view = console.view();
+            let has_page = view.get::<Client>(&id).is_some() || !open_removals(&view, &id).is_empty();
+            let page = format!("/ui/apps/{}/provisioning", path_segment(&id));
+            console.redirect_with_notice(if has_page { &page } else { "/ui/apps" }, "saved", &receipt)
         }
         Err(error) => {
             let error = console.translate_error(error);

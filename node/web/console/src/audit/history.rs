@@ -10,6 +10,7 @@ use crate::users::{display_name, group_path, url_encode, user_page_path};
 
 /// The actions whose subject is a client ID.
 const APP_ACTIONS: &str = "answer_device approve_provisioning authorize authorize_device confirm_sign_in delete_client \
+    dismiss_removals \
     edit_client find_device forward_auth introspect ldap_bind manage_registration post_logout_redirect push_request \
     remove_app_logo revoke rotate_secret set_app_certificate set_app_logo sync_provisioning token upgrade_secret userinfo";
 

@@ -31,6 +31,9 @@ impl AuditFormatter<'_> {
             "approve_provisioning" => {
                 [self.text.provisioning.audit_approved(app), self.text.provisioning.audit_refused(app)]
             }
+            "dismiss_removals" => {
+                [self.text.provisioning.audit_dismissed(app), self.text.provisioning.audit_refused(app)]
+            }
             "sync_provisioning" => {
                 [self.text.provisioning.audit_sync(app), self.text.provisioning.audit_refused(app)]
             }

@@ -7,11 +7,14 @@ use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
 use symbolon_api::provisioning::{
-    AppProvisioning, ProvisioningApproval, ProvisioningItem, ProvisioningList, ProvisioningPlan,
+    AppProvisioning, OpenRemoval, ProvisioningApproval, ProvisioningItem, ProvisioningList, ProvisioningPlan,
+    RemovalDismissal, UnmanagedAccount,
 };
 use symbolon_core::fault::Message;
 use symbolon_core::provisioning::{
-    ApproveProvisioning, PendingAdoption, ProvisioningState, ProvisioningStatus, SyncProvisioning, warns_of_name_id,
+    ApproveProvisioning, DismissRemovals, PendingAdoption, ProvisioningState, ProvisioningStatus, RemovalStatus,
+    SyncProvisioning, UnmanagedAccountStatus, apps_with_open_removals, open_removals, unmanaged_accounts,
+    warns_of_name_id,
 };
 use symbolon_core::state::{Client, View};
 use symbolon_core::time::Wall;
@@ -23,7 +26,7 @@ use crate::commit::Admin;
 use crate::commit::requirement::Requirement;
 use crate::delivery::provisioning::provisioning_status;
 use crate::middleware::error::ApiError;
-use crate::middleware::read::{self, MAX_JSON_BYTES, Params, PathParams, WaitParams};
+use crate::middleware::read::{self, Json, MAX_JSON_BYTES, Params, PathParams, WaitParams};
 use crate::middleware::reply::to_json;
 
 pub(super) fn routes() -> Routes {
@@ -47,6 +50,13 @@ pub(super) fn routes() -> Routes {
             .errors(&[404, 409])
             .empty_or_receipt()
         })
+        .at("/api/admin/clients/{id}/provisioning/dismiss")
+        .post(dismiss, Requirement::PROVISIONING, |op| {
+            op.summary("Ends the alarm for open removals, also of a deleted app. It changes nothing in the app.")
+                .body::<RemovalDismissal>(json!({ "users": ["eva"] }))
+                .errors(&[404])
+                .empty_or_receipt()
+        })
         .at("/api/admin/clients/{id}/provisioning/sync")
         .post(
             sync,
@@ -64,6 +74,7 @@ pub struct ProvisioningReport {
     /// The adoptions that an approval would allow. Other approvals come first.
     pub adoptions: Vec<PendingAdoption>,
     pub name_id_differs: bool,
+    pub unmanaged: Vec<UnmanagedAccountStatus>,
 }
 
 impl ProvisioningReport {
@@ -95,7 +106,8 @@ impl ProvisioningReport {
                 (!adoptions.is_empty()).then(|| format!("adoptions-{:x}", PendingAdoption::fingerprint(&adoptions)));
         }
         let name_id_differs = warns_of_name_id(view, &target);
-        Ok(ProvisioningReport { url: target.url, status, plan_id, adoptions, name_id_differs })
+        let unmanaged = unmanaged_accounts(view, &target);
+        Ok(ProvisioningReport { url: target.url, unmanaged, status, plan_id, adoptions, name_id_differs })
     }
 
     /// The request that approves this plan. An outdated page must not approve something else, such as a later removal.
@@ -131,7 +143,7 @@ impl ProvisioningReport {
     }
 
     fn into_body(self, client_id: String) -> AppProvisioning {
-        let ProvisioningReport { url, status, plan_id, adoptions, name_id_differs } = self;
+        let ProvisioningReport { url, status, plan_id, adoptions, name_id_differs, unmanaged } = self;
         let names = |is_unlisted: bool| {
             adoptions.iter().filter(|it| it.is_unlisted == is_unlisted).map(|it| it.name.clone()).collect()
         };
@@ -142,6 +154,12 @@ impl ProvisioningReport {
             error: item.error,
         });
         AppProvisioning {
+            open_removals: removal_bodies(&client_id, status.open_removals),
+            unmanaged_accounts: unmanaged
+                .into_iter()
+                .map(|it| UnmanagedAccount { name: it.name, user: it.user })
+                .collect(),
+            listing_incomplete: status.is_listing_incomplete,
             client_id,
             url,
             state: status.state.name().to_owned(),
@@ -178,6 +196,16 @@ impl ProvisioningReport {
     }
 }
 
+fn removal_bodies(client_id: &str, removals: Vec<RemovalStatus>) -> Vec<OpenRemoval> {
+    Vec::from_iter(removals.into_iter().map(|removal| OpenRemoval {
+        client_id: client_id.to_owned(),
+        user: removal.user,
+        since: removal.since.seconds(),
+        cause: removal.cause.to_owned(),
+        problems: removal.problems,
+    }))
+}
+
 async fn list(State(app): State<Arc<App>>, _: Admin) -> Result<Response, ApiError> {
     let (view, mut apps) = (app.handle.view(), Vec::new());
     let ids = Vec::from_iter(view.provisioning_targets().map(|target| target.app));
@@ -185,7 +213,10 @@ async fn list(State(app): State<Arc<App>>, _: Admin) -> Result<Response, ApiErro
         let report = ProvisioningReport::for_app(&app, &view, &id).await?;
         apps.push(report.into_body(id));
     }
-    Ok(to_json(ProvisioningList { apps }).into_response())
+
+    let stopped = apps_with_open_removals(&view).into_iter().filter(|id| view.provisioning_target(id).is_none());
+    let stopped_removals = stopped.flat_map(|id| removal_bodies(&id, open_removals(&view, &id))).collect();
+    Ok(to_json(ProvisioningList { apps, stopped_removals }).into_response())
 }
 
 async fn show(State(app): State<Arc<App>>, _: Admin, PathParams(id): PathParams) -> Result<Response, ApiError> {
@@ -205,6 +236,16 @@ async fn approve(
         if has_body { read::json::<ProvisioningApproval>(request, MAX_JSON_BYTES).await?.plan_id } else { None };
     let report = ProvisioningReport::for_app(&app, &app.handle.view(), &id).await?;
     apply_change(&app, admin, report.approval(&id, reviewed.as_deref())?, &wait).await
+}
+
+async fn dismiss(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    PathParams(id): PathParams,
+    Params(wait): Params<WaitParams>,
+    Json(body): Json<RemovalDismissal>,
+) -> Result<Response, ApiError> {
+    apply_change(&app, admin, DismissRemovals { app: id, users: body.users.into_iter().collect() }, &wait).await
 }
 
 async fn sync(

@@ -1,11 +1,11 @@
 //! Alarms and gauges about deliveries. Both are public, so only an alarm's details name a user or an app.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use symbolon_core::fault::Message;
-use symbolon_core::provisioning::{StatusTracker, UnconfirmedRemoval, destination};
-use symbolon_core::state::{Destination, View};
+use symbolon_core::provisioning::{StatusTracker, UnconfirmedRemoval, apps_with_open_removals, destination};
+use symbolon_core::state::{Destination, SectionName, View};
 
 use super::{KINDS, all_destinations};
 use crate::app::App;
@@ -34,7 +34,7 @@ impl Component for DeliveryReports {
 struct TrackedApp {
     tracker: SharedTracker,
     /// The tracker's latest result, which a readiness probe reads without waiting for an update.
-    removals: Vec<UnconfirmedRemoval>,
+    removals: Option<Vec<UnconfirmedRemoval>>,
 }
 
 pub(super) struct DeliveryReport {
@@ -57,14 +57,14 @@ impl DeliveryReports {
         let (target, mut apps) = (view.provisioning_target(id)?, self.apps());
         let tracked = apps.entry(id.to_owned()).or_insert_with(|| TrackedApp {
             tracker: Arc::new(StatusTracker::new(view, target).into()),
-            removals: Vec::new(),
+            removals: None,
         });
         Some(tracked.tracker.clone())
     }
 
     pub(super) fn report_removals(&self, id: &str, removals: Vec<UnconfirmedRemoval>) {
         if let Some(tracked) = self.apps().get_mut(id) {
-            tracked.removals = removals;
+            tracked.removals = Some(removals);
         }
     }
 
@@ -76,11 +76,18 @@ impl DeliveryReports {
 
 /// The overdue removals of each app that has any.
 fn overdue_removals(app: &App, view: &View) -> Vec<(Destination, Vec<Message>)> {
-    let (apps, now) = (app.component::<DeliveryReports>().apps(), app.clock.now().tick);
-    Vec::from_iter(apps.iter().filter_map(|(id, tracked)| {
-        let overdue = tracked.removals.iter().filter(|removal| removal.is_overdue(now));
-        let messages = Some(Vec::from_iter(overdue.map(|it| it.message.clone()))).filter(|all| !all.is_empty())?;
-        Some((destination(&view.provisioning_target(id)?), messages))
+    let tracked = app.component::<DeliveryReports>().apps();
+    let now = app.clock.now().tick;
+    let ids = BTreeSet::from_iter(tracked.keys().cloned().chain(apps_with_open_removals(view)));
+
+    Vec::from_iter(ids.into_iter().filter_map(|id| {
+        let target = view.provisioning_target(&id);
+        let reported = tracked.get(&id).filter(|_| target.is_some()).and_then(|it| it.removals.clone());
+        let removals = reported.unwrap_or_else(|| UnconfirmedRemoval::stored(view, &id));
+        let messages = Vec::from_iter(removals.into_iter().filter(|it| it.is_overdue(now)).map(|it| it.message));
+
+        let stopped = Destination { section: SectionName::Provisioning(id), generation: String::new() };
+        (!messages.is_empty()).then(|| (target.as_ref().map_or(stopped, destination), messages))
     }))
 }
 
@@ -123,7 +130,7 @@ fn alarm_message(name: &str) -> Option<Message> {
         )),
         REMOVAL_UNCONFIRMED => Some(Message::new(
             "removal_unconfirmed",
-            "a user has lost access, but a provisioned app has not confirmed the removal: see `symbolon status`",
+            "a user has lost access, but a provisioned app has not confirmed the removal: see `symbolon provisioning list`",
             &[],
         )),
         _ => None,
