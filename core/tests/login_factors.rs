@@ -7,6 +7,7 @@ use symbolon_core::crypto::{JwsAlgorithm, JwsKeys};
 use symbolon_core::login::webauthn::RelyingParty;
 use symbolon_core::login::*;
 use symbolon_core::replica::Table;
+use symbolon_core::request::{Context, Decision};
 use zeroize::Zeroizing;
 
 use crate::common::cluster::Cluster;
@@ -519,4 +520,30 @@ fn passkeys_belong_to_the_issuer_whatever_its_address_looks_like() {
     for address in ["https://10.0.0.1:8443", "https://[::1]:8443", "id.example"] {
         assert_eq!(party(address), None, "{address}");
     }
+}
+
+#[test]
+fn authenticator_setup_lasts_15_minutes_in_the_session_that_began_it() {
+    let mut cluster = two_nodes();
+    let session = cluster.sign_in(0, "eva", "secret").session;
+    let other_session = cluster.sign_in(0, "eva", "secret").session;
+    let started = cluster.expect_ok(0, SetUpAuthenticator { session: session.clone() });
+    let secret = BASE32_NOPAD.decode(started.secret.as_bytes()).expect("base32");
+
+    let is_accepted = |cluster: &Cluster, session: &Session, minutes: u64| {
+        cluster.read(0, |on| {
+            let mut now = on.now;
+            now.wall = now.wall.after(std::time::Duration::from_secs(minutes * 60));
+            let code = totp::code(&secret, now.wall);
+            let request = ConfirmAuthenticator { session: session.clone(), hidden: started.hidden.clone(), code };
+            request.judge(&Context { now, ..*on }).is_ok()
+        })
+    };
+    assert!(is_accepted(&cluster, &session, 14));
+    assert!(!is_accepted(&cluster, &session, 16));
+    assert!(is_accepted(&cluster, &other_session, 4));
+    assert!(!is_accepted(&cluster, &other_session, 6));
+
+    cluster.expect_ok(0, EndSessions { user: "eva".into() });
+    assert!(!is_accepted(&cluster, &session, 14));
 }

@@ -191,6 +191,9 @@ struct TotpSetupPayload {
     secret: [u8; AUTHENTICATOR_SECRET_BYTES],
     #[n(2)]
     expires: Wall,
+    /// The session that began the setup after a recent sign-in. `None` for an enrolment, and from older builds.
+    #[n(3)]
+    sid: Option<[u8; 16]>,
 }
 
 impl Session {
@@ -312,18 +315,23 @@ impl Decision for SetUpAuthenticator {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<AuthenticatorSetup, AccountFault> {
         self.session.require_recent_sign_in(on)?;
-        Ok((begin_totp_setup(on, &self.session.user, self.session.sub)?, Vec::new()))
+        Ok((begin_totp_setup(on, &self.session.user, self.session.sub, Some(self.session.sid))?, Vec::new()))
     }
 }
 
 /// Creates the secret of a new authenticator app.
-pub(super) fn begin_totp_setup(on: &Context<'_>, user: &str, sub: Sub) -> Result<AuthenticatorSetup, LoginFault> {
+pub(super) fn begin_totp_setup(
+    on: &Context<'_>,
+    user: &str,
+    sub: Sub,
+    sid: Option<[u8; 16]>,
+) -> Result<AuthenticatorSetup, LoginFault> {
     let secret = on.crypto.bytes::<AUTHENTICATOR_SECRET_BYTES>();
     let expires = Wall(on.now.wall.0.saturating_add(TOTP_SETUP_TTL_MS));
     // The secret travels with the browser in encrypted form, so any node can finish the setup and an abandoned one
     // stores nothing.
     let encrypted =
-        encrypted::encrypt_value(on, TOTP_SETUP_LABEL, &TotpSetupPayload { sub, secret: *secret, expires })
+        encrypted::encrypt_value(on, TOTP_SETUP_LABEL, &TotpSetupPayload { sub, secret: *secret, expires, sid })
             .ok_or(LoginFault::NotReady)?;
     let secret = Zeroizing::new(BASE32_NOPAD.encode(&*secret));
     let address = Zeroizing::new(totp::key_uri(
@@ -365,8 +373,16 @@ impl Decision for ConfirmAuthenticator {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<PlainRecoveryCodes, AccountFault> {
-        self.session.require_recent_sign_in(on)?;
+        // Installing an authenticator app takes time, so a sign-in that was recent at the start of the setup suffices.
+        let setup = encrypted::decrypt_value::<TotpSetupPayload>(on, TOTP_SETUP_LABEL, &self.hidden);
+        let began_in_session = setup.is_ok_and(|setup| setup.sid == Some(self.session.sid));
+        if began_in_session && self.session.has_all_factors(on.state) {
+            self.session.revalidate(on)?;
+        } else {
+            self.session.require_recent_sign_in(on)?;
+        }
         self.session.require_enrolled(on.state)?;
+
         let Session { user, sub, .. } = &self.session;
         let (app, used) = confirm_totp_setup(on, user, *sub, &self.hidden, &self.code)?;
         let put = Change::put(user.as_str(), &app)?;

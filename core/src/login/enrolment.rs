@@ -193,7 +193,7 @@ impl Decision for BeginAuthenticatorEnrolment {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<AuthenticatorSetup, AccountFault> {
         let PendingLogin { user, sub, .. } = self.0.check_may_enrol(on)?;
-        Ok((account::begin_totp_setup(on, &user, sub)?, Vec::new()))
+        Ok((account::begin_totp_setup(on, &user, sub, None)?, Vec::new()))
     }
 }
 
