@@ -149,9 +149,13 @@ impl Site {
     fn begin_sign_in(&mut self, path: &str) -> String {
         let ProxyVerdict::SignIn(cookie, location) = self.check(path) else { panic!("no redirect for {path}") };
         self.store(cookie);
+        self.authorize(&location)
+    }
+
+    /// Follows a redirect to the issuer, and returns the query of the callback.
+    fn authorize(&self, location: &str) -> String {
         let query = |url: &str| url.split_once('?').expect("a query").1.to_owned();
-        let answer =
-            self.flow.world.answer(&Authorize::new(&query(&location), Some(self.flow.cookie.clone().into())));
+        let answer = self.flow.world.answer(&Authorize::new(&query(location), Some(self.flow.cookie.clone().into())));
         let Authorization::Back(callback) = answer else { panic!("{answer:?}") };
         query(&callback)
     }
@@ -198,7 +202,33 @@ fn tabs_sign_in_independently_and_their_cookies_are_bounded() {
     for tab in [99, 0, 20] {
         assert_eq!(site.finish_sign_in(&tabs[tab]), Some(format!("{WIKI}/tab/{tab}")));
     }
-    assert_eq!(site.finish_sign_in(&tabs[98]), Some(format!("{WIKI}/")), "the browser is signed in by now");
+    assert_eq!(site.finish_sign_in(&tabs[98]), Some(format!("{WIKI}/tab/98")), "the browser is signed in by now");
+}
+
+#[test]
+fn sign_in_without_its_cookie_restarts_once_and_keeps_a_short_path() {
+    let callback = |site: &Site, query: &str| {
+        site.flow.world.answer(&Callback { query: query.to_owned().into(), headers: site.headers("/") })
+    };
+    let longest = format!("/page?{}", "a".repeat(506));
+    let too_long = format!("{longest}a");
+
+    for (requested, expected) in [(longest.as_str(), longest.as_str()), (too_long.as_str(), "/")] {
+        let mut site = Site::new();
+        let first = site.begin_sign_in(requested);
+        site.cookies.clear();
+        let Ok(CallbackResult::Restart { location, cookie }) = callback(&site, &first) else { panic!("no restart") };
+
+        let second = site.authorize(&location);
+        assert!(matches!(callback(&site, &second), Ok(CallbackResult::Failed(_))), "blocked cookies cause a loop");
+        site.store(cookie);
+        assert_eq!(site.finish_sign_in(&first), None, "the new cookie redeems the old code");
+        assert_eq!(site.finish_sign_in(&second), Some(format!("{WIKI}{expected}")));
+
+        // The page is `@evil.example`.
+        let forged = "client_id=wiki&page=QGV2aWwuZXhhbXBsZQ&state=a&code=a";
+        assert_eq!(site.finish_sign_in(forged), Some(format!("{WIKI}/")));
+    }
 }
 
 #[test]

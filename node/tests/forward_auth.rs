@@ -96,7 +96,10 @@ async fn user_signs_in_on_the_issuer_with_a_path_and_reaches_the_app_under_her_n
     eva.post("/ui/sign-in", &form).await.expect(200);
     let back = eva.get(&format!("/authorize?{request}")).await.expect(303);
 
-    let elsewhere = proxy_request(&world, location_after(&back, WIKI), "", &[]).await.expect(303);
+    // A browser that blocks the site's cookies restarts once, and then gets an explanation.
+    let restarted = proxy_request(&world, location_after(&back, WIKI), "", &[]).await.expect(303);
+    let retry = eva.get(location_after(&restarted, &issuer)).await.expect(303);
+    let elsewhere = proxy_request(&world, location_after(&retry, WIKI), "", &[]).await.expect(303);
     let page = html(&eva.get(location_after(&elsewhere, &issuer)).await.expect(400));
     assert!(page.contains("href=\"https://wiki.example/\""), "{page}");
     let page = html(&eva.get("/ui/sign-in/expired?site=https://evil.example").await.expect(400));
@@ -153,6 +156,7 @@ async fn each_kind_of_request_gets_its_result() {
         (&[("cookie", "")], "401 unauthenticated"),
         (&[("cookie", ""), ("accept", "text/html"), ("sec-fetch-mode", "cors")], "401 unauthenticated"),
         (&[("cookie", ""), ("accept", "text/html"), ("x-requested-with", "fetch")], "401 unauthenticated"),
+        (&[("cookie", ""), ("accept", "text/html"), ("x-requested-with", "org.example.app")], "303 sign_in"),
         (&[("cookie", ""), ("accept", "text/html"), worker, page], "303 sign_in"),
         (&[("cookie", ""), ("accept", "text/html"), worker], "401 unauthenticated"),
         (&[("cookie", ""), ("accept", "*/*"), worker, page], "401 unauthenticated"),

@@ -332,3 +332,14 @@ fn the_command_prints_the_stored_upstream_and_public_paths() {
     node.run_json(&["app", "set", "navidrome", "public_paths="], "");
     assert!(!printed("nginx").contains("/share/"));
 }
+
+#[test]
+fn no_referrer_policy_is_replaced_only_for_apps_with_an_http_site() {
+    let mut plain = ProxyTestApp::wiki();
+    plain.client.origins = vec!["http://wiki.lan".into()];
+
+    for format in ["caddy", "nginx", "haproxy"] {
+        assert!(plain.text(format).contains("Referrer-Policy"), "{format}");
+        assert!(!ProxyTestApp::wiki().text(format).contains("referrer"), "{format}");
+    }
+}

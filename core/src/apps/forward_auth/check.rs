@@ -9,7 +9,6 @@ use super::identity::RemoteUser;
 use super::request::{Headers, ProxyRequest};
 use crate::login::{AppPasswordDenial, SiteBinding, SiteSession, SiteSessionFault, audit_user_name};
 use crate::mutants::{self, Mutant, mutate, trigger};
-use crate::oauth::site_sign_in_url;
 use crate::request::{Context, EarlyExit, Outcome, Question};
 use crate::state::{Activity, AppProtocol, Client, DataKey, SiteLookupError, SiteOrigin};
 
@@ -195,8 +194,11 @@ pub(super) fn redirect_to_issuer(
     site: &SiteOrigin,
     request: &ProxyRequest<'_>,
 ) -> ProxyVerdict {
-    let (cookie, state) = cookies::begin_sign_in(on, request, site);
-    ProxyVerdict::SignIn(cookie, site_sign_in_url(&on.state.config.issuer, app, site, &state))
+    // The browser returns with GET, which the target of a form may not accept.
+    let path =
+        cookies::return_path(if request.is_safe_method() { request.uri } else { request.referring_path(site) });
+    let (cookie, location) = cookies::NewSignIn { app, site, path: &path, is_retry: false }.begin(on, request);
+    ProxyVerdict::SignIn(cookie, location)
 }
 
 /// The forwarded origin, if this node is up to date and the origin belongs to the app.

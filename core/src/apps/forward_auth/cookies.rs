@@ -2,7 +2,7 @@
 //!
 //! Each tab has its own sign-in cookie, which lasts an hour. A path and query of up to 2,400 bytes is restored; a
 //! longer one loses its query. Addresses of over 512 bytes share one cookie, as do further tabs once these cookies
-//! total 3,000 bytes; of those, only the last one returns to its page.
+//! total 3,000 bytes. A sign-in whose cookie is gone starts again, and keeps an address of up to 512 bytes.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -14,6 +14,7 @@ use sha2::{Digest, Sha256};
 
 use super::request::ProxyRequest;
 use crate::config::{MAX_PENDING_COOKIE_BYTES, MAX_RETURN_PATH_BYTES};
+use crate::oauth::SiteAttempt;
 use crate::request::Context;
 use crate::state::SiteOrigin;
 
@@ -81,13 +82,38 @@ pub(super) struct PendingSignIn {
     pub deletion: SiteCookie,
 }
 
-/// Starts a sign-in. Returns its cookie, and the state that binds a code to that cookie.
-pub(super) fn begin_sign_in(on: &Context<'_>, request: &ProxyRequest<'_>, site: &SiteOrigin) -> (SiteCookie, String) {
-    // The browser returns with GET, which the target of a form may not accept.
-    let path = return_path(if request.is_safe_method() { request.uri } else { request.referring_path(site) });
+/// A sign-in that is about to start.
+pub(super) struct NewSignIn<'a> {
+    pub app: &'a str,
+    pub site: &'a SiteOrigin,
+    /// The result of [`return_path`].
+    pub path: &'a str,
+    pub is_retry: bool,
+}
+
+impl NewSignIn<'_> {
+    /// Returns the cookie to set, and the issuer's URL to redirect to.
+    pub fn begin(self, on: &Context<'_>, request: &ProxyRequest<'_>) -> (SiteCookie, String) {
+        let NewSignIn { app, site, path, is_retry } = self;
+        let (cookie, state) = pending_cookie(on, request, site, path);
+
+        // With a long path in both the cookie and the URL, the headers would exceed the buffers of proxies.
+        let page = (path != "/" && path.len() <= MAX_SHORT_PATH_BYTES).then(|| URL_SAFE_NO_PAD.encode(path));
+        let attempt = SiteAttempt { state: &state, page: page.as_deref(), is_retry };
+        (cookie, attempt.sign_in_url(&on.state.config.issuer, app, site))
+    }
+}
+
+/// Returns the cookie of a new sign-in, and the state that binds a code to that cookie.
+fn pending_cookie(
+    on: &Context<'_>,
+    request: &ProxyRequest<'_>,
+    site: &SiteOrigin,
+    path: &str,
+) -> (SiteCookie, String) {
     let secret = URL_SAFE_NO_PAD.encode(*on.crypto.bytes::<16>());
     let (state, prefix) = (state_from_secret(secret.as_bytes()), pending_cookie_prefix(site));
-    let value = format!("{secret}.{}", URL_SAFE_NO_PAD.encode(&path));
+    let value = format!("{secret}.{}", URL_SAFE_NO_PAD.encode(path));
     // Proxies reject large `Cookie` headers, so abandoned sign-ins must not accumulate.
     let pending = request.cookies().filter(|(name, _)| name.starts_with(prefix.as_bytes()));
     let own = pending.filter(|(name, _)| name[prefix.len()..] != *SHARED_COOKIE_SUFFIX.as_bytes());
@@ -105,10 +131,14 @@ pub(super) fn pending_sign_in(request: &ProxyRequest<'_>, site: &SiteOrigin, sta
         let (secret, path) = str::from_utf8(value).ok()?.split_once('.')?;
         let own = state.get(..ID_CHARS).filter(|_| state_from_secret(secret.as_bytes()) == state)?;
         let id = [own, SHARED_COOKIE_SUFFIX].into_iter().find(|known| known.as_bytes() == id)?;
-        // The cookie is not authenticated, so its path is validated again.
-        let path = return_path(URL_SAFE_NO_PAD.decode(path).ok().as_deref());
+        let path = decode_path(path);
         Some(PendingSignIn { path, deletion: SiteCookie::new(site, [prefix, id].concat(), String::new(), Some(0)) })
     })
+}
+
+/// Decodes the path in a cookie or a callback's query. Neither is authenticated, so the path is validated again.
+pub(super) fn decode_path(encoded: &str) -> String {
+    return_path(URL_SAFE_NO_PAD.decode(encoded).ok().as_deref())
 }
 
 fn state_from_secret(secret: &[u8]) -> String {
@@ -116,7 +146,7 @@ fn state_from_secret(secret: &[u8]) -> String {
 }
 
 /// A path that can be appended to the site's origin without changing it. One that is too long loses its query.
-fn return_path(requested: Option<&[u8]>) -> String {
+pub(super) fn return_path(requested: Option<&[u8]>) -> String {
     let requested = requested.filter(|path| path.starts_with(b"/") && !path.starts_with(b"/.symbolon/"));
     let with_query = requested.unwrap_or(b"/");
     let without_query = with_query.split(|byte| *byte == b'?').next().unwrap_or(with_query);

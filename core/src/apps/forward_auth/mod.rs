@@ -8,7 +8,8 @@
 //! 2. The user signs in if necessary. The node applies the app's access rule, and redirects to the site's
 //!    `/.symbolon/callback` with an encrypted code.
 //! 3. The callback accepts the code for 50 seconds, on that site only, and only with the cookie from step 1. It deletes
-//!    that cookie and sets the site's cookie. Otherwise the issuer shows a page with a link to start again.
+//!    that cookie and sets the site's cookie. Otherwise the sign-in restarts once, and then the issuer shows a page
+//!    with a link to the site.
 //!
 //! A completed sign-in adds the app to the user's account page. A denial is audited when the issuer shows its page.
 //! The paths on the site respond with redirects, so that the site needs no assets from Symbolon. A sign-out waits up to

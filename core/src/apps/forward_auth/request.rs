@@ -3,8 +3,8 @@
 //! Besides the forwarded headers, a check reads `Cookie`, `Authorization`, `Accept`, `Origin`, `Referer`,
 //! `X-Requested-With`, `Upgrade-Insecure-Requests`, `Sec-Fetch-*` and `Sec-WebSocket-*`, and the names of all others.
 //! In `X-Forwarded-Proto`, `wss` and `ws` mean `https` and `http`. A service worker turns a navigation's
-//! `Sec-Fetch-Mode` into `same-origin`; such a request counts as a navigation if it accepts `text/html`, has no
-//! `X-Requested-With`, and has `Upgrade-Insecure-Requests`.
+//! `Sec-Fetch-Mode` into `same-origin`; such a request counts as a navigation if it accepts `text/html`, is not marked as
+//! a script's by `X-Requested-With`, and has `Upgrade-Insecure-Requests`.
 //!
 //! Envoy appends the original path to the check's, so further segments are ignored, but a path with both `..` and
 //! `.symbolon` as segments gets 404. Envoy removes an app password because the response has
@@ -144,6 +144,7 @@ pub(super) struct ProxyRequest<'a> {
     cookies: (&'a [u8], Vec<&'a [u8]>),
     is_websocket: bool,
     is_script: bool,
+    is_web_view: bool,
     is_prefetch: bool,
     upgrades_insecure_requests: bool,
     pub has_identity_header: bool,
@@ -183,6 +184,8 @@ impl<'a> ProxyRequest<'a> {
             "referer" => self.referer = Some(value),
             // Proxies do not forward `Upgrade` to a check.
             "sec-websocket-key" | "sec-websocket-version" => self.is_websocket = true,
+            // An Android WebView sends its app's package name, which contains a dot, with navigations too.
+            "x-requested-with" if value.contains(&b'.') => self.is_web_view = true,
             "x-requested-with" => self.is_script = true,
             "upgrade-insecure-requests" => self.upgrades_insecure_requests = true,
             "sec-purpose" | "purpose" => self.is_prefetch = true,
@@ -228,7 +231,7 @@ impl<'a> ProxyRequest<'a> {
 
     /// Whether a browser sent the request.
     pub fn is_from_browser(&self) -> bool {
-        self.fetch_mode.is_some() || self.origin.is_some() || self.is_script
+        self.fetch_mode.is_some() || self.origin.is_some() || self.is_script || self.is_web_view
     }
 
     /// Whether a browser displays the response as a page.

@@ -6,10 +6,10 @@ use zeroize::Zeroizing;
 
 use super::check::{CheckResult, ProxyVerdict, check_cookie, redirect_to_issuer, site_if_up_to_date, site_of_app};
 use super::cookie_cache::ValidCookieCache;
-use super::cookies::{self, SiteCookie};
+use super::cookies::{self, NewSignIn, SiteCookie};
 use super::request::{Headers, ProxyRequest};
 use crate::login::{Session, SiteBinding, SiteSession};
-use crate::oauth::Form;
+use crate::oauth::{Form, SiteAttempt};
 use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit, Outcome, Question};
 use crate::state::{KnownCutoffs, RefreshTokenListing, SiteOrigin, list_entry_expiry, list_entry_id};
 
@@ -33,8 +33,15 @@ pub enum CallbackResult {
         /// Records the sign-in. `None` if the browser was already signed in.
         listing: Option<Box<RecordSiteSignIn>>,
     },
-    /// The code is invalid, or belongs to another browser. Starting again automatically would loop in a browser that
-    /// blocks cookies, so the user gets a page with a link to this site.
+    /// The code is invalid, or the browser lacks its cookie, as after a bookmarked sign-in page. A new sign-in starts.
+    Restart {
+        /// The URL at the issuer.
+        location: String,
+        /// The cookie of the new sign-in.
+        cookie: SiteCookie,
+    },
+    /// The restarted sign-in failed too. Starting again would loop in a browser that blocks cookies, so the user gets
+    /// a page with a link to this site.
     Failed(SiteOrigin),
 }
 
@@ -90,10 +97,14 @@ impl Decision for Callback {
         let request = ProxyRequest::read(self.headers.iter()).ok_or(CheckResult::BadRequest)?;
         let form = Form::parse(self.query.as_bytes()).map_err(|_| CheckResult::BadRequest)?;
         let field = |name| form.get(name).ok_or(CheckResult::BadRequest);
-        let (app, state, code) = (field("client_id")?, field("state")?, field("code")?);
+        let (app, code) = (field("client_id")?, field("code")?);
+        let SiteAttempt { state, page, is_retry } = SiteAttempt::parse(&form).ok_or(CheckResult::BadRequest)?;
         let (site, client) = site_of_app(on, app, &request)?;
         let pending = cookies::pending_sign_in(&request, &site, state);
-        let path = pending.as_ref().map_or("/", |pending| pending.path.as_str());
+        let path = match &pending {
+            Some(pending) => pending.path.clone(),
+            None => cookies::decode_path(page.unwrap_or_default()),
+        };
         let location = format!("{site}{path}");
         let mut cookies: Vec<SiteCookie> = pending.map(|pending| pending.deletion).into_iter().collect();
 
@@ -109,7 +120,12 @@ impl Decision for Callback {
             _ if check_cookie(on, &ValidCookieCache::default(), (app, client), &site, &request).is_ok() => {
                 return Ok((CallbackResult::Continue { location, cookies, listing: None }, Vec::new()));
             }
-            _ => return Ok((CallbackResult::Failed(site), Vec::new())),
+            _ if is_retry => return Ok((CallbackResult::Failed(site), Vec::new())),
+            _ => {
+                let (cookie, location) =
+                    NewSignIn { app, site: &site, path: &path, is_retry: true }.begin(on, &request);
+                return Ok((CallbackResult::Restart { location, cookie }, Vec::new()));
+            }
         };
         let value = admitted.encrypt(on, SiteBinding { state: None, ..binding }).ok_or(CheckResult::Unavailable)?;
         let remaining_s = admitted.session.expires.seconds().saturating_sub(on.now.wall.seconds());

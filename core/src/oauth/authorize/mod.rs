@@ -22,7 +22,7 @@ pub use reauthentication::NeedsFreshSignIn;
 pub use redirect::App;
 pub use refusal::AuthorizeWithReason;
 pub(crate) use saml_handover::SamlHandover;
-pub(crate) use site::site_sign_in_url;
+pub(crate) use site::SiteAttempt;
 
 use std::time::Duration;
 
@@ -357,7 +357,7 @@ impl AuthorizationRequest<'_> {
         };
         match sealed::seal(on, code.kind(), signer, &code) {
             Some(code) => {
-                let visit = backchannel_logout::track_for_logout(view, session, redirect.id, &redirect.client);
+                let visit = backchannel_logout::track_for_logout(on, session, redirect.id, &redirect.client);
                 let changes = self.consume_pushed_request().into_iter().chain(visit).collect();
                 Outcome::Done { answer: redirect.respond(on, &[("code", &code)]), changes }
             }

@@ -22,13 +22,44 @@ pub(super) fn is_site_request(query: &str) -> bool {
     query.split('&').any(|pair| pair == RESPONSE_TYPE)
 }
 
-/// The URL at which a browser signs in for a site. `state` is the hash of the secret in the browser's cookie.
-pub(crate) fn site_sign_in_url(issuer: &str, app: &str, site: &SiteOrigin, state: &str) -> String {
-    let query = encode_query([("client_id", app), ("site", site.as_str()), ("state", state)]);
-    format!("{}/authorize?{RESPONSE_TYPE}&{query}", issuer.trim_end_matches('/'))
+/// The parameters that pass from a site through the issuer to the callback. They are not authenticated, and older
+/// builds return only `state`.
+#[derive(Clone, Copy)]
+pub(crate) struct SiteAttempt<'a> {
+    /// The hash of the secret in the browser's cookie.
+    pub state: &'a str,
+    /// The requested path in base64url, for a browser that no longer has the cookie.
+    pub page: Option<&'a str>,
+    /// Whether a failed callback started this attempt. A browser that blocks cookies would otherwise loop.
+    pub is_retry: bool,
 }
 
-fn encode_query(pairs: [(&str, &str); 3]) -> String {
+impl<'a> SiteAttempt<'a> {
+    /// Reads the parameters from a query. `None` if it has no state.
+    pub(crate) fn parse(form: &'a Form) -> Option<SiteAttempt<'a>> {
+        Some(SiteAttempt { state: form.get("state")?, page: form.get("page"), is_retry: form.get("retry").is_some() })
+    }
+
+    /// The URL at which the browser signs in.
+    pub(crate) fn sign_in_url(self, issuer: &str, app: &str, site: &SiteOrigin) -> String {
+        let target = encode_query(&[("client_id", app), ("site", site.as_str())]);
+        format!("{}/authorize?{RESPONSE_TYPE}&{target}&{}", issuer.trim_end_matches('/'), self.to_query())
+    }
+
+    fn callback_url(self, app: &str, site: &SiteOrigin, code: &str) -> String {
+        let client = encode_query(&[("client_id", app)]);
+        format!("{site}{CALLBACK_PATH}?{client}&{}&{}", self.to_query(), encode_query(&[("code", code)]))
+    }
+
+    fn to_query(self) -> String {
+        let mut pairs = Vec::from_iter(self.page.map(|page| ("page", page)));
+        pairs.extend(self.is_retry.then_some(("retry", "1")));
+        pairs.push(("state", self.state));
+        encode_query(&pairs)
+    }
+}
+
+fn encode_query(pairs: &[(&str, &str)]) -> String {
     serde_urlencoded::to_string(pairs).expect("pairs of strings make a query")
 }
 
@@ -37,7 +68,7 @@ struct SiteRequest<'a> {
     id: &'a str,
     client: &'a Client,
     site: SiteOrigin,
-    state: &'a str,
+    attempt: SiteAttempt<'a>,
 }
 
 /// Handles a request for which [`is_site_request`] is true.
@@ -49,7 +80,8 @@ pub(super) fn authorize(
     let malformed = || error_page(None, "the authorization request URL is malformed", query);
     let form = Form::parse(query.as_bytes()).map_err(|_| malformed())?;
     let (id, site) = form.get("client_id").zip(form.get("site").and_then(SiteOrigin::parse)).ok_or_else(malformed)?;
-    let state = form.get("state").filter(|state| state.len() == STATE_CHARS).ok_or_else(malformed)?;
+    let attempt =
+        SiteAttempt::parse(&form).filter(|attempt| attempt.state.len() == STATE_CHARS).ok_or_else(malformed)?;
     let missing = |answer| EarlyExit::Missing(on.state.newer_lookup(DataKey::Client(id.to_owned())), answer);
     let client = on.state.app_using(AppProtocol::ForwardAuth, id);
     let client = client.ok_or_else(|| missing(reject_unknown_client(id)))?;
@@ -61,7 +93,7 @@ pub(super) fn authorize(
             site.as_str(),
         )));
     }
-    let request = SiteRequest { query, id, client, site, state };
+    let request = SiteRequest { query, id, client, site, attempt };
     let sign_in = || Authorization::SignIn { app: request.app_info(), request: query.to_owned(), hint: None };
     let Some(cookie) = cookie else { return Ok(Outcome::answer(sign_in())) };
     Ok(match (OpenSession { cookie }).decide(on) {
@@ -80,7 +112,7 @@ impl SiteRequest<'_> {
     }
 
     fn authorize_session(&self, on: &Context<'_>, session: Session) -> Outcome<Authorization> {
-        let SiteRequest { query, id, ref site, state, .. } = *self;
+        let SiteRequest { query, id, ref site, attempt, .. } = *self;
         if let Err(why) = session.may_use(on.state, id) {
             // Access may have been granted on another node a moment ago, so peers are asked before the denial is
             // shown.
@@ -89,12 +121,10 @@ impl SiteRequest<'_> {
             let denied = AccessDenied { app: self.app_info(), user: session.user, why, request, back };
             return Outcome::Missing(wanted, Authorization::Barred(Box::new(denied)));
         }
-        let code = SiteSession::new(on, session, id).encrypt(on, SiteBinding { app: id, site, state: Some(state) });
+        let code =
+            SiteSession::new(on, session, id).encrypt(on, SiteBinding { app: id, site, state: Some(attempt.state) });
         Outcome::answer(match code.filter(|_| on.state.may(Activity::Issue(on.now))) {
-            Some(code) => {
-                let query = encode_query([("client_id", id), ("state", state), ("code", code.as_str())]);
-                Authorization::Back(format!("{site}{CALLBACK_PATH}?{query}"))
-            }
+            Some(code) => Authorization::Back(attempt.callback_url(id, site, code.as_str())),
             None => Authorization::NotNow("this node is not ready"),
         })
     }

@@ -65,10 +65,10 @@ async fn sign_in(cx: &Client, session: &Credential) -> Outcome<String> {
         true => set_by(&cx.send(request).await?),
         false => match cx.try_execute(Callback { query: query.into(), headers }).await? {
             CallbackResult::Continue { cookies, .. } => cookies.first().map(pair).unwrap_or_default(),
-            CallbackResult::Failed(_) => String::new(),
+            CallbackResult::Restart { .. } | CallbackResult::Failed(_) => String::new(),
         },
     };
-    // A callback that fails sets at most a short marker against redirect loops.
+    // A callback that fails sets at most the short cookie of a restarted sign-in.
     refuse_unless(cookie.len() > 100, "the callback sets no cookie").map(|()| cookie)
 }
 

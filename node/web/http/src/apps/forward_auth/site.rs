@@ -49,6 +49,10 @@ pub(super) async fn callback(
             }
             redirect(&location, cookies)
         }
+        Ok(CallbackResult::Restart { location, cookie }) => {
+            count("restarted");
+            redirect(&location, [cookie])
+        }
         Ok(CallbackResult::Failed(site)) => {
             count("expired");
             redirect(&issuer_url(&app, &format!("/ui/sign-in/expired?site={}", uri::encode(site.as_str()))), [])

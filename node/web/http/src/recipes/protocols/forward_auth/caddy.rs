@@ -60,7 +60,10 @@ fn render(app: &ProxyDeployment, template: &str) -> Vec<FilledSetting> {
                 "prepare",
                 &fill_template(
                     PREPARE_TEMPLATE,
-                    &[("x_scheme", app.x_scheme_directive("request_header X-Scheme {scheme}"))],
+                    &[
+                        ("x_scheme", app.x_scheme_directive("request_header X-Scheme {scheme}")),
+                        ("referrer", &app.referrer_directive("header >Referrer-Policy ^no-referrer$ same-origin")),
+                    ],
                 ),
             ),
             ("admit", ADMIT_TEMPLATE),

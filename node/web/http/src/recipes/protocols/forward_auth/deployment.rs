@@ -98,6 +98,15 @@ impl ProxyDeployment {
         if self.reads_x_scheme { directive } else { "" }
     }
 
+    /// The directive that replaces an app's `Referrer-Policy: no-referrer`, if the app has an `http` site. Browsers
+    /// send such a site's own forms with `Origin: null` and without `Sec-Fetch-Site`, which the check must refuse.
+    pub(super) fn referrer_directive(&self, directive: &str) -> String {
+        if self.sites.iter().all(|site| site.is_tls) {
+            return String::new();
+        }
+        format!("# Over http, no-referrer makes the forms of the app look cross-origin.\n{directive}")
+    }
+
     /// The CA file that verifies the nodes, for proxies that have no default.
     pub(super) fn ca_file(&self) -> &'static str {
         if self.has_private_ca { CA_FILE } else { SYSTEM_CA_FILE }

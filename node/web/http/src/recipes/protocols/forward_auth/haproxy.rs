@@ -62,9 +62,16 @@ pub(super) fn middleware_files(app: &ProxyDeployment) -> Vec<FilledSetting> {
 
 fn render_rules(app: &ProxyDeployment, check: &str, public: &str) -> String {
     let x_scheme = app.x_scheme_directive("http-request set-header X-Scheme %[ssl_fc,iif(https,http)]");
+    let referrer = app.referrer_directive("http-response replace-header Referrer-Policy '^no-referrer$' same-origin");
     fill_template(
         RULES_TEMPLATE,
-        &[("x_scheme", x_scheme), ("public", public), ("endpoint", &app.endpoint), ("check", check)],
+        &[
+            ("x_scheme", x_scheme),
+            ("public", public),
+            ("endpoint", &app.endpoint),
+            ("check", check),
+            ("referrer", &referrer),
+        ],
     )
 }
 

@@ -38,6 +38,13 @@ proxy_set_header Authorization $symbolon_authorization;"#;
 
 const SKIP_PUBLIC_PATHS: &str = "if ($symbolon_public) { return 204; }";
 
+/// The map is the same for all apps, and nginx accepts it more than once.
+const REFERRER_MAP: &str = "map $upstream_http_referrer_policy $symbolon_referrer { no-referrer same-origin; }\n";
+/// Browsers apply the last policy, and nginx omits an empty header.
+const REFERRER_HEADER: &str = "\
+# This location inherits no add_header directives, so repeat those that it needs.
+add_header Referrer-Policy $symbolon_referrer always;";
+
 const NODES_TEMPLATE: &str = "\
 upstream <<name>> {
     <<servers>>
@@ -84,7 +91,7 @@ pub(super) fn config_files(app: &ProxyDeployment) -> Result<Vec<FilledSetting>, 
     let public = app.public_pattern().map(|paths| {
         fill_template(PUBLIC_PATHS_TEMPLATE, &[("paths", &paths), ("ambiguous", &AMBIGUOUS_PATH_PATTERN)])
     });
-    let mut text = render_nodes(app);
+    let mut text = render_nodes(app) + &app.referrer_directive(REFERRER_MAP);
     for sites in app.sites_by_listener() {
         let (port, label) = (sites[0].port, &app.label);
         let (listen, certificate) = match sites[0].is_tls {
@@ -106,6 +113,7 @@ pub(super) fn config_files(app: &ProxyDeployment) -> Result<Vec<FilledSetting>, 
                 ("cookie", SITE_COOKIE_PATTERN),
                 ("upstream", &url(&app.upstream)),
                 ("upstream_tls", &upstream_tls),
+                ("referrer", if sites[0].is_tls { "" } else { REFERRER_HEADER }),
                 ("protect", &render_protected_location(app)),
                 ("endpoints", &render_endpoints(app, &hosts, "status", SKIP_PUBLIC_PATHS)?),
             ],
