@@ -108,6 +108,8 @@ async fn sign_ins_follow_the_request_the_profile_and_the_access_rule() {
     assert!(xml.contains(">B&lt;!--&amp;\"\u{fffd}<") && xml.contains(">staff<"), "{xml}");
     assert!(!xml.contains("bob@example.org"), "the address is not verified");
     assert!(!saml_response(bob.get(LOGIN_PATH).await).contains("InResponseTo"));
+    let misdirected = sso_url(&authn_request("", ""), "").replace("/sso?", "/login?");
+    assert!(saml_response(bob.get(&misdirected).await).contains("InResponseTo=\"_request\""));
     let forced = sign_in(&mut bob, &sso_url(&authn_request("ForceAuthn='true'", ""), "")).await;
     assert_eq!(status(&saml_response(forced)), "Success");
     let sessions = world.admin_get("users/bob/sessions").await;

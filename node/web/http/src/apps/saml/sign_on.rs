@@ -70,7 +70,7 @@ pub(super) async fn post_binding(
     }
 }
 
-/// An IdP-initiated sign-in.
+/// An IdP-initiated sign-in. A request from an app that was given this URL by mistake is handled as at `sso`.
 pub(super) async fn idp_initiated(
     app: PageContext,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
@@ -101,13 +101,14 @@ impl SignOnRequest {
         SignOnRequest { app, actor: Actor::Anonymous(peer.ip().to_string()), id }
     }
 
-    /// Validates the parameters, and returns the query of the sign-in. Without a binding, there is no `AuthnRequest`.
+    /// Validates the parameters, and returns the query of the sign-in. Without a binding, the `AuthnRequest` is optional.
     async fn validate_request(&self, parameters: &[u8], binding: Option<Binding>) -> Result<String, Box<Response>> {
         let fields = FormFields::parse(parameters).map_err(|_| self.reject(ParseError::Encoding))?;
         let parse = |binding| match fields.all("SAMLRequest").collect::<Vec<_>>()[..] {
             [encoded] => parse_request(encoded, binding),
             _ => Err(ParseError::Encoding),
         };
+        let binding = binding.or_else(|| fields.get("SAMLRequest").map(|_| Binding::Redirect));
         let request = binding.map(parse).transpose().map_err(|error| self.reject(error))?;
         let relay_state = fields.get("RelayState").map(str::to_owned);
         let question = AcceptRequest { app: self.id.clone(), request, relay_state };
