@@ -284,7 +284,7 @@ async fn adding_an_app_creates_its_access_group() {
         let app = run_json(&world, &["app", "show", id]).await;
         assert_eq!((&app["for"], &app["undefined_groups"]), (&groups, &Value::Null), "{app}");
     }
-    let picked = [("name", "Mail"), ("for", "crew"), ("for", "staff"), ("for_typed", "temps")];
+    let picked = [("name", "Mail"), ("for", "crew"), ("for", "staff"), ("for", "temps")];
     alice.post("/ui/apps/new/protocol?kind=ldap", &picked).await.expect(200);
     let app = run_json(&world, &["app", "show", "mail"]).await;
     assert_eq!((&app["for"], &app["undefined_groups"]), (&json!(["crew", "staff", "temps"]), &Value::Null), "{app}");
@@ -467,41 +467,4 @@ async fn page_of_app_without_secret_explains_why() {
     let page = html(&alice.post("/ui/apps/phone/secret", &[]).await.expect(400));
     assert!(page.contains("Phone has no client secret"), "{page}");
     alice.get("/ui/apps/nothing/secret").await.expect(404);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn app_form_keeps_its_input_across_reauthentication() {
-    let (world, clock) = TestNode::start_with_clock(&[]).await;
-    let mut alice = world.browser_for("alice").await;
-    clock.set_minutes_ahead(20);
-    let grafana =
-        [("recipe", "grafana"), ("name", "Graphs & more"), ("address", "https://graphs.example"), ("for", "crew")];
-    let wiki =
-        [("kind", "public"), ("name", "Wiki"), ("redirect_uris", "https://a.example/1\r\nhttps://a.example/2")];
-    for (typed, shown) in [
-        (
-            &grafana[..],
-            &[
-                "Connect Grafana",
-                "value=\"Graphs &#38; more\"",
-                "value=\"https://graphs.example\"",
-                "\"crew\" checked",
-            ][..],
-        ),
-        (&wiki, &["value=\"public\" checked", "value=\"Wiki\"", "https://a.example/1\r\nhttps://a.example/2<"]),
-    ] {
-        let led = alice.post("/ui/apps/new", typed).await.expect(303).header("location").to_owned();
-        let request = led.strip_prefix("/ui/sign-in?").expect("it asks for a new sign-in").to_owned();
-        let signed_in = [("request", &*request), ("username", "alice"), ("password", "alice123")];
-        let page = html(&alice.post("/ui/sign-in", &signed_in).await.expect(200));
-        let (_, back) = page.split_once("href=\"/ui/apps/new?").expect("it leads back");
-        let back = back.split('"').next().expect("an end").replace("&#38;", "&");
-        let page = html(&alice.get(&format!("/ui/apps/new?{back}")).await.expect(200));
-        for part in shown {
-            assert!(page.contains(part), "{part}: {page}");
-        }
-        clock.advance(std::time::Duration::from_secs(20 * 60));
-    }
-    let apps = html(&alice.get("/ui/apps").await.expect(200));
-    assert!(apps.contains("No apps connected yet"), "nothing is connected by coming back: {apps}");
 }

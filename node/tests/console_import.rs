@@ -75,7 +75,7 @@ async fn file_is_imported_only_after_its_uploader_confirms_the_preview() {
 
     clock.set_minutes_ahead(20);
     for stale in [alice.get(PAGE).await, alice.upload(PAGE, &[], &file).await, alice.post(PAGE, &form).await] {
-        assert!(stale.expect(303).header("location").starts_with("/ui/sign-in?to=/ui/import"));
+        assert!(stale.expect(303).header("location").starts_with("/ui/sign-in?"));
     }
 }
 

@@ -212,7 +212,7 @@ async fn these_pages_are_for_administrators() {
 }
 
 #[tokio::test]
-async fn links_and_promotions_require_recent_sign_in_and_keep_form_input() {
+async fn links_and_promotions_require_recent_sign_in() {
     let (world, clock) = TestNode::start_with_clock(&[]).await;
     let mut alice = world.browser_for("alice").await;
     clock.set_minutes_ahead(20);
@@ -222,15 +222,7 @@ async fn links_and_promotions_require_recent_sign_in_and_keep_form_input() {
     }
     alice.post("/ui/people/bob/administrator", &[]).await.expect(303);
     let form = [("name", "Eva & Co"), ("username", "eva"), ("group", "staff"), ("group", "admins")];
-    let led = alice.post("/ui/people/new", &form).await.expect(303).header("location").to_owned();
-    let request = led.strip_prefix("/ui/sign-in?").expect("it asks for a new sign-in").to_owned();
-    let signed_in = [("request", &*request), ("username", "alice"), ("password", "alice123")];
-    let page = html(&alice.post("/ui/sign-in", &signed_in).await.expect(200));
-    let (_, back) = page.split_once("href=\"/ui/people/new?").expect("it leads back");
-    let back = format!("/ui/people/new?{}", back.split('"').next().expect("an end"));
-    let page = html(&alice.get(&back).await.expect(200));
-    assert!(page.contains("value=\"Eva &#38; Co\"") && page.contains("value=\"staff\" checked"), "{page}");
-    assert!(!page.contains("value=\"admins\" checked"), "an address makes nobody an administrator");
+    alice.post("/ui/people/new", &form).await.expect(303);
     world.login("alice", "alice123").await.expect(200);
     assert_eq!(world.user("bob").await["groups"], json!(["staff"]));
     world.json("GET", "/api/admin/users/eva", None).await.expect(404);
@@ -238,14 +230,7 @@ async fn links_and_promotions_require_recent_sign_in_and_keep_form_input() {
     let form = [("email", "bob@example.org"), ("email_verified", "yes")];
     clock.set_minutes_ahead(40);
     let led = alice.post("/ui/people/bob/edit", &form).await.expect(303);
-    assert!(led.header("location").starts_with("/ui/sign-in?to=/ui/people/bob/edit?typed="), "{led:?}");
-    let mut edit = async |query| html(&alice.get(&format!("/ui/people/bob/edit{query}")).await.expect(200));
-    let (again, first) = (edit("?typed=email%3Dbob%2540example.org").await, edit("").await);
-    assert!(
-        again.contains("value=\"bob@example.org\"") && again.contains("Your changes have not been saved"),
-        "{again}"
-    );
-    assert!(!first.contains("Your changes have not been saved"), "{first}");
+    assert!(led.header("location").starts_with("/ui/sign-in?"), "{led:?}");
     alice.post("/ui/people/bob/edit", &form[..1]).await.expect(303);
     alice.post("/ui/people/bob/edit", &[("name", "Bob Ross")]).await.expect(303);
     let bob = world.user("bob").await;

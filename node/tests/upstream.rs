@@ -226,3 +226,25 @@ fn provider_credentials_are_trimmed() {
         "[[upstream]]\nname = \"work\"\nissuer = \"https://a.example\"\nclient_id = \"a\"\nclient_secret = \"\\n\"\n";
     symbolon_server::config::parse(file, text, []).expect_err("a blank line is no secret");
 }
+
+#[tokio::test]
+async fn tabs_finish_in_any_order_and_their_cookies_are_bounded() {
+    let (there, here, query) = servers().await;
+    let mut browser = Browser::direct(&there).with_site(&here);
+    browser.post("/ui/sign-in", &[("username", "bob"), ("password", "alice123")]).await.expect(200);
+
+    let start = format!("{}/ui/upstream/head-office?{query}", here.settings.address);
+    let mut tabs = Vec::new();
+    for _ in 0..25 {
+        tabs.push(browser.get(&start).await.expect(303).header("location").to_owned());
+    }
+    assert_eq!(browser.cookies.keys().filter(|name| name.starts_with("symbolon_journey_")).count(), 21);
+
+    // This tab has no cookie left. Its failure must not affect the others.
+    let (_, page) = follow_redirects(&mut browser, &tabs[23]).await;
+    assert!(String::from_utf8_lossy(&page.expect(400).body).contains("href=\"/ui/account\""));
+    for tab in [0, 24, 2, 1] {
+        let (address, page) = follow_redirects(&mut browser, &tabs[tab]).await;
+        assert!(address.starts_with(&format!("{REDIRECT_URI}?code=")), "tab {tab}: {page:?}");
+    }
+}

@@ -13,6 +13,7 @@ pub mod foreign_hash;
 mod form_secret;
 pub mod hbac;
 pub mod imported;
+mod interrupted_form;
 mod kerberos;
 mod link;
 pub(crate) mod membership_origin;
@@ -53,6 +54,7 @@ pub use enrolment::{
     BeginAuthenticatorEnrolment, BeginPasskeyEnrolment, DemandSecondFactor, ENROLMENT_TTL_MS, Enrol, EnrolmentProof,
     EnrolmentResult, EnrolmentStatus, FactorToEnrol, ReadEnrolment, ResumeEnrolment,
 };
+pub use interrupted_form::InterruptedForm;
 pub use kerberos::{KerberosFault, LogInWithKerberos, MayAutoStartKerberos, NegotiateToken, TokenFault};
 pub use link::enrolment::{MakeEnrolmentLink, ReadEnrolmentLink};
 pub use link::owner::ReadLinkOwner;

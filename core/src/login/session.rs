@@ -349,6 +349,12 @@ pub(crate) fn revocable_session(on: &Context<'_>, cookie: &str) -> Option<Sessio
     is_revocable.then_some(session)
 }
 
+/// The user to whom a genuine cookie was issued. The result does not prove that the user is signed in.
+pub(super) fn cookie_owner(on: &Context<'_>, cookie: &str) -> Option<Sub> {
+    let sealed = EncryptedCookie::parse(cookie)?;
+    Some(sealed.decrypt(on, on.state.wrapping.get(sealed.key_id)?)?.sub)
+}
+
 struct EncryptedCookie {
     bytes: Vec<u8>,
     key_id: WrappingKeyId,

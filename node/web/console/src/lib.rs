@@ -202,7 +202,7 @@ impl ConsoleUser {
     }
 
     /// Redirects to the sign-in unless the reader signed in recently with all factors. Routes declare this with
-    /// [`Requirement::with_fresh_sign_in`]. A handler calls it only if the request's content decides, or to preserve a form's input.
+    /// [`Requirement::with_fresh_sign_in`]. A handler calls it only if the request's content decides.
     pub(crate) fn require_recent_sign_in(&self) -> Result<(), Response> {
         match self.session.may_grant_privileges(&self.view(), self.app.now()) {
             true => Ok(()),

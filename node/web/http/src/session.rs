@@ -88,6 +88,10 @@ pub(crate) fn is_safe_url_char(letter: char) -> bool {
     letter.is_ascii_alphanumeric() || "/-_.~%=?+".contains(letter)
 }
 
+/// Marks a response of [`sign_in_and_return`], so that middleware can preserve the form that it interrupts.
+#[derive(Clone, Copy)]
+pub(crate) struct SignInRequired;
+
 /// Redirects a user to sign in, and then to this page of the server, with its query string.
 pub fn sign_in_and_return(app: &PageContext, page: &str) -> Response {
     let encoded = page.bytes().map(|byte| match char::from(byte) {
@@ -95,5 +99,7 @@ pub fn sign_in_and_return(app: &PageContext, page: &str) -> Response {
         letter if is_safe_url_char(letter) => letter.to_string(),
         _ => format!("%{byte:02X}"),
     });
-    see_other(&format!("{}/ui/sign-in?to={}", app.site().root, encoded.collect::<String>()))
+    let mut response = see_other(&format!("{}/ui/sign-in?to={}", app.site().root, encoded.collect::<String>()));
+    response.extensions_mut().insert(SignInRequired);
+    response
 }

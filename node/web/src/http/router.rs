@@ -9,7 +9,9 @@ use symbolon_server_http::account::{self, sign_in_methods};
 use symbolon_server_http::admin::{self, input, operator};
 use symbolon_server_http::app::App;
 use symbolon_server_http::commit::bearer;
-use symbolon_server_http::login::{self, forgot, link, second_factor, session, sign_in_pages, upstream};
+use symbolon_server_http::login::{
+    self, forgot, interrupted_form, link, second_factor, session, sign_in_pages, upstream,
+};
 use symbolon_server_http::middleware::error::ApiError;
 use symbolon_server_http::middleware::routing::{Routes, get};
 use symbolon_server_http::oauth::{device, keycloak, password_login, public, register};
@@ -41,7 +43,12 @@ pub(super) fn routes(app: Option<&Arc<App>>) -> Routes {
         .merge(pages::app_logos::routes())
         .merge(ca_certificate::routes())
         .merge(second_factor::routes())
-        .merge(account::routes())
+        .merge(
+            account::routes()
+                .merge(symbolon_server_console::routes())
+                .wrap(app, |routes, app| routes.layer(from_fn_with_state(app, interrupted_form::preserve))),
+        )
+        .merge(interrupted_form::routes())
         .merge(link::routes())
         .merge(login::invitation::routes())
         .merge(sign_in_methods::routes())
@@ -64,7 +71,7 @@ pub(super) fn routes(app: Option<&Arc<App>>) -> Routes {
                 .merge(pod::routes())
                 .wrap(app, |routes, app| routes.layer(from_fn_with_state(app, secret::require_link_secret))),
         )
-        .merge(well_known::routes().merge(symbolon_server_console::routes()))
+        .merge(well_known::routes())
         .merge(ops::routes())
         .merge(openapi::routes())
 }

@@ -12,7 +12,7 @@ pub(super) const LINK_COOKIE: &str = "symbolon_link";
 
 /// Every cookie that a node may set: its name, its `SameSite` attribute, and its lifetime. The session cookie lasts as
 /// long as its session, or until the browser closes.
-const COOKIES: [(&str, &str, Option<u64>); 12] = [
+const COOKIES: [(&str, &str, Option<u64>); 13] = [
     (SESSION_COOKIE, "Lax", None),
     (TICKET_COOKIE, "Strict", Some(5 * MINUTE_S)),
     ("symbolon_stays", "Strict", Some(5 * MINUTE_S)),
@@ -23,6 +23,7 @@ const COOKIES: [(&str, &str, Option<u64>); 12] = [
     (LINK_COOKIE, "Lax", Some(HOUR_S)),
     ("symbolon_earlier_links", "Lax", Some(HOUR_S)),
     ("symbolon_pending", "Lax", Some(DAY_S)),
+    ("symbolon_form", "Lax", Some(HOUR_S)),
     ("symbolon_journey", "Lax", Some(HOUR_S)),
     ("symbolon_signed_out", "Lax", Some(12 * HOUR_S)),
 ];
@@ -73,7 +74,9 @@ impl<'a> SetCookie<'a> {
     /// The lifetime of a session cookie is checked only with a probe.
     pub fn check(&self, probe: Option<&Probe>) -> Result<()> {
         let SetCookie { name, value, max_age_s, attributes } = self;
-        let known = COOKIES.iter().find(|(known, ..)| known == name);
+        // Each sign-in at a provider has its own copy of this cookie.
+        let kind = if name.starts_with("symbolon_journey_") { "symbolon_journey" } else { *name };
+        let known = COOKIES.iter().find(|(known, ..)| *known == kind);
         let (_, same_site, lifetime_s) = known.with_context(|| format!("the cookie {name} is not documented"))?;
         for required in ["Secure", "HttpOnly", "Path=/", &format!("SameSite={same_site}")] {
             ensure!(attributes.contains(&required), "the cookie {name} lacks {required}");

@@ -18,20 +18,19 @@ use symbolon_server_http::recipes::protocols::{NewApp, ProtocolRecipe, saml_reci
 
 use super::AppKind;
 use super::new::{
-    FieldErrors, NewAppForm, access_rule_fields, check_ids_unused, connected_page, create_client,
+    FieldErrors, NewAppForm, access_rule_fields, check_ids_unused, check_typed_groups, connected_page, create_client,
     create_missing_groups, form_response,
 };
 use super::protocol_form::ProtocolForm;
 use super::settings::common_values;
 use crate::frame::{Frame, MenuItem};
 use crate::routing::{Requirement, Routes, get};
-use crate::users::{SAVED_FORM_PARAM, require_recent_login_keeping_form};
 use crate::{Console, query_param};
 
 const PATH: &str = "/ui/apps/new/protocol";
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route(PATH, get(show, Requirement::VIEW).post(submit, Requirement::CHANGE))
+    Routes::new().route(PATH, get(show, Requirement::VIEW).post(submit, Requirement::CHANGE.with_fresh_sign_in()))
 }
 
 /// A protocol, and optionally one of its recipes.
@@ -119,10 +118,7 @@ async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
     if let Err(sign_in) = console.require_recent_sign_in() {
         return sign_in;
     }
-    // Restore the input from before the administrator signed in again. Its errors appear when it is submitted.
-    let form = query_param(&query, SAVED_FORM_PARAM)
-        .and_then(|form| FormFields::parse(form.as_bytes()).ok())
-        .unwrap_or_default();
+    let form = FormFields::default();
     let mut fields = choice.form(&console.app.text);
     fields.apply_submission(&form, None).ok();
     render_page(&console, &choice, &fields, NewAppForm::new(&console, &form, FieldErrors::default()))
@@ -139,13 +135,6 @@ async fn submit(console: Console, RawQuery(query): RawQuery, request: Request) -
     };
     let (form, file) = read::upload(request).await?;
     let mut fields = choice.form(&console.app.text);
-    // Metadata is too long for a URL, so it is not kept across a sign-in.
-    let saved_names = fields.field_names().chain(["name", "for", "for_typed"]);
-    let saved_form = saved_names.flat_map(|name| form.all(name).map(move |value| (name, value)));
-    let saved_form = serde_urlencoded::to_string(Vec::from_iter(saved_form)).unwrap_or_default();
-    if let Err(sign_in) = require_recent_login_keeping_form(&console, &choice.path(), saved_form.as_bytes()) {
-        return Ok(sign_in);
-    }
     Ok(match add_app(&console, &choice, &mut fields, (&form, file.as_ref())).await {
         Ok(connected) => connected,
         Err(problems) => {
@@ -177,6 +166,7 @@ async fn add_app(
         build_profile(choice, (&id, title), typed.into_iter().chain(access_rule_fields(console, form)).collect());
     let profile = profile.map_err(|message| fields.field_errors(&ApiError::with_message(400, "invalid", message)))?;
     check_ids_unused(console, std::slice::from_ref(&id))?;
+    check_typed_groups(console, form)?;
     let wait = WaitParams::from_form(form.get("wait"));
     let (secret, receipt) =
         create_client(console, &id, profile, &wait).await.map_err(|error| fields.field_errors(&error))?;

@@ -19,7 +19,6 @@ use symbolon_server_http::commit::Admin;
 use symbolon_server_http::middleware::error::{ApiError, to_api_reason};
 use symbolon_server_http::middleware::read::{self, FormFields, WaitParams};
 use symbolon_server_http::pages::response::see_other;
-use symbolon_server_http::session::sign_in_and_return;
 
 use super::super::Console;
 use super::export::{self, download_response, users_csv};
@@ -134,7 +133,7 @@ pub(super) fn checkbox_value(view: &View, name: &str) -> String {
     view.user(name).map(|user| format!("{}:{name}", user.sub)).unwrap_or_default()
 }
 
-/// A browser arrives here if its session ended during a job.
+/// A job cannot continue in another session.
 async fn redirect_interrupted_job(console: Console) -> Response {
     see_other(&console.app.site().url_for("/ui/people?again=1"))
 }
@@ -146,8 +145,10 @@ async fn submit(console: Console, request: Request) -> Result<Response, ApiError
     let action = job.as_ref().map_or(form.get("action").unwrap_or_default(), |job| job.action.as_str());
     let filter = form.get("filter").unwrap_or_default();
     // As for one user, links and email addresses require a recent sign-in.
-    if ["invite", "resend", "update"].contains(&action) && console.require_recent_sign_in().is_err() {
-        return Ok(sign_in_and_return(&console.app, &format!("/ui/people?again=1&{filter}")));
+    if ["invite", "resend", "update"].contains(&action)
+        && let Err(sign_in) = console.require_recent_sign_in()
+    {
+        return Ok(sign_in);
     }
     match job {
         Some(job) if form.get("download").is_some() => Ok(bulk_pages::download_results(&console, &job)),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use askama::Template;
-use axum::extract::{RawQuery, Request};
+use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use serde_json::{Map, Value, json};
 use symbolon_core::admin::{EditTarget, EditUser};
@@ -16,10 +16,7 @@ use symbolon_server_http::pages::response::{reject_form, render};
 
 use super::super::Console;
 use super::super::frame::{Frame, MenuItem};
-use super::{
-    FormProblem, display_name, require_recent_login_keeping_form, saved_form, user_not_found, user_page_path,
-    user_path,
-};
+use super::{FormProblem, display_name, user_not_found, user_page_path, user_path};
 
 /// The text fields of the form, by their names in the profile.
 const FIELDS: [&str; 6] = ["name", "given_name", "family_name", "email", "phone_number", "locale"];
@@ -33,8 +30,6 @@ struct EditPage<'a> {
     page: String,
     typed: ProfileForm,
     basis: FormBaseline,
-    /// Whether the form holds unsaved input from before the administrator signed in again.
-    is_unsaved: bool,
     problem: FormProblem,
 }
 
@@ -98,22 +93,12 @@ impl ProfileForm {
     }
 }
 
-pub(super) async fn show(
-    console: Console,
-    PathParams(name): PathParams,
-    RawQuery(query): RawQuery,
-) -> Result<Response, Response> {
+pub(super) async fn show(console: Console, PathParams(name): PathParams) -> Result<Response, Response> {
     let view = console.view();
     let account = view.user(&name).ok_or_else(|| user_not_found(&name))?;
-    let typed = saved_form(query);
-    let (is_unsaved, mut form, stored) =
-        (typed.is_some(), typed.unwrap_or_default(), ProfileForm::from_profile(account.profile));
-    let basis = stored
-        .snapshot(&view, &name, &form)
-        .rebase(&mut form, &console.app.text)
-        .map_err(IntoResponse::into_response)?;
-    let typed = if is_unsaved { ProfileForm::from_form(&form) } else { stored };
-    Ok(render(&EditPage { is_unsaved, ..build_page(&console, &view, &name, typed, basis) }))
+    let stored = ProfileForm::from_profile(account.profile);
+    let basis = stored.snapshot(&view, &name, &FormFields::default()).baseline();
+    Ok(render(&build_page(&console, &view, &name, stored, basis)))
 }
 
 fn build_page<'a>(
@@ -131,7 +116,6 @@ fn build_page<'a>(
         page: user_path(name),
         typed,
         basis,
-        is_unsaved: false,
         problem: FormProblem::default(),
     }
 }
@@ -147,16 +131,11 @@ pub(super) async fn save(
     let form = FormFields::parse(&body).map_err(IntoResponse::into_response)?;
     let snapshot =
         |view: &View| Some(ProfileForm::from_profile(view.user(&name)?.profile).snapshot(view, &name, &form));
-    let save = |edit| save_profile(&console, &name, &body, edit);
+    let save = |edit| save_profile(&console, &name, edit);
     Ok(edit_form::submit(&console.app, &form, EditTarget::User(name.clone()), snapshot, save).await)
 }
 
-async fn save_profile(
-    console: &Console,
-    name: &str,
-    body: &[u8],
-    edit: Arc<SaveAttempt>,
-) -> Result<Response, Response> {
+async fn save_profile(console: &Console, name: &str, edit: Arc<SaveAttempt>) -> Result<Response, Response> {
     let typed = ProfileForm::from_form(&edit.form);
     let before = edit
         .view
@@ -164,7 +143,7 @@ async fn save_profile(
         .map(|account| ProfileForm::from_profile(account.profile))
         .ok_or_else(|| user_not_found(name))?;
     if typed.changes_email(&before) {
-        require_recent_login_keeping_form(console, &format!("{}/edit", user_path(name)), body)?;
+        console.require_recent_sign_in()?;
     }
     let question = EditUser { name: name.to_owned(), profile: typed.to_profile_json(&before), password: None };
     Ok(match console.save(&edit, question).await {

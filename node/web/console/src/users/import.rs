@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use askama::Template;
-use axum::extract::{RawQuery, Request};
+use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use hyper::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
@@ -21,11 +21,10 @@ use symbolon_server_http::commit::Admin;
 use symbolon_server_http::middleware::error::ApiError;
 use symbolon_server_http::middleware::read::{self, FormFields};
 use symbolon_server_http::pages::response::render;
-use symbolon_server_http::session::sign_in_and_return;
 use zeroize::Zeroizing;
 
+use super::super::Console;
 use super::super::frame::{Frame, MenuItem};
-use super::super::{Console, query_param};
 use super::bulk::{BulkJob, MAX_JOB_USERS, invitation_requests};
 use super::bulk_pages::InvitationOffer;
 use super::import_pages::{PreviewPage, ResultPage};
@@ -47,7 +46,10 @@ const EXAMPLE_CSV: &str = concat!(
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route(PAGE_PATH, get(show, Requirement::VIEW.with_fresh_sign_in()).post(submit, Requirement::CHANGE))
+        .route(
+            PAGE_PATH,
+            get(show, Requirement::VIEW.with_fresh_sign_in()).post(submit, Requirement::CHANGE.with_fresh_sign_in()),
+        )
         .route("/ui/import/example.csv", get(download_example, Requirement::VIEW))
 }
 
@@ -64,10 +66,8 @@ impl UploadPage {
     }
 }
 
-async fn show(console: Console, RawQuery(query): RawQuery) -> Result<Response, Response> {
-    let was_interrupted = query_param(&query.unwrap_or_default(), "again").is_some();
-    let problem = if was_interrupted { console.app.text.import.expired().to_plain_text() } else { String::new() };
-    Ok(render(&UploadPage { frame: console.frame(MenuItem::People, ""), problem }))
+async fn show(console: Console) -> Response {
+    render(&UploadPage { frame: console.frame(MenuItem::People, ""), problem: String::new() })
 }
 
 async fn download_example(_: Console) -> Response {
@@ -78,9 +78,6 @@ async fn download_example(_: Console) -> Response {
 
 /// Handles an upload, which is multipart, or the confirmation of a preview.
 async fn submit(console: Console, request: Request) -> Result<Response, Response> {
-    console
-        .require_recent_sign_in()
-        .map_err(|_| sign_in_and_return(&console.app, &format!("{PAGE_PATH}?again=1")))?;
     let outcome = match read::has_content_type(request.headers(), "multipart/form-data") {
         true => handle_upload(&console, request).await,
         false => confirm_import(&console, request).await,

@@ -16,7 +16,7 @@ use symbolon_core::time::Wall;
 use symbolon_server_http::admin::invitations::describe_invitation;
 use symbolon_server_http::i18n::sentence::SafeHtml;
 use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::middleware::read::{FormFields, PathParams, WaitParams};
+use symbolon_server_http::middleware::read::{self, FormFields, PathParams, WaitParams};
 use symbolon_server_http::pages::launch_url::is_loopback;
 use symbolon_server_http::pages::response::{reject_form, render};
 
@@ -25,7 +25,7 @@ use super::super::frame::{Frame, MenuItem};
 use super::super::replication_status::{self, ReplicationStatus};
 use super::super::{Console, address};
 use super::invite::{group_picker, group_problem};
-use super::{FormProblem, read_form_after_recent_sign_in, saved_form, user_page_path};
+use super::{FormProblem, user_page_path};
 use crate::routing::{Requirement, Routes, get};
 use crate::search::GroupPicker;
 
@@ -36,7 +36,11 @@ const DAY_S: u64 = 24 * 3600;
 pub(super) fn routes() -> Routes {
     Routes::new()
         .route(LIST_PATH, get(list, Requirement::VIEW))
-        .route(NEW_PATH, get(show_form, Requirement::VIEW.with_fresh_sign_in()).post(create, Requirement::CHANGE))
+        .route(
+            NEW_PATH,
+            get(show_form, Requirement::VIEW.with_fresh_sign_in())
+                .post(create, Requirement::CHANGE.with_fresh_sign_in()),
+        )
         .route(
             "/ui/invitations/{id}/revoke",
             get(show_confirmation, Requirement::VIEW).post(revoke, Requirement::CHANGE),
@@ -161,14 +165,12 @@ fn form_page(console: &Console, view: &View, typed: InvitationForm, problem: For
     NewInvitationPage { frame, typed, groups, most_uses: uses_limit, most_days: days_limit, address_page, problem }
 }
 
-/// The form, with the entries from before a repeated sign-in if there are any.
-async fn show_form(console: Console, RawQuery(query): RawQuery) -> Result<Response, Response> {
-    let typed = saved_form(query).map(|form| InvitationForm::from_form(&console.view(), &form)).unwrap_or_default();
-    Ok(render(&form_page(&console, &console.view(), typed, FormProblem::default())))
+async fn show_form(console: Console) -> Response {
+    render(&form_page(&console, &console.view(), InvitationForm::default(), FormProblem::default()))
 }
 
 async fn create(console: Console, request: Request) -> Result<Response, Response> {
-    let form = read_form_after_recent_sign_in(&console, NEW_PATH, request).await?;
+    let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let typed = InvitationForm::from_form(&console.view(), &form);
     // The core refuses zero with the allowed range, which is also the right message for text that is not a number.
     let [max_uses, days] = [&typed.uses, &typed.days].map(|number| number.parse::<u32>().unwrap_or(0));

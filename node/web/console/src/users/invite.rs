@@ -3,24 +3,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use askama::Template;
-use axum::extract::{RawQuery, Request};
-use axum::response::Response;
+use axum::extract::Request;
+use axum::response::{IntoResponse, Response};
 use serde_json::json;
 use symbolon_core::admin::AddUser;
 use symbolon_core::state::name::{email_address, new_login_name};
 use symbolon_core::state::{Client, Group, NameClaimant, Namespace, View};
-use symbolon_server_http::middleware::read::{FormFields, WaitParams};
+use symbolon_server_http::middleware::read::{self, FormFields, WaitParams};
 use symbolon_server_http::pages::launch_url::is_loopback;
 use symbolon_server_http::pages::response::{reject_form, render};
 
 use super::super::frame::{Frame, MenuItem};
 use super::super::{Console, address};
 use super::suggestions::unknown_group_error;
-use super::{FormProblem, link, read_form_after_recent_sign_in, saved_form};
+use super::{FormProblem, link};
 use crate::search::GroupPicker;
 
-/// The page with the form.
-const PAGE_PATH: &str = "/ui/people/new";
 /// The maximum number of apps that are named beside a group.
 const MAX_APPS_PER_GROUP: usize = 3;
 
@@ -66,14 +64,8 @@ impl InvitationForm {
     }
 }
 
-/// Shows the form, with any input preserved from before the administrator signed in again.
-pub(super) async fn show_form(console: Console, RawQuery(query): RawQuery) -> Result<Response, Response> {
-    let view = console.view();
-    let mut typed = saved_form(query).map(|form| InvitationForm::from_form(&view, &form)).unwrap_or_default();
-    // An attacker may have crafted the URL, so it must not preselect a group that grants a role. An unknown name
-    // could become such a group's name when the search field is submitted.
-    typed.groups.retain(|group| view.get::<Group>(group).is_some() && !view.confers_role(group));
-    Ok(render(&build_page(&console, &view, typed, FormProblem::default())))
+pub(super) async fn show_form(console: Console) -> Response {
+    render(&build_page(&console, &console.view(), InvitationForm::default(), FormProblem::default()))
 }
 
 fn build_page(console: &Console, view: &View, typed: InvitationForm, problem: FormProblem) -> NewUserPage {
@@ -125,7 +117,7 @@ fn describe_group(console: &Console, view: &View, group: &str, group_apps: &BTre
 }
 
 pub(super) async fn invite(console: Console, request: Request) -> Result<Response, Response> {
-    let form = read_form_after_recent_sign_in(&console, PAGE_PATH, request).await?;
+    let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let typed = InvitationForm::from_form(&console.view(), &form);
     let refuse = |typed, problem| Ok(reject_form(&build_page(&console, &console.view(), typed, problem)));
     let Some(name) = typed.login_name(&console.view()) else {

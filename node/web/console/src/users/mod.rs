@@ -26,16 +26,11 @@ mod summary;
 mod wording;
 
 use askama::filters::urlencode_strict;
-use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use symbolon_core::config::Upstream;
 use symbolon_core::state::{Credential, View};
-use symbolon_core::uri;
 use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::login::sign_in_pages::MAX_APP_REQUEST_BYTES;
 use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::middleware::read::{self, FormFields};
-use symbolon_server_http::session::sign_in_and_return;
 
 pub use self::export::users_csv;
 pub(crate) use self::index::UserSearchIndex;
@@ -44,7 +39,7 @@ pub(crate) use self::lookup::match_user;
 pub(crate) use self::offboarding::actor_name;
 pub(crate) use self::suggestions::{similar_users, unknown_group_error};
 pub(crate) use self::summary::UserLabel;
-use super::{Console, ConsoleUser, query_param};
+use super::{Console, ConsoleUser};
 use crate::routing::{Requirement, Routes, get};
 
 pub(crate) fn routes() -> Routes {
@@ -55,7 +50,8 @@ pub(crate) fn routes() -> Routes {
         .merge(invitations::routes())
         .route(
             "/ui/people/new",
-            get(invite::show_form, Requirement::VIEW.with_fresh_sign_in()).post(invite::invite, Requirement::CHANGE),
+            get(invite::show_form, Requirement::VIEW.with_fresh_sign_in())
+                .post(invite::invite, Requirement::CHANGE.with_fresh_sign_in()),
         )
         .route("/ui/people/{name}", get(show::show, Requirement::VIEW_USERS))
         // The trailing slash makes the page of a user called `new` reachable.
@@ -190,34 +186,6 @@ fn sign_in_methods<'a>(viewer: &'a ConsoleUser, view: &View, name: &str) -> Vec<
 fn is_in_directory(view: &View, name: &str) -> bool {
     view.credential(name).is_some_and(Credential::is_in_directory)
 }
-
-/// Redirects an administrator to sign in again unless they did so recently. Their form input is preserved.
-pub(crate) fn require_recent_login_keeping_form(console: &Console, page: &str, form: &[u8]) -> Result<(), Response> {
-    let typed = String::from_utf8_lossy(form);
-    let back = uri::with_query(page, &format!("{SAVED_FORM_PARAM}={}", url_encode(&typed)));
-    console.require_recent_sign_in().map_err(|_| sign_in_and_return(&console.app, &back))
-}
-
-/// Reads a form that requires a recent sign-in. After a new sign-in, `page` shows it again.
-async fn read_form_after_recent_sign_in(
-    console: &Console,
-    page: &str,
-    request: Request,
-) -> Result<FormFields, Response> {
-    let body = read::body(request.into_body(), MAX_APP_REQUEST_BYTES).await;
-    let body = body.map_err(|error| ApiError::from(error).into_response())?;
-    let form = FormFields::parse(&body).map_err(IntoResponse::into_response)?;
-    require_recent_login_keeping_form(console, page, &body)?;
-    Ok(form)
-}
-
-/// The input that [`require_recent_login_keeping_form`] has put into the query string.
-fn saved_form(query: Option<String>) -> Option<FormFields> {
-    FormFields::parse(query_param(&query?, SAVED_FORM_PARAM)?.as_bytes()).ok()
-}
-
-/// The query parameter that carries form input across a sign-in.
-pub(crate) const SAVED_FORM_PARAM: &str = "typed";
 
 /// What is wrong with a form, and at which field.
 #[derive(Default)]

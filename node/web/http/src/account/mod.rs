@@ -44,6 +44,7 @@ use crate::i18n::Texts;
 use crate::i18n::sentence::SafeHtml;
 use crate::login::browsers::{self, SignInSource};
 use crate::login::consent::{describe_scope, scope_order};
+use crate::login::interrupted_form::UNSAVED_PASSWORD_QUERY;
 use crate::login::link::PasskeyRegistration;
 use crate::login::pending::{self, ReturnTarget};
 use crate::login::sign_in::Cookies;
@@ -56,7 +57,7 @@ use crate::pages::dates::{date_element, time_element};
 use crate::pages::problem::unavailable_page;
 use crate::pages::response::{render, render_with_logos, see_other};
 use crate::pages::{PageContext, Site, app_logos};
-use crate::session::{CallerSession, decode_session_id, from_cookie};
+use crate::session::{CallerSession, decode_session_id, from_cookie, sign_in_and_return};
 
 pub fn routes() -> Routes {
     Routes::new()
@@ -465,7 +466,7 @@ fn with_sign_out_notice(text: &Texts, done: SafeHtml<'_>) -> SafeHtml<'static> {
 }
 
 fn sign_in_again(app: &PageContext) -> Response {
-    see_other(&format!("{}/ui/sign-in?to=/ui/account", app.site().root))
+    sign_in_and_return(app, "/ui/account")
 }
 
 fn with_cookies(mut response: Response, cookies: Cookies) -> Response {
@@ -479,7 +480,11 @@ async fn show_page(
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Result<Response, EarlyResponse> {
-    Ok(AccountOwner::find(app, peer, &headers).await?.page(&query.unwrap_or_default(), None))
+    let owner = AccountOwner::find(app, peer, &headers).await?;
+    Ok(match query.as_deref().unwrap_or_default() {
+        UNSAVED_PASSWORD_QUERY => owner.page("open=password", Some(owner.app.text.save_bar.unsaved())),
+        query => owner.page(query, None),
+    })
 }
 
 async fn sign_out_everywhere(

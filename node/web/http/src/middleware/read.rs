@@ -35,6 +35,10 @@ pub const MAX_FORM_BYTES: usize = 64 << 10;
 const MAX_UPLOAD_BYTES: usize = 4 << 20;
 /// The maximum size of the other fields of such a form, which may include three earlier uploads in Base64.
 const MAX_UPLOAD_TEXT_BYTES: usize = 384 << 10;
+/// The maximum size of a form with images. A browser without JavaScript sends photos at their original size.
+const MAX_IMAGE_FORM_BYTES: u64 = 32 << 20;
+/// The timeout for receiving such a form.
+const IMAGE_FORM_TIMEOUT: Duration = Duration::from_secs(60);
 /// A write concern waits at most this long.
 const MAX_REPLICATION_WAIT: Duration = Duration::from_secs(60);
 /// How long a change that revokes access waits for reachable peers.
@@ -114,29 +118,66 @@ pub type Files = BTreeMap<String, Bytes>;
 
 /// Like [`upload`], for a form with several files.
 pub async fn uploads(request: Request) -> Result<(FormFields, Files), ApiError> {
+    let read = read_multipart(request, MAX_UPLOAD_BYTES as u64, MAX_UPLOAD_BYTES);
+    tokio::time::timeout(BODY_TIMEOUT, read).await.map_err(|_| BodyError::TooSlow)?
+}
+
+/// Like [`uploads`], but reads past oversized images, so that the form can be shown again with its other input. Such
+/// an image is truncated to one byte more than `max_image_bytes`, and the caller must reject it by that size.
+pub async fn image_uploads(request: Request, max_image_bytes: usize) -> Result<(FormFields, Files), ApiError> {
+    let read = read_multipart(request, MAX_IMAGE_FORM_BYTES, max_image_bytes + 1);
+    tokio::time::timeout(IMAGE_FORM_TIMEOUT, read).await.map_err(|_| BodyError::TooSlow)?
+}
+
+/// Reads a form, and keeps the first `kept_file_bytes` of each file.
+async fn read_multipart(
+    request: Request,
+    max_body_bytes: u64,
+    kept_file_bytes: usize,
+) -> Result<(FormFields, Files), ApiError> {
     let content_type = request.headers().get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
     let Ok(boundary) = multer::parse_boundary(content_type.unwrap_or_default()) else {
         return Ok((form(request.into_body()).await?, Files::new()));
     };
-    let bytes = body(request.into_body(), MAX_UPLOAD_BYTES).await?;
-    let mut parts = multer::Multipart::new(Body::from(bytes).into_data_stream(), boundary);
-    let malformed = |problem| ApiError::new(400, "invalid", format!("the form data is malformed: {problem}"));
-    let (mut fields, mut files, mut text_bytes) = (Vec::new(), Files::new(), 0);
-    while let Some(part) = parts.next_field().await.map_err(malformed)? {
+    let limits = multer::Constraints::new().size_limit(multer::SizeLimit::new().whole_stream(max_body_bytes));
+    let mut parts = multer::Multipart::with_constraints(request.into_body().into_data_stream(), boundary, limits);
+
+    let mut fields = Vec::new();
+    let mut files = Files::new();
+    let mut text_bytes = 0;
+    while let Some(mut part) = parts.next_field().await.map_err(multipart_error)? {
         let name = part.name().unwrap_or_default().to_owned();
-        if part.file_name().is_some() {
-            // Browsers send an empty part if no file was chosen.
-            files.extend(Some((name, part.bytes().await.map_err(malformed)?)).filter(|(_, bytes)| !bytes.is_empty()));
-            continue;
+        let is_file = part.file_name().is_some();
+        let kept_bytes = if is_file { kept_file_bytes } else { MAX_UPLOAD_TEXT_BYTES };
+
+        let mut content = Zeroizing::new(Vec::new());
+        while let Some(chunk) = part.chunk().await.map_err(multipart_error)? {
+            let room = kept_bytes - content.len();
+            content.extend_from_slice(&chunk[..chunk.len().min(room)]);
         }
-        let value = Zeroizing::new(part.text().await.map_err(malformed)?);
-        text_bytes += name.len() + value.len() + 1;
+
+        // The extra byte makes a truncated text exceed the limit.
+        text_bytes += name.len() + 1 + if is_file { 0 } else { content.len() };
         if text_bytes > MAX_UPLOAD_TEXT_BYTES {
             return Err(BodyError::TooLarge.into());
         }
-        fields.push((name, value));
+
+        if !is_file {
+            fields.push((name, Zeroizing::new(String::from_utf8_lossy(&content).into_owned())));
+        } else if !content.is_empty() {
+            // Browsers send an empty part if no file was chosen.
+            files.insert(name, Bytes::from(std::mem::take(&mut *content)));
+        }
     }
     Ok((FormFields(fields), files))
+}
+
+fn multipart_error(error: multer::Error) -> ApiError {
+    match error {
+        multer::Error::StreamSizeExceeded { .. } => BodyError::TooLarge.into(),
+        multer::Error::StreamReadFailed(_) => BodyError::ReadFailed.into(),
+        problem => ApiError::new(400, "invalid", format!("the form data is malformed: {problem}")),
+    }
 }
 
 impl FormFields {
@@ -154,6 +195,11 @@ impl FormFields {
     /// All values under one name, such as those of checkboxes.
     pub fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
         self.0.iter().filter(move |(key, value)| key == name && !value.is_empty()).map(|(_, value)| value.as_str())
+    }
+
+    /// All names and values, in the order in which they were submitted.
+    pub(crate) fn to_pairs(&self) -> Vec<(String, String)> {
+        self.0.iter().map(|(name, value)| (name.clone(), value.as_str().to_owned())).collect()
     }
 
     pub fn is_empty(&self) -> bool {

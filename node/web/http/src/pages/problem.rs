@@ -19,6 +19,8 @@ struct ProblemPage<'a> {
     headline: SafeHtml<'a>,
     lead: SafeHtml<'a>,
     is_success: bool,
+    /// Whether repeating the request can succeed.
+    offers_reload: bool,
     /// Whether the technical details are for the app's developers, rather than for this server's operators.
     is_for_developers: bool,
     problem: &'a str,
@@ -27,7 +29,21 @@ struct ProblemPage<'a> {
 
 impl<'a> ProblemPage<'a> {
     fn new(site: Site, headline: SafeHtml<'a>, lead: SafeHtml<'a>) -> ProblemPage<'a> {
-        ProblemPage { site, headline, lead, is_success: false, is_for_developers: false, problem: "", received: "" }
+        ProblemPage {
+            site,
+            headline,
+            lead,
+            is_success: false,
+            offers_reload: false,
+            is_for_developers: false,
+            problem: "",
+            received: "",
+        }
+    }
+
+    /// A page whose text has no link gets one to the start page, so that no error is a dead end.
+    fn needs_link(&self) -> bool {
+        !self.lead.to_string().contains("<a ")
     }
 }
 
@@ -48,13 +64,33 @@ pub fn problem_page(app: &PageContext, status: StatusCode, headline: SafeHtml<'_
     message_page(app.site(), status, (headline, lead))
 }
 
+/// Like [`problem_page`], with a button that repeats the request, including its form.
+pub(crate) fn reloadable_page(
+    app: &PageContext,
+    status: StatusCode,
+    headline: SafeHtml<'_>,
+    lead: SafeHtml<'_>,
+) -> Response {
+    (status, render(&ProblemPage { offers_reload: true, ..ProblemPage::new(app.site(), headline, lead) }))
+        .into_response()
+}
+
+/// A page that confirms a step.
+pub(crate) fn success_page(app: &PageContext, headline: SafeHtml<'_>, lead: SafeHtml<'_>) -> Response {
+    render(&ProblemPage { is_success: true, ..ProblemPage::new(app.site(), headline, lead) })
+}
+
 pub fn unavailable_page(app: &PageContext, detail: &str) -> Response {
     try_later_page(app, app.text.problem.not_now_lead(), detail)
 }
 
 /// The page that asks the user to try again later. It shows `detail` as a detail for operators.
 pub(crate) fn try_later_page(app: &PageContext, lead: SafeHtml<'_>, detail: &str) -> Response {
-    let page = ProblemPage { problem: detail, ..ProblemPage::new(app.site(), app.text.problem.not_now(), lead) };
+    let page = ProblemPage {
+        problem: detail,
+        offers_reload: true,
+        ..ProblemPage::new(app.site(), app.text.problem.not_now(), lead)
+    };
     (StatusCode::SERVICE_UNAVAILABLE, render(&page)).into_response()
 }
 
@@ -90,7 +126,8 @@ pub fn error_as_page(error: &Response, content: &ErrorContent, app: &PageContext
         (_, FOREIGN_ORIGIN_ERROR) => (text.foreign_form(), text.foreign_form_lead(), &*content.message),
         _ => (text.failed(), text.failed_lead(account), &*content.message),
     };
-    let mut response = render(&ProblemPage { problem, ..ProblemPage::new(site, headline, lead) });
+    let offers_reload = matches!(error.status(), StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS);
+    let mut response = render(&ProblemPage { problem, offers_reload, ..ProblemPage::new(site, headline, lead) });
     *response.status_mut() = error.status();
     for name in [ALLOW, RETRY_AFTER] {
         if let Some(value) = error.headers().get(&name) {

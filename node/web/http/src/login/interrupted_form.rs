@@ -1,0 +1,163 @@
+//! Preserves any console or account form that is refused until its user signs in again.
+//!
+//! A handler only returns [`sign_in_and_return`]. This middleware then puts the encrypted form into the return URL,
+//! whose page offers to submit it. A form that cannot travel in a URL stays in the browser: the user signs in in another
+//! tab, and reloads this one.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use askama::Template;
+use axum::body::{Body, Bytes, HttpBody};
+use axum::extract::{ConnectInfo, RawQuery, Request, State};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use hyper::header::SET_COOKIE;
+use hyper::http::request::Parts;
+use hyper::{HeaderMap, Method, StatusCode};
+use symbolon_core::login::InterruptedForm;
+use symbolon_core::request::{Context, WorkResults};
+
+use super::shown_user::SHOWN_USER_FIELD;
+use crate::app::App;
+use crate::edit_form::BASELINE_FIELD;
+use crate::middleware::error::{ApiError, accepts_html};
+use crate::middleware::read::{self, FormFields};
+use crate::middleware::routing::{Routes, get};
+use crate::pages::problem::{problem_page, reloadable_page, success_page, unavailable_page};
+use crate::pages::response::render;
+use crate::pages::{PageContext, Site};
+use crate::session::{SignInRequired, from_cookie, read_session_cookie, sign_in_and_return};
+
+const PAGE_PATH: &str = "/ui/resume";
+/// The query with which the account page asks for the new password again.
+pub(crate) const UNSAVED_PASSWORD_QUERY: &str = "unsaved=password";
+/// The cookie with the secret that binds forms to the browser.
+const COOKIE: &str = "symbolon_form";
+/// Larger bodies are not copied. This leaves room for the boundaries of a multipart form.
+const MAX_BODY_BYTES: usize = 16 << 10;
+/// The return URL must fit in a proxy's header buffer, and in the cookie of a sign-in at an upstream provider.
+const MAX_ENCRYPTED_CHARS: usize = 2000;
+
+pub fn routes() -> Routes {
+    Routes::new().route(PAGE_PATH, get(show))
+}
+
+#[derive(Template)]
+#[template(path = "resume.html")]
+struct ResumePage {
+    site: Site,
+    form: InterruptedForm,
+}
+
+impl ResumePage {
+    /// The fields to review, without those that only carry a page's state.
+    fn entries(&self) -> impl Iterator<Item = &(String, String)> {
+        let internal = [BASELINE_FIELD, SHOWN_USER_FIELD, "hidden", "job", "upload"];
+        self.form.fields.iter().filter(move |(name, value)| !value.is_empty() && !internal.contains(&name.as_str()))
+    }
+}
+
+/// The middleware. The routes that it wraps must reject cross-origin forms before they ask for a sign-in.
+pub async fn preserve(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
+    if request.method() != Method::POST {
+        return next.run(request).await;
+    }
+
+    let (parts, body) = request.into_parts();
+    let is_small = body.size_hint().upper().is_some_and(|bytes| bytes <= MAX_BODY_BYTES as u64);
+    let (body, copy) = if is_small {
+        match read::body(body, MAX_BODY_BYTES).await {
+            Ok(bytes) => (Body::from(bytes.clone()), Some(bytes)),
+            Err(error) => return ApiError::from(error).into_response(),
+        }
+    } else {
+        (body, None)
+    };
+
+    let response = next.run(Request::from_parts(parts.clone(), body)).await;
+    if response.extensions().get::<SignInRequired>().is_none() {
+        return response;
+    }
+
+    let app = PageContext::new(&app, &parts.headers, &parts.uri);
+    if parts.uri.path() == "/ui/account/password" {
+        return sign_in_and_return(&app, &format!("/ui/account?{UNSAVED_PASSWORD_QUERY}"));
+    }
+    let form = portable_form(&parts, copy).await;
+    match form.and_then(|form| sign_in_with_form(&app, &parts.headers, &form)) {
+        Some(redirect) => redirect,
+        None if accepts_html(&parts.headers) => {
+            let text = &app.text.resume;
+            let lead = text.other_tab_lead(app.site().url_for(&format!("/ui/sign-in?to={PAGE_PATH}"))).in_new_tab();
+            reloadable_page(&app, StatusCode::FORBIDDEN, text.other_tab(), lead)
+        }
+        None => response,
+    }
+}
+
+/// Parses a form, unless it has a file or may have a secret. Resuming without those would save something else.
+async fn portable_form(parts: &Parts, body: Option<Bytes>) -> Option<InterruptedForm> {
+    let (fields, files) = read::uploads(Request::from_parts(parts.clone(), Body::from(body?))).await.ok()?;
+    let action = parts.uri.path_and_query()?.to_string();
+    if !files.is_empty() || (may_have_secrets(parts.uri.path()) && !fields.is_empty()) {
+        return None;
+    }
+    Some(InterruptedForm { action, fields: fields.to_pairs() })
+}
+
+/// The forms of the settings are the only ones in the console with password fields.
+fn may_have_secrets(path: &str) -> bool {
+    path.starts_with("/ui/settings") && !path.starts_with("/ui/settings/tokens/")
+}
+
+/// Redirects to the sign-in page, and from there to the form. `None` if the form is too large, or its user is unknown.
+fn sign_in_with_form(app: &PageContext, headers: &HeaderMap, form: &InterruptedForm) -> Option<Response> {
+    // An existing secret is kept, because the forms of other tabs depend on it.
+    let existing = app.read_cookie(headers, COOKIE).and_then(|text| URL_SAFE_NO_PAD.decode(text.as_str()).ok());
+    let existing = existing.and_then(|bytes| <[u8; 16]>::try_from(bytes).ok());
+    let secret = URL_SAFE_NO_PAD.encode(existing.unwrap_or_else(|| *app.crypto.bytes::<16>()));
+
+    let session_cookie = read_session_cookie(app, headers)?;
+    let encrypted = with_context(app, |on| form.encrypt(on, &session_cookie, &secret));
+    let encrypted = encrypted.filter(|text| text.len() <= MAX_ENCRYPTED_CHARS)?;
+
+    let mut response = sign_in_and_return(app, &format!("{PAGE_PATH}?form={encrypted}"));
+    let cookie = app.set_cookie(&app.cookie_name(COOKIE), &secret, "Lax", InterruptedForm::LIFETIME.as_secs());
+    response.headers_mut().append(SET_COOKIE, cookie);
+    Some(response)
+}
+
+/// Offers to submit the form. Its own route authorizes it then, like any other request.
+async fn show(
+    app: PageContext,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Response {
+    let query = query.unwrap_or_default();
+    let session = match from_cookie(&app, &headers, peer.ip().to_string()).await {
+        Ok(session) => session,
+        Err(error) if error.status == 401 => return sign_in_and_return(&app, &format!("{PAGE_PATH}?{query}")),
+        Err(error) => return unavailable_page(&app, &error.message),
+    };
+
+    let text = &app.text.resume;
+    let query = FormFields::parse(query.as_bytes()).unwrap_or_default();
+    let Some(encrypted) = query.get("form") else {
+        return success_page(&app, text.signed_in(), text.signed_in_lead());
+    };
+
+    let secret = app.read_cookie(&headers, COOKIE).unwrap_or_default();
+    match with_context(&app, |on| InterruptedForm::decrypt(on, &session, &secret, encrypted)) {
+        Some(form) => render(&ResumePage { site: app.site(), form }),
+        None => problem_page(&app, StatusCode::GONE, text.expired(), text.expired_lead()),
+    }
+}
+
+fn with_context<T>(app: &App, run: impl FnOnce(&Context<'_>) -> T) -> T {
+    let view = app.handle.view();
+    run(&Context { state: &view, known: &WorkResults::default(), now: app.clock.now(), crypto: &app.crypto })
+}
