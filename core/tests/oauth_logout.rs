@@ -2,7 +2,7 @@
 
 use symbolon_core::oauth::{Authorize, FindLogoutRedirect, LogoutOutcome, SendLogoutTokens, SignOut, TokenReply};
 use symbolon_core::request::{Change, Outcome, Work};
-use symbolon_core::state::{AppRule, Client, CutoffSubject, CutoffVector, EntryId, status};
+use symbolon_core::state::{AppRule, Client, CutoffSubject, CutoffVector, EntryId, EntryKind, status};
 
 use crate::oauth_fixture::flow::{Flow, now_plus_s};
 use crate::oauth_fixture::*;
@@ -141,9 +141,9 @@ fn session_records_each_client_once() {
         changes
     };
     let changes = visit(&flow);
-    assert!(matches!(&changes[..], [Change::Enter { .. }]));
+    assert!(matches!(&changes[..], [Change::Enter { .. }, Change::Enter { .. }]));
     flow.apply(changes);
-    assert!(visit(&flow).is_empty());
+    assert!(matches!(&visit(&flow)[..], [Change::Enter { entry, .. }] if entry.kind == EntryKind::APP_SESSIONS));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use symbolon_core::oauth::{LogoutSchedule, pkce_challenge};
-use tokio::io::AsyncReadExt;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 
 use crate::common::TestNode;
@@ -156,6 +156,57 @@ async fn a_rejected_post_logout_uri_is_audited_and_can_be_allowed_in_the_console
     let profile = world.admin_get("clients/wiki").await;
     assert_eq!(profile["post_logout_redirect_uris"], json!([POST_LOGOUT_URI, offered]));
     assert_eq!(bob.get(&request).await.header("location"), offered);
+}
+
+#[tokio::test]
+async fn offboarding_notifies_ten_apps_of_one_session_and_reports_each_response() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+    let address = listener.local_addr().expect("an address");
+    let receiver = tokio::spawn(async move {
+        while let Ok((mut connection, _)) = listener.accept().await {
+            let mut start = [0; 10];
+            connection.read_exact(&mut start).await.expect("a request");
+            let status = if &start == b"POST /app0" { "500 Error" } else { "200 OK" };
+            let response = format!("HTTP/1.1 {status}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n");
+            connection.write_all(response.as_bytes()).await.expect("a response");
+            tokio::spawn(async move { connection.read_to_end(&mut Vec::new()).await });
+        }
+    });
+
+    let world = start_node().await;
+    let mut bob = Browser::new(&world);
+    bob.password("bob").await.expect(200);
+    let pkce = format!("code_challenge={}&code_challenge_method=S256", pkce_challenge(VERIFIER));
+    for id in (0..10).map(|number| format!("app{number}")) {
+        let app = json!({
+            "client_id": id,
+            "client_name": id,
+            "redirect_uris": ["https://wiki.example/back"],
+            "backchannel_logout_uri": format!("http://{address}/{id}"),
+        });
+        world.json("POST", "/api/admin/clients", Some(app)).await.expect(201);
+        let query = format!("client_id={id}&response_type=code&scope=openid&redirect_uri=https://wiki.example/back");
+        assert!(bob.get(&format!("/authorize?{query}&{pkce}")).await.header("location").contains("code="));
+    }
+    assert_eq!(world.admin_get("users/bob/offboarding").await["apps"][0]["logout"]["open"], 1);
+
+    world.json("PUT", "/api/admin/users/bob/offboarding", Some(json!({}))).await.expect(204);
+    let apps = wait_for("the last app has confirmed", async || {
+        let apps = world.admin_get("users/bob/offboarding").await["apps"].clone();
+        (apps[9]["logout"]["confirmed"] == 1).then_some(apps)
+    })
+    .await;
+    let unconfirmed = json!({ "open": 0, "pending": 1, "failed": 0, "confirmed": 0, "limit_reached": false });
+    assert_eq!(apps[0]["logout"], unconfirmed);
+    assert_eq!(apps[0]["known_use"], true);
+    assert!(apps[10]["client_id"] == "wiki" && apps[10]["logout"].is_null());
+
+    let mut alice = Browser::new(&world);
+    alice.password("alice").await.expect(200);
+    let page = html(&alice.get("/ui/people/bob").await.expect(200));
+    assert_eq!(page.matches("Logouts confirmed by the app").count(), 9);
+    assert_eq!(page.matches("Logouts confirmed so far").count(), 1);
+    receiver.abort();
 }
 
 #[tokio::test]

@@ -3,7 +3,7 @@
 //!
 //! | | Back-channel logout | SCIM | Webhooks |
 //! |---|---|---|---|
-//! | Unit of work | A session | An app | One node's audit entries |
+//! | Unit of work | A session, or a user's sessions in an app | An app | One node's audit entries |
 //! | First sender | The node that ended the session | The first reachable member | The author |
 //! | Wait per rank | 30 s | 10 s | 10 s |
 //! | Ranked members | All | Reachable ones with the feature | Reachable ones with the feature |

@@ -7,11 +7,11 @@ use serde_json::json;
 
 use super::jwt::encode_unsigned;
 use super::rp_logout::app_sid;
-use super::{client_signing_alg, pairwise, signer_for};
+use super::{app_logout, client_signing_alg, pairwise, signer_for};
 use crate::login::Session;
 use crate::mutants::{Mutant, enforce, mutate};
 use crate::request::{Change, Context, Outcome, Question, UrlSource, Work};
-use crate::state::{Client, CutoffSubject, JwsSigner, SessionClients, Sub, View, status};
+use crate::state::{Client, CutoffSubject, SessionClients, Sub, View, status};
 use crate::time::Wall;
 
 /// A logout token expires after this time.
@@ -47,15 +47,11 @@ impl Question for SendLogoutTokens {
                 // An app without a logout address, or one that was deleted, needs no token. If this node does not know
                 // the app yet, another node notifies the app, or this one does so later.
                 None => client.is_some() || on.state.is_denied(status::CLIENTS, app),
-                Some(address) => match on.known.logout_confirmed(app) {
+                Some(_) => match on.known.logout_confirmed(app) {
                     Some(confirmed) => confirmed,
-                    None => match logout_token(on, self.sid, app, &clients.user, Sub(clients.sub)) {
-                        Some((text, signer)) => {
-                            let source = client.map_or(UrlSource::SelfRegistered, UrlSource::for_client);
-                            // The node sends the token, and then evaluates this request again with the app's
-                            // response.
-                            return Outcome::Work(Work::Tell { app: app.clone(), address, text, signer, source });
-                        }
+                    None => match logout_work(on, self.sid, app, &clients.user, Sub(clients.sub)) {
+                        // The node sends the token, and then evaluates this request again with the app's response.
+                        Some(work) => return Outcome::Work(work),
                         None => false,
                     },
                 },
@@ -65,14 +61,16 @@ impl Question for SendLogoutTokens {
             all_notified &= confirmed;
         }
         let expiry = on.state.entries.expiry(&SessionClients::entry_id(self.sid)).unwrap_or(on.now.wall);
-        let store = |clients: SessionClients| store_session_clients(self.sid, &clients, expiry);
-        Outcome::Done { answer: all_notified, changes: changed.then(|| store(clients)).into_iter().collect() }
+        let mut changes = Vec::from_iter(changed.then(|| store_session_clients(self.sid, &clients, expiry)));
+        changes.extend(clients.apps.keys().filter_map(|app| app_logout::record_logout(on, self.sid, &clients, app)));
+        Outcome::Done { answer: all_notified, changes }
     }
 }
 
-/// A logout token (section 2.4) without its signature.
-fn logout_token(on: &Context<'_>, sid: [u8; 16], app: &str, user: &str, sub: Sub) -> Option<(String, JwsSigner)> {
+/// The work that signs and sends a logout token (section 2.4). `None` if the app has no URI, or this node has no key.
+pub(super) fn logout_work(on: &Context<'_>, sid: [u8; 16], app: &str, user: &str, sub: Sub) -> Option<Work> {
     let client = on.state.get::<Client>(app)?;
+    let address = client.backchannel_logout_uri.clone()?;
     let signer = signer_for(on.state, client_signing_alg(client, &client.id_token_signed_response_alg)).ok()?;
     let now = on.now.wall.seconds();
     // The session may have ended because its user was deleted, and the app still needs the `sub` that it knows.
@@ -88,7 +86,8 @@ fn logout_token(on: &Context<'_>, sid: [u8; 16], app: &str, user: &str, sub: Sub
         "events": { LOGOUT_EVENT: {} },
     });
     let header = format!(r#"{{"typ":"logout+jwt","alg":"{}","kid":"{}"}}"#, signer.algorithm.name(), signer.kid);
-    Some((encode_unsigned(&URL_SAFE_NO_PAD.encode(header), &claims), signer))
+    let text = encode_unsigned(&URL_SAFE_NO_PAD.encode(header), &claims);
+    Some(Work::Tell { app: app.to_owned(), address, text, signer, source: UrlSource::for_client(client) })
 }
 
 fn store_session_clients(sid: [u8; 16], clients: &SessionClients, expiry: Wall) -> Change {
@@ -97,8 +96,14 @@ fn store_session_clients(sid: [u8; 16], clients: &SessionClients, expiry: Wall) 
 }
 
 /// Remembers that an app was used in a session, if it has a back-channel logout address.
-pub(super) fn track_for_logout(view: &View, session: &Session, id: &str, client: &Client) -> Option<Change> {
-    client.backchannel_logout_uri.as_ref()?;
+pub(super) fn track_for_logout(on: &Context<'_>, session: &Session, id: &str, client: &Client) -> Vec<Change> {
+    if client.backchannel_logout_uri.is_none() {
+        return Vec::new();
+    }
+    add_session_client(on.state, session, id).into_iter().chain(app_logout::record_sign_in(on, session, id)).collect()
+}
+
+fn add_session_client(view: &View, session: &Session, id: &str) -> Option<Change> {
     if view
         .session_clients(session.sid)
         .is_some_and(|clients| enforce(Mutant::SecondAppUntold, clients.apps.contains_key(id)))

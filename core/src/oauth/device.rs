@@ -275,8 +275,7 @@ impl Decision for DecideDeviceRequest {
         let Some(value) = answer.write() else { return Err(DeviceFault::TooLong.into()) };
         let owner = Some(CutoffSubject::User(&self.session.user).entry());
         let enter = Change::Enter { entry: pending.entry, value, expiry: pending.expiry, owner };
-        let logout_tracking =
-            backchannel_logout::track_for_logout(on.state, &self.session, &self.client, pending.client);
+        let logout_tracking = backchannel_logout::track_for_logout(on, &self.session, &self.client, pending.client);
         let logout_tracking = logout_tracking.into_iter().filter(|_| self.allows);
         Ok(((), [enter].into_iter().chain(logout_tracking).collect()))
     }

@@ -11,6 +11,11 @@ use crate::time::Tick;
 /// builds use the same order, which includes unreachable members.
 const NODE_STAGGER: Duration = Duration::from_secs(30);
 
+/// How long this node leaves a logout to the nodes that rank before it.
+pub(super) fn takeover_delay(view: &View) -> Duration {
+    NODE_STAGGER * sender_rank(view.identity.node, &Vec::from_iter(view.pinned.keys().copied()), None)
+}
+
 /// Ended sessions whose apps have not all been notified. Each node keeps its own schedule in memory.
 #[derive(Default)]
 pub struct LogoutSchedule(DeliverySchedule<[u8; 16]>);
@@ -24,9 +29,9 @@ impl LogoutSchedule {
         mutate!(LogoutRetryPostponed, {
             self.0.postpone(Self::SCAN_INTERVAL);
         });
-        let rank = sender_rank(view.identity.node, &Vec::from_iter(view.pinned.keys().copied()), None);
+        let delay = takeover_delay(view);
         let pending = view.pending_logouts().into_iter().map(|key| Pending { key, author: None, progress: 0 });
-        self.0.update(pending.collect(), &|_| NODE_STAGGER * rank, now);
+        self.0.update(pending.collect(), &|_| delay, now);
         self.0.due(now)
     }
 

@@ -8,8 +8,8 @@ use crate::crypto::Secret32;
 use crate::fault::Invalid;
 use crate::mutants::mutate;
 use crate::state::{
-    CellId, Collection, CollectionValue, EntryId, EntryKind, EntryValue, GrantId, Membership, Namespace, ObjectKind,
-    Ownership, PinnedPeer, Profile, ScimMark, Statement, StatementKind, Value, View, status,
+    AppSessions, CellId, Collection, CollectionValue, EntryId, EntryKind, EntryValue, GrantId, Membership, Namespace,
+    ObjectKind, Ownership, PinnedPeer, Profile, ScimMark, Statement, StatementKind, Value, View, status,
 };
 use crate::time::Wall;
 
@@ -187,6 +187,13 @@ impl Change {
     /// Whether this change ends a grant, with all its tokens.
     pub(crate) fn ends_grant(&self) -> bool {
         matches!(self, Change::Enter { value, .. } if *value == GrantId::revoked_value())
+    }
+
+    /// Whether this change only records a sign-in to an app, or a logout token that the app has not confirmed.
+    pub(crate) fn tracks_app_session(&self) -> bool {
+        let Change::Enter { entry, value, .. } = self else { return false };
+        entry.kind == EntryKind::APP_SESSIONS
+            && AppSessions::read(value).is_some_and(|update| update.sessions.iter().all(|it| !it.is_confirmed))
     }
 
     /// Whether this change only records that a TOTP code or a passkey challenge was used.

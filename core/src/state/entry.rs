@@ -5,7 +5,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use super::{grant, roster, rotation, session_clients, session_list, user_code};
+use super::{app_sessions, grant, roster, rotation, session_clients, session_list, user_code};
 use crate::config::Config;
 use crate::crdt::{Entry, Fingerprint, Incarnation, NodeId, ReplicaId, VersionVector, write_hex};
 
@@ -47,6 +47,8 @@ impl EntryKind {
     pub const LISTED: EntryKind = EntryKind(12);
     /// The public half of a retired signing key, which still verifies ID token hints. The id is a hash of its kid.
     pub const RETIRED_KEY: EntryKind = EntryKind(15);
+    /// The sessions that a user may have in an app with back-channel logout. The ID consists of hashes of both.
+    pub const APP_SESSIONS: EntryKind = EntryKind(16);
     /// All kinds that this build knows.
     pub const ALL: &[EntryKind] = &[
         EntryKind::TOKEN,
@@ -62,6 +64,7 @@ impl EntryKind {
         EntryKind::INVITATION,
         EntryKind::LISTED,
         EntryKind::RETIRED_KEY,
+        EntryKind::APP_SESSIONS,
     ];
 }
 
@@ -155,6 +158,7 @@ impl fmt::Debug for EntryId {
             EntryKind::INVITATION => f.write_str("invitation/")?,
             EntryKind::LISTED => f.write_str("listed/")?,
             EntryKind::RETIRED_KEY => f.write_str("retired/")?,
+            EntryKind::APP_SESSIONS => f.write_str("app sessions/")?,
             EntryKind(kind) => write!(f, "kind {kind}/")?,
         }
         write_hex(&self.id, f)
@@ -191,6 +195,7 @@ impl Entry for EntryId {
             EntryKind::USER_CODE => user_code::merge_entries(one, other),
             EntryKind::ROTATION => rotation::merge_entries(one, other),
             EntryKind::SESSION_CLIENTS => session_clients::merge_entries(one, other),
+            EntryKind::APP_SESSIONS => app_sessions::merge_entries(one, other),
             EntryKind::LISTED => session_list::merge_entries(one, other),
             EntryKind::STATEMENT => roster::merge_entries(self.id, one, other),
             // The other kinds have no values, or the same value on every node. If a newer build gave them another one, the

@@ -7,7 +7,7 @@ use minicbor::{Decode, Encode};
 
 use super::session_list::{app_lines, hash_client_id, list_entry_id};
 use super::text::check_text;
-use super::{AppProtocol, Capability, CellId, Client, Collection, CollectionValue, Sub, View, status};
+use super::{AppProtocol, AppSessions, Capability, CellId, Client, Collection, CollectionValue, Sub, View, status};
 use crate::compact::CollectTree;
 use crate::fault::Invalid;
 use crate::time::Wall;
@@ -190,7 +190,9 @@ impl View {
         used.extend(self.stored_app_passwords(user).map(|(_, password)| hash_client_id(&password.client)));
         let mut apps = Vec::from_iter(self.all::<Client>("").filter_map(|(id, client)| {
             let recorded = record.and_then(|record| record.apps.get(&**id)).copied();
-            let was_used = recorded == Some(true) || used.contains(&hash_client_id(id));
+            let was_used = recorded == Some(true)
+                || used.contains(&hash_client_id(id))
+                || self.entries.contains(&AppSessions::entry_id(user, known.sub, id));
             let is_assigned = || {
                 !client.is_service()
                     && disabled_at.is_none_or(|at| client.created <= at)

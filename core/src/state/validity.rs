@@ -130,6 +130,11 @@ impl View {
         self.evaluate_dependencies(credential, now, false)
     }
 
+    /// Whether this session was ended individually. Like [`View::recorded_validity`], this never grants access.
+    pub(crate) fn was_signed_out(&self, sid: [u8; 16]) -> bool {
+        self.entries.contains(&EntryId::session(sid))
+    }
+
     fn evaluate_dependencies<C: Revocable>(&self, credential: &C, now: Wall, grants_access: bool) -> Validity {
         let lacks_mark = C::KIND.outlives_cutoffs();
         credential.dependencies(&mut Requirements {

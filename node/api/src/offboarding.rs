@@ -59,6 +59,22 @@ pub struct CompletedOffboarding {
     pub api_tokens: usize,
 }
 
+/// The number of a user's recorded sessions in an app, by the state of their back-channel logout. The app may have
+/// further sessions that are not recorded.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct LogoutDelivery {
+    /// No logout is due, because the user has access.
+    pub open: usize,
+    /// The logout is due, and the app has not confirmed it yet.
+    pub pending: usize,
+    /// The app did not confirm the logout within seven days.
+    pub failed: usize,
+    /// The app has confirmed the logout.
+    pub confirmed: usize,
+    /// Whether the record is full, so that older sessions may have been evicted.
+    pub limit_reached: bool,
+}
+
 /// An app in which a user may have a session or an account.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct OffboardingApp {
@@ -72,6 +88,9 @@ pub struct OffboardingApp {
     pub known_use: bool,
     /// How the app's own session ends: `notified`, `next_request`, `token_expiry` or `not_notified`.
     pub session_end: String,
+    /// What was delivered, if the app has a back-channel logout URI.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub logout: Option<LogoutDelivery>,
     /// The user's account, if the app is provisioned with SCIM.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub provisioning: Option<ProvisionedAccount>,

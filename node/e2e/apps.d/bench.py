@@ -37,6 +37,8 @@ class Server:
 
     def __init__(self, symbolon: Path, home: Path):
         self.symbolon, self.home = symbolon, home
+        # The environment of nodes and commands, which sets their clock after `Pair.skip_days`.
+        self.clock: dict[str, str] = {}
 
     def __enter__(self) -> Self:
         self.home.mkdir(parents=True, exist_ok=True)
@@ -65,7 +67,7 @@ class Server:
 
     def command(self, *arguments: str, text: str = "") -> Any:
         """A command of the operator; gives what it prints."""
-        output = run(self.symbolon, "--config", self.node / "symbolon.toml", "--json", *arguments, typed=text)
+        output = run(self.symbolon, "--config", self.node / "symbolon.toml", "--json", *arguments, typed=text, env=self.clock)
         return json.loads(output.strip() or "{}")
 
 

@@ -13,6 +13,7 @@ from typing import Self
 
 from bench import PATIENCE_S, Program, Server, free_port, until
 from harness.network import relay
+from harness.nodes import fake_clock
 from harness.processes import run
 
 NAMES = ("n1", "n2")
@@ -48,6 +49,8 @@ class Pair(Server):
         self.folder = Path(tempfile.mkdtemp(prefix="pair-", dir=self.home))
         self.ports = {name: free_port() for name in NAMES}
         self.programs: dict[str, Program] = {}
+        self.clock_file = self.folder / "clock"
+        self.skipped_days = 0
         self.balancer = Balancer(list(self.ports.values()))
         self.issuer = f"https://127.0.0.1:{self.balancer.server_address[1]}"
         self.node, self.ca = self.folder / "n1", self.folder / "n1/tls/ca.pem"
@@ -73,17 +76,29 @@ class Pair(Server):
         run(self.symbolon, "init", self.folder / name, "--name", name, "--listen", f"127.0.0.1:{self.ports[name]}", *arguments)
         self.serve(name)
 
-    def serve(self, name: str) -> None:
-        serve: list[str | Path] = [self.symbolon, "serve", "--config", self.folder / name / "symbolon.toml"]
-        self.programs[name] = Program(self.folder / f"{name}.log", serve, {})
-        self.programs[name].answers(f"https://127.0.0.1:{self.ports[name]}/readyz", PATIENCE_S)
+    def serve(self, *names: str) -> None:
+        for name in names:
+            serve: list[str | Path] = [self.symbolon, "serve", "--config", self.folder / name / "symbolon.toml"]
+            self.programs[name] = Program(self.folder / f"{name}.log", serve, self.clock)
+        for name in names:
+            self.programs[name].answers(f"https://127.0.0.1:{self.ports[name]}/readyz", PATIENCE_S)
+
+    def skip_days(self, days: int) -> None:
+        """Restarts both nodes this much later. Apps that run under `fake_clock(clock_file)` follow."""
+        for program in self.programs.values():
+            program.end()
+        self.skipped_days += days
+        self.clock = fake_clock(self.clock_file, self.skipped_days * 24 * 3600)
+        self.serve(*NAMES)
+        until(lambda: self.active_rsa_keys() == len(NAMES), self.programs["n2"].said)
 
     def active_rsa_keys(self) -> int:
         return sum(key["alg"] == "RS256" and key["stage"] == "active" for key in self.command("key", "list"))
 
     @contextmanager
     def killed(self, name: str) -> Iterator[None]:
-        """Kills a node with SIGKILL, and restarts it afterwards."""
+        """Kills a node with SIGKILL, and restarts it afterwards. Commands go to the other node."""
+        self.node = self.folder / next(other for other in NAMES if other != name)
         self.programs[name].process.kill()
         self.programs[name].process.wait()
         try:

@@ -4,21 +4,37 @@ from urllib.parse import parse_qs, urlsplit
 
 from app import App, User
 from harness.install import Home
+from harness.nodes import fake_clock
 from harness.processes import run
+from life_cycle import LifeCycle
+from pair import NAMES, Pair
 
 API = "/_matrix/client/v3"
 # The default allows only five sign-ins in quick succession.
 RATE_LIMITS = "rc_login: {address: {burst_count: 100}, account: {burst_count: 100}}"
+SESSION_AGE_DAYS = 60
+# The commands that remove Eva's access, and restore it.
+LOSSES = {
+    "offboarding": ("user offboard eva", "user enable eva"),
+    "denial": ("app deny synapse eva", "app allow synapse eva"),
+    "group removal": ("group remove-member synapse-users eva", "group add-member synapse-users eva"),
+}
 
 
 class Synapse(App):
     name = "Eva Example"
     roles = ("@eva:example.org", None)
     refusal = "not allowed to log in"
+    two_nodes = True
     no_start_url = "users sign in from a Matrix client"
     no_rp_logout = "/logout only deletes the client's access token"
 
     token = ""
+
+    @property
+    def pair(self) -> Pair:
+        assert isinstance(self.bench.server, Pair)
+        return self.bench.server
 
     def install(self, home: Home) -> str:
         home.pip("matrix-synapse[oidc]")
@@ -33,7 +49,8 @@ class Synapse(App):
         written = config.read_text().replace("port: 8008", f"port: {bench.port}")
         written = written.replace("'::1', '127.0.0.1'", "'127.0.0.1'").replace("trusted_key_servers:", "trusted_key_servers: []\nunused:")
         config.write_text(f"{written}\npublic_baseurl: {bench.address}/\n{RATE_LIMITS}\n{bench.text('homeserver.yaml')}")
-        server = bench.start("synapse", python, "-m", "synapse.app.homeserver", "-c", config, env=bench.environment())
+        environment = bench.environment() | fake_clock(self.pair.clock_file)
+        server = bench.start("synapse", python, "-m", "synapse.app.homeserver", "-c", config, env=environment)
         server.answers(f"{bench.address}/health")
 
     def begin_sign_in(self) -> None:
@@ -58,3 +75,27 @@ class Synapse(App):
 
     def sign_out(self) -> None:
         self.bench.page.request.post(f"{self.bench.address}{API}/logout", headers={"authorization": f"Bearer {self.token}"})
+
+    def check_more(self) -> str:
+        # The demotion step has removed the recipe's access rule.
+        self.pair.command("app", "set", "synapse", "for=synapse-users", "--wait", "all")
+
+        # The nodes alternate, because the one with the greater ID first waits for the other.
+        issuer, survivor = NAMES
+        for loss, (remove, restore) in LOSSES.items():
+            with self.pair.killed(survivor):
+                LifeCycle(self).sign_in(self.roles[0])
+            self.pair.skip_days(SESSION_AGE_DAYS)
+
+            with self.pair.killed(issuer):
+                assert self.user(), f"the session ended before the {loss}"
+                self.pair.command(*remove.split())
+                self.bench.wait(lambda: self.user() is None, f"the session continues after the {loss}")
+                self.bench.wait(self.is_logout_confirmed, f"the logout after the {loss} is not reported")
+                self.pair.command(*restore.split())
+            issuer, survivor = survivor, issuer
+        return f"a session of {SESSION_AGE_DAYS} days ended without the node of its sign-in, after each of: {', '.join(LOSSES)}"
+
+    def is_logout_confirmed(self) -> bool:
+        logout = self.pair.command("user", "offboard", "eva", "--status")["apps"][0]["logout"]
+        return bool(logout["confirmed"]) and not any(logout[state] for state in ("open", "pending", "failed"))

@@ -71,7 +71,7 @@ const STATEMENTS: &[(&str, &str)] = &[
     ("used-links", "No node that knows that a password link was used lets it set another password."),
     ("vector", "A node's state never regresses, even across a crash, as long as the node keeps its disk."),
     ("verdicts", "A node accepts a token if and only if its state and clock give no reason to reject it."),
-    ("visits", "An app gets a back-channel logout for every ended session that used it, and for no open session."),
+    ("visits", "An app gets a back-channel logout exactly if a session that used it ends or loses access."),
     ("void-links", "A password link stays invalid once its user or its creator has been disabled or deleted."),
     ("webhooks", "A webhook receiver gets a correctly signed event for each selected audit entry."),
     ("world", "The simulator can carry out the plan. This failure may be a fault of the simulator, not of a node."),

@@ -1,4 +1,4 @@
-//! Generates sign-outs while an app that needs to be notified is down.
+//! Generates sign-outs and losses of access while an app that needs to be notified is down.
 
 use symbolon_core::testkit::{PASSWORD, USER};
 
@@ -7,14 +7,17 @@ use crate::plan::action::*;
 use crate::plan::{KeyedRng, Span, Step};
 
 const SHARE_PERMILLE: u64 = 80;
+/// The share of the remaining plans in which the user loses access to the app, but keeps the session.
+const LOST_ACCESS_PERMILLE: u64 = 50;
 const APP: &str = "portal";
 const SESSION: &str = "w0";
 const CODE: &str = "g0";
 
-/// In some plans a user signs in to an app, the app goes down, and the session ends. Most outages outlast the first
-/// retry.
+/// In some plans a user signs in to an app, the app goes down, and the session or the access ends. Most outages
+/// outlast the first retry.
 pub(super) fn app_outage_steps(rng: KeyedRng, nodes: u64) -> Vec<Step> {
-    if !rng.permille(SHARE_PERMILLE) {
+    let ends_session = rng.permille(SHARE_PERMILLE);
+    if !ends_session && !rng.at(6).permille(LOST_ACCESS_PERMILLE) {
         return Vec::new();
     }
     let (on, at_ms) = (rng.at(0).below(nodes), rng.at(1).between(FIRST_STEP_MS + 500, 4_000));
@@ -23,9 +26,11 @@ pub(super) fn app_outage_steps(rng: KeyedRng, nodes: u64) -> Vec<Step> {
     let create = CreateClient { client: client.clone(), auth, app: true, hears: true, ..CreateClient::default() };
     let login = Login { user: USER.into(), password: PASSWORD.into(), name: Some(session.clone()) };
     let down = AppDown { client: client.clone(), lasts: Span::from_ms(rng.at(2).between(1_000, 16_000)) };
-    let end = match rng.at(3).permille(750) {
-        true => Logout { session: session.clone() }.into(),
-        false => EndSessions { user: USER.into() }.into(),
+    let end = match (ends_session, rng.at(3).permille(750)) {
+        (true, true) => Logout { session: session.clone() }.into(),
+        (true, false) => EndSessions { user: USER.into() }.into(),
+        (false, true) => RestrictApp { client: client.clone(), groups: Some(Vec::new()) }.into(),
+        (false, false) => DenyApp { client: client.clone(), user: USER.into() }.into(),
     };
     vec![
         step(at_ms, on, create.into()),

@@ -2,8 +2,8 @@
 //! merge, whose errors they would otherwise share.
 
 use symbolon_core::state::{
-    CutoffVector, DeviceRequest, EntryKind, EntryValue, GrantId, MAX_LISTED_PER_USER, MAX_SESSION_CLIENTS,
-    SessionClients, TAG_BYTES,
+    AppSessions, CutoffVector, DeviceRequest, EntryKind, EntryValue, GrantId, MAX_APP_SESSIONS, MAX_LISTED_PER_USER,
+    MAX_SESSION_CLIENTS, SessionClients, TAG_BYTES,
 };
 
 /// The length of a rotation's index, and of a time in a session list. Both are big-endian, so they compare as bytes.
@@ -23,6 +23,7 @@ pub fn includes(kind: EntryKind, value: &EntryValue, part: &EntryValue) -> bool 
         EntryKind::USER_CODE => Some(includes_device_request(value, part)),
         EntryKind::ROTATION => includes_rotation(value.bytes(), part.bytes()),
         EntryKind::SESSION_CLIENTS => includes_session_clients(value, part),
+        EntryKind::APP_SESSIONS => includes_app_sessions(value, part),
         EntryKind::LISTED => includes_session_list(value.bytes(), part.bytes()),
         _ => None,
     };
@@ -86,6 +87,15 @@ fn includes_session_clients(value: &EntryValue, part: &EntryValue) -> Option<boo
     Some(SessionClients::read(part)?.apps.iter().all(|(app, was_notified)| match apps.get(app) {
         Some(is_notified) => *is_notified || !was_notified,
         None => apps.range::<String, _>(..app).count() >= MAX_SESSION_CLIENTS,
+    }))
+}
+
+/// Each session of `part` is present in the same or a later version, or was displaced by later sessions.
+fn includes_app_sessions(value: &EntryValue, part: &EntryValue) -> Option<bool> {
+    let sessions = AppSessions::read(value)?.sessions;
+    Some(AppSessions::read(part)?.sessions.iter().all(|session| {
+        let later = || sessions.iter().filter(|other| *other >= session);
+        later().any(|other| other.sid == session.sid) || later().count() >= MAX_APP_SESSIONS
     }))
 }
 

@@ -66,6 +66,7 @@ fn missing_features(plan: &Plan, index: usize) -> Without {
         let newer = COLLECTIONS.iter().filter(|kind| kind.since > Release::Commit12eaf8d);
         without.collections.extend(newer.map(|kind| kind.collection.0));
         without.entries.insert(EntryKind::RETIRED_KEY.0);
+        without.entries.insert(EntryKind::APP_SESSIONS.0);
     }
     if plan.runs_older_build(index) {
         without.collections.extend(RESTRICTING_COLLECTIONS.iter().map(|collection| collection.0));

@@ -31,7 +31,8 @@ pub(super) struct RequestEffects {
 
 /// The entries that every build replicates promptly.
 fn replicated_entries(view: &View) -> impl Iterator<Item = (Wall, &EntryId, &EntryValue)> {
-    let is_common = |kind: EntryKind| ![EntryKind::LISTED, EntryKind::RETIRED_KEY].contains(&kind);
+    let is_common =
+        |kind: EntryKind| ![EntryKind::LISTED, EntryKind::RETIRED_KEY, EntryKind::APP_SESSIONS].contains(&kind);
     view.entries.iter().filter(move |(_, id, _)| is_common(id.kind))
 }
 

@@ -15,7 +15,7 @@ use super::parts::ChangeScope;
 use super::requests::decide::UndecidedRequest;
 use crate::delivery::webhook::queue_early_entry;
 use crate::request::{Actor, Change};
-use crate::state::{Activity, Capability, CellId, EntryKind, SessionClients, View, WriteKind};
+use crate::state::{Activity, AppSessions, Capability, CellId, EntryKind, SessionClients, View, WriteKind};
 use crate::time::Wall;
 use crate::wire::audit::{AuditEntry, MAX_ENTRIES};
 use implicit::{UserSync, cell_name};
@@ -136,6 +136,9 @@ fn session_user(change: &Change) -> Option<String> {
     match change {
         Change::Enter { entry, value, .. } if entry.kind == EntryKind::SESSION_CLIENTS => {
             Some(SessionClients::read(value)?.user)
+        }
+        Change::Enter { entry, value, .. } if entry.kind == EntryKind::APP_SESSIONS => {
+            Some(AppSessions::read(value)?.user)
         }
         _ => None,
     }

@@ -17,7 +17,7 @@ use crate::request::{
     Actor, AnyQuestion, AnyResponse, Change, Context, Outcome, Question, RequiredAcks, Unavailable, Work, WorkResult,
     WorkResults, WriteConcern,
 };
-use crate::state::{Activity, FIRST_FACTOR_AUTHOR, LookupQuorum, MissingData, View, WriteKind};
+use crate::state::{Activity, FIRST_FACTOR_AUTHOR, LookupQuorum, MAX_SESSION_CLIENTS, MissingData, View, WriteKind};
 
 /// How often one request may be deferred, counting both peer lookups and slow work.
 const MAX_DEFERRALS: usize = 8;
@@ -130,8 +130,11 @@ impl Replica {
         let outcome = pending.question.decide_any(&context);
         pending.deferrals += 1;
         pending.work_results.record_arrival_time(self.clock.wall());
-        let max_delays =
-            if matches!(outcome, Outcome::Work(Work::Call(_))) { MAX_UPSTREAM_CALLS } else { MAX_DEFERRALS };
+        let max_delays = match outcome {
+            Outcome::Work(Work::Call(_)) => MAX_UPSTREAM_CALLS,
+            Outcome::Work(Work::Tell { .. }) => MAX_SESSION_CLIENTS,
+            _ => MAX_DEFERRALS,
+        };
         match outcome {
             Outcome::Done { answer, mut changes } => {
                 CredentialChannel::Session.record_exposure(&state, &mut changes);
@@ -259,9 +262,10 @@ impl Replica {
         let ends_grant = changes.iter().any(Change::ends_grant);
         let concern = pending.concern.or(ends_grant.then_some(REACHABLE_CONCERN));
         let mut basis = ChangeScope::default();
-        // Spending a single-use factor is part of a sign-in, which has its own audit entry.
-        let is_audited =
-            !changes.iter().all(Change::marks_factor_used) && pending.question.name() != CommitProgress::NAME;
+        // Spending a single-use factor is part of a sign-in, which has its own audit entry. So has a session's first
+        // use of an app.
+        let is_audited = !changes.iter().all(|change| change.marks_factor_used() || change.tracks_app_session())
+            && pending.question.name() != CommitProgress::NAME;
         // The audit entry and the notices describe the previous state, so they are prepared before it changes.
         let draft = is_audited.then(|| self.draft_audit(pending, &changes));
         let notices = CredentialNotice::from_changes(&changes, self.journal.head());

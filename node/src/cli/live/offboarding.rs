@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use symbolon_api::offboarding::{OffboardingApp, OffboardingRequest, OffboardingStatus};
+use symbolon_api::offboarding::{LogoutDelivery, OffboardingApp, OffboardingRequest, OffboardingStatus};
 use symbolon_api::provisioning::ProvisionedAccount;
+use symbolon_core::state::MAX_APP_SESSIONS;
 use symbolon_core::time::Wall;
 use symbolon_server::date::date_time;
 use tokio::time::Instant;
@@ -14,7 +15,7 @@ use super::show::{self, column, field};
 use super::{WaitArgs, apply_bodyless_change, apply_change, time_args};
 use crate::cli::Failure;
 
-/// How long to wait for provisioned apps to confirm the deactivation, and how often to check.
+/// How long to wait for apps to confirm a deactivation or a logout, and how often to check.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -70,7 +71,9 @@ async fn wait_for_confirmations(node: &RemoteNode, path: &str) -> Result<Offboar
         |it: &ProvisionedAccount| it.state == "deactivation_pending" && !it.paused && it.error.is_none();
     loop {
         let status: OffboardingStatus = node.get(path).await?;
-        if Instant::now() >= deadline || !status.apps.iter().flat_map(|app| &app.provisioning).any(is_expected) {
+        let is_waiting = status.apps.iter().flat_map(|app| &app.provisioning).any(is_expected)
+            || status.apps.iter().flat_map(|app| &app.logout).any(|logout| logout.pending > 0);
+        if Instant::now() >= deadline || !is_waiting {
             return Ok(status);
         }
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -118,13 +121,40 @@ fn print_status(status: &OffboardingStatus) -> Result<(), Failure> {
         column("used recently", "known_use"),
         column("session", "session_end"),
     ];
-    show::table(&columns, &Vec::from_iter(status.apps.iter().map(app_row)))
+    show::table(&columns, &Vec::from_iter(status.apps.iter().map(app_row)))?;
+
+    if status.apps.iter().any(|app| app.logout.is_some()) {
+        show::line(&format!(
+            "Back-channel logout covers the last {MAX_APP_SESSIONS} sessions in each app, for a year. Older sessions \
+             may remain, as may those that began under an earlier Symbolon version or before the app had a logout URI."
+        ))?;
+    }
+    Ok(())
+}
+
+fn describe_logout(logout: &LogoutDelivery) -> String {
+    let total = logout.open + logout.pending + logout.failed + logout.confirmed;
+    let confirmed = format!("logout confirmed for {} of {total}", logout.confirmed);
+    match logout {
+        _ if total == 0 => "none recorded: check in the app".to_owned(),
+        LogoutDelivery { failed: 1.., .. } => format!("{confirmed}; delivery failed: end the rest in the app"),
+        LogoutDelivery { pending: 1.., .. } => format!("{confirmed}; still trying: check with --status"),
+        LogoutDelivery { open: 1.., .. } => "will end by back-channel logout".to_owned(),
+        LogoutDelivery { limit_reached: true, .. } => format!("{confirmed}; check the app for older ones"),
+        _ => confirmed,
+    }
 }
 
 fn app_row(app: &OffboardingApp) -> Value {
     let mut row = json!(app);
+    if let Some(logout) = &app.logout {
+        row["session_end"] = json!(describe_logout(logout));
+        return row;
+    }
+
     row["session_end"] = json!(match app.session_end.as_str() {
-        "notified" => "ends by back-channel logout",
+        // An older node reports no deliveries.
+        "notified" => "may continue if its Symbolon session had expired",
         "next_request" => "ends at the next request",
         "token_expiry" => "ends when the token expires",
         "not_notified" if app.provisioning.as_ref().is_some_and(|it| it.state == "deactivated") =>

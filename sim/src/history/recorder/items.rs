@@ -59,7 +59,8 @@ pub(super) fn record_write(recorder: &mut Recorder, node: usize, rows: &[Row]) {
                 let about = recorder.entry_subject(entry);
                 let name = recorder.names.name(about).to_owned();
                 recorder.names.add_replacement(&format!("{entry:?}"), &name);
-                let action = if kind == EntryKind::LISTED { "update" } else { "end" };
+                let action =
+                    if matches!(kind, EntryKind::LISTED | EntryKind::APP_SESSIONS) { "update" } else { "end" };
                 let what = recorder.describe_change(|name| format!("{action} {name}"), about);
                 recorder.add_item(node, one, what, vec![about]);
             }
@@ -261,6 +262,7 @@ pub(super) fn describe_entry_kind(kind: EntryKind) -> &'static str {
         EntryKind::ROTATION => "a used refresh token",
         EntryKind::USER_CODE => "a device code",
         EntryKind::SESSION_CLIENTS => "the apps of a session",
+        EntryKind::APP_SESSIONS => "a user's sessions in an app",
         EntryKind::RETIRED_KEY => "a retired signing key",
         EntryKind::PUSHED => "a pushed request",
         EntryKind::USED_FACTOR => "a used factor",

@@ -23,8 +23,13 @@ pub(super) fn missing_entry(ours: &View, theirs: &View, wall: Wall) -> Option<It
     let current_ms = wall.max(ours.entries.purge_mark()).0 + MINUTE_MS..wall.0 + 365 * DAY_MS;
     theirs.entries.iter().find_map(|(expiry, id, value)| {
         let is_optional = id.kind.is_best_effort() || [EntryKind::LISTED, EntryKind::RETIRED_KEY].contains(&id.kind);
+        let is_unknown = ours.entry_kinds() & theirs.entry_kinds() & id.kind.bit() == 0;
         let own = ours.entries.get(id);
-        if is_optional || !current_ms.contains(&expiry.0) || own.is_some_and(|own| includes(id.kind, own, value)) {
+        if is_optional
+            || is_unknown
+            || !current_ms.contains(&expiry.0)
+            || own.is_some_and(|own| includes(id.kind, own, value))
+        {
             return None;
         }
 

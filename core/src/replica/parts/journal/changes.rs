@@ -162,11 +162,11 @@ impl Journal {
     }
 
     /// Handles the entries that expire after `latest`, which only a wrong clock can have made, and which peers refuse.
-    /// Cutoffs and membership statements also apply to what existed before, so they get an earlier expiry. The others
-    /// are removed.
+    /// Cutoffs, membership statements and app sessions also cover what existed before, so they get an earlier expiry.
+    /// The others are removed.
     pub fn limit_expiries(&mut self, latest: Wall) {
         for id in self.head.entries.expiring_after(latest) {
-            let is_kept = matches!(id.kind, EntryKind::CUTOFF | EntryKind::STATEMENT);
+            let is_kept = matches!(id.kind, EntryKind::CUTOFF | EntryKind::STATEMENT | EntryKind::APP_SESSIONS);
             let value = self.head.entries.get(&id).filter(|_| is_kept).cloned();
             self.forget_entry(id);
             if let Some(value) = value {

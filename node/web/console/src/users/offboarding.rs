@@ -9,7 +9,9 @@ use hyper::HeaderMap;
 use symbolon_core::admin::{EditTarget, OffboardUser, ScheduleOffboarding};
 use symbolon_core::provisioning::{AccountState, AccountStatus, user_accounts};
 use symbolon_core::request::Actor;
-use symbolon_core::state::{AppSessionEnd, CleanupApp, Client, OffboardingRecord, View};
+use symbolon_core::state::{
+    AppSessionEnd, CleanupApp, Client, LogoutState, MAX_APP_SESSIONS, OffboardingRecord, View,
+};
 use symbolon_core::time::Wall;
 use symbolon_server_base::formats::date::Zone;
 use symbolon_server_http::commit::Admin;
@@ -55,6 +57,8 @@ pub(super) struct OffboardingSummary<'a> {
     /// The apps of a disabled user, each with what happens to its session.
     pub(super) apps: Vec<(CleanupApp<'a>, SafeHtml<'a>)>,
     pub(super) more_apps: usize,
+    /// Which sessions back-channel logout covers, if one of the apps supports it.
+    pub(super) logout_limits: Option<SafeHtml<'a>>,
     pub(super) accounts: Vec<AccountRow<'a>>,
     /// The path of the user's page, while an account has a pending change.
     pub(super) refresh_path: Option<String>,
@@ -100,8 +104,10 @@ impl<'a> OffboardingSummary<'a> {
         let is_pending = accounts
             .iter()
             .any(|it| matches!(it.state, AccountState::ActivationPending | AccountState::DeactivationPending));
+        let now = console.app.clock.now().wall;
+        let has_logout = apps.iter().any(|app| AppSessionEnd::for_client(app.client) == AppSessionEnd::Notified);
         let session_end = |app: &CleanupApp<'_>| match AppSessionEnd::for_client(app.client) {
-            AppSessionEnd::Notified => text.notified(),
+            AppSessionEnd::Notified => logout_note(&console.app.text, &view.app_logout_states(user, app.id, now)),
             AppSessionEnd::NextRequest => text.next_request(),
             AppSessionEnd::TokenExpiry => text.token_expiry(),
             AppSessionEnd::NotNotified if is_deactivated(app.id) => console.app.text.provisioning.session(),
@@ -116,6 +122,7 @@ impl<'a> OffboardingSummary<'a> {
                 )
             }),
             apps: apps.iter().take(MAX_APPS).map(|app| (*app, session_end(app))).collect(),
+            logout_limits: has_logout.then(|| text.logout_limits(MAX_APP_SESSIONS)),
             more_apps: apps.len().saturating_sub(MAX_APPS),
             refresh_path: is_pending.then(|| user_page_path(user)),
             accounts: accounts
@@ -123,6 +130,18 @@ impl<'a> OffboardingSummary<'a> {
                 .filter_map(|account| AccountRow::new(&console.app.text, view, account))
                 .collect(),
         }
+    }
+}
+
+/// Describes which of a disabled user's logouts an app has confirmed.
+fn logout_note<'a>(texts: &'a Texts, states: &[LogoutState]) -> SafeHtml<'a> {
+    let text = &texts.offboarding;
+    let confirmed = states.iter().filter(|state| **state == LogoutState::Confirmed).count();
+    match states.len() {
+        0 => text.notified(),
+        total if states.contains(&LogoutState::Failed) => text.logout_failed(confirmed, total),
+        total if confirmed < total => text.logout_pending(confirmed, total),
+        total => text.logout_confirmed(confirmed, total),
     }
 }
 
@@ -213,7 +232,10 @@ async fn save(console: &Console, user: &str, zone: &Zone, edit: Arc<SaveAttempt>
         Err(console.app.text.offboarding.invalid_time().to_plain_text())
     };
     Ok(match saved {
-        Ok(((), receipt)) => console.redirect_with_notice(&user_page_path(user), "saved", &receipt),
+        Ok(((), receipt)) => {
+            console.app.notify_user_logout(user);
+            console.redirect_with_notice(&user_page_path(user), "saved", &receipt)
+        }
         Err(problem) => reject_form(&OffboardPage {
             typed: typed.to_owned(),
             problem,

@@ -6,13 +6,13 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
 use symbolon_api::offboarding::{
-    CompletedOffboarding, OffboardingApp, OffboardingRequest, OffboardingStatus, ScheduledOffboarding,
+    CompletedOffboarding, LogoutDelivery, OffboardingApp, OffboardingRequest, OffboardingStatus, ScheduledOffboarding,
 };
 use symbolon_api::provisioning::ProvisionedAccount;
 use symbolon_core::admin::{CancelOffboarding, OffboardUser, ScheduleOffboarding};
 use symbolon_core::provisioning::user_accounts;
 use symbolon_core::request::Receipt;
-use symbolon_core::state::{AppSessionEnd, CleanupApp, UserRange};
+use symbolon_core::state::{AppSessionEnd, CleanupApp, LogoutState, MAX_APP_SESSIONS, UserRange};
 use symbolon_core::time::Wall;
 
 use super::routing::{Routes, describe_action};
@@ -66,21 +66,37 @@ async fn show(State(app): State<Arc<App>>, _: Admin, PathParams(name): PathParam
         let unlisted = view.get(&account.app).filter(|_| apps.iter().all(|app| app.id != account.app));
         apps.extend(unlisted.map(|client| CleanupApp { id: &account.app, client, was_used: false }));
     }
-    let apps = Vec::from_iter(apps.into_iter().map(|app| OffboardingApp {
-        client_id: app.id.to_owned(),
-        name: app.client.name.clone(),
-        protocol: app.client.protocol().name().to_owned(),
-        known_use: app.was_used,
-        session_end: AppSessionEnd::for_client(app.client).name().to_owned(),
-        provisioning: accounts.iter().find(|account| account.app == app.id).map(|account| ProvisionedAccount {
-            state: account.state.name().to_owned(),
-            confirmed_at: account.confirmed_at.map(Wall::seconds),
-            unverified: account.is_unverified,
-            paused: view.provisioning_target(app.id).is_some_and(|target| target.is_paused),
-            error: account.error.clone(),
-        }),
+    let now = app.clock.now().wall;
+    let apps = Vec::from_iter(apps.into_iter().map(|app| {
+        OffboardingApp {
+            client_id: app.id.to_owned(),
+            name: app.client.name.clone(),
+            protocol: app.client.protocol().name().to_owned(),
+            known_use: app.was_used,
+            session_end: AppSessionEnd::for_client(app.client).name().to_owned(),
+            logout: (AppSessionEnd::for_client(app.client) == AppSessionEnd::Notified)
+                .then(|| logout_delivery(&view.app_logout_states(&name, app.id, now))),
+            provisioning: accounts.iter().find(|account| account.app == app.id).map(|account| ProvisionedAccount {
+                state: account.state.name().to_owned(),
+                confirmed_at: account.confirmed_at.map(Wall::seconds),
+                unverified: account.is_unverified,
+                paused: view.provisioning_target(app.id).is_some_and(|target| target.is_paused),
+                error: account.error.clone(),
+            }),
+        }
     }));
     Ok(to_json(OffboardingStatus { scheduled, completed, apps }).into_response())
+}
+
+fn logout_delivery(states: &[LogoutState]) -> LogoutDelivery {
+    let count = |wanted: LogoutState| states.iter().filter(|state| **state == wanted).count();
+    LogoutDelivery {
+        open: count(LogoutState::Open),
+        pending: count(LogoutState::Pending) + count(LogoutState::Retrying),
+        failed: count(LogoutState::Failed),
+        confirmed: count(LogoutState::Confirmed),
+        limit_reached: states.len() >= MAX_APP_SESSIONS,
+    }
 }
 
 async fn offboard(
@@ -95,6 +111,8 @@ async fn offboard(
         Some(at) => commit_change(&app, admin, ScheduleOffboarding { name: name.clone(), at, by }, &wait).await?,
         None => commit_change(&app, admin, OffboardUser { name: name.clone(), by: by.to_string() }, &wait).await?,
     };
+    app.notify_user_logout(&name);
+
     let view = app.handle.view();
     let is_last = view.is_last_administrator(&name, view.members_of(view.admin_group(), &UserRange::after("")));
     let warnings =

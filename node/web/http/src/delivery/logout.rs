@@ -3,12 +3,47 @@
 
 use std::sync::Arc;
 
-use symbolon_core::oauth::{LogoutSchedule, SendLogoutTokens};
+use arc_swap::ArcSwap;
+use symbolon_core::delivery::{Alarm, AlarmCause};
+use symbolon_core::fault::Message;
+use symbolon_core::oauth::{AppLogoutSchedule, LogoutFailure, LogoutSchedule, SendAppLogout, SendLogoutTokens};
 use symbolon_core::request::Actor;
+use symbolon_core::state::{EntryId, View};
 use symbolon_server_base::runtime::task;
 use tokio::task::JoinSet;
 
 use crate::app::App;
+use crate::app::component::Component;
+use crate::limit::BucketHashKey;
+
+/// The maximum number of records that the periodic scan delivers at once. Each occupies one of the replica's slots for
+/// slow work, which sign-ins also need.
+const MAX_CONCURRENT_RECORDS: usize = 128;
+
+const LOGOUT_FAILING: Alarm = Alarm::cluster_wide("logout_failing", || {
+    Message::new("logout_failing", "an app does not confirm a back-channel logout: see `symbolon status`", &[])
+});
+
+/// The failures that the latest scan found.
+#[derive(Default)]
+struct LogoutFailures(ArcSwap<Vec<LogoutFailure>>);
+
+impl Component for LogoutFailures {
+    fn new(_: BucketHashKey) -> LogoutFailures {
+        LogoutFailures::default()
+    }
+}
+
+pub(crate) fn causes(app: &App, _: &View) -> Vec<AlarmCause> {
+    let describe = |failure: &LogoutFailure| {
+        LOGOUT_FAILING.cause(Message::new(
+            "logout_failing_user",
+            "the app {app:?} does not confirm the logout of {user:?}: check its back-channel logout URI and its log",
+            &[&failure.app, &failure.user],
+        ))
+    };
+    app.component::<LogoutFailures>().0.load().iter().map(describe).collect()
+}
 
 impl App {
     /// Sends logout tokens to the apps of a session that was ended at this node.
@@ -27,6 +62,21 @@ impl App {
         let mut pending = view.pending_logouts();
         pending.retain(|sid| view.session_clients(*sid).is_some_and(|clients| clients.user == user));
         pending.into_iter().for_each(|sid| self.notify_logout(sid));
+
+        for record in view.app_session_records(user) {
+            task::spawn(self.clone().end_app_sessions(record));
+        }
+    }
+
+    /// Sends the tokens that are due for one user in one app.
+    async fn end_app_sessions(self: Arc<App>, record: EntryId) {
+        let requests = SendAppLogout::all_due(&self.handle.view(), record, self.clock.now().wall);
+        for request in requests {
+            // The periodic scan retries the remaining sessions.
+            if self.execute(Actor::Operator, request, None).await.is_err() {
+                return;
+            }
+        }
     }
 
     async fn send_logout_tokens(&self, sid: [u8; 16]) -> bool {
@@ -36,6 +86,32 @@ impl App {
 
 /// Looks for apps that still need a logout token, for as long as the node runs.
 pub async fn keep_notifying_apps(app: Arc<App>) {
+    tokio::join!(notify_of_ended_sessions(&app), notify_of_lost_access(&app));
+}
+
+async fn notify_of_lost_access(app: &Arc<App>) {
+    let mut schedule = AppLogoutSchedule::default();
+    let mut tasks = JoinSet::new();
+    loop {
+        tokio::time::sleep(LogoutSchedule::SCAN_INTERVAL).await;
+        let view = Arc::clone(&app.handle.view());
+        let now = app.clock.now();
+
+        schedule.begin_scan(&view);
+        while schedule.scan_batch(&view, now) {
+            tokio::task::yield_now().await;
+        }
+        app.component::<LogoutFailures>().0.store(Arc::new(schedule.failures()));
+
+        // Earlier deliveries are not awaited, so that a slow app does not delay the next scan.
+        while tasks.try_join_next().is_some() {}
+        for record in schedule.finish_scan(&view, now, MAX_CONCURRENT_RECORDS - tasks.len()) {
+            tasks.spawn(app.clone().end_app_sessions(record));
+        }
+    }
+}
+
+async fn notify_of_ended_sessions(app: &Arc<App>) {
     let mut schedule = LogoutSchedule::default();
     loop {
         tokio::time::sleep(LogoutSchedule::SCAN_INTERVAL).await;

@@ -1,0 +1,283 @@
+//! Records the sessions that a user may have in an app, so that the app receives a logout token for each when the user
+//! loses access. An app's session can outlast Symbolon's by months, and some apps reject a token without its `sid`.
+//!
+//! There is one expiring entry for each user and each app with a back-channel logout URI.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use minicbor::{Decode, Encode};
+
+use super::entry::{EntryId, EntryKind, EntryValue};
+use super::{
+    AppDenial, AppRule, Client, Collection, CollectionValue, CutoffVector, Group, KnownWrites, Membership,
+    RevocationMark, Sub, View, status,
+};
+use crate::codec;
+use crate::compact::CompactSort;
+use crate::crdt::Cell;
+use crate::time::Wall;
+
+/// The maximum number of recorded sessions for one user and app. Those with the latest sign-ins are kept.
+pub const MAX_APP_SESSIONS: usize = 32;
+/// The maximum number of nodes in a record's basis, which keeps the record within the size limit of an entry.
+const MAX_BASIS_WRITES: usize = 32;
+
+const DAY_MS: u64 = 24 * 3600 * 1000;
+/// How long a record is kept after its latest sign-in. Peers refuse entries that last more than 400 days.
+const RETENTION: Duration = Duration::from_millis(365 * DAY_MS);
+/// Expiries are rounded up to this step, because peers exchange a digest for each epoch that has an entry.
+const EXPIRY_STEP_MS: u64 = 7 * DAY_MS;
+/// How long a rejected token is retried. Some apps always return an error for a session that they no longer have.
+const RETRY_PERIOD: Duration = Duration::from_millis(7 * DAY_MS);
+/// How long after a sign-in a node waits for the record's basis, which may have been lost with its author.
+const BASIS_TIMEOUT: Duration = Duration::from_millis(DAY_MS);
+
+/// The number of leading bytes of an entry's ID that identify the user.
+const USER_HASH_BYTES: usize = 8;
+
+/// A user's sessions in one app.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+pub struct AppSessions {
+    /// The time of the latest sign-in. It is the first field, so that the latest basis wins a merge.
+    #[n(0)]
+    pub(crate) updated: Wall,
+    /// The writes that gave the user access at that time, as [`KnownWrites`]. Entries replicate ahead of other data,
+    /// and a node that lacks these writes would mistake a new member of a group for a former one.
+    #[n(1)]
+    #[cbor(with = "minicbor::bytes")]
+    basis: Vec<u8>,
+    /// The login name.
+    #[n(2)]
+    pub(crate) user: String,
+    #[n(3)]
+    pub(crate) sub: Sub,
+    /// The client ID.
+    #[n(4)]
+    pub(crate) app: String,
+    /// The sessions, latest first.
+    #[n(5)]
+    pub sessions: Vec<AppSession>,
+}
+
+/// One session in an app. Of two versions the greater wins, so a new sign-in replaces a delivered logout.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+pub struct AppSession {
+    #[n(0)]
+    signed_in: Wall,
+    /// The ID of the Symbolon session.
+    #[n(1)]
+    #[cbor(with = "minicbor::bytes")]
+    pub sid: [u8; 16],
+    /// Whether the app has confirmed a logout token.
+    #[n(2)]
+    pub(crate) is_confirmed: bool,
+    /// When the app first failed to confirm a token for the latest revocation.
+    #[n(3)]
+    failed: Option<Wall>,
+    /// A digest of the revocation marks at the sign-in, or at that failure. A later revocation changes it.
+    #[n(4)]
+    marks: u32,
+}
+
+/// The state of a recorded session's back-channel logout.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LogoutState {
+    /// The user still has access.
+    Open,
+    /// A logout token is due.
+    Pending,
+    /// The app has not confirmed its token, which is sent again.
+    Retrying,
+    /// The app confirmed no token within the retry period.
+    Failed,
+    /// The app has confirmed its token.
+    Confirmed,
+}
+
+impl LogoutState {
+    /// Whether nodes still try to deliver a token.
+    pub fn is_due(self) -> bool {
+        matches!(self, LogoutState::Pending | LogoutState::Retrying)
+    }
+}
+
+impl AppSessions {
+    /// The ID begins with a hash of the login name, so a user's records are adjacent, also after their deletion.
+    pub(crate) fn entry_id(user: &str, sub: Sub, app: &str) -> EntryId {
+        user_entry_id(user, blake3::Hasher::new().update(&sub.0).update(app.as_bytes()).finalize().as_bytes())
+    }
+
+    /// The record in an entry's value.
+    pub fn read(value: &EntryValue) -> Option<AppSessions> {
+        codec::from_cbor(value.bytes()).ok()
+    }
+
+    pub(crate) fn write(&self) -> EntryValue {
+        EntryValue::new(&codec::to_cbor(self))
+    }
+
+    /// The expiry of a record after a sign-in at this time.
+    pub(crate) fn expiry(now: Wall) -> Wall {
+        Wall(now.after(RETENTION).0.div_ceil(EXPIRY_STEP_MS).saturating_mul(EXPIRY_STEP_MS))
+    }
+
+    /// The update that records a sign-in.
+    pub(crate) fn sign_in(view: &View, user: &str, sub: Sub, app: &str, sid: [u8; 16], now: Wall) -> AppSessions {
+        // The sign-in must win against the recorded ones, even if their node's clock was ahead.
+        let previous = view.app_sessions(AppSessions::entry_id(user, sub, app));
+        let signed_in = previous.map_or(now, |previous| now.max(previous.updated.after(Duration::from_millis(1))));
+
+        let marks = view.app_marks_digest(user, app);
+        AppSessions {
+            updated: signed_in,
+            basis: view.access_basis(user, sub, app).as_bytes().to_vec(),
+            user: user.to_owned(),
+            sub,
+            app: app.to_owned(),
+            sessions: vec![AppSession { signed_in, sid, is_confirmed: false, failed: None, marks }],
+        }
+    }
+
+    /// The update that records the app's confirmation of a logout token.
+    pub(crate) fn confirmation(&self, session: AppSession) -> AppSessions {
+        AppSessions { sessions: vec![AppSession { is_confirmed: true, ..session }], ..self.clone() }
+    }
+
+    /// The update that starts a session's retry period.
+    pub(crate) fn failure(&self, view: &View, session: AppSession, now: Wall) -> AppSessions {
+        let marks = view.app_marks_digest(&self.user, &self.app);
+        AppSessions { sessions: vec![AppSession { failed: Some(now), marks, ..session }], ..self.clone() }
+    }
+
+    /// Whether this node has the data on which the latest sign-in was based, or has waited long enough for it.
+    pub(crate) fn has_basis(&self, view: &View, now: Wall) -> bool {
+        let basis = CutoffVector::from_bytes(&self.basis).unwrap_or_default();
+        basis.0.iter().all(|(replica, seq)| view.cells.vector().knows(replica.dot(seq)))
+            || now.distance(self.updated) > BASIS_TIMEOUT
+    }
+
+    /// Each session with the state of its logout.
+    pub(crate) fn states(&self, view: &View, now: Wall) -> Vec<(AppSession, LogoutState)> {
+        let marks = view.app_marks_digest(&self.user, &self.app);
+        let has_access = self.has_access(view);
+
+        let state = |session: &AppSession| match session.failed {
+            _ if session.is_confirmed => LogoutState::Confirmed,
+            _ if session.marks != marks => LogoutState::Pending,
+            Some(since) if now < since.after(RETRY_PERIOD) => LogoutState::Retrying,
+            Some(_) => LogoutState::Failed,
+            None if has_access => LogoutState::Open,
+            None => LogoutState::Pending,
+        };
+        self.sessions.iter().map(|session| (*session, state(session))).collect()
+    }
+
+    /// The start of the latest retry period that is still running, if the user has no access.
+    pub(crate) fn failing_since(&self, view: &View, now: Wall) -> Option<Wall> {
+        let since = self.sessions.iter().filter(|it| !it.is_confirmed).filter_map(|it| it.failed).max()?;
+        (now < since.after(RETRY_PERIOD) && !self.has_access(view)).then_some(since)
+    }
+
+    fn has_access(&self, view: &View) -> bool {
+        // A logout cannot be undone, so a rule that only a newer build can read is left to that build.
+        let mut rules = view.app_rules(&self.app);
+        rules.retain(Option::is_some);
+
+        view.get::<Sub>(&self.user) == Some(&self.sub)
+            && !view.is_denied(status::USERS, &self.user)
+            && view.contested_subject(&self.user, self.sub).is_none()
+            && view.is_assigned(&self.user, self.sub, &self.app, &rules)
+    }
+}
+
+fn user_entry_id(user: &str, suffix: &[u8; 32]) -> EntryId {
+    let prefix = blake3::hash(user.as_bytes());
+    let byte = |at: usize| if at < USER_HASH_BYTES { prefix.as_bytes()[at] } else { suffix[at - USER_HASH_BYTES] };
+    EntryId::new(EntryKind::APP_SESSIONS, std::array::from_fn(byte))
+}
+
+/// Joins two records. The greatest version of each session stays, and of those the latest.
+pub(super) fn merge_entries(one: &EntryValue, other: &EntryValue) -> EntryValue {
+    let (first, second) = match (AppSessions::read(one), AppSessions::read(other)) {
+        (Some(first), Some(second)) => (first, second),
+        (Some(_), None) => return one.clone(),
+        (None, Some(_)) => return other.clone(),
+        (None, None) => return if one.bytes() >= other.bytes() { one } else { other }.clone(),
+    };
+
+    let mut sessions = [&first.sessions[..], &second.sessions[..]].concat();
+    sessions.compact_sort_by_key(|session| Reverse(*session));
+    let mut seen = BTreeSet::new();
+    sessions.retain(|session| seen.insert(session.sid));
+    sessions.truncate(MAX_APP_SESSIONS);
+
+    AppSessions { sessions, ..first.max(second) }.write()
+}
+
+/// The marks that end a user's sessions in an app. The app's own mark is not among them, so registering an app again
+/// does not sign out its users.
+fn app_marks<'a>(user: &'a str, client: &'a str) -> [RevocationMark<'a>; 3] {
+    [RevocationMark::Cluster, RevocationMark::User(user), RevocationMark::Access { user, client }]
+}
+
+impl View {
+    pub(crate) fn records_app_sessions(&self) -> bool {
+        self.entry_kinds() & EntryKind::APP_SESSIONS.bit() != 0
+    }
+
+    pub(crate) fn app_sessions(&self, id: EntryId) -> Option<AppSessions> {
+        AppSessions::read(self.entries.get(&id).filter(|_| self.records_app_sessions())?)
+    }
+
+    /// The IDs of the records under a login name.
+    pub fn app_session_records(&self, user: &str) -> Vec<EntryId> {
+        let all = user_entry_id(user, &[0; 32])..=user_entry_id(user, &[0xff; 32]);
+        self.entries.range(all).map(|(id, _)| *id).collect()
+    }
+
+    /// The state of each recorded session of a user in an app.
+    pub fn app_logout_states(&self, user: &str, app: &str, now: Wall) -> Vec<LogoutState> {
+        let record = self.get::<Sub>(user).and_then(|sub| self.app_sessions(AppSessions::entry_id(user, *sub, app)));
+        record.iter().flat_map(|record| record.states(self, now)).map(|(_, state)| state).collect()
+    }
+
+    /// A short digest of the writes of [`app_marks`]. It is 0, which has the shortest encoding, if there are none.
+    fn app_marks_digest(&self, user: &str, app: &str) -> u32 {
+        let writes = app_marks(user, app).map(|mark| self.current_mark_writes(mark).as_bytes().to_vec()).concat();
+        if writes.is_empty() {
+            return 0;
+        }
+
+        let hash = blake3::hash(&writes);
+        u32::from_be_bytes(std::array::from_fn(|at| hash.as_bytes()[at]))
+    }
+
+    /// The latest writes and removals of the cells that decide whether a user's sessions in an app continue.
+    fn access_basis(&self, user: &str, sub: Sub, app: &str) -> KnownWrites {
+        let mut ops = Vec::new();
+        let mut add = |collection: Collection, id: &str| {
+            ops.extend(self.cell(collection, id).into_iter().flat_map(Cell::ops).map(|op| (op.hlc, op.dot)));
+        };
+
+        add(Sub::COLLECTION, user);
+        add(status::USERS, user);
+        add(Client::COLLECTION, app);
+        add(AppRule::COLLECTION, app);
+        add(AppDenial::COLLECTION, &AppDenial::id(sub, app));
+        for (collection, id) in app_marks(user, app).map(RevocationMark::cell) {
+            add(collection, &id);
+        }
+        for group in self.app_rules(app).into_iter().flatten().flat_map(|rule| rule.groups.iter().flatten()) {
+            add(Group::COLLECTION, group);
+            add(Membership::COLLECTION, &Membership::id(user, group));
+        }
+
+        // A node's latest write implies its earlier ones.
+        ops.compact_sort_by_key(|(hlc, _)| Reverse(*hlc));
+        let mut authors = BTreeSet::new();
+        let latest = ops.into_iter().map(|(_, dot)| dot).filter(|dot| authors.insert(dot.replica.node));
+        KnownWrites::from_dots(latest.take(MAX_BASIS_WRITES))
+    }
+}
