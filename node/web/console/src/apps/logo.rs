@@ -32,14 +32,15 @@ async fn submit(console: Console, PathParams(id): PathParams, request: Request) 
 }
 
 async fn apply(console: &Console, id: String, request: Request) -> Result<Receipt, String> {
-    let (form, file) = read::upload(request).await.map_err(|error| match error.status {
+    let upload = read::image_uploads(request, MAX_APP_LOGO_BYTES).await;
+    let (form, files) = upload.map_err(|error| match error.status {
         413 => Logo::too_large(MAX_APP_LOGO_BYTES),
         _ => error.message,
     })?;
     let changed = if form.get("remove").is_some() {
         console.apply_change(RemoveAppLogo { id }, &WaitParams::default()).await
     } else {
-        let logo = Logo::parse(&file.unwrap_or_default(), MAX_APP_LOGO_BYTES)?;
+        let logo = Logo::parse(&files.into_values().next().unwrap_or_default(), MAX_APP_LOGO_BYTES)?;
         let question = SetAppLogo { id, media_type: logo.content_type, image: logo.bytes.into() };
         console.apply_change(question, &WaitParams::default()).await
     };
