@@ -87,7 +87,7 @@ async fn policy_groups_come_from_checkboxes_or_from_lines() {
     let mut alice = admin_browser(&world).await;
     let key = "two_factor_groups";
     for (form, expected) in [
-        (&[(key, "a"), (key, "b"), ("two_factor_groups_typed", "c")][..], json!(["a", "b", "c"])),
+        (&[(key, "a"), (key, "b"), (key, "c")][..], json!(["a", "b", "c"])),
         (&[(key, "a\r\nc")], json!(["a", "c"])),
         (&[], json!([])),
     ] {

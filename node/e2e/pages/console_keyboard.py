@@ -55,6 +55,10 @@ def by_keyboard(stage, person):
     person.page.keyboard.type("https://grafana.example.org")
     write(person, "Add groups by name", f"crew of {person.name}")
     follow(person, "Connect")
+    expect(person.page.locator("[name=for_typed][aria-invalid]")).to_be_focused()
+    reach(person, person.page.locator("[name=for]").first)
+    person.page.keyboard.press("Space")
+    follow(person, "Connect")
     person.see(f"{person.name} is connected")
 
     reach(person, person.page.get_by_role("navigation").get_by_role("link", name="Users", exact=True))

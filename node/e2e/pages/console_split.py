@@ -114,6 +114,8 @@ def connect_for_staff(stage: Stage, person: Person) -> str:
     person.fill("App URL", stage.app.origin)
     person.page.locator("[name=for_typed]").fill("staff")
     person.press("Connect")
+    person.page.locator("[name=for][value=staff]").check()
+    person.press("Connect")
     person.see("Grafana is connected")
     person.read("Restricted to staff.")
     person.read("is pending.")

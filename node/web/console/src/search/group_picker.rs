@@ -60,6 +60,35 @@ impl GroupPicker {
         keys.filter(|key| seen.insert(*key)).map(str::to_owned).collect()
     }
 
+    /// Like [`GroupPicker::submitted`], without the [rejected](GroupPicker::rejected) names.
+    pub(crate) fn accepted(view: &View, form: &FormFields, field: &str) -> Vec<String> {
+        let rejected = GroupPicker::rejected(view, form, field);
+        let mut keys = GroupPicker::submitted(view, form, field);
+        keys.retain(|key| !rejected.iter().any(|name| view.resolve_group(name) == key.as_str()));
+        keys
+    }
+
+    /// The names in the search field that match neither a group nor a checked tile. They may be half-typed, so the
+    /// form must not be saved.
+    pub(crate) fn rejected<'a>(view: &View, form: &'a FormFields, field: &str) -> Vec<&'a str> {
+        let checked = BTreeSet::from_iter(form.all(field).flat_map(str::lines));
+        let mut names = GroupPicker::typed_names(view, form, field);
+        names.retain(|name| view.get::<Group>(view.resolve_group(name)).is_none() && !checked.contains(name));
+        names
+    }
+
+    /// Keeps rejected names in the search field, and offers each as an unchecked tile with this note.
+    pub(crate) fn offering(mut self, rejected: &[&str], note: &str) -> GroupPicker {
+        let offers = rejected.iter().take(MAX_OFFERED).map(|name| GroupTile {
+            key: (*name).to_owned(),
+            name: (*name).to_owned(),
+            note: note.to_owned(),
+            is_selected: false,
+        });
+        self.tiles.splice(..0, offers);
+        GroupPicker { typed: rejected.join(", "), ..self }
+    }
+
     /// Like [`GroupPicker::submitted`], but unresolved. A value of `field` may have one name per line.
     pub(crate) fn submitted_names<'a>(view: &View, form: &'a FormFields, field: &'a str) -> Vec<&'a str> {
         let checked = form.all(field).flat_map(str::lines).map(str::trim).filter(|name| !name.is_empty());

@@ -17,6 +17,8 @@ use zeroize::Zeroizing;
 
 use super::form::{Control, SettingsArea, SettingsForm};
 use crate::Console;
+use crate::search::GroupPicker;
+use crate::users::unknown_group_error;
 
 /// The name of the field for a test email's recipient, or for a username to look up.
 pub(super) const TEST_INPUT: &str = "test_input";
@@ -32,6 +34,8 @@ pub(super) struct SettingsDraft {
     pub(super) hidden_fields: BTreeMap<&'static str, String>,
     /// Translated errors by field. An error that belongs to no field has the empty name.
     pub(super) problems: BTreeMap<String, String>,
+    /// The text that stays in the search field of each group picker, because it names no group.
+    pub(super) rejected_groups: BTreeMap<&'static str, String>,
     /// The state of the same-users confirmation; `None` until it is required.
     pub(super) same_users: Option<bool>,
     pub(super) test_input: String,
@@ -79,11 +83,23 @@ impl SettingsDraft {
                 Control::Text | Control::Select(_) => json!(typed),
             };
             draft.values.insert(key.to_owned(), value);
+            if spec.control == Control::Groups {
+                draft.check_typed_groups(console, key, fields);
+            }
         }
         if form.area == SettingsArea::Provider {
             draft.values.insert("type".into(), json!(form.protocol));
         }
         draft
+    }
+
+    fn check_typed_groups(&mut self, console: &Console, key: &'static str, fields: &FormFields) {
+        let view = console.view();
+        let rejected = GroupPicker::rejected(&view, fields, key);
+        if let Some(problem) = rejected.iter().find_map(|name| unknown_group_error(console, &view, name)) {
+            self.problems.insert(key.to_owned(), problem);
+            self.rejected_groups.insert(key, rejected.join(", "));
+        }
     }
 
     fn read_secret(&mut self, console: &Console, form: &SettingsForm, key: &'static str, fields: &FormFields) {

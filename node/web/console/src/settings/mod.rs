@@ -55,7 +55,7 @@ pub(crate) fn routes() -> Routes {
             show_form(console, SettingsForm::for_area(area), query)
         };
         let submit = move |console: Console, request: Request| async move {
-            let upload = read::uploads(request).await;
+            let upload = read::image_uploads(request, MAX_SITE_LOGO_BYTES).await;
             let (mut fields, files) = upload.map_err(|error| unreadable_form(&console, area, error))?;
             let form = SettingsForm::for_area(area).with_preset(fields.get("preset"));
             apply_pickers(&console.view(), &form, &mut fields);
@@ -69,7 +69,7 @@ pub(crate) fn routes() -> Routes {
 /// Turns the choices in a group picker or among the color swatches into the text of their field.
 fn apply_pickers(view: &View, form: &SettingsForm, fields: &mut FormFields) {
     for spec in form.field_specs().into_iter().filter(|spec| spec.control == Control::Groups) {
-        let groups = GroupPicker::submitted(view, fields, spec.key);
+        let groups = GroupPicker::accepted(view, fields, spec.key);
         fields.set(spec.key, [groups.join("\n")]);
     }
     // A swatch also carries the text that the form showed, so that a typed color takes precedence.
