@@ -163,6 +163,7 @@ async fn issuer_url_of_one_node_causes_warnings_that_leave_standard_output_parse
     let issuer = format!("https://{}", pair.addresses()[0]);
     let is_warning = |text: &str| text.contains(&issuer) && text.contains("n1") && text.contains(DOCS_PATH);
     assert!(is_warning(&pair.add_second_node()));
+    assert!(!is_warning(&pair.run(0, &["node", "invite"]).1), "only the first invitation warns");
 
     let (table, warnings) = pair.run(0, &["status"]);
     assert!(is_warning(&warnings) && !table.contains(DOCS_PATH), "{table} {warnings}");

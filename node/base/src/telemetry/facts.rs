@@ -1,5 +1,7 @@
 //! Converts the replica's events ([`Fact`]) into log messages and counters.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use metrics::Counter;
 use symbolon_core::admin::{EndSession, EndSessions, RevokeEverything};
 use symbolon_core::fault::Reject;
@@ -16,6 +18,9 @@ use super::outage::StoreOutage;
 use super::refusals::RejectionLogLimiter;
 use crate::formats::date;
 
+/// The reasons for which every healthy node is briefly not ready after it starts.
+const STARTUP_REASONS: [&str; 4] = ["starting", "no_signing_key", "no_wrapping_key", "catching_up"];
+
 /// Logs and counts facts.
 pub struct EventLogger {
     changes: Counter,
@@ -29,6 +34,7 @@ pub struct EventLogger {
     sessions_ended: [(&'static str, Counter); 3],
     refusals: RejectionLogLimiter,
     outage: StoreOutage,
+    has_been_ready: AtomicBool,
 }
 
 impl EventLogger {
@@ -52,6 +58,7 @@ impl EventLogger {
             .map(ended),
             refusals: RejectionLogLimiter::default(),
             outage: StoreOutage::default(),
+            has_been_ready: AtomicBool::new(false),
         }
     }
 
@@ -83,6 +90,17 @@ impl EventLogger {
         let _span = super::request_span(request_id).entered();
         self.count_change(request);
         info!(actor = %actor, request, subject, "changed");
+    }
+
+    fn log_readiness(&self, reasons: &[&str]) {
+        let is_starting = !self.has_been_ready.fetch_or(reasons.is_empty(), Ordering::Relaxed);
+        if reasons.is_empty() {
+            info!("ready");
+        } else if is_starting && reasons.iter().all(|reason| STARTUP_REASONS.contains(reason)) {
+            info!(reasons = reasons.join(", "), "not ready");
+        } else {
+            warn!(reasons = reasons.join(", "), "not ready");
+        }
     }
 
     /// Logs one fact, and counts it if it has a counter.
@@ -143,8 +161,7 @@ impl EventLogger {
             Fact::Superseded { by, stops } => log_superseded(by.0, *stops),
             // Every retried boot reports the same reasons, which would flood the log.
             Fact::Readiness { .. } if self.outage.is_down() => {}
-            Fact::Readiness { reasons } if reasons.is_empty() => info!("ready"),
-            Fact::Readiness { reasons } => warn!(reasons = reasons.join(", "), "not ready"),
+            Fact::Readiness { reasons } => self.log_readiness(reasons),
             Fact::Apart { reason: Some(reason) } => {
                 warn!(reason, "this node is isolated from the cluster; /readyz reports it as not ready")
             }

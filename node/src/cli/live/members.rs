@@ -165,7 +165,8 @@ impl NodeCommand {
             NodeCommand::Invite => {
                 let invite = async || node.call(("POST", "/api/admin/members/invite"), None).await;
                 // The warning comes first, because the cluster key's message leads directly to the invitation.
-                IssuerWarning::fetch(node).await.iter().for_each(IssuerWarning::print);
+                // Once the node has a peer, `status` reports the problem.
+                IssuerWarning::fetch(node).await.iter().filter(|it| !it.has_peers).for_each(IssuerWarning::print);
                 warn_if_unconfirmed(node).await;
                 super::keys::warn_of_key_caches(node, "a new node signs with new keys").await;
                 ca_key::advise_before_invitation(node).await;

@@ -293,7 +293,8 @@ async fn serve(
 ) -> Result<(), Box<dyn std::error::Error>> {
     let node = Node::start_with_sockets(start.listeners, &settings, production_ports(&settings)?).await?;
     let id = node.handle.view().identity.node;
-    tracing::info!(%id, name = settings.node_name, address = %node.address, tls = !settings.plain, "listening");
+    let url = node.handle.view().config.issuer.clone();
+    tracing::info!(%id, name = settings.node_name, address = %node.address, tls = !settings.plain, %url, "listening");
     if start.is_invited_late {
         warn_of_late_invitation(&node, &settings);
     }
