@@ -18,7 +18,8 @@ pub(super) const OPTIONS: &[ConfigOption] = &[
         key: "pages.name",
         kind: OptionKind::Text,
         default: Some(""),
-        meaning: "Site name shown on every page, at most 60 characters. Defaults to the issuer's host.",
+        meaning: "Site name shown on every page, at most 60 characters. Defaults to the issuer's host, or to \
+                  Symbolon if that is `localhost`.",
         set: |s, v| require_single_line(v.into_text(), MAX_NAME_CHARS).map(|text| s.pages_name = text),
     },
     ConfigOption {

@@ -32,6 +32,11 @@ pub fn origin_of(issuer: &str) -> String {
     format!("{scheme}://{}", without_default_port(scheme, host_port))
 }
 
+/// The name of a site that has no configured name: the issuer's host and port, unless the host identifies nothing.
+pub fn default_site_name(issuer: &str) -> &str {
+    if host(issuer) == "localhost" { "Symbolon" } else { authority(issuer) }
+}
+
 /// The scheme and authority of a URL, unchanged.
 pub fn origin_as_written(address: &str) -> Option<String> {
     Some(format!("{}://{}", address.split_once("://")?.0, authority(address)))

@@ -1,7 +1,7 @@
 //! Describes the old and new values of an audit entry, one sentence per field.
 
 use serde_json::Value;
-use symbolon_core::state::ApiToken;
+use symbolon_core::state::{ApiToken, Client};
 use symbolon_core::time::Wall;
 use symbolon_core::wire::audit::REDACTED;
 use symbolon_server_http::i18n::sentence::SafeHtml;
@@ -44,7 +44,7 @@ impl AuditFormatter<'_> {
         let is_mixed = changes.iter().any(|change| change["object"] != changes[0]["object"]);
         for change in changes {
             let object = change["object"].as_str().unwrap_or_default();
-            let name = self.object_name(object);
+            let name = self.object_name(object, changes);
             if let Some(event) = self.describe_as_event(object, &name, change) {
                 let is_repeated = headline.split(" · ").any(|sentence| sentence == event.to_plain_text());
                 let is_implied = change["field"] == "sub" && headline.starts_with(&event.to_plain_text());
@@ -59,8 +59,13 @@ impl AuditFormatter<'_> {
         row
     }
 
-    fn object_name(&self, object: &str) -> SafeHtml<'static> {
+    fn object_name(&self, object: &str, changes: &[&Value]) -> SafeHtml<'static> {
         match object.split_once('/') {
+            // Only the entry still has the name of a deleted app.
+            Some(("clients", id)) if self.view.get::<Client>(id).is_none() => {
+                let change = changes.iter().find(|it| it["object"] == object && it["field"] == "client_name");
+                SafeHtml::escape(change.and_then(|it| it["new"].as_str().or(it["old"].as_str())).unwrap_or(id))
+            }
             Some(("api_tokens", id)) => {
                 let name = self.view.get::<ApiToken>(id).map_or(id, |token| &token.name);
                 self.text.api_token_events.actor(name).into_owned()

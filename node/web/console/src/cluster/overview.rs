@@ -1,4 +1,4 @@
-//! The console's overview page: alarms first, then figures, the setup checklist, the cluster and its latest changes.
+//! The console's overview page: alarms first, then figures, the cluster, the setup checklist and the latest changes.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,10 +1,12 @@
 //! Caches the cluster's most recent changes for the overview, and reads them again when the state changes.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::Value;
 use symbolon_core::crdt::Digest;
+use symbolon_core::state::{Client, Scope, View};
 use symbolon_core::time::Tick;
 use symbolon_server_base::ports::OriginFilter;
 use symbolon_server_http::app::App;
@@ -81,9 +83,40 @@ fn audit_request() -> AuditRequest {
 }
 
 fn update_cache(app: &App, lines: Vec<Value>, version: (Digest, Tick)) {
-    let lines = lines.into_iter().filter(is_change).take(MAX_SHOWN).collect();
+    let test_objects = deleted_test_objects(&app.handle.view(), &lines);
+    let is_shown = |line: &&Value| is_change(line) && !test_objects.contains(subject_id(line));
+    let lines = lines.iter().filter(is_shown).take(MAX_SHOWN).cloned().collect();
+
     *lock(&app.component::<ClusterMonitor>().latest) =
         RecentChanges { lines, read_at: Some(version), is_reading: false };
+}
+
+/// The IDs of the temporary objects that `symbolon check` has deleted again. One run would otherwise fill the list.
+fn deleted_test_objects<'a>(view: &View, lines: &'a [Value]) -> BTreeSet<&'a str> {
+    let named = lines.iter().map(subject_id).filter(|id| is_test_name(id));
+    // The test client has a generated ID.
+    let clients = lines
+        .iter()
+        .flat_map(|line| line["changes"].as_array().into_iter().flatten())
+        .filter(|change| change["field"] == "client_name" && change["old"].is_null())
+        .filter(|change| change["new"].as_str().is_some_and(is_test_name))
+        .filter_map(|change| change["object"].as_str()?.strip_prefix("clients/"));
+
+    // A name alone must not hide a change that is still in effect.
+    let exists =
+        |id: &str| view.user(id).is_some() || view.get::<Client>(id).is_some() || view.get::<Scope>(id).is_some();
+    named.chain(clients).filter(|id| !exists(id)).collect()
+}
+
+fn is_test_name(name: &str) -> bool {
+    name.strip_prefix("check-").is_some_and(|rest| rest.len() == 12 && rest.bytes().all(|it| it.is_ascii_hexdigit()))
+}
+
+/// The ID of the client, user or scope that an audit entry changed; empty if it changed none.
+fn subject_id(line: &Value) -> &str {
+    let entries = line["entries"].as_array().into_iter().flatten().filter_map(Value::as_str);
+    let mut objects = entries.filter_map(|entry| entry.split_once('/'));
+    objects.find(|(collection, _)| ["clients", "users", "scopes"].contains(collection)).map_or("", |(_, id)| id)
 }
 
 fn is_change(line: &Value) -> bool {

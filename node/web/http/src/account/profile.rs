@@ -68,6 +68,8 @@ pub(super) struct ProfileSection<'a> {
     /// Explains which source manages the profile, if the user cannot edit it.
     pub(super) managed: Option<SafeHtml<'a>>,
     pub(super) has_mail: bool,
+    /// Administrators can set their own address in the console.
+    pub(super) is_admin: bool,
     pub(super) allows_name_change: bool,
     pub(super) allows_email_change: bool,
     /// The label of the email form; `None` if the user can neither change nor verify an address.
@@ -101,6 +103,7 @@ impl<'a> ProfileSection<'a> {
                 ProfileSource::Scim(source) => text.at_provider(source),
             }),
             has_mail: app.mailer.is_configured(),
+            is_admin: view.is_admin(user),
             pending: pending.map(|change| text.pending(&change.address, time_element(&app.text, change.expires))),
         }
     }

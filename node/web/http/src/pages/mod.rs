@@ -139,7 +139,8 @@ impl Site {
         let issuer = &app.handle.view().config.issuer;
         let (host, root) = (uri::authority(issuer), urls::path_prefix(issuer));
         let branding = app.branding();
-        let name = Some(branding.name.as_str()).filter(|name| !name.is_empty()).unwrap_or(host).to_owned();
+        let name = Some(branding.name.as_str()).filter(|name| !name.is_empty());
+        let name = name.unwrap_or(urls::default_site_name(issuer)).to_owned();
         let (has_logo, has_accent) = (branding.logo.is_some(), branding.accent.is_some());
         let (host, has_passkeys) = (host.to_owned(), RelyingParty::for_issuer(issuer).is_some());
         let help = help_contact(&branding.help);

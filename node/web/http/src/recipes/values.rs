@@ -5,6 +5,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 use symbolon_core::uri;
 use symbolon_server_base::crypto::provider as crypto;
+use symbolon_server_base::formats::urls::default_site_name;
 
 use super::connect::id_and_prefix;
 use super::{FilledSetting, Recipe, RecipeValues};
@@ -17,7 +18,7 @@ pub const RANDOM_KEY_PLACEHOLDER: &str = "THE_RANDOM_KEY";
 const MAX_PRIVATE_CA_CERTS: usize = 5;
 
 /// The values that every recipe has. `metadata` is this server's discovery document. `place` is the server's display
-/// name, which defaults to its host.
+/// name, which defaults to [`default_site_name`].
 pub fn base_values(metadata: &Value, place: Option<String>, addresses: &[String]) -> RecipeValues {
     let texts = metadata.as_object().into_iter().flatten();
     let mut values: RecipeValues =
@@ -27,7 +28,7 @@ pub fn base_values(metadata: &Value, place: Option<String>, addresses: &[String]
     values.insert("discovery".into(), format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/')));
     values.insert("issuer_host".into(), host(&issuer));
     values.insert("random".into(), random_key());
-    values.insert("place".into(), place.unwrap_or_else(|| host(&issuer)));
+    values.insert("place".into(), place.unwrap_or_else(|| default_site_name(&issuer).to_owned()));
     if let Some(address) = addresses.first() {
         values.insert("host".into(), host(address));
         values.insert("address".into(), address.clone());
