@@ -84,7 +84,7 @@ class Pair(Server):
             self.programs[name].answers(f"https://127.0.0.1:{self.ports[name]}/readyz", PATIENCE_S)
 
     def skip_days(self, days: int) -> None:
-        """Restarts both nodes this much later. Apps that run under `fake_clock(clock_file)` follow."""
+        """Restarts both nodes this much later. An app can read the offset from `clock_file`."""
         for program in self.programs.values():
             program.end()
         self.skipped_days += days

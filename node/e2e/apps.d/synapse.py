@@ -4,7 +4,7 @@ from urllib.parse import parse_qs, urlsplit
 
 from app import App, User
 from harness.install import Home
-from harness.nodes import fake_clock
+from harness.nodes import shift_clock
 from harness.processes import run
 from life_cycle import LifeCycle
 from pair import NAMES, Pair
@@ -12,6 +12,18 @@ from pair import NAMES, Pair
 API = "/_matrix/client/v3"
 # The default allows only five sign-ins in quick succession.
 RATE_LIMITS = "rc_login: {address: {burst_count: 100}, account: {burst_count: 100}}"
+# Runs Synapse with the clock offset in a file. libfaketime would break Python's timed waits.
+LAUNCHER = """
+import os, runpy, sys, time
+clock, real_time = sys.argv.pop(1), time.time
+def shifted_time():
+    file = os.open(clock, os.O_RDONLY)
+    offset_s = int(os.read(file, 32))
+    os.close(file)
+    return real_time() + offset_s
+time.time = staticmethod(shifted_time)
+runpy.run_module("synapse.app.homeserver", run_name="__main__")
+"""
 SESSION_AGE_DAYS = 60
 # The commands that remove Eva's access, and restore it.
 LOSSES = {
@@ -49,8 +61,8 @@ class Synapse(App):
         written = config.read_text().replace("port: 8008", f"port: {bench.port}")
         written = written.replace("'::1', '127.0.0.1'", "'127.0.0.1'").replace("trusted_key_servers:", "trusted_key_servers: []\nunused:")
         config.write_text(f"{written}\npublic_baseurl: {bench.address}/\n{RATE_LIMITS}\n{bench.text('homeserver.yaml')}")
-        environment = bench.environment() | fake_clock(self.pair.clock_file)
-        server = bench.start("synapse", python, "-m", "synapse.app.homeserver", "-c", config, env=environment)
+        shift_clock(self.pair.clock_file, 0)
+        server = bench.start("synapse", python, "-c", LAUNCHER, self.pair.clock_file, "-c", config, env=bench.environment())
         server.answers(f"{bench.address}/health")
 
     def begin_sign_in(self) -> None:
@@ -78,7 +90,7 @@ class Synapse(App):
 
     def check_more(self) -> str:
         # The demotion step has removed the recipe's access rule.
-        self.pair.command("app", "set", "synapse", "for=synapse-users", "--wait", "all")
+        self.pair.command("app", "set", "synapse", "for=synapse-users", "--wait", "all", "--timeout", "60")
 
         # The nodes alternate, because the one with the greater ID first waits for the other.
         issuer, survivor = NAMES
