@@ -1,6 +1,9 @@
 """Scenes of a new installation: photos that exceed the size limit, and the setup checklist."""
 
-import base64
+import random
+import struct
+import zlib
+from pathlib import Path
 
 from console import administer
 from console_settings import expect_image, save, stop
@@ -8,25 +11,30 @@ from playwright.sync_api import expect  # type: ignore[import-not-found, unused-
 from scenes import scene
 from stage import PASSWORD, Person, Stage
 
-# Noise compresses worse than any photo.
-DRAW_NOISE = """() => {
-  const canvas = Object.assign(document.createElement('canvas'), { width: 1800, height: 1200 });
-  const pixels = new ImageData(canvas.width, canvas.height);
-  for (let at = 0; at < pixels.data.length; at++) pixels.data[at] = at % 4 === 3 ? 255 : Math.random() * 256;
-  canvas.getContext('2d').putImageData(pixels, 0, 0);
-  return canvas.toDataURL('image/png').split(',')[1];
-}"""
+
+def noise_png(width: int, height: int) -> bytes:
+    """Returns an image that compresses worse than any photo."""
+
+    def chunk(kind: bytes, body: bytes) -> bytes:
+        return struct.pack(">I", len(body)) + kind + body + struct.pack(">I", zlib.crc32(kind + body))
+
+    header = chunk(b"IHDR", struct.pack(">IIBBBBB", width, height, 8, 2, 0, 0, 0))
+    rows = b"".join(b"\0" + random.Random(row).randbytes(3 * width) for row in range(height))
+    return b"\x89PNG\r\n\x1a\n" + header + chunk(b"IDAT", zlib.compress(rows, 0)) + chunk(b"IEND", b"")
 
 
 def choose_file(person: Person, field: str, content: bytes) -> None:
-    person.page.locator(f"input#{field}").set_input_files({"name": "a.png", "mimeType": "image/png", "buffer": content})
+    # Playwright passes a large buffer much more slowly than a path.
+    path = Path(person.stage.directory.name) / f"{field}.png"
+    path.write_bytes(content)
+    person.page.locator(f"input#{field}").set_input_files(path)
 
 
 @scene("an oversized photo is shrunk, or refused without losing the form")
 def oversized_photo(stage: Stage, person: Person) -> None:
     node = person.node = stage.begin_node(f"{person.name}-photo")
     node.run("user", "add", person.name, text=PASSWORD + "\n")
-    photo = base64.b64decode(person.page.evaluate(DRAW_NOISE))
+    photo = noise_png(1500, 1000)
     administer(person, "/ui/settings")
     person.fill("Site name", "Kestrel")
     person.page.locator("#help").fill("help@example.org")
