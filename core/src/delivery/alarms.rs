@@ -180,11 +180,12 @@ impl AlarmMonitor {
             let detail = Message::from(format!("{} is unreachable: start it, or check the network", peer.name));
             (ObservedCause::new(NODE_UNREACHABLE, &detail), Some(peer.node), lower.is_empty())
         });
-        let local = causes.iter().map(|cause| {
-            // Some causes of cluster-wide alarms are visible only on some nodes, so a lower member must have this one.
-            let is_covered = cause.is_cluster_wide && lower.iter().any(|peer| peer.has_cause(cause));
-            (cause.clone(), None, !is_covered)
-        });
+
+        // Some causes of cluster-wide alarms are visible only on some nodes, so lower members must have all of them.
+        let is_covered = |cause: &ObservedCause| cause.is_cluster_wide && lower.iter().any(|it| it.has_cause(cause));
+        let mut own_alarms = BTreeSet::new();
+        own_alarms.extend(causes.iter().filter(|cause| !is_covered(cause)).map(|cause| cause.name.as_str()));
+        let local = causes.iter().map(|cause| (cause.clone(), None, own_alarms.contains(cause.name.as_str())));
 
         let mut present = BTreeMap::<AlarmKey, Vec<ObservedCause>>::new();
         for (cause, peer, is_responsible) in lost.chain(local) {

@@ -36,19 +36,19 @@ fn describe(dependency: &Dependency, error: &str) -> AlarmCause {
     match dependency {
         Dependency::MailServer => MAIL_FAILING.cause(Message::new(
             "mail_failed",
-            "the latest email was not sent: {error}; after fixing this, run `symbolon settings test {section}`",
+            "an email was not sent: {error}; after fixing this, run `symbolon settings test {section}`",
             &[&error, &section],
         )),
         Dependency::Provider(_) => PROVIDER_FAILING.cause(Message::new(
             "provider_failed",
-            "the latest sign-in failed: {error}; \
+            "a sign-in failed: {error}; \
              check the provider and the client secret, then run `symbolon settings test {section}`",
             &[&error, &section],
         )),
         Dependency::Recipient(AlarmRecipient::Email(name) | AlarmRecipient::Webhook(name)) => NOTIFICATION_FAILING
             .cause(Message::new(
                 "notification_failed",
-                "the latest alarm did not reach {recipient}: {error}; \
+                "an alarm did not reach {recipient}: {error}; \
              after fixing this, run `symbolon settings test {section}`",
                 &[name, &error, &section],
             )),
