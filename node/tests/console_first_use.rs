@@ -3,10 +3,10 @@
 use serde_json::json;
 use symbolon_server::recipes::values::base_values;
 
-use crate::common::TestNode;
 use crate::common::browser::{form_value, html};
 use crate::common::process::{ChildGuard, NodeProcess, run_with_input, serve_command};
-use crate::common::wait::eventually;
+use crate::common::wait::{eventually, wait_until};
+use crate::common::{TestNode, init_node_dir_with_rsa};
 
 #[tokio::test]
 async fn oversized_image_names_the_limit_and_keeps_the_form() {
@@ -36,7 +36,7 @@ async fn upload_beyond_a_limit_of_the_form_is_refused() {
 
 #[tokio::test]
 async fn half_typed_group_is_refused_and_stays_in_the_search_field() {
-    let world = TestNode::start_proxied(&[]).await;
+    let world = TestNode::start_proxied_in(init_node_dir_with_rsa(), &[]).await;
     let mut alice = world.browser_for("alice").await;
     world.login("alice", "alice123").await.expect(200);
     world.json("PUT", "/api/admin/groups/staff", Some(json!({}))).await;
@@ -71,11 +71,16 @@ async fn deleted_test_client_leaves_recent_changes_but_keeps_its_name_in_the_aud
 
     let created = alice.json("/api/admin/clients", json!({ "client_name": NAME })).await.expect(201).json();
     let id = created["client_id"].as_str().unwrap();
-    assert!(html(&alice.get("/ui/overview").await.expect(200)).contains(NAME));
+    // The overview is rendered once per sample of the cluster.
+    wait_until("the client is listed", async || html(&alice.get("/ui/overview").await).contains(NAME)).await;
 
     world.json("DELETE", &format!("/api/admin/clients/{id}"), None).await.expect(204);
-    let overview = html(&alice.get("/ui/overview").await.expect(200));
-    assert!(!overview.contains(NAME) && !overview.contains(id), "{overview}");
+    wait_until("the client is no longer listed", async || {
+        let overview = html(&alice.get("/ui/overview").await.expect(200));
+        !overview.contains(NAME) && !overview.contains(id)
+    })
+    .await;
+
     let log = html(&alice.get("/ui/audit").await.expect(200));
     assert!(log.contains(NAME) && !log.contains(id), "{log}");
 }
