@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use super::backchannel_logout::logout_work;
 use super::logout_schedule::takeover_delay;
-use crate::crdt::{ArrivalCursor, Incarnation, MAX_ARRIVALS, VersionVector};
 use crate::delivery::{Backoff, DeliverySchedule, Pending};
 use crate::login::Session;
 use crate::request::{Change, Context, Outcome, Question};
-use crate::state::{Activity, AppSessions, Client, EntryId, EntryKind, LogoutState, SessionClients, Sub, View};
+use crate::state::{
+    Activity, AppSessions, AppSessionsCursor, Client, EntryId, EntryKind, LogoutState, SessionClients, Sub, View,
+};
 use crate::time::{Now, Wall};
 
 /// The number of records that a scan evaluates before it lets other tasks run.
@@ -120,9 +121,7 @@ pub(super) fn record_logout(on: &Context<'_>, sid: [u8; 16], clients: &SessionCl
 /// [`finish_scan`](Self::finish_scan), all with the same view. An idle node reads no records.
 #[derive(Default)]
 pub struct AppLogoutSchedule {
-    /// The node's incarnation and the version of its cells at the previous scan.
-    scanned: Option<(Incarnation, VersionVector)>,
-    arrivals: ArrivalCursor,
+    cursor: AppSessionsCursor,
     /// The records that the current scan has yet to read.
     unread: Vec<EntryId>,
     /// The records with an ended session, which the next scan reads again.
@@ -149,34 +148,14 @@ struct AttemptKey {
     sid: [u8; 16],
 }
 
-fn record_id(id: [u8; 16]) -> EntryId {
-    EntryId::new(EntryKind::APP_SESSIONS, id)
-}
-
 impl AppLogoutSchedule {
     /// Selects the records whose state may have changed since the previous scan.
     pub fn begin_scan(&mut self, view: &View) {
-        let version = Some((view.identity.incarnation, view.cells.vector().clone()));
-        let end = view.entries.arrivals_end();
-        let has_missed_arrivals = end.0.saturating_sub(self.arrivals.0) > MAX_ARRIVALS as u64;
-        self.unread = std::mem::take(&mut self.ended);
+        self.unread = self.cursor.advance(view);
+        self.unread.append(&mut self.ended);
+        self.unread.sort_unstable();
+        self.unread.dedup();
         self.failures.clear();
-
-        if self.scanned != version || has_missed_arrivals {
-            self.unread = view.entries.range(record_id([0; 16])..=record_id([0xff; 16])).map(|(id, _)| *id).collect();
-        } else {
-            while self.arrivals < end {
-                let (arrived, next) = view.entries.arrivals_since(self.arrivals);
-                let ids = arrived.into_iter().map(|(_, id, _)| id);
-                self.unread.extend(ids.filter(|id| id.kind == EntryKind::APP_SESSIONS));
-                self.arrivals = next;
-            }
-            self.unread.sort_unstable();
-            self.unread.dedup();
-        }
-
-        self.scanned = version;
-        self.arrivals = end;
     }
 
     /// Reads some of the selected records. Returns false if none were left.
@@ -221,6 +200,6 @@ impl AppLogoutSchedule {
         for key in &due {
             self.schedule.record_failure(key, Backoff::LOGOUT, now.tick);
         }
-        due.into_iter().map(|key| record_id(key.record)).collect()
+        due.into_iter().map(|key| EntryId::new(EntryKind::APP_SESSIONS, key.record)).collect()
     }
 }

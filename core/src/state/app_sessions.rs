@@ -16,7 +16,7 @@ use super::{
 };
 use crate::codec;
 use crate::compact::CompactSort;
-use crate::crdt::Cell;
+use crate::crdt::{ArrivalCursor, Cell, Incarnation, MAX_ARRIVALS, VersionVector};
 use crate::time::Wall;
 
 /// The maximum number of recorded sessions for one user and app. Those with the latest sign-ins are kept.
@@ -189,6 +189,37 @@ impl AppSessions {
             && !view.is_denied(status::USERS, &self.user)
             && view.contested_subject(&self.user, self.sub).is_none()
             && view.is_assigned(&self.user, self.sub, &self.app, &rules)
+    }
+}
+
+/// Tracks which records a reader has evaluated, and against which data.
+#[derive(Default)]
+pub(crate) struct AppSessionsCursor {
+    /// The node's incarnation and the version of its cells.
+    version: Option<(Incarnation, VersionVector)>,
+    arrivals: ArrivalCursor,
+}
+
+impl AppSessionsCursor {
+    /// The records that have changed since the previous call, or all of them if any cell has.
+    pub(crate) fn advance(&mut self, view: &View) -> Vec<EntryId> {
+        let version = Some((view.identity.incarnation, view.cells.vector().clone()));
+        let end = view.entries.arrivals_end();
+        let has_missed_arrivals = end.0.saturating_sub(self.arrivals.0) > MAX_ARRIVALS as u64;
+
+        if self.version != version || has_missed_arrivals {
+            *self = AppSessionsCursor { version, arrivals: end };
+            let [first, last] = [0, 0xff].map(|byte| EntryId::new(EntryKind::APP_SESSIONS, [byte; 16]));
+            return view.entries.range(first..=last).map(|(id, _)| *id).collect();
+        }
+
+        let mut changed = Vec::new();
+        while self.arrivals < end {
+            let (arrived, next) = view.entries.arrivals_since(self.arrivals);
+            changed.extend(arrived.into_iter().map(|(_, id, _)| id).filter(|id| id.kind == EntryKind::APP_SESSIONS));
+            self.arrivals = next;
+        }
+        changed
     }
 }
 

@@ -112,6 +112,7 @@ pub use app_index::AppIndex;
 pub use app_logo::{AppLogo, MAX_APP_LOGO_BYTES};
 pub use app_password::{AppPassword, MAX_APP_PASSWORD_NAME_BYTES, RevocationMarks};
 pub use app_protocol::AppProtocol;
+pub(crate) use app_sessions::AppSessionsCursor;
 pub use app_sessions::{AppSession, AppSessions, LogoutState, MAX_APP_SESSIONS};
 pub use attributes::{MAX_ATTRIBUTE_VALUES, MAX_ATTRIBUTES};
 pub use availability::{Activity, WriteKind};

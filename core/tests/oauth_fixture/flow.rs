@@ -9,7 +9,7 @@ use symbolon_core::oauth::{
     GrantedTokens, IssueToken, OAuthError, Revoke, TokenReply, UserInfo, UserInfoReply, pkce_challenge,
 };
 use symbolon_core::request::{Change, Outcome, Question, Work, WorkResult, WorkResults};
-use symbolon_core::state::{Client, ClientAuthMethod, Profile, Sub};
+use symbolon_core::state::{Client, ClientAuthMethod, EntryKind, Profile, Sub};
 use symbolon_core::testkit;
 use symbolon_core::time::Wall;
 
@@ -70,8 +70,11 @@ impl Flow {
             }
             outcome => outcome,
         };
+        // Every sign-in to an app with back-channel logout renews the record of its session.
+        let is_renewal =
+            |it: &Change| matches!(it, Change::Enter { entry, .. } if entry.kind == EntryKind::APP_SESSIONS);
         match outcome {
-            Outcome::Done { answer, changes } if changes.is_empty() => answer,
+            Outcome::Done { answer, changes } if changes.iter().all(is_renewal) => answer,
             Outcome::Missing(_, answer) => answer,
             other => panic!("{other:?}"),
         }
