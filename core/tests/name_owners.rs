@@ -51,18 +51,29 @@ const SOURCES: [(Source, bool); 10] = [
 
 /// A node with a provider, a directory, a SCIM source, and the user eva.
 fn cluster_with_eva(password: Option<Password>) -> Cluster {
+    let mut cluster = cluster_without_directory(password);
+    save_section(
+        &mut cluster,
+        SectionName::Directory,
+        &[("people", "dc=example"), ("kerberos_realm", "EXAMPLE.ORG")],
+    );
+    cluster
+}
+
+fn save_section(cluster: &mut Cluster, section: SectionName, values: &[(&str, &str)]) {
+    let values = values.iter().map(|&(key, value)| (key.to_owned(), SettingValue::Text(value.into()))).collect();
+    let settings = SectionSettings { values, ..SectionSettings::default() };
+    let request = SaveSettings::section(cluster.view(0), section, settings);
+    cluster.expect_ok(0, request);
+}
+
+fn cluster_without_directory(password: Option<Password>) -> Cluster {
     let mut cluster = Cluster::with_nodes(1);
     let upstream =
         |name: &str| Upstream { name: name.into(), issuer: name.into(), adds_users: true, ..Upstream::default() };
     cluster.edit_configs(|config| config.upstreams = vec![upstream("work")]);
     cluster.run_ms(5_000);
-
-    let directory = [("people", "dc=example"), ("kerberos_realm", "EXAMPLE.ORG")];
-    for (section, values) in [(SectionName::Directory, &directory[..]), (SectionName::ScimSource("hr".into()), &[])] {
-        let values = values.iter().map(|&(key, value)| (key.to_owned(), SettingValue::Text(value.into()))).collect();
-        let settings = SectionSettings { values, ..SectionSettings::default() };
-        cluster.expect_ok(0, SaveSettings::section(cluster.view(0), section, settings));
-    }
+    save_section(&mut cluster, SectionName::ScimSource("hr".into()), &[]);
 
     let profile = json!({ "email": ADDRESS, "email_verified": true });
     cluster.expect_ok(0, AddUser { profile, ..new_user("eva", &[], password) });
@@ -110,7 +121,7 @@ fn apply_user(cluster: &mut Cluster, name: &str) {
     };
     let user = || DesiredObject::new(ObjectKind::User, name, json!({}).as_object().cloned());
     let plan = cluster.read(0, |on| apply::plan(on, &run, &[user()]));
-    if let Some((_, step)) = plan.ok().and_then(|plan| plan.steps.into_iter().next()) {
+    if let Some((_, step)) = plan.ok().and_then(|plan| plan.steps.into_iter().find(|(index, _)| index.is_some())) {
         _ = cluster.ask(0, ApplySteps { run, steps: vec![(user(), step.digest)] });
     }
 }
@@ -168,7 +179,11 @@ fn merge(user: &str, duplicate: &str) -> MergeUsers {
 fn every_source_is_refused_a_taken_name_or_its_duplicate_is_reported() {
     for (source, adds_suffix) in SOURCES {
         for disabled in [false, true] {
-            let mut cluster = cluster_with_eva(None);
+            let mut cluster = match source {
+                // An invitation would query the directory, which is unreachable in these tests.
+                Source::Invitation => cluster_without_directory(None),
+                _ => cluster_with_eva(None),
+            };
             cluster.expect_ok(0, RenameUser { user: "eva".into(), name: "berg".into() });
             cluster.expect_ok(0, SetDisabled { name: "eva".into(), disabled });
             assert!(creates_user(&mut cluster, source, "tom"), "{source:?} may use a free name");
