@@ -273,20 +273,37 @@ fn merge_is_refused_if_it_would_lose_an_account_or_grant_a_role() {
 }
 
 #[test]
-fn users_file_skips_colliding_entries_until_they_are_corrected() {
+fn merge_is_refused_while_only_the_duplicate_has_a_second_factor() {
+    let mut cluster = cluster_with_eva(plain(PASSWORD));
+    cluster.expect_ok(0, new_user("tom", &[], plain(PASSWORD)));
+    let session = cluster.sign_in(0, "tom", PASSWORD).session;
+    cluster.expect_ok(0, LinkUpstream { who: work_identity("1", &json!({})), session });
+    let session = cluster.sign_in(0, "tom", PASSWORD).session;
+    cluster.add_authenticator(0, session);
+    assert_eq!(invalid_field(cluster.ask(0, merge("eva", "tom"))).as_deref(), Some("duplicate"));
+
+    let session = cluster.sign_in(0, "eva", PASSWORD).session;
+    cluster.add_authenticator(0, session);
+    cluster.expect_ok(0, merge("eva", "tom"));
+    assert!(cluster.view(0).has_second_factor("eva"));
+}
+
+#[test]
+fn users_file_keeps_similar_groups_and_skips_colliding_usernames_until_corrected() {
     let mut cluster = cluster_with_eva(None);
-    let entries = [("Kim", "staff"), ("kim", "staff"), (ADDRESS, "staff"), ("tom", "Admins"), ("max", "Staff")];
+    let entries = [("Kim", "staff"), ("kim", "staff"), ("tom", "Admins"), ("max", "Staff"), (ADDRESS, "staff")];
     cluster.edit_config(0, |config| config.users.extend(entries.map(|(name, group)| file_user(name, &[group]))));
     cluster.run_ms(1_000);
 
     let view = cluster.view(0);
-    assert_eq!(entries.map(|(name, _)| view.user(name).is_some()), [true, false, false, false, false]);
-    assert_eq!(Vec::from_iter(view.users_file_collisions().map(|(name, _)| name)), [ADDRESS, "tom", "max"]);
-    assert_eq!(view.similar_groups().count(), 0);
+    assert_eq!(entries.map(|(name, _)| view.user(name).is_some()), [true, false, true, true, false]);
+    assert_eq!(Vec::from_iter(view.users_file_collisions().map(|(name, _)| name)), [ADDRESS]);
+    assert!(view.is_member("max", "Staff") && !view.is_member("max", "staff") && !view.is_admin("tom"));
+    assert!(view.similar_groups().any(|keys| keys.contains(&"Staff")));
 
-    cluster.edit_config(0, |config| *config.users.last_mut().unwrap() = file_user("max", &["staff"]));
+    cluster.edit_config(0, |config| *config.users.last_mut().unwrap() = file_user("ida", &["staff"]));
     cluster.run_ms(1_000);
-    assert!(cluster.view(0).is_member("max", "staff"));
+    assert!(cluster.view(0).is_member("ida", "staff"));
 }
 
 #[test]

@@ -563,16 +563,31 @@ fn possible_leavers(f: &Fixture) -> Vec<&str> {
 fn every_match_with_an_unmanaged_user_needs_a_decision_that_lasts() {
     let emails = json!([{ "value": "x@corp.example" }, { "value": "EVA@work.example" }]);
     let by_address = json!({ "userName": "x", "emails": emails });
-    for fields in [json!({ "userName": "local@corp.example" }), json!({ "userName": "Eva@work.example" }), by_address]
-    {
+    for fields in [json!({ "userName": "tom@corp.example" }), json!({ "userName": "Eva@work.example" }), by_address] {
         let mut f = Fixture::new(1);
         add_local_user(&mut f, fields["emails"].is_array());
+        f.ask(new_user("tom", &[], None)).unwrap();
         assert!(matches!(f.create(Users, fields.clone()), Err(Refusal::Collision(_))), "{fields}");
 
         f.approve(fields["userName"].as_str().unwrap(), None);
         let id = f.create(Users, fields).unwrap().id;
         f.set_active(&id, false).unwrap();
         assert!(possible_leavers(&f).is_empty() && f.view().duplicate_users(1).is_empty());
+    }
+}
+
+#[test]
+fn local_part_matches_a_user_with_another_address_only_if_they_have_a_provider_account() {
+    for is_linked in [false, true] {
+        let mut f = Fixture::new(1);
+        let profile = json!({ "email": "alex@home.example" });
+        f.ask(AddUser { profile, ..new_user("alex", &[], plain(PASSWORD)) }).unwrap();
+        if is_linked {
+            let session = f.cluster.sign_in(0, "alex", PASSWORD).session;
+            f.ask(LinkUpstream { who: work_identity("s1", &json!({})), session }).unwrap();
+        }
+
+        assert_eq!(f.create(Users, json!({ "userName": "alex@corp.example" })).is_err(), is_linked);
     }
 }
 

@@ -118,6 +118,16 @@ impl MergeUsers {
             ));
         }
 
+        // The duplicate's factors are deleted, so its accounts would then sign in without one.
+        if state.asks_second_factor(&self.duplicate) && !state.asks_second_factor(&self.user) {
+            return Some(Message::new(
+                "merge_loses_second_factor",
+                "only {name:?} uses two-factor authentication, which the merge would remove: set it up for the other \
+                 user first, or reset this user's second factors",
+                &[&self.duplicate],
+            ));
+        }
+
         // The help desk could have reset the duplicate's password, and linked an account of its own.
         let exposed = state.exposure(&self.duplicate).unwrap_or_default().accounts;
         let is_exposed = |id: &String| exposed.contains(id) || exposed.contains(Exposure::WILDCARD);

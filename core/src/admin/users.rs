@@ -354,11 +354,8 @@ fn import_user(state: &View, user: &StaticUser, marker: UsersFileMarker, now: Wa
         check_name("group", group)?;
         let group = state.group_key(group);
         if state.get::<Group>(group).is_none() {
-            match state.claim_name(Namespace::Groups, group, NameClaimant::UsersFile) {
-                Ok(_) => {}
-                // Joining the similar group could grant a role, and omitting this one could evade a policy.
-                Err(NameClaimError::Collision(collision)) => return Err(Refusal::Collision(collision)),
-                Err(_) => continue,
+            if state.claim_name(Namespace::Groups, group, NameClaimant::UsersFile).is_err() {
+                continue;
             }
             let protected = (group == state.admin_group()).then_some(true);
             changes.push(Change::put(group, &Group { protected, ..Group::default() })?);

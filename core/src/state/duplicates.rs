@@ -156,7 +156,13 @@ impl View {
             found.extend(self.find_by_username(text));
             found.extend(self.users_with_address(text).cloned());
         }
-        found.extend(texts.iter().filter_map(|text| self.find_by_username(local_part(text))));
+
+        // A different address indicates another person, unless a sign-in at a provider may have chosen the name.
+        for user in texts.iter().filter_map(|text| self.find_by_username(local_part(text))) {
+            if self.addresses_of(&user).is_empty() || !self.upstream_identities(&user).is_empty() {
+                found.push(user);
+            }
+        }
 
         let mut seen = BTreeSet::new();
         found.retain(|user| seen.insert(user.clone()) && self.is_unmanaged(user));

@@ -145,17 +145,12 @@ impl View {
         by_form.into_values().filter(|keys| keys.len() > 1)
     }
 
-    /// The entries of this node's users file that are not imported, because their name or one of their groups could be
-    /// mistaken for another.
+    /// The entries of this node's users file that are not imported, because their name is another user's address.
     pub fn users_file_collisions(&self) -> impl Iterator<Item = (&str, NameCollision)> {
-        let collision = move |namespace, name: &str| match self.claim_name(namespace, name, NameClaimant::UsersFile) {
-            Err(NameClaimError::Collision(collision)) => Some(collision),
-            _ => None,
-        };
         let pending = self.config.users.iter().filter(|user| self.get::<UsersFileMarker>(&user.name).is_none());
-        pending.filter_map(move |user| {
-            let in_groups = || user.groups.iter().find_map(|group| collision(Namespace::Groups, group));
-            Some((user.name.as_str(), collision(Namespace::Users, &user.name).or_else(in_groups)?))
+        pending.filter_map(move |user| match self.claim_name(Namespace::Users, &user.name, NameClaimant::UsersFile) {
+            Err(NameClaimError::Collision(collision)) => Some((user.name.as_str(), collision)),
+            _ => None,
         })
     }
 
@@ -265,7 +260,7 @@ impl View {
         {
             return Err(NameClaimError::Taken(Namespace::Groups, name.to_owned()));
         }
-        if matches!(by, NameClaimant::Administrator | NameClaimant::UsersFile | NameClaimant::Rename(_))
+        if matches!(by, NameClaimant::Administrator | NameClaimant::Rename(_))
             && let Some(key) = self.groups_with_same_name(name).find(|key| !by.owns_key(key))
         {
             return Err(NameClaimError::Collision(NameCollision::Group(key.to_owned())));
