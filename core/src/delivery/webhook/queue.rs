@@ -166,10 +166,10 @@ impl WebhookQueue {
         entry_state(view, webhook, key) != EntryState::Done
     }
 
-    /// Whether the next request may contain several entries. After a rejection it must not, or one unacceptable entry
+    /// Whether an entry may share a request with earlier ones. After a rejection it must not, or one unacceptable entry
     /// would block the others permanently.
-    pub fn may_combine(&self) -> bool {
-        !self.was_message_rejected
+    pub fn may_combine(&self, key: AuditKey) -> bool {
+        !self.was_message_rejected && !self.failed.keys.contains(&key)
     }
 
     /// Removes an entry that needs no request.

@@ -166,7 +166,7 @@ fn take_next(
         };
 
         let next = combined.get_or_insert_with(|| CombinedMessage { whole: message.clone(), parts: Vec::new() });
-        let fits = next.parts.is_empty() || queue.may_combine() && next.whole.try_append(&message, webhook);
+        let fits = next.parts.is_empty() || queue.may_combine(key) && next.whole.try_append(&message, webhook);
         if !fits {
             messages.push_front((key, Some(message)));
             break;
