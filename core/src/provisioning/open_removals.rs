@@ -100,8 +100,9 @@ impl Cause {
             }
         }
 
-        // The memberships of a deactivated account give no access.
-        let gives_access = |group: &String| group == ACCOUNT_STATUS || account.desired.is_some();
+        // The memberships of a deactivated account give no access. An older member's flag counts as the account's
+        // status, which is no removal while the account should be active.
+        let gives_access = |group: &String| (group == ACCOUNT_STATUS) == account.desired.is_none();
         let unverified = record.unverified_removals().into_iter().filter(gives_access);
         causes.extend(unverified.map(|group| Cause::Unverified { group }));
 
