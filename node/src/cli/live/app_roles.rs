@@ -145,6 +145,7 @@ impl Conversion {
         let clients = fetch_all::<ClientResponse>(node, "clients").await?;
         let groups = fetch_all::<GroupResponse>(node, "groups").await?;
         let mut plan = Conversion::default();
+        let mut apps = Vec::new();
 
         for (client, profile) in &clients {
             let id = &client.client_id;
@@ -168,8 +169,13 @@ impl Conversion {
             roles.claims.retain(|claim| claim.is_shared_with(profile));
             if !roles.claims.is_empty() {
                 warn_of_shared_groups(&recipe, id, &chosen, &clients);
-                plan.convert_app(id, &extra_clients(node, id).await?, &roles, &groups);
+                apps.push((id, roles));
             }
+        }
+
+        // One app's recipe may have overwritten another's claim, so all claims are recognized first.
+        for (id, roles) in apps {
+            plan.convert_app(id, &extra_clients(node, id).await?, &roles, &groups);
         }
 
         if !plan.converted.is_empty() {
@@ -208,9 +214,17 @@ impl Conversion {
         for claim in &roles.claims {
             self.converted.insert(claim.name.clone());
 
-            // A group whose claim was removed must not regain the role.
-            for (group, _) in groups.iter().filter(|(_, group)| !group["claims"][&claim.name].is_null()) {
-                let Some(values) = claim.by_group.get(&group.name) else { continue };
+            // A group whose claim was removed or reduced must not regain the role.
+            for (group, stored) in groups {
+                let current = stored_values(&stored["claims"][&claim.name]);
+                let mut values = claim.by_group.get(&group.name).cloned().unwrap_or_default();
+                if !self.from_recipes.contains(&GroupClaim { group: group.name.clone(), claim: claim.name.clone() }) {
+                    values.retain(|value| current.contains(value));
+                }
+                if values.is_empty() {
+                    continue;
+                }
+
                 self.patches.push(Patch {
                     path: group_path(&group.name),
                     body: json!({ "attributes": { &claim.attribute: values } }),
