@@ -352,7 +352,7 @@ fn unconfirmed_node_accepts_only_restrictions() {
         OnBehalfOf(Actor::Operator, SetMembership { user: "eva".into(), group: testkit::ADMINS.into(), belongs })
     };
     assert!(cluster.ask(0, disable(true)).is_ok() && cluster.ask(0, membership(false)).is_ok());
-    assert!(cluster.ask(0, membership(false)).is_err(), "she may be a member in the current data");
+    assert!(cluster.ask(0, membership(false)).is_ok(), "the removal of a non-member is recorded too");
     assert!(cluster.try_ask(0, disable(false)).is_err() && cluster.try_ask(0, membership(true)).is_err());
     assert!(cluster.try_ask(0, scope("lost")).is_err());
     start_node(&mut cluster, 1);

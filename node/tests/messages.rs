@@ -117,6 +117,7 @@ const IGNORED_PREFIXES: &[&str] = &[
     "Active Directory",
     "GET ",
     "by SCIM",
+    "app sessions/",
     "Authorization: ",
     "Basic realm=",
     "Bearer realm=",

@@ -215,7 +215,7 @@ async fn an_operator_translates_the_reasons_of_refusals_too() {
 fn a_file_with_every_released_sentence_loads_without_warnings() {
     let sentences = catalog().into_iter().filter_map(|entry| entry.released);
     let section: BTreeMap<String, String> = sentences.map(|sentence| (sentence.clone(), sentence)).collect();
-    assert_eq!(section.len(), 744, "no released sentence is ever added or removed");
+    assert_eq!(section.len(), 745, "no released sentence is ever removed");
     let content = toml::to_string(&BTreeMap::from([("messages", section)])).expect("TOML");
     assert_eq!(warnings("it.toml", &content), Vec::<String>::new());
 }
