@@ -252,6 +252,40 @@ fn merge_moves_the_account_and_keeps_the_restrictions_of_both_users() {
 }
 
 #[test]
+fn restrictions_that_are_concurrent_with_a_merge_reach_the_user_once() {
+    let mut cluster = Cluster::with_nodes(2);
+    let upstream =
+        |name: &str| Upstream { name: name.into(), issuer: name.into(), adds_users: true, ..Upstream::default() };
+    cluster.edit_configs(|config| config.upstreams = vec![upstream("work")]);
+    cluster.run_ms(5_000);
+    cluster.expect_ok(0, new_user("eva", &[], None));
+    sign_in(&mut cluster, Source::Provider, "eva");
+    let client = cluster.create_client(0);
+    let denial =
+        |user: &str, denied: bool| SetDenial { user: user.into(), client: client.clone(), denied, by: USER.into() };
+    let denial_id = AppDenial::id(cluster.view(0).user("eva").unwrap().sub, &client);
+    cluster.run_ms(5_000);
+
+    cluster.set_partitioned(0, 1, true);
+    cluster.expect_ok(0, merge("eva", "eva-2"));
+    let at = cluster.now(1).wall.after(Duration::from_secs(3_600));
+    cluster.expect_ok(1, denial("eva-2", true));
+    cluster.expect_ok(1, ScheduleOffboarding { name: "eva-2".into(), at, by: Actor::Operator });
+    cluster.expect_ok(1, SetDisabled { name: "eva-2".into(), disabled: true });
+    cluster.set_partitioned(0, 1, false);
+    cluster.run_ms(60_000);
+    assert_eq!(sign_in(&mut cluster, Source::Provider, "eva"), None);
+    assert!(cluster.view(0).get::<AppDenial>(&denial_id).is_some());
+
+    cluster.expect_ok(0, SetDisabled { name: "eva".into(), disabled: false });
+    cluster.expect_ok(0, denial("eva", false));
+    cluster.run_ms(10_000);
+    assert_eq!(sign_in(&mut cluster, Source::Provider, "eva").as_deref(), Some("eva"));
+    assert!(cluster.view(0).get::<AppDenial>(&denial_id).is_none());
+    assert!(cluster.view(0).offboarding_schedule("eva").is_some());
+}
+
+#[test]
 fn merge_is_refused_if_it_would_lose_an_account_or_grant_a_role() {
     let mut cluster = cluster_with_eva(None);
     for name in ["kim", "max"] {

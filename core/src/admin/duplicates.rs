@@ -2,6 +2,7 @@
 
 use serde_json::json;
 
+use super::merged_users::{MergedUser, record_merge};
 use super::{DeleteUser, SetDisabled, scim};
 use crate::compact::CollectTree;
 use crate::fault::{Invalid, Message};
@@ -88,6 +89,9 @@ impl Decision for MergeUsers {
             changes.push(Change::put(UpstreamIdentity::listing_cell_id(&self.user, &id).id, &moved)?);
         }
         changes.extend(self.move_directory_account(on, sub)?);
+
+        let user = MergedUser { key: &self.user, sub };
+        changes.extend(record_merge(state, user, MergedUser { key: &self.duplicate, sub: duplicate_sub }));
         Ok(((), changes))
     }
 }

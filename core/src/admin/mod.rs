@@ -24,6 +24,7 @@ mod keys;
 pub mod leftovers;
 mod logos;
 mod members;
+pub(crate) mod merged_users;
 mod node_invitations;
 mod nodes;
 mod offboarding;

@@ -1,6 +1,7 @@
 //! Repairs what a SCIM source's concurrent requests to different nodes leave behind. Every node does so
 //! independently, with the same result.
 
+use crate::admin::merged_users::inherit_next_restrictions;
 use crate::admin::scim::merge_next_copies;
 use crate::login::provisioned::{follow_group_mappings, withdraw_unmapped_memberships};
 use crate::replica::Replica;
@@ -23,6 +24,9 @@ impl Replica {
             let state = self.journal.head();
             let on = Context { state, known: &WorkResults::default(), now: self.clock.now(), crypto: &self.crypto };
             let mut changes = if is_receiving { Vec::new() } else { merge_next_copies(&on) };
+            if changes.is_empty() && !is_receiving {
+                changes = inherit_next_restrictions(&on);
+            }
             let is_done = changes.is_empty();
             follow_group_mappings(state, &mut changes);
             self.commit_scim_repair("scim_merge", changes);
