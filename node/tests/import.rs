@@ -280,3 +280,18 @@ fn apply_deletes_a_large_group_in_batches_only_with_overwrite() {
     let entries = solo.run(&["--json", "audit", "--subject", "user0"], "").stdout;
     assert!(String::from_utf8_lossy(&entries).contains("edit_group"));
 }
+
+#[test]
+fn skipped_app_is_reported_if_a_wildcard_covers_its_host() {
+    let solo = SingleNode::start("");
+    let file = path_in(solo.dir.path(), "configuration.yml");
+    let configuration = "totp: {disable: true}\nwebauthn: {disable: true}\naccess_control:\n  rules: [\
+        {domain: [cam.example.org, cam.example.net], policy: deny}, {domain: '*.example.org', policy: one_factor}]\n";
+    std::fs::write(&file, configuration).expect("a writable file");
+
+    let users = "users:\n  ada: {displayname: Ada}\n";
+    for (app, is_covered) in [("cam.example.org", true), ("cam.example.net", false)] {
+        let plan = solo.run_json(&["import", "authelia", "-", &file, "--plan", "--skip-app", app], users);
+        assert_eq!(plan["notes"].to_string().contains("wildcard.example.org"), is_covered, "{plan}");
+    }
+}

@@ -181,6 +181,7 @@ impl ImportArgs {
         let default = || realm.as_ref().map_or_else(|| format.to_owned(), |realm| format!("{format}/{realm}"));
         options.source = self.source.clone().unwrap_or_else(default);
         notes.extend(self.skipped_denials(&records));
+        notes.extend(self.skipped_sites(&records));
         let invitees = self.invitees(node, &records).await?;
         let updates = self.take_updates(node, &mut records, &options).await?;
         let batches =
@@ -308,6 +309,26 @@ impl ImportArgs {
                 Vec::from_iter(user.denied_apps.iter().map(String::as_str)).join(", ")
             );
             notes.push(symbolon_import::note_at(&user.location, message));
+        }
+        notes
+    }
+
+    /// Notes the skipped forward auth apps whose host falls to a wildcard app, which may admit more users.
+    fn skipped_sites(&self, records: &Records) -> Vec<Note> {
+        let mut notes = Vec::new();
+        for app in records.apps.iter().filter(|app| self.skip_app.contains(&app.client_id)) {
+            let origin = app.profile.get("origins").and_then(|origins| origins[0].as_str());
+            let Some((_, domain)) = origin.and_then(|origin| origin.split_once('.')) else { continue };
+            let origins = json!([format!("https://*.{domain}")]);
+            let wildcard = records.apps.iter().find(|other| other.profile.get("origins") == Some(&origins));
+            let Some(wildcard) = wildcard.filter(|other| !self.skip_app.contains(&other.client_id)) else { continue };
+
+            let message = format!(
+                "the app is skipped, so the rules of {} apply to its host, and may admit more users: import the app, \
+                 unless another app already protects this host",
+                wildcard.client_id
+            );
+            notes.push(symbolon_import::note_at(&app.location, message));
         }
         notes
     }
