@@ -182,3 +182,27 @@ fn claims_of_deleted_apps_and_of_users_require_force() {
     assert_eq!(json!(values), json!([["readwrite"], null, null]));
     assert!(!warnings(&node, "status").contains("convert-roles"));
 }
+
+#[test]
+fn forced_conversion_restores_no_role_that_was_reduced() {
+    let node = SingleNode::start("");
+    add_with_group_claims(&node, "prod", "ops", "devs");
+    run(&node, "group set ops claims.minio_policy=[readwrite]");
+    run(&node, "group set devs claims.minio_policy=[readwrite,diagnostics]");
+
+    run(&node, "app convert-roles --force");
+    assert!(mapped_values(&node, "prod", "ops").is_null());
+    assert_eq!(mapped_values(&node, "prod", "devs"), json!(["readwrite"]));
+}
+
+#[test]
+fn second_instance_that_receives_the_replaced_group_is_reported() {
+    let node = SingleNode::start(WITH_RSA);
+    warnings(&node, "app add nextcloud https://app.example");
+    warnings(&node, "app add cloud recipe=nextcloud admin=it https://app.example");
+
+    for (groups, is_reported) in [("*", true), ("it", false), ("", true)] {
+        run(&node, &format!("app set cloud token_groups={groups}"));
+        assert_eq!(warnings(&node, "status").contains("token_groups=GROUPS"), is_reported, "{groups}");
+    }
+}

@@ -44,6 +44,15 @@ impl Role {
         self.fixed && *self.chosen_group(chosen) != self.group
     }
 
+    /// Whether the app still receives the group that another one replaces, and so gives the role to both.
+    fn exposes_replaced_group(&self, view: &View, client: &Client, chosen: &RecipeValues) -> bool {
+        let replaced = view.group_key(&self.group);
+        self.fixed
+            && view.group_key(self.chosen_group(chosen)) != replaced
+            && view.get::<Group>(replaced).is_some()
+            && client.may_see_group(&self.group)
+    }
+
     /// Whether an app with these stored values gives this role to its default group.
     pub fn has_default_group(&self, chosen: &RecipeValues) -> bool {
         chosen.get(&self.name) == Some(&self.group)
@@ -216,10 +225,21 @@ impl Recipe {
 /// Warns about each custom claim through which a role in one app applies to another. The other app may have been
 /// deleted, because its groups keep the claim.
 pub(crate) fn shared_claim_warnings(view: &View) -> Vec<Condition> {
+    let mut warnings = Vec::new();
     let mut readers: BTreeMap<String, Vec<(&str, RoleClaim)>> = BTreeMap::new();
     for (id, client) in view.all::<Client>("") {
         let Some(chosen) = &client.recipe else { continue };
         let Some(recipe) = chosen.get("recipe").and_then(|name| built_in_recipe(name)) else { continue };
+        for role in recipe.role.iter().filter(|role| role.exposes_replaced_group(view, client, chosen)) {
+            let detail = format!(
+                "app {id} receives the group {group}, which gives its members the {name} role although you chose \
+                 another group: run `symbolon app set {id} token_groups=GROUPS` with a list that excludes {group}",
+                group = role.group,
+                name = role.name,
+            );
+            warnings.push(Condition { name: "shared_role_claim".into(), detail });
+        }
+
         for claim in RoleMappings::new(recipe, id, chosen).claims {
             if claim.is_shared_with(&json!(client)) {
                 readers.entry(claim.name.clone()).or_default().push((&**id, claim));
@@ -227,7 +247,6 @@ pub(crate) fn shared_claim_warnings(view: &View) -> Vec<Condition> {
         }
     }
 
-    let mut warnings = Vec::new();
     for (name, apps) in readers {
         let problem = if let [(id, claim)] = apps.as_slice() {
             let Some(group) = claim.foreign_groups(view).first().copied() else { continue };
