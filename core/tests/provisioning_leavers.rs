@@ -6,6 +6,8 @@ use symbolon_core::provisioning::{
     AccountState, DismissRemovals, ProvisioningState, StatusTracker, UnconfirmedRemoval, apps_with_open_removals,
     obsolete_records, open_removals, unmanaged_accounts, user_accounts,
 };
+use symbolon_core::request::Change;
+use symbolon_core::state::ProvisionedUser;
 
 use crate::provisioning_sender::{App, Sender, rejection};
 use crate::provisioning_tracker::Fixture;
@@ -211,4 +213,43 @@ fn leaver_is_found_beyond_the_limits_of_listed_accounts_and_known_names() {
     let problems = &open_removals(sender.it.view(), &sender.it.app)[0].problems;
     assert!(matches!(&problems[..], [only] if only.contains("\"y\"")), "{problems:?}");
     assert_eq!(unmanaged_accounts(sender.it.view(), &sender.it.target()).len(), 1000);
+}
+
+#[test]
+fn echoed_deactivation_stays_open_once_a_comparison_has_contradicted_it() {
+    let mut sender = Sender::started(1);
+    let listing = sender.app.quirk.replace(|app, method, path| match method {
+        "PATCH" => Some(Ok(json!({ "id": "0", "active": false }))),
+        _ => path.starts_with("Users?count").then(|| app.listing()),
+    });
+    sender.it.set_disabled("u0", true);
+    assert_eq!(sender.sync(), ["pending"]);
+
+    sender.take_over();
+    assert_eq!(sender.causes(), ["pending"]);
+
+    sender.app.quirk = listing;
+    assert!(sender.sync().is_empty());
+}
+
+#[test]
+fn unverified_flag_of_an_older_member_opens_a_removal_only_for_a_leaver() {
+    for (is_disabled, expected) in [(false, None), (true, Some("unverified"))] {
+        let mut sender = Sender::started(1);
+        if is_disabled {
+            sender.it.set_disabled("u0", true);
+        }
+        assert!(sender.sync().is_empty());
+
+        // An older member sets field 9 of the CBOR map to true, without recording what is unverified.
+        let (id, record) = sender.it.view().all::<ProvisionedUser>("").next().unwrap();
+        let mut encoded = minicbor::to_vec(record).unwrap();
+        encoded[0] += 1;
+        encoded.extend([9, 0xf5]);
+        let flagged: ProvisionedUser = minicbor::decode(&encoded).unwrap();
+        let change = Change::put(id.clone(), &flagged).unwrap();
+        sender.it.commit([change]);
+
+        assert_eq!(sender.causes(), Vec::from_iter(expected));
+    }
 }

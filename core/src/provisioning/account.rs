@@ -315,6 +315,8 @@ impl AccountSync {
             },
             Step::SetActive { is_active, has_path } => match result {
                 Ok(user) if scim::is_active(&user).is_none() => Ok(Some(Step::ReadActive(is_active))),
+                // The account was active after an earlier confirmation, so the response may only echo the request.
+                Ok(_) if !is_active && record.is_contradicted == Some(true) => Ok(Some(Step::ReadActive(false))),
                 Ok(user) => self.confirm_status(is_active, &user, now),
                 Err(error) if has_path && error.suggests_alternative() => {
                     Ok(Some(Step::SetActive { is_active, has_path: false }))
