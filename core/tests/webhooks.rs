@@ -161,3 +161,26 @@ fn more_rejected_messages_than_fit_in_memory_block_no_later_or_late_one() {
     assert_eq!(view.failing_webhook_messages(&webhook), COUNT as usize - 2);
     assert_eq!(view.webhook_log(&webhook).len(), WebhookLog::MAX_MESSAGES);
 }
+
+#[test]
+fn rejected_entries_are_retried_separately_even_after_another_delivery() {
+    let (mut cluster, webhook) = cluster_with_webhook(1);
+    let response = |status| Ok(OutboundResponse { status, ..OutboundResponse::default() });
+    let mut queue = WebhookQueue::default();
+    let mut batch = WebhookBatch::default();
+    let now = cluster.now(0);
+    for rejected in [key(1), key(2)] {
+        queue.record_result(rejected, &response(400), now);
+        let message = WebhookMessage::test(&webhook, u128::from_be_bytes(rejected.1), "");
+        batch.0.push((rejected, Some(message.attempt(&cluster.nodes[0].view, &webhook, &response(400), now.wall))));
+    }
+    commit(&mut cluster, 0, &webhook, batch);
+    assert!(!queue.may_combine(key(3)));
+
+    let view = &cluster.nodes[0].view;
+    for backlog in queue.refresh(view, &webhook, now.tick) {
+        backlog.add_page(view, &webhook, &[1, 2, 3, 4].map(key));
+    }
+    queue.record_result(key(3), &response(204), now);
+    assert_eq!([1, 2, 4].map(|number| queue.may_combine(key(number))), [false, false, true]);
+}
