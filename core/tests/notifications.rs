@@ -132,6 +132,16 @@ fn lost_member_is_reported_once_and_so_is_its_return() {
 }
 
 #[test]
+fn next_member_takes_over_from_one_whose_notifications_fail() {
+    let mut members = Members::new();
+    members.monitors[2] = None;
+    assert_eq!(members.run(5), ["0+node_unreachable"]);
+
+    members.set(&[0], Some("notification_failing"));
+    assert_eq!(members.run(5), ["0+notification_failing", "1+node_unreachable"]);
+}
+
+#[test]
 fn shared_alarm_comes_from_the_lowest_member_that_has_it_and_others_from_each() {
     let mut members = Members::new();
     let cases: [(&str, &[usize], &[usize]); 3] =

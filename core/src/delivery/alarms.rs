@@ -22,6 +22,8 @@ const QUIET_PERIOD: Duration = Duration::from_secs(3600);
 const MAX_POLL_INTERVAL: Duration = Duration::from_secs(15);
 /// The alarm about a member that does not respond.
 const NODE_UNREACHABLE: &str = "node_unreachable";
+/// The alarm of a member whose notifications do not reach a recipient.
+const NOTIFICATION_FAILING: &str = "notification_failing";
 /// The unready reason of a node that has left or was expelled.
 const NOT_A_MEMBER: &str = "not_a_member";
 
@@ -80,6 +82,11 @@ pub struct PeerObservation {
 }
 
 impl PeerObservation {
+    /// Whether other members can leave shared alarms to it. It may be the only one that cannot reach a recipient.
+    fn delivers_notifications(&self) -> bool {
+        self.can_notify && self.alarms.as_ref().is_some_and(|names| names.iter().all(|it| it != NOTIFICATION_FAILING))
+    }
+
     fn has_cause(&self, cause: &ObservedCause) -> bool {
         let has_alarm = self.alarms.as_ref().is_some_and(|names| names.contains(&cause.name));
         has_alarm && (self.causes.is_empty() || self.causes.contains(&cause.key))
@@ -175,7 +182,7 @@ impl AlarmMonitor {
             None => (causes, peers),
         };
 
-        let lower = Vec::from_iter(peers.iter().filter(|it| it.can_notify && it.node < own && it.alarms.is_some()));
+        let lower = Vec::from_iter(peers.iter().filter(|it| it.node < own && it.delivers_notifications()));
         let lost = peers.iter().filter(|peer| peer.alarms.is_none()).map(|peer| {
             let detail = Message::from(format!("{} is unreachable: start it, or check the network", peer.name));
             (ObservedCause::new(NODE_UNREACHABLE, &detail), Some(peer.node), lower.is_empty())
