@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::common::browser::{Browser, html};
 use crate::common::offset_clock::OffsetClock;
 use crate::common::receiver::{MockReceiver, Received, Reply};
-use crate::common::smtp::{PLAIN, Smtp, SmtpBehavior};
+use crate::common::smtp::{EndOfDataAction, PLAIN, Smtp, SmtpBehavior};
 use crate::common::wait::wait_until;
 use crate::common::{TestNode, free_address};
 
@@ -79,6 +79,22 @@ async fn refused_recipients_are_not_failures_of_the_mail_server() {
         send_mail(&node, to, 502).await;
         clock.advance(ALARM_DELAY);
         assert_eq!(causes(&node, "mail_failing").await, "");
+    }
+}
+
+#[tokio::test]
+async fn mail_server_that_accepts_no_message_keeps_its_alarm_after_a_test_without_an_email() {
+    for after_dot in [EndOfDataAction::Defer, EndOfDataAction::HangUp] {
+        let (node, clock) = start().await;
+        let server = Smtp::start(&node.dir.path().join("node/tls"), SmtpBehavior { after_dot, ..PLAIN }).await;
+        save(&node, "mail", json!({ "server": server.url(), "from": "id@example.org" })).await;
+        send_mail(&node, "eva@example.org", 502).await;
+        clock.advance(ALARM_DELAY);
+        assert_eq!(causes(&node, "mail_failing").await, "", "one failure is not an outage");
+
+        send_mail(&node, "eva@example.org", 502).await;
+        node.admin_ok("POST", "settings/mail/test", json!({})).await;
+        assert_ne!(causes(&node, "mail_failing").await, "");
     }
 }
 

@@ -335,13 +335,13 @@ impl SmtpRelay {
             is_final: true,
             problem: format!("{} {reason} after the end of the message: {UNCONFIRMED_SUFFIX}", self.server),
             is_unconfirmed: true,
-            is_mail_specific: true,
+            is_mail_specific: false,
         })
     }
 
-    /// The failure of `RCPT TO`. Servers also refuse to relay at this point, with a status of 5.7.x (RFC 3463).
+    /// The failure of `RCPT TO`.
     fn recipient_error(&self, error: mail_send::Error) -> DeliveryError {
-        let is_mail_specific = matches!(&error, mail_send::Error::UnexpectedReply(reply) if reply.esc[..2] != [5, 7]);
+        let is_mail_specific = matches!(&error, mail_send::Error::UnexpectedReply(reply) if !refuses_all_mail(reply));
         DeliveryError { is_mail_specific, ..self.command_error("rejected the recipient address", error) }
     }
 
@@ -372,6 +372,18 @@ impl SmtpRelay {
             false => "",
         };
         DeliveryError::new(is_final, format!("{} {summary}: {text}{hint}", self.server))
+    }
+}
+
+/// Whether a reply to `RCPT TO` would also be given for other recipients, as a refusal to relay is.
+fn refuses_all_mail(reply: &Response<String>) -> bool {
+    let text = reply.message.to_ascii_lowercase();
+    match (reply.code, reply.esc) {
+        // The service is unavailable, requires authentication, or applies a policy (RFC 3463, section 3.8).
+        (421 | 530, _) | (_, [5, 7, _]) => true,
+        // Greylisting also uses 4.7.x, and some servers send no status, so only the text identifies these cases.
+        (_, [4, 7, _] | [0, 0, 0]) => text.split_whitespace().any(|word| matches!(word, "relay" | "relaying")),
+        _ => false,
     }
 }
 
@@ -436,5 +448,26 @@ impl Mail for Smtp {
 
     fn change(&self, server: Option<Arc<dyn Relay>>) {
         self.0.store(Arc::new(server));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Response, refuses_all_mail};
+
+    #[test]
+    fn refusal_to_relay_is_distinguished_from_a_refused_recipient() {
+        for (code, esc, text, expected) in [
+            (554, [5, 7, 1], "Access denied", true),
+            (454, [4, 7, 1], "<eva@example.org>: Relay access denied", true),
+            (550, [0, 0, 0], "relay not permitted", true),
+            (530, [0, 0, 0], "Authentication required", true),
+            (421, [4, 3, 2], "Service not available", true),
+            (450, [4, 7, 1], "<eva@relay.example.org>: Greylisted", false),
+            (550, [5, 1, 1], "User unknown in relay recipient table", false),
+            (550, [0, 0, 0], "Unknown user", false),
+        ] {
+            assert_eq!(refuses_all_mail(&Response { code, esc, message: text.to_owned() }), expected, "{text}");
+        }
     }
 }

@@ -55,7 +55,8 @@ impl Mail for MonitoredMail {
                 Ok(_) => health.lock().record_success(&Dependency::MailServer),
                 Err(error) if error.is_mail_specific => {}
                 Err(error) => {
-                    let kind = if error.is_final { FailureKind::Lasting } else { FailureKind::Transient };
+                    let is_rejected = error.is_final && !error.is_unconfirmed;
+                    let kind = if is_rejected { FailureKind::Lasting } else { FailureKind::Transient };
                     health.record_failure(Dependency::MailServer, kind, &redact(&error.problem));
                 }
             }

@@ -36,7 +36,8 @@ fn describe(dependency: &Dependency, error: &str) -> AlarmCause {
     match dependency {
         Dependency::MailServer => MAIL_FAILING.cause(Message::new(
             "mail_failed",
-            "an email was not sent: {error}; after fixing this, run `symbolon settings test {section}`",
+            "an email was not sent: {error}; \
+             after fixing this, run `symbolon settings test {section} --to ADDRESS` on this node",
             &[&error, &section],
         )),
         Dependency::Provider(_) => PROVIDER_FAILING.cause(Message::new(

@@ -60,14 +60,17 @@ pub(crate) async fn run(app: &App, request: &ProbeRequest, to: Option<String>) -
         }
         (_, encoded) => encoded.as_ref().map(|encoded| SectionCandidate::from_bytes(encoded.as_bytes())).transpose(),
     };
+    let sends_email = to.is_some();
     let mut report = match candidate {
         Ok(Some(candidate)) => check_with_timeout(app, &candidate, request.user.clone(), to).await,
         Ok(None) => single_result(Err(NOT_CONFIGURED.to_owned())),
         Err(invalid) => single_result(Err(invalid.to_string())),
     };
+    // A mail server that accepts the sender can still reject every recipient or message.
     if request.tests_current
         && !report.has_failed
         && let Some(section) = SectionName::parse(&request.section)
+        && (section != SectionName::Mail || sends_email)
     {
         app.health.lock().record_passed_test(&section);
     }
