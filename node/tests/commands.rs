@@ -231,6 +231,9 @@ fn only_a_revocation_that_reached_no_peer_prints_a_warning() {
         ("app set wiki for=admins", true),
         ("app set wiki second_factor=required", true),
         ("app deny wiki eva", true),
+        ("app set wiki for=", true),
+        // A peer may have enabled the app meanwhile.
+        ("app set wiki for=", true),
         ("app delete wiki", true),
         (add_wiki, false),
         ("session end wiki --app-of eva", true),

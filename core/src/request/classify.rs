@@ -63,7 +63,9 @@ fn restricts_access(cell: &CellId, value: &Value, before: &View) -> bool {
         ClientSecret::COLLECTION => app_exists(),
         AppRule::COLLECTION => {
             let old = before.get::<AppRule>(&cell.id).cloned().unwrap_or_default();
-            app_exists() && value.read::<AppRule>().is_none_or(|new| is_stricter(new, &old))
+            // Disabling an app again also counts, because another node may have enabled it meanwhile.
+            let disables = |rule: &AppRule| rule.groups.as_ref().is_some_and(|groups| groups.is_empty());
+            app_exists() && value.read::<AppRule>().is_none_or(|new| disables(new) || is_stricter(new, &old))
         }
         collection => DENIAL_COLLECTIONS.contains(&collection) && *value == status::denied_value(),
     }
