@@ -126,7 +126,8 @@ fn print_status(status: &OffboardingStatus) -> Result<(), Failure> {
     if status.apps.iter().any(|app| app.logout.is_some()) {
         show::line(&format!(
             "Back-channel logout covers the last {MAX_APP_SESSIONS} sessions in each app, for a year. Older sessions \
-             may remain, as may those that began under an earlier Symbolon version or before the app had a logout URI."
+             may remain, as may those that began under an earlier Symbolon version or before the app had a logout URI. \
+             Sessions that began on an unreachable node may be missing until it reconnects."
         ))?;
     }
     Ok(())
