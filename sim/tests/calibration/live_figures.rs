@@ -174,7 +174,7 @@ async fn matching_response_after_the_deadline_fails() {
     assert!(figure(&error, "arrived after ") > 1000.0, "{error}");
 }
 
-/// Returns how long after a change n1's round with n2 fails, with a round timeout of 8 s.
+/// Returns how long after a fault n1's round with n2 fails, with a round timeout of 8 s.
 async fn time_until_a_round_fails(fault: &str) -> Duration {
     let (live, outcomes) = run(&format!(
         r#"
@@ -194,12 +194,13 @@ async fn time_until_a_round_fails(fault: &str) -> Duration {
     .await;
     last_result(&outcomes).unwrap();
 
-    let changed = Instant::now() - outcomes.last().unwrap().elapsed;
+    // A periodic round may start between the fault and the change.
+    let began = Instant::now() - outcomes.iter().rev().take(2).map(|outcome| outcome.elapsed).sum::<Duration>();
     while metric(&live, "symbolon_peer_consecutive_failures").await == 0 {
-        assert!(changed.elapsed() < PATIENCE, "no round failed");
+        assert!(began.elapsed() < PATIENCE, "no round failed");
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
-    changed.elapsed()
+    began.elapsed()
 }
 
 #[tokio::test(flavor = "multi_thread")]
