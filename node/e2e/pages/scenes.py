@@ -578,8 +578,6 @@ def expired(stage, person):
     # The browser forgets its cookies when their time is over.
     person.context.clear_cookies()
     person.press("Generate new recovery codes")
-    person.see("Sign in to finish your change")
-    person.open("/ui/account")
     person.see("Sign in")
     person.give_password()
     person.see("Enter your code")
