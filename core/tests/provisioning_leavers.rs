@@ -242,7 +242,7 @@ fn unverified_flag_of_an_older_member_opens_a_removal_only_for_a_leaver() {
         assert!(sender.sync().is_empty());
 
         // An older member sets field 9 of the CBOR map to true, without recording what is unverified.
-        let (id, record) = sender.it.view().all::<ProvisionedUser>("").next().unwrap();
+        let (id, record) = sender.it.view().all::<ProvisionedUser>("").find(|(id, _)| id.contains("u0")).unwrap();
         let mut encoded = minicbor::to_vec(record).unwrap();
         encoded[0] += 1;
         encoded.extend([9, 0xf5]);
