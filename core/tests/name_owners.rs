@@ -252,6 +252,28 @@ fn merge_moves_the_account_and_keeps_the_restrictions_of_both_users() {
 }
 
 #[test]
+fn disabling_that_is_concurrent_with_two_merges_reaches_the_remaining_user() {
+    let mut cluster = Cluster::with_nodes(2);
+    let upstream = Upstream { name: "work".into(), issuer: "work".into(), adds_users: true, ..Upstream::default() };
+    cluster.edit_configs(|config| config.upstreams = vec![upstream.clone()]);
+    cluster.run_ms(5_000);
+    cluster.expect_ok(0, new_user("eva", &[], None));
+    cluster.expect_ok(0, new_user("evelyn", &[], None));
+    sign_in(&mut cluster, Source::Provider, "eva");
+    cluster.run_ms(5_000);
+
+    cluster.set_partitioned(0, 1, true);
+    cluster.expect_ok(0, merge("eva", "eva-2"));
+    cluster.expect_ok(0, merge("evelyn", "eva"));
+    assert_eq!(sign_in(&mut cluster, Source::Provider, "eva").as_deref(), Some("evelyn"));
+    cluster.expect_ok(1, SetDisabled { name: "eva-2".into(), disabled: true });
+
+    cluster.set_partitioned(0, 1, false);
+    cluster.run_ms(60_000);
+    assert_eq!(sign_in(&mut cluster, Source::Provider, "eva"), None);
+}
+
+#[test]
 fn restrictions_that_are_concurrent_with_a_merge_reach_the_user_once() {
     let mut cluster = Cluster::with_nodes(2);
     let upstream =

@@ -67,11 +67,27 @@ pub(crate) fn inherit_next_restrictions(on: &Context<'_>) -> Vec<Change> {
     Vec::new()
 }
 
+/// The user who now has the duplicate's accounts, possibly after further merges.
+fn remaining_user(state: &View, duplicate: Sub) -> Option<MergedUser<'_>> {
+    // Concurrent merges can form a cycle.
+    let mut visited = vec![duplicate];
+    let mut candidates = marked_users(state, &target_prefix(duplicate));
+    while let Some(user) = candidates.pop() {
+        if state.get::<Sub>(user.key) == Some(&user.sub) {
+            return Some(user);
+        }
+        if !visited.contains(&user.sub) {
+            visited.push(user.sub);
+            candidates.extend(marked_users(state, &target_prefix(user.sub)));
+        }
+    }
+    None
+}
+
 /// Each restriction is removed from the duplicate, so that an administrator can lift it from the user afterwards.
 fn inherit_restrictions(on: &Context<'_>, duplicate: MergedUser<'_>) -> Option<Vec<Change>> {
     let state = on.state;
-    let targets = marked_users(state, &target_prefix(duplicate.sub));
-    let user = targets.into_iter().find(|user| state.get::<Sub>(user.key) == Some(&user.sub))?;
+    let user = remaining_user(state, duplicate.sub)?;
     let mut changes = Vec::new();
 
     if state.is_denied(status::USERS, duplicate.key) {
