@@ -4,7 +4,7 @@ use serde_json::{Map, Value, json};
 use symbolon_core::config::{MAX_PUBLIC_PATH_BYTES, MAX_PUBLIC_PATHS};
 use symbolon_core::state::{AppProtocol, Client, CollectionValue};
 use symbolon_server::i18n::recognize;
-use symbolon_server::recipes::protocols::{ConnectedApp, NewApp, ProtocolSetup, setup_for};
+use symbolon_server::recipes::protocols::{ConnectedApp, ForwardAuthSetup, NewApp, ProtocolSetup, setup_for};
 use symbolon_server::recipes::{FilledSetting, RecipeValues};
 
 use crate::common::solo::SingleNode;
@@ -50,6 +50,11 @@ impl ProxyTestApp {
             nodes,
             ca: Some(CA),
         }
+    }
+
+    /// The wiki, with a node that the Helm chart runs.
+    fn in_kubernetes() -> ProxyTestApp {
+        ProxyTestApp { nodes: vec!["https://sso-0.sso-nodes.auth.svc:8443".into()], ..ProxyTestApp::wiki() }
     }
 
     fn with_connected_app<T>(&self, read: impl FnOnce(&ConnectedApp<'_>) -> T) -> T {
@@ -144,16 +149,19 @@ fn every_format_has_translated_notes_and_sends_x_scheme_only_where_needed() {
         for note in ProxyTestApp::wiki().with_connected_app(|connection| forward_auth().notes(connection, format)) {
             assert!(recognize(&note).is_some_and(|found| found.is_current()), "{format}: {note}");
         }
-        let sends =
-            |recipe| ProxyTestApp { recipe, ..ProxyTestApp::wiki() }.text(format).to_lowercase().contains("x-scheme");
-        // ingress-nginx always sends the header.
-        assert_eq!((sends(None), sends(Some("calibre-web"))), (false, format != "ingress-nginx"), "{format}");
+        let sends = |recipe| {
+            let app = ProxyTestApp { recipe, ..ProxyTestApp::in_kubernetes() };
+            app.text(format).to_lowercase().contains("x-scheme")
+        };
+        // ingress-nginx always sends the header, and a SecurityPolicy cannot set it.
+        let sets_header = !["ingress-nginx", "envoy-gateway"].contains(&format);
+        assert_eq!((sends(None), sends(Some("calibre-web"))), (false, sets_header), "{format}");
     }
 }
 
 #[test]
 fn ingress_calls_the_charts_service_or_the_issuer_and_refuses_what_the_controller_would() {
-    let pods = vec!["https://sso-0.sso-nodes.auth.svc:8443".to_owned()];
+    let pods = ProxyTestApp::in_kubernetes().nodes;
     for (nodes, host) in [(pods, "sso.auth.svc.cluster.local"), (ProxyTestApp::wiki().nodes, "id.example.org")] {
         let text = ProxyTestApp { nodes, ..ProxyTestApp::wiki() }.text("ingress-nginx");
         assert!(text.contains(&format!("https://{host}:443/forward-auth/wiki/ingress/$host")), "{text}");
@@ -164,6 +172,77 @@ fn ingress_calls_the_charts_service_or_the_issuer_and_refuses_what_the_controlle
         let mut case = ProxyTestApp::wiki();
         case.client.origins.push(origin.into());
         assert!(case.files("ingress-nginx").is_err(), "{origin}");
+    }
+}
+
+#[test]
+fn gateway_policy_calls_the_charts_service_or_a_backend_and_verifies_it() {
+    let chart = ProxyTestApp::in_kubernetes().text("envoy-gateway");
+    for expected in [
+        r#"kind: Service, name: "sso", namespace: "auth", port: 443"#,
+        "path: /forward-auth/wiki/envoy\n",
+        "- origin\n",
+        "- sec-fetch-site\n",
+        "kind: ReferenceGrant",
+        "kind: BackendTLSPolicy",
+        "\n    AAAA\n",
+    ] {
+        assert!(chart.contains(expected), "{expected}: {chart}");
+    }
+    assert!(!chart.contains("<<") && !chart.contains("kind: Backend\n"), "{chart}");
+
+    let external = |node: &str| ProxyTestApp { nodes: vec![node.into()], ca: None, ..ProxyTestApp::wiki() };
+    let public = external("https://[fd00::3]").text("envoy-gateway");
+    assert!(public.contains(r#"ip: {address: "fd00::3", port: 443}"#) && public.contains("wellKnownCA"), "{public}");
+    let plain = external("http://n2.example").text("envoy-gateway");
+    assert!(plain.contains("fqdn:") && !plain.contains("BackendTLSPolicy"), "{plain}");
+}
+
+#[test]
+fn gateway_format_refuses_mixed_node_addresses_and_an_issuer_without_a_name() {
+    let by_address = ProxyTestApp { issuer: "https://10.0.0.1".into(), ..ProxyTestApp::in_kubernetes() };
+    for case in [ProxyTestApp::wiki(), by_address] {
+        let error = case.files("envoy-gateway").map(drop).unwrap_err();
+        assert!(recognize(&error).is_some_and(|found| found.is_current()), "{error}");
+    }
+}
+
+#[test]
+fn formats_for_one_app_call_an_endpoint_that_applies_bypass_entries() {
+    let mut app = ProxyTestApp::wiki();
+    assert!(app.text("envoy").contains("/wiki/check-all\n"), "older nodes lack the endpoint for Envoy");
+
+    app.client.bypass = vec!["10.0.0.0/8".into()];
+    for (proxy, endpoint) in [
+        ("nginx", "/status-all?cookies=app&address=forwarded"),
+        ("haproxy", "/check-all?"),
+        ("envoy", "/wiki/envoy\n"),
+    ] {
+        for format in [proxy.to_owned(), format!("{proxy}-middleware")] {
+            assert!(app.text(&format).contains(endpoint), "{format}");
+        }
+    }
+}
+
+#[test]
+fn tunnel_option_fixes_the_scheme_and_replaces_all_listeners_with_one() {
+    let setup = ForwardAuthSetup { is_shared: false, is_behind_tunnel: true };
+    let app = ProxyTestApp::in_kubernetes();
+
+    for (format, once) in [
+        ("nginx", "listen 80;"),
+        ("nginx-middleware", "/wiki/subrequest-https;"),
+        ("haproxy", "bind :80\n"),
+        ("haproxy-middleware", "/wiki/relay-https?"),
+        ("envoy", r#"domains: ["wiki.example.org", "*.home.example:8443"]"#),
+        ("envoy-middleware", "/wiki/envoy-https\n"),
+        ("envoy-gateway", "/wiki/envoy-https\n"),
+        ("ingress-nginx", "/wiki/ingress-https/$host"),
+    ] {
+        let files = app.with_connected_app(|connection| setup.settings(connection, format)).unwrap();
+        let text: String = files.into_iter().map(|file| file.text).collect();
+        assert_eq!(text.matches(once).count(), 1, "{format}: {text}");
+        assert!(["<<", "$scheme", "/etc/ssl/apps/"].iter().all(|part| !text.contains(part)), "{format}: {text}");
     }
 }
 

@@ -19,30 +19,7 @@
         end
 - name: envoy.filters.http.ext_authz
   typed_config:
-    "@type": type.googleapis.com/envoy.extensions.filters.http.ext_authz.v3.ExtAuthz
-    transport_api_version: V3
-    failure_mode_allow: false
-    status_on_error: {code: ServiceUnavailable}
-    allowed_headers:
-      patterns:
-        - exact: accept
-        - exact: cookie
-        - exact: origin
-        - exact: referer
-        - exact: upgrade-insecure-requests
-        - exact: x-requested-with
-        - prefix: sec-
-        - prefix: x-forwarded-
-    http_service:
-      server_uri: {uri: "<<issuer>>", cluster: <<name>>-nodes, timeout: 5s}
-      path_prefix: <<endpoint>>/<<check>>
-      retry_policy:
-        retry_on: "connect-failure,reset,gateway-error"
-        num_retries: <<attempts>>
-        retry_back_off: {base_interval: 0.01s}
-      authorization_response:
-        allowed_upstream_headers:
-          patterns: [{prefix: remote-}, {exact: symbolon-result}]
+    <<check>>
 - name: symbolon.cookie
   typed_config:
     "@type": type.googleapis.com/envoy.extensions.filters.http.lua.v3.Lua

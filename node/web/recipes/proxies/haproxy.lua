@@ -1,9 +1,9 @@
 -- Checks a request with Symbolon. This file is the same for all apps.
 local IDENTITY = { "remote-user", "remote-name", "remote-email", "remote-groups" }
-local RELAYED = { "location", "set-cookie", "www-authenticate", "content-type", "cache-control", "retry-after", "symbolon-result" }
+local RELAYED = { "location", "referrer-policy", "www-authenticate", "content-type", "cache-control", "retry-after", "symbolon-result" }
 local OMITTED = { ["connection"] = true, ["content-length"] = true, ["expect"] = true, ["transfer-encoding"] = true, ["upgrade"] = true }
 
--- Returns the status, headers and body of the node's response, or nothing if no node responded.
+-- Returns the status, headers, body and cookies of the node's response, or nothing if no node responded.
 local function check(txn, path)
     local headers = txn.http:req_get_headers()
     headers["x-forwarded-method"] = { [0] = txn.sf:method() }
@@ -27,18 +27,21 @@ local function check(txn, path)
 
     local status, head, body = (response or ""):match("^HTTP/1%.%d (%d%d%d)[^\r]*(\r\n.-)\r\n\r\n(.*)$")
     if not status then return end
-    local fields = {}
+    local fields, cookies = {}, {}
     for name, value in head:gmatch("\r\n([^:]+): ?([^\r]*)") do
-        -- The node's value comes first. An inherited cookie directive appends another Set-Cookie.
+        -- The node's value comes first.
         fields[name:lower()] = fields[name:lower()] or value
+        -- An inherited cookie directive appends another Set-Cookie.
+        if name:lower() == "set-cookie" and value:match("^[^=]*symbolon_") then cookies[#cookies + 1] = value end
     end
     -- An inherited error page, such as a maintenance page, can also have the status 200.
     if status == "200" and not fields["symbolon-result"] then return end
-    return tonumber(status), fields, body
+    return tonumber(status), fields, body, cookies
 end
 
-core.register_action("symbolon", { "http-req" }, function(txn, path)
-    local status, fields, body = check(txn, path)
+-- Sets txn.symbolon_allowed, or responds to the client. It is global, so that symbolon_auth.lua can call it.
+function symbolon_authorize(txn, path)
+    local status, fields, body, cookies = check(txn, path)
     if status == 200 then
         for _, name in ipairs(IDENTITY) do
             if fields[name] then txn.http:req_set_header(name, fields[name]) end
@@ -52,6 +55,9 @@ core.register_action("symbolon", { "http-req" }, function(txn, path)
         for _, name in ipairs(RELAYED) do
             if fields[name] then reply:add_header(name, fields[name]) end
         end
+        for _, cookie in ipairs(cookies) do reply:add_header("set-cookie", cookie) end
         txn:done(reply)
     end
-end, 1)
+end
+
+core.register_action("symbolon", { "http-req" }, symbolon_authorize, 1)

@@ -1,8 +1,9 @@
 # Add these annotations to each Ingress of the app. An Ingress without them is not protected.
 #     kubectl patch ingress NAME --patch-file <<name>>-patch.yaml
+<<tunnel>>
 metadata:
   annotations:
-    nginx.ingress.kubernetes.io/auth-url: "<<nodes>><<endpoint>>/ingress/$host?cookies=app"
+    nginx.ingress.kubernetes.io/auth-url: "<<nodes>><<check>>/$host?cookies=app"
     nginx.ingress.kubernetes.io/auth-signin: "<<scheme>>://$http_host/.symbolon/sign-in?rd=$escaped_request_uri"
     nginx.ingress.kubernetes.io/auth-response-headers: Remote-User,Remote-Name,Remote-Email,Remote-Groups,Authorization,Cookie
     nginx.ingress.kubernetes.io/satisfy: all

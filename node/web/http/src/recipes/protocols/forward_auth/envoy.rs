@@ -3,7 +3,8 @@
 use symbolon_core::state::ProxyOrigin;
 
 use super::deployment::{
-    AMBIGUOUS_PATH_PATTERN, ProxyDeployment, SYSTEM_CA_FILE, authority, fill_template, join_lines, scheme, url,
+    AMBIGUOUS_PATH_PATTERN, ProxyCluster, ProxyDeployment, SYSTEM_CA_FILE, authority, fill_template, join_lines,
+    scheme, url,
 };
 use crate::recipes::FilledSetting;
 use crate::recipes::protocols::file_setting;
@@ -15,6 +16,32 @@ const MIDDLEWARE_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/e
 const ROUTE_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/envoy-route.yaml");
 const FILTERS_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/envoy-filters.yaml");
 const NODES_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/envoy-nodes.yaml");
+const CHECK_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/envoy-check.yaml");
+const SHARED_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/envoy-shared.yaml");
+
+/// The client's headers that a check reads, besides `Authorization`, which Envoy always sends. Omitting one can
+/// silently disable a protection, such as that against cross-origin writes.
+pub(super) const CHECKED_HEADERS: &[&str] = &[
+    "accept",
+    "access-control-request-method",
+    "cookie",
+    "origin",
+    "purpose",
+    "referer",
+    "sec-fetch-mode",
+    "sec-fetch-site",
+    "sec-purpose",
+    "sec-websocket-key",
+    "sec-websocket-version",
+    "upgrade-insecure-requests",
+    "x-http-method",
+    "x-http-method-override",
+    "x-method-override",
+    "x-requested-with",
+];
+
+/// The prefix of the cluster's name in the configuration for all apps.
+const SHARED_NAME: &str = "symbolon";
 
 const TLS_INSPECTOR: &str = r#"listener_filters:
   - name: envoy.filters.listener.tls_inspector
@@ -78,29 +105,53 @@ pub(super) fn config_files(app: &ProxyDeployment) -> Vec<FilledSetting> {
             ("name", &app.name),
             ("upstream", &render_endpoint(&app.upstream)),
             ("upstream_tls", &upstream_tls),
-            ("nodes", &render_nodes(app)),
+            ("nodes", &render_nodes(&app.cluster, &app.name)),
         ],
     );
     vec![file_setting("/etc/envoy/envoy.yaml", Syntax::Yaml, text)]
 }
 
 pub(super) fn middleware_files(app: &ProxyDeployment) -> Result<Vec<FilledSetting>, String> {
-    let filters = render_filters(app, app.require_single_scheme()?, "check-all", "");
+    let filters = render_filters(app, app.require_single_scheme()?, REQUIRE_AUTH_CHECK_LUA, "");
     let text = fill_template(
         MIDDLEWARE_TEMPLATE,
-        &[("route", &render_route(app)), ("filters", &filters), ("nodes", &render_nodes(app))],
+        &[("route", &render_route(app)), ("filters", &filters), ("nodes", &render_nodes(&app.cluster, &app.name))],
     );
     Ok(vec![file_setting("/etc/envoy/envoy.yaml", Syntax::Yaml, text)])
 }
 
-fn render_nodes(app: &ProxyDeployment) -> String {
-    let node_tls = if app.nodes_use_tls() { render_tls(&app.issuer, app.ca_file()) } else { String::new() };
+pub(super) fn shared_files(cluster: &ProxyCluster) -> Result<Vec<FilledSetting>, String> {
+    let text = fill_template(
+        SHARED_TEMPLATE,
+        &[
+            ("is_behind_tunnel", &cluster.is_behind_tunnel.to_string()),
+            ("check", &render_check(cluster, SHARED_NAME, &cluster.shared_check_path("envoy"), "cookie")),
+            ("nodes", &render_nodes(cluster, SHARED_NAME)),
+        ],
+    );
+    Ok(vec![file_setting("/etc/envoy/envoy.yaml", Syntax::Yaml, text)])
+}
+
+fn render_nodes(cluster: &ProxyCluster, name: &str) -> String {
+    let node_tls =
+        if cluster.nodes_use_tls() { render_tls(&cluster.issuer, cluster.ca_file()) } else { String::new() };
     fill_template(
         NODES_TEMPLATE,
+        &[("name", name), ("nodes", &join_lines(cluster.nodes.iter().map(render_endpoint))), ("node_tls", &node_tls)],
+    )
+}
+
+/// The settings of `ext_authz`. It copies the identity headers and `copied` from the response to the request.
+fn render_check(cluster: &ProxyCluster, name: &str, path: &str, copied: &str) -> String {
+    fill_template(
+        CHECK_TEMPLATE,
         &[
-            ("name", &app.name),
-            ("nodes", &join_lines(app.nodes.iter().map(render_endpoint))),
-            ("node_tls", &node_tls),
+            ("headers", &join_lines(CHECKED_HEADERS.iter().map(|header| format!("- exact: {header}")))),
+            ("issuer", &url(&cluster.issuer)),
+            ("name", name),
+            ("path", path),
+            ("attempts", &cluster.max_attempts()),
+            ("copied", copied),
         ],
     )
 }
@@ -108,31 +159,32 @@ fn render_nodes(app: &ProxyDeployment) -> String {
 fn render_route(app: &ProxyDeployment) -> String {
     fill_template(
         ROUTE_TEMPLATE,
-        &[("name", &app.name), ("attempts", &app.max_attempts()), ("unchecked", DISABLE_EXT_AUTHZ)],
+        &[("name", &app.name), ("attempts", &app.cluster.max_attempts()), ("unchecked", DISABLE_EXT_AUTHZ)],
     )
 }
 
 /// `reserved` begins the Lua condition under which a client's header is removed.
-fn render_filters(app: &ProxyDeployment, site: &ProxyOrigin, check: &str, reserved: &str) -> String {
+fn render_filters(app: &ProxyDeployment, site: &ProxyOrigin, require_check: &str, reserved: &str) -> String {
+    // Older nodes have only `check-all`, which does not trust the client's address from Envoy.
+    let path = app.check_path(if app.has_bypass || app.cluster.is_behind_tunnel { "envoy" } else { "check-all" });
+
     fill_template(
         FILTERS_TEMPLATE,
         &[
-            ("name", &app.name),
             ("reserved", reserved),
             ("scheme", scheme(site)),
             ("x_scheme", app.x_scheme_directive(r#"headers:replace("x-scheme", headers:get("x-forwarded-proto"))"#)),
-            ("issuer", &url(&app.issuer)),
-            ("endpoint", &app.endpoint),
-            ("check", check),
-            ("require_check", if check == "check-all" { REQUIRE_AUTH_CHECK_LUA } else { "" }),
-            ("attempts", &app.max_attempts()),
+            ("check", &render_check(&app.cluster, &app.name, &path, "symbolon-result")),
+            ("require_check", require_check),
         ],
     )
 }
 
-fn render_listener(app: &ProxyDeployment, sites: &[&ProxyOrigin]) -> String {
+fn render_listener(app: &ProxyDeployment, sites: &[ProxyOrigin]) -> String {
+    // A tunnel changes the scheme and the port at which requests arrive, but not their Host header.
+    let origins = if app.cluster.is_behind_tunnel { app.sites.as_slice() } else { sites };
     let list = |item: fn(&ProxyOrigin) -> String| {
-        sites.iter().map(|site| format!("\"{}\"", item(site))).collect::<Vec<_>>().join(", ")
+        origins.iter().map(|site| format!("\"{}\"", item(site))).collect::<Vec<_>>().join(", ")
     };
     let (inspector, certificate) = match sites[0].is_tls {
         true => (
@@ -164,7 +216,7 @@ fn render_listener(app: &ProxyDeployment, sites: &[&ProxyOrigin]) -> String {
             ("domains", &list(authority)),
             ("route", &render_route(app)),
             ("public", &public.collect::<String>()),
-            ("filters", &render_filters(app, sites[0], "check", r#"name:match("^remote%W") or "#)),
+            ("filters", &render_filters(app, &origins[0], "", r#"name:match("^remote%W") or "#)),
         ],
     )
 }

@@ -3,8 +3,8 @@
 use symbolon_core::state::ProxyOrigin;
 
 use super::deployment::{
-    AMBIGUOUS_PATH_PATTERN, ProxyDeployment, RESERVED_HEADERS, SITE_COOKIE_PATTERN, SYSTEM_CA_FILE, fill_template,
-    host_and_port, host_pattern, join_lines,
+    AMBIGUOUS_PATH_PATTERN, ProxyCluster, ProxyDeployment, RESERVED_HEADERS, SITE_COOKIE_PATTERN, SYSTEM_CA_FILE,
+    fill_template, host_and_port, host_pattern, join_lines,
 };
 use crate::recipes::FilledSetting;
 use crate::recipes::protocols::file_setting;
@@ -15,6 +15,8 @@ const SHARED_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/hapro
 const APP_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/haproxy.cfg");
 const MIDDLEWARE_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/haproxy-middleware.cfg");
 const RULES_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/haproxy-rules.cfg");
+const PROTECT_ACTION_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/haproxy-protect.lua");
+const PROTECT_SECTION: &str = include_str!("../../../../../recipes/proxies/haproxy-protect.cfg");
 const MAIN_FILE: &str = "/etc/haproxy/haproxy.cfg";
 
 const FRONTEND_TEMPLATE: &str = "\
@@ -23,8 +25,15 @@ frontend port_<<port>>
     bind :<<port>><<tls>>
     timeout client 1m
     <<hosts>>
-    use_backend symbolon_nodes if <<name>> { path_beg /.symbolon/ }
+    <<site_route>>
     use_backend <<name>>_app if <<name>>";
+
+const OWN_FRONTEND_TEMPLATE: &str = "\
+# Add these lines to the frontend, before its other use_backend lines.
+    <<hosts>>
+    <<site_route>>
+
+";
 
 const PUBLIC_PATHS_TEMPLATE: &str = "\
 acl is_public path_reg '^<<paths>>$'
@@ -42,34 +51,58 @@ pub(super) fn config_files(app: &ProxyDeployment) -> Vec<FilledSetting> {
             ("frontends", &join_lines(app.sites_by_listener().iter().map(|sites| render_frontend(app, sites)))),
             ("name", &app.name),
             ("reserved", RESERVED_HEADERS),
-            ("rules", &render_rules(app, "check", public.as_deref().unwrap_or_default())),
+            ("rules", &render_rules(app, public.as_deref().unwrap_or_default())),
             ("cookie", SITE_COOKIE_PATTERN),
             ("upstream", &host_and_port(&app.upstream)),
             ("upstream_tls", &upstream_tls),
         ],
     );
-    with_shared_files(app, own)
+    with_common_files(&app.cluster, own)
 }
 
 pub(super) fn middleware_files(app: &ProxyDeployment) -> Vec<FilledSetting> {
     let hosts = join_lines(app.sites.iter().map(|site| host_acl(app, site)));
+    let frontend = site_route(app)
+        .map(|route| fill_template(OWN_FRONTEND_TEMPLATE, &[("hosts", &hosts), ("site_route", &route)]));
     let own = fill_template(
         MIDDLEWARE_TEMPLATE,
-        &[("hosts", &hosts), ("name", &app.name), ("rules", &render_rules(app, "check-all", ""))],
+        &[("frontend", &frontend.unwrap_or_default()), ("rules", &render_rules(app, ""))],
     );
-    with_shared_files(app, own)
+    with_common_files(&app.cluster, own)
 }
 
-fn render_rules(app: &ProxyDeployment, check: &str, public: &str) -> String {
-    let x_scheme = app.x_scheme_directive("http-request set-header X-Scheme %[ssl_fc,iif(https,http)]");
+pub(super) fn shared_files(cluster: &ProxyCluster) -> Result<Vec<FilledSetting>, String> {
+    let action = fill_template(
+        PROTECT_ACTION_TEMPLATE,
+        &[
+            ("check", &cluster.shared_check_path("relay")),
+            ("is_behind_tunnel", &cluster.is_behind_tunnel.to_string()),
+        ],
+    );
+
+    let mut files = with_common_files(cluster, PROTECT_SECTION.to_owned());
+    files.insert(1, file_setting("/etc/haproxy/symbolon_auth.lua", Syntax::Lua, action));
+    Ok(files)
+}
+
+/// The rule that routes `/.symbolon/` to the nodes. Behind a tunnel, the check responds to those paths instead.
+fn site_route(app: &ProxyDeployment) -> Option<String> {
+    (!app.cluster.is_behind_tunnel)
+        .then(|| format!("use_backend symbolon_nodes if {} {{ path_beg /.symbolon/ }}", app.name))
+}
+
+fn render_rules(app: &ProxyDeployment, public: &str) -> String {
+    let scheme = if app.cluster.is_behind_tunnel { "https" } else { "%[ssl_fc,iif(https,http)]" };
+    let x_scheme = format!("http-request set-header X-Scheme {scheme}");
     let referrer = app.referrer_directive("http-response replace-header Referrer-Policy '^no-referrer$' same-origin");
     fill_template(
         RULES_TEMPLATE,
         &[
-            ("x_scheme", x_scheme),
+            ("scheme", scheme),
+            ("hop_action", if app.cluster.is_behind_tunnel { "add-header" } else { "set-header" }),
+            ("x_scheme", app.x_scheme_directive(&x_scheme)),
             ("public", public),
-            ("endpoint", &app.endpoint),
-            ("check", check),
+            ("check", &app.relaying_check_path()),
             ("referrer", &referrer),
         ],
     )
@@ -79,13 +112,15 @@ fn host_acl(app: &ProxyDeployment, site: &ProxyOrigin) -> String {
     format!("acl {} req.fhdr(host) -m reg -i '^{}(:[0-9]+)?$'", app.name, host_pattern(site))
 }
 
-fn with_shared_files(app: &ProxyDeployment, own: String) -> Vec<FilledSetting> {
+/// The first two files are the same in every format, so that one proxy can combine formats.
+fn with_common_files(cluster: &ProxyCluster, own: String) -> Vec<FilledSetting> {
     let nodes =
-        app.nodes.iter().zip(1..).map(|(node, number)| format!("server node{number} {}", host_and_port(node)));
-    let node_tls = if app.nodes_use_tls() { tls_options(&app.issuer, app.ca_file()) } else { String::new() };
+        cluster.nodes.iter().zip(1..).map(|(node, number)| format!("server node{number} {}", host_and_port(node)));
+    let node_tls =
+        if cluster.nodes_use_tls() { tls_options(&cluster.issuer, cluster.ca_file()) } else { String::new() };
     let shared = fill_template(
         SHARED_TEMPLATE,
-        &[("attempts", &app.max_attempts()), ("node_tls", &node_tls), ("nodes", &join_lines(nodes))],
+        &[("attempts", &cluster.max_attempts()), ("node_tls", &node_tls), ("nodes", &join_lines(nodes))],
     );
     vec![
         file_setting("/etc/haproxy/symbolon.lua", Syntax::Lua, LUA_ACTION.to_owned()),
@@ -94,7 +129,7 @@ fn with_shared_files(app: &ProxyDeployment, own: String) -> Vec<FilledSetting> {
     ]
 }
 
-fn render_frontend(app: &ProxyDeployment, sites: &[&ProxyOrigin]) -> String {
+fn render_frontend(app: &ProxyDeployment, sites: &[ProxyOrigin]) -> String {
     let hosts = sites.iter().map(|site| host_acl(app, site));
     fill_template(
         FRONTEND_TEMPLATE,
@@ -102,6 +137,7 @@ fn render_frontend(app: &ProxyDeployment, sites: &[&ProxyOrigin]) -> String {
             ("port", &sites[0].port.to_string()),
             ("tls", if sites[0].is_tls { " ssl crt /etc/haproxy/certs/ alpn h2,http/1.1" } else { "" }),
             ("hosts", &join_lines(hosts)),
+            ("site_route", &site_route(app).unwrap_or_default()),
             ("name", &app.name),
         ],
     )

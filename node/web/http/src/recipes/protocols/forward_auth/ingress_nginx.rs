@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use symbolon_core::state::ProxyOrigin;
 
+use super::chart::ChartService;
 use super::deployment::{ProxyDeployment, fill_template, scheme, url};
 use crate::recipes::FilledSetting;
 use crate::recipes::protocols::file_setting;
@@ -13,8 +14,9 @@ use crate::recipes::quote::Syntax;
 const PATCH_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/ingress-nginx-patch.yaml");
 const RESOURCES_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/ingress-nginx.yaml");
 
-/// The default `service.port` of the Helm chart.
-const CHART_PORT: u16 = 443;
+/// An annotation cannot fix the scheme for the Ingress that routes `/.symbolon/`.
+const TUNNEL_COMMENT: &str =
+    "# Enable use-forwarded-headers in the controller, and make the tunnel send X-Forwarded-Proto: https.";
 
 const RULE_TEMPLATE: &str = r#"- host: "<<host>>"
   http:
@@ -52,7 +54,8 @@ pub(super) fn config_files(app: &ProxyDeployment) -> Result<Vec<FilledSetting>, 
         &[
             ("name", &name),
             ("nodes", &url(&nodes)),
-            ("endpoint", &app.endpoint),
+            ("check", &app.check_path("ingress")),
+            ("tunnel", if app.cluster.is_behind_tunnel { TUNNEL_COMMENT } else { "" }),
             ("scheme", scheme(app.require_single_scheme()?)),
         ],
     );
@@ -64,12 +67,11 @@ pub(super) fn config_files(app: &ProxyDeployment) -> Result<Vec<FilledSetting>, 
 
 /// The controller accepts one address: the Helm chart's Service if the nodes are its pods, or else the issuer's.
 pub(super) fn address_of_nodes(app: &ProxyDeployment) -> ProxyOrigin {
-    let service = app.nodes.iter().find_map(|node| {
-        let (_pod, headless) = node.host.split_once('.')?;
-        let (release, namespace) = headless.strip_suffix(".svc")?.split_once("-nodes.")?;
-        // nginx's resolver has no search domains.
-        let host = format!("{release}.{namespace}.svc.cluster.local");
-        Some(ProxyOrigin { is_tls: node.is_tls, host, port: CHART_PORT })
-    });
-    service.unwrap_or_else(|| app.issuer.clone())
+    let Some(ChartService { name, namespace }) = ChartService::find(&app.cluster) else {
+        return app.cluster.issuer.clone();
+    };
+
+    // nginx's resolver has no search domains.
+    let host = format!("{name}.{namespace}.svc.cluster.local");
+    ProxyOrigin { is_tls: app.cluster.nodes_use_tls(), host, port: ChartService::PORT }
 }

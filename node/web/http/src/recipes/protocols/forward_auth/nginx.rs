@@ -3,8 +3,8 @@
 use symbolon_core::state::ProxyOrigin;
 
 use super::deployment::{
-    AMBIGUOUS_PATH_PATTERN, ProxyDeployment, SITE_COOKIE_PATTERN, SYSTEM_CA_FILE, fill_template, host_and_port,
-    host_pattern, join_lines, scheme, url,
+    AMBIGUOUS_PATH_PATTERN, ProxyCluster, ProxyDeployment, SITE_COOKIE_PATTERN, SYSTEM_CA_FILE, fill_template,
+    host_and_port, host_pattern, join_lines, scheme, url,
 };
 use crate::recipes::FilledSetting;
 use crate::recipes::protocols::file_setting;
@@ -14,6 +14,16 @@ use crate::recipes::quote::Syntax;
 const SERVER_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/nginx.conf");
 const ENDPOINTS_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/nginx-server.conf");
 const LOCATION_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/nginx-location.conf");
+const SHARED_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/nginx-shared.conf");
+
+/// Differs from the names of all apps' upstreams, and from `symbolon`, which the failover configuration uses.
+const SHARED_UPSTREAM: &str = "symbolon_auth";
+
+/// nginx has no variable for the name that matched, and `$server_name` is only the first.
+const REQUIRE_NAMED_HOST: &str = r#"# The host selects the access rule, and a default or wildcard server also receives the hosts of other apps.
+set $symbolon_names "$host $server_name $symbolon_aliases ";
+if ($symbolon_names !~* "^([^ *~]+) (?:.* )?\1 ") { return 403 "Access is denied (unnamed_host).\n"; }
+"#;
 
 const SERVER_SNIPPET: &str = r#"# Include this file in each server block of the app, before any rewrite, if or return.
 
@@ -36,6 +46,7 @@ if ($symbolon_length_and_result = 0) { return 403; }
 proxy_set_header Cookie $symbolon_cookie;
 proxy_set_header Authorization $symbolon_authorization;"#;
 
+const ANY_HOST: &str = "[^ ]+";
 const SKIP_PUBLIC_PATHS: &str = "if ($symbolon_public) { return 204; }";
 
 /// The map is the same for all apps, and nginx accepts it more than once.
@@ -67,9 +78,9 @@ proxy_buffers 8 32k;
 proxy_busy_buffers_size 64k;
 proxy_temp_file_write_size 64k;
 proxy_set_header Connection "";
-proxy_set_header X-Forwarded-Proto $scheme;
+proxy_set_header X-Forwarded-Proto <<scheme>>;
 proxy_set_header X-Forwarded-Host $http_host;
-proxy_set_header X-Forwarded-For $remote_addr;
+proxy_set_header X-Forwarded-For <<hops>>;
 proxy_connect_timeout 1s;
 proxy_read_timeout 5s;
 proxy_next_upstream_tries 0;
@@ -91,7 +102,7 @@ pub(super) fn config_files(app: &ProxyDeployment) -> Result<Vec<FilledSetting>, 
     let public = app.public_pattern().map(|paths| {
         fill_template(PUBLIC_PATHS_TEMPLATE, &[("paths", &paths), ("ambiguous", &AMBIGUOUS_PATH_PATTERN)])
     });
-    let mut text = render_nodes(app) + &app.referrer_directive(REFERRER_MAP);
+    let mut text = render_nodes(&app.cluster, &app.name) + &app.referrer_directive(REFERRER_MAP);
     for sites in app.sites_by_listener() {
         let (port, label) = (sites[0].port, &app.label);
         let (listen, certificate) = match sites[0].is_tls {
@@ -101,7 +112,7 @@ pub(super) fn config_files(app: &ProxyDeployment) -> Result<Vec<FilledSetting>, 
             ),
             false => (port.to_string(), String::new()),
         };
-        let hosts = Vec::from_iter(sites.iter().map(|site| host_pattern(site))).join("|");
+        let hosts = Vec::from_iter(sites.iter().map(host_pattern)).join("|");
         text.push('\n');
         text += &fill_template(
             SERVER_TEMPLATE,
@@ -113,9 +124,14 @@ pub(super) fn config_files(app: &ProxyDeployment) -> Result<Vec<FilledSetting>, 
                 ("cookie", SITE_COOKIE_PATTERN),
                 ("upstream", &url(&app.upstream)),
                 ("upstream_tls", &upstream_tls),
-                ("referrer", if sites[0].is_tls { "" } else { REFERRER_HEADER }),
+                ("scheme", browser_scheme(&app.cluster)),
+                ("hops", forwarded_for(&app.cluster)),
+                ("referrer", if sites[0].is_tls || app.cluster.is_behind_tunnel { "" } else { REFERRER_HEADER }),
                 ("protect", &render_protected_location(app)),
-                ("endpoints", &render_endpoints(app, &hosts, "status", SKIP_PUBLIC_PATHS)?),
+                (
+                    "endpoints",
+                    &render_endpoints(&app.cluster, &app.name, &check_target(app), &hosts, SKIP_PUBLIC_PATHS)?,
+                ),
             ],
         );
     }
@@ -123,38 +139,87 @@ pub(super) fn config_files(app: &ProxyDeployment) -> Result<Vec<FilledSetting>, 
 }
 
 pub(super) fn middleware_files(app: &ProxyDeployment) -> Result<Vec<FilledSetting>, String> {
-    let server = fill_template(SERVER_SNIPPET, &[("endpoints", &render_endpoints(app, "[^ ]+", "status-all", "")?)]);
-    let location = fill_template(LOCATION_SNIPPET, &[("protect", &render_protected_location(app))]);
-    Ok(vec![
-        file_setting(format!("/etc/nginx/conf.d/{}.conf", app.name), Syntax::Conf, render_nodes(app)),
-        file_setting(format!("/etc/nginx/snippets/{}-server.conf", app.name), Syntax::Conf, server),
-        file_setting(format!("/etc/nginx/snippets/{}-location.conf", app.name), Syntax::Conf, location),
-    ])
+    let nodes = render_nodes(&app.cluster, &app.name);
+    let endpoints = render_endpoints(&app.cluster, &app.name, &check_target(app), ANY_HOST, "")?;
+
+    let mut files = vec![file_setting(format!("/etc/nginx/conf.d/{}.conf", app.name), Syntax::Conf, nodes)];
+    files.extend(snippet_files(&app.name, &endpoints, &render_protected_location(app)));
+    Ok(files)
 }
 
-fn render_nodes(app: &ProxyDeployment) -> String {
-    let servers = join_lines(app.nodes.iter().map(|node| format!("server {} fail_timeout=5s;", host_and_port(node))));
-    let backups =
-        join_lines(app.nodes.iter().map(|node| format!("server {} backup max_fails=0;", host_and_port(node))));
-    fill_template(NODES_TEMPLATE, &[("name", &app.name), ("servers", &servers), ("backups", &backups)])
+pub(super) fn shared_files(cluster: &ProxyCluster) -> Result<Vec<FilledSetting>, String> {
+    let main = fill_template(SHARED_TEMPLATE, &[("nodes", &render_nodes(cluster, SHARED_UPSTREAM))]);
+    let check = cluster.shared_check_path("subrequest");
+    let endpoints = render_endpoints(cluster, SHARED_UPSTREAM, &check, ANY_HOST, "")?;
+    let protect = fill_template(LOCATION_TEMPLATE, &[("x_scheme", "")]);
+
+    let mut files = vec![file_setting(format!("/etc/nginx/conf.d/{SHARED_UPSTREAM}.conf"), Syntax::Conf, main)];
+    files.extend(snippet_files("symbolon", &format!("{REQUIRE_NAMED_HOST}\n{endpoints}"), &protect));
+    Ok(files)
+}
+
+/// The two files that an operator's own server block includes.
+fn snippet_files(name: &str, endpoints: &str, protect: &str) -> [FilledSetting; 2] {
+    let server = fill_template(SERVER_SNIPPET, &[("endpoints", endpoints)]);
+    let location = fill_template(LOCATION_SNIPPET, &[("protect", protect)]);
+    [
+        file_setting(format!("/etc/nginx/snippets/{name}-server.conf"), Syntax::Conf, server),
+        file_setting(format!("/etc/nginx/snippets/{name}-location.conf"), Syntax::Conf, location),
+    ]
+}
+
+/// The path and query of one app's check. Older nodes have only `status-all`, so it is preferred.
+fn check_target(app: &ProxyDeployment) -> String {
+    match app.cluster.is_behind_tunnel {
+        true => app.check_path("subrequest"),
+        false => format!("{}?cookies=app&address=forwarded", app.check_path("status-all")),
+    }
+}
+
+fn browser_scheme(cluster: &ProxyCluster) -> &'static str {
+    if cluster.is_behind_tunnel { "https" } else { "$scheme" }
+}
+
+/// The value of `X-Forwarded-For`. It ends with the connection's address, which a client cannot choose.
+fn forwarded_for(cluster: &ProxyCluster) -> &'static str {
+    if cluster.is_behind_tunnel { "$proxy_add_x_forwarded_for" } else { "$remote_addr" }
+}
+
+fn render_nodes(cluster: &ProxyCluster, upstream: &str) -> String {
+    let addresses = || cluster.nodes.iter().map(host_and_port);
+    let servers = join_lines(addresses().map(|address| format!("server {address} fail_timeout=5s;")));
+    let backups = join_lines(addresses().map(|address| format!("server {address} backup max_fails=0;")));
+    fill_template(NODES_TEMPLATE, &[("name", upstream), ("servers", &servers), ("backups", &backups)])
 }
 
 fn render_protected_location(app: &ProxyDeployment) -> String {
-    fill_template(LOCATION_TEMPLATE, &[("x_scheme", app.x_scheme_directive("proxy_set_header X-Scheme $scheme;"))])
+    let x_scheme = format!("proxy_set_header X-Scheme {};", browser_scheme(&app.cluster));
+    fill_template(LOCATION_TEMPLATE, &[("x_scheme", app.x_scheme_directive(&x_scheme))])
 }
 
 /// The locations that call the nodes, for a server whose hosts match a pattern.
-fn render_endpoints(app: &ProxyDeployment, hosts: &str, check: &str, skip: &str) -> Result<String, String> {
-    let node_tls = if app.nodes_use_tls() { tls_directives(&app.issuer, app.ca_file())? } else { String::new() };
+fn render_endpoints(
+    cluster: &ProxyCluster,
+    upstream: &str,
+    check: &str,
+    hosts: &str,
+    skip: &str,
+) -> Result<String, String> {
+    let tls =
+        if cluster.nodes_use_tls() { tls_directives(&cluster.issuer, cluster.ca_file())? } else { String::new() };
+    let to_nodes = fill_template(
+        NODE_PROXY_DIRECTIVES,
+        &[("scheme", browser_scheme(cluster)), ("hops", forwarded_for(cluster)), ("tls", &tls)],
+    );
+
     Ok(fill_template(
         ENDPOINTS_TEMPLATE,
         &[
             ("hosts", hosts),
             ("skip", skip),
-            ("nodes", &format!("{}://{}", scheme(&app.nodes[0]), app.name)),
-            ("endpoint", &app.endpoint),
+            ("nodes", &format!("{}://{upstream}", scheme(&cluster.nodes[0]))),
             ("check", check),
-            ("to_nodes", &fill_template(NODE_PROXY_DIRECTIVES, &[("tls", &node_tls)])),
+            ("to_nodes", &to_nodes),
         ],
     ))
 }
