@@ -2,6 +2,7 @@
 
 import json
 import re
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 from urllib.parse import urlsplit
@@ -108,6 +109,7 @@ def ingress_nginx(site: Site, files: Files) -> Files:
             internal;
             proxy_pass {own["auth-url"].replace(host, "127.0.0.1")};
             proxy_pass_request_body off;
+            proxy_set_header X-Forwarded-For $remote_addr;
             proxy_set_header X-Original-Method $request_method;
             proxy_set_header X-Original-URL $scheme://$http_host$request_uri;
             proxy_set_header X-Forwarded-Proto "";
@@ -130,7 +132,7 @@ def ingress_nginx(site: Site, files: Files) -> Files:
 
 def haproxy(site: Site, files: Files) -> Files:
     action, shared, (place, text), *rest = files
-    frontend, backend = re.sub(r"(?m)^#.*\n", "", text).split("\n\n")
+    frontend, _, backend = re.sub(r"(?m)^#.*\n", "", text).rpartition("\n\n")
     own = f"""frontend port_{site.port}
     mode http
     bind :{site.port} ssl crt /etc/haproxy/certs/
@@ -148,13 +150,27 @@ backend {site.app}
     return [action, shared, (place, own), *rest]
 
 
-def envoy(site: Site, files: Files) -> Files:
-    def extension(kind: str, **fields: object) -> dict[str, object]:
-        return {"name": kind, "typed_config": {"@type": f"type.googleapis.com/envoy.extensions.{kind}", **fields}}
+def extension(kind: str, **fields: object) -> dict[str, object]:
+    """An Envoy extension with its settings."""
+    return {"name": kind, "typed_config": {"@type": f"type.googleapis.com/envoy.extensions.{kind}", **fields}}
 
-    def address(port: int) -> dict[str, object]:
-        return {"address": {"socket_address": {"address": "127.0.0.1", "port_value": port}}}
 
+def address(port: int) -> dict[str, object]:
+    return {"address": {"socket_address": {"address": "127.0.0.1", "port_value": port}}}
+
+
+def envoy_cluster(name: str, *ports: int) -> dict[str, object]:
+    endpoints = [{"endpoint": address(port)} for port in ports]
+    return {"name": name, "load_assignment": {"cluster_name": name, "endpoints": [{"lb_endpoints": endpoints}]}}
+
+
+def envoy_certificate(app: str) -> dict[str, object]:
+    files = {field: {"filename": f"/etc/ssl/apps/{app}.{kind}"} for field, kind in (("certificate_chain", "pem"), ("private_key", "key"))}
+    return extension("transport_sockets.tls.v3.DownstreamTlsContext", common_tls_context={"tls_certificates": [files]})
+
+
+def envoy(site: Site, files: Files, **options: object) -> Files:
+    """`options` are further settings of the connection manager."""
     (place, text), *rest = files
     (printed,) = documents(text)
     routes = [*printed["routes"], {"match": {"prefix": "/"}, "route": {"cluster": site.app}}]
@@ -164,14 +180,58 @@ def envoy(site: Site, files: Files) -> Files:
         upgrade_configs=[{"upgrade_type": "websocket"}],
         route_config={"virtual_hosts": [{"name": site.app, "domains": [f"{host}:{site.port}" for host in site.hosts], "routes": routes}]},
         http_filters=[*printed["http_filters"], extension("filters.http.router.v3.Router")],
+        **options,
     )
-    certificate = {field: {"filename": f"/etc/ssl/apps/{site.app}.{kind}"} for field, kind in (("certificate_chain", "pem"), ("private_key", "key"))}
-    tls = extension("transport_sockets.tls.v3.DownstreamTlsContext", common_tls_context={"tls_certificates": [certificate]})
-    chain = {"filter_chain_match": {"server_names": site.hosts}, "transport_socket": tls, "filters": [manager]}
+    chain = {"filter_chain_match": {"server_names": site.hosts}, "transport_socket": envoy_certificate(site.app), "filters": [manager]}
     listener = address(site.port) | {"listener_filters": [extension("filters.listener.tls_inspector.v3.TlsInspector")], "filter_chains": [chain]}
-    upstream = {"cluster_name": site.app, "endpoints": [{"lb_endpoints": [{"endpoint": address(site.upstream_port)}]}]}
-    resources = {"listeners": [listener], "clusters": [*printed["clusters"], {"name": site.app, "load_assignment": upstream}]}
+    resources = {"listeners": [listener], "clusters": [*printed["clusters"], envoy_cluster(site.app, site.upstream_port)]}
     return [(place, f"static_resources: {json.dumps(resources)}\n"), *rest]
 
 
-FORMATS = {f"{proxy.__name__}-middleware": proxy for proxy in (traefik, caddy, nginx, haproxy, envoy)} | {"ingress-nginx": ingress_nginx}
+def envoy_gateway(site: Site, files: Files) -> Files:
+    """Translates the resources into the ext_authz filter that Envoy Gateway 1.9 generates for them. No controller runs."""
+
+    def exactly(names: list[str]) -> dict[str, object]:
+        return {"patterns": [{"exact": name, "ignore_case": True} for name in names]}
+
+    resources = {resource["kind"]: resource for resource in documents(files[0][1])}
+    policy = resources["SecurityPolicy"]["spec"]["extAuth"]
+    retry = policy["http"]["backendSettings"]["retry"]
+    check = extension(
+        "filters.http.ext_authz.v3.ExtAuthz",
+        failure_mode_allow=policy["failOpen"],
+        status_on_error={"code": policy["statusOnError"]},
+        allowed_headers=exactly(policy["headersToExtAuth"]),
+        http_service={
+            "server_uri": {"uri": "http://nodes", "cluster": f"{site.app}-nodes", "timeout": policy["timeout"]},
+            "path_prefix": policy["http"]["path"],
+            "retry_policy": {"retry_on": ",".join(retry["retryOn"]["triggers"]), "num_retries": retry["numRetries"]},
+            "authorization_response": {"allowed_upstream_headers": exactly(policy["http"]["headersToBackend"])},
+        },
+    )
+
+    host = resources["BackendTLSPolicy"]["spec"]["validation"]["hostname"]
+    validation = {"trusted_ca": {"filename": "/etc/symbolon/ca.pem"}, "match_typed_subject_alt_names": [{"san_type": "DNS", "matcher": {"exact": host}}]}
+    context = {"tls_params": {"tls_maximum_protocol_version": "TLSv1_3"}, "validation_context": validation}
+    nodes = envoy_cluster(f"{site.app}-nodes", *(endpoint["ip"]["port"] for endpoint in resources["Backend"]["spec"]["endpoints"]))
+    nodes["transport_socket"] = extension("transport_sockets.tls.v3.UpstreamTlsContext", sni=host, common_tls_context=context)
+
+    generated = json.dumps({"routes": [], "http_filters": [check], "clusters": [nodes]})
+    return envoy(
+        site,
+        [("/etc/envoy/envoy.yaml", generated), ("/etc/symbolon/ca.pem", resources["ConfigMap"]["data"]["ca.crt"])],
+        use_remote_address=True,
+        normalize_path=True,
+        common_http_protocol_options={"headers_with_underscores_action": "REJECT_REQUEST"},
+    )
+
+
+FORMATS: dict[str, Callable[[Site, Files], Files]] = {
+    "traefik-middleware": traefik,
+    "caddy-middleware": caddy,
+    "nginx-middleware": nginx,
+    "haproxy-middleware": haproxy,
+    "envoy-middleware": envoy,
+    "ingress-nginx": ingress_nginx,
+    "envoy-gateway": envoy_gateway,
+}
