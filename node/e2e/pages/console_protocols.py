@@ -51,6 +51,14 @@ def each_protocol(stage: Stage, person: Person) -> None:
     person.press("Save")
     person.read("Saved.")
     person.press("Connection settings")
+    person.page.locator("nav.tags a[href$='shared=caddy']").click()
+    expect(person.page.locator("pre").first).to_contain_text("import symbolon")
+    person.page.locator("#tunnel a").click()
+    shared = stage.node.run("proxy", "settings", "--as", "caddy", "--behind-tunnel")["settings"]
+    expect(person.page.locator("pre").first).to_have_text(shared[0]["text"].strip())
+    person.page.locator("#tunnel a").click()
+    expect(person.page.locator("pre").first).not_to_contain_text("relay-https")
+    person.page.locator("#single-app summary").click()
     person.page.locator("nav.tags a[href$='as=nginx']").click()
     printed = stage.node.run("app", "settings", wiki, "--as", "nginx")["settings"]
     texts = [setting["text"].strip() for setting in printed if "text" in setting]

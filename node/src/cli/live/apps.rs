@@ -17,7 +17,7 @@ use super::{AppliedChange, WaitArgs, apply_change, clients, rejection, replicati
 use crate::cli::Failure;
 use symbolon_server::net::dial::Target;
 use symbolon_server::recipes::connect::{self, ConnectRequest, id_and_prefix, slugify};
-use symbolon_server::recipes::protocols;
+use symbolon_server::recipes::protocols::{self, ForwardAuthSetup};
 use symbolon_server::recipes::values::{
     self, RANDOM_KEY_PLACEHOLDER, SECRET_PLACEHOLDER, generic_settings, random_key,
 };
@@ -49,6 +49,9 @@ pub(in crate::cli) enum AppCommand {
         /// The output format, such as env, compose or nginx. The formats depend on the app's recipe and protocol.
         #[arg(long = "as", value_name = "FORM")]
         way: Option<String>,
+        /// For forward auth: a tunnel or load balancer terminates TLS, and connects to the proxy over plain HTTP.
+        #[arg(long)]
+        behind_tunnel: bool,
     },
     /// Upload or remove an app's logo.
     Logo(super::logo::LogoArgs),
@@ -57,6 +60,17 @@ pub(in crate::cli) enum AppCommand {
     /// Every app receives a group's claims. This command replaces them with attributes that only one app maps. The
     /// settings in the apps do not change. If the command is interrupted, run it again.
     ConvertRoles(ConvertRolesArgs),
+    /// List the forward auth hosts that have lost their app.
+    ///
+    /// The shared proxy configuration refuses such a host, even below a wildcard, until you release it.
+    RetiredHosts,
+    /// Release a retired host, so that a wildcard can cover it.
+    ReleaseHost {
+        /// The host name, such as nas.home.example.
+        host: String,
+        #[command(flatten)]
+        wait: WaitArgs,
+    },
     #[command(flatten)]
     Registered(clients::RegisteredClientCommand),
 }
@@ -85,7 +99,11 @@ impl AppCommand {
             AppCommand::Add(add) => add.run(node, globals).await,
             AppCommand::Logo(logo) => logo.run(node).await,
             AppCommand::ConvertRoles(convert) => convert.run(node).await,
-            AppCommand::Settings { name, way } => print_app_settings(node, globals, &name, way).await,
+            AppCommand::RetiredHosts => super::site_hosts::list_retired(node).await,
+            AppCommand::ReleaseHost { host, wait } => super::site_hosts::release(node, &host, &wait).await,
+            AppCommand::Settings { name, way, behind_tunnel } => {
+                print_app_settings(node, globals, &name, way, behind_tunnel).await
+            }
             AppCommand::Registered(clients::RegisteredClientCommand::Delete { id, wait }) => {
                 delete(node, &id, &wait).await
             }
@@ -309,7 +327,13 @@ pub(super) async fn register_client(
     if !node.json {
         show::line(&format!("registered {id}{}", replication_note(node, &applied.receipt).await))?;
     }
-    let client = applied.reply.decode()?;
+    let client: ClientResponse = applied.reply.decode()?;
+    // The printed notes cannot report a shared host name, because only the node knows the other apps.
+    if client.protocol.as_deref() == Some(AppProtocol::ForwardAuth.name())
+        && let Some(warning) = &applied.receipt.warning
+    {
+        eprintln!("symbolon: warning: {}", show::printable(warning));
+    }
     clients::warn_of_inherited_denials(&client);
     clients::print_warnings(node, &client).await;
     Ok((client, applied))
@@ -374,6 +398,7 @@ async fn print_app_settings(
     globals: &GlobalArgs,
     name: &str,
     way: Option<String>,
+    is_behind_tunnel: bool,
 ) -> Result<(), Failure> {
     let name = &*clients::resolve_id(node, name).await?;
     let reply = node.call(("GET", &format!("/api/admin/clients/{}", path_segment(name))), None).await?;
@@ -389,12 +414,16 @@ async fn print_app_settings(
     let protocol = client.protocol.as_deref().map_or(Some(AppProtocol::OpenId), AppProtocol::parse);
     let unknown = || Failure::Failed(format!("this version of Symbolon does not support the protocol of {name}"));
     let protocol = protocol.ok_or_else(unknown)?;
+    if is_behind_tunnel && protocol != AppProtocol::ForwardAuth {
+        return Err(Failure::Usage(format!("{name} does not use forward auth: remove --behind-tunnel")));
+    }
     if protocol != AppProtocol::OpenId {
         let app = RegisteredApp {
             id: name,
             protocol,
             response: &reply.json,
             secret: has_secret.then_some(SECRET_PLACEHOLDER),
+            proxy: ForwardAuthSetup { is_shared: false, is_behind_tunnel },
         };
         // Notes go to standard error, so that the output can be redirected to a configuration file.
         app.print(node, globals, way.as_deref()).await?.iter().for_each(|note| eprintln!("* {note}"));

@@ -37,6 +37,7 @@ mod password;
 mod promotion;
 mod protocol_apps;
 mod provisioning;
+mod proxy;
 mod recipes;
 mod recovery;
 mod rejection;
@@ -46,10 +47,12 @@ mod saved_session;
 mod scim;
 mod settings;
 mod show;
+mod site_hosts;
 mod status;
 mod time_args;
 mod users;
 mod webhooks;
+mod why;
 
 use std::time::Duration;
 
@@ -89,6 +92,9 @@ pub(super) enum LiveCommand {
     /// Manage apps (OAuth clients) and who can access them.
     #[command(subcommand)]
     App(apps::AppCommand),
+    /// Set up a reverse proxy to protect apps with forward auth.
+    #[command(subcommand)]
+    Proxy(proxy::ProxyCommand),
     /// Review and approve the accounts and groups that apps receive with SCIM.
     ///
     /// To set up an app, run `symbolon settings set provisioning.APP url=URL token=-`.
@@ -156,13 +162,8 @@ pub(super) enum LiveCommand {
     Check(check::CheckCommand),
     /// Show the audit log of all nodes: changes, sign-ins and rejected requests.
     Audit(audit::AuditArgs),
-    /// Explain whether a user can access an app. Exits with code 4 if access is denied.
-    Why {
-        /// The username.
-        user: String,
-        /// The app's client ID or name.
-        app: String,
-    },
+    /// Explain whether a user can access an app, or a request needs no sign-in. Exits with code 4 if not.
+    Why(why::WhyArgs),
 }
 
 /// Which nodes must hold a change before the command ends.
@@ -246,6 +247,9 @@ pub(super) fn run(command: LiveCommand, globals: &GlobalArgs) -> Result<(), Fail
     {
         return in_runtime(status.check_readiness(globals));
     }
+    if let LiveCommand::Why(args) = &command {
+        args.check_usage()?;
+    }
     with_node(globals, async |node| match command {
         LiveCommand::Login(_) | LiveCommand::Check(_) | LiveCommand::Recipe(_) => Ok(()),
         LiveCommand::App(command) => command.run(node, globals).await,
@@ -267,11 +271,12 @@ pub(super) fn run(command: LiveCommand, globals: &GlobalArgs) -> Result<(), Fail
         LiveCommand::Apply(args) => args.run(node).await,
         LiveCommand::Export(args) => args.run(node).await,
         LiveCommand::Release(args) => args.run(node).await,
+        LiveCommand::Proxy(command) => command.run(node).await,
         LiveCommand::Failover(command) => command.run(node, globals).await,
         LiveCommand::Mail(command) => command.run(node).await,
         LiveCommand::Status(args) => args.run(node).await,
         LiveCommand::Audit(args) => args.run(node).await,
-        LiveCommand::Why { user, app } => clients::explain_access(node, &user, &app).await,
+        LiveCommand::Why(args) => args.run(node).await,
     })
 }
 
@@ -382,6 +387,7 @@ fn read_receipt(reply: Reply, wait: &WaitArgs) -> Result<AppliedChange, Failure>
         return Ok(AppliedChange { reply, receipt, replicated });
     }
 
+    site_hosts::warn_of_wildcard_nodes(&receipt);
     if receipt.unreplicated_revocation == Some(true) {
         warn_of_unreplicated_revocation();
     }

@@ -12,7 +12,9 @@ use symbolon_server::config::{self, ProxySettings};
 use symbolon_server::net::fetch::Fetcher;
 use symbolon_server::recipes::RecipeValues;
 use symbolon_server::recipes::connect::slugify;
-use symbolon_server::recipes::protocols::{self, AppRequest, ConnectedApp, METADATA_FIELD, NewApp, ProtocolSetup};
+use symbolon_server::recipes::protocols::{
+    self, AppRequest, ConnectedApp, ForwardAuthSetup, METADATA_FIELD, NewApp, OUTDATED_NODES_FACT, ProtocolSetup,
+};
 use symbolon_server::saml::REQUESTED_FIELDS;
 
 use super::apps::{AddAppArgs, NO_RECIPE, access_note, register_client};
@@ -60,12 +62,15 @@ pub(super) async fn register_app(
     let id = fields.remove("client_id").and_then(|id| id.as_str().map(str::to_owned));
     let title = recipe.as_ref().filter(|recipe| recipe.name == name).map_or(&*command.name, |recipe| recipe.title);
     let (id, names_rule) = (id.unwrap_or(name), fields.contains_key(ACCESS_FIELD));
+    // Only the formats for one app use `upstream_url`, and scripts read their files from the JSON output.
+    let is_shared = command.way.is_none() && !node.json && !fields.contains_key("upstream_url");
+    let proxy = ForwardAuthSetup { is_shared, is_behind_tunnel: false };
     let app = NewApp { id: &id, recipe: recipe.map(|recipe| recipe.name), addresses, fields };
     let profile = AppRequest { protocol, title, app }.profile().map_err(Failure::Usage)?;
     let (client, applied) = register_client(node, &id, profile, &command.wait).await?;
     let ClientSecret { client_secret, .. } = applied.reply.decode()?;
     let secret = client_secret.as_deref().map(String::as_str);
-    let app = RegisteredApp { id: &id, protocol, response: &applied.reply.json, secret };
+    let app = RegisteredApp { id: &id, protocol, response: &applied.reply.json, secret, proxy };
     let mut notes = match app.print(node, reach, command.way.as_deref()).await {
         Ok(notes) => notes,
         Err(failure) => {
@@ -79,7 +84,12 @@ pub(super) async fn register_app(
         }
     };
     if !node.json {
-        notes.push(format!("To show these settings again: symbolon app settings {id}"));
+        notes.push(match protocol {
+            AppProtocol::ForwardAuth => {
+                format!("To print a configuration for only this app: symbolon app settings {id}")
+            }
+            _ => format!("To show these settings again: symbolon app settings {id}"),
+        });
         let notes = notes.iter().map(|note| format!("* {note}"));
         let notes: Vec<String> = notes.chain((!names_rule).then(|| access_note(&id, client.groups, None))).collect();
         show::line(&format!("\n{}", notes.join("\n")))?;
@@ -94,6 +104,8 @@ pub(super) struct RegisteredApp<'a> {
     pub(super) response: &'a Value,
     /// The app's secret, or a placeholder for it.
     pub(super) secret: Option<&'a str>,
+    /// The preferred layout of a forward auth app's proxy.
+    pub(super) proxy: ForwardAuthSetup,
 }
 
 impl RegisteredApp<'_> {
@@ -104,11 +116,22 @@ impl RegisteredApp<'_> {
         reach: &GlobalArgs,
         format: Option<&str>,
     ) -> Result<Vec<String>, Failure> {
-        let (setup, client) = (protocol_setup(self.protocol)?, self.client()?);
+        let client = self.client()?;
         let path = format!("/api/admin/clients/{}/connection", path_segment(self.id));
         let mut cluster: AppConnection = node.get(&path).await?;
         cluster.ca = cluster.ca.or_else(|| private_ca(reach).map(|(_, pem)| pem));
+        // A node that does not report this fact is itself outdated.
+        cluster.facts.entry(OUTDATED_NODES_FACT.to_owned()).or_insert_with(|| node.origin.clone());
         let connection = ConnectedApp::new((self.id, &client), &cluster, self.secret);
+
+        let is_proxied = self.protocol == AppProtocol::ForwardAuth;
+        let can_share = is_proxied && ForwardAuthSetup::outdated_nodes(&connection).is_none();
+        if can_share && self.proxy.is_shared {
+            return self.print_shared_steps(node, &connection);
+        }
+
+        let own_proxy = ForwardAuthSetup { is_shared: false, ..self.proxy };
+        let setup: &dyn ProtocolSetup = if is_proxied { &own_proxy } else { protocol_setup(self.protocol)? };
         let format = match format {
             Some(name) => protocols::find_format(setup, name).map_err(Failure::Usage)?,
             None => connection.default_format(setup),
@@ -134,7 +157,27 @@ impl RegisteredApp<'_> {
                 formats.join(", ")
             ));
         }
+        if can_share {
+            notes.push(
+                "To configure the proxy once for all apps instead: symbolon proxy settings --as PROXY".to_owned(),
+            );
+        }
         Ok(notes)
+    }
+
+    /// Prints how to protect the app with the configuration for all apps, which is usually installed already.
+    fn print_shared_steps(&self, node: &RemoteNode, connection: &ConnectedApp<'_>) -> Result<Vec<String>, Failure> {
+        let formats = Vec::from_iter(self.proxy.formats().iter().map(|format| format.name)).join("|");
+        show::line(&format!(
+            "\nThe app is not protected until your reverse proxy checks its requests:\n\
+             1. Once for all apps, install the output of: symbolon proxy settings --as {formats}\n\
+             2. Add the check to the route for {}, as the comments in that output describe.",
+            connection.client.origins.join(", ")
+        ))?;
+
+        let settings = ForwardAuthSetup::recipe_settings(connection).map_err(Failure::Failed)?;
+        print_rendered_settings(node, &RecipeValues::new(), None, &settings)?;
+        Ok(self.proxy.app_notes(connection))
     }
 
     /// The app's profile, without the fields that only a newer version knows.

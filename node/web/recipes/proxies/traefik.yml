@@ -14,13 +14,7 @@ http:
       priority: 2000000000
       service: ping@internal
   middlewares:
-    <<name>>-check:
-      forwardAuth:
-        address: http://127.0.0.1:9180<<endpoint>>/check?check=<<name>>&cookies=app
-        trustForwardHeader: false
-        # Traefik removes these headers from the request, and copies those that the node returns.
-        authResponseHeadersRegex: '<<identity>>'
-        authResponseHeaders: [Authorization, Cookie]
+    <<check>>
     # Only forwardAuth can remove headers by pattern, so public paths call Traefik's own ping service.
     <<name>>-anonymous:
       forwardAuth:

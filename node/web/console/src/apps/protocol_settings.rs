@@ -1,20 +1,29 @@
 //! The settings of a forward auth, LDAP, SAML or MCP app, in the formats that `symbolon app settings --as` prints.
 
-use symbolon_core::state::View;
+use symbolon_core::state::{AppProtocol, View};
 use symbolon_server_http::apps::connection;
 use symbolon_server_http::i18n::Texts;
 use symbolon_server_http::i18n::sentence::SafeHtml;
 use symbolon_server_http::recipes::fill::FilledSetting;
-use symbolon_server_http::recipes::protocols::{self, ConnectedApp, ProtocolSetup, SettingsFormat};
+use symbolon_server_http::recipes::protocols::{self, ConnectedApp, ForwardAuthSetup, ProtocolSetup, SettingsFormat};
 
 use super::settings::{DisplayReason, SettingsSource, SetupMethod};
-use crate::Console;
+use crate::{Console, query_param};
 
 /// A link to the settings in one format.
 pub(super) struct FormatLink {
-    pub(super) name: &'static str,
+    pub(super) query: String,
     pub(super) title: String,
     pub(super) is_current: bool,
+}
+
+/// The further choices for a forward auth app.
+pub(super) struct ProxyChoices {
+    pub(super) current: ForwardAuthSetup,
+    /// The links to the formats of the configuration for all apps.
+    pub(super) shared_links: Vec<FormatLink>,
+    /// The query that shows the current format with the opposite tunnel option.
+    pub(super) tunnel_query: String,
 }
 
 /// The settings of an app in the chosen format, and the means to see other formats.
@@ -25,17 +34,23 @@ pub(super) struct ProtocolSettings {
     pub(super) links: Vec<FormatLink>,
     /// What the operator must do before the settings can work.
     pub(super) prerequisite: Option<SafeHtml<'static>>,
+    pub(super) proxy: Option<ProxyChoices>,
 }
 
 impl ProtocolSettings {
     /// `None` for an OpenID Connect app. An unknown format selects the default.
-    pub(super) fn for_app(console: &Console, view: &View, source: &SettingsSource<'_>, format: &str) -> Option<Self> {
+    pub(super) fn for_app(console: &Console, view: &View, source: &SettingsSource<'_>, query: &str) -> Option<Self> {
         let (SettingsSource { id, client, values, reason: occasion, .. }, text) = (source, &*console.app.text);
         let setup = protocols::setup_for(client.protocol())?;
         let cluster = connection(&console.app, view, id, client);
         let value = |name: &str| values.get(name).map(String::as_str);
         let connection = ConnectedApp::new((id, client), &cluster, value("secret"));
-        let chosen = protocols::find_format(setup, format).unwrap_or_else(|_| connection.default_format(setup));
+        if client.protocol() == AppProtocol::ForwardAuth {
+            return Some(Self::for_proxy(text, &connection, query));
+        }
+
+        let format = query_param(query, "as").unwrap_or_default();
+        let chosen = protocols::find_format(setup, &format).unwrap_or_else(|_| connection.default_format(setup));
         let shows_secret = *occasion != DisplayReason::Revisited && value("secret").is_some();
         let mut formats: Vec<&SettingsFormat> =
             setup.formats().iter().filter(|candidate| shows_secret || candidate.name == chosen).collect();
@@ -45,7 +60,7 @@ impl ProtocolSettings {
             .enumerate()
             .map(|(at, candidate)| setup_method(text, setup, &connection, at, candidate));
         let link = |candidate: &SettingsFormat| FormatLink {
-            name: candidate.name,
+            query: format!("as={}", candidate.name),
             title: text.localize_text(candidate.title).into_owned(),
             is_current: candidate.name == chosen,
         };
@@ -53,8 +68,43 @@ impl ProtocolSettings {
         let links = setup.formats().iter().filter(|_| has_links).map(link).collect();
         let prerequisite =
             setup.prerequisite(&connection).map(|sentence| SafeHtml::with_code(&text.localize_text(sentence)));
-        Some(ProtocolSettings { methods: methods.collect(), links, prerequisite })
+        Some(ProtocolSettings { methods: methods.collect(), links, prerequisite, proxy: None })
     }
+
+    /// The configuration for all apps is the default, unless a member cannot serve it.
+    fn for_proxy(text: &Texts, connection: &ConnectedApp<'_>, query: &str) -> Self {
+        let (is_shared, name) = match (query_param(query, "shared"), query_param(query, "as")) {
+            (Some(name), _) => (true, name),
+            (None, Some(name)) => (false, name),
+            (None, None) => (ForwardAuthSetup::outdated_nodes(connection).is_none(), Default::default()),
+        };
+        let is_behind_tunnel = query_param(query, "tunnel").is_some_and(|value| value == "on");
+        let current = ForwardAuthSetup { is_shared, is_behind_tunnel };
+        let formats = current.formats();
+        let chosen = formats.iter().find(|format| format.name.eq_ignore_ascii_case(&name)).unwrap_or(&formats[0]);
+
+        let [shared_links, links] = [true, false].map(|is_shared| {
+            let setup = ForwardAuthSetup { is_shared, ..current };
+            Vec::from_iter(setup.formats().iter().map(|format| FormatLink {
+                query: proxy_query(setup, format),
+                title: text.localize_text(format.title).into_owned(),
+                is_current: is_shared == current.is_shared && format == chosen,
+            }))
+        });
+        let tunnel_query = proxy_query(ForwardAuthSetup { is_behind_tunnel: !is_behind_tunnel, ..current }, chosen);
+
+        ProtocolSettings {
+            methods: vec![setup_method(text, &current, connection, 0, chosen)],
+            links,
+            prerequisite: None,
+            proxy: Some(ProxyChoices { current, shared_links, tunnel_query }),
+        }
+    }
+}
+
+fn proxy_query(setup: ForwardAuthSetup, format: &SettingsFormat) -> String {
+    let parameter = if setup.is_shared { "shared" } else { "as" };
+    format!("{parameter}={}{}", format.name, if setup.is_behind_tunnel { "&tunnel=on" } else { "" })
 }
 
 fn setup_method(

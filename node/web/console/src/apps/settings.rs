@@ -28,14 +28,14 @@ use symbolon_server_http::recipes::{EMAIL_VERIFIED, Recipe, Role, built_in_recip
 use super::access;
 use super::group_apps::roles_without_access;
 use super::launch_url::path_segment;
-use super::protocol_settings::{FormatLink, ProtocolSettings};
+use super::protocol_settings::{FormatLink, ProtocolSettings, ProxyChoices};
 use super::verification::RecipeVerification;
 use crate::audit_format::encode_path_segment;
 use crate::frame::{Frame, MenuItem};
 use crate::replication_status::confirmation_query;
 use crate::routing::{Requirement, Routes, get};
 use crate::users::access_check;
-use crate::{Console, address, query_param};
+use crate::{Console, address};
 
 pub(super) fn routes() -> Routes {
     Routes::new().route("/ui/apps/{id}/settings", get(show_existing, Requirement::VIEW))
@@ -61,6 +61,7 @@ struct SettingsPage<'a> {
     occasion: DisplayReason,
     protocol: AppProtocol,
     formats: Vec<FormatLink>,
+    proxy: Option<ProxyChoices>,
     /// How the app's recipe was verified, if it has one.
     verification: Option<RecipeVerification>,
     /// The page that replaces the app's secret, if the app has one.
@@ -221,11 +222,10 @@ fn oauth_methods(text: &Texts, source: &SettingsSource<'_>) -> Vec<SetupMethod> 
 pub(super) fn show(console: &Console, view: &View, mut source: SettingsSource<'_>, query: &str) -> Response {
     let app = &console.app;
     source.values.extend(private_ca(app, source.client.protocol()).map(|text| ("ca".to_owned(), text)));
-    let (mut ways, formats, prerequisite) =
-        match ProtocolSettings::for_app(console, view, &source, &query_param(query, "as").unwrap_or_default()) {
-            Some(ProtocolSettings { methods, links, prerequisite }) => (methods, links, prerequisite),
-            None => (oauth_methods(&app.text, &source), Vec::new(), None),
-        };
+    let (mut ways, formats, prerequisite, proxy) = match ProtocolSettings::for_app(console, view, &source, query) {
+        Some(ProtocolSettings { methods, links, prerequisite, proxy }) => (methods, links, prerequisite, proxy),
+        None => (oauth_methods(&app.text, &source), Vec::new(), None, None),
+    };
     let SettingsSource { id, client, values, reason: occasion, mut notes, has_inherited_rule } = source;
     notes.extend(std::mem::take(&mut ways[0].notes));
     notes.extend(setup_notes(&app.text, (id, client), &values, &view.config.issuer));
@@ -259,6 +259,7 @@ pub(super) fn show(console: &Console, view: &View, mut source: SettingsSource<'_
         occasion,
         protocol: client.protocol(),
         formats,
+        proxy,
         verification: recipe_of(client).map(|recipe| RecipeVerification::for_recipe(&app.text, recipe)),
         secret_page,
         beside: omitted,
@@ -295,8 +296,8 @@ fn setup_notes<'a>(
     } else if client.recipe.as_ref().is_some_and(|chosen| chosen.contains_key("recipe")) {
         notes.push(text.own_recipe(format!("symbolon app settings {id}")));
     }
-    // A SAML app is reached only through the browser.
-    if values.contains_key("ca") && client.protocol() != AppProtocol::Saml {
+    // These apps never connect to a node, and a proxy's settings include the CA.
+    if values.contains_key("ca") && !matches!(client.protocol(), AppProtocol::Saml | AppProtocol::ForwardAuth) {
         notes.push(text.private_authority(format!("{issuer}{}", ca_certificate::PATH)));
     }
     notes

@@ -33,6 +33,7 @@ pub mod operator;
 mod page;
 pub(crate) mod policies;
 pub mod provisioning;
+mod proxy;
 mod read_only;
 mod recovery;
 mod routing;
@@ -41,6 +42,7 @@ pub mod scim_sources;
 mod sessions;
 pub mod settings;
 pub mod settings_test;
+mod site_hosts;
 mod users;
 pub mod webhooks;
 
@@ -71,6 +73,8 @@ fn declared_routes() -> Routes {
     Routes::new()
         .merge(clients::routes())
         .merge(logos::routes())
+        .merge(proxy::routes())
+        .merge(site_hosts::routes())
         .merge(provisioning::routes())
         .merge(access::routes())
         .merge(crud::routes())
@@ -124,7 +128,16 @@ fn render_receipt(receipt: &Receipt) -> receipt::Receipt {
     let held_by = held_by.iter().map(ToString::to_string).collect();
     let unreplicated_revocation = receipt.is_unreplicated_revocation().then_some(true);
     let not_a_member = (receipt.is_former_member && receipt.held_by.is_empty()).then_some(true);
-    receipt::Receipt { changed, held_by, peers, concern_met, unreplicated_revocation, not_a_member, warning: None }
+    receipt::Receipt {
+        changed,
+        held_by,
+        peers,
+        concern_met,
+        unreplicated_revocation,
+        not_a_member,
+        wildcard_nodes: receipt.wildcard_nodes.clone(),
+        warning: None,
+    }
 }
 
 /// The view for imports and configurations. A node that is behind its peers may lack objects, import markers and

@@ -20,6 +20,15 @@ pub fn routes() -> Routes {
 
 /// The details of the cluster that an app's settings contain.
 pub fn connection(app: &App, view: &View, id: &str, client: &Client) -> AppConnection {
+    cluster_details(app, view, client.protocol(), node_recipe_values(app, view, id, client))
+}
+
+/// The details of the cluster that the proxy configuration for all forward auth apps contains.
+pub(crate) fn proxy_connection(app: &App, view: &View) -> AppConnection {
+    cluster_details(app, view, AppProtocol::ForwardAuth, forward_auth::node_recipe_values(view))
+}
+
+fn cluster_details(app: &App, view: &View, protocol: AppProtocol, facts: RecipeValues) -> AppConnection {
     let peers = view.pinned.values().map(|peer| match view.nodes.get(&peer.node) {
         Some(record) => (&*record.name, &*record.address),
         None => ("", &*peer.address),
@@ -29,8 +38,8 @@ pub fn connection(app: &App, view: &View, id: &str, client: &Client) -> AppConne
     AppConnection {
         issuer: view.config.issuer.trim_end_matches('/').to_owned(),
         nodes: members.into_iter().map(|(_, address)| address.to_owned()).collect(),
-        ca: private_ca(app, client.protocol()),
-        facts: node_recipe_values(app, view, id, client),
+        ca: private_ca(app, protocol),
+        facts,
     }
 }
 
@@ -51,7 +60,7 @@ pub fn private_ca(app: &App, protocol: AppProtocol) -> Option<String> {
 fn node_recipe_values(app: &App, view: &View, id: &str, client: &Client) -> RecipeValues {
     match client.protocol() {
         AppProtocol::OpenId => RecipeValues::new(),
-        AppProtocol::ForwardAuth => forward_auth::node_recipe_values(app, view, id, client),
+        AppProtocol::ForwardAuth => forward_auth::node_recipe_values(view),
         AppProtocol::Ldap => ldap::node_recipe_values(app, view, id, client),
         AppProtocol::Saml => saml::node_recipe_values(app, view, id, client),
         AppProtocol::Mcp => mcp::node_recipe_values(app, view, id, client),

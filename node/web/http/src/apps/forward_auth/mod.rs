@@ -1,16 +1,18 @@
 //! The HTTP interface for forward auth apps.
 
+mod address;
 mod check;
 mod response;
 mod site;
 
-use symbolon_core::state::{Client, View};
+use symbolon_core::state::{Capability, View};
 
+pub(crate) use self::address::recent_addresses;
 pub use self::check::handle_check;
 pub use self::check::is_check_path;
-use crate::app::App;
 use crate::middleware::routing::{Routes, get};
 use crate::recipes::connect::RecipeValues;
+use crate::recipes::protocols::OUTDATED_NODES_FACT;
 
 /// The check endpoints are not routed: see [`check`].
 pub(super) fn routes() -> Routes {
@@ -22,6 +24,7 @@ pub(super) fn routes() -> Routes {
 }
 
 /// The values for an app's settings that only a node knows. See [`super::node_recipe_values`].
-pub(super) fn node_recipe_values(_app: &App, _view: &View, _id: &str, _client: &Client) -> RecipeValues {
-    RecipeValues::new()
+pub(super) fn node_recipe_values(view: &View) -> RecipeValues {
+    let outdated = Vec::from_iter(view.members_without(Capability::SHARED_FORWARD_AUTH));
+    RecipeValues::from([(OUTDATED_NODES_FACT.to_owned(), outdated.join(", "))])
 }

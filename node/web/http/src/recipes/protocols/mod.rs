@@ -13,6 +13,9 @@ use symbolon_api::clients::AppConnection;
 use symbolon_core::fault::Message;
 use symbolon_core::state::{AppProtocol, Client};
 
+pub use self::forward_auth::ForwardAuthSetup;
+pub(crate) use self::forward_auth::shared::shared_settings;
+pub use self::forward_auth::shared::{OUTDATED_NODES_FACT, SHARED_PROXY_FORMATS};
 pub use self::request::{
     AppRequest, METADATA_FIELD, add_metadata, all_recipes, find_recipe, merge_metadata, normalize_address,
     protocol_from_fields,
@@ -170,7 +173,7 @@ pub fn find_format(setup: &dyn ProtocolSetup, name: &str) -> Result<&'static str
 pub fn setup_for(protocol: AppProtocol) -> Option<&'static dyn ProtocolSetup> {
     match protocol {
         AppProtocol::OpenId => None,
-        AppProtocol::ForwardAuth => Some(&forward_auth::ForwardAuthSetup),
+        AppProtocol::ForwardAuth => Some(&ForwardAuthSetup { is_shared: false, is_behind_tunnel: false }),
         AppProtocol::Ldap => Some(&ldap::LdapSetup),
         AppProtocol::Saml => Some(&saml::SamlSetup),
         AppProtocol::Mcp => Some(&mcp::McpSetup),

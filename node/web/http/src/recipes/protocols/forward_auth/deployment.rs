@@ -1,9 +1,10 @@
 //! The validated values from which a proxy's configuration is written, and the patterns that all proxies share.
 
+use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use sha2::{Digest, Sha256};
-use symbolon_core::apps::forward_auth::AMBIGUOUS_PATH_PARTS;
+use symbolon_core::apps::forward_auth::{AMBIGUOUS_PATH_PARTS, SHARED_CHECK_PATH};
 use symbolon_core::state::{ProxyOrigin, is_public_path};
 use symbolon_core::uri;
 
@@ -31,6 +32,66 @@ pub(super) const SITE_COOKIE_PATTERN: &str =
 /// An ID of up to this length can be its own label.
 const MAX_LABEL_BYTES: usize = 32;
 
+const INCOMPLETE: &str = "a proxy configuration requires an origin of the app and the address of a node";
+
+/// What a proxy's configuration needs regardless of the app. No value has a character that needs quoting.
+pub(super) struct ProxyCluster {
+    /// The nodes, of which there is at least one. They all have the same scheme.
+    pub(super) nodes: Vec<ProxyOrigin>,
+    /// The issuer's origin. Every node's certificate covers its host.
+    pub(super) issuer: ProxyOrigin,
+    pub(super) has_private_ca: bool,
+    /// Whether browsers use `https`, although requests reach the proxy over plain HTTP.
+    pub(super) is_behind_tunnel: bool,
+}
+
+impl ProxyCluster {
+    /// Validates all values again, because the CLI receives them from a node.
+    pub(super) fn new(connection: &ConnectedApp<'_>, is_behind_tunnel: bool) -> Result<ProxyCluster, String> {
+        let mut nodes = connection.nodes.iter().map(|node| parse_server(node)).collect::<Result<Vec<_>, _>>()?;
+        if nodes.is_empty() {
+            return Err(INCOMPLETE.to_owned());
+        }
+        // A proxy uses one scheme for a group of servers.
+        if nodes.iter().any(|node| node.is_tls) {
+            nodes.retain(|node| node.is_tls);
+        }
+
+        let scheme = connection.issuer.split(':').next().unwrap_or_default();
+        let issuer = parse_server(&format!("{scheme}://{}", uri::authority(connection.issuer)))?;
+        Ok(ProxyCluster { nodes, issuer, has_private_ca: connection.ca.is_some(), is_behind_tunnel })
+    }
+
+    pub(super) fn nodes_use_tls(&self) -> bool {
+        self.nodes.iter().all(|node| node.is_tls)
+    }
+
+    /// Whether the proxy reads [`CA_FILE`].
+    pub(super) fn needs_ca_file(&self) -> bool {
+        self.nodes_use_tls() && self.has_private_ca
+    }
+
+    /// The CA file that verifies the nodes, for proxies that have no default.
+    pub(super) fn ca_file(&self) -> &'static str {
+        if self.has_private_ca { CA_FILE } else { SYSTEM_CA_FILE }
+    }
+
+    /// How often a proxy tries to reach a node. Concurrent requests share the rotation, so one request may be sent to
+    /// the same node twice.
+    pub(super) fn max_attempts(&self) -> String {
+        (2 * self.nodes.len()).to_string()
+    }
+
+    /// The path of the endpoint `relay`, `subrequest` or `envoy` that selects the app by its host name.
+    pub(super) fn shared_check_path(&self, kind: &str) -> String {
+        format!("{SHARED_CHECK_PATH}/{kind}{}", self.scheme_suffix())
+    }
+
+    fn scheme_suffix(&self) -> &'static str {
+        if self.is_behind_tunnel { "-https" } else { "" }
+    }
+}
+
 /// An app, its sites and the nodes. No value has a character that needs quoting in a proxy's syntax.
 pub(super) struct ProxyDeployment {
     /// Identifies the app in file names.
@@ -42,55 +103,61 @@ pub(super) struct ProxyDeployment {
     pub(super) sites: Vec<ProxyOrigin>,
     pub(super) upstream: ProxyOrigin,
     pub(super) public_paths: Vec<String>,
-    /// The nodes, of which there is at least one. They all have the same scheme.
-    pub(super) nodes: Vec<ProxyOrigin>,
-    /// The issuer's origin. Every node's certificate covers its host.
-    pub(super) issuer: ProxyOrigin,
-    pub(super) has_private_ca: bool,
+    pub(super) has_bypass: bool,
+    pub(super) cluster: ProxyCluster,
     /// Whether the app reads the scheme from `X-Scheme` instead of `X-Forwarded-Proto`.
     pub(super) reads_x_scheme: bool,
 }
 
 impl ProxyDeployment {
     /// Validates all values again, because the CLI receives them from a node.
-    pub(super) fn from_connection(connection: &ConnectedApp<'_>) -> Result<ProxyDeployment, String> {
+    pub(super) fn new(connection: &ConnectedApp<'_>, cluster: ProxyCluster) -> Result<ProxyDeployment, String> {
         let ConnectedApp { id, client, .. } = *connection;
-        let unusable = |value: &str| format!("{value:?} cannot be written into a proxy configuration");
-        let origin = |text: &str| ProxyOrigin::parse(text).ok_or_else(|| unusable(text));
-        let server = |text: &str| match origin(text)? {
-            wildcard if wildcard.wildcard_domain().is_some() => Err(unusable(text)),
-            server => Ok(server),
-        };
         if let Some(path) = client.public_paths.iter().find(|path| !is_public_path(path)) {
             return Err(unusable(path));
         }
-        let sites = client.origins.iter().map(|site| origin(site)).collect::<Result<Vec<_>, _>>()?;
-        let mut nodes = connection.nodes.iter().map(|node| server(node)).collect::<Result<Vec<_>, _>>()?;
-        if sites.is_empty() || nodes.is_empty() {
-            return Err("a proxy configuration requires an origin of the app and the address of a node".to_owned());
+
+        let sites = client.origins.iter().map(|site| ProxyOrigin::parse(site).ok_or_else(|| unusable(site)));
+        let sites = sites.collect::<Result<Vec<_>, _>>()?;
+        if sites.is_empty() {
+            return Err(INCOMPLETE.to_owned());
         }
-        // A proxy uses one scheme for a group of servers.
-        if nodes.iter().any(|node| node.is_tls) {
-            nodes.retain(|node| node.is_tls);
+        if let Some(site) = sites.iter().find(|site| cluster.is_behind_tunnel && !site.is_tls) {
+            let host = authority(site);
+            return Err(format!("behind a tunnel, every origin must use https: change or remove http://{host}"));
         }
-        let scheme = connection.issuer.split(':').next().unwrap_or_default();
+
         let label = short_label(id);
         Ok(ProxyDeployment {
             name: format!("symbolon-{label}"),
             label,
             endpoint: format!("/forward-auth/{}", uri::encode(id)),
             sites,
-            upstream: server(client.upstream_url.as_deref().unwrap_or(DEFAULT_UPSTREAM))?,
+            upstream: parse_server(client.upstream_url.as_deref().unwrap_or(DEFAULT_UPSTREAM))?,
             public_paths: client.public_paths.clone(),
-            nodes,
-            issuer: server(&format!("{scheme}://{}", uri::authority(connection.issuer)))?,
-            has_private_ca: connection.ca.is_some(),
-            reads_x_scheme: connection.recipe == Some("calibre-web"),
+            has_bypass: !client.bypass.is_empty(),
+            cluster,
+            reads_x_scheme: reads_x_scheme(connection),
         })
     }
 
-    pub(super) fn nodes_use_tls(&self) -> bool {
-        self.nodes.iter().all(|node| node.is_tls)
+    /// The path of one of the app's check endpoints. Behind a tunnel, `kind` must accept a fixed scheme.
+    pub(super) fn check_path(&self, kind: &str) -> String {
+        format!("{}/{kind}{}", self.endpoint, self.cluster.scheme_suffix())
+    }
+
+    /// The endpoint for a proxy that relays redirects. Older nodes have only `check-all`, so it is preferred.
+    pub(super) fn relaying_check_path(&self) -> String {
+        self.check_path(if self.cluster.is_behind_tunnel { "relay" } else { "check-all" })
+    }
+
+    /// The origins at which the proxy receives the app's requests. A tunnel delivers them all to port 80.
+    pub(super) fn listening_sites(&self) -> Vec<ProxyOrigin> {
+        if !self.cluster.is_behind_tunnel {
+            return self.sites.clone();
+        }
+        let hosts = BTreeSet::from_iter(self.sites.iter().map(|site| site.host.clone()));
+        hosts.into_iter().map(|host| ProxyOrigin { is_tls: false, host, port: 80 }).collect()
     }
 
     /// A proxy's directive that sets `X-Scheme`, or nothing if the app does not need it.
@@ -107,17 +174,6 @@ impl ProxyDeployment {
         format!("# Over http, no-referrer makes the forms of the app look cross-origin.\n{directive}")
     }
 
-    /// The CA file that verifies the nodes, for proxies that have no default.
-    pub(super) fn ca_file(&self) -> &'static str {
-        if self.has_private_ca { CA_FILE } else { SYSTEM_CA_FILE }
-    }
-
-    /// How often a proxy tries to reach a node. Concurrent requests share the rotation, so one request may be sent to
-    /// the same node twice.
-    pub(super) fn max_attempts(&self) -> String {
-        (2 * self.nodes.len()).to_string()
-    }
-
     /// Any site, for a format that has one scheme for all of them.
     pub(super) fn require_single_scheme(&self) -> Result<&ProxyOrigin, String> {
         let site = self.sites.first().filter(|first| self.sites.iter().all(|site| site.is_tls == first.is_tls));
@@ -128,9 +184,9 @@ impl ProxyDeployment {
         })
     }
 
-    /// The sites, grouped by their scheme and port. No group is empty.
-    pub(super) fn sites_by_listener(&self) -> Vec<Vec<&ProxyOrigin>> {
-        let mut sites: Vec<&ProxyOrigin> = self.sites.iter().collect();
+    /// The listening sites, grouped by their scheme and port. No group is empty.
+    pub(super) fn sites_by_listener(&self) -> Vec<Vec<ProxyOrigin>> {
+        let mut sites = self.listening_sites();
         sites.sort_by_key(|site| (site.port, site.is_tls));
         sites.chunk_by(|one, other| (one.port, one.is_tls) == (other.port, other.is_tls)).map(<[_]>::to_vec).collect()
     }
@@ -143,6 +199,19 @@ impl ProxyDeployment {
         let patterns: Vec<String> = self.public_paths.iter().map(pattern).collect();
         (!patterns.is_empty()).then(|| format!("(?:{})", patterns.join("|")))
     }
+}
+
+/// Whether the app reads the scheme from `X-Scheme` instead of `X-Forwarded-Proto`.
+pub(super) fn reads_x_scheme(connection: &ConnectedApp<'_>) -> bool {
+    connection.recipe == Some("calibre-web")
+}
+
+fn parse_server(text: &str) -> Result<ProxyOrigin, String> {
+    ProxyOrigin::parse(text).filter(|server| server.wildcard_domain().is_none()).ok_or_else(|| unusable(text))
+}
+
+fn unusable(value: &str) -> String {
+    format!("{value:?} cannot be written into a proxy configuration")
 }
 
 /// The ID itself if it is short and plain. Any other ID is abbreviated, and stays unique through its hash. A label has

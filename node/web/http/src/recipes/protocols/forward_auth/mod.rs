@@ -2,11 +2,14 @@
 //! `node/web/recipes/proxies/`, and the recipes of known apps are in `node/web/recipes/forward-auth/`.
 
 mod caddy;
+mod chart;
 pub(crate) mod deployment;
 mod envoy;
+mod envoy_gateway;
 mod haproxy;
 mod ingress_nginx;
 mod nginx;
+pub(super) mod shared;
 mod traefik;
 
 use std::collections::BTreeMap;
@@ -14,7 +17,8 @@ use std::sync::LazyLock;
 
 use serde_json::{Map, Value};
 
-use self::deployment::{CA_FILE, DEFAULT_UPSTREAM, ProxyDeployment};
+use self::deployment::{CA_FILE, DEFAULT_UPSTREAM, ProxyCluster, ProxyDeployment};
+use self::shared::{OUTDATED_NODES_FACT, SHARED_PROXY_FORMATS};
 use super::{ConnectedApp, NewApp, ProtocolRecipe, ProtocolSetup, SettingsFormat, file_setting};
 use crate::recipes::quote::Syntax;
 use crate::recipes::{FilledSetting, Recipe, RecipeValues, RenderContext, read};
@@ -26,6 +30,7 @@ static RECIPES: LazyLock<BTreeMap<&'static str, Recipe>> = LazyLock::new(|| {
 });
 
 const INGRESS: &str = "ingress-nginx";
+const GATEWAY: &str = "envoy-gateway";
 
 const FORMATS: &[SettingsFormat] = &[
     SettingsFormat { name: "traefik", title: "Traefik" },
@@ -39,9 +44,17 @@ const FORMATS: &[SettingsFormat] = &[
     SettingsFormat { name: "haproxy-middleware", title: "HAProxy middleware" },
     SettingsFormat { name: "envoy-middleware", title: "Envoy middleware" },
     SettingsFormat { name: INGRESS, title: INGRESS },
+    SettingsFormat { name: GATEWAY, title: "Envoy Gateway" },
 ];
 
-pub(super) struct ForwardAuthSetup;
+/// The setup of forward auth apps, for one layout of the proxy.
+#[derive(Clone, Copy, Debug)]
+pub struct ForwardAuthSetup {
+    /// Whether one configuration protects all apps. It has its own formats.
+    pub is_shared: bool,
+    /// Whether a tunnel terminates TLS, and connects to the proxy over plain HTTP.
+    pub is_behind_tunnel: bool,
+}
 
 impl ProtocolSetup for ForwardAuthSetup {
     fn recipes(&self) -> Vec<ProtocolRecipe> {
@@ -68,36 +81,65 @@ impl ProtocolSetup for ForwardAuthSetup {
     }
 
     fn formats(&self) -> &'static [SettingsFormat] {
-        FORMATS
+        if self.is_shared { SHARED_PROXY_FORMATS } else { FORMATS }
     }
 
     fn settings(&self, connection: &ConnectedApp<'_>, format: &str) -> Result<Vec<FilledSetting>, String> {
-        let app = ProxyDeployment::from_connection(connection)?;
-        let mut settings = match format {
-            "caddy" => caddy::config_files(&app),
-            "nginx" => nginx::config_files(&app)?,
-            "haproxy" => haproxy::config_files(&app),
-            "envoy" => envoy::config_files(&app),
-            "traefik-middleware" => traefik::middleware_files(&app),
-            "caddy-middleware" => caddy::middleware_files(&app),
-            "nginx-middleware" => nginx::middleware_files(&app)?,
-            "haproxy-middleware" => haproxy::middleware_files(&app),
-            "envoy-middleware" => envoy::middleware_files(&app)?,
-            INGRESS => ingress_nginx::config_files(&app)?,
-            _ => traefik::config_files(&app),
+        self.require_support(connection, format)?;
+        let cluster = ProxyCluster::new(connection, self.is_behind_tunnel)?;
+        let ca = connection.ca.filter(|_| cluster.needs_ca_file() && ![INGRESS, GATEWAY].contains(&format));
+
+        let mut settings = match self.is_shared {
+            true => shared::files(&cluster, format, connection.ca)?,
+            false => app_files(&ProxyDeployment::new(connection, cluster)?, format, connection.ca)?,
         };
-        let ca = connection.ca.filter(|_| app.nodes_use_tls() && format != INGRESS);
         settings.extend(ca.map(|pem| file_setting(CA_FILE, Syntax::Conf, pem.to_owned())));
-        if let Some(recipe) = recipe_by_name(connection.recipe) {
-            let address = connection.client.origins.first().cloned().unwrap_or_default();
-            let values = RecipeValues::from([("address".to_owned(), address)]);
-            settings.extend(recipe.settings(&RenderContext { values, ..RenderContext::default() })?);
-        }
+        settings.extend(Self::recipe_settings(connection)?);
         Ok(settings)
     }
 
     fn notes(&self, connection: &ConnectedApp<'_>, format: &str) -> Vec<String> {
-        let mut notes = proxy_notes(connection, format);
+        let mut notes = self.routing_notes(connection, format);
+        if self.is_behind_tunnel {
+            notes.extend(tunnel_notes(format));
+        }
+        notes.extend(self.node_notes(connection, format));
+        notes.extend(self.app_notes(connection));
+        notes
+    }
+}
+
+impl ForwardAuthSetup {
+    /// The names of the members that lack the shared, Envoy and tunnel endpoints, if there are any.
+    pub fn outdated_nodes<'a>(connection: &ConnectedApp<'a>) -> Option<&'a str> {
+        connection.facts.get(OUTDATED_NODES_FACT).map(String::as_str).filter(|names| !names.is_empty())
+    }
+
+    /// The settings to enter in the app itself.
+    ///
+    /// # Errors
+    /// The app's recipe cannot be filled in.
+    pub fn recipe_settings(connection: &ConnectedApp<'_>) -> Result<Vec<FilledSetting>, String> {
+        let Some(recipe) = recipe_by_name(connection.recipe) else { return Ok(Vec::new()) };
+        let address = connection.client.origins.first().cloned().unwrap_or_default();
+        let values = RecipeValues::from([("address".to_owned(), address)]);
+        recipe.settings(&RenderContext { values, ..RenderContext::default() })
+    }
+
+    /// The notes that apply with every proxy.
+    pub fn app_notes(self, connection: &ConnectedApp<'_>) -> Vec<String> {
+        let mut notes = vec![
+            "Only the proxy must be able to reach the app. A client that connects directly can claim to be any user."
+                .to_owned(),
+        ];
+        if self.is_shared && deployment::reads_x_scheme(connection) {
+            notes.push(
+                "This app reads the scheme from the request header X-Scheme. On an https site, make its route set \
+                 that header to https."
+                    .to_owned(),
+            );
+        }
+
         if let Some(recipe) = recipe_by_name(connection.recipe) {
             notes.extend(recipe.notes(&RecipeValues::new()));
             let (title, guide) = (&recipe.title, recipe.guide.first().filter(|_| recipe.tried.is_empty()));
@@ -107,48 +149,118 @@ impl ProtocolSetup for ForwardAuthSetup {
         }
         notes
     }
-}
 
-fn proxy_notes(connection: &ConnectedApp<'_>, format: &str) -> Vec<String> {
-    let (app, mut notes) = (ProxyDeployment::from_connection(connection).ok(), Vec::new());
-    if format == INGRESS || format.ends_with("-middleware") {
-        notes.push(
-            "Your own routes forward requests to the app, so upstream_url is not used. Add the check to each route, \
-             as the comments describe. A route without it needs no sign-in."
-                .to_owned(),
-        );
-    } else {
+    /// Refuses a configuration with which checks would fail.
+    fn require_support(self, connection: &ConnectedApp<'_>, format: &str) -> Result<(), String> {
+        // Only the newer Envoy endpoint can determine the client's address.
+        let uses_envoy_endpoint =
+            format == GATEWAY || (format.starts_with("envoy") && !connection.client.bypass.is_empty());
+        match Self::outdated_nodes(connection) {
+            Some(nodes) if self.is_shared || self.is_behind_tunnel || uses_envoy_endpoint => Err(format!(
+                "these nodes do not support this configuration: {nodes}. Upgrade them, or protect each app \
+                 separately with `symbolon app settings APP`, without a tunnel, Envoy Gateway or bypass entries \
+                 for Envoy"
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    /// Which routes the configuration protects.
+    fn routing_notes(self, connection: &ConnectedApp<'_>, format: &str) -> Vec<String> {
+        if self.is_shared {
+            return vec![
+                "Install this configuration once for all apps. Then add the check to each app's route, as the \
+                 comments describe. A route without it needs no sign-in."
+                    .to_owned(),
+                "The request's host name selects the app. For a route that accepts any host name or a wildcard, \
+                 use a middleware format for one app instead."
+                    .to_owned(),
+            ];
+        }
+        if [INGRESS, GATEWAY].contains(&format) || format.ends_with("-middleware") {
+            return vec![
+                "Your own routes forward requests to the app, so upstream_url is not used. Add the check to each \
+                 route, as the comments describe. A route without it needs no sign-in."
+                    .to_owned(),
+            ];
+        }
+
         let url = connection.client.upstream_url.as_deref().unwrap_or(DEFAULT_UPSTREAM);
-        notes.push(format!(
-            "The proxy forwards requests to {url}. If the app listens elsewhere, set upstream_url and apply the \
-             settings again."
-        ));
-        notes.push(
+        vec![
+            format!(
+                "The proxy forwards requests to {url}. If the app listens elsewhere, set upstream_url and apply the \
+                 settings again."
+            ),
             "Routes that the proxy already has for these hosts are not protected. Remove them, or use the \
              middleware format instead."
                 .to_owned(),
-        );
+        ]
     }
-    notes.push(
-        "Only the proxy must be able to reach the app. A client that connects directly can claim to be any user."
+
+    /// How the proxy reaches the nodes.
+    fn node_notes(self, connection: &ConnectedApp<'_>, format: &str) -> Vec<String> {
+        let Ok(cluster) = ProxyCluster::new(connection, self.is_behind_tunnel) else { return Vec::new() };
+        if format == GATEWAY {
+            return envoy_gateway::notes();
+        }
+        if format == INGRESS {
+            return ProxyDeployment::new(connection, cluster).map(|app| ingress_notes(&app)).unwrap_or_default();
+        }
+
+        let mut notes = vec![
+            "The configuration lists the nodes. Apply it again after you add, remove or move a node.".to_owned(),
+        ];
+        if cluster.nodes.len() < connection.nodes.len() {
+            notes.push("Nodes without TLS are omitted, because other nodes use TLS.".to_owned());
+        }
+        notes
+    }
+}
+
+fn app_files(app: &ProxyDeployment, format: &str, ca: Option<&str>) -> Result<Vec<FilledSetting>, String> {
+    Ok(match format {
+        "caddy" => caddy::config_files(app),
+        "nginx" => nginx::config_files(app)?,
+        "haproxy" => haproxy::config_files(app),
+        "envoy" => envoy::config_files(app),
+        "traefik-middleware" => traefik::middleware_files(app),
+        "caddy-middleware" => caddy::middleware_files(app),
+        "nginx-middleware" => nginx::middleware_files(app)?,
+        "haproxy-middleware" => haproxy::middleware_files(app),
+        "envoy-middleware" => envoy::middleware_files(app)?,
+        INGRESS => ingress_nginx::config_files(app)?,
+        GATEWAY => envoy_gateway::config_files(app, ca)?,
+        _ => traefik::config_files(app),
+    })
+}
+
+fn ingress_notes(app: &ProxyDeployment) -> Vec<String> {
+    let url = deployment::url(&ingress_nginx::address_of_nodes(app));
+    vec![
+        format!(
+            "{url} must reach the nodes without another HTTP proxy; otherwise, change the address in both files. \
+             The controller does not verify their certificates, so use a trusted network."
+        ),
+        "These files were tested with an equivalent nginx configuration, but not in Kubernetes.".to_owned(),
+    ]
+}
+
+fn tunnel_notes(format: &str) -> Vec<String> {
+    let mut notes = vec![
+        "Every request counts as https, so only the tunnel may reach the proxy over plain HTTP. The tunnel must \
+         keep the Host header."
             .to_owned(),
-    );
-    if format == INGRESS {
-        notes.extend(app.map(|app| deployment::url(&ingress_nginx::address_of_nodes(&app))).map(|url| {
-            format!(
-                "{url} must reach the nodes without another HTTP proxy; otherwise, change the address in both files. \
-                 The controller does not verify their certificates, so use a trusted network."
-            )
-        }));
-        notes.push(
-            "These files were tested with an equivalent nginx configuration, but not in Kubernetes.".to_owned(),
-        );
-        return notes;
-    }
-    notes.push("The configuration lists the nodes. Apply it again after you add, remove or move a node.".to_owned());
-    if app.is_some_and(|app| app.nodes.len() < connection.nodes.len()) {
-        notes.push("Nodes without TLS are omitted, because other nodes use TLS.".to_owned());
-    }
+    ];
+
+    let option = match format.split('-').next() {
+        Some("traefik") => "`entryPoints.NAME.forwardedHeaders.trustedIPs`",
+        Some("caddy") => "`trusted_proxies`",
+        _ => return notes,
+    };
+    notes.push(format!(
+        "List the tunnel's address in the proxy's option {option}, so that the proxy passes on the client's \
+         address and scheme."
+    ));
     notes
 }
 

@@ -1,10 +1,12 @@
 //! Generates the forward auth configuration for Traefik 3, with the file provider.
 
+use std::collections::BTreeSet;
+
 use symbolon_core::state::ProxyOrigin;
 
 use super::deployment::{
-    AMBIGUOUS_PATH_PATTERN, CA_FILE, ProxyDeployment, RESERVED_HEADERS, fill_template, host_pattern, join_lines,
-    scheme, url,
+    AMBIGUOUS_PATH_PATTERN, CA_FILE, ProxyCluster, ProxyDeployment, RESERVED_HEADERS, fill_template, host_pattern,
+    join_lines, scheme, url,
 };
 use crate::recipes::FilledSetting;
 use crate::recipes::protocols::file_setting;
@@ -14,6 +16,46 @@ const STATIC_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/traef
 const DYNAMIC_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/traefik.yml");
 const MIDDLEWARE_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/traefik-middleware.yml");
 const NODES_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/traefik-nodes.yml");
+const CHAIN_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/traefik-chain.yml");
+const COMPOSE_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/traefik-compose.yml");
+
+const STATIC_FILE: &str = "/etc/traefik/traefik.yml";
+
+/// The prefix of the shared configuration's names. Those of apps and of `failover settings` begin with `symbolon-`.
+const SHARED_NAME: &str = "symbolon_auth";
+
+const SHARED_USAGE: &str = "\
+# Put this middleware first on each router of an app. A router without it is not protected.
+#     <<line>>
+# The host selects the access rule, so the router's rule must require the app's own Host().";
+
+const APP_USAGE: &str = "\
+# Put this first in the middlewares of each router of the app. A router without it is not protected.
+#     <<line>>";
+
+const NUMBERED_ROUTERS_USAGE: &str =
+    "# Give only the numbered routers below the same entry points and tls settings as those routers.";
+
+/// Nodes recognize the loop through the entry point `symbolon` by the first parameter, and skip that hop when they
+/// determine the client's address.
+const FORWARD_AUTH: &str = "\
+forwardAuth:
+  address: http://127.0.0.1:9180<<path>>?check=<<name>><<options>>
+  trustForwardHeader: <<trust>>
+  # Traefik removes these headers from the request, and copies those that the node returns.
+  <<copied>>";
+
+const COPIED_HEADERS: &str =
+    "authResponseHeaders: [Remote-User, Remote-Name, Remote-Email, Remote-Groups, Authorization, Cookie]";
+
+/// `trustForwardHeader` is the only way to keep the client's address, but applies to all forwarded headers. Traefik
+/// derives the removed ones from the request itself.
+const TUNNEL_HEADERS: &str = r#"# A tunnel passes on the client's values of these headers. Only X-Forwarded-For may be trusted.
+X-Forwarded-Host: ""
+X-Forwarded-Method: ""
+X-Forwarded-Port: ""
+X-Forwarded-Uri: ""
+X-Forwarded-Proto: https"#;
 
 /// Outranks the operator's own routers, whose default priority is the length of their rule.
 const ROUTER_PRIORITY_BOOST: u32 = 1_000_000;
@@ -42,58 +84,149 @@ const ROUTER_TEMPLATE: &str = "\
   service: <<service>>
   <<tls>>";
 
+pub(super) fn shared_files(cluster: &ProxyCluster) -> Vec<FilledSetting> {
+    vec![static_file("", ""), shared_dynamic_file(cluster, "middlewares: [symbolon@file]")]
+}
+
+/// Labels cannot describe the nodes or their CA, so the middleware is defined in a file here too.
+pub(super) fn shared_docker_files(cluster: &ProxyCluster) -> Vec<FilledSetting> {
+    let ca_volume = if cluster.needs_ca_file() { format!("- {CA_FILE}:{CA_FILE}:ro") } else { String::new() };
+    vec![
+        file_setting("compose.yml", Syntax::Yaml, fill_template(COMPOSE_TEMPLATE, &[("ca_volume", &ca_volume)])),
+        shared_dynamic_file(cluster, "labels: [traefik.http.routers.ROUTER.middlewares=symbolon@file]"),
+    ]
+}
+
+fn shared_dynamic_file(cluster: &ProxyCluster, route_line: &str) -> FilledSetting {
+    let path = cluster.shared_check_path("relay");
+    let check = CheckMiddleware { cluster, name: SHARED_NAME, path: &path, copied_headers: COPIED_HEADERS };
+
+    let text = fill_template(
+        MIDDLEWARE_TEMPLATE,
+        &[
+            ("usage", &fill_template(SHARED_USAGE, &[("line", route_line)])),
+            ("name", SHARED_NAME),
+            ("routers", ""),
+            ("check", &check.render_chain("symbolon")),
+            ("x_scheme", ""),
+            ("attempts", &cluster.max_attempts()),
+            ("nodes", &render_nodes(cluster, SHARED_NAME)),
+        ],
+    );
+    file_setting(format!("/etc/traefik/dynamic/{SHARED_NAME}.yml"), Syntax::Yaml, text)
+}
+
 pub(super) fn config_files(app: &ProxyDeployment) -> Vec<FilledSetting> {
-    let listeners = app.sites_by_listener();
-    let entry_points = listeners.iter().map(|sites| {
-        fill_template(ENTRY_POINT, &[("name", &entry_point(sites[0])), ("port", &sites[0].port.to_string())])
-    });
-    let entry_points: String = entry_points.collect();
-    let main =
-        fill_template(STATIC_TEMPLATE, &[("entry_points", &entry_points), ("ping", "ping:\n  manualRouting: true")]);
-    render(app, main, true)
+    let ports = BTreeSet::from_iter(app.listening_sites().iter().map(|site| site.port));
+    let entry_points: String = ports
+        .into_iter()
+        .map(|port| fill_template(ENTRY_POINT, &[("name", &entry_point(port)), ("port", &port.to_string())]))
+        .collect();
+    vec![static_file(&entry_points, "ping:\n  manualRouting: true"), dynamic_file(app, true)]
 }
 
 pub(super) fn middleware_files(app: &ProxyDeployment) -> Vec<FilledSetting> {
-    render(app, fill_template(STATIC_TEMPLATE, &[("entry_points", ""), ("ping", "")]), false)
+    vec![static_file("", ""), dynamic_file(app, false)]
 }
 
-fn render(app: &ProxyDeployment, main: String, routes_app: bool) -> Vec<FilledSetting> {
+fn static_file(entry_points: &str, ping: &str) -> FilledSetting {
+    let text = fill_template(STATIC_TEMPLATE, &[("entry_points", entry_points), ("ping", ping)]);
+    file_setting(STATIC_FILE, Syntax::Yaml, text)
+}
+
+fn dynamic_file(app: &ProxyDeployment, routes_app: bool) -> FilledSetting {
+    let sites = app.listening_sites();
     let routers: String =
-        app.sites.iter().zip(1..).map(|(site, number)| render_routers(app, number, site, routes_app)).collect();
-    let node_tls = [
-        app.nodes_use_tls().then(|| format!("serverName: \"{}\"", app.issuer.bare_host())),
-        (app.nodes_use_tls() && app.has_private_ca).then(|| format!("rootCAs: [{CA_FILE}]")),
-    ];
-    let nodes = fill_template(
-        NODES_TEMPLATE,
-        &[
-            ("name", &app.name),
-            ("nodes", &join_lines(app.nodes.iter().map(|node| format!("- url: {}", url(node))))),
-            ("node_tls", &join_lines(node_tls.into_iter().flatten())),
-        ],
-    );
-    let dynamic = fill_template(
+        sites.iter().zip(1..).map(|(site, number)| render_routers(app, number, site, routes_app)).collect();
+    let usage = fill_template(APP_USAGE, &[("line", &router_middlewares(app, &sites[0], "check", "@file"))])
+        + if routers.is_empty() { "" } else { NUMBERED_ROUTERS_USAGE };
+
+    let identity = format!("(?i){RESERVED_HEADERS}");
+    let by_pattern = format!("authResponseHeadersRegex: '{identity}'\nauthResponseHeaders: [Authorization, Cookie]");
+    let copied_headers = if routes_app { &by_pattern } else { COPIED_HEADERS };
+    let path = app.relaying_check_path();
+    let check = CheckMiddleware { cluster: &app.cluster, name: &app.name, path: &path, copied_headers };
+    // The name is the same either way, so that an existing router cannot skip the first half of the chain.
+    let own_name = format!("{}-check", app.name);
+    let check =
+        if app.cluster.is_behind_tunnel { check.render_chain(&own_name) } else { check.render_alone(&own_name) };
+
+    let text = fill_template(
         if routes_app { DYNAMIC_TEMPLATE } else { MIDDLEWARE_TEMPLATE },
         &[
             ("name", &app.name),
             ("routers", &routers),
-            ("endpoint", &app.endpoint),
-            ("identity", &format!("(?i){RESERVED_HEADERS}")),
-            ("attempts", &app.max_attempts()),
+            ("check", &check),
+            ("identity", &identity),
+            ("attempts", &app.cluster.max_attempts()),
             ("upstream", &url(&app.upstream)),
-            ("nodes", &nodes),
+            ("nodes", &render_nodes(&app.cluster, &app.name)),
             ("x_scheme", &fill_template(app.x_scheme_directive(X_SCHEME), &[("name", &app.name)])),
-            ("usage", &router_middlewares(app, &app.sites[0], "check", "@file")),
+            ("usage", &usage),
         ],
     );
-    vec![
-        file_setting("/etc/traefik/traefik.yml", Syntax::Yaml, main),
-        file_setting(format!("/etc/traefik/dynamic/{}.yml", app.label), Syntax::Yaml, dynamic),
-    ]
+    file_setting(format!("/etc/traefik/dynamic/{}.yml", app.label), Syntax::Yaml, text)
 }
 
-fn entry_point(site: &ProxyOrigin) -> String {
-    match site.port {
+/// The middleware that calls a check endpoint.
+struct CheckMiddleware<'a> {
+    cluster: &'a ProxyCluster,
+    /// The prefix of the names in the file.
+    name: &'a str,
+    path: &'a str,
+    copied_headers: &'a str,
+}
+
+impl CheckMiddleware<'_> {
+    /// For a `relay` endpoint. The chain needs no further routers for the site.
+    fn render_chain(&self, own_name: &str) -> String {
+        fill_template(
+            CHAIN_TEMPLATE,
+            &[
+                ("chain", own_name),
+                ("name", self.name),
+                ("tunnel_headers", if self.cluster.is_behind_tunnel { TUNNEL_HEADERS } else { "" }),
+                ("forward_auth", &self.forward_auth("")),
+            ],
+        )
+    }
+
+    /// For `check-all`, together with the site's routers for `/.symbolon/` and for upgrades.
+    fn render_alone(&self, own_name: &str) -> String {
+        fill_template("<<name>>:\n  <<body>>", &[("name", own_name), ("body", &self.forward_auth("&cookies=app"))])
+    }
+
+    fn forward_auth(&self, options: &str) -> String {
+        fill_template(
+            FORWARD_AUTH,
+            &[
+                ("path", self.path),
+                ("name", self.name),
+                ("options", options),
+                ("trust", &self.cluster.is_behind_tunnel.to_string()),
+                ("copied", self.copied_headers),
+            ],
+        )
+    }
+}
+
+fn render_nodes(cluster: &ProxyCluster, name: &str) -> String {
+    let node_tls = [
+        cluster.nodes_use_tls().then(|| format!("serverName: \"{}\"", cluster.issuer.bare_host())),
+        cluster.needs_ca_file().then(|| format!("rootCAs: [{CA_FILE}]")),
+    ];
+    fill_template(
+        NODES_TEMPLATE,
+        &[
+            ("name", name),
+            ("nodes", &join_lines(cluster.nodes.iter().map(|node| format!("- url: {}", url(node))))),
+            ("node_tls", &join_lines(node_tls.into_iter().flatten())),
+        ],
+    )
+}
+
+fn entry_point(port: u16) -> String {
+    match port {
         80 => "web".to_owned(),
         443 => "websecure".to_owned(),
         port => format!("port-{port}"),
@@ -102,7 +235,8 @@ fn entry_point(site: &ProxyOrigin) -> String {
 
 /// The middlewares of a router that leads to the app.
 fn router_middlewares(app: &ProxyDeployment, site: &ProxyOrigin, first: &str, provider: &str) -> String {
-    let kinds = [first].into_iter().chain(app.reads_x_scheme.then(|| scheme(site)));
+    let browser_scheme = if app.cluster.is_behind_tunnel { "https" } else { scheme(site) };
+    let kinds = [first].into_iter().chain(app.reads_x_scheme.then_some(browser_scheme));
     Vec::from_iter(kinds.map(|kind| format!("{}-{kind}{provider}", app.name))).join(",")
 }
 
@@ -116,14 +250,16 @@ fn render_routers(app: &ProxyDeployment, number: usize, site: &ProxyOrigin, rout
     let public = app
         .public_pattern()
         .map(|paths| format!("{host} && PathRegexp(`^{paths}$`) && !PathRegexp(`(?i){}`)", *AMBIGUOUS_PATH_PATTERN));
+    // Behind a tunnel, the check handles `/.symbolon/` and upgrades. Public paths with their own router skip it.
+    let is_direct = !app.cluster.is_behind_tunnel;
     let routers = [
         ("protected", routes_app.then(|| host.clone()), router_middlewares(app, site, "check", ""), own("app")),
         ("public", public.filter(|_| routes_app), router_middlewares(app, site, "anonymous", ""), own("app")),
-        ("symbolon", Some(format!("{host} && PathPrefix(`/.symbolon/`)")), own("retry"), own("nodes")),
+        ("symbolon", is_direct.then(|| format!("{host} && PathPrefix(`/.symbolon/`)")), own("retry"), own("nodes")),
         // An upgrade to HTTP/2 would carry further requests past the check.
         (
             "refused",
-            Some(format!("{host} && HeaderRegexp(`Upgrade`, `(?i)h2`)")),
+            (is_direct || routes_app).then(|| format!("{host} && HeaderRegexp(`Upgrade`, `(?i)h2`)")),
             String::new(),
             "noop@internal".into(),
         ),
@@ -134,7 +270,7 @@ fn render_routers(app: &ProxyDeployment, number: usize, site: &ProxyOrigin, rout
             ROUTER_TEMPLATE,
             &[
                 ("name", &own(&format!("{number}-{kind}"))),
-                ("entry_point", &entry_point(site)),
+                ("entry_point", &entry_point(site.port)),
                 ("rule", &rule?),
                 ("priority", &priority.to_string()),
                 ("middleware", &middleware),

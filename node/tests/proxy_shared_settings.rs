@@ -1,0 +1,126 @@
+//! The proxy configuration for all apps, and the tunnel option. `node/e2e/forward-auth-shared` runs them in real proxies.
+
+use serde_json::json;
+use symbolon_api::clients::AppConnection;
+use symbolon_core::state::Client;
+use symbolon_server::i18n::recognize;
+use symbolon_server::recipes::protocols::{
+    ConnectedApp, ForwardAuthSetup, OUTDATED_NODES_FACT, ProtocolSetup, SHARED_PROXY_FORMATS,
+};
+
+use crate::common::TestNode;
+use crate::common::browser::html;
+use crate::common::process::split_args;
+use crate::common::solo::SingleNode;
+
+const SHARED: ForwardAuthSetup = ForwardAuthSetup { is_shared: true, is_behind_tunnel: false };
+const SHARED_TUNNEL: ForwardAuthSetup = ForwardAuthSetup { is_shared: true, is_behind_tunnel: true };
+const SINGLE: ForwardAuthSetup = ForwardAuthSetup { is_shared: false, is_behind_tunnel: false };
+const SINGLE_TUNNEL: ForwardAuthSetup = ForwardAuthSetup { is_shared: false, is_behind_tunnel: true };
+const ORIGIN: &str = "https://books.example";
+
+/// The text of all files. Also asserts that the notes and any error have translations.
+fn render(setup: ForwardAuthSetup, format: &str, origin: &str, outdated_nodes: &str) -> Result<String, String> {
+    let client = Client { protect: Some(true), origins: vec![origin.into()], ..Client::default() };
+    let cluster = AppConnection {
+        issuer: "https://id.example.org".into(),
+        nodes: vec!["https://n1.example:8443".into(), "https://n2.example".into()],
+        ca: Some("THE CA\n".into()),
+        facts: [(OUTDATED_NODES_FACT.to_owned(), outdated_nodes.to_owned())].into(),
+    };
+    let app = ConnectedApp { recipe: Some("calibre-web"), ..ConnectedApp::new(("books", &client), &cluster, None) };
+
+    let files = setup.settings(&app, format);
+    for sentence in setup.notes(&app, format).iter().chain(files.as_ref().err()) {
+        assert!(recognize(sentence).is_some_and(|found| found.is_current()), "{format}: {sentence}");
+    }
+    Ok(files?.into_iter().map(|file| file.text).collect())
+}
+
+#[test]
+fn shared_formats_list_every_node_and_no_app() {
+    for format in SHARED_PROXY_FORMATS.iter().map(|format| format.name) {
+        let [direct, tunnel] = [SHARED, SHARED_TUNNEL].map(|setup| render(setup, format, ORIGIN, "").unwrap());
+        assert_ne!(direct, tunnel, "{format}");
+
+        for text in [direct, tunnel] {
+            for expected in ["n1.example", "n2.example", "id.example.org", "THE CA", "/forward-auth-shared/"] {
+                assert!(text.contains(expected), "{format} lacks {expected}");
+            }
+            assert!(!text.contains("<<") && !text.contains("books"), "{format}: {text}");
+        }
+    }
+}
+
+#[test]
+fn outdated_member_prevents_only_the_formats_that_it_cannot_serve() {
+    for (setup, format) in [(SHARED, "nginx"), (SINGLE_TUNNEL, "caddy"), (SINGLE, "envoy-gateway")] {
+        let error = render(setup, format, ORIGIN, "pi3").unwrap_err();
+        assert!(error.contains("pi3") && error.contains("symbolon app settings"), "{format}: {error}");
+    }
+    assert!(render(SINGLE, "caddy", ORIGIN, "pi3").is_ok());
+}
+
+#[test]
+fn formats_for_one_app_apply_bypass_entries_and_fix_the_scheme_only_behind_a_tunnel() {
+    for format in ["traefik", "traefik-middleware", "caddy", "caddy-middleware"] {
+        let [direct, tunnel] = [SINGLE, SINGLE_TUNNEL].map(|setup| render(setup, format, ORIGIN, "").unwrap());
+        assert!(direct.contains("/forward-auth/books/check-all?") && !direct.contains("relay"), "{direct}");
+        assert!(tunnel.contains("/forward-auth/books/relay-https?") && !tunnel.contains("<<"), "{tunnel}");
+        assert!(!tunnel.contains("tls: {}") && !tunnel.contains(ORIGIN), "{tunnel}");
+    }
+
+    assert!(render(SINGLE_TUNNEL, "caddy", "http://books.lan", "").unwrap_err().contains("http://books.lan"));
+}
+
+#[test]
+fn traefik_trusts_forwarded_headers_only_after_removing_those_that_describe_the_request() {
+    for setup in [SHARED, SHARED_TUNNEL, SINGLE, SINGLE_TUNNEL] {
+        let text = render(setup, "traefik", ORIGIN, "").unwrap();
+        for part in ["trustForwardHeader: true", "-Host: \"\"", "-Method: \"\"", "-Uri: \"\""] {
+            assert_eq!(text.contains(part), setup.is_behind_tunnel, "{setup:?}: {part}");
+        }
+    }
+}
+
+#[test]
+fn app_add_recommends_the_shared_configuration_and_does_not_change_it() {
+    let node = SingleNode::with_usable_issuer();
+    let run = |line: &str| String::from_utf8(node.run(&split_args(line), "").stdout).unwrap();
+    let before = run("proxy settings --as caddy");
+    assert!(before.contains("# /etc/caddy/symbolon_auth.caddy:") && before.contains("BEGIN CERTIFICATE"), "{before}");
+
+    let added = run("app add navidrome https://music.example.org");
+    assert!(added.contains("symbolon proxy settings") && !added.contains("forwardAuth"), "{added}");
+    assert!(added.contains("https://music.example.org/.symbolon/logout"), "the recipe's settings: {added}");
+    assert_eq!(run("proxy settings --as caddy"), before);
+
+    for (id, argument) in [("a", "--json"), ("b", "--as traefik"), ("c", "upstream_url=http://c")] {
+        let added = run(&format!("app add {id} https://{id}.example.org protect=true {argument}"));
+        assert!(added.contains("forwardAuth"), "{argument}: {added}");
+    }
+
+    assert!(run("app settings a --behind-tunnel").contains("/forward-auth/a/relay-https"));
+    run("app add mail ldap=true");
+    assert!(node.run_failing(&split_args("app settings mail --behind-tunnel")).contains("--behind-tunnel"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn console_and_api_default_to_the_shared_configuration() {
+    let world = TestNode::start_with_admin(&[("SYMBOLON_HTTP__ADDRESS", "http://127.0.0.1:8080")]).await;
+    assert_eq!(world.admin_get("proxy-settings").await["format"], "traefik");
+    world.json("GET", "/api/admin/proxy-settings?format=iis", None).await.expect_error(400, "invalid");
+
+    let profile = json!({ "client_id": "books", "client_name": "Books", "protect": true, "origins": [ORIGIN] });
+    world.json("POST", "/api/admin/clients", Some(profile)).await.expect(201);
+    let mut alice = world.browser_for("alice").await;
+    for (query, endpoint) in [
+        ("", "/forward-auth-shared/relay?"),
+        ("?shared=caddy&tunnel=on", "/forward-auth-shared/relay-https?"),
+        ("?as=caddy", "/forward-auth/books/check-all?"),
+        ("?as=caddy&tunnel=on", "/forward-auth/books/relay-https?"),
+    ] {
+        let page = html(&alice.get(&format!("/ui/apps/books/settings{query}")).await.expect(200));
+        assert!(page.contains(endpoint), "{query}: {page}");
+    }
+}
