@@ -38,6 +38,10 @@ pub const MAX_ID_BYTES: usize = 256;
 pub const MAX_PUBLIC_PATHS: usize = 24;
 /// Bytes of one public path.
 pub const MAX_PUBLIC_PATH_BYTES: usize = 64;
+/// The most bypass entries of a forward auth app.
+pub const MAX_BYPASS_ENTRIES: usize = 32;
+/// Bytes of one bypass entry.
+pub const MAX_BYPASS_ENTRY_BYTES: usize = 1024;
 /// Bytes of a node's address.
 pub const MAX_ADDRESS_BYTES: usize = 1024;
 /// Cells of one delta in all parts together, as a receiver stages them.

@@ -20,7 +20,7 @@ const SECRET: &str = "a-secret-of-sufficient-length";
 
 /// Makes a change that must be accepted.
 #[track_caller]
-fn apply_request<T, Q: Question<Answer = Result<T, Refusal>>>(world: &mut World, question: &Q) {
+pub fn apply_request<T, Q: Question<Answer = Result<T, Refusal>>>(world: &mut World, question: &Q) {
     let changes = match world.decide(question) {
         Outcome::Done { answer: Ok(_), changes } => changes,
         Outcome::Done { answer: Err(refusal), .. } => panic!("{refusal}"),
@@ -68,7 +68,7 @@ fn steps(plan: &Plan, files: &Json, flags: &str) -> ApplySteps {
 
 /// Applies the files, checks that a second run would write nothing, and returns the codes of the notes.
 #[track_caller]
-fn apply(world: &mut World, files: &Json, flags: &str) -> Vec<&'static str> {
+pub fn apply(world: &mut World, files: &Json, flags: &str) -> Vec<&'static str> {
     let planned = plan(world, files, flags);
     assert!(planned.problems.is_empty(), "{:?}", planned.problems);
     apply_request(world, &steps(&planned, files, flags));
@@ -87,7 +87,7 @@ fn problem(world: &World, files: &Json, flags: &str) -> String {
     }
 }
 
-fn export(world: &World) -> Json {
+pub fn export(world: &World) -> Json {
     apply::export_objects(&world.view)
         .map(|(kind, key, fields)| (format!("{}/{key}", kind.name()), json!(fields)))
         .collect()
@@ -642,6 +642,20 @@ fn suspended_provider_is_skipped() {
     let files = objects(&json!({ "settings/upstream.work": { "title": "New" } }));
     let step = &apply::plan(&on, &run_with_flags("adopt"), &files).unwrap().steps[0].1;
     assert_eq!((step.action, step.notes[0].0), (Action::None, "suspended"));
+}
+
+#[test]
+fn bypass_entries_are_normalized_and_a_manual_removal_stays() {
+    let mut world = World::new();
+    let bypass = ["post, get /api/", "10.0.0.1/32"];
+    let files =
+        json!({ "app/nas": { "protect": true, "origins": ["nas.example"], "for": "everyone", "bypass": bypass } });
+    apply(&mut world, &files, "");
+    assert_eq!(export(&world)["app/nas"]["bypass"], json!(["GET,POST /api/", "10.0.0.1"]));
+
+    apply_request(&mut world, &EditClient { id: "nas".into(), profile: json!({ "bypass": ["10.0.0.1"] }) });
+    apply(&mut world, &files, "");
+    assert_eq!(export(&world)["app/nas"]["bypass"], json!(["10.0.0.1"]));
 }
 
 #[test]

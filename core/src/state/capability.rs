@@ -59,6 +59,9 @@ impl Capability {
 
     /// The node answers forward auth checks. Other nodes return 404, which nginx reports as 503.
     pub const FORWARD_AUTH: Capability = Capability(12);
+    /// The node has the check endpoints `relay`, `subrequest` and `envoy`, both shared and for one app, and those for
+    /// tunnels. Other nodes return 404, which every proxy treats as a refusal.
+    pub const SHARED_FORWARD_AUTH: Capability = Capability(60);
 
     /// The node accepts app passwords, and revokes them when a backup is accepted.
     pub const APP_PASSWORDS: Capability = Capability(13);
@@ -108,6 +111,12 @@ impl Capability {
     /// The node applies the `default_scopes` of apps.
     pub const DEFAULT_SCOPES: Capability = Capability(56);
 
+    /// The node applies and merges `bypass` and `trust_own_origins` of forward auth apps.
+    pub const BYPASS: Capability = Capability(62);
+
+    /// The node evaluates the claim mappings of scopes.
+    pub const SCOPE_CLAIMS: Capability = Capability(64);
+
     /// All capabilities of this build.
     pub const ALL: &[Capability] = &[
         Self::RECOVERY_MARK,
@@ -124,6 +133,7 @@ impl Capability {
         Self::RENAMES,
         Self::USER_INVITATIONS,
         Self::FORWARD_AUTH,
+        Self::SHARED_FORWARD_AUTH,
         Self::OFFBOARDING,
         Self::APP_PASSWORDS,
         Self::APP_PASSWORD_SUSPENSION,
@@ -142,6 +152,8 @@ impl Capability {
         Self::PROVISIONING,
         Self::NOTIFICATIONS,
         Self::DEFAULT_SCOPES,
+        Self::SCOPE_CLAIMS,
+        Self::BYPASS,
     ];
 }
 

@@ -12,6 +12,7 @@ use super::text::{
     MAX_NAME_BYTES, MAX_URI_BYTES, check_scope_token, check_text, check_text_list, is_loopback_or_private_scheme,
 };
 use super::{ClaimMapping, Claims, Collection, CollectionValue, status};
+use crate::config::{MAX_BYPASS_ENTRIES, MAX_BYPASS_ENTRY_BYTES};
 use crate::fault::Invalid;
 use crate::mutants::{Mutant, enforce, mutate};
 use crate::time::Wall;
@@ -323,6 +324,17 @@ pub struct Client {
     #[cbor(skip_if = "Vec::is_empty")]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub public_paths: Vec<String>,
+    /// The requests that require no sign-in, as entries such as `GET,POST /api/ 10.0.0.0/8`. A request must match the
+    /// methods, paths and client networks of one entry.
+    #[n(190)]
+    #[cbor(skip_if = "Vec::is_empty")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub bypass: Vec<String>,
+    /// Whether pages of the app's exact origins may write to each other and open WebSockets. Their CORS preflights
+    /// then require no sign-in.
+    #[n(191)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub trust_own_origins: Option<bool>,
     /// Whether the app reads users and checks passwords over LDAP. The client secret is its bind account's password.
     #[n(78)]
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -544,6 +556,7 @@ impl CollectionValue for Client {
             .map(|(field, address)| (field, address.as_deref().unwrap_or_default()))
             .try_for_each(|(field, address)| check_text(field, address, MAX_URI_BYTES))?;
         super::proxy_target::check_proxy_target(self.upstream_url.as_deref(), &self.public_paths)?;
+        check_text_list("bypass", self.bypass.iter(), MAX_BYPASS_ENTRIES, MAX_BYPASS_ENTRY_BYTES)?;
         self.check_keycloak_bounds()?;
         self.check_claim_mappings()?;
         self.check_optional_fields()

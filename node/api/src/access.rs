@@ -1,4 +1,4 @@
-//! The API response that explains whether a user has access to an app.
+//! The API responses that explain whether a user or a request has access to an app.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -31,4 +31,47 @@ pub struct AccessVerdict {
     /// For `denied`, when access was denied, in Unix seconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub since: Option<u64>,
+}
+
+/// Forward auth's decision for a request without credentials.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct RequestVerdict {
+    /// The client ID of the app that protects the URL, if there is one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub client_id: Option<String>,
+    /// Whether the request reaches the app without a sign-in.
+    pub admitted: bool,
+    /// `public`, `bypass` or `preflight` if the request is admitted, `site_path` for a path of the sign-in, and
+    /// otherwise the check's `Symbolon-Result`.
+    pub result: String,
+    /// Whether the app is disabled, so that its bypass entries do not apply.
+    pub disabled: bool,
+    /// The app's bypass entries.
+    pub bypass: Vec<BypassComparison>,
+    /// The client addresses of the app's latest real checks at this node, the newest first.
+    pub recent_addresses: Vec<SeenAddress>,
+}
+
+/// How a bypass entry compares with a request.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct BypassComparison {
+    /// The entry.
+    pub entry: String,
+    /// The first reason why the entry does not match. Absent if it matches.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("enum" = ["method", "path", "ambiguous_path", "network", "unknown_address"]))]
+    pub mismatch: Option<String>,
+}
+
+/// The client address that a check saw.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct SeenAddress {
+    /// `known`, or why the client's address was unknown.
+    #[schemars(extend("enum" = ["known", "unlisted_proxy", "unlisted_tunnel", "not_forwarded", "unsupported_format"]))]
+    pub status: String,
+    /// The address of the client, or of the unlisted proxy or tunnel.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub address: Option<String>,
+    /// The time of the latest such check, in Unix seconds.
+    pub at: u64,
 }

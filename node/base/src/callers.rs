@@ -5,6 +5,7 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use hyper::header::{HeaderMap, HeaderName};
+use symbolon_core::state::IpNetwork;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
 use crate::formats::headers::split_header;
@@ -31,10 +32,7 @@ pub struct TrustedProxies {
 
 /// An IP network: all addresses that share a prefix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Network {
-    base: IpAddr,
-    prefix_len: u32,
-}
+pub struct Network(IpNetwork);
 
 impl TrustedProxies {
     /// Whether the addresses that this node sees are those of real clients, and not of an unconfigured proxy.
@@ -47,7 +45,7 @@ impl TrustedProxies {
     }
 
     /// Whether this is the address of a proxy that names callers in each request.
-    fn is_proxy(&self, address: IpAddr) -> bool {
+    pub fn is_proxy(&self, address: IpAddr) -> bool {
         self.proxies.iter().any(|proxy| proxy.contains(address))
     }
 
@@ -60,9 +58,9 @@ impl TrustedProxies {
     /// anything before that. So the caller is the last address there that is not a proxy of the configuration.
     pub fn client_address(&self, peer: SocketAddr, headers: &HeaderMap) -> SocketAddr {
         let mut caller = peer;
-        let mut hops = split_header(headers, HeaderName::from_static("x-forwarded-for"), b',').rev();
+        let mut hops = forwarded_hops(headers);
         while self.is_proxy(caller.ip())
-            && let Some(next) = hops.next().and_then(parse_forwarded_address)
+            && let Some(next) = hops.next()
         {
             caller = next;
         }
@@ -88,26 +86,18 @@ impl TrustedProxies {
 impl Network {
     /// Reads an address, or a network such as `10.0.0.0/8`.
     pub fn parse(text: &str) -> Option<Network> {
-        let (base, bits) = text.split_once('/').map_or((text, None), |(base, bits)| (base, Some(bits)));
-        let base = base.parse::<IpAddr>().ok()?.to_canonical();
-        let max_bits = if base.is_ipv4() { 32 } else { 128 };
-        let bits = bits.map_or(Some(max_bits), |bits| bits.parse().ok())?;
-        (bits <= max_bits).then_some(Network { base, prefix_len: bits })
+        IpNetwork::parse(text).map(Network)
     }
 
     pub fn contains(&self, address: IpAddr) -> bool {
-        let has_same_prefix = |one: u128, other: u128, max_bits: u32| {
-            // For `::/0` the shift is 128 bits, which overflows. Every IPv6 address matches then.
-            (one ^ other).checked_shr(max_bits - self.prefix_len).unwrap_or(0) == 0
-        };
-        match (self.base, address.to_canonical()) {
-            (IpAddr::V4(base), IpAddr::V4(address)) => {
-                has_same_prefix(u32::from(base).into(), u32::from(address).into(), 32)
-            }
-            (IpAddr::V6(base), IpAddr::V6(address)) => has_same_prefix(base.into(), address.into(), 128),
-            (IpAddr::V4(_), IpAddr::V6(_)) | (IpAddr::V6(_), IpAddr::V4(_)) => false,
-        }
+        self.0.contains(address)
     }
+}
+
+/// The hops in `X-Forwarded-For`, the nearest first. They end at a malformed one, because earlier ones may be forged.
+pub fn forwarded_hops(headers: &HeaderMap) -> impl Iterator<Item = SocketAddr> {
+    let hops = split_header(headers, HeaderName::from_static("x-forwarded-for"), b',').rev();
+    hops.map_while(parse_forwarded_address).fuse()
 }
 
 /// Reads an address as proxies write it, some of them with a port.

@@ -18,23 +18,32 @@
 mod check;
 mod cookie_cache;
 mod cookies;
+mod endpoint;
+mod explain;
 mod identity;
+mod own_origins;
 mod public;
 mod request;
 mod sign_in;
 
-pub use self::check::{CheckResult, ForwardAuthCheck, ProxyVerdict, check};
+pub use self::check::{
+    CheckOptions, CheckResult, CheckedRequest, ForwardAuthCheck, ProxyCheck, ProxyDecision, ProxyVerdict, check,
+    check_request,
+};
 pub use self::cookie_cache::ValidCookieCache;
 pub use self::cookies::SiteCookie;
+pub use self::endpoint::{CheckEndpoint, CheckPath, CheckScope, EndpointKind, SHARED_CHECK_PATH};
+pub use self::explain::{DescribedRequest, EntryExplanation, RequestExplanation};
 pub use self::identity::RemoteUser;
-pub use self::public::{AMBIGUOUS_PATH_PARTS, is_public};
-pub use self::request::{CheckPath, Headers, is_identity_header};
+pub use self::public::{AMBIGUOUS_PATH_PARTS, Exemption, is_public};
+pub use self::request::{Headers, SitePath, is_identity_header};
 pub use self::sign_in::{Callback, CallbackResult, RecordSiteSignIn, SignOutAtSite, SiteSignOut, start_sign_in};
 use crate::request::{Change, Context, Refusal};
-use crate::state::{AppOrigin, Client};
+use crate::state::{AppOrigin, Client, exact_hosts};
 
 /// The JSON names of this protocol's profile fields, including any OAuth fields that it also uses.
-pub(super) const PROFILE_FIELDS: &[&str] = &["protect", "origins", "upstream_url", "public_paths"];
+pub(super) const PROFILE_FIELDS: &[&str] =
+    &["protect", "origins", "upstream_url", "public_paths", "bypass", "trust_own_origins"];
 
 /// Normalizes and validates a new or edited app. See [`super::prepare_app`].
 pub(super) fn prepare_app(
@@ -43,17 +52,29 @@ pub(super) fn prepare_app(
     client: Client,
     stored: Option<&Client>,
 ) -> Result<(Client, Vec<Change>), Refusal> {
+    let client = on.state.prepare_bypass(client, stored)?;
     let stored = stored.map_or(&[][..], |stored| &stored.origins);
     let origins = on.state.validate_origins(id, &client.origins, stored)?;
     let entries = origins.iter().map(|origin| AppOrigin::id(origin, id));
     let entries = entries.filter(|entry| on.state.get::<AppOrigin>(entry).is_none());
-    let changes = entries.map(|entry| Change::put(entry, &AppOrigin {})).collect::<Result<_, _>>()?;
+    let mut changes = entries.map(|entry| Change::put(entry, &AppOrigin {})).collect::<Result<Vec<_>, _>>()?;
+    changes.extend(host_marks(on, id, stored, &origins));
     Ok((Client { origins, ..client }, changes))
 }
 
 /// The further changes when an app is deleted.
-pub(super) fn deletion_changes(on: &Context<'_>, id: &str, _client: &Client) -> Vec<Change> {
-    on.state.origin_entries(id).map(Change::remove::<AppOrigin>).collect()
+pub(super) fn deletion_changes(on: &Context<'_>, id: &str, client: &Client) -> Vec<Change> {
+    on.state
+        .origin_entries(id)
+        .map(Change::remove::<AppOrigin>)
+        .chain(host_marks(on, id, &client.origins, &[]))
+        .collect()
+}
+
+/// Marks the hosts that an app gains or loses. An existing mark is written again, to outlast a concurrent release.
+fn host_marks(on: &Context<'_>, id: &str, before: &[String], after: &[String]) -> Vec<Change> {
+    let changed = &exact_hosts(before) ^ &exact_hosts(after);
+    changed.into_iter().filter_map(|host| Change::mark_host(on.state, host, id)).collect()
 }
 
 // Released names.

@@ -3,7 +3,7 @@
 use serde_json::{Value as Json, json};
 
 use super::Editable;
-use super::claim_mappings::{keep_manual_restrictions, merge_mappings};
+use super::claim_mappings::{keep_manual_restrictions, merge_app_mappings};
 use super::objects::keep_claim_removals;
 use super::rules::{ConflictPolicy, Merger, merge_fields};
 use crate::state::{AppProtocol, Client, ClientAuthMethod};
@@ -54,7 +54,8 @@ impl Editable for Client {
                 + token_endpoint_auth_signing_alg + tls_client_auth_subject_dn + tls_client_auth_san_dns
                 + tls_client_auth_san_uri + tls_client_auth_san_ip + tls_client_auth_san_email;
             merge_grants: "grant_types" = grants, redirect_uris, post_logout_redirect_uris,
-                authorization_details_types, origins, public_paths, saml_required_attributes, saml_optional_attributes;
+                authorization_details_types, origins, public_paths, bypass, saml_required_attributes,
+                saml_optional_attributes;
             merge_audience: audience;
             merge_optional_grants: keycloak_service_roles;
             merge_credentials: service_subject;
@@ -67,7 +68,7 @@ impl Editable for Client {
             lower_limit_wins: default_max_age;
             lesser_wins: introspects_all;
             false_wins: pkce_optional, pkce_exempt, id_token_claims, access_token_claims, current_names,
-                mcp_reuse_refresh_tokens;
+                mcp_reuse_refresh_tokens, trust_own_origins;
             true_wins: require_auth_time, backchannel_logout_session_required, dpop_bound_access_tokens,
                 require_pushed_authorization_requests, require_signed_request_object, consent_required, fapi2,
                 tls_client_certificate_bound_access_tokens, has_given_secret, is_self_registered, mapped_claims_only;
@@ -80,12 +81,12 @@ impl Editable for Client {
             => except created, creation, scopes, claim_mappings, saml_acs_urls, saml_acs_indexes
         }
         merge_scopes(self, theirs, merger);
-        merge_mappings(self, theirs, merger);
+        merge_app_mappings(self, theirs, merger);
         merge_acs_urls(self, theirs, merger);
     }
 
     fn keep_unedited_parts(&mut self, applied: &Client, current: &Client, _: &Merger<'_>) {
-        keep_manual_restrictions(self, applied, current);
+        keep_manual_restrictions(&mut self.claim_mappings, &applied.claim_mappings, &current.claim_mappings);
         keep_claim_removals(
             &mut self.service_attributes,
             &mut None,
@@ -134,6 +135,8 @@ impl Editable for Client {
         }
         (self.grants, self.scopes, self.redirect_uris, self.post_logout_redirect_uris) = Default::default();
         (self.public_paths, self.saml_acs_urls, self.saml_acs_indexes) = Default::default();
+        self.bypass.clear();
+        self.trust_own_origins = None;
         self.mcp_clients = self.mcp_resource.as_ref().map(|_| Vec::new());
         self.token_groups = Some(Vec::new());
         self.mapped_claims_only = self.maps_claims().then_some(true);

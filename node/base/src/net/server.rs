@@ -266,6 +266,11 @@ impl InboundConnection {
         let closing = wait_until_closing(stop, drain.clone(), is_proxy);
 
         let service = service_fn(move |mut request: Request<Incoming>| {
+            // Forward auth reads the hops itself, and only those that a trusted proxy sent.
+            if callers.is_proxy(caller.ip()) {
+                request.extensions_mut().insert(Arc::clone(&callers));
+            }
+
             // A proxy can send the requests of different clients over one connection.
             let caller = callers.client_address(caller, request.headers());
             request.extensions_mut().insert(ConnectInfo(caller));

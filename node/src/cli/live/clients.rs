@@ -326,8 +326,9 @@ fn display_row((client, mut json): (ClientResponse, Value)) -> Value {
     let protocol = client.protocol.unwrap_or_else(|| AppProtocol::OpenId.name().to_owned());
     if let Some((protocol, fields)) = AppProtocol::parse(&protocol).zip(json.as_object_mut()) {
         fields.retain(|name, _| !is_foreign_field(protocol, name));
-        if let Some(Value::Object(mappings)) = fields.remove("claim_mappings") {
-            fields.extend(mappings.into_iter().map(|(name, mapping)| (format!("claim_mappings.{name}"), mapping)));
+        // Entries contain commas, so a comma-separated list would hide where each ends.
+        if let Some(entries) = fields.get_mut("bypass") {
+            *entries = entries.to_string().into();
         }
     }
     json["protocol"] = protocol.into();

@@ -4,7 +4,7 @@
 
 use serde_json::{Map, Value, json};
 use symbolon_core::characters::{SuspiciousChar, explain_name};
-use symbolon_core::state::normalized_origin;
+use symbolon_core::state::{normalized_bypass_entry, normalized_origin, parse_bypass_entries};
 
 use super::connection::RemoteNode;
 use super::edit::ReadMode;
@@ -31,6 +31,8 @@ const ALL_USERS: &str = "*";
 const SCOPE_FIELD: &str = "scope";
 /// The field whose members have fields of their own, as in `claim_mappings.NAME.source`.
 const MAPPINGS_FIELD: &str = "claim_mappings";
+/// The list whose values contain both commas and spaces. Splitting one would widen what it admits.
+const BYPASS_FIELD: &str = "bypass";
 /// Names that users try in order to select an app's protocol.
 const PROTOCOL_WORDS: [&str; 5] = ["forward_auth", "mcp", "protocol", "proxy", "saml"];
 /// The least similarity between a typed name and the field that is suggested, from 0 to 1.
@@ -91,6 +93,9 @@ impl FieldArguments {
         for (name, op, mut values) in self.changes.clone() {
             super::names::resolve_groups(node, &name, matches!(op, FieldOp::Remove), &mut values, &stored[&name])
                 .await?;
+            if name == BYPASS_FIELD && op == FieldOp::Remove {
+                check_whole_entries(&values, &list_values(&stored[&name]))?;
+            }
             let list = FieldSchema::apply_op(&name, fields.get(&name).unwrap_or(&stored[&name]), op, &values);
             fields.extend(list.map(|list| (name, list)));
         }
@@ -301,10 +306,26 @@ impl FieldSchema {
 fn stored_form(name: &str, item: &Value) -> Option<Value> {
     let item = item.as_str()?;
     match name {
+        BYPASS_FIELD => normalized_bypass_entry(item).ok().map(Value::from),
         "origins" => normalized_origin(item).ok().map(Value::from),
         "mcp_clients" | "mcp_blocked_clients" if !item.contains(":/") => Some(item.to_ascii_lowercase().into()),
         _ => None,
     }
+}
+
+/// Refuses to remove only part of a bypass entry, which would leave it in effect without an error.
+fn check_whole_entries(removed: &[Value], stored: &[Value]) -> Result<(), Failure> {
+    let removed = removed.iter().filter_map(|entry| stored_form(BYPASS_FIELD, entry));
+    for absent in removed.filter(|entry| !stored.contains(entry)) {
+        let items = absent.as_str().unwrap_or_default().split([' ', ',']);
+        let has_all = |entry: &&str| items.clone().all(|item| entry.split([' ', ',']).any(|own| own == item));
+        if let Some(entry) = stored.iter().filter_map(Value::as_str).find(has_all) {
+            return Err(Failure::Usage(format!(
+                "bypass: {absent} is only part of the entry {entry:?}; remove that entry, and add what should remain"
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// Sets a field, unless an earlier argument gave it another value. `label` names the field in the error.
@@ -427,6 +448,9 @@ fn parse_value_as(name: &str, kind: FieldKind, schema: &Value, typed: &str) -> R
         },
         (FieldKind::Number, Some(number @ Value::Number(_))) => Ok(number),
         (FieldKind::Number, _) => Err(format!("expected an integer, found {typed:?}")),
+        (FieldKind::List, None) if name == BYPASS_FIELD => {
+            parse_bypass_entries(typed).map(Value::from).map_err(|invalid| invalid.problem)
+        }
         (FieldKind::List, json) => Ok(parse_list(name, json, typed).into()),
         (FieldKind::Object, Some(object @ (Value::Object(_) | Value::Array(_)))) => Ok(object),
         (FieldKind::Object, json) => parse_object(schema, json, typed),

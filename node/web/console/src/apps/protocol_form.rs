@@ -300,6 +300,8 @@ pub(crate) fn field_texts<'a>(texts: &'a Texts, field: &str) -> Option<(SafeHtml
         "access_token_ttl_s" => (texts.one_app.life(), text.lifetime_help()),
         "upstream_url" => (text.upstream(), text.upstream_help()),
         "public_paths" => (text.public_paths(), text.public_paths_help()),
+        "bypass" => (text.bypass(), text.bypass_help()),
+        "trust_own_origins" => (text.own_origins(), text.own_origins_help()),
         "saml_name_id" => (text.name_id(), text.name_id_help()),
         "saml_attributes" => (text.attributes(), text.attributes_help()),
         "mcp_clients" => (text.clients(), text.clients_help()),

@@ -2,20 +2,25 @@
 //! together with its other fields.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use symbolon_api::access::AccessVerdict;
+use serde::Deserialize;
+use serde_json::json;
+use symbolon_api::access::{AccessVerdict, BypassComparison, RequestVerdict};
 use symbolon_core::admin::{AccessExplanation, ExplainAccess, SetDenial};
+use symbolon_core::apps::forward_auth::{DescribedRequest, ProxyDecision};
 use symbolon_core::login::IsDirectoryAccountInactive;
-use symbolon_core::request::Actor;
+use symbolon_core::request::{Actor, Context, Refusal, WorkResults};
 use symbolon_core::state::{AppRule, DenialReason, Group, SecondFactor, View};
 
 use super::apply_change;
 use super::routing::{Routes, describe_action};
 use crate::app::App;
+use crate::apps::forward_auth::recent_addresses;
 use crate::commit::Admin;
 use crate::commit::requirement::Requirement;
 use crate::commit::target::resolve_user;
@@ -34,6 +39,19 @@ pub(super) fn routes() -> Routes {
             op.summary("Returns whether a user may access an app, and why.")
                 .errors(&[404])
                 .returns::<AccessVerdict>(200)
+        })
+        .at("/api/admin/forward-auth/decision")
+        .get(explain_request, Requirement::VIEW, |op| {
+            op.summary("Returns whether forward auth admits a request without a sign-in, and why.")
+                .query_parameters(&[
+                    ("url", "The request's absolute URL.", json!("")),
+                    ("method?", "The HTTP method. Defaults to GET.", json!("")),
+                    ("address?", "The client's IP address. By default, it is unknown.", json!("")),
+                    ("origin?", "The origin of the page that sends the request.", json!("")),
+                    ("app?", "The app whose own endpoint decides, instead of the shared one.", json!("")),
+                ])
+                .errors(&[400])
+                .returns::<RequestVerdict>(200)
         })
         .at("/api/admin/clients/{id}/denied/{user}")
         .put(
@@ -122,6 +140,51 @@ async fn explain_access(
         response.because = format!("{verdict}, but the app is set up only for members of {groups}");
     }
     Ok(to_json(response).into_response())
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct RequestParams {
+    url: String,
+    method: Option<String>,
+    address: Option<IpAddr>,
+    origin: Option<String>,
+    app: Option<String>,
+}
+
+async fn explain_request(
+    State(app): State<Arc<App>>,
+    _: Admin,
+    Params(params): Params<RequestParams>,
+) -> Result<Response, ApiError> {
+    let request = DescribedRequest {
+        url: &params.url,
+        method: params.method.as_deref().unwrap_or("GET"),
+        address: params.address,
+        origin: params.origin.as_deref(),
+        app: params.app.as_deref(),
+    };
+    let view = app.handle.view();
+    let on = Context { state: &view, known: &WorkResults::default(), now: app.clock.now(), crypto: &app.crypto };
+    let explanation = request.explain(&on).map_err(Refusal::from)?;
+
+    let result = match &explanation.decision {
+        ProxyDecision::Exempt(exemption) => exemption.name(),
+        ProxyDecision::SitePath(_) => "site_path",
+        ProxyDecision::Verdict(verdict) => verdict.result().name(),
+    };
+    let entries = explanation.entries.into_iter();
+    let verdict = RequestVerdict {
+        admitted: matches!(explanation.decision, ProxyDecision::Exempt(_)),
+        result: result.to_owned(),
+        disabled: explanation.is_disabled,
+        bypass: entries
+            .map(|it| BypassComparison { entry: it.entry, mismatch: it.mismatch.map(str::to_owned) })
+            .collect(),
+        recent_addresses: explanation.app.as_deref().map(|id| recent_addresses(&app, id)).unwrap_or_default(),
+        client_id: explanation.app,
+    };
+    Ok(to_json(verdict).into_response())
 }
 
 impl App {

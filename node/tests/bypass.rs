@@ -1,0 +1,130 @@
+//! Bypass entries at a node: which client address a check uses, and the commands and forms that edit and explain them.
+
+use http_body_util::Full;
+use hyper::Request;
+use serde_json::{Value, json};
+
+use crate::common::browser::{ISSUER, html};
+use crate::common::solo::SingleNode;
+use crate::common::{TestNode, init_node_dir};
+
+const RELAY: &str = "/forward-auth-shared/relay";
+const TUNNEL: &str = "/forward-auth-shared/relay-https";
+const TRAEFIK_TUNNEL: &str = "/forward-auth-shared/relay-https?check=symbolon";
+
+/// A node whose app admits a network that also contains the proxies.
+async fn start_node(proxies: &str) -> TestNode {
+    let options =
+        [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER), ("SYMBOLON_HTTP__PROXIES", proxies)];
+    let node = TestNode::start_in(init_node_dir(), &options).await;
+    node.login("alice", "alice123").await.expect(200);
+
+    let app = json!({
+        "client_id": "wiki", "client_name": "Wiki", "protect": true, "origins": ["wiki.example"], "bypass": ["10.0.0.0/8"],
+    });
+    node.json("POST", "/api/admin/clients", Some(app)).await.expect(201);
+    node
+}
+
+/// The status of a check, and the address that the node then reports to administrators.
+async fn check(node: &TestNode, endpoint: &str, hops: &str) -> String {
+    let request = Request::get(endpoint)
+        .header("host", "wiki.example")
+        .header("x-forwarded-proto", "https")
+        .header("x-forwarded-host", "wiki.example")
+        .header("x-forwarded-method", "GET")
+        .header("x-forwarded-uri", "/")
+        .header("x-forwarded-for", hops);
+    let response = node.send(request.body(Full::default()).expect("a request")).await;
+    assert_eq!(response.header("remote-user"), "");
+
+    let verdict = node.admin_get("forward-auth/decision?url=https://wiki.example").await;
+    let seen = ["status", "address"].map(|field| verdict["recent_addresses"][0][field].as_str().unwrap_or("-"));
+    format!("{} {}", response.status, seen.join(" "))
+}
+
+#[tokio::test]
+async fn client_address_is_the_last_unlisted_hop_and_never_a_proxy_or_tunnel() {
+    let node = start_node("127.0.0.1,10.0.0.2").await;
+    for (endpoint, hops, expected) in [
+        (RELAY, "10.1.1.1", "200 known 10.1.1.1"),
+        (RELAY, "10.1.1.1, 203.0.113.9", "401 known 203.0.113.9"),
+        (RELAY, "[::ffff:10.1.1.1]:4711, 10.0.0.2", "200 known 10.1.1.1"),
+        (RELAY, "10.0.0.2", "401 not_forwarded -"),
+        (RELAY, "10.1.1.1, unknown", "401 not_forwarded -"),
+        (RELAY, "", "401 not_forwarded -"),
+        (RELAY, "10.1.1.1, ::1", "401 unlisted_tunnel ::1"),
+        (TUNNEL, "203.0.113.9, 10.0.0.3", "401 unlisted_tunnel 10.0.0.3"),
+        (TUNNEL, "10.1.1.1, 10.0.0.2", "200 known 10.1.1.1"),
+        (TRAEFIK_TUNNEL, "203.0.113.9, 10.0.0.3, 127.0.0.1", "401 unlisted_tunnel 10.0.0.3"),
+        (TRAEFIK_TUNNEL, "10.1.1.1, 127.0.0.1, 127.0.0.1", "200 known 10.1.1.1"),
+        ("/forward-auth-shared/envoy-https/?check=a", "10.1.1.2, 127.0.0.1", "200 known 10.1.1.2"),
+        // Installed configurations for nginx and Envoy pass the client's own header to these two.
+        ("/forward-auth/wiki/status-all", "10.1.1.1", "401 unsupported_format -"),
+        ("/forward-auth/wiki/check-all/?address=forwarded", "10.1.1.1", "401 unsupported_format -"),
+        ("/forward-auth/wiki/status-all?address=forwarded", "10.1.1.1", "200 known 10.1.1.1"),
+    ] {
+        assert_eq!(check(&node, endpoint, hops).await, expected, "{endpoint} {hops}");
+    }
+}
+
+#[tokio::test]
+async fn unlisted_caller_cannot_report_an_address() {
+    let node = start_node("10.0.0.2").await;
+    assert_eq!(check(&node, RELAY, "10.1.1.1").await, "401 unlisted_proxy 127.0.0.1");
+}
+
+#[tokio::test]
+async fn console_saves_one_entry_per_line_and_shows_the_cause_of_a_refusal() {
+    let node = start_node("10.0.0.2").await;
+    let mut alice = node.browser_for("alice").await;
+    let form = |bypass| {
+        [("name", "Wiki"), ("origins", "https://wiki.example"), ("bypass", bypass), ("trust_own_origins", "on")]
+    };
+
+    alice.post("/ui/apps/wiki", &form("post, get /api/\r\n10.0.0.0/8")).await.expect(303);
+    let refusal = html(&alice.post("/ui/apps/wiki", &form("192.0.2.5/24")).await.expect(400));
+    assert!(refusal.contains("192.0.2.0/24"), "{refusal}");
+
+    let app = node.admin_get("clients/wiki").await;
+    assert_eq!(json!([app["bypass"], app["trust_own_origins"]]), json!([["GET,POST /api/", "10.0.0.0/8"], true]));
+}
+
+#[test]
+fn commands_keep_an_entry_whole_and_explain_requests() {
+    let node = SingleNode::start("");
+    let entries = || node.run_json(&["app", "show", "wiki"], "")["bypass"].clone();
+    let typed = "bypass=post,get /api/ 10.0.0.0/8,fd00::/8";
+    node.run_json(&["app", "add", "wiki", "https://wiki.example", "protect=true", typed], "");
+    assert_eq!(entries(), json!(["GET,POST /api/ 10.0.0.0/8,fd00::/8"]));
+
+    for (arguments, expected) in [
+        ("https://wiki.example/api/a#b --method post --address 10.1.1.1", json!([0, "bypass", null])),
+        ("https://wiki.example/api/a --app wiki", json!([4, "unauthenticated", "unknown_address"])),
+        ("https://wiki.example/api/a --address 192.0.2.1", json!([4, "unauthenticated", "network"])),
+        ("https://wiki.example/api/../a", json!([4, "unauthenticated", "ambiguous_path"])),
+        ("https://wiki.example?/api/", json!([4, "unauthenticated", "path"])),
+        ("https://wiki.example/api/ --method PUT", json!([4, "unauthenticated", "method"])),
+        ("wss://wiki.example/api/ --address 10.1.1.1 --origin https://a.example", json!([4, "cross_origin", null])),
+        ("https://other.example/", json!([4, "unknown_host", null])),
+        ("ftp://wiki.example/", json!([1, null, null])),
+        ("eva", json!([2, null, null])),
+        ("eva wiki --method GET", json!([2, null, null])),
+    ] {
+        let output = node.run(&Vec::from_iter(["--json", "why"].into_iter().chain(arguments.split(' '))), "");
+        let verdict: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
+        assert_eq!(
+            json!([output.status.code(), verdict["result"], verdict["bypass"][0]["mismatch"]]),
+            expected,
+            "{arguments}"
+        );
+    }
+
+    assert!(node.run_failing(&["app", "set", "wiki", "bypass+=GTE /a"]).contains("GTE"));
+    // Removing part of an entry must not look like a success.
+    assert!(node.run_failing(&["app", "set", "wiki", "bypass-=fd00::/8"]).contains("GET,POST /api/"));
+    node.run_json(&["app", "set", "wiki", &typed.replace('=', "-="), "bypass+=GET /a, PUT /b"], "");
+    assert_eq!(entries(), json!(["GET /a", "PUT /b"]));
+    node.run_json(&["app", "set", "wiki", "bypass="], "");
+    assert_eq!(entries(), Value::Null);
+}
