@@ -11,7 +11,7 @@ use symbolon_core::admin::{
 use symbolon_core::config::{MAX_IMPORT_BATCH, MAX_IMPORT_SHARED_EMAIL};
 use symbolon_core::login::ForgotPassword;
 use symbolon_core::request::{Actor, Refusal};
-use symbolon_core::state::{Client, DenialReason, TokenRole};
+use symbolon_core::state::{Client, DenialReason, Scope, SiteOrigin, TokenRole};
 use symbolon_core::testkit::{ADMINS, USER};
 
 use crate::common::cluster::Cluster;
@@ -65,7 +65,7 @@ fn passkey(id: u8, rp_id: &str, second_factor: bool) -> Vec<PasskeyRecord> {
 fn import(groups: &[&str], users: Vec<UserRecord>, apps: Vec<AppRecord>) -> Import {
     let group =
         |name: &&str| GroupRecord { location: format!("row of {name}"), name: (*name).into(), profile: json!({}) };
-    let records = Records { scopes: Vec::new(), groups: groups.iter().map(group).collect(), users, apps };
+    let records = Records { groups: groups.iter().map(group).collect(), users, apps, ..Records::default() };
     Import { options: Options { source: "csv".into(), ..Options::default() }, records, is_partial: false }
 }
 
@@ -442,4 +442,55 @@ fn recreated_app_and_group_belong_only_to_the_source_that_created_them_again() {
             [is_owner; 2]
         );
     }
+}
+
+#[test]
+fn new_wildcard_does_not_cover_the_host_of_a_skipped_or_deleted_app() {
+    let site = |id: &str, host: &str| AppRecord {
+        client_id: id.into(),
+        profile: json!({ "client_name": id, "protect": true, "origins": [format!("https://{host}")] }),
+        wildcard_app: (id != "all").then(|| "all".into()),
+        ..AppRecord::default()
+    };
+    let skipping = |skipped: &[&str]| {
+        let mut apps = Vec::from(["kept", "deleted", "skipped"].map(|id| site(id, &format!("{id}.lab.example"))));
+        apps.extend([site("issuer", "issuer.example"), site("all", "*.lab.example")]);
+        with_options(import(&[], Vec::new(), apps), |options| options.apps.skip = names(skipped))
+    };
+    let mut cluster = cluster(1);
+    let report = cluster.ask(0, skipping(&["issuer", "skipped", "all"])).expect("valid records");
+    assert_eq!(report.apps.created, 2);
+    cluster.ask(0, DeleteClient { id: "deleted".into() }).expect("it exists");
+
+    let report = cluster.ask(0, skipping(&["issuer", "skipped"])).expect("valid records");
+    assert_eq!(notice_codes(&report, "closed.skipped"), ["host_closed"]);
+    let view = cluster.view(0);
+    for (host, is_open) in [("kept", true), ("other", true), ("deleted", false), ("skipped", false)] {
+        let origin = SiteOrigin::new("https", &format!("{host}.lab.example")).expect("an origin");
+        assert_eq!(view.may_use(USER, view.app_at_site(&origin).expect("an app")).is_ok(), is_open, "{host}");
+    }
+
+    // The skipped app can still be imported, once its substitute is deleted.
+    assert_eq!(plan(&cluster, &skipping(&["issuer"])).errors.len(), 1);
+    cluster.ask(0, DeleteClient { id: "closed.skipped".into() }).expect("it exists");
+    assert!(!plan(&cluster, &skipping(&["issuer", "skipped"])).has_changes);
+    assert_eq!(cluster.ask(0, skipping(&["issuer"])).expect("valid records").apps.created, 1);
+}
+
+#[test]
+fn scope_is_imported_with_its_claims_unless_it_exists() {
+    let scope = |name: &str, claim: &str| {
+        let mut import = import(&[], Vec::new(), Vec::new());
+        import.records.scopes.push((name.into(), String::new()));
+        import.records.scope_claims.insert(name.into(), json!({ claim: { "source": "groups", "claim": claim } }));
+        import
+    };
+    let mut cluster = cluster(1);
+    assert!(cluster.ask(0, scope("cloud", "email")).is_err());
+
+    cluster.ask(0, scope("cloud", "teams")).expect("a valid scope");
+    assert!(plan(&cluster, &scope("cloud", "teams")).notices.is_empty());
+    let report = cluster.ask(0, scope("cloud", "roles")).expect("a valid scope");
+    assert_eq!(notice_codes(&report, "cloud"), ["scope_claims_ignored"]);
+    assert!(cluster.view(0).get::<Scope>("cloud").expect("a scope").claim_mappings.keys().eq(["teams"]));
 }

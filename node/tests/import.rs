@@ -282,7 +282,7 @@ fn apply_deletes_a_large_group_in_batches_only_with_overwrite() {
 }
 
 #[test]
-fn skipped_app_is_reported_if_a_wildcard_covers_its_host() {
+fn skipped_app_is_closed_if_a_wildcard_covers_its_host() {
     let solo = SingleNode::start("");
     let file = path_in(solo.dir.path(), "configuration.yml");
     let configuration = "totp: {disable: true}\nwebauthn: {disable: true}\naccess_control:\n  rules: [\
@@ -292,6 +292,31 @@ fn skipped_app_is_reported_if_a_wildcard_covers_its_host() {
     let users = "users:\n  ada: {displayname: Ada}\n";
     for (app, is_covered) in [("cam.example.org", true), ("cam.example.net", false)] {
         let plan = solo.run_json(&["import", "authelia", "-", &file, "--plan", "--skip-app", app], users);
-        assert_eq!(plan["notes"].to_string().contains("wildcard.example.org"), is_covered, "{plan}");
+        assert_eq!(plan.to_string().contains("host_closed"), is_covered, "{plan}");
     }
+}
+
+#[test]
+fn authelia_import_stores_bypass_entries_and_scope_claims() {
+    let solo = SingleNode::start("");
+    let file = path_in(solo.dir.path(), "configuration.yml");
+    let rule = json!({ "domain": "a.example.org", "policy": "bypass", "methods": "POST", "resources": "^/hook/?$" });
+    let configuration = json!({
+        "totp": { "disable": true },
+        "webauthn": { "disable": true },
+        "access_control": { "default_policy": "one_factor", "rules": [rule] },
+        "identity_providers": { "oidc": {
+            "scopes": { "cloud": { "claims": ["teams"] } },
+            "claims_policies": { "cloud": { "custom_claims": { "teams": { "attribute": "groups" } } } },
+            "clients": [{ "client_id": "cloud", "scopes": ["cloud"], "claims_policy": "cloud" }],
+        } },
+    });
+    std::fs::write(&file, configuration.to_string()).expect("a writable file");
+    let identifiers = path_in(solo.dir.path(), "identifiers.yml");
+    std::fs::write(&identifiers, "identifiers: []").expect("a writable file");
+
+    let command = ["import", "authelia", "-", &file, &identifiers, "--yes", "--skip-app", "cloud"];
+    solo.run_json(&command, "users:\n  ada: {displayname: Ada}\n");
+    assert_eq!(solo.run_json(&["client", "show", "a.example.org"], "")["bypass"], json!(["POST /hook,/hook/$"]));
+    assert!(solo.run_json(&["scope", "show", "cloud"], "").to_string().contains("teams"));
 }

@@ -31,6 +31,9 @@ pub struct ImportedScope {
     pub name: String,
     /// The description shown on the consent page.
     pub description: String,
+    /// The claims that apps receive with the scope, as in the scopes API.
+    #[serde(skip_serializing_if = "Map::is_empty")]
+    pub claim_mappings: Map<String, Value>,
 }
 
 /// A group to import.
@@ -67,6 +70,10 @@ pub struct ImportedApp {
     pub groups: BTreeSet<String>,
     /// Whether users must sign in with a second factor.
     pub second_factor: bool,
+    /// The client ID of a later app in this import whose wildcard covers this app's origins. If this app is skipped or
+    /// was deleted, a closed app receives those origins, so that the wildcard does not.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub wildcard_app: Option<String>,
 }
 
 /// A user to import.
@@ -173,6 +180,10 @@ pub struct ImportOptions {
     pub source: String,
     /// Whether imported users may become administrators or help desk members.
     pub administrators: bool,
+    /// Whether the users are looked up in the connected directory, which provides their passwords, profiles and
+    /// groups. `map_users` then contains the names to look up. Requires the grant `administrators`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub directory: bool,
     /// New usernames. They must be free.
     pub map_users: BTreeMap<String, String>,
     /// New group names. If a group with the new name exists, the imported members join it.
@@ -213,11 +224,11 @@ pub struct ImportReport {
 pub struct ImportCounts {
     /// Records that are created.
     pub created: usize,
-    /// Groups that are mapped to existing groups, and scopes that exist.
+    /// Groups that are mapped to existing groups, and scopes and directory users that exist.
     pub existing: usize,
     /// Records that an earlier import from this source wrote.
     pub already_imported: usize,
-    /// Records that the options skip.
+    /// Records that the options skip, and users who are not in the directory.
     pub skipped: usize,
 }
 

@@ -6,7 +6,8 @@ use serde_json::json;
 
 use super::groups::GroupTarget;
 use super::{
-    AppRecord, Consequence, ImportPass, RecordProblem, check_mapping_unchanged, name_taken_error, subject_in_use,
+    AppRecord, Consequence, ImportPass, Options, RecordProblem, check_mapping_unchanged, name_taken_error,
+    subject_in_use,
 };
 use crate::admin::clients::{self, ClientOptions, new_client};
 use crate::crdt::{Hlc, ReplicaId};
@@ -14,7 +15,9 @@ use crate::fault::{Invalid, Message};
 use crate::login::foreign_hash;
 use crate::mutants::mutate;
 use crate::request::{Change, Context, EarlyExit, Refusal};
-use crate::state::{CellId, Client, ClientAuthMethod, ClientSecret, CollectionValue, View};
+use crate::state::{
+    CellId, Client, ClientAuthMethod, ClientSecret, CollectionValue, SiteOrigin, View, normalized_origin,
+};
 
 /// The kind of an app's marker.
 pub(super) const MARKER_KIND: &str = "app";
@@ -41,6 +44,43 @@ fn apply_changes(state: &mut View, changes: &[Change], stamp: Hlc) {
     }
 }
 
+/// The ID and origins of a closed app that must replace a skipped or deleted one, because this import adds a wildcard
+/// that would cover those origins. Retiring the hosts would protect them only at the shared endpoint.
+pub(super) fn closed_substitute(state: &View, options: &Options, app: &AppRecord) -> Option<(String, Vec<String>)> {
+    let is_pending = |id: &str| !options.apps.skip.contains(id) && !options.was_imported(state, MARKER_KIND, id);
+    if !is_pending(app.wildcard_app.as_deref()?) || is_pending(&app.client_id) {
+        return None;
+    }
+
+    // No wildcard covers the issuer, or the origin of another app.
+    let issuer = SiteOrigin::from_url(&state.config.issuer);
+    let listed = app.profile.get("origins")?.as_array()?.iter();
+    let mut origins = Vec::from_iter(listed.filter_map(|origin| normalized_origin(origin.as_str()?).ok()));
+    origins.retain(|origin| SiteOrigin::parse(origin) != issuer && state.apps_with_origin(origin).next().is_none());
+    (!origins.is_empty()).then(|| (format!("closed.{}", app.client_id), origins))
+}
+
+/// The changes that create the app with this ID.
+fn creation_changes(
+    on: &Context<'_>,
+    id: &str,
+    client: &Client,
+    options: &ClientOptions,
+) -> Result<Vec<Change>, RecordProblem> {
+    match clients::create_client(on, client, options) {
+        Ok((_, changes)) => Ok(changes),
+        Err(EarlyExit::Refused(Refusal::Exists { .. })) => Err(name_taken_error(MARKER_KIND, id)),
+        Err(EarlyExit::Refused(refusal) | EarlyExit::Punished(refusal, _) | EarlyExit::Missing(_, refusal)) => {
+            Err(refusal.into())
+        }
+        Err(EarlyExit::Work(_)) => Err(RecordProblem(Message::new(
+            "import_app_unsupported",
+            "this app cannot be imported: skip it, and add it later",
+            &[],
+        ))),
+    }
+}
+
 impl<'a> ImportPass<'a> {
     pub(super) fn add_apps(&mut self, apps: &'a [AppRecord]) {
         // Each app is checked against the earlier ones of the batch, which may have created what apps share, such as
@@ -55,6 +95,8 @@ impl<'a> ImportPass<'a> {
     }
 
     fn add_app(&mut self, app: &'a AppRecord, on: &Context<'_>) -> Result<(), RecordProblem> {
+        self.add_closed_substitute(app, on)?;
+
         let (options, former_id) = (self.options, app.client_id.as_str());
         if options.apps.skip.contains(former_id) {
             self.report.apps.skipped += 1;
@@ -83,20 +125,7 @@ impl<'a> ImportPass<'a> {
         let has_secret = client.auth_method.has_secret();
         let secret = app.secret.clone().filter(|secret| has_secret && clients::hash_custom_secret(secret).is_ok());
         let client_options = ClientOptions { id: Some(id.to_owned()), secret, rule };
-        let mut changes = match clients::create_client(on, &client, &client_options) {
-            Ok((_, changes)) => changes,
-            Err(EarlyExit::Refused(Refusal::Exists { .. })) => return Err(name_taken_error(MARKER_KIND, id)),
-            Err(EarlyExit::Refused(refusal) | EarlyExit::Punished(refusal, _) | EarlyExit::Missing(_, refusal)) => {
-                return Err(refusal.into());
-            }
-            Err(EarlyExit::Work(_)) => {
-                return Err(RecordProblem(Message::new(
-                    "import_app_unsupported",
-                    "this app cannot be imported: skip it, and add it later",
-                    &[],
-                )));
-            }
-        };
+        let mut changes = creation_changes(on, id, &client, &client_options)?;
         if has_secret && client_options.secret.is_none() {
             let lost = self.replace_secret(app, id, &mut changes)?;
             consequences.extend(lost.map(|reason| Consequence::SecretLost(reason.problem)));
@@ -105,6 +134,19 @@ impl<'a> ImportPass<'a> {
         self.mark_imported(MARKER_KIND, former_id, &self.marker_for(Client::COLLECTION, id))?;
         self.report.apps.created += 1;
         self.add_notices(&app.location, id, consequences);
+        Ok(())
+    }
+
+    /// Creates the [`closed_substitute`] of an app, if it needs one.
+    fn add_closed_substitute(&mut self, app: &AppRecord, on: &Context<'_>) -> Result<(), RecordProblem> {
+        let Some((id, origins)) = closed_substitute(self.on.state, self.options, app) else { return Ok(()) };
+        let client = new_client(&json!({ "client_name": id, "protect": true, "origins": origins }))?;
+        let rule = json!({ "for": [], "second_factor": app.second_factor.then_some("required") });
+        let options = ClientOptions { id: Some(id.clone()), secret: None, rule };
+
+        self.changes.extend(creation_changes(on, &id, &client, &options)?);
+        self.report.apps.created += 1;
+        self.add_notices(&app.location, &id, vec![Consequence::HostClosed]);
         Ok(())
     }
 

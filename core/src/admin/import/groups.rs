@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::json;
+use serde_json::{Value as Json, json};
 
-use super::{Consequence, GroupRecord, ImportPass, RecordProblem, check_mapping_unchanged};
+use super::{Consequence, GroupRecord, ImportPass, RecordProblem, Records, check_mapping_unchanged};
 use crate::admin::apply_json_patch;
 use crate::compact::CollectTree;
 use crate::fault::Message;
@@ -49,14 +49,26 @@ fn apps_by_group(state: &View) -> AppsByGroup<'_> {
 }
 
 impl<'a> ImportPass<'a> {
-    pub(super) fn add_scopes(&mut self, scopes: &[(String, String)]) {
-        for (name, description) in scopes {
-            let outcome = self.add_scope(name, description);
+    pub(super) fn add_scopes(&mut self, records: &Records) {
+        for (name, description) in &records.scopes {
+            let outcome = self.add_scope(name, description, records.scope_claims.get(name));
             self.report_if_failed(&format!("scope {name}"), name, outcome);
         }
     }
 
-    fn add_scope(&mut self, name: &str, description: &str) -> Result<(), RecordProblem> {
+    fn add_scope(&mut self, name: &str, description: &str, claims: Option<&Json>) -> Result<(), RecordProblem> {
+        let mut scope = Scope { description: description.to_owned(), ..Scope::default() };
+        if let Some(claims) = claims.filter(|claims| **claims != json!({})) {
+            scope = apply_json_patch("scope", json!(scope), &json!({ "claim_mappings": claims }))?;
+        }
+
+        // Adding claims to an existing scope would also send them to the apps that already have it.
+        if let Some(existing) = self.on.state.get::<Scope>(name)
+            && !scope.claim_mappings.values().all(|new| existing.claim_mappings.values().any(|old| old == new))
+        {
+            self.add_notices(&format!("scope {name}"), name, vec![Consequence::ScopeClaimsIgnored]);
+        }
+
         if self.options.was_imported(self.on.state, SCOPE_KIND, name) {
             self.report.scopes.already_imported += 1;
             return Ok(());
@@ -65,7 +77,8 @@ impl<'a> ImportPass<'a> {
         if self.on.state.value(Scope::COLLECTION, name).is_some() {
             self.report.scopes.existing += 1;
         } else {
-            self.changes.push(Change::put(name, &Scope { description: description.to_owned() })?);
+            self.on.state.check_scope(name, &scope)?;
+            self.changes.push(Change::put(name, &scope)?);
             self.report.scopes.created += 1;
         }
         self.mark_imported(SCOPE_KIND, name, &ImportMarker::default())
@@ -152,7 +165,9 @@ impl<'a> ImportPass<'a> {
             )));
         }
         let exists = state.get::<Group>(state.group_key(key)).is_some();
-        if exists && !is_mapped {
+        // Sign-ins create the directory's groups, so their existence alone is not a conflict.
+        let is_conflict = self.is_directory_group(key).map_or(exists, |is_same| !is_same);
+        if is_conflict && !is_mapped {
             self.report.joinable_groups.extend((!state.confers_role(state.group_key(key))).then(|| key.to_owned()));
             return Err(RecordProblem(Message::new(
                 "import_group_exists",

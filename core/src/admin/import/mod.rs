@@ -6,6 +6,7 @@
 mod apps;
 mod consistency;
 mod credentials;
+mod directory;
 mod groups;
 mod records;
 mod report;
@@ -48,6 +49,8 @@ struct ImportPass<'a> {
     groups: BTreeMap<&'a str, groups::GroupTarget>,
     /// The groups that this batch creates.
     new_groups: BTreeSet<String>,
+    /// The login names and account IDs of this batch's directory users.
+    directory_users: BTreeSet<String>,
     /// The verified email addresses of the users that this batch creates.
     verified_addresses: BTreeSet<String>,
     /// The values of each `NameID` claim that the users of this batch have.
@@ -73,7 +76,8 @@ impl Import {
     /// What the write would do.
     ///
     /// # Errors
-    /// If the source has no valid name, or the batch is too large. Errors in records are in the report.
+    /// If the source has no valid name, the batch is too large, or a required directory is not connected. Errors in
+    /// records are in the report.
     pub fn plan(&self, on: &Context<'_>) -> Result<Report, Invalid> {
         Ok(self.run_pass(on, self.is_partial)?.report)
     }
@@ -81,6 +85,9 @@ impl Import {
     fn run_pass<'a>(&'a self, on: &'a Context<'a>, assumes_earlier_batches: bool) -> Result<ImportPass<'a>, Invalid> {
         let Import { options, records, is_partial } = self;
         check_name("source", &options.source)?;
+        if options.directory {
+            directory::connected_directory(on.state)?;
+        }
         if records.count() > MAX_IMPORT_BATCH {
             return Err(Invalid::new("records", format!("must contain at most {MAX_IMPORT_BATCH} items")));
         }
@@ -94,11 +101,12 @@ impl Import {
             changes: Vec::new(),
             groups: BTreeMap::new(),
             new_groups: BTreeSet::new(),
+            directory_users: BTreeSet::new(),
             verified_addresses: BTreeSet::new(),
             name_ids: BTreeMap::new(),
         };
         // Users and apps refer to groups, and a user's denials must be written before the apps that they restrict.
-        pass.add_scopes(&records.scopes);
+        pass.add_scopes(records);
         pass.add_groups(&records.groups);
         pass.add_users(&records.users);
         pass.add_apps(&records.apps);
@@ -125,10 +133,12 @@ impl Decision for Import {
         let groups = groups.filter(|name| !options.groups.skip.contains(*name) && is_new(groups::MARKER_KIND, name));
         let apps = records.apps.iter().map(|app| &app.client_id);
         let apps = apps.filter(|id| !options.apps.skip.contains(*id) && is_new(apps::MARKER_KIND, id));
+        let closed = records.apps.iter().filter_map(|app| apps::closed_substitute(before, options, app));
+        let apps = apps.map(|id| options.apps.local_name(id).to_owned()).chain(closed.map(|(id, _)| id));
         let lists = [
             ("users", records.users.iter().filter_map(|user| users::new_login_name(before, options, user)).collect()),
             ("groups", groups.map(|name| options.groups.local_name(name).to_owned()).collect()),
-            ("apps", apps.map(|id| options.apps.local_name(id).to_owned()).collect::<Vec<_>>()),
+            ("apps", apps.collect::<Vec<_>>()),
         ];
         let lists = lists.into_iter().filter(|(_, names)| !names.is_empty());
         let mut details: AuditDetails = lists.map(|(key, names)| (key.to_owned(), json!(names))).collect_tree();

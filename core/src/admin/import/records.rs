@@ -6,6 +6,7 @@ use serde_json::Value as Json;
 use zeroize::Zeroizing;
 
 use crate::login::foreign_hash;
+use crate::request::DirectoryResponse;
 use crate::state::name::normalize_name;
 
 /// How records are imported. The keys of the maps and the names to skip are names in the source.
@@ -15,6 +16,8 @@ pub struct Options {
     pub source: String,
     /// Whether users may become administrators or help desk members.
     pub administrators: bool,
+    /// Whether the users and groups are those of the connected directory. A new username is then the name to look up.
+    pub directory: bool,
     /// The changes to users. Their names also match in [normalized form](form).
     pub users: Selection,
     /// The changes to groups. The members of a group that is mapped to an existing one join that group.
@@ -37,6 +40,8 @@ pub struct Selection {
 pub struct Records {
     /// Each scope's name and description.
     pub scopes: Vec<(String, String)>,
+    /// The claim mappings of those scopes, as a JSON object for each name.
+    pub scope_claims: BTreeMap<String, Json>,
     /// The groups.
     pub groups: Vec<GroupRecord>,
     /// The users.
@@ -73,6 +78,9 @@ pub struct AppRecord {
     pub groups: Option<BTreeSet<String>>,
     /// Whether users must sign in with a second factor.
     pub second_factor: bool,
+    /// The client ID of a later app in this import whose wildcard covers this app's origins. If this app is skipped or
+    /// was deleted, a closed app receives those origins, so that the wildcard does not.
+    pub wildcard_app: Option<String>,
 }
 
 /// A user of the source.
@@ -98,6 +106,8 @@ pub struct UserRecord {
     pub password: Option<Zeroizing<String>>,
     /// This node's hash of `password`. A write requires it for the users in [`Report::unhashed`](super::Report).
     pub own_hash: Option<String>,
+    /// The directory's response, for the users in [`Import::directory_lookups`](super::Import::directory_lookups).
+    pub directory_account: Option<DirectoryResponse>,
     /// The source's hash of the password.
     pub password_hash: Option<Zeroizing<String>>,
     /// The authenticator app.

@@ -30,11 +30,11 @@ pub struct Report {
 pub struct Counts {
     /// Records that are created.
     pub created: usize,
-    /// Groups that are mapped to existing groups, and scopes that exist.
+    /// Groups that are mapped to existing groups, and scopes and directory users that exist.
     pub existing: usize,
     /// Records that an earlier import from this source wrote.
     pub already_imported: usize,
-    /// Records that the options skip.
+    /// Records that the options skip, and users who are not in the directory.
     pub skipped: usize,
 }
 
@@ -113,6 +113,13 @@ pub enum Consequence {
     SecretLost(String),
     #[error("shares the NameID claim {0:?} with another user, so neither can sign in to SAML apps that use it")]
     SharedNameId(String),
+    #[error("{}", host_closed_message().text)]
+    HostClosed,
+    #[error("{}", scope_claims_ignored_message().text)]
+    ScopeClaimsIgnored,
+    /// Concerns a user of the connected directory. The code is the ID of the message without `import_`.
+    #[error("{}", .0.text)]
+    Directory(Message),
 }
 
 impl Consequence {
@@ -138,6 +145,26 @@ impl Consequence {
             Consequence::AppAdmitsNobody => "app_admits_nobody",
             Consequence::SecretLost(_) => "secret_lost",
             Consequence::SharedNameId(_) => "shared_name_id",
+            Consequence::HostClosed => "host_closed",
+            Consequence::ScopeClaimsIgnored => "scope_claims_ignored",
+            Consequence::Directory(message) => message.id.unwrap_or_default().trim_start_matches("import_"),
         }
     }
+}
+
+fn host_closed_message() -> Message {
+    Message::new(
+        "import_host_closed",
+        "admits no one, and keeps a wildcard app from covering the host of a skipped or deleted app",
+        &[],
+    )
+}
+
+fn scope_claims_ignored_message() -> Message {
+    Message::new(
+        "import_scope_claims_ignored",
+        "the existing scope keeps its claims, which differ from the imported ones: change them with \
+         `symbolon scope set`",
+        &[],
+    )
 }

@@ -1,7 +1,8 @@
-//! Converts an ordered list of Authelia's rules to an access rule, if one has exactly the same effect.
+//! Converts an ordered list of Authelia's rules to an access rule, if one admits the same users.
 //!
 //! In Authelia, the first rule that matches a user decides. An access rule admits all users or some groups, except for
-//! denied users, and requires a second factor of all of them or of none.
+//! denied users, and requires a second factor of all of them or of none. Where the rules differ in their factors,
+//! the stricter one applies.
 
 use std::collections::BTreeSet;
 
@@ -35,6 +36,11 @@ impl Policy {
         };
         policy.ok_or_else(|| field.error("must be bypass, one_factor, two_factor or deny"))
     }
+
+    /// Whether the policy admits users after they sign in.
+    pub fn requires_sign_in(self) -> bool {
+        matches!(self, Policy::OneFactor | Policy::TwoFactor)
+    }
 }
 
 /// One of the alternatives in a rule's `subject`.
@@ -43,6 +49,12 @@ enum Subject<'a> {
     Group(&'a str),
     /// A client, or several conditions that must all apply.
     Other,
+}
+
+impl<'a> Subject<'a> {
+    fn group(&self) -> Option<&'a str> {
+        if let Subject::Group(name) = self { Some(name) } else { None }
+    }
 }
 
 /// A rule of `access_control` or of an authorization policy.
@@ -93,6 +105,8 @@ pub struct Access<'a> {
     pub groups: BTreeSet<&'a str>,
     pub denied: BTreeSet<&'a str>,
     pub second_factor: bool,
+    /// Whether some of the rules required only one factor, and others two.
+    pub has_mixed_factors: bool,
     /// Why the rules have no equivalent. If there is any reason, the app admits no users.
     pub problems: Vec<String>,
 }
@@ -104,33 +118,25 @@ impl<'a> Access<'a> {
         let default = end.map_or(default, |end| rules[end].policy);
         let reachable = &rules[..end.unwrap_or(rules.len())];
 
-        // A last rule with the default policy changes nothing, whichever requests it matches.
-        let mut effective = reachable;
-        while let [earlier @ .., last] = effective
-            && last.policy == default
-        {
-            effective = earlier;
-        }
-        let exact = Access::convert(effective, default);
-        if exact.problems.is_empty() {
-            return exact;
+        let mut access = Access::convert(&without_redundant_rules(reachable, default), default);
+        if !access.problems.is_empty() {
+            // The administrator will open the app with a rule of their own. Every denial must survive that, even one
+            // that the default policy made redundant.
+            access = Access { everyone: false, groups: BTreeSet::new(), ..Access::convert(reachable, default) };
         }
 
-        // The administrator will open the app with a rule of their own. Every denial must survive that, even one
-        // that the default policy made redundant.
-        Access { everyone: false, groups: BTreeSet::new(), ..Access::convert(reachable, default) }
+        // A redundant rule may still be the one that requires the second factor.
+        let uses = |policy| default == policy || reachable.iter().any(|rule| rule.policy == policy);
+        access.second_factor = uses(Policy::TwoFactor);
+        access.has_mixed_factors = access.second_factor && uses(Policy::OneFactor);
+        access
     }
 
     /// Converts what has an equivalent, and lists the rest as problems.
     fn convert(rules: &[&Rule<'a>], default: Policy) -> Self {
-        let uses = |policy| default == policy || rules.iter().any(|rule| rule.policy == policy);
-        let mut access =
-            Access { everyone: default != Policy::Deny, second_factor: uses(Policy::TwoFactor), ..Access::default() };
-        if uses(Policy::Bypass) {
+        let mut access = Access { everyone: default != Policy::Deny, ..Access::default() };
+        if default == Policy::Bypass || rules.iter().any(|rule| rule.policy == Policy::Bypass) {
             access.problems.push("some of its requests need no sign-in".to_owned());
-        }
-        if uses(Policy::OneFactor) && uses(Policy::TwoFactor) {
-            access.problems.push("only some of its users need a second factor".to_owned());
         }
 
         let mut subjects = 0;
@@ -182,4 +188,30 @@ impl<'a> Access<'a> {
             self.problems.push(format!("the rule at {} {}", rule.location, problems.join(" and ")));
         }
     }
+}
+
+/// Omits the rules that do not change who is admitted, whichever requests they match.
+fn without_redundant_rules<'r, 'a>(rules: &[&'r Rule<'a>], default: Policy) -> Vec<&'r Rule<'a>> {
+    let mut kept = Vec::new();
+    // The groups that the later rules admit for every request.
+    let mut admitted = BTreeSet::new();
+    for &rule in rules.iter().rev() {
+        let admits = rule.policy.requires_sign_in();
+        let repeats_default = kept.is_empty() && (rule.policy == default || admits && default.requires_sign_in());
+        let repeats_groups = admits
+            && !rule.subjects.is_empty()
+            && rule.subjects.iter().all(|subject| subject.group().is_some_and(|name| admitted.contains(&name)));
+        if repeats_default || repeats_groups {
+            continue;
+        }
+
+        if !admits {
+            admitted.clear();
+        } else if rule.conditions.is_empty() {
+            admitted.extend(rule.subjects.iter().filter_map(Subject::group));
+        }
+        kept.push(rule);
+    }
+    kept.reverse();
+    kept
 }

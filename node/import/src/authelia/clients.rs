@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value, json};
-use symbolon_api::import::{ImportedApp, ImportedScope, Note};
+use symbolon_api::import::{ImportedApp, Note};
 
 use super::access::{Access, Policy, Rule};
 use super::field::Field;
+use super::scopes::ScopePolicies;
 use super::users::Secret;
 use super::{Config, MAX_APPS, Reader};
-use crate::representable::{DEVICE_GRANT, STANDARD_SCOPES, check_redirect_uri, is_https_url, quote_name};
+use crate::representable::{DEVICE_GRANT, check_redirect_uri, is_https_url, quote_name};
 
 const GRANTS: [&str; 4] = ["authorization_code", "client_credentials", "refresh_token", DEVICE_GRANT];
 /// The options that are converted, or that make no difference here. Others are noted unless they are `none`.
@@ -38,7 +39,8 @@ struct ClientConverter<'a> {
 }
 
 impl Reader {
-    pub(super) fn read_clients<'a>(&mut self, config: &Config<'a>) -> Result<(), Note> {
+    /// Adds the clients, and returns their scopes.
+    pub(super) fn read_clients<'a>(&mut self, config: &Config<'a>) -> Result<ScopePolicies<'a>, Note> {
         let clients = config.get(&oidc_option_path("clients"))?;
         if clients.items().len() > MAX_APPS {
             return Err(clients.error(&format!("has more than {MAX_APPS} entries")));
@@ -54,7 +56,7 @@ impl Reader {
             let default = Policy::read(policy.get("default_policy")?, Some(Policy::TwoFactor))?;
             policies.entry(policy.key()).or_insert(Access::from_rules(&Vec::from_iter(&rules), default));
         }
-        let mut scopes = BTreeSet::new();
+        let mut scopes = ScopePolicies::new();
         self.read_each(clients.items(), |reader, field| {
             let policy = field.get("authorization_policy")?;
             let name = Some(policy.text()?).filter(|name| !name.is_empty()).unwrap_or("two_factor");
@@ -63,24 +65,23 @@ impl Reader {
             reader.add_app(app, access);
             Ok(())
         });
-        let scopes = scopes.into_iter().filter(|name| !STANDARD_SCOPES.contains(name));
-        self.source.records.scopes =
-            scopes.map(|name| ImportedScope { name: name.into(), description: name.into() }).collect();
-        Ok(())
+        Ok(scopes)
     }
 
     fn read_client<'a>(
         &mut self,
         field: Field<'a>,
         config: &Config<'a>,
-        scopes: &mut BTreeSet<&'a str>,
+        scopes: &mut ScopePolicies<'a>,
     ) -> Result<ImportedApp, Note> {
         let id = field.get_or_legacy("client_id", "id")?.required_text()?;
         let name = field.get_or_legacy("client_name", "description")?.text()?.trim();
         let mut client = ClientConverter { field, profile: Map::new(), notes: Vec::new() };
         client.set("client_name", if name.is_empty() { id } else { name });
         let secret = client.convert_authentication()?;
-        scopes.extend(client.convert_grants_and_scopes()?);
+        for scope in client.convert_grants_and_scopes()? {
+            scopes.entry(scope).or_default().insert(field.get("claims_policy")?.text()?);
+        }
         client.convert_request_options(config)?;
         client.convert_token_options(config)?;
         let sector = field.get_or_legacy("sector_identifier_uri", "sector_identifier")?.text()?;

@@ -5,9 +5,16 @@
 
 mod access;
 mod clients;
+mod directory;
 mod exports;
 mod field;
 mod files;
+mod hosts;
+mod pattern;
+mod requests;
+#[cfg(test)]
+mod rule_tests;
+mod scopes;
 mod sites;
 mod template;
 #[cfg(test)]
@@ -67,9 +74,13 @@ impl Reader {
         for document in of_kind(FileKind::Users) {
             self.read_users(document.root().get("users")?, &claims)?;
         }
-        self.read_clients(&config)?;
+        let scopes = self.read_clients(&config)?;
+        self.read_scopes(&config, &scopes, &claims);
         self.read_sites(&config)?;
         self.read_exports(documents)?;
+        if self.source.has_directory {
+            self.note_directory_settings(&config)?;
+        }
         if config.is_enabled(&["duo_api"])? {
             let has_no_factor = |user: &&mut ImportedUser| user.totp.is_none() && user.passkeys.is_empty();
             for user in self.source.records.users.iter_mut().filter(has_no_factor) {
@@ -83,12 +94,13 @@ impl Reader {
     fn check_required_files(&mut self, config: &Config<'_>, has: impl Fn(FileKind) -> bool) -> Result<(), Note> {
         let ldap = config.get(&["authentication_backend", "ldap"])?;
         match (has(FileKind::Users), ldap.is_set()) {
-            (false, true) => {
-                let problem = "Authelia reads its users from an LDAP directory, so there is no users file: write one \
-                     from the directory, as the migration guide describes";
-                return Err(note_at(ldap.location(), problem));
+            (false, true) => self.source.has_directory = true,
+            (false, false) => {
+                return Err(note_at(
+                    ALL_FILES,
+                    "the users file is missing: add users_database.yml, or the LDAP configuration",
+                ));
             }
-            (false, false) => return Err(note_at(ALL_FILES, "the users file is missing: add users_database.yml")),
             (true, true) => {
                 self.add_note(ldap.location(), "the LDAP backend is not imported: users come from the file")
             }
@@ -183,8 +195,8 @@ impl Reader {
         let mut denied = Vec::new();
         let mut unknown = Vec::new();
         for name in &access.denied {
-            if let Some(index) = self.users.get(*name) {
-                self.source.records.users[*index].denied_apps.insert(app.client_id.clone());
+            if let Some(index) = self.find_or_add_user(name, &app.location) {
+                self.source.records.users[index].denied_apps.insert(app.client_id.clone());
                 denied.push(quote_name(name));
             } else {
                 unknown.push(quote_name(name));
@@ -199,6 +211,11 @@ impl Reader {
             self.add_note(&app.location, message);
         }
 
+        if access.has_mixed_factors {
+            let message = "the app always requires a second factor, because its rules mix one_factor and two_factor: \
+                 users without one must enroll it";
+            self.add_note(&app.location, message);
+        }
         if !access.problems.is_empty() {
             let reasons = access.problems.join("; ");
             let remedy = "choose groups that respect these rules, and run `symbolon app set APP for=GROUP`";

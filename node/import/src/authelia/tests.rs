@@ -52,7 +52,7 @@ fn parse(files: &[&[u8]]) -> ParseResult {
     read(&files.iter().enumerate().map(file).collect::<Vec<_>>())
 }
 
-fn parse_with(users: &str, config: &str) -> ParseResult {
+pub(super) fn parse_with(users: &str, config: &str) -> ParseResult {
     parse(&[users, config, IDENTIFIERS, TOTP, WEBAUTHN].map(str::as_bytes))
 }
 
@@ -72,7 +72,7 @@ fn client(options: &str) -> ParseResult {
     parse_with(USERS, &format!("identity_providers:\n  oidc:\n    clients:\n      - {{client_id: app, {options}}}\n"))
 }
 
-fn has_note(source: &ParsedExport, text: &str) -> bool {
+pub(super) fn has_note(source: &ParsedExport, text: &str) -> bool {
     source.notes.iter().any(|note| note.message.contains(text))
 }
 
@@ -134,7 +134,17 @@ fn a_missing_export_is_an_error_that_names_its_command() {
     assert!(unused.unwrap().notes.is_empty());
     let alone = parse(&[USERS, TOTP, WEBAUTHN].map(str::as_bytes)).unwrap();
     assert!(has_note(&alone, "configuration.yml") && has_note(&alone, "identifiers export"));
-    assert!(errors(parse(&[b"authentication_backend:\n  ldap: {base_dn: dc=example}"]))[0].message.contains("LDAP"));
+}
+
+#[test]
+fn directory_users_come_from_the_exports_in_any_spelling() {
+    let config = "authentication_backend:\n  ldap: {base_dn: dc=example}";
+    assert_eq!(errors(parse(&[config.as_bytes()])).len(), 2, "the exports of both factors are required");
+    assert!(!parse_with(USERS, config).unwrap().has_directory);
+
+    let source = parse(&[config, TOTP, &WEBAUTHN.replace("ada", "Ada")].map(str::as_bytes)).unwrap();
+    let [ada] = &source.records.users[..] else { panic!("one user") };
+    assert!(source.has_directory && ada.totp.is_some() && ada.passkeys.len() == 1);
 }
 
 #[test]
@@ -226,7 +236,7 @@ identity_providers:
 }
 
 #[test]
-fn rules_are_converted_exactly_or_admit_no_users() {
+fn rules_admit_the_same_users_or_none() {
     let closed = |second_factor| json!([false, [], second_factor, []]);
     let many = format!("{{policy: one_factor, subject: [{}]}}", "group:a, ".repeat(MAX_SUBJECTS + 1));
     let cases = [
@@ -236,7 +246,7 @@ fn rules_are_converted_exactly_or_admit_no_users() {
         ("deny", "{subject: group:a}, {policy: deny, subject: group:b}", json!([false, ["a"], true, []])),
         ("two_factor", "{policy: deny}, {subject: group:a}", closed(false)),
         ("two_factor", "{policy: deny, subject: group:a}", closed(true)),
-        ("two_factor", "{policy: one_factor, subject: group:a}", closed(true)),
+        ("two_factor", "{policy: one_factor, subject: group:a}", json!([true, [], true, []])),
         ("one_factor", "{policy: deny, networks: [10.0.0.0/8]}", closed(false)),
         ("deny", "{subject: [[group:a, group:b]]}", closed(true)),
         ("deny", "{subject: 'group:a,group:b'}", closed(true)),
@@ -311,16 +321,16 @@ access_control:
     let summary =
         |app: &ImportedApp| json!([app.client_id, app.everyone, app.groups, app.profile.get("public_paths")]);
     let expected = json!([
-        ["wildcard.example.org", false, ["staff"], null],
         ["a.example.com", true, [], null],
         ["a.example.net", false, [], null],
         ["b.example.com", false, [], null],
         ["feed.example.org", false, ["staff"], ["/index"]],
         ["secret.example.org", false, [], null],
         ["wiki.example.org", false, ["staff"], ["/a.b/", "/api", "/api/"]],
+        ["wildcard.example.org", false, ["staff"], null],
     ]);
     assert_eq!(Value::from_iter(apps.iter().map(summary)), expected);
-    assert_eq!(apps[0].profile["origins"], json!(["https://*.example.org"]));
+    assert_eq!(apps[6].profile["origins"], json!(["https://*.example.org"]));
 }
 
 #[test]
@@ -332,14 +342,12 @@ fn a_bypass_rule_without_an_equivalent_requires_a_sign_in_instead() {
     let restricted = "{domain: a.example.org, policy: deny, subject: user:ada}";
     let cases = [
         (resources("'^/api/.*$'"), json!(["/api/"]), false),
-        (resources("'^/api/.*$', '^/health/$', '^/$', '/feed/', '^.*$', '^/', '^/a/|/b/'"), json!(["/api/"]), true),
-        (resources("'^/api.*$', '^/rpc', '^/a\\.*', '^/b/?.*$'"), json!(["/api", "/api/", "/rpc", "/rpc/"]), true),
+        (resources("'^/api/.*$', '/feed/', '^.*$', '^/', '^/a/|/b/'"), json!(["/a/", "/api/"]), true),
+        (resources("'^/api.*$', '^/rpc', '^/a\\.*'"), json!(["/api", "/api/", "/rpc", "/rpc/"]), true),
         (resources(&many), json!(first), true),
-        (bypass("networks: [10.0.0.0/8]"), Value::Null, true),
-        (bypass("methods: [GET], resources: ['^/api/.*$']"), Value::Null, true),
-        (format!("{}, {}", bypass("methods: [OPTIONS]"), resources("'^/api/'")), json!(["/api/"]), true),
+        (format!("{}, {}", bypass("query: [{key: a}]"), resources("'^/api/'")), json!(["/api/"]), true),
         (format!("{restricted}, {}", resources("'^/api/'")), Value::Null, true),
-        ("{domain_regex: '^b', policy: bypass, resources: ['^/api/']}".to_owned(), Value::Null, true),
+        ("{domain_regex: '^a', policy: bypass, resources: ['^/api/']}".to_owned(), Value::Null, true),
     ];
     for (rules, public_paths, is_noted) in cases {
         let last = "{domain: a.example.org, policy: two_factor, subject: group:staff}";

@@ -25,8 +25,8 @@ const ADDRESS_KEYS: [&str; 5] = ["country", "locality", "postal_code", "region",
 
 /// The extra attribute from which a custom claim gets its value.
 pub struct Attribute<'a> {
-    name: &'a str,
-    value_type: &'a str,
+    pub name: &'a str,
+    pub value_type: &'a str,
 }
 
 /// The attribute of each custom claim.
@@ -62,6 +62,7 @@ impl Reader {
     /// The custom claims that come from extra attributes. The others are noted.
     pub(super) fn custom_claims<'a>(&mut self, config: &Config<'a>) -> Result<Claims<'a>, Note> {
         let attributes = config.get(&["authentication_backend", "file", "extra_attributes"])?;
+        let scope_claims = super::scopes::listed_claims(config);
         let mut claims = Claims::new();
         for policy in config.get(&oidc_option_path("claims_policies"))?.entries()? {
             for claim in policy.get("custom_claims")?.entries()? {
@@ -69,6 +70,10 @@ impl Reader {
                 let name = or(claim.get("name")?.text()?, claim.key());
                 let attribute = or(claim.get("attribute")?.text()?, claim.key());
                 let definition = attributes.get(attribute)?;
+                if !definition.is_set() && scope_claims.contains(name) {
+                    // Its scope converts it, or has a note.
+                    continue;
+                }
                 let outcome = if !definition.is_set() {
                     "is not imported, because its value is not an extra attribute of the users file"
                 } else if claims.get(name).is_some_and(|other| other.name != attribute) {
@@ -80,7 +85,7 @@ impl Reader {
                         name,
                         Attribute { name: attribute, value_type: definition.get("value_type")?.text()? },
                     );
-                    "is sent to every app that has the scope profile, and not with a scope of its own"
+                    "is sent to every app that has the scope profile"
                 };
                 self.add_note(claim.location(), format!("the claim {} {outcome}", quote_name(name)));
             }

@@ -95,7 +95,8 @@ impl<'a> RealmScopes<'a> {
     pub fn scope_records(&self, names: BTreeSet<String>) -> Vec<ImportedScope> {
         let record = |name: String| {
             let description = self.definitions.get(&*name).and_then(|scope| non_empty(scope.description.as_ref()));
-            ImportedScope { description: description.unwrap_or(&name).replace(char::is_control, " "), name }
+            let description = description.unwrap_or(&name).replace(char::is_control, " ");
+            ImportedScope { name, description, ..ImportedScope::default() }
         };
         names.into_iter().filter(|name| !STANDARD_SCOPES.contains(&&**name)).map(record).collect()
     }

@@ -24,7 +24,7 @@ use super::connection::RemoteNode;
 use super::edit::{self, ReadMode};
 use super::import_plan::{self, ImportPlan};
 use super::import_realm::{REALMS_PATH, RealmArgs};
-use super::{WaitArgs, import_repair, read_receipt, replication_note, show};
+use super::{AppliedChange, WaitArgs, import_repair, read_receipt, replication_note, show};
 use crate::cli::reply::Reply;
 use crate::cli::{Failure, confirm};
 
@@ -173,15 +173,18 @@ impl ImportArgs {
         self.check_usage()?;
         let mut options = self.options()?;
         let parsed = read(&read_files(&self.files)?);
-        let ParsedExport { mut records, mut notes, realm } =
+        let ParsedExport { mut records, mut notes, realm, has_directory } =
             parsed.map_err(|errors| ImportPlan::from_errors(errors).report_failure(node))?;
         if realm.is_some() {
             keycloak::rename_client_references(&mut records, &options.map_apps);
         }
         let default = || realm.as_ref().map_or_else(|| format.to_owned(), |realm| format!("{format}/{realm}"));
         options.source = self.source.clone().unwrap_or_else(default);
+        options.directory = has_directory;
+        if has_directory && self.invite {
+            return Err(Failure::Usage("directory users keep their passwords: remove --invite".into()));
+        }
         notes.extend(self.skipped_denials(&records));
-        notes.extend(self.skipped_sites(&records));
         let invitees = self.invitees(node, &records).await?;
         let updates = self.take_updates(node, &mut records, &options).await?;
         let batches =
@@ -199,11 +202,19 @@ impl ImportArgs {
         let creates = plan.report.has_changes || new_realm.is_some();
         let has_changes = creates || !plan.updates.is_empty() || self.invite;
         if !self.confirm_plan(node, &plan, has_changes, if self.invite { "Import and invite?" } else { "Import?" })? {
+            // An earlier run may have ended before all nodes had the import.
+            if has_directory && !self.plan {
+                return self.wait_for_all_nodes(node, &options).await?.replicated;
+            }
             return Ok(());
         }
         let mut replicated = Ok(());
         if creates {
-            let applied = read_receipt(self.write(node, new_realm, &batches).await?, &self.wait)?;
+            let reply = self.write(node, new_realm, &batches).await?;
+            let applied = match has_directory {
+                true => self.wait_for_all_nodes(node, &options).await?,
+                false => read_receipt(reply, &self.wait)?,
+            };
             if !node.json {
                 plan.print_outcome(
                     node,
@@ -213,6 +224,24 @@ impl ImportArgs {
             replicated = applied.replicated;
         }
         self.update_and_invite(node, ImportPlan { imported: true, ..plan }, &invitees).await.and(replicated)
+    }
+
+    /// Waits until an import of directory users has replicated, by default to all peers.
+    async fn wait_for_all_nodes(&self, node: &RemoteNode, options: &ImportOptions) -> Result<AppliedChange, Failure> {
+        let mut wait = self.wait.clone();
+        wait.wait.get_or_insert_with(|| "all".to_owned());
+
+        // A request without changes waits for all of the node's data, including the revocations of every batch.
+        let empty = ImportRequest { options: options.clone(), records: Records::default(), partial: true };
+        let reply = post_batch(node, &format!("/api/admin/import{}", wait.query()?), &empty).await?;
+        let applied = read_receipt(reply, &wait)?;
+        if applied.receipt.held_by.len() < applied.receipt.peers {
+            eprintln!(
+                "WARNING: a node that lacks the import accepts directory passwords without the second factor. \
+                 Repeat this command to wait for all nodes."
+            );
+        }
+        Ok(applied)
     }
 
     async fn repair_realm(&self, node: &RemoteNode, options: &keycloak::RealmOptions) -> Result<(), Failure> {
@@ -313,26 +342,6 @@ impl ImportArgs {
         notes
     }
 
-    /// Notes the skipped forward auth apps whose host falls to a wildcard app, which may admit more users.
-    fn skipped_sites(&self, records: &Records) -> Vec<Note> {
-        let mut notes = Vec::new();
-        for app in records.apps.iter().filter(|app| self.skip_app.contains(&app.client_id)) {
-            let origin = app.profile.get("origins").and_then(|origins| origins[0].as_str());
-            let Some((_, domain)) = origin.and_then(|origin| origin.split_once('.')) else { continue };
-            let origins = json!([format!("https://*.{domain}")]);
-            let wildcard = records.apps.iter().find(|other| other.profile.get("origins") == Some(&origins));
-            let Some(wildcard) = wildcard.filter(|other| !self.skip_app.contains(&other.client_id)) else { continue };
-
-            let message = format!(
-                "the app is skipped, so the rules of {} apply to its host, and may admit more users: import the app, \
-                 unless another app already protects this host",
-                wildcard.client_id
-            );
-            notes.push(symbolon_import::note_at(&app.location, message));
-        }
-        notes
-    }
-
     /// The normalized names of the users whom `--invite` covers.
     async fn invitees(&self, node: &RemoteNode, records: &Records) -> Result<BTreeSet<String>, Failure> {
         if !self.invite {
@@ -403,6 +412,7 @@ impl ImportArgs {
         Ok(ImportOptions {
             source: String::new(),
             administrators: self.administrators,
+            directory: false,
             map_users: map("user", &self.map_user, &self.skip_user)?,
             map_groups: map("group", &self.map_group, &self.skip_group)?,
             map_apps: map("app", &self.map_app, &self.skip_app)?,
@@ -441,12 +451,18 @@ impl ImportArgs {
         }
         let bar = progress_bar("Importing", batches);
         for (index, batch) in batches.iter().enumerate() {
-            let path = format!("/api/admin/import{}", if index + 1 == batches.len() { query.as_str() } else { "" });
+            // An import of directory users waits in a request of its own.
+            let waits = index + 1 == batches.len() && !batch.options.directory;
+            let path = format!("/api/admin/import{}", if waits { query.as_str() } else { "" });
             let interrupted = |failure: Failure| {
                 let remedy = "the import is incomplete: run the same command again to finish it";
                 Failure::Failed(format!("{}\n{remedy}", failure.message()))
             };
-            last = Some(post_batch(node, &path, batch).await.map_err(interrupted)?);
+            let reply = post_batch(node, &path, batch).await.map_err(interrupted)?;
+            if index + 1 < batches.len() {
+                super::site_hosts::warn_of_wildcard_nodes(&reply.decode()?);
+            }
+            last = Some(reply);
             bar.inc(record_count(batch));
         }
         last.ok_or_else(|| Failure::Failed(import_plan::UNCHANGED_MESSAGE.into()))

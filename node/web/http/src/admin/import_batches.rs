@@ -143,6 +143,7 @@ fn to_core_options(options: ImportOptions) -> Options {
     Options {
         source: options.source,
         administrators: options.administrators,
+        directory: options.directory,
         users: Selection { map: options.map_users, skip: options.skip_users },
         groups: Selection { map: options.map_groups, skip: options.skip_groups },
         apps: Selection { map: options.map_apps, skip: options.skip_apps },
@@ -152,6 +153,7 @@ fn to_core_options(options: ImportOptions) -> Options {
 fn to_core_records(Records { scopes, groups, apps, users }: Records) -> import::Records {
     let groups = groups.into_iter();
     import::Records {
+        scope_claims: scopes.iter().map(|scope| (scope.name.clone(), scope.claim_mappings.clone().into())).collect(),
         scopes: scopes.into_iter().map(|scope| (scope.name, scope.description)).collect(),
         groups: groups
             .map(|group| GroupRecord { location: group.location, name: group.name, profile: group.profile.into() })
@@ -173,6 +175,7 @@ fn to_user_record(user: ImportedUser) -> UserRecord {
         administrator: user.administrator,
         password: user.password,
         own_hash: None,
+        directory_account: None,
         password_hash: user.password_hash,
         totp: user.totp.map(|totp| TotpRecord {
             secret: totp.secret,
@@ -192,9 +195,16 @@ fn to_passkey_record(passkey: ImportedPasskey) -> PasskeyRecord {
 }
 
 fn to_app_record(app: ImportedApp) -> AppRecord {
-    let ImportedApp { location, client_id, profile, secret, secret_hash, everyone, groups, second_factor } = app;
-    let groups = (!everyone).then_some(groups);
-    AppRecord { location, client_id, profile: profile.into(), secret, secret_hash, groups, second_factor }
+    AppRecord {
+        location: app.location,
+        client_id: app.client_id,
+        profile: app.profile.into(),
+        secret: app.secret,
+        secret_hash: app.secret_hash,
+        groups: (!app.everyone).then_some(app.groups),
+        second_factor: app.second_factor,
+        wildcard_app: app.wildcard_app,
+    }
 }
 
 fn to_api_note(RecordError { location, message, reason }: RecordError) -> Note {
