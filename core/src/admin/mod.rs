@@ -37,6 +37,7 @@ mod roles;
 pub mod scim;
 mod sessions;
 mod settings;
+mod site_hosts;
 mod user_status;
 mod users;
 
@@ -85,6 +86,7 @@ pub use rename::{RenameGroup, RenameUser};
 pub use roles::SetRoleGroups;
 pub use sessions::{EndAppAccess, EndListedSession, EndSession, EndSessions, RevokeEverything};
 pub use settings::{RemoveSettings, SaveSettings, SectionUpdate};
+pub use site_hosts::{ReleaseHost, shared_host_warnings};
 pub use user_status::UserStatus;
 pub(crate) use users::import_users;
 pub use users::{AddUser, DeleteUser, EditUser, Password, SetDisabled, UpdateUser, import_users_file};

@@ -8,8 +8,8 @@ use crate::crypto::Secret32;
 use crate::fault::Invalid;
 use crate::mutants::mutate;
 use crate::state::{
-    AppSessions, CellId, Collection, CollectionValue, EntryId, EntryKind, EntryValue, GrantId, Membership, Namespace,
-    ObjectKind, Ownership, PinnedPeer, Profile, ScimMark, Statement, StatementKind, Value, View, status,
+    AppHost, AppSessions, CellId, Collection, CollectionValue, EntryId, EntryKind, EntryValue, GrantId, Membership,
+    Namespace, ObjectKind, Ownership, PinnedPeer, Profile, ScimMark, Statement, StatementKind, Value, View, status,
 };
 use crate::time::Wall;
 
@@ -117,6 +117,13 @@ impl Change {
 
     pub(crate) fn scim_mark(id: String) -> Change {
         Change::Put(CellId::of::<ScimMark>(id), ScimMark::value())
+    }
+
+    /// Marks a forward auth host, which is then retired whenever no app lists it. `None` if this build has no marks.
+    pub(crate) fn mark_host(state: &View, host: &str, app: &str) -> Option<Change> {
+        // The app's ID is only informative, so one that cannot be stored must not prevent the mark.
+        let mark = Change::put(host, &AppHost { app: app.to_owned() });
+        mark.or_else(|_| Change::put(host, &AppHost::default())).ok().filter(|_| state.knows(AppHost::COLLECTION))
     }
 
     /// Writes an item to its collection.

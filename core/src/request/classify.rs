@@ -1,8 +1,8 @@
-//! Classifies changes as revocations, so that an administrator can be warned if one has not replicated.
+//! Recognizes the changes that restrict access, so that an administrator can be warned if one has not replicated.
 
 use super::Change;
 use crate::state::{
-    AppDenial, AppPassword, AppRule, CellId, Client, ClientSecret, Collection, CollectionValue, Consent,
+    AppDenial, AppHost, AppPassword, AppRule, CellId, Client, ClientSecret, Collection, CollectionValue, Consent,
     CutoffSubject, EntryKind, ExchangeRule, Membership, Passkey, StatementKind, TrustedIssuer, UpstreamIdentity,
     Value, View, status,
 };
@@ -53,6 +53,19 @@ pub fn is_revocation(changes: &[Change], before: &View) -> bool {
         | Change::MarkRolledBack
         | Change::ClearClone
         | Change::RotateSigningKey => false,
+    })
+}
+
+/// Returns true if the changes take a forward auth host away from another app's wildcard. A node that lacks them still
+/// applies the wildcard's rule to that host.
+pub fn overrides_wildcard(changes: &[Change], before: &View) -> bool {
+    changes.iter().any(|change| match change {
+        Change::Put(cell, mark) if cell.collection == AppHost::COLLECTION => {
+            let is_other_app = |app: &str| mark.read::<AppHost>().is_none_or(|mark| mark.app != app);
+            before.apps_with_host(&cell.id).next().is_none()
+                && before.wildcard_app(&cell.id).is_some_and(is_other_app)
+        }
+        _ => false,
     })
 }
 

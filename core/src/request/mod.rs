@@ -22,7 +22,7 @@ use serde_json::{Map, Value};
 
 pub use arbiter::{ArbiterReply, ArbiterRequest};
 pub use change::Change;
-pub use classify::is_revocation;
+pub use classify::{is_revocation, overrides_wildcard};
 pub use decision::{Decision, DecisionResult, EarlyExit};
 pub use outcome::{
     Context, DirectoryQuery, DirectoryResponse, FailedCall, Outcome, Unavailable, UpstreamRequest, UrlSource, Work,

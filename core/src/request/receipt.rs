@@ -44,6 +44,9 @@ pub struct Receipt {
     pub last_cutoff: u64,
     /// Whether this node has left or was expelled. Members that know this reject its changes.
     pub is_former_member: bool,
+    /// If the change [overrides a wildcard](super::overrides_wildcard), the names of the peers that have not
+    /// acknowledged it. The node's HTTP interface sets this.
+    pub wildcard_nodes: Vec<String>,
 }
 
 impl Receipt {

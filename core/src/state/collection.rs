@@ -111,6 +111,7 @@ pub const COLLECTIONS: &[CollectionInfo] = &[
     typed_collection::<super::Ownership>(CommitE7f74b7, By(guard::guard_ownership)),
     typed_collection::<super::AppliedMark>(CommitE7f74b7, Ordinary),
     typed_collection::<super::AppOrigin>(CommitE7f74b7, Ordinary),
+    typed_collection::<super::AppHost>(Release::Current, Ordinary),
     typed_collection::<UpstreamIdentity>(Commit12eaf8d, By(guard::guard_upstream_identity)),
     typed_collection::<super::ScimRecord>(Release::Current, Ordinary),
     typed_collection::<super::ScimMark>(Release::Current, Ordinary),

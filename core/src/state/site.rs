@@ -112,7 +112,7 @@ impl SiteOrigin {
     }
 
     /// The wildcard that covers this origin. As in certificates, `*` stands for exactly one label.
-    fn covering_wildcard(&self) -> Option<String> {
+    pub(super) fn covering_wildcard(&self) -> Option<String> {
         let (scheme, rest) = self.0.split_once("://")?;
         Some([scheme, "://*.", rest.split_once('.')?.1].concat())
     }
@@ -231,7 +231,7 @@ impl View {
         self.ids(AppOrigin::COLLECTION, "").next().is_some()
     }
 
-    fn is_issuer_origin(&self, site: &SiteOrigin) -> bool {
+    pub(super) fn is_issuer_origin(&self, site: &SiteOrigin) -> bool {
         SiteOrigin::from_url(&self.config.issuer).as_ref() == Some(site)
     }
 

@@ -160,6 +160,7 @@ impl World {
         self.view.cells.write(self.replica_id(), cell.clone(), value, hlc);
         self.view.update_user_name_index(&cell);
         self.view.update_settings_index(&cell);
+        self.view.update_host_index(&cell);
     }
 
     pub fn remove<T: CollectionValue>(&mut self, id: &str) {

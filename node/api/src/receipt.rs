@@ -22,6 +22,10 @@ pub struct Receipt {
     /// request on a member.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub not_a_member: Option<bool>,
+    /// If the change adds a forward auth host below a wildcard, the names of the peers that had not stored it when the
+    /// wait ended. They may still apply the wildcard's access rule to that host.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub wildcard_nodes: Vec<String>,
     /// A consequence of the change that requires attention.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,

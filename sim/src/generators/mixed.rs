@@ -23,6 +23,7 @@ use crate::workload::{APPS, CALLERS, EDITED_APPS, EDITED_USERS, Operation, USERS
 
 const RNG_KEY: u64 = 73;
 const SUPPLEMENT_RNG_KEY: u64 = 76;
+const SHARED_SITES_RNG_KEY: u64 = 112;
 /// The population is created at these times. The second attempt completes what a starting cluster refused.
 const SETUP_MS: [u64; 2] = [700, 2_800];
 const FIRST_OPERATION_MS: u64 = 1_300;
@@ -123,12 +124,31 @@ pub fn generate_mixed(seed: u64, is_turmoil: bool) -> Plan {
     if matches!(seed % 40, 4 | 21) {
         steps.extend(supplementary_steps(seed, nodes, &windows, &mix.callers));
     }
+    if matches!(seed % 40, 14 | 31) {
+        steps.extend(shared_site_steps(seed, nodes, &windows));
+    }
     with_steps(plan, steps)
 }
 
 /// Steps of [`Operation::supplementary`]. They have their own random draws, so the plan's other steps stay the same.
 pub(super) fn supplementary_steps(seed: u64, nodes: u64, windows: &[Range<u64>], callers: &[&str]) -> Vec<Step> {
-    let operations = Vec::from_iter(Operation::supplementary().flat_map(|it| std::iter::repeat_n(it, it.weight)));
+    extra_steps(Operation::supplementary(), KeyedRng::new(seed, SUPPLEMENT_RNG_KEY), nodes, windows, callers)
+}
+
+/// Steps of [`Operation::for_shared_sites`]. The operator sends most, because other steps can lock out any user.
+fn shared_site_steps(seed: u64, nodes: u64, windows: &[Range<u64>]) -> Vec<Step> {
+    let callers = ["", "", "", CALLERS[0]];
+    extra_steps(Operation::for_shared_sites(), KeyedRng::new(seed, SHARED_SITES_RNG_KEY), nodes, windows, &callers)
+}
+
+fn extra_steps(
+    operations: impl Iterator<Item = &'static Operation>,
+    rng: KeyedRng,
+    nodes: u64,
+    windows: &[Range<u64>],
+    callers: &[&str],
+) -> Vec<Step> {
+    let operations = Vec::from_iter(operations.flat_map(|it| std::iter::repeat_n(it, it.weight)));
     let generate = |rng: KeyedRng| {
         let (operation, window) =
             (pick(rng.at(0), &operations), &windows[rng.at(1).below(windows.len() as u64) as usize]);
@@ -141,7 +161,7 @@ pub(super) fn supplementary_steps(seed: u64, nodes: u64, windows: &[Range<u64>],
         };
         step(rng.at(4).between(window.start, window.end), rng.at(5).below(nodes), perform.into())
     };
-    (0..48).map(|number| generate(KeyedRng::new(seed, SUPPLEMENT_RNG_KEY).at(number))).collect()
+    (0..48).map(|number| generate(rng.at(number))).collect()
 }
 
 /// A plan in which one or two changes race with each other, and with routine operations on the other side of a
@@ -178,6 +198,7 @@ pub fn generate_race(seed: u64, is_turmoil: bool) -> Plan {
         }
     }
     steps.extend(supplementary_steps(seed, nodes, &windows, &mix.callers));
+    steps.extend(shared_site_steps(seed, nodes, &windows));
     with_steps(plan, steps)
 }
 

@@ -6,14 +6,14 @@ use serde_json::{Value as Json, json};
 use super::values::AuditFields;
 use crate::compact::CollectTree;
 use crate::state::{
-    Alias, AliasOwner, ApiToken, AppCertificates, AppDenial, AppLogo, AppOrigin, AppPassword, AppRule, AppliedMark,
-    Authenticator, CellId, Client, ClientSecret, ClusterPolicies, Collection, CollectionInfo, CollectionValue,
-    Consent, Credential, EmailChange, Enrolments, Exposure, FactorResets, FailoverRecord, FormerSubjects,
-    GeneralSection, Group, Guard, ImportMarker, ImportedPassword, ImportedSecret, InvitationUse, McpServerMark,
-    Membership, Namespace, ObjectKind, OffboardingRecord, OffboardingSchedule, Ownership, Passkey, PasskeyHandle,
-    Profile, RecoveryCodes, RoleGroups, SamlCertificate, ScimMark, ScimRecord, Scope, SectionName, SentInvitation,
-    SettingValue, SharedSecrets, SiteLogo, StoredSection, Sub, SubjectOwner, SubjectSalt, TotpKey, UpstreamIdentity,
-    UserInvitation, UsersFileMarker, Value, View, status,
+    Alias, AliasOwner, ApiToken, AppCertificates, AppDenial, AppHost, AppLogo, AppOrigin, AppPassword, AppRule,
+    AppliedMark, Authenticator, CellId, Client, ClientSecret, ClusterPolicies, Collection, CollectionInfo,
+    CollectionValue, Consent, Credential, EmailChange, Enrolments, Exposure, FactorResets, FailoverRecord,
+    FormerSubjects, GeneralSection, Group, Guard, ImportMarker, ImportedPassword, ImportedSecret, InvitationUse,
+    McpServerMark, Membership, Namespace, ObjectKind, OffboardingRecord, OffboardingSchedule, Ownership, Passkey,
+    PasskeyHandle, Profile, RecoveryCodes, RoleGroups, SamlCertificate, ScimMark, ScimRecord, Scope, SectionName,
+    SentInvitation, SettingValue, SharedSecrets, SiteLogo, StoredSection, Sub, SubjectOwner, SubjectSalt, TotpKey,
+    UpstreamIdentity, UserInvitation, UsersFileMarker, Value, View, status,
 };
 
 /// The fields for the current name of a user and of a group.
@@ -25,6 +25,7 @@ const CELL_ID_SEPARATOR: char = '\u{1f}';
 /// Indexes, status records, revocation marks, and parts of credentials whose main cell changes with them.
 const INTERNAL_COLLECTIONS: &[Collection] = &[
     AliasOwner::COLLECTION,
+    AppHost::COLLECTION,
     AppOrigin::COLLECTION,
     AppliedMark::COLLECTION,
     Enrolments::COLLECTION,

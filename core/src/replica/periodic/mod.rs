@@ -5,3 +5,4 @@ mod offboarding;
 mod policies;
 mod roles;
 mod scim;
+mod site_hosts;

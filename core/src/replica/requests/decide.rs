@@ -15,7 +15,7 @@ use crate::replica::parts::{ChangeScope, Continuation, DeferredEffect, PullResul
 use crate::replica::{CallId, Effect, Fact, Replica};
 use crate::request::{
     Actor, AnyQuestion, AnyResponse, Change, Context, Outcome, Question, RequiredAcks, Unavailable, Work, WorkResult,
-    WorkResults, WriteConcern,
+    WorkResults, WriteConcern, overrides_wildcard,
 };
 use crate::state::{Activity, FIRST_FACTOR_AUTHOR, LookupQuorum, MAX_SESSION_CLIENTS, MissingData, View, WriteKind};
 
@@ -27,6 +27,10 @@ const MAX_UPSTREAM_CALLS: usize = MAX_DEFERRALS + 3 * crate::config::MAX_GITHUB_
 /// The default write concern for changes that end a grant: wait briefly for reachable peers to store them.
 const REACHABLE_CONCERN: WriteConcern =
     WriteConcern { holders: RequiredAcks::Reachable, within: Duration::from_millis(200) };
+
+/// The default write concern for a new host below a wildcard, to which every other node applies the wrong rule.
+const WILDCARD_CONCERN: WriteConcern =
+    WriteConcern { holders: RequiredAcks::All, within: Duration::from_millis(500) };
 
 /// The write concern for changes that a majority must store before a decision. An app waits this long for its tokens
 /// without retrying.
@@ -260,7 +264,10 @@ impl Replica {
         // The response waits for reachable peers to store the end of the grant. An attacker with a stolen code or
         // token thus learns of the revocation only when those peers reject it too.
         let ends_grant = changes.iter().any(Change::ends_grant);
-        let concern = pending.concern.or(ends_grant.then_some(REACHABLE_CONCERN));
+        let concern = pending
+            .concern
+            .or_else(|| overrides_wildcard(&changes, self.journal.head()).then_some(WILDCARD_CONCERN))
+            .or(ends_grant.then_some(REACHABLE_CONCERN));
         let mut basis = ChangeScope::default();
         // Spending a single-use factor is part of a sign-in, which has its own audit entry. So has a session's first
         // use of an app.

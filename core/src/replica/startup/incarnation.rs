@@ -297,6 +297,7 @@ impl Replica {
         self.maintain_roster();
         self.start_policy_grace_periods();
         self.maintain_role_groups();
+        self.mark_app_hosts();
         self.run_due_offboardings();
         self.purge_expired();
         self.purge_deletion_markers();

@@ -12,6 +12,7 @@ use crate::crdt::{Cell, Dot, Hlc, NodeId, ReplicaId, Sibling};
 use crate::fault::Invalid;
 use crate::mutants::{Mutant, trigger};
 use crate::state::cell_id::CellName;
+use crate::state::site_host::HostIndex;
 use crate::state::{
     Capability, CellId, Client, Collection, CollectionValue, ExchangeRule, FailoverRecord, Group, Membership,
     Profile, Scope, StoredSection, Sub, TrustedIssuer, Value, View, status,
@@ -39,6 +40,8 @@ pub struct MergeIndex {
     markers: OrdSet<CellId>,
     /// The apps of which some version has a field for mapping claims.
     pub(in crate::state) mapping_apps: OrdSet<Arc<str>>,
+    /// The forward auth apps by host name.
+    pub(in crate::state) hosts: HostIndex,
     /// The SCIM resources that have had several keys, by the common start of their index entries.
     pub(in crate::state) scim_copies: OrdSet<Arc<str>>,
 }
@@ -83,6 +86,7 @@ impl View {
         cells.iter().for_each(|(id, _)| {
             self.update_mapping_index(id);
             self.index_scim_copies(id);
+            self.update_host_index(id);
         });
         let special =
             cells.iter().filter(|(id, cell)| cell.siblings().nth(1).is_some() || is_deleted(id.collection, cell));
@@ -93,6 +97,7 @@ impl View {
     pub(crate) fn update_merge_index(&mut self, id: &CellId) {
         self.update_mapping_index(id);
         self.index_scim_copies(id);
+        self.update_host_index(id);
         // Which profiles and app versions count depends on these cells: see `object_versions`.
         match id.collection {
             Sub::COLLECTION => return self.update_merge_index(&CellId::of::<Profile>(id.id.clone())),

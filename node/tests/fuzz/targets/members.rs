@@ -89,6 +89,7 @@ pub const COLLECTION_CHECKS: &[fn(&[u8]) -> bool] = &[
     round_trips::<symbolon_core::state::FailoverRecord>,
     round_trips::<symbolon_core::state::OpenRemoval>,
     round_trips::<symbolon_core::state::UnmanagedAccount>,
+    round_trips::<symbolon_core::state::AppHost>,
 ];
 
 pub fn fuzz_stored_value(data: &[u8]) -> bool {
@@ -144,7 +145,7 @@ pub fn stored_value_seeds() -> Vec<Vec<u8>> {
     let values = [
         encode_value(&client()),
         encode_value(&ClientSecret { current: [1; 32], former, registration: None, creation: None }),
-        encode_value(&Scope { description: "read".into() }),
+        encode_value(&Scope { description: "read".into(), ..Scope::default() }),
         encode_value(&WrappingKeyMeta { created }),
         encode_value(&Profile { email: Some("eva@example.org".into()), claims, ..Profile::default() }),
         encode_value(&sub),
@@ -216,6 +217,7 @@ fn integration_seeds() -> Vec<Vec<u8>> {
         encode_value(&symbolon_core::state::OpenRemoval::default()),
         // An unmanaged account with the ID "1" and the name "a".
         vec![0xa2, 0, 0x61, b'1', 1, 0x61, b'a'],
+        encode_value(&symbolon_core::state::AppHost::default()),
     ]
 }
 

@@ -65,6 +65,8 @@ pub(crate) struct ActionNotice {
     pub(crate) held: Option<ReplicationStatus>,
     /// Whether the change is a revocation that no peer has acknowledged.
     pub(crate) is_unreplicated_revocation: bool,
+    /// Whether the nodes that lack the change apply a wildcard's rule to a host that it added.
+    pub(crate) overrides_wildcard: bool,
     /// Whether the change was saved, but needs a further step to last.
     pub(crate) is_warning: bool,
 }
@@ -175,6 +177,7 @@ impl Frame {
                 what: action.into_owned(),
                 held: replication,
                 is_unreplicated_revocation,
+                overrides_wildcard: query_param(query, "wildcard").is_some(),
                 is_warning: query_param(query, "done").is_some_and(|done| done == "mapping-overridden"),
             }),
         }

@@ -71,7 +71,8 @@ fn has_change(encoded: &str, node: NodeId) -> bool {
 /// The query string for a page that confirms a change. `done` is a keyword of [`super::frame`].
 pub(crate) fn confirmation_query(view: &View, done: &str, receipt: &Receipt) -> String {
     let warning = if receipt.is_unreplicated_revocation() { "&unreplicated=revocation" } else { "" };
-    format!("done={done}&lacks={}{warning}", encode_pending_nodes(view, receipt))
+    let wildcard = if receipt.wildcard_nodes.is_empty() { "" } else { "&wildcard=pending" };
+    format!("done={done}&lacks={}{warning}{wildcard}", encode_pending_nodes(view, receipt))
 }
 
 /// This node and the peers that it gossips with.

@@ -13,6 +13,7 @@ use serde_json::{Map, Value};
 /// | `clients/ID/denied/USER`, `users/NAME/disabled`, `users/NAME/groups/GROUP` | True or false |
 /// | `users/NAME/name` | The new name |
 /// | `users/NAME/offboarding` | The seconds until the offboarding |
+/// | `retired-hosts/HOST` | Null, which releases the host |
 /// | `role-groups` | `admin_group` and `helper_group` |
 /// | `tokens/NAME` | The API token's owner |
 /// | `scim/SOURCE/token` | The owner of a new token, which the source then uses |
@@ -39,6 +40,7 @@ pub struct EditObjects {
 /// | `clients/ID/admits/USER` | Whether the user may use the app |
 /// | `names/NAME` | The user who signs in with this name |
 /// | `sites/HOST`, `mcp/HOST` | The forward auth app or the MCP server for `https://HOST` |
+/// | `hosts/HOST` | The app that the shared forward auth endpoint selects for `https://HOST` |
 /// | `providers/NAME` | Whether the provider is offered |
 /// | `users/NAME/grace-days` | The days that remain to enroll without a link, rounded up |
 /// | `webhooks/NAME/signatures` | The number of secrets that sign a delivery |

@@ -8,6 +8,7 @@ mod apps;
 mod cluster;
 mod console;
 mod deprovisioning;
+mod directory_import;
 mod disturbances;
 mod edits;
 mod email;
@@ -28,6 +29,7 @@ mod saml;
 mod sections;
 mod services;
 mod sessions;
+mod shared_sites;
 mod sites;
 mod users;
 mod why;
@@ -133,6 +135,7 @@ impl Operation {
         Operation::for_mixed_plans()
             .chain(administrative.into_iter().flatten())
             .chain(Operation::supplementary())
+            .chain(shared_sites::OPERATIONS)
             .chain(integrations::OPERATIONS)
             .chain(deprovisioning::OPERATIONS)
             .chain(procedures::INTEGRATIONS)
@@ -145,7 +148,12 @@ impl Operation {
 
     /// The operations that some plans get on top of their own, so that a new one changes no other step.
     pub fn supplementary() -> impl Iterator<Item = &'static Operation> {
-        failover::OPERATIONS.iter().chain(apps::DEFAULT_SCOPE_OPERATIONS)
+        failover::OPERATIONS.iter().chain(apps::DEFAULT_SCOPE_OPERATIONS).chain(directory_import::OPERATIONS)
+    }
+
+    /// Like [`Operation::supplementary`], for the shared forward auth endpoint.
+    pub fn for_shared_sites() -> impl Iterator<Item = &'static Operation> {
+        shared_sites::OPERATIONS.iter()
     }
 
     pub fn procedures() -> &'static [Operation] {

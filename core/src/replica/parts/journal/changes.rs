@@ -72,6 +72,8 @@ impl Journal {
         });
         self.pending.cells.extend_from_slice(cells);
         self.pending.triggers.peer_changes = true;
+        // An older member could remove its new host again before the next round of maintenance.
+        self.pending.triggers.upkeep |= self.head.unmarked_hosts().next().is_some();
         self.mark_vector_dirty(before, false);
     }
 

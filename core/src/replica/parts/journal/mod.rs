@@ -275,7 +275,7 @@ impl Journal {
         self.active_at = local.active_at;
         // The meta row contains a digest of all cells, so it is written in the same batch as they are.
         batch.push(self.meta_row(local));
-        let triggers = WriteTriggers { upkeep: keys || wrapping || records, ..triggers };
+        let triggers = WriteTriggers { upkeep: triggers.upkeep || keys || wrapping || records, ..triggers };
         BatchOutcome::Draft(DraftWrite {
             batch,
             streamed,

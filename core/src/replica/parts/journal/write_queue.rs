@@ -47,7 +47,7 @@ pub struct WriteTriggers {
     pub peer_changes: bool,
     /// A local change whose replication is not urgent.
     pub lazy: bool,
-    /// Keys, their metadata or node records changed, so maintenance may be due at once.
+    /// Keys, their metadata, node records or hosts changed, so maintenance may be due at once.
     pub upkeep: bool,
 }
 

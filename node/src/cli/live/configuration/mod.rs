@@ -156,7 +156,9 @@ impl ApplyArgs {
         for batch in batches {
             let body =
                 json!(ApplyBody { name: configuration.name.clone(), options: self.options(), steps: batch.to_vec() });
-            let wait = if sent + batch.len() == steps.len() { &self.wait } else { &no_wait };
+            // Only the receipt of its own batch names the nodes that lack a new host below a wildcard.
+            let has_origins = batch.iter().flat_map(|step| &step.object.fields).any(|it| it.contains_key("origins"));
+            let wait = if has_origins || sent + batch.len() == steps.len() { &self.wait } else { &no_wait };
             last = Some(submit_change(node, ("POST", &path), Some(&body), wait).await.map_err(|failure| {
                 if sent == 0 {
                     return failure;

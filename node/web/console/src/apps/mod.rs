@@ -11,14 +11,18 @@ mod group_apps;
 mod launch_url;
 mod logo;
 mod mapping;
+mod mapping_list;
+mod mapping_owner;
 mod new;
 mod protocol_form;
 mod protocol_new;
 mod protocol_settings;
 mod provisioning;
+mod scope_claims;
 mod secret;
 mod settings;
 mod sign_in_test;
+mod site_hosts;
 mod user_apps;
 mod users;
 mod verification;
@@ -29,7 +33,7 @@ use std::sync::Arc;
 use askama::Template;
 use axum::extract::RawQuery;
 use axum::response::Response;
-use symbolon_core::state::{AppProtocol, Client, View};
+use symbolon_core::state::{AppProtocol, Client, RetiredHost, View};
 use symbolon_core::time::Wall;
 use symbolon_server_http::i18n::Texts;
 use symbolon_server_http::i18n::sentence::SafeHtml;
@@ -68,6 +72,7 @@ pub(crate) fn routes() -> Routes {
         .merge(detail::routes())
         .merge(settings::routes())
         .merge(claims::routes())
+        .merge(scope_claims::routes())
         .merge(provisioning::routes())
         .merge(logo::routes())
         .merge(secret::routes())
@@ -75,6 +80,7 @@ pub(crate) fn routes() -> Routes {
         .merge(delete::routes())
         .merge(access::routes())
         .merge(sign_in_test::routes())
+        .merge(site_hosts::routes())
 }
 
 /// An app's logo, or else its initial.
@@ -257,6 +263,9 @@ struct AppsPage<'a> {
     kind: Option<AppKind>,
     /// Whether data on who uses the apps is available.
     has_uses: bool,
+    host_warnings: Vec<String>,
+    /// The first retired hosts that match the search.
+    retired_hosts: SearchResults<RetiredHost<'a>>,
 }
 
 struct AppRow<'a> {
@@ -339,7 +348,19 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
             is_out_of_use,
         }
     });
-    render(&AppsPage { frame: console.frame(MenuItem::Apps, &query), apps, kind, has_uses })
+
+    let host_warnings = site_hosts::warnings(&console, None);
+    let prefix = apps.typed.trim().to_lowercase();
+    let retired = view.retired_hosts("").filter(|retired| retired.host.starts_with(&prefix)).collect();
+    let retired_hosts = SearchResults::new(retired, prefix, 1, PAGE_SIZE);
+    render(&AppsPage {
+        frame: console.frame(MenuItem::Apps, &query),
+        apps,
+        kind,
+        has_uses,
+        host_warnings,
+        retired_hosts,
+    })
 }
 
 impl<T> SearchResults<T> {

@@ -411,12 +411,14 @@ pub(super) fn connected_page(
         && !view.app_rules(id).is_empty()
         && !AccessSummary::for_app(&view, id).is_recipe_default();
     let denials = leftovers::inherited_denials(view.denied_users(id).into_iter().map(|user| view.user_name(user)));
+    let denials = denials.map(|it| console.app.text.localize(&it).into_owned());
+    let notes = denials.into_iter().chain(super::site_hosts::warnings(console, Some(id)));
     let shown = SettingsSource {
         id,
         client,
         values,
         reason: DisplayReason::JustRegistered,
-        notes: Vec::from_iter(denials.map(|it| SafeHtml::with_code(&console.app.text.localize(&it)))),
+        notes: notes.map(|note| SafeHtml::with_code(&note)).collect(),
         has_inherited_rule,
     };
     show(console, &view, shown, &replication_query(&view, receipt))

@@ -170,7 +170,9 @@ async fn add_app(
     let wait = WaitParams::from_form(form.get("wait"));
     let (secret, receipt) =
         create_client(console, &id, profile, &wait).await.map_err(|error| fields.field_errors(&error))?;
-    let receipt = create_missing_groups(console, form, &wait).await?.unwrap_or(receipt);
+    // A later receipt must not hide the nodes that still apply a wildcard to the new host.
+    let later = create_missing_groups(console, form, &wait).await?;
+    let receipt = later.filter(|_| receipt.wildcard_nodes.is_empty()).unwrap_or(receipt);
     let mut values = common_values(&console.app, &[]);
     values.extend(secret.map(|secret| ("secret".to_owned(), secret.to_string())));
     Ok(connected_page(console, &id, form, values, &receipt))

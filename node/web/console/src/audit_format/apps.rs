@@ -37,6 +37,9 @@ impl AuditFormatter<'_> {
             "sync_provisioning" => {
                 [self.text.provisioning.audit_sync(app), self.text.provisioning.audit_refused(app)]
             }
+            "release_host" => {
+                [self.text.site_hosts.released(event.subject), self.text.site_hosts.not_released(event.subject)]
+            }
             "rotate_secret" => [done.new_secret(app), refused.new_secret(app)],
             "authorize" if event.actor.starts_with("user ") => [
                 done.app_entered(self.render_user(event, ""), app),

@@ -11,7 +11,7 @@ use sha2::{Digest as _, Sha256};
 use symbolon_api::clients::{AppConnection, ClientResponse, ClientSecret, CreatedClient};
 use symbolon_core::admin::{
     ClientOptions, CreateClientWithOptions, DeleteClient, EditClient, EditTarget, NewClientCredentials, RotateSecret,
-    new_client,
+    new_client, shared_host_warnings,
 };
 use symbolon_core::request::Refusal;
 use symbolon_core::state::{Client, Scope, SecondFactor, View};
@@ -160,7 +160,7 @@ async fn create(
     let (view, sent) = (app.handle.view(), Client { created: app.now(), ..client });
     let client = render_one(&view, &id).unwrap_or_else(|| render(&view, &id, &sent));
     let body = CreatedClient { client, client_secret: secret };
-    let warning = view.get(&id).and_then(settings_warning);
+    let warning = view.get(&id).and_then(|client| settings_warning(&view, &id, client));
     let mut response = (StatusCode::CREATED, with_warning(body, &receipt, warning)).into_response();
     // An id that the caller chose may have characters with a special meaning in a path. Then there is no `Location`.
     let is_plain = id.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte));
@@ -183,14 +183,19 @@ async fn edit(
     let warning = strip_read_only_fields(&app.handle.view(), &id, &mut profile)?;
     let question = EditClient { id: id.clone(), profile: profile.into() };
     let (client, receipt) = commit_change(&app, admin, question, &wait).await?;
-    let warning = warning.or_else(|| settings_warning(&client));
+    let warning = warning.or_else(|| settings_warning(&app.handle.view(), &id, &client));
     Ok(with_warning(render(&app.handle.view(), &id, &client), &receipt, warning))
 }
 
-/// The warnings about an app's SAML attributes and claim mappings, as one text.
-fn settings_warning(client: &Client) -> Option<String> {
+/// The warnings about an app's SAML attributes, claim mappings and hosts, as one text.
+fn settings_warning(view: &View, id: &str, client: &Client) -> Option<String> {
+    let hosts = shared_host_warnings(view, Some(id)).into_iter().map(|warning| warning.text + ".");
     let mappings = client.mapping_warnings().into_iter().map(|warning| warning.text);
-    super::saml::attribute_warning(client).into_iter().chain(mappings).reduce(|all, next| format!("{all} {next}"))
+    super::saml::attribute_warning(client)
+        .into_iter()
+        .chain(mappings)
+        .chain(hosts)
+        .reduce(|all, next| format!("{all} {next}"))
 }
 
 /// Removes the fields from an update that it may only repeat. Returns the warning of [`ReadOnlyFields::strip_from`].

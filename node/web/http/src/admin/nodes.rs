@@ -124,6 +124,7 @@ async fn status(State(app): State<Arc<App>>, _: Admin) -> Response {
             redundancy.warnings(view.backup_schedule().is_some()),
             super::names::warnings(&view),
             super::duplicates::warnings(&view),
+            super::site_hosts::warnings(&view),
         ]
         .concat(),
         name_conflicts: super::names::conflicts(&view),

@@ -260,6 +260,16 @@ impl App {
         }
     }
 
+    /// Starts a request as the operator, and discards its answer. The audit log attributes it to the current request.
+    pub(crate) fn execute_in_background(&self, request: Box<dyn AnyQuestion>) {
+        let probe = revocation_probe::RevocationProbe::default();
+        let request = revocation_probe::wrap_request(request, probe, task::client_address(), false, Arc::default());
+        let handle = self.handle.clone();
+        task::spawn(async move {
+            handle.request_any(Actor::Operator, request, None).await.ok();
+        });
+    }
+
     /// The non-generic part of [`App::execute_on_replica`], which is compiled only once.
     pub(crate) async fn execute_erased(
         &self,
@@ -273,13 +283,8 @@ impl App {
         let probe = revocation_probe::RevocationProbe::default();
         // An anonymous actor already contains its address.
         let client = task::client_address().filter(|_| actor.address().is_none());
-        let request = revocation_probe::wrap_request(
-            request,
-            concern.map(|_| probe.clone()),
-            client,
-            is_routine,
-            has_slow_work.clone(),
-        );
+        let request =
+            revocation_probe::wrap_request(request, probe.clone(), client, is_routine, has_slow_work.clone());
         let mut response = std::pin::pin!(self.handle.request_any(actor, request, concern));
         let mut answer = tokio::time::timeout(timeout, response.as_mut()).await;
         if answer.is_err() && has_slow_work.load(Ordering::Relaxed) {
@@ -287,6 +292,10 @@ impl App {
         }
         let (answer, receipt) =
             answer.unwrap_or_else(|_| Err(Unavailable::Down("timed out waiting for the disk".into())))?;
-        Ok((answer, Receipt { is_revocation: probe.is_revocation(), ..receipt }))
+
+        // Without a write concern, the receipt does not show whether a revocation has replicated.
+        let is_revocation = concern.is_some() && probe.is_revocation();
+        let wildcard_nodes = probe.wildcard_nodes(&self.handle.view(), &receipt);
+        Ok((answer, Receipt { is_revocation, wildcard_nodes, ..receipt }))
     }
 }

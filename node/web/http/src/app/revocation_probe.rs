@@ -6,24 +6,44 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use symbolon_core::request::{self, AnyQuestion, AnyResponse, AuditDetails, Context, Outcome};
+use symbolon_core::request::{self, AnyQuestion, AnyResponse, AuditDetails, Context, Outcome, Receipt};
 use symbolon_core::state::{View, WriteKind};
 use symbolon_server_base::runtime::task;
 use symbolon_server_base::telemetry::RequestId;
 
-/// Reports whether the latest decision on the wrapped request was a revocation.
+use crate::node_name::name_or_id;
+
+/// Reports whether the latest decision on the wrapped request was a revocation, or overrode a wildcard.
 #[derive(Clone, Default)]
-pub(crate) struct RevocationProbe(Arc<AtomicBool>);
+pub(crate) struct RevocationProbe(Arc<Classification>);
+
+#[derive(Default)]
+struct Classification {
+    is_revocation: AtomicBool,
+    overrides_wildcard: AtomicBool,
+}
 
 impl RevocationProbe {
     pub(crate) fn is_revocation(&self) -> bool {
-        self.0.load(Ordering::Relaxed)
+        self.0.is_revocation.load(Ordering::Relaxed)
+    }
+
+    /// The sorted names of the peers that may still apply a wildcard's rule to a host that the request added.
+    pub(crate) fn wildcard_nodes(&self, view: &View, receipt: &Receipt) -> Vec<String> {
+        if !self.0.overrides_wildcard.load(Ordering::Relaxed) {
+            return Vec::new();
+        }
+
+        let pending = view.pinned.keys().filter(|peer| !receipt.held_by.contains(peer));
+        let mut names = Vec::from_iter(pending.map(|peer| name_or_id(view, *peer).to_string()));
+        names.sort_unstable();
+        names
     }
 }
 
 pub(crate) fn wrap_request(
     question: Box<dyn AnyQuestion>,
-    probe: Option<RevocationProbe>,
+    probe: RevocationProbe,
     client: Option<IpAddr>,
     is_routine: bool,
     has_slow_work: Arc<AtomicBool>,
@@ -34,7 +54,7 @@ pub(crate) fn wrap_request(
 
 struct ProbedQuestion {
     question: Box<dyn AnyQuestion>,
-    probe: Option<RevocationProbe>,
+    probe: RevocationProbe,
     client: Option<IpAddr>,
     request_id: Option<RequestId>,
     is_routine: bool,
@@ -75,8 +95,9 @@ impl AnyQuestion for ProbedQuestion {
     fn decide_any(&self, on: &Context<'_>) -> Outcome<AnyResponse> {
         let outcome = self.question.decide_any(on);
         self.has_slow_work.fetch_or(matches!(outcome, Outcome::Work(_)), Ordering::Relaxed);
-        if let (Outcome::Done { changes, .. }, Some(probe)) = (&outcome, &self.probe) {
-            probe.0.store(request::is_revocation(changes, on.state), Ordering::Relaxed);
+        if let Outcome::Done { changes, .. } = &outcome {
+            self.probe.0.is_revocation.store(request::is_revocation(changes, on.state), Ordering::Relaxed);
+            self.probe.0.overrides_wildcard.store(request::overrides_wildcard(changes, on.state), Ordering::Relaxed);
         }
         outcome
     }

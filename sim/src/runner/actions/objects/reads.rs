@@ -42,6 +42,9 @@ pub(super) fn read(view: &View, now: Wall, path: &str) -> Result<Value> {
             find_token(view, name).map(|id| json!(view.token_status(id, now) == Some(TokenStatus::Active)))
         }
         ["sites", host] => SiteOrigin::new("https", host).and_then(|site| Some(json!(view.app_at_site(&site).ok()?))),
+        ["hosts", host] => {
+            SiteOrigin::new("https", host).and_then(|site| Some(json!(view.app_at_host(&site).ok()?.0)))
+        }
         ["mcp", host] => view.mcp_servers_at(&format!("https://{host}")).first().map(|(id, _)| json!(id)),
         ["scim", source, kind, id] => read_resource(view, source, scim_kind(kind)?, id),
         [collection, id] => {

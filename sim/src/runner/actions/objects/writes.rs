@@ -14,9 +14,9 @@ use symbolon_core::admin::import::{Import, Options, Records, UserRecord};
 use symbolon_core::admin::scim::{CreateScimResource, DeleteScimResource, MemberEdit, ScimInput, UpdateScimResource};
 use symbolon_core::admin::{
     AddUser, CancelOffboarding, ClientOptions, CreateApiToken, CreateClientWithOptions, CreateScimToken,
-    DeleteClient, DeleteGroup, DeleteUser, EditClient, EditGroup, EditUser, PutItem, RemoveItem, RemoveSettings,
-    RenameUser, ResolveConflict, RevokeApiToken, SaveSettings, ScheduleOffboarding, SectionUpdate, SetDenial,
-    SetDisabled, SetMembership, SetPolicies, SetRoleGroups, TransferApiToken, new_client,
+    DeleteClient, DeleteGroup, DeleteUser, EditClient, EditGroup, EditUser, PutItem, ReleaseHost, RemoveItem,
+    RemoveSettings, RenameUser, ResolveConflict, RevokeApiToken, SaveSettings, ScheduleOffboarding, SectionUpdate,
+    SetDenial, SetDisabled, SetMembership, SetPolicies, SetRoleGroups, TransferApiToken, new_client,
 };
 use symbolon_core::request::{Actor, Context, Question, WorkResults};
 use symbolon_core::state::{Client, Namespace, ObjectKind, SectionName, SettingValue, TokenRole, View};
@@ -94,6 +94,7 @@ impl Writer<'_> {
                 let question = SetDenial { user: user.into(), client: client.into(), denied, by: "operator".into() };
                 change(question, switch(denied), path, Value::Null)
             }
+            (&["retired-hosts", host], Value::Null) => delete(ReleaseHost { host: host.into() }, path),
             (&["users", name], Value::Null) => delete(DeleteUser { name: name.into() }, path),
             (&["users", name], Value::Object(fields)) => self.put_user(name, fields)?,
             (&["users", name, "disabled"], Value::Bool(disabled)) => {
