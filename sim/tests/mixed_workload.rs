@@ -151,3 +151,25 @@ fn failover_evidence_and_default_scopes_follow_the_model_across_a_partition() {
         assert_eq!(verdict.failure, None);
     }
 }
+
+#[test]
+fn import_and_first_directory_sign_in_converge_in_either_order() {
+    let import = "on = 'n1', do = { perform = 'import-directory-user' }";
+    let sign_in = "on = 'n2', do = { perform = 'migrated-sign-in' }";
+    for [first, second] in [[import, sign_in], [sign_in, import]] {
+        let steps = [
+            "do = { partition = [['n1'], ['n2']] }",
+            "do = { wait = '20s' }",
+            first,
+            second,
+            "do = { heal = true }",
+            "do = { wait = '5s' }",
+            sign_in,
+            "on = 'n2', refused = true, do = { perform = 'import-directory-user' }",
+        ];
+        let plan = plan(&steps.map(|step| format!("{{ do = {{ wait = '2s' }} }}, {{ {step} }}")).join(",")).unwrap();
+        for verdict in [core_mode::run(&plan), turmoil_mode::run(&plan).verdict] {
+            assert_eq!(verdict.failure, None);
+        }
+    }
+}

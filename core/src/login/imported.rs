@@ -129,7 +129,7 @@ pub fn derive_subjects(state: &View, user: &str, source: SourceSubjects<'_>) -> 
     Ok(ImportedSubjects { sub, reserved, changes })
 }
 
-fn check_subject_unused(state: &View, subject: &str) -> Result<(), Invalid> {
+pub(crate) fn check_subject_unused(state: &View, subject: &str) -> Result<(), Invalid> {
     let problem = match state.subject_ownership(subject) {
         Some(SubjectOwnership::User(user)) => {
             let user = state.user_name(&user);

@@ -315,7 +315,7 @@ impl ExternalIdentity {
     }
 
     /// The changes that bring a user's groups and profile up to date with this account.
-    pub(super) fn sync_changes(
+    pub(crate) fn sync_changes(
         &self,
         state: &View,
         upstream: &Upstream,
@@ -347,7 +347,7 @@ impl ExternalIdentity {
     }
 
     /// The changes that create a user for this account.
-    fn create_user(
+    pub(crate) fn create_user(
         &self,
         on: &Context<'_>,
         upstream: &Upstream,

@@ -47,6 +47,8 @@ pub struct ParsedExport {
     pub notes: Vec<Note>,
     /// The name of the Keycloak realm.
     pub realm: Option<String>,
+    /// Whether the users are in an LDAP directory, so that the import requires the option `directory`.
+    pub has_directory: bool,
 }
 
 /// The contents of the files, or at most [`MAX_ERRORS`] errors.

@@ -13,6 +13,8 @@ pub(crate) const SUPPORT_GROUP: &str = "support";
 /// The user whose directory account changes, and one whose account stays.
 pub(crate) const EMPLOYEE: &str = "employee";
 pub(crate) const COLLEAGUE: &str = "colleague";
+/// The users whom the workload imports with a second factor.
+pub(crate) const MIGRATED_USERS: &[&str] = &["mara", "milo"];
 
 /// The directory of simulated nodes. It knows `clerk`, and `retired`, whose account has ended. Like many real ones, it
 /// reports success for an empty password (RFC 4513, section 5.1.2).
@@ -27,6 +29,7 @@ pub fn directory_response(query: &DirectoryQuery) -> DirectoryResponse {
     };
     let claim = match name.as_str() {
         "clerk" => ("preferred_username".to_owned(), json!(name)),
+        name if MIGRATED_USERS.contains(&name) => ("preferred_username".to_owned(), json!(name)),
         "retired" => (ExternalIdentity::DENIAL_CLAIM.to_owned(), json!(ExternalIdentity::HAS_ENDED)),
         name if kerberos::USERS.contains(&name) => return kerberos::directory_entry(name, DirectoryState::Normal),
         _ => return employee_entry(name),

@@ -12,7 +12,7 @@ use crate::compact::CollectTree;
 use crate::fault::Message;
 use crate::login::imported::{self, SourceSubjects};
 use crate::mutants::{Mutant, enforce, mutate};
-use crate::request::Change;
+use crate::request::{Change, DirectoryResponse};
 use crate::state::name::{self, normalize_name};
 use crate::state::text::check_name;
 use crate::state::{
@@ -25,7 +25,7 @@ const SUB_MARKER_KIND: &str = "sub";
 const NAME_MARKER_KIND: &str = "user";
 
 /// The ID of the marker that an earlier import wrote for this user, who may have had no `sub` then.
-fn earlier_import_marker(state: &View, options: &Options, user: &UserRecord) -> Option<String> {
+pub(super) fn earlier_import_marker(state: &View, options: &Options, user: &UserRecord) -> Option<String> {
     let by_sub = user.sub.iter().map(|sub| options.marker_id(SUB_MARKER_KIND, &SubjectOwner::id(sub)));
     let mut ids = by_sub.chain([options.marker_id(NAME_MARKER_KIND, &normalize_name(&user.name))]);
     let marker = ids.find(|id| state.value(ImportMarker::COLLECTION, id).is_some());
@@ -34,6 +34,9 @@ fn earlier_import_marker(state: &View, options: &Options, user: &UserRecord) -> 
 
 /// The login name of a user whom the import creates.
 pub(super) fn new_login_name(state: &View, options: &Options, user: &UserRecord) -> Option<String> {
+    if user.directory_account == Some(DirectoryResponse::Nobody) {
+        return None;
+    }
     options.username(&user.name).filter(|_| earlier_import_marker(state, options, user).is_none()).map(normalize_name)
 }
 
@@ -61,6 +64,7 @@ impl<'a> ImportPass<'a> {
             };
             let outcome = match earlier_import_marker(state, options, user) {
                 Some(id) => self.handle_imported_user(user, state.get::<ImportMarker>(&id)),
+                None if options.directory => self.add_directory_user(user, raw_name),
                 None => self.create_user(position, user, raw_name),
             };
             self.report_if_failed(&user.location, &user.name, outcome);
@@ -104,18 +108,27 @@ impl<'a> ImportPass<'a> {
         for app in &user.denied_apps {
             self.deny_app_access(&name, sub, app)?;
         }
-        let marker = ImportMarker { key: Some(name.clone()), sub: Some(sub), ..ImportMarker::default() };
+        self.mark_user_imported(user, &name, sub)?;
+        self.report.users.created += 1;
+        self.add_notices(&user.location, &name, consequences);
+        Ok(())
+    }
+
+    pub(super) fn mark_user_imported(
+        &mut self,
+        user: &UserRecord,
+        name: &str,
+        sub: Sub,
+    ) -> Result<(), RecordProblem> {
+        let marker = ImportMarker { key: Some(name.to_owned()), sub: Some(sub), ..ImportMarker::default() };
         match &user.sub {
-            Some(former) => self.mark_imported(SUB_MARKER_KIND, &SubjectOwner::id(former), &marker)?,
+            Some(former) => self.mark_imported(SUB_MARKER_KIND, &SubjectOwner::id(former), &marker),
             None => self.mark_imported(
                 NAME_MARKER_KIND,
                 &normalize_name(&user.name),
                 &ImportMarker { email_hash: email_hash(user), ..marker },
-            )?,
+            ),
         }
-        self.report.users.created += 1;
-        self.add_notices(&user.location, &name, consequences);
-        Ok(())
     }
 
     /// Reports each `NameID` claim whose value an existing user, or an earlier one of this batch, also has.
@@ -191,7 +204,7 @@ impl<'a> ImportPass<'a> {
     }
 
     /// Whether an app was or will be imported. A subject for any other app could impersonate one of its users.
-    fn is_app_of_source(&self, app: &str) -> bool {
+    pub(super) fn is_app_of_source(&self, app: &str) -> bool {
         let (state, options) = (self.on.state, self.options);
         self.is_pending_app(app)
             || options.was_imported(state, apps::MARKER_KIND, app)
@@ -199,13 +212,17 @@ impl<'a> ImportPass<'a> {
     }
 
     /// The user's subjects for the selected apps, by their client IDs here.
-    fn app_subjects(&self, user: &UserRecord, is_selected: impl Fn(&str) -> bool) -> BTreeMap<String, String> {
+    pub(super) fn app_subjects(
+        &self,
+        user: &UserRecord,
+        is_selected: impl Fn(&str) -> bool,
+    ) -> BTreeMap<String, String> {
         let selected = user.app_subjects.iter().filter(|(app, _)| is_selected(app));
         selected.map(|(app, subject)| (self.client_id(app).to_owned(), subject.clone())).collect_tree()
     }
 
     /// Denies a user access to an app, also to one that is skipped or not written yet.
-    fn deny_app_access(&mut self, user: &str, sub: Sub, app: &str) -> Result<(), RecordProblem> {
+    pub(super) fn deny_app_access(&mut self, user: &str, sub: Sub, app: &str) -> Result<(), RecordProblem> {
         let client = self.client_id(app);
         check_name("denied_apps", client)?;
         let id = AppDenial::id(sub, client);
@@ -237,7 +254,8 @@ impl<'a> ImportPass<'a> {
         }
         let mapped =
             self.options.users.map.get(&self.options.user_key(&user.name)).map(|mapped| normalize_name(mapped));
-        check_mapping_unchanged("user", mapped.as_deref(), Some(name))?;
+        // The mapping of a directory user selects their account, and not their name here.
+        check_mapping_unchanged("user", mapped.as_deref().filter(|_| !self.options.directory), Some(name))?;
         if self.on.state.get::<Sub>(name) != Some(sub) {
             // The imported user no longer has this name, and a new owner must not receive their subjects.
             return Ok(());

@@ -102,7 +102,7 @@ impl ExternalIdentity {
     }
 
     /// The groups that this user would receive at their first sign-in.
-    pub(in crate::login) fn initial_groups(&self, state: &View, upstream: &Upstream) -> BTreeSet<String> {
+    pub(crate) fn initial_groups(&self, state: &View, upstream: &Upstream) -> BTreeSet<String> {
         self.directory_groups(state, upstream, |_| false)
             .into_iter()
             .chain(self.mapped_groups(state, upstream))

@@ -9,6 +9,7 @@ mod groups;
 mod hbac;
 mod hosts;
 pub mod kerberos;
+mod name_lookup;
 mod probe;
 mod server;
 mod users;
@@ -112,6 +113,10 @@ impl ports::Directory for Ldap {
             });
             Some(response)
         })
+    }
+
+    fn look_up_names(&self, names: Vec<String>) -> BoxFuture<Result<Vec<DirectoryResponse>, String>> {
+        Box::pin(name_lookup::run(self.servers.clone(), self.settings.clone(), names))
     }
 
     fn hosts(&self) -> BoxFuture<Result<BTreeSet<String>, String>> {

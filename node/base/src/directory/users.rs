@@ -23,13 +23,23 @@ pub(super) async fn look_up(
     query: &DirectoryQuery,
     now: Wall,
 ) -> Result<DirectoryResponse, String> {
+    look_up_on(&mut session, settings, query, now).await
+}
+
+/// Like [`look_up`]. The connection can be used again, unless the query contains a password.
+pub(super) async fn look_up_on(
+    session: &mut LdapSession,
+    settings: &config::DirectorySettings,
+    query: &DirectoryQuery,
+    now: Wall,
+) -> Result<DirectoryResponse, String> {
     let settings = &with_defaults(settings, session.kind);
     let found = match query {
         DirectoryQuery::Password { username, .. } | DirectoryQuery::Named { username } => {
-            find_user(&mut session, settings, username).await?
+            find_user(session, settings, username).await?
         }
-        DirectoryQuery::Person { subject } => find_by_id(&mut session, settings, subject).await?,
-        DirectoryQuery::Principal { principal } => find_principal(&mut session, settings, principal).await?,
+        DirectoryQuery::Person { subject } => find_by_id(session, settings, subject).await?,
+        DirectoryQuery::Principal { principal } => find_principal(session, settings, principal).await?,
     };
     let Some(person) = found.filter(account_status::is_user_account) else { return Ok(DirectoryResponse::Nobody) };
     let subject = permanent_id(&person, &settings.id)?;
@@ -38,8 +48,8 @@ pub(super) async fn look_up(
     if is_inactive && matches!(query, DirectoryQuery::Person { .. }) {
         return Ok(DirectoryResponse::Nobody);
     }
-    let mut groups = groups::resolve(&mut session, settings, &person).await?;
-    groups.has_hbac_access = HbacPolicy::read(&mut session, settings).await?.allows(&mut session, &person).await?;
+    let mut groups = groups::resolve(session, settings, &person).await?;
+    groups.has_hbac_access = HbacPolicy::read(session, settings).await?.allows(session, &person).await?;
     let with_claims = |claims| Ok(DirectoryResponse::Person { subject: subject.clone(), claims });
     let denied =
         |reason: &str| with_claims(Map::from_iter([(ExternalIdentity::DENIAL_CLAIM.to_owned(), json!(reason))]));

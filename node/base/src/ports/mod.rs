@@ -340,6 +340,20 @@ pub trait Directory: Send + Sync {
     /// Queries the directory about a user; `None` if too many queries are pending and this one was not sent.
     fn attest(&self, inquiry: DirectoryQuery) -> BoxFuture<Option<DirectoryResponse>>;
 
+    /// The response to [`DirectoryQuery::Named`] for each name, in order, or an error message.
+    fn look_up_names(&self, names: Vec<String>) -> BoxFuture<Result<Vec<DirectoryResponse>, String>> {
+        let lookups =
+            Vec::from_iter(names.into_iter().map(|username| self.attest(DirectoryQuery::Named { username })));
+        Box::pin(async move {
+            let mut responses = Vec::new();
+            for lookup in lookups {
+                let response = lookup.await.filter(|response| *response != DirectoryResponse::Silent);
+                responses.push(response.ok_or_else(|| "the directory is unavailable".to_owned())?);
+            }
+            Ok(responses)
+        })
+    }
+
     /// Host names of the nodes that the directory admits, in lower case, or an error message.
     fn hosts(&self) -> BoxFuture<Result<BTreeSet<String>, String>>;
 

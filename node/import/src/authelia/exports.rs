@@ -24,7 +24,7 @@ impl Reader {
         {
             self.read_each(document.root().get(document.kind.key())?.items(), |reader, row| {
                 let name = row.get("username")?.required_text()?;
-                let Some(&user) = reader.users.get(name) else {
+                let Some(user) = reader.find_or_add_user(name, &row.location_of(name)) else {
                     lost.extend((document.kind != FileKind::Identifiers).then(|| name.to_lowercase()));
                     reader.add_note(
                         row.location_of(name),

@@ -8,7 +8,8 @@ use serde_json::json;
 use symbolon_api::import::{ImportOptions, ImportReport, ImportRequest, Records};
 use symbolon_core::admin::OnBehalfOf;
 use symbolon_core::admin::import::{Import, Report};
-use symbolon_core::fault::Invalid;
+use symbolon_core::config::MAX_IMPORT_BATCH;
+use symbolon_core::fault::{Invalid, Message};
 use symbolon_core::request::{
     Actor, Context, Question, Receipt, Refusal, Unavailable, Work, WorkResult, WorkResults,
 };
@@ -37,12 +38,14 @@ pub(super) fn routes() -> Routes {
         .post(write_route, Requirement::CHANGE, move |op| {
             op.summary("Imports up to 250 records in one write, or none if any of them has an error.")
                 .body::<ImportRequest>(example())
+                .errors(&[502])
                 .with_receipt(200, response::<ImportReport>())
         })
         .at("/api/admin/import/plan")
         .post(plan_route, Requirement::CHANGE, move |op| {
             op.summary("Reports what importing a batch of records would do, including its errors.")
                 .body::<ImportRequest>(example())
+                .errors(&[502])
                 .returns::<ImportReport>(200)
         })
 }
@@ -112,9 +115,10 @@ async fn plan_all(
 }
 
 /// Plans a batch on the published view, on a thread that serves no requests.
-async fn plan_batch(app: &App, admin: &Admin, import: Import) -> Result<(Import, Report), ApiError> {
+async fn plan_batch(app: &App, admin: &Admin, mut import: Import) -> Result<(Import, Report), ApiError> {
     // The write is authorized as well, but by then earlier batches may be written.
-    if import.options.administrators {
+    // The directory can give a role to any user for whom the import stores a passkey.
+    if import.options.administrators || import.options.directory {
         let needed = [Permission::Granted(TokenGrant::Administrators)];
         let allowed = admin.principal().require(&app.handle.view(), app.now(), &needed);
         allowed.map_err(|refusal| audit_import_refusal(app, &admin.0, import.subject(), refusal))?;
@@ -123,12 +127,36 @@ async fn plan_batch(app: &App, admin: &Admin, import: Import) -> Result<(Import,
         let problem = format!("a batch can have at most {MAX_PLAIN_PASSWORDS} plain passwords");
         return Err(Refusal::from(Invalid::new("records", problem)).into());
     }
+    look_up_directory_users(app, &mut import).await?;
     let (view, now, crypto) = (require_current_view(app)?, app.clock.now(), app.crypto.clone());
     let planned = app.blocking_pool.compute(move || {
         let report = import.plan(&Context { state: &view, known: &WorkResults::default(), now, crypto: &crypto });
         report.map(|report| (import, report))
     });
     Ok(planned.await.ok_or(Unavailable::Busy)?.map_err(Refusal::from)?)
+}
+
+/// Adds the directory's responses to the records that need one.
+async fn look_up_directory_users(app: &App, import: &mut Import) -> Result<(), ApiError> {
+    let (positions, names): (Vec<_>, Vec<_>) = import.directory_lookups(&app.handle.view()).into_iter().unzip();
+    // The plan refuses an oversized batch, and records without a response.
+    let directory = app.settings.directory().filter(|_| (1..=MAX_IMPORT_BATCH).contains(&names.len()));
+    let Some(directory) = directory else { return Ok(()) };
+
+    let responses = directory.look_up_names(names).await.map_err(|problem| {
+        let message = Message::new(
+            "import_directory_unavailable",
+            "cannot look up the users in the directory ({problem}): run `symbolon settings test directory`, and \
+             repeat the import",
+            &[&problem],
+        );
+        // Clients retry after a 503, and each attempt would wait for a hanging directory again.
+        ApiError::with_message(502, "directory_silent", message)
+    })?;
+    for (position, response) in positions.into_iter().zip(responses) {
+        import.records.users[position].directory_account = Some(response);
+    }
+    Ok(())
 }
 
 async fn write_batch(
