@@ -287,6 +287,20 @@ fn parse<T: DeserializeOwned>(value: &Value) -> T {
     serde_json::from_value(value.clone()).expect("a valid sample")
 }
 
+/// The sample mapping adds an audience, so a scope stores one that adds a claim in its place.
+fn parse_scope(value: &Value) -> Scope {
+    with_each_mapping(parse(value), &json!({ "source": "groups", "claim": "teams" }))
+}
+
+fn show_scope(scope: &Scope) -> Value {
+    json!(with_each_mapping(scope.clone(), &json!({ "source": "role_audience" })))
+}
+
+fn with_each_mapping(mut scope: Scope, mapping: &Value) -> Scope {
+    scope.claim_mappings.values_mut().for_each(|it| *it = parse(mapping));
+    scope
+}
+
 fn check_object<T: CollectionValue + Serialize + DeserializeOwned + schemars::JsonSchema>(base: &Value, other: &str) {
     check_merges::<T>(&cases(&schema_of::<T>(), base, other), parse, |value| json!(value));
 }
@@ -296,7 +310,7 @@ fn every_field_of_an_object_survives_and_no_removed_grant_returns() {
     check_object::<Client>(&json!({ "client_name": "Wiki", "keycloak_realm": "acme" }), "client_name");
     check_object::<Profile>(&json!({}), "nickname");
     check_object::<Group>(&json!({}), "description");
-    check_object::<Scope>(&json!({}), "description");
+    check_merges(&cases(&schema_of::<Scope>(), &json!({}), "description"), parse_scope, show_scope);
     check_object::<ExchangeRule>(&json!({}), "scopes");
     check_object::<TrustedIssuer>(&json!({ "issuer": "ci", "jwks_uri": "https://ci.example" }), "introspected");
 }

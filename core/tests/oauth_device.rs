@@ -36,7 +36,7 @@ impl Flow {
         };
         world.register("tv", device(ClientAuthMethod::None, &[]));
         world.register("board", device(ClientAuthMethod::SecretBasic, &["refresh_token"]));
-        world.put("read", &Scope { description: "Read orders".into() });
+        world.put("read", &Scope { description: "Read orders".into(), ..Scope::default() });
         world.put("eva", &Profile::default());
         world.put("eva", &EVA);
         let session = world.issue_session("eva", EVA, &["pwd"]).1;

@@ -18,7 +18,7 @@ const BEYOND_SKEW_MS: u64 = 30_000;
 fn forge_write(cluster: &mut Cluster, victim: usize, at: usize, stamp: Wall) {
     let identity = &cluster.nodes[victim].view.identity;
     let replica = ReplicaId { node: identity.node, incarnation: Incarnation(identity.incarnation.0 - 1) };
-    let value = Value::of(&Scope { description: "from a thief".into() }).expect("it is short");
+    let value = Value::of(&Scope { description: "from a thief".into(), ..Scope::default() }).expect("it is short");
     let op = Op { dot: replica.dot(1), hlc: Hlc::at(stamp), value: Some(value) };
     let cell = Cell::from_ops(vec![op]).expect("a live value");
     let mark = Mark::sign(cluster.nodes[victim].keys.signer(), &cluster_id("test"), replica, 1);

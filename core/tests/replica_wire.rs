@@ -53,7 +53,7 @@ fn values() -> Vec<(Collection, Value)> {
         value(&ClientSecret { current: [1; 32], former, registration: None, creation: None }),
         (status::CLIENTS, status::denied_value()),
         (status::KEYS, status::reinstated_value()),
-        value(&Scope { description: "read".into() }),
+        value(&Scope { description: "read".into(), ..Scope::default() }),
         value(&WrappingKeyMeta { created: Wall(7) }),
         value(&profile),
         value(&Sub([8; 16])),

@@ -6,7 +6,7 @@ use super::key_set::with_key_set;
 use super::{check_patch, merge_patch};
 use crate::request::{Change, Context, Decision, DecisionResult, Refusal};
 use crate::state::text::check_https_url;
-use crate::state::{CellId, CollectionInfo, CrudOperations, Value};
+use crate::state::{CellId, CollectionInfo, CollectionValue, CrudOperations, Scope, Value};
 
 /// Creates an item in a CRUD collection, or patches an existing one.
 #[derive(Debug)]
@@ -53,6 +53,11 @@ impl Decision for PutItem {
             check_https_url("jwks_uri", address)?;
         }
         let value = (crud.parse)(json)?;
+        if self.kind.collection == Scope::COLLECTION
+            && let Some(scope) = value.read::<Scope>()
+        {
+            on.state.check_scope(&self.id, scope)?;
+        }
         let value = match previous {
             Some(previous) => (crud.edit)(&value, previous)?,
             None => value,

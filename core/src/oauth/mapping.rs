@@ -1,4 +1,4 @@
-//! Evaluates an app's claim mappings for one token or response.
+//! Evaluates the claim mappings of an app and of its granted scopes for one token or response.
 
 use std::cell::OnceCell;
 use std::cmp::Reverse;
@@ -15,7 +15,7 @@ use crate::mutants::mutate;
 use crate::state::attributes::{Attributes, GROUP_NAME, GROUP_PATH, INHERITED_GROUPS, SERVICE_GROUPS};
 use crate::state::claim_mapping::{CLIENT_PLACEHOLDER, IDENTITY_CLAIMS, is_reserved_claim};
 use crate::state::{
-    ClaimMapping, ClaimSource, ClaimTarget, ClaimType, Client, CollectionValue, Namespace, Profile, View,
+    ClaimMapping, ClaimSource, ClaimTarget, ClaimType, Client, CollectionValue, Namespace, Profile, Scope, View,
 };
 
 /// The maximum size in bytes of the claims in a token of an app with mappings.
@@ -44,20 +44,23 @@ pub(super) struct ClaimMapper<'a> {
     attributes: Vec<Attributes<'a>>,
     /// The granted and default scopes, without those for which the account lacks a role.
     scopes: Vec<&'a str>,
+    /// The definitions of the granted scopes that map claims, by name.
+    mapping_scopes: BTreeMap<&'a str, &'a Scope>,
     /// The account's roles that the app can see with these scopes.
     roles: BTreeSet<Role<'a>>,
     profile: OnceCell<Value>,
 }
 
 impl<'a> ClaimMapper<'a> {
-    /// Returns `None` for an app without mappings.
+    /// Returns `None` if neither the app nor a granted scope has mappings.
     pub fn new(
         view: &'a View,
         (id, app): (&'a str, &'a Client),
         account: ClaimSubject<'a>,
         scope: &'a str,
     ) -> Option<Self> {
-        if !app.maps_claims() {
+        let mut mapping_scopes = scopes_with_mappings(view, app, scope);
+        if !app.maps_claims() && mapping_scopes.is_empty() {
             return None;
         }
         let (attributes, mut roles): (Vec<_>, BTreeSet<_>) = match account {
@@ -77,6 +80,7 @@ impl<'a> ClaimMapper<'a> {
             let listed = roles::parse_roles(view, listed);
             if !roles.iter().any(|role| roles::contains_role(&listed, *role)) {
                 scopes.retain(|name| name != scope);
+                mapping_scopes.remove(scope.as_str());
             } else if let Some(visible) = visible.as_mut().filter(|_| scopes.contains(&scope.as_str())) {
                 visible.extend(listed);
             }
@@ -84,7 +88,17 @@ impl<'a> ClaimMapper<'a> {
         if let Some(visible) = mutate!(MappedRolesUnfiltered, visible, { None }) {
             roles.retain(|role| roles::contains_role(&visible, *role));
         }
-        Some(ClaimMapper { view, client_id: id, app, account, attributes, scopes, roles, profile: OnceCell::new() })
+        Some(ClaimMapper {
+            view,
+            client_id: id,
+            app,
+            account,
+            attributes,
+            scopes,
+            mapping_scopes,
+            roles,
+            profile: OnceCell::new(),
+        })
     }
 
     /// The mapper for an access token of this app.
@@ -108,13 +122,15 @@ impl<'a> ClaimMapper<'a> {
     }
 
     fn active_mappings(&self, target: ClaimTarget) -> impl Iterator<Item = &'a ClaimMapping> {
+        self.app.claim_mappings.values().filter(move |it| self.is_active(it, target))
+    }
+
+    fn is_active(&self, mapping: &ClaimMapping, target: ClaimTarget) -> bool {
         // FAPI 2.0 keeps personal data out of ID tokens.
         let omits_only = target == ClaimTarget::IdToken && self.app.fapi2 == Some(true);
-        self.app.claim_mappings.values().filter(move |it| {
-            it.applies_to(target)
-                && (!omits_only || it.source == ClaimSource::Omit)
-                && it.scope.as_deref().is_none_or(|scope| self.scopes.contains(&scope))
-        })
+        mapping.applies_to(target)
+            && (!omits_only || mapping.source == ClaimSource::Omit)
+            && mapping.scope.as_deref().is_none_or(|scope| self.scopes.contains(&scope))
     }
 
     /// Adds the mapped audiences that satisfy `is_allowed`.
@@ -163,16 +179,13 @@ impl<'a> ClaimMapper<'a> {
         let mut claims = Map::new();
         if self.app.mapped_claims_only != Some(true) {
             claims = defaults();
-            // A default must not reappear where a narrower mapping sends nothing.
+            overlay_claims(&mut claims, self.scope_claims(target, sub));
+            // Neither a default nor a scope's value may reappear where a narrower mapping sends nothing.
             let all = self.app.claim_mappings.values().filter(|it| it.source != ClaimSource::Omit);
             all.for_each(|mapping| remove_claim(&mut claims, &mapping.path_before_placeholder()));
         }
         for mapping in self.active_mappings(target) {
-            if mapping.source == ClaimSource::ClientRoles {
-                self.add_client_roles(mapping, &mut claims);
-            } else if let Some(value) = to_claim_value(mapping, self.source_values(mapping, sub)) {
-                insert_claim(&mut claims, &mapping.claim_path(), value);
-            }
+            self.add_claim(mapping, sub, &mut claims);
         }
         // Omissions come last, so that no other mapping can add the claim again.
         let omissions = self.active_mappings(target).filter(|it| it.source == ClaimSource::Omit);
@@ -189,6 +202,24 @@ impl<'a> ClaimMapper<'a> {
                 .unwrap_or(Value::Bool(false));
         }
         claims
+    }
+
+    /// The claims that the granted scopes map.
+    fn scope_claims(&self, target: ClaimTarget, sub: &str) -> Map<String, Value> {
+        let mut claims = Map::new();
+        let mappings = self.mapping_scopes.values().flat_map(|scope| scope.claim_mappings.values());
+        for mapping in mappings.filter(|it| self.is_active(it, target)) {
+            self.add_claim(mapping, sub, &mut claims);
+        }
+        claims
+    }
+
+    fn add_claim(&self, mapping: &ClaimMapping, sub: &str, claims: &mut Map<String, Value>) {
+        if mapping.source == ClaimSource::ClientRoles {
+            self.add_client_roles(mapping, claims);
+        } else if let Some(value) = to_claim_value(mapping, self.source_values(mapping, sub)) {
+            insert_claim(claims, &mapping.claim_path(), value);
+        }
     }
 
     fn add_client_roles(&self, mapping: &ClaimMapping, claims: &mut Map<String, Value>) {
@@ -287,6 +318,24 @@ impl<'a> ClaimMapper<'a> {
     }
 }
 
+/// The definitions of the granted scopes that map claims for this app.
+fn scopes_with_mappings<'a>(view: &'a View, app: &'a Client, granted: &'a str) -> BTreeMap<&'a str, &'a Scope> {
+    let mut found = BTreeMap::new();
+    if !app.receives_scope_claims() {
+        return found;
+    }
+
+    // An app from Keycloak can have default scopes that are granted, but that its tokens do not list.
+    let defaults = app.keycloak_default_scopes.iter().flatten();
+    let unlisted = defaults.filter(|name| app.keycloak_unlisted_scopes.contains(*name) && app.scopes.contains(*name));
+    for name in granted.split(' ').chain(unlisted.map(String::as_str)).filter(|name| !Scope::is_standard(name)) {
+        if let Some(scope) = view.get::<Scope>(name).filter(|scope| !scope.claim_mappings.is_empty()) {
+            found.insert(name, scope);
+        }
+    }
+    found
+}
+
 /// The attributes of a user, of their direct groups, and of their inherited groups with the deepest first.
 fn attributes_by_precedence<'a>(view: &'a View, user: &'a str) -> Vec<Attributes<'a>> {
     let own = view.user(user).map(|user| Attributes::of_user(user.profile)).unwrap_or_default();
@@ -331,6 +380,16 @@ fn insert_claim(claims: &mut Map<String, Value>, path: &[String], value: Value) 
         (known, value) if rest.is_empty() => *known = value,
         (Value::Object(members), value) => insert_claim(members, rest, value),
         (known, value) => *known = rest.iter().rfold(value, |inner, name| json!({ name: inner })),
+    }
+}
+
+/// Adds claims, which replace earlier values. Objects are combined, so that a nested claim keeps its siblings.
+fn overlay_claims(claims: &mut Map<String, Value>, added: Map<String, Value>) {
+    for (name, value) in added {
+        match (claims.entry(name).or_insert(Value::Null), value) {
+            (Value::Object(known), Value::Object(members)) => overlay_claims(known, members),
+            (known, value) => *known = value,
+        }
     }
 }
 

@@ -212,7 +212,7 @@ impl PlanGenerator {
         let scope = format!("s{scope_at}");
         *exists = !*exists || !number.is_multiple_of(3);
         Some(match *exists {
-            true => DefineScope { scope, description: format!("version {number}") }.into(),
+            true => DefineScope { scope, description: format!("version {number}"), claims: [].into() }.into(),
             false => RemoveScope { scope }.into(),
         })
     }

@@ -50,7 +50,10 @@ pub(super) fn client_steps(rng: KeyedRng, nodes: u64) -> Vec<Step> {
             10..=13 => EditClient { client, name: Some(format!("version {n}")), scope: None }.into(),
             14..=17 => DeleteClient { client }.into(),
             18..=20 => RotateSecret { client }.into(),
-            21..=25 => DefineScope { scope: numbered("s", scopes), description: format!("version {n}") }.into(),
+            21..=25 => {
+                DefineScope { scope: numbered("s", scopes), description: format!("version {n}"), claims: [].into() }
+                    .into()
+            }
             26..=28 => RemoveScope { scope: "s*".into() }.into(),
             29..=31 => {
                 Login { user: USER.into(), password: PASSWORD.into(), name: Some(numbered("u", SESSION_NAME_COUNT)) }

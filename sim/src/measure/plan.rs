@@ -31,7 +31,7 @@ pub(super) fn busy(nodes: usize, loss_percent: u64, changes: u64, seed: u64) -> 
 
     for turn in 0..changes {
         let at_ms = START_MS + turn * CHANGE_INTERVAL_MS;
-        let define = DefineScope { scope: format!("s{turn}"), description: String::new() };
+        let define = DefineScope { scope: format!("s{turn}"), description: String::new(), claims: [].into() };
         add_step(&mut plan, at_ms, turn, StepAction::DefineScope(define));
         add_step(&mut plan, at_ms + 1, turn + 1, issue_token(turn));
         add_step(&mut plan, at_ms + CHANGE_INTERVAL_MS / 2, turn + 2, revoke_token(turn));

@@ -6,7 +6,7 @@ mod api;
 mod mismatch;
 mod status;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -121,6 +121,9 @@ pub struct TokenExpectation {
     pub id: String,
     pub is: TokenActivity,
     pub by: IntrospectingClient,
+    /// Claims with text values that the token itself must contain.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub claims: BTreeMap<String, String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -198,6 +201,7 @@ impl Expect {
         }
         if let Some(token) = &self.token {
             parts.push(format!("token {} is {}", token.id, token.is.as_str()));
+            parts.extend(token.claims.iter().map(|(name, value)| format!("with claim {name}={value}")));
         }
         if let Some(session) = &self.session {
             parts.push(format!("session {} is {}", session.id, session.is.as_str()));

@@ -146,7 +146,7 @@ impl MemberSecrets {
 /// The smallest message that carries a forged change. Its digest and its vector are those of a node that holds nothing
 /// else, so that the receiver accepts it.
 fn forged_message(spec: &ForgerySpec, key: &CellId, receiver_view: &View) -> Message {
-    let scope = Scope { description: spec.description.clone() };
+    let scope = Scope { description: spec.description.clone(), ..Scope::default() };
     let value = Value::of(&scope).expect("lies are short");
     let op = Op { dot: spec.replica.dot(spec.seq), hlc: Hlc::at(spec.stamp), value: Some(value) };
     let cells: Vec<_> = Cell::from_ops(vec![op]).map(|cell| (key.clone(), cell)).into_iter().collect();

@@ -18,6 +18,7 @@ use crate::model::{LogicalClient, LogicalState};
 use crate::plan::action::StepAction;
 use crate::plan::expect::{Mismatch, check_readiness};
 use crate::plan::{Expect, TokenExpectation, UserStatus};
+use crate::scripts::keys::unverified_claims;
 
 /// A node's published view and its clocks at one moment: enough to decide which tokens and sessions it accepts.
 pub struct ViewSnapshot<'a> {
@@ -55,6 +56,8 @@ impl ViewSnapshot<'_> {
         }
         if let Some(expected) = &expect.token {
             expected.check(self.is_token_active(expected, run).map_err(|why| expect.unchecked(why))?)?;
+            expected
+                .check_claims(&run.token(&expected.id).map(|it| unverified_claims(&it.token)).unwrap_or_default())?;
         }
         if let Some(expected) = &expect.session {
             let session = run.names.sessions.get(&expected.id);

@@ -9,6 +9,7 @@ mod draft;
 mod objects;
 mod plan;
 mod release;
+mod scopes;
 mod settings;
 mod step;
 mod users;

@@ -12,10 +12,7 @@ use super::{Action, ApplyProblem, ApplyRun, DesiredObject, Fields, MAX_OBJECTS, 
 use crate::compact::CollectTree;
 use crate::fault::Invalid;
 use crate::request::{Actor, Context, EarlyExit, Refusal};
-use crate::state::{ObjectKind, SectionName, View};
-
-/// The scopes that need no definition.
-const STANDARD_SCOPES: [&str; 7] = ["openid", "profile", "email", "address", "phone", "offline_access", "groups"];
+use crate::state::{ObjectKind, Scope, SectionName, View};
 
 type ObjectKeys = BTreeSet<(ObjectKind, String)>;
 
@@ -102,7 +99,7 @@ fn step_order(state: &View, run: &ApplyRun, object: &DesiredObject) -> u8 {
 /// The groups, users and scopes that an object's fields name, each with its field.
 fn referenced_objects(kind: ObjectKind, fields: &Fields) -> Result<Vec<(&'static str, ObjectKind, String)>, Invalid> {
     let scopes = fields.get("scope").and_then(Json::as_str).filter(|_| !fields.contains_key("mcp_resource"));
-    let scopes = scopes.unwrap_or_default().split_whitespace().filter(|scope| !STANDARD_SCOPES.contains(scope));
+    let scopes = scopes.unwrap_or_default().split_whitespace().filter(|scope| !Scope::is_standard(scope));
     let listed_in = |field, kind| read_name_set(fields, field).map(|names| (field, kind, names));
     let lists: Vec<(&'static str, ObjectKind, NameSet)> = match kind {
         ObjectKind::User => vec![listed_in("groups", ObjectKind::Group)?],

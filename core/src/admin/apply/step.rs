@@ -5,23 +5,22 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value as Json, json};
 
-use super::draft::{Draft, DraftResult, diff_as_patch, without_fields};
+use super::draft::{Draft, DraftResult, without_fields};
 use super::objects::{self, current_fields, object_identity};
+use super::scopes::{apply_scope, scope_collection};
 use super::{
     Action, ApplyRun, DENIED_APPS_FIELD, DesiredObject, FieldChange, Fields, PlanStep, apps, settings, users,
 };
 use crate::admin::authorize::caller_permissions;
 use crate::admin::roles::check_administrator_remains;
-use crate::admin::{DeleteClient, DeleteGroup, DeleteUser, PutItem, RemoveItem};
+use crate::admin::{DeleteClient, DeleteGroup, DeleteUser, RemoveItem};
 use crate::compact::CollectTree;
 use crate::config::MAX_ID_BYTES;
 use crate::fault::Invalid;
 use crate::login::provisioned::derive_mapped_changes;
 use crate::mutants::{Mutant, mutate, trigger};
 use crate::request::{Actor, Change, Context, Refusal};
-use crate::state::{
-    Client, CollectionInfo, CollectionValue, Membership, ObjectKind, Ownership, Scope, SectionName, View, status,
-};
+use crate::state::{Client, CollectionValue, Membership, ObjectKind, Ownership, SectionName, View, status};
 
 type Owners = BTreeMap<String, Ownership>;
 type StepEffect = (Action, Vec<FieldChange>);
@@ -187,7 +186,7 @@ impl Draft<'_> {
     }
 
     fn set_fields(&mut self, fields: &Fields, before: Option<&Fields>) -> DraftResult {
-        let (kind, name) = (self.object.kind, self.key.to_owned());
+        let kind = self.object.kind;
         let secrets: &[&str] = match kind {
             ObjectKind::User => &["password", "password_hash"],
             ObjectKind::App => &["client_secret"],
@@ -198,13 +197,11 @@ impl Draft<'_> {
             return Err(Invalid::new(key.clone(), "unknown field; check the spelling of its name").into());
         }
         self.object.checked.clone()?;
-        let replacement = || before.map_or(Some(json!(fields)), |before| diff_as_patch(fields, before, |_| true));
         match kind {
             ObjectKind::User => users::apply_user(self, fields, before),
             ObjectKind::App => apps::apply_app(self, fields),
             ObjectKind::Group => users::apply_group(self, fields, before),
-            _ => replacement()
-                .map_or(Ok(()), |fields| self.decide(&PutItem { kind: scope_collection(), id: name, fields })),
+            _ => apply_scope(self, fields, before),
         }
     }
 
@@ -362,8 +359,4 @@ pub(super) fn ownership_id_by_listed_name(
     let record = state.get::<Ownership>(&Ownership::id(kind, key, configuration))?;
     let id = Ownership::id(kind, record.listed_as.as_deref()?, configuration);
     state.get::<Ownership>(&id).is_some_and(|it| it.identity == RENAMED_PLACEHOLDER_IDENTITY).then_some(id)
-}
-
-fn scope_collection() -> &'static CollectionInfo {
-    CollectionInfo::lookup(Scope::COLLECTION).expect("scopes are in the table of collections")
 }

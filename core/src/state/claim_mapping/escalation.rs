@@ -1,6 +1,6 @@
 //! Prevents privilege escalation through claim mappings. Apps recognize users and administrators by their identity
 //! claims. A caller who may not change an administrator's address, name or groups must not achieve the same through a
-//! mapping, or through the data that a mapping reads.
+//! mapping, or through the data that a mapping reads. Only apps matter here, because a scope cannot map these claims.
 
 use std::collections::BTreeSet;
 

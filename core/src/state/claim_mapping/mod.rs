@@ -1,9 +1,9 @@
-//! Claim mappings: the rules by which one app's claims are computed when a token is issued.
+//! Claim mappings: the rules of an app or a scope by which claims are computed when a token is issued.
 
 mod escalation;
 mod index;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use minicbor::{Decode, Encode};
 use schemars::JsonSchema;
@@ -15,6 +15,9 @@ use super::attributes::{self, CLIENT_ROLES, REALM_ROLES};
 use super::text::{MAX_URI_BYTES, check_scope_token, check_text};
 use super::{AppProtocol, Capability, Client, FormerSubjects, TOKEN_CLAIMS, View};
 use crate::fault::{Invalid, Message};
+
+/// The mappings of an app or a scope, by name.
+pub(crate) type ClaimMappings = BTreeMap<String, ClaimMapping>;
 
 /// The most mappings of one app.
 pub const MAX_CLAIM_MAPPINGS: usize = 128;
@@ -382,7 +385,36 @@ impl ClaimMapping {
 
 const FIELD_NOT_APPLICABLE: &str = "this field does not apply to the mapping's source: omit it";
 
+/// Checks the number and the names of the mappings, and each of them with `check`.
+pub(super) fn check_mappings(
+    mappings: &ClaimMappings,
+    check: fn(&ClaimMapping) -> Result<(), Invalid>,
+) -> Result<(), Invalid> {
+    if mappings.len() > MAX_CLAIM_MAPPINGS {
+        return Err(Invalid::new("claim_mappings", format!("must contain at most {MAX_CLAIM_MAPPINGS} entries")));
+    }
+    for (name, mapping) in mappings {
+        let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
+        if !(1..=MAX_NAME_BYTES).contains(&name.len()) || !name.bytes().all(is_plain) {
+            let problem =
+                format!("a mapping's name must have 1 to {MAX_NAME_BYTES} letters, digits, hyphens or underscores");
+            return Err(Invalid::new("claim_mappings", problem));
+        }
+        check(mapping).map_err(|it| Invalid { field: format!("claim_mappings.{name}.{}", it.field).into(), ..it })?;
+    }
+    Ok(())
+}
+
+pub(super) fn mapping_warnings(mappings: &ClaimMappings) -> Vec<Message> {
+    mappings.iter().flat_map(|(name, mapping)| mapping.warnings(name)).collect()
+}
+
 impl Client {
+    /// Whether the app receives the claims that its granted scopes map.
+    pub fn receives_scope_claims(&self) -> bool {
+        self.is_self_registered != Some(true) && self.mapped_claims_only != Some(true)
+    }
+
     /// Whether the app has any setting that requires [`Capability::CLAIM_MAPPINGS`].
     pub fn maps_claims(&self) -> bool {
         !self.claim_mappings.is_empty()
@@ -394,7 +426,7 @@ impl Client {
 
     /// Warnings about claim mappings that are valid, but almost certainly unintended.
     pub fn mapping_warnings(&self) -> Vec<Message> {
-        self.claim_mappings.iter().flat_map(|(name, mapping)| mapping.warnings(name)).collect()
+        mapping_warnings(&self.claim_mappings)
     }
 
     /// Whether mappings replace or remove the default value of a top-level claim in this target.
@@ -406,21 +438,7 @@ impl Client {
     }
 
     pub(super) fn check_claim_mappings(&self) -> Result<(), Invalid> {
-        if self.claim_mappings.len() > MAX_CLAIM_MAPPINGS {
-            return Err(Invalid::new("claim_mappings", format!("must contain at most {MAX_CLAIM_MAPPINGS} entries")));
-        }
-        for (name, mapping) in &self.claim_mappings {
-            let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
-            if !(1..=MAX_NAME_BYTES).contains(&name.len()) || !name.bytes().all(is_plain) {
-                let problem = format!(
-                    "a mapping's name must have 1 to {MAX_NAME_BYTES} letters, digits, hyphens or underscores"
-                );
-                return Err(Invalid::new("claim_mappings", problem));
-            }
-            mapping
-                .check()
-                .map_err(|it| Invalid { field: format!("claim_mappings.{name}.{}", it.field).into(), ..it })?;
-        }
+        check_mappings(&self.claim_mappings, ClaimMapping::check)?;
         let subject = self.service_subject.as_deref().map_or(Ok(()), FormerSubjects::check_subject);
         subject.map_err(|invalid| Invalid { field: "service_subject".into(), ..invalid })?;
         attributes::validate_attributes("service_attributes", self.service_attributes.as_ref())?;

@@ -1,4 +1,4 @@
-//! Merges concurrent edits of an app's claim mappings. A mapping adds a value to tokens, but it also hides the
+//! Merges concurrent edits of claim mappings. An app's mapping adds a value to tokens, but it also hides the
 //! claim's default value, so its removal is not always the stricter change.
 
 use std::collections::BTreeSet;
@@ -6,15 +6,25 @@ use std::collections::BTreeSet;
 use super::rules::{ConflictPolicy, Merger};
 use crate::compact::CollectTree;
 use crate::mutants::mutate;
+use crate::state::claim_mapping::ClaimMappings;
 use crate::state::{ClaimMapping, ClaimSource, ClaimTarget, Claims, Client};
 
-/// Each mapping is a unit. `mapped_claims_only` must already be merged.
-pub(super) fn merge_mappings(ours: &mut Client, theirs: &Client, merger: &mut Merger<'_>) {
+/// Merges an app's mappings. `mapped_claims_only` must already be merged.
+pub(super) fn merge_app_mappings(ours: &mut Client, theirs: &Client, merger: &mut Merger<'_>) {
     let has_defaults = ours.mapped_claims_only != Some(true);
-    let hides = |it: &ClaimMapping| it.source == ClaimSource::Omit || has_defaults && it.claim.is_some();
-    for name in ours.claim_mappings.keys().chain(theirs.claim_mappings.keys()).cloned().collect_tree::<BTreeSet<_>>()
-    {
-        let (mut own, other) = (ours.claim_mappings.remove(&name), theirs.claim_mappings.get(&name).cloned());
+    merge_mappings(&mut ours.claim_mappings, &theirs.claim_mappings, has_defaults, merger);
+}
+
+/// Each mapping is a unit. `hides_defaults` states whether a mapping hides the default value of its claim.
+pub(super) fn merge_mappings(
+    ours: &mut ClaimMappings,
+    theirs: &ClaimMappings,
+    hides_defaults: bool,
+    merger: &mut Merger<'_>,
+) {
+    let hides = |it: &ClaimMapping| it.source == ClaimSource::Omit || hides_defaults && it.claim.is_some();
+    for name in ours.keys().chain(theirs.keys()).cloned().collect_tree::<BTreeSet<_>>() {
+        let (mut own, other) = (ours.remove(&name), theirs.get(&name).cloned());
         let any = mutate!(RemovedMappingReturns, None, { own.clone().or(other.clone()) });
         if merger.merge_unless_conflict("claim_mappings", Some(&name), &mut own, &other) {
             own = match (own, other, merger.conflict_policy) {
@@ -34,7 +44,7 @@ pub(super) fn merge_mappings(ours: &mut Client, theirs: &Client, merger: &mut Me
                 (None, other, ConflictPolicy::Ours) => other.filter(hides).map(to_omit_mapping),
             };
         }
-        ours.claim_mappings.extend(own.or(any).map(|mapping| (name, mapping)));
+        ours.extend(own.or(any).map(|mapping| (name, mapping)));
     }
 }
 
@@ -68,10 +78,9 @@ fn with_targets(mut mapping: ClaimMapping, applies: impl Fn(ClaimTarget) -> bool
 }
 
 /// If the files edit a mapping, keeps the scope that was added to it by hand and the removal of its targets.
-pub(super) fn keep_manual_restrictions(wanted: &mut Client, applied: &Client, current: &Client) {
-    for (name, mapping) in wanted.claim_mappings.iter_mut().filter(|(_, it)| it.source != ClaimSource::Omit) {
-        let (Some(applied), Some(current)) = (applied.claim_mappings.get(name), current.claim_mappings.get(name))
-        else {
+pub(super) fn keep_manual_restrictions(wanted: &mut ClaimMappings, applied: &ClaimMappings, current: &ClaimMappings) {
+    for (name, mapping) in wanted.iter_mut().filter(|(_, it)| it.source != ClaimSource::Omit) {
+        let (Some(applied), Some(current)) = (applied.get(name), current.get(name)) else {
             continue;
         };
         if mapping.scope == applied.scope && current.scope.is_some() {

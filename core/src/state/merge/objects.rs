@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value as Json, json};
 
 use super::Editable;
+use super::claim_mappings::{keep_manual_restrictions, merge_mappings};
 use super::rules::{ConflictPolicy, Merger, merge_fields};
 use crate::compact::CollectTree;
 use crate::state::{ClaimTypes, Claims, ExchangeRule, Group, Profile, ScimRecord, Scope, TrustedIssuer};
@@ -157,10 +158,18 @@ impl Editable for Group {
 
 impl Editable for Scope {
     fn merge(&mut self, theirs: &Scope, merger: &mut Merger<'_>) {
-        merge_fields! { Scope, self, theirs, merger; later_wins: description; }
+        merge_fields! { Scope, self, theirs, merger; later_wins: description; => except claim_mappings }
+        // A scope's mapping hides nothing, so its removal is always the stricter change.
+        merge_mappings(&mut self.claim_mappings, &theirs.claim_mappings, false, merger);
     }
 
-    fn remove_grants(&mut self) {}
+    fn keep_unedited_parts(&mut self, applied: &Scope, current: &Scope, _: &Merger<'_>) {
+        keep_manual_restrictions(&mut self.claim_mappings, &applied.claim_mappings, &current.claim_mappings);
+    }
+
+    fn remove_grants(&mut self) {
+        self.claim_mappings.clear();
+    }
 
     fn describe(&self) -> Json {
         json!(self)

@@ -81,7 +81,12 @@ pub(super) fn styled_table(
 
 /// Prints each field of an object on a line.
 pub(super) fn fields(value: &Value) -> Result<(), Failure> {
-    let Value::Object(fields) = value else { return json(value) };
+    let Value::Object(mut fields) = value.clone() else { return json(value) };
+    // An app or a scope can have dozens of mappings, so each gets its own line.
+    if let Some(Value::Object(mappings)) = fields.remove("claim_mappings") {
+        fields.extend(mappings.into_iter().map(|(name, mapping)| (format!("claim_mappings.{name}"), mapping)));
+    }
+
     let width = fields.keys().map(String::len).max().unwrap_or_default();
     let text: String = fields.iter().map(|(name, value)| format!("{name:<width$}  {}\n", cell_text(value))).collect();
     print(&text)

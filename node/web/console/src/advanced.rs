@@ -1,6 +1,6 @@
 //! The page for rarely needed settings: the scopes that apps may ask for, and the keys that sign tokens.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use askama::Template;
@@ -72,6 +72,9 @@ struct ScopeRow<'a> {
     description: &'a str,
     /// The number of apps that may ask for the scope.
     apps: usize,
+    /// The names of the claims that the scope maps.
+    claims: BTreeSet<&'a str>,
+    is_standard: bool,
 }
 
 struct SigningKeyRow {
@@ -119,7 +122,13 @@ fn build_page<'a>(console: &Console, view: &'a View, query: &str) -> AdvancedPag
     let mut scopes: Vec<ScopeRow<'_>> = view
         .all::<Scope>(&after)
         .take(SCOPES_PER_PAGE + 1)
-        .map(|(name, scope)| ScopeRow { name, description: &scope.description, apps: apps(name) })
+        .map(|(name, scope)| ScopeRow {
+            name,
+            description: &scope.description,
+            apps: apps(name),
+            claims: scope.claim_mappings.values().filter_map(|mapping| mapping.claim.as_deref()).collect(),
+            is_standard: Scope::is_standard(name),
+        })
         .collect();
     let has_more = scopes.len() > SCOPES_PER_PAGE;
     scopes.truncate(SCOPES_PER_PAGE);
@@ -238,7 +247,7 @@ async fn save_scope(console: &Console, edit: Arc<SaveAttempt>) -> Result<Respons
 }
 
 /// The entry for scopes in the table of collections.
-fn scope_collection() -> Result<&'static CollectionInfo, ApiError> {
+pub(crate) fn scope_collection() -> Result<&'static CollectionInfo, ApiError> {
     let found = CollectionInfo::crud_collections().find(|(kind, _)| kind.collection == Scope::COLLECTION);
     found.map(|(kind, _)| kind).ok_or_else(|| ApiError::new(500, "internal", "the scope collection is not available"))
 }
@@ -286,7 +295,7 @@ async fn withdraw_key(console: Console, Path(kid): Path<String>) -> Result<Respo
     Ok(console.redirect_with_notice(PAGE, "key-withdrawn", &receipt))
 }
 
-fn not_found_page(console: &Console) -> Response {
+pub(crate) fn not_found_page(console: &Console) -> Response {
     let text = &console.app.text.problem;
     problem_page(
         &console.app,

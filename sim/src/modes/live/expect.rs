@@ -9,6 +9,7 @@ use crate::client::api::StatusError;
 use crate::numbers::format_thousands;
 use crate::plan::expect::{Mismatch, check_readiness, describe_agreement, describe_divergence, describe_sampling};
 use crate::plan::{Expect, NodeSelector, Span, TokenExpectation, UserStatus};
+use crate::scripts::keys::unverified_claims;
 
 /// The pause between two polls of an expectation that does not hold yet.
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
@@ -155,6 +156,7 @@ impl LiveContext {
         }
         if let Some(expected) = &expect.token {
             expected.check(self.is_token_active(expected, index).await?)?;
+            expected.check_claims(&unverified_claims(&self.token(&expected.id)?.value))?;
         }
         if let Some(expected) = &expect.session {
             expected.check(api.session_alive(&self.session(&expected.id)?).await?)?;

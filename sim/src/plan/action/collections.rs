@@ -1,5 +1,7 @@
 //! Actions for scopes and all other CRUD collections. A new collection needs no action of its own.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -11,6 +13,9 @@ pub struct DefineScope {
     /// The text that the consent page shows for the scope.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub description: String,
+    /// Claims with fixed values, which are added to those that the scope already maps.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub claims: BTreeMap<String, String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use serde_json::Value;
+
 use super::{
     ClientExpectation, Expect, Presence, ScopeExpectation, SessionExpectation, SessionLiveness, TokenActivity,
     TokenExpectation, UserExpectation, UserStatus, describe_groups,
@@ -93,6 +95,15 @@ impl ScopeExpectation {
 }
 
 impl TokenExpectation {
+    /// `payload` contains the claims with which the token was issued.
+    pub(crate) fn check_claims(&self, payload: &Value) -> Result<(), Mismatch> {
+        let Some((name, value)) = self.claims.iter().find(|(name, value)| payload[*name] != **value) else {
+            return Ok(());
+        };
+        let actual = payload.get(name).map_or("the claim is missing".into(), |found| format!("its value is {found}"));
+        Err(Mismatch::new(format!("token {} to have the claim {name}={value}", self.id), actual))
+    }
+
     pub(crate) fn check(&self, is_active: bool) -> Result<(), Mismatch> {
         let actual = if is_active { TokenActivity::Active } else { TokenActivity::Inactive };
         check_state("token", &self.id, self.is.as_str(), actual.as_str())
@@ -114,5 +125,22 @@ impl UserExpectation {
             _ => return Ok(()),
         };
         Err(Mismatch::new(format!("user {} to be {expected}", self.id), format!("the user is {actual}")))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn expected_claim_must_be_present_with_its_value() {
+        let expected = json!({ "id": "t", "is": "active", "claims": { "region": "eu" } });
+        let expected: TokenExpectation = serde_json::from_value(expected).unwrap();
+
+        assert!(expected.check_claims(&json!({ "region": "eu", "sub": "shop" })).is_ok());
+        assert!(expected.check_claims(&json!({ "region": "us" })).is_err());
+        assert!(expected.check_claims(&json!({})).is_err());
     }
 }

@@ -42,14 +42,17 @@ fn remove_request((kind, id): (&'static CollectionInfo, &str)) -> StepRequest {
 
 impl ActionDefinition for DefineScope {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("define scope {}", self.scope))
+        let mut title = format!("define scope {}", self.scope);
+        title.extend(self.claims.iter().map(|(name, value)| format!(", with claim {name}={value}")));
+        Action::new(title)
     }
 
     fn ask(&self, _: &NameBindings) -> Option<StepRequest> {
-        Some(put_request(
-            (CollectionInfo::lookup(Scope::COLLECTION)?, &self.scope),
-            &json!({ "description": self.description }),
-        ))
+        let mut fields = json!({ "description": self.description });
+        for (name, value) in &self.claims {
+            fields["claim_mappings"][name] = json!({ "source": "constant", "claim": name, "value": value });
+        }
+        Some(put_request((CollectionInfo::lookup(Scope::COLLECTION)?, &self.scope), &fields))
     }
 }
 

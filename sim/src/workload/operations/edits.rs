@@ -175,7 +175,10 @@ impl EditedObject {
                     ("scopes", WithoutItem("write")),
                 ]
             }
-            CrudItem(..) => vec![text("description")],
+            CrudItem(..) => vec![
+                text("description"),
+                ("claim_mappings", Laxer(json!({ "teams": { "source": "groups", "claim": "teams" } }))),
+            ],
         }
     }
 

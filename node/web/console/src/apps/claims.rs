@@ -7,20 +7,21 @@ use axum::extract::{RawQuery, Request};
 use axum::response::Response;
 use serde_json::json;
 use symbolon_core::admin::{EditClient, EditTarget};
-use symbolon_core::state::{AppProtocol, ClaimMapping, ClaimSource, Client, View};
+use symbolon_core::state::{AppProtocol, Client, View};
 use symbolon_server_http::edit_form::{self, FormBaseline, SaveAttempt, Snapshot};
-use symbolon_server_http::i18n::sentence::SafeHtml;
 use symbolon_server_http::middleware::error::ApiError;
 use symbolon_server_http::middleware::read::{self, PathParams};
 use symbolon_server_http::pages::response::{reject_form, render};
 
 use super::launch_url::path_segment;
-use super::mapping::{self, source_label, target_label, wire_name};
+use super::mapping;
+use super::mapping_list::MappingList;
+use super::mapping_owner::{MappingOwner, find_mappable_scope};
 use super::settings::app_not_found;
+use crate::Console;
 use crate::claims::{ClaimList, attribute_change};
 use crate::frame::{Frame, MenuItem};
 use crate::routing::{Requirement, Routes, get};
-use crate::{Console, message_html};
 
 const MAPPED_ONLY_FIELD: &str = "mapped_claims_only";
 
@@ -33,7 +34,7 @@ pub(super) fn routes() -> Routes {
         )
         .route(
             "/ui/apps/{id}/claims/mapping",
-            get(mapping::show, Requirement::VIEW).post(mapping::edit, Requirement::CHANGE),
+            get(show_mapping, Requirement::VIEW).post(edit_mapping, Requirement::CHANGE),
         )
 }
 
@@ -45,24 +46,14 @@ struct ClaimsPage<'a> {
     /// The address of the app's page.
     base: String,
     client: &'a Client,
-    rows: Vec<MappingRow<'a>>,
-    warnings: Vec<SafeHtml<'static>>,
-    sources: Vec<(String, SafeHtml<'a>)>,
+    mappings: MappingList<'a>,
+    /// The app's scopes that add claims.
+    mapping_scopes: Vec<&'a str>,
     is_only_mapped: bool,
     basis: FormBaseline,
     problem: String,
     has_service_account: bool,
     attributes: ClaimList,
-}
-
-struct MappingRow<'a> {
-    name: &'a str,
-    claim: &'a str,
-    source: SafeHtml<'a>,
-    /// The attribute, property, client or constant.
-    detail: &'a str,
-    targets: SafeHtml<'a>,
-    scope: Option<&'a str>,
 }
 
 /// The app with this ID, if it can have mappings.
@@ -75,26 +66,24 @@ pub(super) fn claims_path(id: &str) -> String {
 }
 
 fn build_page<'a>(console: &'a Console, id: &'a str, client: &'a Client, query: &str) -> ClaimsPage<'a> {
-    let (text, frame) = (&console.app.text, console.frame(MenuItem::Apps, query));
-    let row = |(name, mapping): (&'a String, &'a ClaimMapping)| {
-        let targets = mapping.source.targets().iter().filter(|target| mapping.applies_to(**target));
-        MappingRow {
-            name,
-            claim: mapping.claim.as_deref().unwrap_or("aud"),
-            source: source_label(text, mapping.source),
-            detail: mapping.from.as_deref().or(mapping.value.as_deref()).unwrap_or_default(),
-            targets: SafeHtml::join(targets.map(|target| target_label(text, *target)), ", "),
-            scope: mapping.scope.as_deref(),
-        }
+    let frame = console.frame(MenuItem::Apps, query);
+    let view = console.view();
+    let adds_claims = |name: &&str| {
+        client.receives_scope_claims()
+            && find_mappable_scope(&view, name).is_some_and(|scope| !scope.claim_mappings.is_empty())
     };
     ClaimsPage {
         base: frame.url_for(&format!("/ui/apps/{}", path_segment(id))),
         frame,
         id,
         client,
-        rows: client.claim_mappings.iter().map(row).collect(),
-        warnings: client.mapping_warnings().iter().map(|warning| message_html::render(text, warning)).collect(),
-        sources: ClaimSource::ALL.iter().map(|source| (wire_name(source), source_label(text, *source))).collect(),
+        mappings: MappingList::new(
+            console,
+            MappingOwner::App(id),
+            &client.claim_mappings,
+            &client.mapping_warnings(),
+        ),
+        mapping_scopes: client.scopes.iter().map(String::as_str).filter(adds_claims).collect(),
         is_only_mapped: client.mapped_claims_only == Some(true),
         basis: form_snapshot(client).baseline(),
         problem: String::new(),
@@ -111,6 +100,14 @@ async fn show(console: Console, PathParams(id): PathParams, RawQuery(query): Raw
     let view = console.view();
     let Some(client) = find_mappable_app(&view, &id) else { return app_not_found(&console) };
     render(&build_page(&console, &id, client, &query.unwrap_or_default()))
+}
+
+async fn show_mapping(console: Console, PathParams(id): PathParams, RawQuery(query): RawQuery) -> Response {
+    mapping::show(&console, MappingOwner::App(&id), &query.unwrap_or_default())
+}
+
+async fn edit_mapping(console: Console, PathParams(id): PathParams, request: Request) -> Result<Response, ApiError> {
+    mapping::edit(&console, MappingOwner::App(&id), request).await
 }
 
 async fn edit_defaults(console: Console, PathParams(id): PathParams, request: Request) -> Result<Response, ApiError> {

@@ -4,22 +4,20 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use askama::Template;
-use axum::extract::{RawQuery, Request};
+use axum::extract::Request;
 use axum::response::Response;
 use serde_json::{Value, json};
-use symbolon_core::admin::{EditClient, EditTarget};
-use symbolon_core::state::{ClaimMapping, ClaimSource, ClaimTarget, Client, View};
+use symbolon_core::state::{ClaimMapping, ClaimSource, ClaimTarget, View};
 use symbolon_server_http::edit_form::{self, FieldKind, FormBaseline, SaveAttempt, Snapshot};
 use symbolon_server_http::i18n::Texts;
 use symbolon_server_http::i18n::sentence::SafeHtml;
 use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::middleware::read::{self, FormFields, PathParams};
+use symbolon_server_http::middleware::read::{self, FormFields};
 use symbolon_server_http::pages::response::{reject_form, render, see_other};
 
-use super::claims::{claims_path, find_mappable_app};
+use super::mapping_owner::{MappingOwner, StoredMappings};
 use super::new::FieldErrors;
-use super::settings::app_not_found;
-use crate::frame::{Frame, MenuItem};
+use crate::frame::Frame;
 use crate::{Console, query_param};
 
 /// The fields with a single value, in the order of the form.
@@ -33,7 +31,7 @@ struct MappingPage<'a> {
     frame: Frame,
     /// The address of the list of mappings.
     list: String,
-    client: &'a Client,
+    owner_name: &'a str,
     name: &'a str,
     is_new: bool,
     source: String,
@@ -135,12 +133,12 @@ fn initial_mapping(stored: Option<&ClaimMapping>, source: Option<&str>) -> Optio
     stored.cloned().or_else(|| serde_json::from_value(json!({ "source": source })).ok())
 }
 
-fn form_snapshot(text: &Texts, client: &Client, name: &str) -> Snapshot {
-    let stored = client.claim_mappings.get(name);
-    let mut snapshot = Snapshot::for_app(client).with_subject(name, stored.is_some());
+fn form_snapshot(text: &Texts, mappings: StoredMappings<'_>, name: &str) -> Snapshot {
+    let stored = mappings.by_name.get(name);
+    let mut snapshot = mappings.assumptions.with_subject(name, stored.is_some());
     let Some(mapping) = stored else { return snapshot };
     let values = json!(mapping);
-    for field in FIELDS.into_iter().filter(|field| mapping.source.accepts(field)) {
+    for field in FIELDS.into_iter().filter(|field| mappings.owner.accepts_field(mapping.source, field)) {
         snapshot =
             snapshot.text(field, &wire_name(&values[field])).with_label(field_texts(text, mapping.source, field).0);
     }
@@ -151,12 +149,12 @@ fn form_snapshot(text: &Texts, client: &Client, name: &str) -> Snapshot {
 /// The page with the values of `form`, or else of the mapping.
 fn build_page<'a>(
     console: &'a Console,
-    (id, client): (&str, &'a Client),
+    mappings: StoredMappings<'a>,
     (name, mapping): (&'a str, &ClaimMapping),
     form: Option<&FormFields>,
 ) -> MappingPage<'a> {
     let (text, frame, source, stored) =
-        (&console.app.text, console.frame(MenuItem::Apps, ""), mapping.source, json!(mapping));
+        (&console.app.text, console.frame(mappings.owner.menu_item(), ""), mapping.source, json!(mapping));
     let value =
         |field| form.map_or_else(|| wire_name(&stored[field]), |it| it.get(field).unwrap_or_default().to_owned());
     let chosen = form.map_or_else(|| target_names(mapping), |form| form.all("targets").map(str::to_owned).collect());
@@ -164,47 +162,45 @@ fn build_page<'a>(
         let value = wire_name(target);
         Choice { is_chosen: chosen.contains(&value), label: target_label(text, *target), value }
     };
-    let is_new = !client.claim_mappings.contains_key(name) || form.is_some_and(|form| form.get("new").is_some());
+    let is_new = !mappings.by_name.contains_key(name) || form.is_some_and(|form| form.get("new").is_some());
     MappingPage {
-        list: frame.url_for(&claims_path(id)),
+        list: frame.url_for(&mappings.owner.list_path()),
         frame,
-        client,
+        owner_name: mappings.owner_name,
         name,
         is_new,
         source: wire_name(&source),
         title: source_label(text, source),
         inputs: FIELDS
             .into_iter()
-            .filter(|it| source.accepts(it))
+            .filter(|it| mappings.owner.accepts_field(source, it))
             .map(|it| build_input(text, source, it, value(it)))
             .collect(),
         targets: source.targets().iter().map(target).collect(),
-        basis: form_snapshot(text, client, if is_new { "" } else { name }).baseline(),
+        basis: form_snapshot(text, mappings, if is_new { "" } else { name }).baseline(),
         problems: FieldErrors::default(),
     }
 }
 
-pub(super) async fn show(console: Console, PathParams(id): PathParams, RawQuery(query): RawQuery) -> Response {
-    let (view, query) = (console.view(), query.unwrap_or_default());
-    let Some(client) = find_mappable_app(&view, &id) else { return app_not_found(&console) };
-    let name = query_param(&query, "name").unwrap_or_default();
-    match initial_mapping(client.claim_mappings.get(&name), query_param(&query, "source").as_deref()) {
-        Some(mapping) => render(&build_page(&console, (&id, client), (&name, &mapping), None)),
-        None => see_other(&console.app.site().url_for(&claims_path(&id))),
+pub(super) fn show(console: &Console, owner: MappingOwner<'_>, query: &str) -> Response {
+    let view = console.view();
+    let Some(mappings) = owner.find(&view) else { return owner.not_found(console) };
+    let name = query_param(query, "name").unwrap_or_default();
+    let mapping = initial_mapping(mappings.by_name.get(&name), query_param(query, "source").as_deref());
+    match mapping.filter(|mapping| owner.accepts_source(mapping.source)) {
+        Some(mapping) => render(&build_page(console, mappings, (&name, &mapping), None)),
+        None => see_other(&console.app.site().url_for(&owner.list_path())),
     }
 }
 
-pub(super) async fn edit(
-    console: Console,
-    PathParams(id): PathParams,
-    request: Request,
-) -> Result<Response, ApiError> {
+pub(super) async fn edit(console: &Console, owner: MappingOwner<'_>, request: Request) -> Result<Response, ApiError> {
     let form = read::form(request.into_body()).await?;
     let name = form.get("name").unwrap_or_default().trim();
     let shown = if form.get("new").is_some() { "" } else { name };
-    let snapshot = |view: &View| Some(form_snapshot(&console.app.text, find_mappable_app(view, &id)?, shown));
-    let save = |edit| save(&console, &id, name, edit);
-    Ok(edit_form::submit(&console.app, &form, EditTarget::App(id.clone()), snapshot, save).await)
+    let snapshot = |view: &View| Some(form_snapshot(&console.app.text, owner.find(view)?, shown));
+    let save = |edit| save(console, owner, name, edit);
+    let target = owner.edit_target()?;
+    Ok(edit_form::submit(&console.app, &form, target, snapshot, save).await)
 }
 
 /// The mapping that the form describes, with `null` in each unset field.
@@ -225,25 +221,32 @@ fn mapping_from_form(form: &FormFields, before: &ClaimMapping) -> Value {
     mapping
 }
 
-async fn save(console: &Console, id: &str, name: &str, edit: Arc<SaveAttempt>) -> Result<Response, Response> {
-    let (client, form) = (find_mappable_app(&edit.view, id).ok_or_else(|| app_not_found(console))?, &edit.form);
-    let (stored, is_new) = (client.claim_mappings.get(name), form.get("new").is_some());
+async fn save(
+    console: &Console,
+    owner: MappingOwner<'_>,
+    name: &str,
+    edit: Arc<SaveAttempt>,
+) -> Result<Response, Response> {
+    let mappings = owner.find(&edit.view).ok_or_else(|| owner.not_found(console))?;
+    let form = &edit.form;
+    let (stored, is_new) = (mappings.by_name.get(name), form.get("new").is_some());
     let before =
-        initial_mapping(stored.filter(|_| !is_new), form.get("source")).ok_or_else(|| app_not_found(console))?;
+        initial_mapping(stored.filter(|_| !is_new), form.get("source")).ok_or_else(|| owner.not_found(console))?;
     let after = form.get("remove").is_none().then(|| mapping_from_form(form, &before));
     let problems = if is_new && stored.is_some() {
         FieldErrors::single("name", console.app.text.mappings.name_taken().to_plain_text())
     } else {
-        let profile = json!({ "claim_mappings": { name: after } });
-        match console.save(&edit, EditClient { id: id.to_owned(), profile }).await {
-            Ok((_, receipt)) => return Ok(console.redirect_with_notice(&claims_path(id), "saved", &receipt)),
+        let patch = json!({ "claim_mappings": { name: after } });
+        match owner.save(console, &edit, patch).await {
+            Ok(response) => return Ok(response),
             Err(error) => {
-                let shown = FIELDS.into_iter().filter(|field| before.source.accepts(field)).chain(["targets"]);
+                let shown =
+                    FIELDS.into_iter().filter(|field| owner.accepts_field(before.source, field)).chain(["targets"]);
                 let fields = Vec::from_iter(shown.map(|field| (field, field)));
                 FieldErrors::from_nested_error(&error, &format!("claim_mappings.{name}."), &fields)
             }
         }
     };
-    let page = build_page(console, (id, client), (name, &before), Some(form));
+    let page = build_page(console, mappings, (name, &before), Some(form));
     Ok(reject_form(&MappingPage { problems, basis: edit.basis.clone(), ..page }))
 }

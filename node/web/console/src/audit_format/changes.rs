@@ -151,6 +151,7 @@ impl AuditFormatter<'_> {
             ("users", "passkey") => text.passkey(),
             ("users", "app_password") => text.app_password(),
             ("users", "linked_account") => text.linked_account(),
+            ("scopes", "claim_mappings") => self.text.mappings.title(),
             ("clients", "for") => text.allowed_groups(),
             ("clients", "second_factor") | ("policies", "two_factor") => policies.two_factor(),
             // The form's label would suggest minutes.

@@ -7,12 +7,12 @@ use axum::response::Response;
 use serde_json::{Map, Value, json};
 use symbolon_api::plain::PlainEntry;
 use symbolon_core::admin::{EditTarget, PutItem, RemoveItem};
-use symbolon_core::state::{CollectionInfo, CrudOperations, View};
+use symbolon_core::state::{CollectionInfo, CollectionValue, CrudOperations, Scope, View};
 
 use super::page::Page;
 use super::read_only::ReadOnlyFields;
 use super::routing::Routes;
-use super::{apply_change, not_found, with_receipt};
+use super::{apply_change, not_found, with_warning};
 use crate::api_schema::{request_schema_name, response_schema_name, schema_ref};
 use crate::app::App;
 use crate::commit::conditional::with_etag;
@@ -83,5 +83,12 @@ async fn put(
     READ_ONLY.strip_from(&mut fields, Some(&to_fields(json!({ "id": id }))))?;
     let question = PutItem { kind, id: id.clone(), fields: fields.into() };
     let (fields, receipt) = commit_change(&app, admin, question, &wait).await?;
-    Ok(with_receipt(PlainEntry { id, fields: to_fields(fields) }, &receipt))
+    let warning = if kind.collection == Scope::COLLECTION { scope_warning(&app.handle.view(), &id) } else { None };
+    Ok(with_warning(PlainEntry { id, fields: to_fields(fields) }, &receipt, warning))
+}
+
+/// The warnings about a scope's claim mappings, as one text.
+fn scope_warning(view: &View, name: &str) -> Option<String> {
+    let warnings = view.get::<Scope>(name)?.mapping_warnings();
+    warnings.into_iter().map(|warning| warning.text).reduce(|all, next| format!("{all} {next}"))
 }
