@@ -1,6 +1,7 @@
 //! Benchmarks a forward auth check over HTTP against a baseline handler that only decrypts one cookie. Both get the
-//! same request, in alternating periods of load.
+//! same request, in alternating periods of load. The shared endpoint is compared with one app's in the same way.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use anyhow::{Context, Result, anyhow};
@@ -20,10 +21,13 @@ use crate::client::api::Api;
 use crate::client::http::{HttpRequest, Reply};
 use crate::modes::live::cluster::{PASSWORD, USER};
 use crate::modes::live::{Cluster, ClusterLayout};
+use crate::report::print_note;
 
 const CHECK_PATH: &str = "/forward-auth/app0/check";
+const SHARED_PATH: &str = "/forward-auth-shared/relay";
 const COOKIE: &str = "__Host-symbolon_site=";
 const APPS: usize = 100;
+const MANY_APPS: usize = 1_000;
 const GROUPS: [&str; 5] = ["engineering", "family", "media", "on-call", "staff"];
 const NONCE: [u8; 12] = [0; 12];
 const TAG_BYTES: usize = 16;
@@ -47,16 +51,14 @@ const HEADERS: [(&str, &str); 14] = [
 
 pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
     let workers = std::thread::available_parallelism()?.get();
-    let mut cluster =
-        Cluster::create_files(&ClusterLayout { tls: false, workers: Some(workers), ..ClusterLayout::with_nodes(1) })
-            .await?;
-    cluster.start().await?;
+    let cluster = start_node(workers).await?;
     let node = cluster.nodes().first().context("the cluster has no nodes")?;
     let cookie = sign_in(&node.api).await?;
     let (process, port) = launch_baseline(&[], Some(workers), &cluster.dir().join("bare.log")).await?;
+    let baseline_request = build_request(CHECK_PATH, &baseline_cookie(cookie.len())?);
     let mut sides = [
-        (LoadTarget::new(node.port, node.pid().await?), build_request(&cookie), LoadTotals::default()),
-        (LoadTarget::new(port, process.pid()), build_request(&baseline_cookie(cookie.len())?), LoadTotals::default()),
+        (LoadTarget::new(node.port, node.pid().await?), build_request(CHECK_PATH, &cookie), LoadTotals::default()),
+        (LoadTarget::new(port, process.pid()), baseline_request, LoadTotals::default()),
     ];
     for turn in 0..config.slices * 2 {
         let (side, request, sum) = &mut sides[usize::from(turn % 4 == 0 || turn % 4 == 3)];
@@ -72,18 +74,65 @@ pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
     Ok(vec![cpu.with_goal(Goal::AtMost(1.5)), rate])
 }
 
+/// Compares the shared endpoint with `check`, the cheapest endpoint of one app.
+pub(super) async fn measure_shared(config: &BenchConfig) -> Result<Vec<Figure>> {
+    print_note("comparing the shared forward auth endpoint with one app's …");
+    let cluster = start_node(std::thread::available_parallelism()?.get()).await?;
+    let node = cluster.nodes().first().context("the cluster has no nodes")?;
+    let target = LoadTarget::new(node.port, node.pid().await?);
+    let cookie = sign_in(&node.api).await?;
+
+    let few = compare_endpoints(config, &target, &cookie, APPS).await?;
+    add_apps(&node.api, APPS..MANY_APPS).await?;
+    let many = compare_endpoints(config, &target, &cookie, MANY_APPS).await?;
+
+    cluster.stop_all().await?;
+    Ok(vec![few, many])
+}
+
+async fn compare_endpoints(config: &BenchConfig, target: &LoadTarget, cookie: &str, apps: usize) -> Result<Figure> {
+    let mut sides = [SHARED_PATH, CHECK_PATH].map(|path| (build_request(path, cookie), LoadTotals::default()));
+
+    // The first slice is discarded, because the node may still be busy with the new apps.
+    LoadTotals::default().measure_slice(target, &sides[0].0, config.slice).await?;
+
+    // The expected difference is small, so short slices spread the machine's noise over both sides.
+    for turn in 0..config.slices * 8 {
+        let (request, totals) = &mut sides[usize::from(turn % 4 == 0 || turn % 4 == 3)];
+        totals.measure_slice(target, request, config.slice / 4).await?;
+    }
+
+    let [(_, shared), (_, one_app)] = sides;
+    Ok(Figure::new(format!("forward_auth.shared.{apps}_apps.cpu"), shared.cpu_us(), "µs")
+        .with_baseline(format!("forward_auth.{apps}_apps.cpu"), one_app.cpu_us())
+        .with_goal(Goal::AtMost(1.1)))
+}
+
+async fn start_node(workers: usize) -> Result<Cluster> {
+    let layout = ClusterLayout { tls: false, workers: Some(workers), ..ClusterLayout::with_nodes(1) };
+    let mut cluster = Cluster::create_files(&layout).await?;
+    cluster.start().await?;
+    Ok(cluster)
+}
+
+async fn add_apps(api: &Api, numbers: Range<usize>) -> Result<()> {
+    let admin = api.login(USER, PASSWORD).await?;
+    for id in numbers.map(|number| format!("app{number}")) {
+        let origins = [format!("https://{id}.example.org")];
+        let app =
+            json!({ "client_id": id, "client_name": id, "protect": true, "origins": origins, "for": ["staff"] });
+        api.send_json(&admin, Method::POST, "/api/admin/clients", app).await?;
+    }
+    Ok(())
+}
+
 /// Creates the apps and a user, signs in to the first app, and returns the site's cookie with its name.
 async fn sign_in(api: &Api) -> Result<String> {
     let admin = api.login(USER, PASSWORD).await?;
     for group in GROUPS {
         api.send_json(&admin, Method::PUT, &format!("/api/admin/groups/{group}"), json!({})).await?;
     }
-    for id in (0..APPS).map(|number| format!("app{number}")) {
-        let origins = [format!("https://{id}.example.org")];
-        let app =
-            json!({ "client_id": id, "client_name": id, "protect": true, "origins": origins, "for": ["staff"] });
-        api.send_json(&admin, Method::POST, "/api/admin/clients", app).await?;
-    }
+    add_apps(api, 0..APPS).await?;
     let password = "tundra violin oboe 47";
     let mut user = json!({ "username": "eva", "name": "Eva Example", "password": password, "groups": GROUPS });
     (user["email"], user["email_verified"]) = (json!("eva@example.org"), json!(true));
@@ -109,10 +158,9 @@ fn first_cookie(reply: &Reply) -> Result<String> {
     Ok(cookie.to_str()?.split(';').next().unwrap_or_default().to_owned())
 }
 
-fn build_request(cookie: &str) -> Vec<u8> {
+fn build_request(path: &str, cookie: &str) -> Vec<u8> {
     let headers: String = HEADERS.iter().flat_map(|(name, value)| [*name, ": ", *value, "\r\n"]).collect();
-    format!("GET {CHECK_PATH} HTTP/1.1\r\nhost: 127.0.0.1\r\n{headers}cookie: theme=dark; {cookie}\r\n\r\n")
-        .into_bytes()
+    format!("GET {path} HTTP/1.1\r\nhost: 127.0.0.1\r\n{headers}cookie: theme=dark; {cookie}\r\n\r\n").into_bytes()
 }
 
 fn baseline_key() -> Result<LessSafeKey> {

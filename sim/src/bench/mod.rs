@@ -73,6 +73,8 @@ enum BenchSuite {
     Flow,
     /// Forward auth checks on one node, compared with a bare handler that decrypts one cookie.
     ForwardAuth,
+    /// The shared forward auth endpoint with 100 and 1,000 apps, compared with one app's endpoint on the same node.
+    SharedCheck,
     /// Time until a change is on every node, and the size of its frames.
     Spread,
     /// Traffic and memory usage of an idle, converged cluster.
@@ -179,6 +181,9 @@ pub fn bench(arguments: &BenchOptions) -> Result<CommandStatus> {
     if is_selected(BenchSuite::ForwardAuth) {
         print_note("comparing forward auth checks with a bare handler …");
         figures.extend(runtime.block_on(forward_auth::measure(&config))?);
+    }
+    if is_selected(BenchSuite::SharedCheck) {
+        figures.extend(runtime.block_on(forward_auth::measure_shared(&config))?);
     }
     if is_selected(BenchSuite::Spread) || is_selected(BenchSuite::Idle) {
         let done = runtime.block_on(measure_cluster(
