@@ -13,12 +13,12 @@ use crate::common::wait::wait_until;
 use crate::common::{TestNode, TestResponse, init_node_dir};
 
 const CHECK: &str = "/forward-auth/wiki/check";
-const WIKI: &str = "https://wiki.example";
+pub(crate) const WIKI: &str = "https://wiki.example";
 const PASSWORD: &str = "tundra violin oboe 47";
-const NAVIGATE: (&str, &str) = ("sec-fetch-mode", "navigate");
+pub(crate) const NAVIGATE: (&str, &str) = ("sec-fetch-mode", "navigate");
 
 /// A node with the app `wiki` for the group `crew`, and its member eva.
-async fn start_node(issuer: &str) -> TestNode {
+pub(crate) async fn start_node(issuer: &str) -> TestNode {
     let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", issuer)];
     let world = TestNode::start_in(init_node_dir(), &options).await;
     world.login("alice", "alice123").await.expect(200);
@@ -58,18 +58,18 @@ async fn check_outcome(world: &TestNode, cookie: &str, headers: &[(&str, &str)])
     format!("{} {}", answer.status, answer.header("symbolon-result"))
 }
 
-fn location_after<'a>(answer: &'a TestResponse, prefix: &str) -> &'a str {
+pub(crate) fn location_after<'a>(answer: &'a TestResponse, prefix: &str) -> &'a str {
     answer.header("location").strip_prefix(prefix).unwrap_or_else(|| panic!("{answer:?}"))
 }
 
-async fn signed_in(world: &TestNode) -> Browser<'_> {
+pub(crate) async fn signed_in(world: &TestNode) -> Browser<'_> {
     let mut browser = Browser::new(world);
     browser.json("/api/auth/login", json!({ "username": "eva", "password": PASSWORD })).await.expect(200);
     browser
 }
 
 /// Returns the site's cookie for a browser that is signed in at the issuer.
-async fn obtain_site_cookie(browser: &mut Browser<'_>) -> String {
+pub(crate) async fn obtain_site_cookie(browser: &mut Browser<'_>) -> String {
     let started = proxy_request(browser.world, CHECK, "", &[NAVIGATE]).await.expect(303);
     let back = browser.get(location_after(&started, ISSUER)).await.expect(303);
     proxy_request(browser.world, location_after(&back, WIKI), &started.cookie(), &[]).await.expect(303).cookie()

@@ -1,18 +1,75 @@
 //! Decides whether a reverse proxy may forward a request to a protected site. The check is read-only, so a node
 //! serves it from its published view.
 
+use core::net::IpAddr;
 use std::sync::Arc;
 
 use super::cookie_cache::{CookieCacheKey, ValidCookieCache};
 use super::cookies::{self, SiteCookie};
+use super::endpoint::CheckScope;
 use super::identity::RemoteUser;
-use super::request::{Headers, ProxyRequest};
+use super::own_origins::is_refused_write;
+use super::public::{Exemption, exemption};
+use super::request::{Headers, ProxyRequest, SitePath};
 use crate::login::{AppPasswordDenial, SiteBinding, SiteSession, SiteSessionFault, audit_user_name};
 use crate::mutants::{self, Mutant, mutate, trigger};
 use crate::request::{Context, EarlyExit, Outcome, Question};
-use crate::state::{Activity, AppProtocol, Client, DataKey, SiteLookupError, SiteOrigin};
+use crate::state::{
+    Activity, AppProtocol, Capability, Client, DataKey, HostLookupError, SiteLookupError, SiteOrigin,
+};
 
-/// [`check`] as a request to the replica, for the rare case that needs data from peers.
+/// The inputs of a check besides its headers.
+#[derive(Clone, Copy, Debug)]
+pub struct CheckOptions<'a> {
+    /// The app that the proxy's URL names. With `None`, the forwarded host selects the app.
+    pub app: Option<&'a str>,
+    /// The decisions that the proxy leaves to the node.
+    pub scope: CheckScope,
+    /// The client's address, if trusted proxies have reported it.
+    pub address: Option<IpAddr>,
+}
+
+/// [`check_request`] as a request to the replica, for the rare case that needs data from peers.
+#[derive(Debug)]
+pub struct ProxyCheck {
+    /// See [`CheckOptions::app`].
+    pub app: Option<String>,
+    /// See [`CheckOptions::scope`].
+    pub scope: CheckScope,
+    /// See [`CheckOptions::address`].
+    pub address: Option<IpAddr>,
+    /// The headers that the proxy sent, with the original request in `X-Forwarded-*`.
+    pub headers: Headers,
+}
+
+/// The result of [`check_request`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CheckedRequest {
+    /// The ID of the app whose rules were applied. `None` if the request was refused before that.
+    pub app: Option<String>,
+    /// What happens to the request.
+    pub decision: ProxyDecision,
+}
+
+impl CheckedRequest {
+    /// A refusal that does not depend on an app's rules.
+    pub fn refused(result: CheckResult) -> CheckedRequest {
+        CheckedRequest { app: None, decision: ProxyDecision::Verdict(ProxyVerdict::Refused(result)) }
+    }
+}
+
+/// What happens to a checked request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ProxyDecision {
+    /// The app receives the request without an identity.
+    Exempt(Exemption),
+    /// The node serves the request instead of the app.
+    SitePath(SitePath),
+    /// The request requires a credential, or is refused.
+    Verdict(ProxyVerdict),
+}
+
+/// [`check`] as a request to the replica.
 #[derive(Debug)]
 pub struct ForwardAuthCheck {
     /// The app that the proxy's URL names.
@@ -75,11 +132,17 @@ pub enum CheckResult {
     BadRequest,
     /// This node may be stale.
     Unavailable,
+    /// At a shared endpoint, no app has the forwarded host name.
+    UnknownHost,
+    /// At a shared endpoint, several apps have the forwarded host name.
+    HostConflict,
+    /// At a shared endpoint, the host has lost its app, and no administrator has released it.
+    RetiredHost,
 }
 
 impl CheckResult {
     /// The stable names, in the order of the variants.
-    pub const NAMES: [&str; 13] = [
+    pub const NAMES: [&str; 16] = [
         "session",
         "app_password",
         "sign_in",
@@ -93,6 +156,9 @@ impl CheckResult {
         "origin_conflict",
         "bad_request",
         "unavailable",
+        "unknown_host",
+        "host_conflict",
+        "retired_host",
     ];
 
     /// The stable name.
@@ -106,6 +172,17 @@ impl From<SiteLookupError> for CheckResult {
         match fault {
             SiteLookupError::Unregistered => CheckResult::WrongSite,
             SiteLookupError::Contested => CheckResult::OriginConflict,
+        }
+    }
+}
+
+impl From<HostLookupError> for CheckResult {
+    fn from(error: HostLookupError) -> CheckResult {
+        match error {
+            HostLookupError::Unknown => CheckResult::UnknownHost,
+            HostLookupError::WrongOrigin => CheckResult::WrongSite,
+            HostLookupError::Shared => CheckResult::HostConflict,
+            HostLookupError::Retired => CheckResult::RetiredHost,
         }
     }
 }
@@ -138,49 +215,126 @@ impl Question for ForwardAuthCheck {
     }
 }
 
-/// Decides whether the proxy may forward a request to an app. The names of the headers are lowercase, and
-/// `cookie_cache` belongs to the view in `on`.
+impl Question for ProxyCheck {
+    type Answer = CheckedRequest;
+
+    const NAME: &'static str = "forward_auth_check";
+
+    fn subject(&self) -> String {
+        self.app.clone().unwrap_or_default()
+    }
+
+    fn decide(&self, on: &Context<'_>) -> Outcome<CheckedRequest> {
+        let options = CheckOptions { app: self.app.as_deref(), scope: self.scope, address: self.address };
+        check_request(on, &ValidCookieCache::default(), options, self.headers.iter())
+    }
+}
+
+/// [`check_request`] for one app, with [`CheckScope::Credentials`].
 pub fn check<'a>(
     on: &Context<'_>,
     cookie_cache: &ValidCookieCache,
     app: &str,
     headers: impl Iterator<Item = (&'a str, &'a [u8])>,
 ) -> Outcome<ProxyVerdict> {
-    let skips_availability = mutate!(SiteCheckWhileStale, false, { true });
-    mutants::beside(Mutant::AnswersBehind, skips_availability, || decide_access(on, cookie_cache, app, headers))
+    let options = CheckOptions { app: Some(app), scope: CheckScope::Credentials, address: None };
+    check_request(on, cookie_cache, options, headers).map(|checked| match checked.decision {
+        ProxyDecision::Verdict(verdict) => verdict,
+        // Neither occurs in this scope.
+        ProxyDecision::Exempt(_) | ProxyDecision::SitePath(_) => ProxyVerdict::Refused(CheckResult::BadRequest),
+    })
 }
 
-fn decide_access<'a>(
+/// Decides whether the proxy may forward a request. The names of the headers are lowercase, and `cookie_cache`
+/// belongs to the view in `on`.
+pub fn check_request<'a>(
     on: &Context<'_>,
     cookie_cache: &ValidCookieCache,
-    app: &str,
+    options: CheckOptions<'_>,
     headers: impl Iterator<Item = (&'a str, &'a [u8])>,
-) -> Outcome<ProxyVerdict> {
+) -> Outcome<CheckedRequest> {
     let request = ProxyRequest::read(headers).filter(|request| request.method.is_some() && request.uri.is_some());
-    let Some(request) = &request else { return Outcome::answer(ProxyVerdict::Refused(CheckResult::BadRequest)) };
-    let (site, client) = match site_of_app(on, app, request) {
-        Ok(found) => found,
-        Err(exit) => return exit.into_outcome(ProxyVerdict::Refused),
+    let Some(request) = &request else { return Outcome::answer(CheckedRequest::refused(CheckResult::BadRequest)) };
+
+    let skips_availability = mutate!(SiteCheckWhileStale, false, { true });
+    mutants::beside(Mutant::AnswersBehind, skips_availability, || decide_access(on, cookie_cache, options, request))
+}
+
+fn decide_access(
+    on: &Context<'_>,
+    cookie_cache: &ValidCookieCache,
+    options: CheckOptions<'_>,
+    request: &ProxyRequest<'_>,
+) -> Outcome<CheckedRequest> {
+    let selected = match options.app {
+        Some(app) => site_of_app(on, app, request).map(|(site, client)| (site, app, client)),
+        // A client chooses the host, so these refusals query no peers.
+        None => select_by_host(on, request).map_err(EarlyExit::Refused),
     };
+    let (site, app, client) = match selected {
+        Ok(selected) => selected,
+        Err(exit) => return exit.into_outcome(CheckedRequest::refused),
+    };
+    let decided = |decision| CheckedRequest { app: Some(app.to_owned()), decision };
+
+    // This comes first, so that a bypass entry for the whole site cannot pass a sign-in code to the app.
+    if options.scope == CheckScope::WholeSite
+        && let Some(path) = request.site_path()
+    {
+        return Outcome::answer(decided(ProxyDecision::SitePath(path)));
+    }
+
+    if options.scope != CheckScope::Credentials
+        && let Some(reason) = exemption(on, (app, client), &site, request, options.address)
+    {
+        return Outcome::answer(decided(ProxyDecision::Exempt(reason)));
+    }
+
+    check_credentials(on, cookie_cache, (app, client), &site, request).map(ProxyDecision::Verdict).map(decided)
+}
+
+/// The forwarded origin, with the ID and profile of the app that owns its host.
+fn select_by_host<'a>(
+    on: &Context<'a>,
+    request: &ProxyRequest<'_>,
+) -> Result<(SiteOrigin, &'a str, &'a Client), CheckResult> {
+    let site = site_if_up_to_date(on, request)?;
+    if !on.state.supports(Capability::SHARED_FORWARD_AUTH) {
+        return Err(CheckResult::UnknownHost);
+    }
+
+    let (app, client) = on.state.app_at_host(&site)?;
+    Ok((site, app, client))
+}
+
+fn check_credentials(
+    on: &Context<'_>,
+    cookie_cache: &ValidCookieCache,
+    (app, client): (&str, &Client),
+    site: &SiteOrigin,
+    request: &ProxyRequest<'_>,
+) -> Outcome<ProxyVerdict> {
     // If the proxy passed such a header on, the app would trust an identity that the client chose.
     if trigger(Mutant::ForgedHeaderAdmitted, request.has_identity_header) {
         return Outcome::answer(ProxyVerdict::Refused(CheckResult::ForgedHeader));
     }
+
     // A page gains nothing from an app password, because browsers add cached Basic credentials to its requests.
     let app_password = request.app_password();
     let is_exempt = app_password.is_some() && request.is_from_extension();
-    if trigger(Mutant::CrossOriginWriteAdmitted, request.is_cross_origin_write(&site) && !is_exempt) {
+    if trigger(Mutant::CrossOriginWriteAdmitted, is_refused_write(on, (app, client), site, request) && !is_exempt) {
         return Outcome::answer(ProxyVerdict::Refused(CheckResult::CrossOrigin));
     }
+
     if let Some((user, password)) = app_password {
         return Outcome::answer(check_app_password(on, app, client, &user, &password));
     }
-    match check_cookie(on, cookie_cache, (app, client), &site, request) {
+    match check_cookie(on, cookie_cache, (app, client), site, request) {
         Ok(user) => Outcome::answer(ProxyVerdict::Session(user)),
         Err(exit) => exit.into_outcome(|fault| match fault {
             SiteSessionFault::Unavailable => ProxyVerdict::Refused(CheckResult::Unavailable),
             // The issuer explains a denial, and records it.
-            _ if request.is_navigation() => redirect_to_issuer(on, app, &site, request),
+            _ if request.is_navigation() => redirect_to_issuer(on, app, site, request),
             SiteSessionFault::Denied => ProxyVerdict::Refused(CheckResult::Denied),
             SiteSessionFault::Invalid => ProxyVerdict::Unauthenticated { has_challenge: !request.is_from_browser() },
         }),

@@ -1,95 +1,35 @@
-//! Reads the path and the headers that a proxy sends, in one pass and without copying them.
+//! Reads the headers that a proxy sends, in one pass and without copying them.
 //!
 //! Besides the forwarded headers, a check reads `Cookie`, `Authorization`, `Accept`, `Origin`, `Referer`,
 //! `X-Requested-With`, `Upgrade-Insecure-Requests`, `Sec-Fetch-*` and `Sec-WebSocket-*`, and the names of all others.
 //! In `X-Forwarded-Proto`, `wss` and `ws` mean `https` and `http`. A service worker turns a navigation's
 //! `Sec-Fetch-Mode` into `same-origin`; such a request counts as a navigation if it accepts `text/html`, is not marked as
 //! a script's by `X-Requested-With`, and has `Upgrade-Insecure-Requests`.
-//!
-//! Envoy appends the original path to the check's, so further segments are ignored, but a path with both `..` and
-//! `.symbolon` as segments gets 404. Envoy removes an app password because the response has
-//! `X-Envoy-Auth-Headers-To-Remove: authorization`.
 
-use std::borrow::Cow;
 use std::fmt;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use percent_encoding::percent_decode_str;
 use zeroize::Zeroizing;
 
 use crate::login::is_app_password;
-use crate::mutants::{Mutant, enforce};
 use crate::oauth::MAX_AUTHORIZATION_BYTES;
 use crate::state::SiteOrigin;
-use crate::uri;
 
 /// The origins of browser extensions begin with one of these.
 const EXTENSION_SCHEMES: [&str; 3] = ["chrome-extension://", "moz-extension://", "safari-web-extension://"];
 
-/// The path of a check endpoint.
-#[derive(Debug, PartialEq, Eq)]
-pub struct CheckPath<'a> {
-    /// The app's ID.
-    pub app: Cow<'a, str>,
-    /// Whether the proxy relays a redirect to the browser. Otherwise it expects 401.
-    pub relays_redirects: bool,
-    /// Whether the proxy also checks requests for public paths, which the node must then admit.
-    pub checks_public_paths: bool,
-    /// For ingress-nginx, the host by which it routed the request.
-    pub ingress_host: Option<&'a str>,
-}
-
-impl<'a> CheckPath<'a> {
-    /// `None` for any other path. Further segments are ignored.
-    pub fn parse(path: &'a str) -> Option<CheckPath<'a>> {
-        let mut segments = path.strip_prefix("/forward-auth/")?.split('/');
-        // ingress-nginx routes a client's request by its normalized path, but forwards the path as it was sent.
-        let decoded = percent_decode_str(path).decode_utf8_lossy();
-        if decoded.contains("/../") && decoded.contains("/.symbolon/") {
-            return None;
-        }
-        let (app, endpoint) = (segments.next()?, segments.next()?);
-        let app = percent_decode_str(app).decode_utf8_lossy();
-        let (relays_redirects, checks_public_paths, ingress_host) = match endpoint {
-            "check" => (true, false, None),
-            "status" => (false, false, None),
-            "check-all" => (true, true, None),
-            "status-all" => (false, true, None),
-            "ingress" => (false, true, Some(segments.next().unwrap_or_default())),
-            _ => return None,
-        };
-        Some(CheckPath { app, relays_redirects, checks_public_paths, ingress_host })
-    }
-
-    /// The headers of a check, with the original request in `X-Forwarded-*`. A proxy overwrites either those or
-    /// `X-Original-*`, and passes the client's values for the others, so only the endpoint may select between them.
-    pub fn forwarded<'h>(
-        &self,
-        headers: impl Iterator<Item = (&'h str, &'h [u8])>,
-    ) -> impl Iterator<Item = (&'h str, &'h [u8])> {
-        let ingress_host = self.ingress_host;
-        let translated = headers.flat_map(move |(name, value)| match (ingress_host, name) {
-            (Some(host), "x-original-url") => {
-                let [proto, host, uri] = split_url(value, host).unwrap_or_default();
-                [("x-forwarded-proto", proto), ("x-forwarded-host", host), ("x-forwarded-uri", uri)].map(Some)
-            }
-            (Some(_), "x-original-method") => [Some(("x-forwarded-method", value)), None, None],
-            (Some(_), _) if name.starts_with("x-forwarded-") => [None; 3],
-            _ => [Some((name, value)), None, None],
-        });
-        translated.flatten()
-    }
-}
-
-/// The scheme, authority and target of a URL on this host. ingress-nginx builds the URL from the `Host` header, but
-/// routes by the request line, in which a client can name another host.
-fn split_url<'h>(url: &'h [u8], host: &str) -> Option<[&'h [u8]; 3]> {
-    let (path_start, _) = url.iter().enumerate().filter(|(_, byte)| **byte == b'/').nth(2)?;
-    let origin = str::from_utf8(&url[..path_start]).ok()?;
-    let (scheme, authority) = origin.split_once("://")?;
-    let is_routed = enforce(Mutant::OriginalUrlSelectsSite, uri::host(origin).eq_ignore_ascii_case(host));
-    is_routed.then_some([scheme.as_bytes(), authority.as_bytes(), &url[path_start..]])
+/// A request below a site's `/.symbolon/` path, which a node serves instead of the app.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SitePath {
+    /// Starts a sign-in.
+    SignIn,
+    /// Completes a sign-in.
+    Callback,
+    /// Ends the session.
+    Logout,
+    /// Any other path or method.
+    Unknown,
 }
 
 /// A copy of a request's headers, with lowercase names.
@@ -127,6 +67,13 @@ pub fn is_identity_header(name: &str) -> bool {
             .any(|candidate| letters().eq(candidate.bytes()))
 }
 
+/// Whether an app could read the request's method from this lowercase header, with any punctuation.
+fn is_method_override(name: &str) -> bool {
+    let letters = || name.bytes().filter(u8::is_ascii_alphanumeric);
+    name.starts_with('x')
+        && ["xhttpmethodoverride", "xhttpmethod", "xmethodoverride"].iter().any(|known| letters().eq(known.bytes()))
+}
+
 /// The headers that decisions read.
 #[derive(Default)]
 pub(super) struct ProxyRequest<'a> {
@@ -135,7 +82,7 @@ pub(super) struct ProxyRequest<'a> {
     pub method: Option<&'a [u8]>,
     pub uri: Option<&'a [u8]>,
     authorization: Option<&'a [u8]>,
-    origin: Option<&'a [u8]>,
+    pub origin: Option<&'a [u8]>,
     referer: Option<&'a [u8]>,
     fetch_site: Option<&'a [u8]>,
     fetch_mode: Option<&'a [u8]>,
@@ -148,6 +95,10 @@ pub(super) struct ProxyRequest<'a> {
     is_prefetch: bool,
     upgrades_insecure_requests: bool,
     pub has_identity_header: bool,
+    /// Whether the request has `Access-Control-Request-Method`.
+    pub is_preflight: bool,
+    /// Whether a header asks the app to treat the request as one with another method.
+    pub overrides_method: bool,
 }
 
 impl<'a> ProxyRequest<'a> {
@@ -189,13 +140,28 @@ impl<'a> ProxyRequest<'a> {
             "x-requested-with" => self.is_script = true,
             "upgrade-insecure-requests" => self.upgrades_insecure_requests = true,
             "sec-purpose" | "purpose" => self.is_prefetch = true,
-            _ => self.has_identity_header |= is_identity_header(name),
+            "access-control-request-method" => self.is_preflight = true,
+            _ => {
+                self.has_identity_header |= is_identity_header(name);
+                self.overrides_method |= is_method_override(name);
+            }
         }
     }
 
     /// The origin that the browser requested.
     pub fn site(&self) -> Option<SiteOrigin> {
         SiteOrigin::new(str::from_utf8(self.proto?).ok()?, str::from_utf8(self.host?).ok()?)
+    }
+
+    /// `None` unless the request is for a path below `/.symbolon/`.
+    pub fn site_path(&self) -> Option<SitePath> {
+        let name = self.uri?.strip_prefix(b"/.symbolon/")?.split(|byte| *byte == b'?').next()?;
+        Some(match (self.method?, name) {
+            (b"GET" | b"HEAD", b"sign-in") => SitePath::SignIn,
+            (b"GET" | b"HEAD", b"callback") => SitePath::Callback,
+            (b"GET" | b"HEAD" | b"POST", b"logout") => SitePath::Logout,
+            _ => SitePath::Unknown,
+        })
     }
 
     /// The names and values of all cookies. They are bytes, because the app's own cookies may be anything.

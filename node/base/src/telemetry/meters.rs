@@ -88,7 +88,7 @@ impl RouteGroup {
             "/jwks" | "/.well-known/jwks.json" | "/api/pkeys" => RouteGroup::Jwks,
             "/livez" | "/readyz" | "/metrics" => RouteGroup::Ops,
             "/api/gossip/sync" => RouteGroup::Sync,
-            _ if path.starts_with("/forward-auth/") => RouteGroup::ForwardAuth,
+            _ if path.starts_with("/forward-auth") => RouteGroup::ForwardAuth,
             _ if path.starts_with("/.well-known/") => RouteGroup::Discovery,
             _ if path.starts_with("/realms/") && path.contains("/.well-known/") => RouteGroup::Discovery,
             "/api/login" | "/api/refresh" => RouteGroup::Session,

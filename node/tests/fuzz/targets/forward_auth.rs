@@ -4,7 +4,8 @@ use std::sync::LazyLock;
 
 use hyper::header::HeaderValue;
 use symbolon_core::apps::forward_auth::{
-    Callback, CallbackResult, CheckPath, ForwardAuthCheck, Headers, ProxyVerdict, SignOutAtSite,
+    Callback, CallbackResult, CheckEndpoint, EndpointKind, ForwardAuthCheck, Headers, ProxyCheck, ProxyDecision,
+    ProxyVerdict, SignOutAtSite,
 };
 use symbolon_core::oauth::{Authorization, Authorize};
 use symbolon_core::state::{AppOrigin, Client, SiteOrigin, normalized_origin};
@@ -21,8 +22,13 @@ const PAGE: &str = "x-forwarded-proto:https\nx-forwarded-host:wiki.home.example\
 /// sign-in's cookie, which depends on the random numbers that the world has used before.
 static SITE: LazyLock<(Flow, [String; 3])> = LazyLock::new(|| {
     let mut flow = Flow::new();
-    let app =
-        Client { name: "Home".into(), protect: Some(true), origins: vec![WILDCARD.into()], ..Client::default() };
+    let app = Client {
+        name: "Home".into(),
+        protect: Some(true),
+        origins: vec![WILDCARD.into()],
+        public_paths: vec!["/share/".into()],
+        ..Client::default()
+    };
     flow.world.put("home", &app);
     flow.world.put(&AppOrigin::id(WILDCARD, "home"), &AppOrigin {});
     let signed_in = sign_in(&flow);
@@ -55,14 +61,14 @@ fn headers(lines: &[u8]) -> Headers {
     pairs.collect()
 }
 
-/// The first line is the path of a check, or else the query of a callback. Only the genuine cookie admits a request,
-/// and a browser is redirected only to the issuer or the site.
+/// The first line is the URL of a check, or else the query of a callback. Only the genuine cookie or a public path
+/// admits a request, and a browser is redirected only to the issuer or the site.
 pub fn fuzz_request(data: &[u8]) -> bool {
-    let (flow, [_, _, genuine_cookie]) = &*SITE;
+    let (flow, _) = &*SITE;
     let (first, lines) = data.split_at(data.iter().position(|byte| *byte == b'\n').unwrap_or(data.len()));
-    let (first, text) = (String::from_utf8_lossy(first), String::from_utf8_lossy(lines));
+    let first = String::from_utf8_lossy(first);
     drop(flow.world.decide(&SignOutAtSite { headers: headers(lines) }));
-    let Some(path) = CheckPath::parse(&first) else {
+    let Some(endpoint) = CheckEndpoint::parse(&first) else {
         let done = immediate_response(
             flow.world.decide(&Callback { query: first.to_string().into(), headers: headers(lines) }),
         );
@@ -70,17 +76,50 @@ pub fn fuzz_request(data: &[u8]) -> bool {
         assert!(location.starts_with("https://wiki.home.example/") && HeaderValue::try_from(&location).is_ok());
         return true;
     };
-    let forwarded = path.forwarded(headers(lines).iter()).collect();
-    match immediate_response(flow.world.decide(&ForwardAuthCheck { app: path.app.into_owned(), headers: forwarded }))
-    {
-        Some(ProxyVerdict::Session(user)) => assert!(user.user == "eva" && text.contains(genuine_cookie)),
-        Some(ProxyVerdict::SignIn(cookie, location)) => {
+    fuzz_check(&endpoint, lines)
+}
+
+fn fuzz_check(endpoint: &CheckEndpoint<'_>, lines: &[u8]) -> bool {
+    let (flow, [_, _, genuine_cookie]) = &*SITE;
+    let sent = headers(lines);
+    let question = ProxyCheck {
+        app: endpoint.app.as_deref().map(str::to_owned),
+        scope: endpoint.kind.scope(),
+        address: None,
+        headers: endpoint.forwarded("GET", sent.iter()).collect(),
+    };
+    let Some(checked) = immediate_response(flow.world.decide(&question)) else { return false };
+
+    // A decision must follow from what this kind of proxy sets, and not from headers that its client controls.
+    let header = |wanted: &str| {
+        let values = sent.iter().filter(|(name, _)| *name == wanted);
+        values.map(|(_, value)| String::from_utf8_lossy(value)).collect::<String>()
+    };
+    let (authority, target) = match endpoint.kind {
+        EndpointKind::Envoy => (header("host"), endpoint.appended.to_owned()),
+        EndpointKind::Ingress => (
+            endpoint.ingress_host().unwrap_or_default().to_owned(),
+            format!("/{}", header("x-original-url").splitn(4, '/').nth(3).unwrap_or_default()),
+        ),
+        _ => (header("x-forwarded-host"), header("x-forwarded-uri")),
+    };
+    let host = authority.split(':').next().unwrap_or_default().to_ascii_lowercase();
+    let path = target.split('?').next().unwrap_or_default();
+    assert!(checked.app.is_none() || host.ends_with(".home.example"));
+
+    match checked.decision {
+        ProxyDecision::Exempt(_) => assert!(path.starts_with("/share/") && !path.contains("..")),
+        ProxyDecision::SitePath(_) => assert!(path.starts_with("/.symbolon/")),
+        ProxyDecision::Verdict(ProxyVerdict::Session(user)) => {
+            assert!(user.user == "eva" && host == "wiki.home.example" && header("cookie").contains(genuine_cookie));
+        }
+        ProxyDecision::Verdict(ProxyVerdict::SignIn(cookie, location)) => {
             assert!(location.starts_with(&format!("{ISSUER}/authorize?")));
             assert!(cookie.name.len() + cookie.value.len() + location.len() < 3800);
             assert!(cookie.value.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte)));
         }
-        Some(ProxyVerdict::AppPassword(..)) => panic!("no app password exists"),
-        _ => return false,
+        ProxyDecision::Verdict(ProxyVerdict::AppPassword(..)) => panic!("no app password exists"),
+        ProxyDecision::Verdict(_) => return false,
     }
     true
 }
@@ -90,6 +129,10 @@ pub fn request_seeds() -> Vec<Vec<u8>> {
     let examples = [
         format!("/forward-auth/home/check\n{PAGE}"),
         format!("/forward-auth/home/status/a\n{PAGE}\ncookie:a=b; {cookie}\nauthorization:Basic ZXZhOnN5bWI="),
+        format!("/forward-auth-shared/relay?check=a\n{PAGE}\ncookie:{cookie}"),
+        format!("/forward-auth-shared/subrequest-https\n{PAGE}"),
+        format!("/forward-auth-shared/envoy/share/a?b\n{PAGE}\nhost:blog.home.example:443"),
+        format!("/forward-auth/home/envoy-https/.symbolon/logout\nhost:wiki.home.example\ncookie:{cookie}"),
         format!("{query}\n{PAGE}\ncookie:{pending}\nsec-fetch-site:same-origin"),
     ];
     examples.map(String::into_bytes).into()

@@ -48,11 +48,14 @@ pub(crate) fn causes(app: &App, _: &View) -> Vec<AlarmCause> {
 impl App {
     /// Sends logout tokens to the apps of a session that was ended at this node.
     pub fn notify_logout(self: &Arc<App>, sid: [u8; 16]) {
+        self.spawn_logout_delivery(sid);
+    }
+
+    /// [`App::notify_logout`] for a caller that only borrows the app.
+    pub(crate) fn spawn_logout_delivery(&self, sid: [u8; 16]) {
         if self.handle.view().session_clients(sid).is_some() {
-            let app = self.clone();
-            task::spawn(async move {
-                app.send_logout_tokens(sid).await;
-            });
+            // The periodic scan retries after a failure.
+            self.execute_in_background(Box::new(SendLogoutTokens { sid }));
         }
     }
 

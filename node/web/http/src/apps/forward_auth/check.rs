@@ -1,6 +1,6 @@
 //! The check endpoints, which a proxy calls for every request to a protected site.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, OnceLock, Weak};
 
 use arc_swap::{ArcSwap, Guard};
@@ -10,7 +10,8 @@ use hyper::header::{COOKIE, SET_COOKIE};
 use hyper::http::request::Parts;
 use metrics::Counter;
 use symbolon_core::apps::forward_auth::{
-    self, CheckPath, CheckResult, ForwardAuthCheck, ProxyVerdict, ValidCookieCache,
+    self, CheckEndpoint, CheckOptions, CheckResult, CheckScope, CheckedRequest, EndpointKind, ProxyCheck,
+    ProxyDecision, ProxyVerdict, ValidCookieCache,
 };
 use symbolon_core::login::{AppPasswordDenial, LogIn};
 use symbolon_core::oauth::Authorize;
@@ -18,7 +19,8 @@ use symbolon_core::request::{Actor, Context, Outcome, Question, WorkResults};
 use symbolon_core::state::{AppProtocol, Client, View};
 use symbolon_core::time::Tick;
 
-use super::response;
+use super::address::{self, AddressSource};
+use super::{response, site};
 use crate::app::App;
 use crate::app::component::Component;
 use crate::limit::{BucketHashKey, Limiter};
@@ -62,55 +64,115 @@ impl CheckState {
 
 /// Whether a path is that of a check endpoint.
 pub fn is_check_path(path: &str) -> bool {
-    CheckPath::parse(path).is_some()
+    CheckEndpoint::parse(path).is_some()
 }
 
 /// Answers a request for which [`is_check_path`] is true. It bypasses the router, because it accepts every method and must
 /// be cheap. No rate limit applies: all checks come from the proxy's address, and no credential here can be guessed.
 pub async fn handle_check(app: &App, request: Parts) -> Response {
-    let Some(path) = CheckPath::parse(request.uri.path()) else {
+    let Some(endpoint) = request.uri.path_and_query().and_then(|target| CheckEndpoint::parse(target.as_str())) else {
         return response::deny_response(CheckResult::BadRequest);
     };
-    let headers = || path.forwarded(request.headers.iter().map(|(name, value)| (name.as_str(), value.as_bytes())));
-    let outcome = {
-        let (view, known) = (app.handle.view(), WorkResults::default());
+    let relays_redirects = endpoint.kind.relays_redirects();
+
+    let client = address_source(&endpoint, &request).map(|source| address::client_address(&request, source));
+    let checked = decide(app, &endpoint, &request, client.and_then(|client| client.known())).await;
+    if let (Some(id), Some(client)) = (&checked.app, client) {
+        address::record(app, id, client);
+    }
+
+    let response = match checked.decision {
+        ProxyDecision::Verdict(verdict) => {
+            let id = checked.app.as_deref().or(endpoint.app.as_deref()).unwrap_or_default();
+            record_check(app, &request, id, &verdict);
+            log_misconfiguration(app, &endpoint, &request, verdict.result());
+            response::check_response(verdict, relays_redirects, &request.headers)
+        }
+        ProxyDecision::Exempt(exemption) => {
+            check_counter(app, exemption.name()).increment(1);
+            response::allow_public_path(&request.headers)
+        }
+        ProxyDecision::SitePath(path) if relays_redirects => {
+            let headers = forwarded_headers(&endpoint, &request).collect();
+            // Boxing keeps the size of this future out of all other checks.
+            Box::pin(site::serve_in_check(app, caller(&request), path, headers)).await
+        }
+        ProxyDecision::SitePath(_) => response::deny_unrouted_site_path(),
+    };
+    adapt_to_proxy(response, endpoint.kind, &request)
+}
+
+/// Decides from the published view, unless that lacks data. Only the replica can query peers.
+async fn decide(app: &App, endpoint: &CheckEndpoint<'_>, request: &Parts, address: Option<IpAddr>) -> CheckedRequest {
+    let options = CheckOptions { app: endpoint.app.as_deref(), scope: endpoint.kind.scope(), address };
+    {
+        let view = app.handle.view();
+        let known = WorkResults::default();
         let on = Context { state: &view, known: &known, now: app.clock.now(), crypto: &app.crypto };
-        if path.checks_public_paths && forward_auth::is_public(&on, &path.app, headers()) {
-            app.metrics
-                .labeled_counter("symbolon_forward_auth_checks_total", [("result", response::PUBLIC_PATH_RESULT)])
-                .increment(1);
-            return with_app_cookies(response::allow_public_path(&request.headers), &request);
+        let cache = app.component::<CheckState>().admission_cache(&view);
+        let outcome = forward_auth::check_request(&on, &cache.1, options, forwarded_headers(endpoint, request));
+        if let Outcome::Done { answer, .. } = outcome {
+            return answer;
         }
-        match forward_auth::check(&on, &app.component::<CheckState>().admission_cache(&view).1, &path.app, headers())
-        {
-            Outcome::Done { answer, .. } => Some(answer),
-            Outcome::Missing(..) | Outcome::Work(_) => None,
-        }
+    }
+
+    let headers = forwarded_headers(endpoint, request).collect();
+    let question = ProxyCheck { app: options.app.map(str::to_owned), scope: options.scope, address, headers };
+    let answer = Box::pin(app.execute_on_replica(caller(request), question, None)).await;
+    answer.map_or(CheckedRequest::refused(CheckResult::Unavailable), |(checked, _)| checked)
+}
+
+fn forwarded_headers<'a>(
+    endpoint: &'a CheckEndpoint<'a>,
+    request: &'a Parts,
+) -> impl Iterator<Item = (&'a str, &'a [u8])> {
+    let headers = request.headers.iter().map(|(name, value)| (name.as_str(), value.as_bytes()));
+    endpoint.forwarded(request.method.as_str(), headers)
+}
+
+/// How far `X-Forwarded-For` is trusted at an endpoint. `None` if no decision there depends on the address.
+fn address_source(endpoint: &CheckEndpoint<'_>, request: &Parts) -> Option<AddressSource> {
+    let is_set_by_proxy = match endpoint.kind {
+        EndpointKind::Check | EndpointKind::Status => return None,
+        // Installed configurations for nginx, and for Envoy, which appends a path, may pass on the client's header.
+        EndpointKind::CheckAll => endpoint.appended.is_empty(),
+        EndpointKind::StatusAll => endpoint.appended.is_empty() && has_option(request, "address=forwarded"),
+        EndpointKind::Ingress => false,
+        EndpointKind::Relay | EndpointKind::Subrequest | EndpointKind::Envoy => true,
     };
-    let verdict = match outcome {
-        Some(verdict) => verdict,
-        // The view alone was not sufficient, and only the replica can query peers.
-        None => {
-            let question = ForwardAuthCheck { app: path.app.to_string(), headers: headers().collect() };
-            let answer = Box::pin(app.execute_on_replica(caller(&request), question, None)).await;
-            answer.map_or(ProxyVerdict::Refused(CheckResult::Unavailable), |(verdict, _)| verdict)
-        }
-    };
-    record_check(app, &request, &path, &verdict);
-    let mut response = response::check_response(verdict, path.relays_redirects, &request.headers);
-    if path.ingress_host.is_some() {
+
+    Some(match is_set_by_proxy {
+        true if endpoint.is_behind_tunnel => AddressSource::Tunnel,
+        true => AddressSource::Proxy,
+        false => AddressSource::Untrusted,
+    })
+}
+
+fn has_option(request: &Parts, option: &str) -> bool {
+    request.uri.query().is_some_and(|query| query.split('&').any(|pair| pair == option))
+}
+
+/// Adds and removes the response headers that depend on the kind of proxy.
+fn adapt_to_proxy(mut response: Response, kind: EndpointKind, request: &Parts) -> Response {
+    if kind == EndpointKind::Ingress {
         // The sign-in starts at the site's own path, so this cookie would never be used or deleted.
         response.headers_mut().remove(SET_COOKIE);
     }
-    with_app_cookies(response, &request)
-}
+    if !response.status().is_success() {
+        return response;
+    }
 
-fn with_app_cookies(mut response: Response, request: &Parts) -> Response {
-    let wants_cookies = request.uri.query().is_some_and(|query| query.split('&').any(|pair| pair == "cookies=app"));
-    if wants_cookies && response.status().is_success() {
+    if kind.scope() == CheckScope::WholeSite || has_option(request, "cookies=app") {
         response.headers_mut().extend(response::app_cookies(&request.headers).map(|cookies| (COOKIE, cookies)));
     }
+    if kind == EndpointKind::Envoy {
+        response::list_envoy_removals(response.headers_mut());
+    }
     response
+}
+
+fn check_counter(app: &App, result: &'static str) -> Counter {
+    app.metrics.labeled_counter("symbolon_forward_auth_checks_total", [("result", result)])
 }
 
 fn caller(request: &Parts) -> Actor {
@@ -119,9 +181,9 @@ fn caller(request: &Parts) -> Actor {
 }
 
 /// Counts a check, and writes the audit and log entries that are due.
-fn record_check(app: &App, request: &Parts, path: &CheckPath<'_>, verdict: &ProxyVerdict) {
-    let (id, result) = (&*path.app, verdict.result());
-    let counter = || app.metrics.labeled_counter("symbolon_forward_auth_checks_total", [("result", result.name())]);
+fn record_check(app: &App, request: &Parts, id: &str, verdict: &ProxyVerdict) {
+    let result = verdict.result();
+    let counter = || check_counter(app, result.name());
     app.component::<CheckState>().counters[result as usize].get_or_init(counter).increment(1);
     let is_due = |kind, user: &str| app.component::<CheckState>().may_log_entry(kind, id, user, app.clock.now().tick);
     if let ProxyVerdict::Session(user) | ProxyVerdict::AppPassword(user, _) = verdict
@@ -151,15 +213,28 @@ fn record_check(app: &App, request: &Parts, path: &CheckPath<'_>, verdict: &Prox
                 }
             }
         },
-        // Only existing apps are logged, for the same reason.
-        ProxyVerdict::Refused(CheckResult::WrongSite | CheckResult::OriginConflict | CheckResult::BadRequest)
-            if app.handle.view().get::<Client>(id).is_some_and(|app| app.protocol() == AppProtocol::ForwardAuth)
-                && is_due(result.name(), "") =>
-        {
-            let host = path.ingress_host.or_else(|| request.headers.get("x-forwarded-host")?.to_str().ok());
-            let why = response::explanation(result);
-            tracing::warn!(app = id, ?host, why, "rejected a forward auth check");
-        }
         _ => {}
     }
+}
+
+/// Logs a refusal that suggests a mistake in the configuration of the proxy or the app.
+fn log_misconfiguration(app: &App, endpoint: &CheckEndpoint<'_>, request: &Parts, result: CheckResult) {
+    use CheckResult::{BadRequest, HostConflict, OriginConflict, RetiredHost, UnknownHost, WrongSite};
+    if !matches!(result, BadRequest | HostConflict | OriginConflict | RetiredHost | UnknownHost | WrongSite) {
+        return;
+    }
+
+    // Invented IDs and hosts must not fill the limiter, so only existing apps have entries of their own.
+    let id = endpoint.app.as_deref();
+    let view = app.handle.view();
+    let exists = |id: &str| view.get::<Client>(id).is_some_and(|app| app.protocol() == AppProtocol::ForwardAuth);
+    let state = app.component::<CheckState>();
+    if !id.is_none_or(exists) || !state.may_log_entry(result.name(), id.unwrap_or(""), "", app.clock.now().tick) {
+        return;
+    }
+
+    let forwarded = forwarded_headers(endpoint, request).find(|(name, _)| *name == "x-forwarded-host");
+    let host = endpoint.ingress_host().or_else(|| str::from_utf8(forwarded?.1).ok());
+    let why = response::explanation(result);
+    tracing::warn!(app = id, ?host, why, "rejected a forward auth check");
 }

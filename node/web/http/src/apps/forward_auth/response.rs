@@ -18,8 +18,13 @@ const REMOTE_EMAIL: HeaderName = HeaderName::from_static("remote-email");
 const REMOTE_GROUPS: HeaderName = HeaderName::from_static("remote-groups");
 const ENVOY_HEADERS_TO_REMOVE: HeaderName = HeaderName::from_static("x-envoy-auth-headers-to-remove");
 
-/// The result of a check for a public path.
-pub(super) const PUBLIC_PATH_RESULT: &str = "public";
+/// Common spellings that an app may read as identity headers. Envoy sends only listed headers to a check, so the check
+/// cannot refuse these.
+const IDENTITY_HEADER_ALIASES: &str = "remote_user,remote_name,remote_email,remote_groups,\
+    remote.user,remote.name,remote.email,remote.groups,remoteuser,remotename,remoteemail,remotegroups";
+
+/// The result of every check that admits a request without a user. Caddy's configuration recognizes them by it.
+const PUBLIC_PATH_RESULT: &str = "public";
 
 /// The response to a check with these request headers.
 pub(super) fn check_response(verdict: ProxyVerdict, relays_redirects: bool, request: &HeaderMap) -> Response {
@@ -44,7 +49,7 @@ pub(super) fn check_response(verdict: ProxyVerdict, relays_redirects: bool, requ
     }
 }
 
-/// Admits a request for a public path, without identity headers.
+/// Admits a request that requires no sign-in, without identity headers.
 pub(super) fn allow_public_path(request: &HeaderMap) -> Response {
     with_authorization([(RESULT_HEADER, PUBLIC_PATH_RESULT), (CACHE_CONTROL, "no-store")].into_response(), request)
 }
@@ -73,6 +78,32 @@ pub(super) fn app_cookies(request: &HeaderMap) -> Option<HeaderValue> {
     let is_own = |pair: &[u8]| pair.strip_prefix(b"__Host-").unwrap_or(pair).starts_with(b"symbolon_");
     let kept: Vec<&[u8]> = pairs.map(<[u8]>::trim_ascii).filter(|pair| !pair.is_empty() && !is_own(pair)).collect();
     HeaderValue::from_bytes(&kept.join(&b"; "[..])).ok().filter(|_| !kept.is_empty())
+}
+
+/// Lists the request headers that Envoy must remove. It keeps the client's value of a header that a response lacks.
+pub(super) fn list_envoy_removals(response: &mut HeaderMap) {
+    let mut names = IDENTITY_HEADER_ALIASES.to_owned();
+    for name in [REMOTE_USER, REMOTE_NAME, REMOTE_EMAIL, REMOTE_GROUPS, COOKIE] {
+        if !response.contains_key(&name) {
+            names.extend([",", name.as_str()]);
+        }
+    }
+    if let Some(listed) = response.get(ENVOY_HEADERS_TO_REMOVE).and_then(|listed| listed.to_str().ok()) {
+        names.extend([",", listed]);
+    }
+    response.insert(ENVOY_HEADERS_TO_REMOVE, HeaderValue::try_from(names).expect("header names are ASCII"));
+}
+
+/// The response for a path below `/.symbolon/` that does not exist.
+pub(super) fn unknown_site_path() -> Response {
+    let text = "Below /.symbolon/, only GET sign-in, GET callback, and GET or POST logout exist.\n";
+    (StatusCode::NOT_FOUND, [(CACHE_CONTROL, "no-store")], text).into_response()
+}
+
+/// Refuses a request for `/.symbolon/` whose response the proxy could not relay.
+pub(super) fn deny_unrouted_site_path() -> Response {
+    let text = "This endpoint cannot serve /.symbolon/. The proxy must route that path to a node, unchecked.\n";
+    deny_response(CheckResult::BadRequest).map(|_| Body::from(text))
 }
 
 /// A redirect that sets cookies on the site.
@@ -114,8 +145,20 @@ pub(super) fn explanation(result: CheckResult) -> &'static str {
         }
         CheckResult::UnknownApp => "No forward auth app has this ID. Correct the URL in the proxy's configuration.",
         CheckResult::WrongSite => {
-            "X-Forwarded-Proto and X-Forwarded-Host do not name an origin of this app. Add the origin to the app, or \
-             correct the proxy's configuration."
+            "The scheme, host and port that the proxy sent are not an origin of this app. Add the origin to the app, \
+             or correct X-Forwarded-Proto and X-Forwarded-Host. If a tunnel terminates TLS, print the proxy's \
+             configuration with --behind-tunnel."
+        }
+        CheckResult::UnknownHost => {
+            "No forward auth app has this host name. Add one with `symbolon app add NAME URL protect=true`."
+        }
+        CheckResult::HostConflict => {
+            "Several apps have this host name. Find them with `symbolon status`, and give each its own host name or \
+             its own proxy configuration."
+        }
+        CheckResult::RetiredHost => {
+            "This host no longer belongs to an app. Add it to one, or let a wildcard cover it with \
+             `symbolon app release-host HOST`."
         }
         CheckResult::OriginConflict => {
             "Several apps have this origin. Find them with `symbolon app list`, and remove it from all but one."
@@ -123,7 +166,7 @@ pub(super) fn explanation(result: CheckResult) -> &'static str {
         CheckResult::BadRequest => {
             "The request is malformed. The proxy must send X-Forwarded-Proto, X-Forwarded-Host, X-Forwarded-Method \
              and X-Forwarded-Uri once each, and Authorization and Origin at most once. A proxy that sends \
-             X-Original-URL must call /forward-auth/APP/ingress/HOST."
+             X-Original-URL must call /forward-auth/APP/ingress/HOST, and Envoy Gateway /forward-auth/APP/envoy."
         }
         CheckResult::Unavailable => "The sign-in server is temporarily unavailable. Try again in a few seconds.",
     }

@@ -8,7 +8,8 @@ use axum::response::Response;
 use hyper::{HeaderMap, StatusCode};
 use symbolon_core::admin::EndSession;
 use symbolon_core::apps::forward_auth::{
-    Callback, CallbackResult, CheckResult, RecordSiteSignIn, SignOutAtSite, SiteSignOut, start_sign_in,
+    Callback, CallbackResult, CheckResult, Headers, RecordSiteSignIn, SignOutAtSite, SitePath, SiteSignOut,
+    start_sign_in,
 };
 use symbolon_core::oauth::Form;
 use symbolon_core::request::{Actor, Context, Question, WorkResults};
@@ -16,17 +17,37 @@ use symbolon_core::state::{Client, SiteOrigin};
 use symbolon_core::uri;
 use symbolon_server_base::runtime::task;
 
-use super::response::{check_response, deny_response, redirect};
+use super::response::{check_response, deny_response, redirect, unknown_site_path};
 use crate::app::App;
 use crate::apps::forward_auth::check::CheckState;
 use crate::pages::PageContext;
 use crate::pages::problem::problem_page;
 
+/// Serves a request that arrived as a check. The response is never a success, which would admit the request.
+pub(super) async fn serve_in_check(app: &App, caller: Actor, path: SitePath, headers: Headers) -> Response {
+    let query = forwarded_query(&headers).unwrap_or_default();
+    match path {
+        SitePath::SignIn => begin_sign_in(app, &query, &headers),
+        SitePath::Callback => complete_sign_in(app, caller, Callback { query: query.into(), headers }).await,
+        SitePath::Logout => sign_out(app, caller, SignOutAtSite { headers }).await,
+        SitePath::Unknown => unknown_site_path(),
+    }
+}
+
+fn forwarded_query(headers: &Headers) -> Option<String> {
+    let (_, target) = headers.iter().find(|(name, _)| *name == "x-forwarded-uri")?;
+    String::from_utf8_lossy(target).split_once('?').map(|(_, query)| query.to_owned())
+}
+
 pub(super) async fn sign_in(State(app): State<Arc<App>>, RawQuery(query): RawQuery, headers: HeaderMap) -> Response {
+    begin_sign_in(&app, &query.unwrap_or_default(), &headers.iter().collect())
+}
+
+fn begin_sign_in(app: &App, query: &str, headers: &Headers) -> Response {
     let (view, known) = (app.handle.view(), WorkResults::default());
     let on = Context { state: &view, known: &known, now: app.clock.now(), crypto: &app.crypto };
-    let started = start_sign_in(&on, &query.unwrap_or_default(), &headers.iter().collect());
-    started.map_or_else(deny_response, |verdict| check_response(verdict, true, &headers))
+    let started = start_sign_in(&on, query, headers);
+    started.map_or_else(deny_response, |verdict| check_response(verdict, true, &HeaderMap::new()))
 }
 
 pub(super) async fn callback(
@@ -36,7 +57,11 @@ pub(super) async fn callback(
     headers: HeaderMap,
 ) -> Response {
     let question = Callback { query: query.unwrap_or_default().into(), headers: headers.iter().collect() };
-    let answer = app.execute(Actor::Anonymous(peer.ip().to_string()), question, None).await;
+    complete_sign_in(&app, Actor::Anonymous(peer.ip().to_string()), question).await
+}
+
+async fn complete_sign_in(app: &App, caller: Actor, question: Callback) -> Response {
+    let answer = app.execute(caller, question, None).await;
     let count = |outcome| {
         app.metrics.labeled_counter("symbolon_forward_auth_sign_ins_total", [("outcome", outcome)]).increment(1)
     };
@@ -44,8 +69,8 @@ pub(super) async fn callback(
         Ok(CallbackResult::Continue { location, cookies, listing }) => {
             if let Some(listing) = listing {
                 count(symbolon_server_base::telemetry::OK);
-                audit_sign_in(&app, &listing);
-                record_connected_site(&app, *listing);
+                audit_sign_in(app, &listing);
+                record_connected_site(app, *listing);
             }
             redirect(&location, cookies)
         }
@@ -55,7 +80,7 @@ pub(super) async fn callback(
         }
         Ok(CallbackResult::Failed(site)) => {
             count("expired");
-            redirect(&issuer_url(&app, &format!("/ui/sign-in/expired?site={}", uri::encode(site.as_str()))), [])
+            redirect(&issuer_url(app, &format!("/ui/sign-in/expired?site={}", uri::encode(site.as_str()))), [])
         }
         Err(result) => deny_response(result),
     }
@@ -79,14 +104,18 @@ fn record_connected_site(app: &App, listing: RecordSiteSignIn) {
     });
 }
 
-/// Both outcomes lead to the issuer's sign-out page, which deletes the session cookie or asks for confirmation.
 pub(super) async fn logout(
     State(app): State<Arc<App>>,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     headers: HeaderMap,
 ) -> Response {
     let question = SignOutAtSite { headers: headers.iter().collect() };
-    let answer = app.execute(Actor::Anonymous(peer.ip().to_string()), question, None).await;
+    sign_out(&app, Actor::Anonymous(peer.ip().to_string()), question).await
+}
+
+/// Both outcomes lead to the issuer's sign-out page, which deletes the session cookie or asks for confirmation.
+async fn sign_out(app: &App, caller: Actor, question: SignOutAtSite) -> Response {
+    let answer = app.execute(caller, question, None).await;
     let deletion = match answer.map_or(Err(CheckResult::Unavailable), |(answer, _)| answer) {
         Ok(SiteSignOut::End(session, deletion)) => {
             let question = EndSession { sid: session.sid, expires: Some(session.expires) };
@@ -94,13 +123,13 @@ pub(super) async fn logout(
             if !matches!(ended, Ok((Ok(()), _))) {
                 return deny_response(CheckResult::Unavailable);
             }
-            app.notify_logout(session.sid);
+            app.spawn_logout_delivery(session.sid);
             Some(deletion)
         }
         Ok(SiteSignOut::Confirm) => None,
         Err(result) => return deny_response(result),
     };
-    redirect(&issuer_url(&app, "/ui/sign-out"), deletion)
+    redirect(&issuer_url(app, "/ui/sign-out"), deletion)
 }
 
 fn issuer_url(app: &App, path: &str) -> String {
