@@ -141,8 +141,11 @@ pub enum CheckResult {
 }
 
 impl CheckResult {
-    /// The stable names, in the order of the variants.
-    pub const NAMES: [&str; 16] = [
+    /// The number of variants.
+    pub const COUNT: usize = CheckResult::RetiredHost as usize + 1;
+
+    /// The stable names of the results at one app's endpoints, in the order of the variants.
+    pub const NAMES: [&str; 13] = [
         "session",
         "app_password",
         "sign_in",
@@ -156,14 +159,16 @@ impl CheckResult {
         "origin_conflict",
         "bad_request",
         "unavailable",
-        "unknown_host",
-        "host_conflict",
-        "retired_host",
     ];
 
     /// The stable name.
     pub fn name(self) -> &'static str {
-        CheckResult::NAMES[self as usize]
+        match self {
+            CheckResult::UnknownHost => "unknown_host",
+            CheckResult::HostConflict => "host_conflict",
+            CheckResult::RetiredHost => "retired_host",
+            _ => CheckResult::NAMES[self as usize],
+        }
     }
 }
 

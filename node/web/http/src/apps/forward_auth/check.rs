@@ -32,7 +32,7 @@ const LOG_INTERVAL_MS: u64 = 3_600_000;
 pub(crate) struct CheckState {
     /// The weak reference keeps another view from getting the same address.
     admissions: ArcSwap<(Weak<View>, ValidCookieCache)>,
-    counters: [OnceLock<Counter>; CheckResult::NAMES.len()],
+    counters: [OnceLock<Counter>; CheckResult::COUNT],
     /// Limits entries by their kind, app, and user or session.
     log_limiter: Limiter<(&'static str, String, String)>,
 }
