@@ -121,6 +121,8 @@ fn commands_keep_an_entry_whole_and_explain_requests() {
     }
 
     assert!(node.run_failing(&["app", "set", "wiki", "bypass+=GTE /a"]).contains("GTE"));
+    let unquoted = ["app", "add", "nas", "https://nas.example", "protect=true", "bypass=/api/", "192.0.2.7"];
+    assert!(node.run_failing(&unquoted).contains("'bypass=/api/ 192.0.2.7'"));
     // Removing part of an entry must not look like a success.
     assert!(node.run_failing(&["app", "set", "wiki", "bypass-=fd00::/8"]).contains("GET,POST /api/"));
     node.run_json(&["app", "set", "wiki", &typed.replace('=', "-="), "bypass+=GET /a, PUT /b"], "");

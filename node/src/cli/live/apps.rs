@@ -122,6 +122,7 @@ impl AppCommand {
 
 impl AddAppArgs {
     async fn run(self, node: &RemoteNode, globals: &GlobalArgs) -> Result<(), Failure> {
+        super::fields::check_bypass_quoting(&self.more)?;
         let (fields, addresses): (Vec<String>, Vec<String>) =
             self.more.iter().cloned().partition(|one| is_assignment(one));
         let (named, rest): (Vec<String>, Vec<String>) =

@@ -273,7 +273,8 @@ impl FieldSchema {
                  restrict it, list the allowed values with {name}=…"
             );
         }
-        if op == FieldOp::Remove && list.is_null() {
+        // An older node does not show bypass entries. It refuses the field, so the removal cannot seem to succeed.
+        if op == FieldOp::Remove && list.is_null() && name != BYPASS_FIELD {
             return None;
         }
         let mut list = list_values(list);
@@ -310,6 +311,21 @@ fn stored_form(name: &str, item: &Value) -> Option<Value> {
         "origins" => normalized_origin(item).ok().map(Value::from),
         "mcp_clients" | "mcp_blocked_clients" if !item.contains(":/") => Some(item.to_ascii_lowercase().into()),
         _ => None,
+    }
+}
+
+/// Refuses a bypass entry that the shell split. Its address would become an origin of a new app, and its path public.
+pub(super) fn check_bypass_quoting(arguments: &[String]) -> Result<(), Failure> {
+    let is_entry = |typed: &str| {
+        typed.split_once('=').is_some_and(|(name, _)| name.trim_end_matches('+').eq_ignore_ascii_case(BYPASS_FIELD))
+    };
+    let joined = arguments.windows(2).map(|pair| pair.join(" ")).find(|joined| {
+        is_entry(joined) && joined.split_once('=').is_some_and(|(_, entry)| parse_bypass_entries(entry).is_ok())
+    });
+
+    match joined {
+        Some(joined) => Err(Failure::Usage(format!("bypass: put the whole entry in quotes, as in '{joined}'"))),
+        None => Ok(()),
     }
 }
 
