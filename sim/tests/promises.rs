@@ -12,7 +12,7 @@ use symbolon_sim::simulation::SimulationMode;
 /// The pages in which every table row and every bold statement needs a promise.
 const PAGES: [&str; 2] = ["concepts/guarantees.md", "concepts/consistency.md"];
 /// The ends of the ranges that `.ci/run` requires to pass.
-const FIXED_SEEDS: [(SimulationMode, u64); 2] = [(SimulationMode::Quick, 207), (SimulationMode::Whole, 17)];
+const FIXED_SEEDS: [(SimulationMode, u64); 2] = [(SimulationMode::Quick, 208), (SimulationMode::Whole, 17)];
 
 const BROKEN: &str = r#"story = "A partition delays nothing."
 nodes = 2
