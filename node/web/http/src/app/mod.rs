@@ -296,6 +296,8 @@ impl App {
         // Without a write concern, the receipt does not show whether a revocation has replicated.
         let is_revocation = concern.is_some() && probe.is_revocation();
         let wildcard_nodes = probe.wildcard_nodes(&self.handle.view(), &receipt);
-        Ok((answer, Receipt { is_revocation, wildcard_nodes, ..receipt }))
+        // The replica waits for those nodes by default, but `concern_met` describes only what the caller requested.
+        let concern_met = receipt.concern_met || (concern.is_none() && !wildcard_nodes.is_empty());
+        Ok((answer, Receipt { concern_met, is_revocation, wildcard_nodes, ..receipt }))
     }
 }
