@@ -74,6 +74,9 @@ fn restricts_access(cell: &CellId, value: &Value, before: &View) -> bool {
     match cell.collection {
         AppDenial::COLLECTION | status::APP_PASSWORDS => true,
         ClientSecret::COLLECTION => app_exists(),
+        Client::COLLECTION => before.get::<Client>(&cell.id).is_some_and(|old| {
+            old.bypass.iter().any(|entry| value.read::<Client>().is_none_or(|new| !new.bypass.contains(entry)))
+        }),
         AppRule::COLLECTION => {
             let old = before.get::<AppRule>(&cell.id).cloned().unwrap_or_default();
             // Disabling an app again also counts, because another node may have enabled it meanwhile.
