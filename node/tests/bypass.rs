@@ -74,6 +74,16 @@ async fn unlisted_caller_cannot_report_an_address() {
     assert_eq!(check(&node, RELAY, "10.1.1.1").await, "401 unlisted_proxy 127.0.0.1");
 }
 
+#[test]
+fn why_matches_no_network_without_trusted_proxies() {
+    let node = SingleNode::start("");
+    node.run_json(&["app", "add", "wiki", "https://wiki.example", "protect=true", "bypass=10.0.0.0/8"], "");
+
+    let output = node.run(&["--json", "why", "https://wiki.example", "--address", "10.1.1.1"], "");
+    let verdict: Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert_eq!(json!([output.status.code(), verdict["bypass"][0]["mismatch"]]), json!([4, "no_proxies"]));
+}
+
 #[tokio::test]
 async fn console_saves_one_entry_per_line_and_shows_the_cause_of_a_refusal() {
     let node = start_node("10.0.0.2").await;
@@ -92,7 +102,7 @@ async fn console_saves_one_entry_per_line_and_shows_the_cause_of_a_refusal() {
 
 #[test]
 fn commands_keep_an_entry_whole_and_explain_requests() {
-    let node = SingleNode::start("");
+    let node = SingleNode::start_with(|text, _| text.replace("\n[http]\n", "\n[http]\nproxies = [\"10.0.0.2\"]\n"));
     let entries = || node.run_json(&["app", "show", "wiki"], "")["bypass"].clone();
     let typed = "bypass=post,get /api/ 10.0.0.0/8,fd00::/8";
     node.run_json(&["app", "add", "wiki", "https://wiki.example", "protect=true", typed], "");
@@ -102,6 +112,7 @@ fn commands_keep_an_entry_whole_and_explain_requests() {
         ("https://wiki.example/api/a#b --method post --address 10.1.1.1", json!([0, "bypass", null])),
         ("https://wiki.example/api/a --app wiki", json!([4, "unauthenticated", "unknown_address"])),
         ("https://wiki.example/api/a --address 192.0.2.1", json!([4, "unauthenticated", "network"])),
+        ("https://wiki.example/api/a --address 10.0.0.2", json!([4, "unauthenticated", "proxy_address"])),
         ("https://wiki.example/api/../a", json!([4, "unauthenticated", "ambiguous_path"])),
         ("https://wiki.example?/api/", json!([4, "unauthenticated", "path"])),
         ("https://wiki.example/api/ --method PUT", json!([4, "unauthenticated", "method"])),

@@ -59,7 +59,9 @@ pub struct BypassComparison {
     pub entry: String,
     /// The first reason why the entry does not match. Absent if it matches.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(extend("enum" = ["method", "path", "ambiguous_path", "network", "unknown_address"]))]
+    #[schemars(extend("enum" = [
+        "method", "path", "ambiguous_path", "network", "unknown_address", "no_proxies", "proxy_address"
+    ]))]
     pub mismatch: Option<String>,
 }
 

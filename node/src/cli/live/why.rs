@@ -86,6 +86,8 @@ fn describe(verdict: &RequestVerdict) -> Vec<String> {
             Some("ambiguous_path") => "the path is ambiguous, for example because of .., // or an encoded slash",
             Some("network") => "the address is not listed",
             Some("unknown_address") => "the address is unknown; pass --address",
+            Some("no_proxies") => "this node sees no client addresses; add your proxy to http.proxies",
+            Some("proxy_address") => "the address is in http.proxies or http.balancers, so it is never a client's",
             Some(other) => other,
         };
         lines.push(format!("  {}  ({comparison})", entry.entry));

@@ -152,15 +152,25 @@ struct RequestParams {
     app: Option<String>,
 }
 
+/// Why no real check at this node can have this client address, if that is the case.
+fn unusable_address_reason(app: &App, address: IpAddr) -> Option<&'static str> {
+    let trusted = &app.trusted_proxies;
+    if trusted.proxies.is_empty() {
+        return Some("no_proxies");
+    }
+    (trusted.is_proxy(address) || trusted.is_balancer(address)).then_some("proxy_address")
+}
+
 async fn explain_request(
     State(app): State<Arc<App>>,
     _: Admin,
     Params(params): Params<RequestParams>,
 ) -> Result<Response, ApiError> {
+    let address_problem = params.address.and_then(|address| unusable_address_reason(&app, address));
     let request = DescribedRequest {
         url: &params.url,
         method: params.method.as_deref().unwrap_or("GET"),
-        address: params.address,
+        address: params.address.filter(|_| address_problem.is_none()),
         origin: params.origin.as_deref(),
         app: params.app.as_deref(),
     };
@@ -173,14 +183,16 @@ async fn explain_request(
         ProxyDecision::SitePath(_) => "site_path",
         ProxyDecision::Verdict(verdict) => verdict.result().name(),
     };
+    let reason = |mismatch: &'static str| match address_problem {
+        Some(problem) if mismatch == "unknown_address" => problem.to_owned(),
+        _ => mismatch.to_owned(),
+    };
     let entries = explanation.entries.into_iter();
     let verdict = RequestVerdict {
         admitted: matches!(explanation.decision, ProxyDecision::Exempt(_)),
         result: result.to_owned(),
         disabled: explanation.is_disabled,
-        bypass: entries
-            .map(|it| BypassComparison { entry: it.entry, mismatch: it.mismatch.map(str::to_owned) })
-            .collect(),
+        bypass: entries.map(|it| BypassComparison { entry: it.entry, mismatch: it.mismatch.map(reason) }).collect(),
         recent_addresses: explanation.app.as_deref().map(|id| recent_addresses(&app, id)).unwrap_or_default(),
         client_id: explanation.app,
     };
