@@ -240,7 +240,7 @@ impl View {
     }
 
     /// An older member requires a sign-in instead, which is safe. But it cannot merge these fields: after concurrent
-    /// edits it copies those of the latest version, so its own edit could restore an entry that was removed.
+    /// edits it copies those of the latest version, so its own edit could discard a new entry.
     fn check_bypass_support(&self, field: &'static str) -> Result<(), Invalid> {
         let outdated_nodes = Vec::from_iter(self.members_without(Capability::BYPASS)).join(", ");
         if outdated_nodes.is_empty() {

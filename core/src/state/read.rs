@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::{Arc, LazyLock};
 
 use super::cell_id::CellName;
-use super::merge::is_deleted;
+use super::merge::{COLLECTIONS_WITH_COPIED_GRANTS, is_deleted};
 use super::{
     CellId, Claims, Collection, CollectionValue, ConflictRule, Credential, CustomClaims, FormerSubjects, Group,
     Membership, Profile, PublishedKey, Sub, Value, View, WrappingKeyId, WrappingKeyMeta, status,
@@ -65,6 +65,9 @@ impl View {
         let cell = self.cell(collection, id)?;
         let mut siblings = cell.siblings();
         match (siblings.next()?, siblings.next()) {
+            (only, None) if COLLECTIONS_WITH_COPIED_GRANTS.contains(&collection) => {
+                Some(self.merged_value(collection, id).unwrap_or(only.value))
+            }
             (only, None) => Some(only.value),
             _ => self
                 .merged_value(collection, id)

@@ -143,6 +143,11 @@ impl Editable for Client {
         (self.claim_mappings, self.service_attributes, self.keycloak_scope_roles) = Default::default();
     }
 
+    fn without_copied_grants(&self) -> Option<Client> {
+        let has_any = !self.bypass.is_empty() || self.trust_own_origins == Some(true);
+        has_any.then(|| Client { bypass: Vec::new(), trust_own_origins: None, ..self.clone() })
+    }
+
     fn creation_identity(&self) -> Option<(u64, [u8; 16])> {
         Some((self.created.0, self.creation.unwrap_or_default()))
     }

@@ -14,6 +14,8 @@ use crate::state::Value;
 
 /// The key of the history in a value's CBOR map. Older builds copy it unchanged when they edit the value.
 const HISTORY_CBOR_KEY: u32 = 255;
+/// The key of the writes that a value's [copied grants](super::copied_grants) reflect.
+const GRANT_BASIS_CBOR_KEY: u32 = 254;
 /// Beyond this number, the oldest entries become one entry for all units.
 const MAX_ENTRIES: usize = 64;
 /// Beyond this number, the history begins again.
@@ -133,7 +135,27 @@ impl EditHistory {
 
     /// The history of a stored value. `None` if it has none, or if an older build has copied it from another write.
     pub fn from_sibling(sibling: Sibling<&Value>) -> Option<EditHistory> {
-        let read = codec::decode_with(codec::find_field(sibling.value.raw(), HISTORY_CBOR_KEY)?, |d| {
+        let (own, history) = EditHistory::decode(sibling.value, HISTORY_CBOR_KEY)?;
+        (own == sibling.dot).then_some(history)
+    }
+
+    /// The writes that a value's copied grants reflect, as a history without entries.
+    pub fn grant_basis(value: &Value) -> Option<EditHistory> {
+        Some(EditHistory::decode(value, GRANT_BASIS_CBOR_KEY)?.1)
+    }
+
+    /// Records that a value's grants reflect its whole history. `None` if the result would be too large.
+    pub fn with_grant_basis(value: &Value) -> Option<Value> {
+        let (own, mut basis) = EditHistory::decode(value, HISTORY_CBOR_KEY)?;
+        basis.log.clear();
+
+        let bytes = codec::with_field(value.raw(), GRANT_BASIS_CBOR_KEY, &basis.encode(own))?;
+        (bytes.len() <= MAX_VALUE_BYTES).then(|| Value::from_bytes(&bytes))
+    }
+
+    /// The history under this key, with the write that stored it.
+    fn decode(value: &Value, key: u32) -> Option<(Dot, EditHistory)> {
+        let read = codec::decode_with(codec::find_field(value.raw(), key)?, |d| {
             codec::expect_array_len(d, 3)?;
             let own = d.u8()?;
             let seen = codec::read_list(d, MAX_WRITERS, |d| {
@@ -151,7 +173,7 @@ impl EditHistory {
                 EditHistory { version_vector: seen.iter().map(|dot| (dot.replica, dot.seq)).collect_tree(), log },
             ))
         });
-        read.ok().filter(|(own, _)| *own == sibling.dot).map(|(_, history)| history)
+        read.ok()
     }
 
     /// The value with this history, for the write `own`. If that is too large, the write counts as changing everything.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use imbl::{OrdMap, OrdSet};
 use serde_json::Value as Json;
 
+use super::copied_grants::may_have_copied_grants;
 use super::siblings::{EDITABLE_KINDS, EditableKind, MergeResult};
 use crate::compact::CompactSort;
 use crate::crdt::{Cell, Dot, Hlc, NodeId, ReplicaId, Sibling};
@@ -75,6 +76,10 @@ pub(in crate::state) fn is_deleted(collection: Collection, cell: &Cell<Value>) -
         && cell.siblings().any(|sibling| sibling.value.raw() == DELETION_MARKER)
 }
 
+fn needs_merge(collection: Collection, cell: &Cell<Value>) -> bool {
+    cell.siblings().nth(1).is_some() || may_have_copied_grants(collection, cell)
+}
+
 fn editable_kind(collection: Collection) -> Option<&'static EditableKind> {
     EDITABLE_KINDS.iter().find(|kind| kind.collection == collection)
 }
@@ -89,7 +94,7 @@ impl View {
             self.update_host_index(id);
         });
         let special =
-            cells.iter().filter(|(id, cell)| cell.siblings().nth(1).is_some() || is_deleted(id.collection, cell));
+            cells.iter().filter(|(id, cell)| needs_merge(id.collection, cell) || is_deleted(id.collection, cell));
         special.for_each(|(id, _)| self.update_merge_index(id));
     }
 
@@ -111,7 +116,7 @@ impl View {
         let Some(cell) = self.cells.get(id).filter(|_| self.supports(Capability::FIELD_MERGE)) else { return };
         if is_deleted(id.collection, cell) {
             self.merges.markers.insert(id.clone());
-        } else if cell.siblings().nth(1).is_some()
+        } else if needs_merge(id.collection, cell)
             && let Some(merge) = editable_kind(id.collection).and_then(|kind| (kind.merge)(&self.object_versions(id)))
         {
             self.merges.conflicts.extend((!merge.conflicts.is_empty()).then(|| id.clone()));

@@ -12,6 +12,7 @@
 
 mod apps;
 mod claim_mappings;
+mod copied_grants;
 mod history;
 mod index;
 mod objects;
@@ -23,6 +24,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
 
+pub(super) use self::copied_grants::COLLECTIONS_WITH_COPIED_GRANTS;
 use self::history::{MergeUnit, MergeUnitSet};
 pub(super) use self::index::is_deleted;
 pub use self::index::{ConflictVersion, EditConflict, MergeIndex};
@@ -56,6 +58,11 @@ pub(crate) trait Editable: CollectionValue + Clone {
 
     /// Removes what the object grants, because its merge is unsafe.
     fn remove_grants(&mut self);
+
+    /// The object without the grants that older builds [copy instead of merging](copied_grants), if it has any.
+    fn without_copied_grants(&self) -> Option<Self> {
+        None
+    }
 
     /// Distinguishes objects that were created under one name. The greater one keeps the name.
     fn creation_identity(&self) -> Option<(u64, [u8; 16])> {

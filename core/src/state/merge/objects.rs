@@ -171,6 +171,10 @@ impl Editable for Scope {
         self.claim_mappings.clear();
     }
 
+    fn without_copied_grants(&self) -> Option<Scope> {
+        (!self.claim_mappings.is_empty()).then(|| Scope { description: self.description.clone(), ..Scope::default() })
+    }
+
     fn describe(&self) -> Json {
         json!(self)
     }

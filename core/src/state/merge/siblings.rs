@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
 
+use super::copied_grants::without_stale_grants;
 use super::history::{EditHistory, MergeUnit, MergeUnitSet};
 use super::rules::{ChangedSide, ConflictPolicy};
 use super::{CombinedValue, Editable, changed_fields, changed_units, is_valid_and_safe, merge_values};
@@ -71,7 +72,11 @@ fn decode<T: Editable>(value: &Value) -> Option<T> {
 }
 
 fn decode_all<T: Editable>(versions: &ConcurrentVersions<'_>) -> Option<Vec<T>> {
-    versions.iter().map(|version| decode(version.value)).collect()
+    let corrected = versions.iter().map(|version| {
+        let value = decode::<T>(version.value)?;
+        Some(without_stale_grants(*version, &value).unwrap_or(value))
+    });
+    corrected.collect()
 }
 
 /// Merges all values, the oldest first. `None` unless each has a history.
@@ -133,8 +138,15 @@ fn merge_pair<T: Editable>(
 }
 
 fn merge<T: Editable>(versions: &ConcurrentVersions<'_>) -> Option<MergeResult> {
-    let values = decode_all::<T>(versions).filter(|values| values.iter().any(|value| *value != values[0]))?;
+    let values = decode_all::<T>(versions)?;
     let latest = values.last()?;
+    if values.iter().all(|value| value == latest) {
+        // Nothing is left to merge, but readers must not see a stale grant in a stored version.
+        let stale = versions.iter().find(|version| decode::<T>(version.value).as_ref() != Some(latest))?;
+        let value = Value::edit(latest, stale.value).ok();
+        return Some(MergeResult { value, conflicts: BTreeSet::new(), is_suspended: false });
+    }
+
     let differences = || values.iter().flat_map(|value| changed_fields(latest, value)).collect_tree();
     let Some((merged, _)) = mutate!(LatestEditWins, merge_all(versions, &values), { None }) else {
         return Some(MergeResult { value: None, conflicts: differences(), is_suspended: false });
@@ -198,7 +210,8 @@ fn attach_history<T: Editable>(
             EditHistory::new(context, MergeUnit::creation(&codec::to_cbor(&new)), &[dot])
         }
     };
-    Some(history.attach_to(value, dot))
+    let value = history.attach_to(value, dot);
+    Some(new.without_copied_grants().and_then(|_| EditHistory::with_grant_basis(&value)).unwrap_or(value))
 }
 
 /// One version, with every merged field that neither conflicts nor makes it unsafe.
