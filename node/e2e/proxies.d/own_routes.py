@@ -29,6 +29,16 @@ def usage(text: str) -> str:
     return str(re.findall(r"(?m)^#     (.*)", text)[0])
 
 
+def trusting_tunnels(proxy: str, files: Files, port: int, tunnels: list[str]) -> Files:
+    """Adds the option without which Traefik and Caddy discard the client's address."""
+    if proxy == "caddy":
+        return [*files, ("/etc/caddy/own.options", f"servers {{\ntrusted_proxies static {' '.join(tunnels)}\n}}\n")]
+    if proxy == "traefik":
+        address = f'    address: ":{port}"\n'
+        return [(place, text.replace(address, f"{address}    forwardedHeaders: {json.dumps({'trustedIPs': tunnels})}\n")) for place, text in files]
+    return files
+
+
 def traefik(site: Site, files: Files) -> Files:
     (place, static), *rest = files
     entry_point = f"port-{site.port}"
@@ -137,7 +147,7 @@ def haproxy(site: Site, files: Files) -> Files:
     mode http
     bind :{site.port} ssl crt /etc/haproxy/certs/
     timeout client 1m
-{frontend}
+    {frontend.strip()}
     use_backend {site.app} if {{ req.hdr(host),field(1,:) {" ".join(site.hosts)} }}
 
 backend {site.app}
