@@ -148,7 +148,7 @@ impl Reader {
 
         let note = format!(
             "session settings are not imported ({}), and there is no inactivity timeout: check the session lifetime \
-             with `symbolon settings show tokens`",
+             with `symbolon settings show lifetimes`",
             Vec::from_iter(options.iter().map(|option| option.key())).join(", ")
         );
         self.add_note(first.location(), note);
