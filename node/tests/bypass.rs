@@ -76,7 +76,7 @@ async fn unlisted_caller_cannot_report_an_address() {
 
 #[test]
 fn why_matches_no_network_without_trusted_proxies() {
-    let node = SingleNode::start("");
+    let node = SingleNode::with_usable_issuer();
     node.run_json(&["app", "add", "wiki", "https://wiki.example", "protect=true", "bypass=10.0.0.0/8"], "");
 
     let output = node.run(&["--json", "why", "https://wiki.example", "--address", "10.1.1.1"], "");
