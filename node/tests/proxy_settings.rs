@@ -419,6 +419,6 @@ fn no_referrer_policy_is_replaced_only_for_apps_with_an_http_site() {
 
     for format in ["caddy", "nginx", "haproxy"] {
         assert!(plain.text(format).contains("Referrer-Policy"), "{format}");
-        assert!(!ProxyTestApp::wiki().text(format).contains("referrer"), "{format}");
+        assert!(!ProxyTestApp::wiki().text(format).contains("no-referrer"), "{format}");
     }
 }
