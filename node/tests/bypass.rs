@@ -102,7 +102,9 @@ async fn console_saves_one_entry_per_line_and_shows_the_cause_of_a_refusal() {
 
 #[test]
 fn commands_keep_an_entry_whole_and_explain_requests() {
-    let node = SingleNode::start_with(|text, _| text.replace("\n[http]\n", "\n[http]\nproxies = [\"10.0.0.2\"]\n"));
+    let node = SingleNode::start_with(|text, listen| {
+        text.replace("127.0.0.1:0", listen).replace("\n[http]\n", "\n[http]\nproxies = [\"10.0.0.2\"]\n")
+    });
     let entries = || node.run_json(&["app", "show", "wiki"], "")["bypass"].clone();
     let typed = "bypass=post,get /api/ 10.0.0.0/8,fd00::/8";
     node.run_json(&["app", "add", "wiki", "https://wiki.example", "protect=true", typed], "");
