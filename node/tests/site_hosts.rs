@@ -13,7 +13,8 @@ fn warnings(cluster: &TestCluster, command: &str) -> String {
 
 #[test]
 fn commands_warn_of_shared_hosts_release_retired_ones_and_name_nodes_that_lack_a_new_one() {
-    let mut cluster = TestCluster::start();
+    // `app add` prints a proxy configuration, which requires an issuer with a valid port.
+    let mut cluster = TestCluster::start_with_config(|text| text.replace("127.0.0.1:0", "127.0.0.1:8443"));
     warnings(&cluster, "app add home https://*.home.example protect=true");
     let added = warnings(&cluster, "app add nas https://nas.home.example protect=true --wait all --timeout 60");
     assert!(!added.contains("WARNING") && !added.contains("several apps"), "{added}");

@@ -26,12 +26,18 @@ pub fn bootstrap_as_alice(nodes: &[&NodeProcess]) -> Output {
 impl TestCluster {
     /// Three running nodes that are one cluster, with the users alice and bob.
     pub fn start() -> TestCluster {
+        TestCluster::start_with_config(|text| text)
+    }
+
+    /// Like [`TestCluster::start`], after editing each node's configuration file.
+    pub fn start_with_config(edit: fn(String) -> String) -> TestCluster {
         let dir = init_node_dir();
         let mut nodes = Vec::from(["n1", "n2", "n3"].map(|name| NodeProcess::init_like(dir.path(), name)));
         // The template is never served, so the first node imports the users in its place.
         std::fs::remove_file(nodes[0].home.join("identity.imports")).expect("init wrote it");
         for node in &mut nodes {
             disable_rsa(node.config());
+            node.edit_config(edit);
             node.serve();
         }
         let output = bootstrap_as_alice(&Vec::from_iter(&nodes));
