@@ -78,6 +78,7 @@ fn malformed_entries_are_refused_with_their_cause() {
         ("bypass_entry_incomplete", &["", ",", "GET", "GET /a,POST"][..]),
         ("bypass_entry_unlimited", &["/", "/a /"]),
         ("bypass_entry_ambiguous", &["/api/,10.0.0.0/8", "GET,/api/", "GET /a POST /b"]),
+        ("bypass_entry_ambiguous", &["/m 10.0.0.0/8,/n", "10.0.0.1 /m,10.0.0.2", "GET /a,PUT /b 10.0.0.0/8"]),
         ("bypass_item_invalid", &["GTE /a", "api/", "/a lan", "10.0.0.0/33", "10.0.0.*", "10.0.0.0/", "^/api"]),
         ("bypass_path_invalid", &["/api/*", "/a?b", "/a/../b", "/.symbolon/logout", "/a$$"]),
         ("bypass_network_loopback", &["127.0.0.2", "::1", "0.0.0.0/0", "::/0", "::ffff:127.0.0.1"]),

@@ -88,6 +88,11 @@ impl EntryItems {
         !self.0[part as usize].is_empty()
     }
 
+    /// Whether the entry has methods, paths and networks.
+    fn parts(&self) -> [bool; 3] {
+        self.0.each_ref().map(|items| !items.is_empty())
+    }
+
     /// The stored form. `typed` is for error messages.
     fn finish(self, typed: &str) -> Result<String, Invalid> {
         let [methods, paths, networks] = &self.0;
@@ -114,14 +119,15 @@ impl EntryItems {
 }
 
 /// The stored forms of the entries in a text that an administrator typed. Commas separate the items of a part. A comma
-/// starts another entry only before a part that the current entry already has, as in `GET /a, POST /b`.
+/// starts another entry only before a part that the current entry already has, as in `GET /a, POST /b`. All
+/// entries of one text must have the same parts.
 ///
 /// # Errors
 /// If an item is malformed, an entry is incomplete or unlimited, or the text has two readings.
 pub fn parse_bypass_entries(typed: &str) -> Result<Vec<String>, Invalid> {
     check_text(FIELD, typed, MAX_BYPASS_ENTRY_BYTES)?;
 
-    let mut entries = Vec::new();
+    let mut entries: Vec<EntryItems> = Vec::new();
     let mut current = EntryItems::default();
     let mut previous: Option<BypassPart> = None;
     for (position, item) in typed.split(',').flat_map(|words| words.split_whitespace().enumerate()) {
@@ -132,7 +138,7 @@ pub fn parse_bypass_entries(typed: &str) -> Result<Vec<String>, Invalid> {
             let follows_comma = position == 0;
             match (follows_comma, current.has(part)) {
                 (false, false) => {}
-                (true, true) => entries.push(std::mem::take(&mut current).finish(typed)?),
+                (true, true) => entries.push(std::mem::take(&mut current)),
                 // `/api/,10.0.0.0/8` could require both or either, and a wrong guess would publish the path.
                 (true, false) | (false, true) => return Err(ambiguous(typed)),
             }
@@ -141,8 +147,12 @@ pub fn parse_bypass_entries(typed: &str) -> Result<Vec<String>, Invalid> {
         previous = Some(part);
     }
 
-    entries.push(current.finish(typed)?);
-    Ok(entries)
+    entries.push(current);
+
+    // Splitting `/m 10.0.0.0/8,/n` would publish `/n`. Entries with the same parts never admit more than one would.
+    let has_same_parts = entries.iter().all(|entry| entry.parts() == entries[0].parts());
+    let stored = entries.into_iter().map(|entry| entry.finish(typed)).collect::<Result<Vec<_>, _>>()?;
+    if has_same_parts { Ok(stored) } else { Err(ambiguous(typed)) }
 }
 
 /// The stored form of exactly one entry.
