@@ -131,7 +131,10 @@ fn missing_unreachable_or_hanging_directory_stops_the_import() {
     assert!(solo.run_failing(&import).contains(&slapd.ldaps));
 
     let hanging = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    configure(&solo.node, &[&format!("urls=ldaps://{}", hanging.local_addr().unwrap()), "timeout_ms=100"]);
+    configure(
+        &solo.node,
+        &[&format!("urls=ldaps://{}", hanging.local_addr().unwrap()), "timeout_ms=100", "--same-users"],
+    );
     assert!(solo.run_failing(&import).contains("timed out"));
     solo.run_failing(&["app", "show", APP]);
 }
