@@ -126,6 +126,7 @@ impl<'a> ImportPass<'a> {
         let secret = app.secret.clone().filter(|secret| has_secret && clients::hash_custom_secret(secret).is_ok());
         let client_options = ClientOptions { id: Some(id.to_owned()), secret, rule };
         let mut changes = creation_changes(on, id, &client, &client_options)?;
+        self.check_hosts_uncovered(app, &client)?;
         if has_secret && client_options.secret.is_none() {
             let lost = self.replace_secret(app, id, &mut changes)?;
             consequences.extend(lost.map(|reason| Consequence::SecretLost(reason.problem)));
@@ -134,6 +135,27 @@ impl<'a> ImportPass<'a> {
         self.mark_imported(MARKER_KIND, former_id, &self.marker_for(Client::COLLECTION, id))?;
         self.report.apps.created += 1;
         self.add_notices(&app.location, id, consequences);
+        Ok(())
+    }
+
+    /// Refuses to take a host from an existing wildcard app, whose access rule may be stricter.
+    fn check_hosts_uncovered(&self, app: &AppRecord, client: &Client) -> Result<(), RecordProblem> {
+        let state = self.on.state;
+        // The source's own wildcard never applied to this host.
+        if app.wildcard_app.as_deref().is_some_and(|id| self.options.was_imported(state, MARKER_KIND, id)) {
+            return Ok(());
+        }
+
+        for site in client.origins.iter().filter_map(|origin| SiteOrigin::from_url(origin)) {
+            if let Ok(owner) = state.app_at_site(&site) {
+                return Err(RecordProblem(Message::new(
+                    "import_host_covered",
+                    "the wildcard of the app {app} already protects this host: pass --skip-app, or remove the \
+                     wildcard first",
+                    &[&owner],
+                )));
+            }
+        }
         Ok(())
     }
 
