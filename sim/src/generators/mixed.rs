@@ -131,8 +131,13 @@ pub fn generate_mixed(seed: u64, is_turmoil: bool) -> Plan {
 }
 
 /// Steps of [`Operation::supplementary`]. They have their own random draws, so the plan's other steps stay the same.
-pub(super) fn supplementary_steps(seed: u64, nodes: u64, windows: &[Range<u64>], callers: &[&str]) -> Vec<Step> {
+fn supplementary_steps(seed: u64, nodes: u64, windows: &[Range<u64>], callers: &[&str]) -> Vec<Step> {
     extra_steps(Operation::supplementary(), KeyedRng::new(seed, SUPPLEMENT_RNG_KEY), nodes, windows, callers)
+}
+
+/// Steps of [`Operation::for_basic_plans`]. Such plans have no users of the mixed workload, so the operator sends all.
+pub(super) fn operator_steps(seed: u64, nodes: u64, windows: &[Range<u64>]) -> Vec<Step> {
+    extra_steps(Operation::for_basic_plans(), KeyedRng::new(seed, SUPPLEMENT_RNG_KEY), nodes, windows, &[""])
 }
 
 /// Steps of [`Operation::for_shared_sites`]. The operator sends most, because other steps can lock out any user.

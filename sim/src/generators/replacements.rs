@@ -4,7 +4,7 @@
 use super::generate::{
     FAULT_PHASE_MS, FIRST_STEP_MS, random_clock_error, random_fault, random_profile, step, timing_settings,
 };
-use super::mixed::supplementary_steps;
+use super::mixed::operator_steps;
 use super::workload;
 use crate::plan::action::*;
 use crate::plan::names::default_node_name;
@@ -47,13 +47,7 @@ pub(crate) fn generate_replacements(seed: u64) -> Plan {
     let faults = 0..rng.at(10).below(4);
     steps.extend(faults.flat_map(|number| random_fault(rng.at(11).at(number), number, nodes, FAULT_FAMILIES)));
     if matches!(seed % 100, 60 | 80) {
-        // These plans have no users of the mixed workload, so the operator sends every request.
-        steps.extend(supplementary_steps(
-            seed,
-            nodes,
-            &[FIRST_STEP_MS..FIRST_JOIN_MS, FIRST_JOIN_MS..FAULT_PHASE_MS],
-            &[""],
-        ));
+        steps.extend(operator_steps(seed, nodes, &[FIRST_STEP_MS..FIRST_JOIN_MS, FIRST_JOIN_MS..FAULT_PHASE_MS]));
     }
     steps.sort_by_key(|step| step.at);
 

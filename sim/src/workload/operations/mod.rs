@@ -148,7 +148,13 @@ impl Operation {
 
     /// The operations that some plans get on top of their own, so that a new one changes no other step.
     pub fn supplementary() -> impl Iterator<Item = &'static Operation> {
-        failover::OPERATIONS.iter().chain(apps::DEFAULT_SCOPE_OPERATIONS).chain(directory_import::OPERATIONS)
+        Operation::for_basic_plans().chain(directory_import::OPERATIONS)
+    }
+
+    /// The supplementary operations that open no session. Only these suit plans with steps such as `end-everything`,
+    /// whose revocations the mixed workload's model does not record.
+    pub fn for_basic_plans() -> impl Iterator<Item = &'static Operation> {
+        failover::OPERATIONS.iter().chain(apps::DEFAULT_SCOPE_OPERATIONS)
     }
 
     /// Like [`Operation::supplementary`], for the shared forward auth endpoint.
