@@ -208,7 +208,8 @@ fn member_list_reports_an_expelled_node_in_new_and_released_fields() {
 
 #[test]
 fn only_a_revocation_that_reached_no_peer_prints_a_warning() {
-    let mut cluster = TestCluster::start();
+    // `app add` prints a proxy configuration, which requires an issuer with a valid port.
+    let mut cluster = TestCluster::start_with_config(|text| text.replace("127.0.0.1:0", "127.0.0.1:8443"));
     let warns = |cluster: &TestCluster, command: &str| {
         let output = cluster.run(0, &Vec::from_iter(command.split(' ')), "secret 1\n");
         assert!(output.status.success(), "{command}: {output:?}");
