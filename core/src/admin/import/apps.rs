@@ -147,7 +147,8 @@ impl<'a> ImportPass<'a> {
         }
 
         for site in client.origins.iter().filter_map(|origin| SiteOrigin::from_url(origin)) {
-            if let Ok(owner) = state.app_at_site(&site) {
+            // The shared endpoint selects an app by host name, so a wildcard with another port also counts.
+            if let Some(owner) = state.wildcard_app(site.host()) {
                 return Err(RecordProblem(Message::new(
                     "import_host_covered",
                     "the wildcard of the app {app} already protects this host: pass --skip-app, or remove the \
