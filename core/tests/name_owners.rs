@@ -13,6 +13,7 @@ use symbolon_core::login::{LinkUpstream, LogInFromUpstream, LogInWithKerberos, U
 use symbolon_core::request::{Actor, DirectoryResponse};
 use symbolon_core::state::{
     AppDenial, CollectionValue, Namespace, ObjectKind, SectionName, SectionSettings, SettingValue, Sub, TokenRole,
+    UpstreamIdentity,
 };
 use symbolon_core::testkit::{ADMINS, PASSWORD, USER};
 
@@ -305,6 +306,100 @@ fn restrictions_that_are_concurrent_with_a_merge_reach_the_user_once() {
     assert_eq!(sign_in(&mut cluster, Source::Provider, "eva").as_deref(), Some("eva"));
     assert!(cluster.view(0).get::<AppDenial>(&denial_id).is_none());
     assert!(cluster.view(0).offboarding_schedule("eva").is_some());
+}
+
+/// Two partitioned nodes with the users eva, kim and tom. Each has a password and a provider account of that name.
+fn partitioned_cluster_with_linked_users() -> Cluster {
+    let mut cluster = Cluster::with_nodes(2);
+    let upstream = Upstream { name: "work".into(), issuer: "work".into(), adds_users: true, ..Upstream::default() };
+    cluster.edit_configs(|config| config.upstreams = vec![upstream.clone()]);
+    cluster.run_ms(5_000);
+    for name in ["eva", "kim", "tom"] {
+        cluster.expect_ok(0, new_user(name, &[], plain(PASSWORD)));
+        let session = cluster.sign_in(0, name, PASSWORD).session;
+        cluster.expect_ok(0, LinkUpstream { who: work_identity(name, &json!({})), session });
+    }
+
+    cluster.run_ms(5_000);
+    cluster.set_partitioned(0, 1, true);
+    cluster
+}
+
+fn heal_partition(cluster: &mut Cluster) {
+    cluster.set_partitioned(0, 1, false);
+    cluster.run_ms(60_000);
+}
+
+#[test]
+fn account_orphaned_by_concurrent_merges_creates_a_disabled_user() {
+    for target in ["kim", "tom"] {
+        let mut cluster = partitioned_cluster_with_linked_users();
+        cluster.expect_ok(0, merge("eva", "tom"));
+        cluster.expect_ok(1, merge(target, "eva"));
+        heal_partition(&mut cluster);
+        for attempt in 0..2 {
+            assert_eq!(sign_in(&mut cluster, Source::Provider, "tom"), None, "{target}, attempt {attempt}");
+        }
+
+        let name = cluster.view(0).upstream_identity(&UpstreamIdentity::id("work", "tom")).unwrap().user.clone();
+        cluster.expect_ok(0, SetDisabled { name: name.clone(), disabled: false });
+        assert_eq!(sign_in(&mut cluster, Source::Provider, "tom"), Some(name));
+    }
+}
+
+#[test]
+fn factor_that_is_concurrent_with_a_merge_disables_only_a_user_without_one() {
+    for has_own_factor in [false, true] {
+        let mut cluster = partitioned_cluster_with_linked_users();
+        if has_own_factor {
+            let session = cluster.sign_in(0, "eva", PASSWORD).session;
+            cluster.add_authenticator(0, session);
+        }
+        cluster.expect_ok(0, merge("eva", "tom"));
+        let session = cluster.sign_in(1, "tom", PASSWORD).session;
+        cluster.add_authenticator(1, session);
+        heal_partition(&mut cluster);
+        assert_eq!(cluster.view(0).is_active_user("eva"), has_own_factor);
+        assert_eq!(cluster.view(0).has_second_factor("eva"), has_own_factor);
+
+        cluster.expect_ok(0, SetDisabled { name: "eva".into(), disabled: false });
+        cluster.run_ms(10_000);
+        assert!(cluster.view(0).is_active_user("eva"));
+    }
+}
+
+#[test]
+fn concurrent_merges_of_one_duplicate_share_its_disabling_but_not_a_later_one() {
+    for disabled in [false, true] {
+        let mut cluster = partitioned_cluster_with_linked_users();
+        cluster.expect_ok(0, merge("eva", "tom"));
+        cluster.expect_ok(1, SetDisabled { name: "tom".into(), disabled });
+        cluster.expect_ok(1, merge("kim", "tom"));
+        heal_partition(&mut cluster);
+        assert_eq!(["eva", "kim"].map(|name| cluster.view(0).is_active_user(name)), [!disabled; 2]);
+
+        cluster.expect_ok(0, SetDisabled { name: "eva".into(), disabled: false });
+        cluster.expect_ok(0, SetDisabled { name: "kim".into(), disabled: true });
+        cluster.run_ms(10_000);
+        assert!(cluster.view(0).is_active_user("eva"));
+    }
+}
+
+#[test]
+fn sequential_merges_name_reuse_and_deletion_disable_no_user() {
+    let mut cluster = partitioned_cluster_with_linked_users();
+    cluster.expect_ok(0, merge("eva", "tom"));
+    cluster.expect_ok(0, merge("kim", "eva"));
+    cluster.expect_ok(0, new_user("tom", &[], plain(PASSWORD)));
+    cluster.run_ms(1_000);
+    let session = cluster.sign_in(0, "tom", PASSWORD).session;
+    cluster.add_authenticator(0, session);
+    heal_partition(&mut cluster);
+    assert!(cluster.view(0).has_second_factor("tom"));
+    assert_eq!(sign_in(&mut cluster, Source::Provider, "tom").as_deref(), Some("kim"));
+
+    cluster.expect_ok(0, DeleteUser { name: "kim".into() });
+    assert!(sign_in(&mut cluster, Source::Provider, "tom").is_some());
 }
 
 #[test]

@@ -3,7 +3,9 @@
 
 use super::SetDisabled;
 use crate::request::{Change, Context, Decision, Revocation};
-use crate::state::{AppDenial, CollectionValue, OffboardingSchedule, ScimMark, Sub, View, status};
+use crate::state::{
+    AppDenial, Authenticator, CollectionValue, OffboardingSchedule, RecoveryCodes, ScimMark, Sub, View, status,
+};
 
 /// The prefix of the marks that name a merged duplicate.
 const DUPLICATE_PREFIX: &str = "/merged/";
@@ -26,11 +28,6 @@ impl<'a> MergedUser<'a> {
     }
 }
 
-/// The prefix of the marks that name the user into whom a duplicate was merged.
-fn target_prefix(duplicate: Sub) -> String {
-    format!("/merged-into/{duplicate}/")
-}
-
 fn marked_users<'a>(state: &'a View, prefix: &str) -> Vec<MergedUser<'a>> {
     let ids = state.ids(ScimMark::COLLECTION, prefix);
     ids.map_while(|id| id.strip_prefix(prefix)).filter_map(MergedUser::parse).collect()
@@ -44,7 +41,7 @@ pub(super) fn record_merge(state: &View, user: MergedUser<'_>, duplicate: Merged
     }
 
     // Two keys may not fit in one ID.
-    changes.push(Change::scim_mark(user.mark_id(&target_prefix(duplicate.sub))));
+    changes.push(Change::scim_mark(user.mark_id(&ScimMark::merge_target_prefix(duplicate.sub))));
     changes.push(Change::scim_mark(duplicate.mark_id(DUPLICATE_PREFIX)));
     changes
 }
@@ -67,32 +64,65 @@ pub(crate) fn inherit_next_restrictions(on: &Context<'_>) -> Vec<Change> {
     Vec::new()
 }
 
-/// The user who now has the duplicate's accounts, possibly after further merges.
-fn remaining_user(state: &View, duplicate: Sub) -> Option<MergedUser<'_>> {
+/// The users who replaced the duplicate, possibly after further merges. Only concurrent merges yield several.
+fn remaining_users(state: &View, duplicate: Sub) -> Vec<MergedUser<'_>> {
+    let mut users = Vec::new();
     // Concurrent merges can form a cycle.
     let mut visited = vec![duplicate];
-    let mut candidates = marked_users(state, &target_prefix(duplicate));
+    let mut candidates = marked_users(state, &ScimMark::merge_target_prefix(duplicate));
     while let Some(user) = candidates.pop() {
         if state.get::<Sub>(user.key) == Some(&user.sub) {
-            return Some(user);
-        }
-        if !visited.contains(&user.sub) {
+            users.push(user);
+        } else if !visited.contains(&user.sub) {
             visited.push(user.sub);
-            candidates.extend(marked_users(state, &target_prefix(user.sub)));
+            candidates.extend(marked_users(state, &ScimMark::merge_target_prefix(user.sub)));
         }
     }
-    None
+    users
+}
+
+/// Disables all users into whom one duplicate was merged if any is disabled, because one merge may have passed on the
+/// duplicate's disabling and another its accounts. A mark limits this to one check, so that later changes do not spread.
+fn share_disabling(on: &Context<'_>, duplicate: Sub, users: &[MergedUser<'_>]) -> Option<Vec<Change>> {
+    let mark = format!("/merge-conflict/{duplicate}");
+    let mut changes = Vec::new();
+    if users.len() < 2 || on.state.has_scim_mark(&mark) {
+        return Some(changes);
+    }
+
+    if users.iter().any(|user| on.state.is_denied(status::USERS, user.key)) {
+        for user in users.iter().filter(|user| !on.state.is_denied(status::USERS, user.key)) {
+            changes.extend(SetDisabled { name: user.key.to_owned(), disabled: true }.judge(on).ok()?.1);
+        }
+    }
+    changes.push(Change::scim_mark(mark));
+    Some(changes)
+}
+
+/// Whether a second factor was written concurrently with the merge, which deleted those that its node had received.
+fn has_concurrent_factor(state: &View, duplicate: MergedUser<'_>) -> bool {
+    state.get::<Authenticator>(duplicate.key).is_some_and(|app| app.sub == duplicate.sub)
+        || state.get::<RecoveryCodes>(duplicate.key).is_some_and(|codes| codes.sub == duplicate.sub)
 }
 
 /// Each restriction is removed from the duplicate, so that an administrator can lift it from the user afterwards.
 fn inherit_restrictions(on: &Context<'_>, duplicate: MergedUser<'_>) -> Option<Vec<Change>> {
     let state = on.state;
-    let user = remaining_user(state, duplicate.sub)?;
+    let users = remaining_users(state, duplicate.sub);
+    let user = *users.first()?;
     let mut changes = Vec::new();
 
     if state.is_denied(status::USERS, duplicate.key) {
         changes.extend(SetDisabled { name: user.key.to_owned(), disabled: true }.judge(on).ok()?.1);
         changes.push(Change::reinstate(status::USERS, duplicate.key));
+    }
+
+    if has_concurrent_factor(state, duplicate) {
+        // The factor would have prevented a merge that lets the duplicate's accounts sign in without one.
+        for user in users.iter().filter(|user| !state.asks_second_factor(user.key)) {
+            changes.extend(SetDisabled { name: user.key.to_owned(), disabled: true }.judge(on).ok()?.1);
+        }
+        changes.extend(state.factor_cells(duplicate.key).into_iter().map(Change::Remove));
     }
 
     for client in state.denied_clients(duplicate.sub) {
@@ -112,5 +142,7 @@ fn inherit_restrictions(on: &Context<'_>, duplicate: MergedUser<'_>) -> Option<V
         }
         changes.push(Change::remove::<OffboardingSchedule>(duplicate.key));
     }
-    Some(changes)
+
+    // The users are compared only after the changes above have been applied.
+    if changes.is_empty() { share_disabling(on, duplicate.sub, &users) } else { Some(changes) }
 }

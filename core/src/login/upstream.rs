@@ -18,7 +18,7 @@ use crate::config::Upstream;
 use crate::fault::Invalid;
 use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit};
 use crate::state::name::{new_login_name, normalize_name};
-use crate::state::{Activity, Credential, DataKey, NameClaimant, Namespace, Sub, UpstreamIdentity, View};
+use crate::state::{Activity, Credential, DataKey, NameClaimant, Namespace, Sub, UpstreamIdentity, View, status};
 use crate::time::Wall;
 
 /// The maximum length of a generated login name, not counting its numeric suffix.
@@ -157,6 +157,11 @@ pub(super) fn sign_in(
         check_directory_sign_in(identity, known, on)?;
     }
     let (user, sub, mut changes) = find_or_create_user(identity, upstream, on, &id)?;
+    if on.state.user(&user).is_none() && on.state.is_orphaned_by_merge(&id) {
+        // The new user lacks the person's restrictions and factors, so an administrator must merge or enable them.
+        changes.insert(0, Change::deny(status::USERS, &user));
+        return Err(EarlyExit::Punished(UpstreamFault::Disabled, changes));
+    }
     if let Some(removal) = remove_exposed_password(identity, upstream, on.state, &user) {
         // The removal revokes all sessions, so it must be written before this sign-in opens one.
         return Err(EarlyExit::Work(crate::request::Work::Settle(removal)));

@@ -60,6 +60,11 @@ impl ScimMark {
     pub(crate) fn unmanaged_id(sub: Sub) -> String {
         format!("/unmanaged/{sub}")
     }
+
+    /// The prefix of the marks that name the user into whom a duplicate was merged. That user's subject follows it.
+    pub(crate) fn merge_target_prefix(duplicate: Sub) -> String {
+        format!("/merged-into/{duplicate}/")
+    }
 }
 
 /// A sign-in names a new user after the first part of an address.
@@ -74,6 +79,17 @@ fn without_suffix(key: &str) -> Option<&str> {
 }
 
 impl View {
+    /// Whether an account's owner was merged into another user without it, as when the account was moved or linked
+    /// concurrently with that merge.
+    pub(crate) fn is_orphaned_by_merge(&self, account: &str) -> bool {
+        let Some(last) = self.last_upstream_identity(account).filter(|last| !last.is_removed) else { return false };
+        let prefix = ScimMark::merge_target_prefix(last.sub);
+        let mut targets = self.ids(ScimMark::COLLECTION, &prefix).map_while(|id| id.strip_prefix(&prefix));
+
+        // Users whom two nodes created for one account share a subject, which remains in use after their merge.
+        targets.any(|target| !target.starts_with(&last.sub.to_string()))
+    }
+
     /// Up to `limit` undecided pairs of which at least one user is active. This reads the subjects of all users.
     pub fn duplicate_users(&self, limit: usize) -> BTreeSet<DuplicatePair> {
         let mut pairs = BTreeSet::new();
