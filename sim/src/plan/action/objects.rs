@@ -12,6 +12,7 @@ use serde_json::{Map, Value};
 /// | `clients/ID`, `users/NAME`, `groups/NAME`, `settings/SECTION`, `scopes/ID` and other plain collections | The fields |
 /// | `clients/ID/denied/USER`, `users/NAME/disabled`, `users/NAME/groups/GROUP` | True or false |
 /// | `users/NAME/name` | The new name |
+/// | `users/NAME/merge` | The duplicate to merge into the user |
 /// | `users/NAME/offboarding` | The seconds until the offboarding |
 /// | `retired-hosts/HOST` | Null, which releases the host |
 /// | `role-groups` | `admin_group` and `helper_group` |

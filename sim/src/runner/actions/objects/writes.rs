@@ -14,9 +14,9 @@ use symbolon_core::admin::import::{Import, Options, Records, UserRecord};
 use symbolon_core::admin::scim::{CreateScimResource, DeleteScimResource, MemberEdit, ScimInput, UpdateScimResource};
 use symbolon_core::admin::{
     AddUser, CancelOffboarding, ClientOptions, CreateApiToken, CreateClientWithOptions, CreateScimToken,
-    DeleteClient, DeleteGroup, DeleteUser, EditClient, EditGroup, EditUser, PutItem, ReleaseHost, RemoveItem,
-    RemoveSettings, RenameUser, ResolveConflict, RevokeApiToken, SaveSettings, ScheduleOffboarding, SectionUpdate,
-    SetDenial, SetDisabled, SetMembership, SetPolicies, SetRoleGroups, TransferApiToken, new_client,
+    DeleteClient, DeleteGroup, DeleteUser, EditClient, EditGroup, EditUser, MergeUsers, PutItem, ReleaseHost,
+    RemoveItem, RemoveSettings, RenameUser, ResolveConflict, RevokeApiToken, SaveSettings, ScheduleOffboarding,
+    SectionUpdate, SetDenial, SetDisabled, SetMembership, SetPolicies, SetRoleGroups, TransferApiToken, new_client,
 };
 use symbolon_core::request::{Actor, Context, Question, WorkResults};
 use symbolon_core::state::{Client, Namespace, ObjectKind, SectionName, SettingValue, TokenRole, View};
@@ -110,6 +110,10 @@ impl Writer<'_> {
                 path,
                 json!({ "name": name }),
             ),
+            (&["users", user, "merge"], Value::String(duplicate)) => {
+                let body = json!({ "duplicate": duplicate });
+                change(MergeUsers { user: user.into(), duplicate }, Method::POST, path, body)
+            }
             (&["users", name, "offboarding"], Value::Null) => delete(CancelOffboarding { name: name.into() }, path),
             (&["users", name, "offboarding"], delay_s) => {
                 let at_s = self.now.wall.seconds() + 1 + from_value::<u64>(delay_s)?;
