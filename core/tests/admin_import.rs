@@ -477,7 +477,13 @@ fn new_wildcard_does_not_cover_the_host_of_a_skipped_or_deleted_app() {
     assert_eq!(cluster.ask(0, skipping(&["issuer"])).expect("valid records").apps.created, 1);
 
     // An app cannot take a host from a wildcard that its files do not contain.
-    for (host, errors) in [("new.lab.example", 1), ("new.lab.example:8443", 1), ("new.example", 0)] {
+    for (host, errors) in [
+        ("new.lab.example", 1),
+        ("new.lab.example:8443", 1),
+        ("*.lab.example:8443", 1),
+        ("*.new.lab.example", 0),
+        ("new.example", 0),
+    ] {
         let app = AppRecord { wildcard_app: None, ..site("new", host) };
         assert_eq!(plan(&cluster, &import(&[], Vec::new(), vec![app])).errors.len(), errors, "{host}");
     }

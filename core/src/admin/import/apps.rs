@@ -16,7 +16,7 @@ use crate::login::foreign_hash;
 use crate::mutants::mutate;
 use crate::request::{Change, Context, EarlyExit, Refusal};
 use crate::state::{
-    CellId, Client, ClientAuthMethod, ClientSecret, CollectionValue, SiteOrigin, View, normalized_origin,
+    CellId, Client, ClientAuthMethod, ClientSecret, CollectionValue, SiteOrigin, View, normalized_origin, origin_host,
 };
 
 /// The kind of an app's marker.
@@ -138,7 +138,7 @@ impl<'a> ImportPass<'a> {
         Ok(())
     }
 
-    /// Refuses to take a host from an existing wildcard app, whose access rule may be stricter.
+    /// Refuses to take a host, or the wildcard itself, from an existing app, whose access rule may be stricter.
     fn check_hosts_uncovered(&self, app: &AppRecord, client: &Client) -> Result<(), RecordProblem> {
         let state = self.on.state;
         // The source's own wildcard never applied to this host.
@@ -146,9 +146,9 @@ impl<'a> ImportPass<'a> {
             return Ok(());
         }
 
-        for site in client.origins.iter().filter_map(|origin| SiteOrigin::from_url(origin)) {
+        for origin in &client.origins {
             // The shared endpoint selects an app by host name, so a wildcard with another port also counts.
-            if let Some(owner) = state.wildcard_app(site.host()) {
+            if let Some(owner) = state.wildcard_app(origin_host(origin)) {
                 return Err(RecordProblem(Message::new(
                     "import_host_covered",
                     "the wildcard of the app {app} already protects this host: pass --skip-app, or remove the \
