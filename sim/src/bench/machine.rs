@@ -1,4 +1,4 @@
-//! Describes the commit and the machine on which the benchmarks ran.
+//! Describes the binary's commit, and the machine on which the benchmarks ran.
 
 use std::process::Command;
 
@@ -6,7 +6,7 @@ use anyhow::Result;
 
 /// One line for the head of the table.
 pub fn headline() -> Result<String> {
-    let commit = command_output("git", &["describe", "--always", "--dirty"]).unwrap_or_else(|| "unknown".into());
+    let commit = crate::simulation::build_info().commit;
     let compiler = command_output("rustc", &["--version"]).unwrap_or_else(|| "rustc unknown".into());
     let cores = std::thread::available_parallelism()?;
     Ok(format!("commit {commit} · {} · {cores} cores · {compiler}", cpu_description()))
