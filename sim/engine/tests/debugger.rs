@@ -187,3 +187,21 @@ fn recorded_text_cannot_change_the_markup() {
         assert_eq!(text, HOSTILE_HTML);
     }
 }
+
+#[test]
+fn the_data_is_ascii_and_preserves_other_characters() {
+    let (world, text) = (OneWriteWorld::new(PassCondition::Always), "é → \\𝄞");
+    let plan = world.draw(0);
+    let page = debugger::render_page(&world, &plan, &world.inspect(&plan, None), text);
+    assert!(page.contains(r"\u00e9 \u2192 \\\ud834\udd1e"));
+    assert_eq!(data(&page)["replay"], text);
+}
+
+#[test]
+fn a_branch_omits_only_the_rows_that_it_shares_with_the_failing_run() {
+    let data = data(&OneWriteWorld::new(PassCondition::WithLuck).page());
+    let (failing, branch) = (&data["runs"][0], &data["runs"][1]);
+    let events = failing["events"].as_array().expect("a list").len();
+    assert_eq!(branch["shared"], json!({ "events": events, "messages": 0, "writes": 0, "changes": 1 }));
+    assert_eq!((&branch["events"], &branch["changes"]), (&json!([]), &json!([])));
+}

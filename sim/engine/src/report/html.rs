@@ -100,7 +100,9 @@ pub(crate) fn render(
     let mut texts = StringTable::default();
     let mut runs = vec![RunData::new(history, details, story, &mut texts)];
     let passing = comparison.and_then(|comparison| comparison.passing);
-    runs.extend(passing.map(|(history, details)| RunData::new(history, details, &[], &mut texts)));
+    if let Some((history, details)) = passing {
+        runs.push(RunData::new(history, details, &[], &mut texts).without_rows_of(&runs[0]));
+    }
     let failure = failure.map(|Failure { check, at_ms, node, what }| {
         json!({ "check": check, "what": what, "t": at_ms, "node": node.map(|node| history.node(node)) })
     });
@@ -108,8 +110,7 @@ pub(crate) fn render(
         .map(|found| json!({ "summary": found.summary, "deleted": found.deleted, "isPrevious": found.is_previous }));
     let (nodes, since, texts) = (&history.nodes[..], history.since_ms, texts.into_list());
     let data = PageData { title, about, replay, weather: faults, nodes, since, failure, comparison, runs, texts };
-    // Inside a script element, both `</script` and `<!--` change how the rest of the file is parsed.
-    let data = serde_json::to_string(&data).expect("all keys are strings").replace('<', "\\u003c");
+    let data = escape_json(&serde_json::to_string(&data).expect("all keys are strings"));
     let connect = if extra_script.is_empty() { "" } else { "; connect-src 'self'" };
     let script = [SCRIPT, extra_script].concat();
     fill_template(
@@ -122,6 +123,20 @@ pub(crate) fn render(
             ("{{script}}", &script),
         ],
     )
+}
+
+/// Prepares JSON for a script element, in which both `</script` and `<!--` change how the rest of the file is parsed.
+/// The result is ASCII, because one wider character makes a browser store the whole text with two bytes per character.
+fn escape_json(json: &str) -> String {
+    let mut escaped = String::with_capacity(json.len());
+    for character in json.chars() {
+        if character.is_ascii() && character != '<' {
+            escaped.push(character);
+        } else {
+            escaped.extend(character.encode_utf16(&mut [0; 2]).iter().map(|unit| format!("\\u{unit:04x}")));
+        }
+    }
+    escaped
 }
 
 /// Replaces placeholders, which must be listed in the order of the template. Inserted text is never searched.

@@ -50,6 +50,8 @@ pub(super) struct RunData<'a> {
     /// Node, description and outcome.
     writes: Vec<(usize, StringId, &'static str)>,
     changes: Vec<ChangeData>,
+    /// The number of leading rows that each list omits, because the page's first run has the same.
+    shared: BTreeMap<&'static str, usize>,
     story: Vec<Value>,
     /// The number of entries that belong to the cluster's startup.
     startup: usize,
@@ -112,6 +114,7 @@ impl<'a> RunData<'a> {
                 .iter()
                 .map(|one| (one.node, texts.intern(&one.what), write_outcome_name(one)))
                 .collect(),
+            shared: BTreeMap::new(),
             story: explanation.iter().map(sentence).collect(),
             startup: timeline::startup_entry_count(history),
             skipped: skipped::history_summary(history),
@@ -119,6 +122,24 @@ impl<'a> RunData<'a> {
             overview: OverviewData::new(history, details, texts),
         }
     }
+
+    /// Omits the leading rows that `first` also has. A branch usually repeats most of the run that it is compared with.
+    pub(super) fn without_rows_of(mut self, first: &Self) -> Self {
+        self.shared = BTreeMap::from([
+            ("events", remove_common_prefix(&mut self.events, &first.events)),
+            ("messages", remove_common_prefix(&mut self.messages, &first.messages)),
+            ("writes", remove_common_prefix(&mut self.writes, &first.writes)),
+            ("changes", remove_common_prefix(&mut self.changes, &first.changes)),
+        ]);
+        self
+    }
+}
+
+/// Returns the number of removed rows.
+fn remove_common_prefix<T: PartialEq>(rows: &mut Vec<T>, others: &[T]) -> usize {
+    let count = rows.iter().zip(others).take_while(|(row, other)| row == other).count();
+    rows.drain(..count);
+    count
 }
 
 fn entry_data<'a>(history: &'a History, explanation: &[Sentence], texts: &mut StringTable) -> Vec<EntryData<'a>> {

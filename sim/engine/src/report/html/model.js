@@ -254,7 +254,14 @@ class Run {
   }
 }
 
-const decodeRuns = () => data.runs.splice(0).map((raw) => new Run(raw));
+function decodeRuns() {
+  const [first] = data.runs;
+  return data.runs.splice(0).map((raw) => {
+    for (const [list, count] of Object.entries(raw.shared)) raw[list] = first[list].slice(0, count).concat(raw[list]);
+    return new Run(raw);
+  });
+}
+
 let runs = decodeRuns();
 
 // What the user has selected. `focus` contains the highlighted events and messages, and `shown` the state of each filter.
