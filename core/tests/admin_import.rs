@@ -490,6 +490,21 @@ fn new_wildcard_does_not_cover_the_host_of_a_skipped_or_deleted_app() {
 }
 
 #[test]
+fn plan_warns_of_a_host_that_an_existing_app_has_on_another_port() {
+    let site = |id: &str, host: &str| {
+        let profile = json!({ "client_name": id, "protect": true, "origins": [format!("https://{host}")] });
+        import(&[], Vec::new(), vec![AppRecord { client_id: id.into(), profile, ..AppRecord::default() }])
+    };
+    let mut cluster = cluster(1);
+    cluster.ask(0, site("old", "nas.example:8443")).expect("valid records");
+    assert_eq!(notice_codes(&plan(&cluster, &site("new", "nas.example")), "new"), ["host_shared"]);
+    assert!(notice_codes(&plan(&cluster, &site("new", "cam.example")), "new").is_empty());
+
+    cluster.ask(0, DeleteClient { id: "old".into() }).expect("it exists");
+    assert!(notice_codes(&plan(&cluster, &site("new", "nas.example")), "new").is_empty());
+}
+
+#[test]
 fn scope_is_imported_with_its_claims_unless_it_exists() {
     let scope = |name: &str, claim: &str| {
         let mut import = import(&[], Vec::new(), Vec::new());

@@ -67,13 +67,14 @@ impl Decision for ReleaseHost {
 /// A warning for each host name that this app shares with another. Without an app, the warnings for all apps.
 pub fn shared_host_warnings(view: &View, app: Option<&str>) -> Vec<Message> {
     let shared = view.shared_hosts().filter(|(_, apps)| app.is_none_or(|app| apps.contains(&app)));
-    let warnings = shared.map(|(host, apps)| {
-        Message::new(
-            "host_shared",
-            "several apps have the host name {host} ({apps}), so the shared proxy configuration refuses it: give \
-             each app its own host name, or use a separate proxy configuration for each",
-            &[&host, &apps.join(", ")],
-        )
-    });
-    warnings.take(MAX_WARNINGS).collect()
+    shared.take(MAX_WARNINGS).map(|(host, apps)| shared_host_warning(host, &apps)).collect()
+}
+
+pub(super) fn shared_host_warning(host: &str, apps: &[&str]) -> Message {
+    Message::new(
+        "host_shared",
+        "several apps have the host name {host} ({apps}), so the shared proxy configuration refuses it: give each \
+         app its own host name, or use a separate proxy configuration for each",
+        &[&host, &apps.join(", ")],
+    )
 }

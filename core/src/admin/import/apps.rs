@@ -10,6 +10,7 @@ use super::{
     subject_in_use,
 };
 use crate::admin::clients::{self, ClientOptions, new_client};
+use crate::admin::site_hosts::shared_host_warning;
 use crate::crdt::{Hlc, ReplicaId};
 use crate::fault::{Invalid, Message};
 use crate::login::foreign_hash;
@@ -58,6 +59,16 @@ pub(super) fn closed_substitute(state: &View, options: &Options, app: &AppRecord
     let mut origins = Vec::from_iter(listed.filter_map(|origin| normalized_origin(origin.as_str()?).ok()));
     origins.retain(|origin| SiteOrigin::parse(origin) != issuer && state.apps_with_origin(origin).next().is_none());
     (!origins.is_empty()).then(|| (format!("closed.{}", app.client_id), origins))
+}
+
+/// A notice for each host name of a new app that an existing app has with another port or scheme.
+fn shared_hosts(state: &View, id: &str, client: &Client) -> Vec<Consequence> {
+    let hosts = BTreeSet::from_iter(client.origins.iter().map(|origin| origin_host(origin)));
+    let notices = hosts.into_iter().filter_map(|host| {
+        let apps = Vec::from_iter(state.apps_with_host(host).map(|(other, _)| other).chain([id]));
+        (apps.len() > 1).then(|| Consequence::HostShared(shared_host_warning(host, &apps)))
+    });
+    notices.collect()
 }
 
 /// The changes that create the app with this ID.
@@ -127,6 +138,7 @@ impl<'a> ImportPass<'a> {
         let client_options = ClientOptions { id: Some(id.to_owned()), secret, rule };
         let mut changes = creation_changes(on, id, &client, &client_options)?;
         self.check_hosts_uncovered(app, &client)?;
+        consequences.extend(shared_hosts(self.on.state, id, &client));
         if has_secret && client_options.secret.is_none() {
             let lost = self.replace_secret(app, id, &mut changes)?;
             consequences.extend(lost.map(|reason| Consequence::SecretLost(reason.problem)));
@@ -151,9 +163,9 @@ impl<'a> ImportPass<'a> {
             if let Some(owner) = state.wildcard_app(origin_host(origin)) {
                 return Err(RecordProblem(Message::new(
                     "import_host_covered",
-                    "the wildcard of the app {app} already protects this host: pass --skip-app, or remove the \
+                    "the wildcard of the app {app} already protects this host: pass --skip-app {id}, or remove the \
                      wildcard first",
-                    &[&owner],
+                    &[&owner, &app.client_id],
                 )));
             }
         }

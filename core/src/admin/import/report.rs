@@ -115,6 +115,8 @@ pub enum Consequence {
     SharedNameId(String),
     #[error("{}", host_closed_message().text)]
     HostClosed,
+    #[error("{}", .0.text)]
+    HostShared(Message),
     #[error("{}", scope_claims_ignored_message().text)]
     ScopeClaimsIgnored,
     /// Concerns a user of the connected directory. The code is the ID of the message without `import_`.
@@ -146,6 +148,7 @@ impl Consequence {
             Consequence::SecretLost(_) => "secret_lost",
             Consequence::SharedNameId(_) => "shared_name_id",
             Consequence::HostClosed => "host_closed",
+            Consequence::HostShared(_) => "host_shared",
             Consequence::ScopeClaimsIgnored => "scope_claims_ignored",
             Consequence::Directory(message) => message.id.unwrap_or_default().trim_start_matches("import_"),
         }
