@@ -5,11 +5,13 @@
   floating-2, floating-3                  a floating address on two or three machines
   floating-2-traefik, floating-3-traefik  the same, with Traefik on each machine
   haproxy, haproxy-tcp, nginx, caddy, traefik  a load balancer on its own machine
+  haproxy-interrupted                     HAProxy ends a request that a lost machine had acknowledged
   dns                                     a DNS record for each machine, without limits
 """
 
 import os
 import signal
+import socket
 import time
 from collections.abc import Callable, Collection
 from dataclasses import dataclass
@@ -18,9 +20,20 @@ from statistics import median
 
 from failover_clients import COMMANDS, PAUSE_S, Clients
 from failover_setups import ISSUER_HOST, Balancer, Cluster, DnsRecords, FloatingAddress
-from failover_trials import FAULTS, Observation, Trial, observe, power_loss, run_restart, run_trial, settle
+from failover_trials import (
+    FAULTS,
+    SETTLE_S,
+    Observation,
+    Trial,
+    observe,
+    power_loss,
+    run_restart,
+    run_trial,
+    settle,
+)
 from harness.checks import check
 from harness.lan import Lan
+from harness.web import trusting
 
 TRIALS = int(os.environ.get("TRIALS", "5"))
 RESTARTS = 4 * TRIALS
@@ -158,6 +171,26 @@ def calibration(lan: Lan) -> None:
             check(f"{name} measures {gap_s:.2f} s for an outage of {outage_s} s", outage_s - 0.1 <= gap_s <= outage_s + PAUSE_S + 0.5)
 
 
+def interrupted_request(lan: Lan) -> None:
+    """Each node acknowledges a request and waits for its body, so the balancer has nothing to retransmit."""
+    cluster = Balancer(lan, "haproxy")
+    time.sleep(SETTLE_S)
+    head = f"POST /token HTTP/1.1\r\nHost: {ISSUER_HOST}\r\nContent-Type: application/x-www-form-urlencoded\r\nContent-Length: 9\r\n\r\n"
+    connections = []
+    for _ in cluster.members:
+        plain = socket.create_connection((cluster.host.address, 443), timeout=60)
+        connections.append(lan.cleanup.enter_context(trusting(cluster.ca_file).wrap_socket(plain, server_hostname=ISSUER_HOST)))
+        connections[-1].sendall(head.encode())
+    time.sleep(1)
+
+    with power_loss(cluster.members[0]) as start:
+        # Both machines fail, so the balancer's choice does not matter.
+        cluster.members[1].host.unplug()
+        statuses = [connection.recv(12).decode()[-3:] for connection in connections]
+        # HAProxy closes the connection or returns 502. Its timeout would return 504.
+        check(f"the requests end after {time.time() - start:.1f} s, and not by a timeout", set(statuses) <= {"", "502"}, statuses)
+
+
 CASES: dict[str, Callable[[Lan], None]] = {
     "short": short,
     "calibration": calibration,
@@ -167,6 +200,7 @@ CASES: dict[str, Callable[[Lan], None]] = {
     "floating-3-traefik": lambda lan: measure(FloatingAddress(lan, 3, "traefik"), FLOATING_LIMITS),
     "haproxy": lambda lan: measure(Balancer(lan, "haproxy"), BALANCER_LIMITS),
     "haproxy-tcp": lambda lan: measure(Balancer(lan, "haproxy", "--passthrough"), BALANCER_LIMITS),
+    "haproxy-interrupted": interrupted_request,
     "nginx": lambda lan: measure(Balancer(lan, "nginx"), BALANCER_LIMITS),
     "caddy": lambda lan: measure(Balancer(lan, "caddy"), BALANCER_LIMITS),
     "traefik": lambda lan: measure(Balancer(lan, "traefik"), BALANCER_LIMITS),

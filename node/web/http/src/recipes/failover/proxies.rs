@@ -20,7 +20,12 @@ const TRAEFIK: &str = include_str!("../../../../recipes/failover/traefik.yml");
 const HAPROXY_HTTP_BACKEND: &str = "\
 timeout server 30s
 # A request on a pooled connection to a dead machine could not be retried.
-option http-server-close";
+option http-server-close
+# End the requests in progress on a machine that has lost power.
+option srvtcpka
+srvtcpka-idle 1s
+srvtcpka-intvl 1s
+srvtcpka-cnt 4";
 
 /// Backup servers would not do in TCP mode: their connections would stay open after another node became ready.
 const HAPROXY_TCP_FRONTEND: &str = "\
