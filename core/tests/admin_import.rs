@@ -480,6 +480,8 @@ fn new_wildcard_does_not_cover_the_host_of_a_skipped_or_deleted_app() {
     for (host, errors) in [
         ("new.lab.example", 1),
         ("new.lab.example:8443", 1),
+        ("new.lab.example/", 1),
+        ("new.LAB.example", 1),
         ("*.lab.example:8443", 1),
         ("*.new.lab.example", 0),
         ("new.example", 0),
@@ -497,7 +499,9 @@ fn plan_warns_of_a_host_that_an_existing_app_has_on_another_port() {
     };
     let mut cluster = cluster(1);
     cluster.ask(0, site("old", "nas.example:8443")).expect("valid records");
-    assert_eq!(notice_codes(&plan(&cluster, &site("new", "nas.example")), "new"), ["host_shared"]);
+    for host in ["nas.example", "NAS.example/"] {
+        assert_eq!(notice_codes(&plan(&cluster, &site("new", host)), "new"), ["host_shared"], "{host}");
+    }
     assert!(notice_codes(&plan(&cluster, &site("new", "cam.example")), "new").is_empty());
 
     cluster.ask(0, DeleteClient { id: "old".into() }).expect("it exists");

@@ -61,10 +61,15 @@ pub(super) fn closed_substitute(state: &View, options: &Options, app: &AppRecord
     (!origins.is_empty()).then(|| (format!("closed.{}", app.client_id), origins))
 }
 
+/// The host names and wildcards of a new app, as they will be stored.
+fn host_names(client: &Client) -> BTreeSet<String> {
+    let origins = client.origins.iter().filter_map(|origin| normalized_origin(origin).ok());
+    origins.map(|origin| origin_host(&origin).to_owned()).collect()
+}
+
 /// A notice for each host name of a new app that an existing app has with another port or scheme.
-fn shared_hosts(state: &View, id: &str, client: &Client) -> Vec<Consequence> {
-    let hosts = BTreeSet::from_iter(client.origins.iter().map(|origin| origin_host(origin)));
-    let notices = hosts.into_iter().filter_map(|host| {
+fn shared_hosts(state: &View, id: &str, hosts: &BTreeSet<String>) -> Vec<Consequence> {
+    let notices = hosts.iter().filter_map(|host| {
         let apps = Vec::from_iter(state.apps_with_host(host).map(|(other, _)| other).chain([id]));
         (apps.len() > 1).then(|| Consequence::HostShared(shared_host_warning(host, &apps)))
     });
@@ -137,8 +142,9 @@ impl<'a> ImportPass<'a> {
         let secret = app.secret.clone().filter(|secret| has_secret && clients::hash_custom_secret(secret).is_ok());
         let client_options = ClientOptions { id: Some(id.to_owned()), secret, rule };
         let mut changes = creation_changes(on, id, &client, &client_options)?;
-        self.check_hosts_uncovered(app, &client)?;
-        consequences.extend(shared_hosts(self.on.state, id, &client));
+        let hosts = host_names(&client);
+        self.check_hosts_uncovered(app, &hosts)?;
+        consequences.extend(shared_hosts(self.on.state, id, &hosts));
         if has_secret && client_options.secret.is_none() {
             let lost = self.replace_secret(app, id, &mut changes)?;
             consequences.extend(lost.map(|reason| Consequence::SecretLost(reason.problem)));
@@ -151,16 +157,16 @@ impl<'a> ImportPass<'a> {
     }
 
     /// Refuses to take a host, or the wildcard itself, from an existing app, whose access rule may be stricter.
-    fn check_hosts_uncovered(&self, app: &AppRecord, client: &Client) -> Result<(), RecordProblem> {
+    fn check_hosts_uncovered(&self, app: &AppRecord, hosts: &BTreeSet<String>) -> Result<(), RecordProblem> {
         let state = self.on.state;
         // The source's own wildcard never applied to this host.
         if app.wildcard_app.as_deref().is_some_and(|id| self.options.was_imported(state, MARKER_KIND, id)) {
             return Ok(());
         }
 
-        for origin in &client.origins {
+        for host in hosts {
             // The shared endpoint selects an app by host name, so a wildcard with another port also counts.
-            if let Some(owner) = state.wildcard_app(origin_host(origin)) {
+            if let Some(owner) = state.wildcard_app(host) {
                 return Err(RecordProblem(Message::new(
                     "import_host_covered",
                     "the wildcard of the app {app} already protects this host: pass --skip-app {id}, or remove the \
