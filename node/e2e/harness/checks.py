@@ -59,6 +59,8 @@ def run_suite(name: str, main: Callable[[], int | None], binary: Path = SYMBOLON
     if not binary.exists():
         sys.exit(f"{name}: {binary} not found; run `make e2e SUITE={name}`, or set SYMBOLON")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    if signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:
+        signal.signal(signal.SIGHUP, lambda *_: sys.exit(129))
     if failures := main():
         sys.exit(f"{name}: {failures} failed")
     print(f"{name}: passed")
