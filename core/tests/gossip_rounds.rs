@@ -7,9 +7,9 @@ use std::time::Duration;
 use symbolon_core::config::MAX_RECORDS_PER_FRAME;
 use symbolon_core::crdt::{Digest, Incarnation, NodeId};
 use symbolon_core::gossip::{Gossip, IncomingMessage, LocalState, PUSH_PEERS, Peer, SentSummary};
-use symbolon_core::state::{NodeRecord, Scope, View};
+use symbolon_core::state::{EntryKind, EntryValue, NodeRecord, Scope, View};
 use symbolon_core::time::Tick;
-use symbolon_core::wire::message::Message;
+use symbolon_core::wire::message::{Message, WireEntry};
 
 use crate::common::cluster::Cluster;
 
@@ -218,4 +218,30 @@ fn ignored_records_do_not_block_other_records() {
         offered.extend(sent.records.into_iter().map(|(node, _)| node));
     }
     assert_eq!(offered.len(), count + 1, "it took none, and was offered all");
+}
+
+/// After a failed round, the peer repeats its unacknowledged entries, so its first replies add nothing.
+#[test]
+fn rounds_continue_while_replies_advance_through_a_backlog() {
+    let (cluster, mut gossip) = node_with_peer();
+    let view = cluster.nodes[0].view.clone();
+    let expiry = cluster.now(0).wall.after(Duration::from_secs(600));
+    let mut continues_after_entry = |n: u8| {
+        let entry = WireEntry { kind: EntryKind::REDEMPTION, id: [n; 16], expiry, value: EntryValue::new(&[1; 8]) };
+        let reply = Message {
+            answers: Some([0; 16]),
+            arrivals: vec![entry],
+            has_more_arrivals: true,
+            ..message_for(&view, 1)
+        };
+        // The entry is not merged, so it has the effect of a duplicate.
+        run_round(&mut gossip, &view, &view, |gossip| {
+            receive(gossip.peers.get_mut(&PEER).expect("the peer was added"), &view, reply);
+        })
+    };
+
+    for n in 1..=10 {
+        assert!(continues_after_entry(n), "rounds stopped after reply {n}, which reported more entries");
+    }
+    assert!((0..3).any(|_| !continues_after_entry(10)), "a repeated reply must not count as progress");
 }

@@ -73,6 +73,8 @@ pub(super) struct PeerKnowledge {
     pub has_more_arrivals: bool,
     /// The round that was open when the peer last reported that backlog. Its reply may be older than the report.
     pub backlog_round: Option<Nonce>,
+    /// The first entry of the last reply that reported a backlog.
+    pub backlog_position: Option<EntryId>,
     /// The redemptions in the peer's last message for which this node has another value.
     pub conflicting_redemptions: BTreeSet<EntryId>,
     /// Epochs whose expiring entries the peer still needs, each with the last entry that was sent.

@@ -135,6 +135,7 @@ impl Peer {
         }
         let audit_entries = self.receive_audit_entries(&message);
         self.receive_summaries(&message);
+        self.record_backlog_progress(&message);
         let vector = self.receive_vector(&message);
         let carries_part = message.part.is_some();
         self.known.needs_full_vector = vector.is_none();
@@ -207,6 +208,17 @@ impl Peer {
             (self.known.has_more_arrivals, self.known.backlog_round) = (true, round);
         } else if has_later_number || answers_later_round {
             self.known.has_more_arrivals = false;
+        }
+    }
+
+    /// After a failed round, the peer repeats its unacknowledged entries. Replies that advance through them count as
+    /// progress although they add nothing, because the missing entries come last.
+    fn record_backlog_progress(&mut self, message: &Message) {
+        if message.has_more_arrivals && message.answers.is_some() {
+            let position = message.arrivals.first().map(|entry| EntryId::new(entry.kind, entry.id));
+            if std::mem::replace(&mut self.known.backlog_position, position) != position {
+                self.record_progress();
+            }
         }
     }
 
@@ -335,7 +347,7 @@ impl Peer {
         eager: bool,
     ) -> bool {
         let has_updates = std::mem::take(&mut self.push_again);
-        if self.is_equal(view, record_digest) {
+        if self.is_equal(view, record_digest) && !self.known.has_more_arrivals {
             self.rounds_without_progress = 0;
             return false;
         }
