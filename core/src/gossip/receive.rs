@@ -135,7 +135,6 @@ impl Peer {
         }
         let audit_entries = self.receive_audit_entries(&message);
         self.receive_summaries(&message);
-        self.record_backlog_progress(&message);
         let vector = self.receive_vector(&message);
         let carries_part = message.part.is_some();
         self.known.needs_full_vector = vector.is_none();
@@ -209,6 +208,7 @@ impl Peer {
         } else if has_later_number || answers_later_round {
             self.known.has_more_arrivals = false;
         }
+        self.record_backlog_progress(message);
     }
 
     /// After a failed round, the peer repeats its unacknowledged entries. Replies that advance through them count as
