@@ -16,10 +16,16 @@ use crate::delivery::version_vector;
 const PEER_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl App {
-    /// The peers that can deliver, except those that gossip has failed to reach since their last message.
-    pub(crate) async fn reachable_peers(&self) -> Vec<NodeId> {
+    /// The peers whose version can deliver.
+    fn capable_peers(&self) -> Vec<NodeId> {
         let mut peers = self.members.other_members();
         peers.retain(|peer| self.handle.view().shares_capability(*peer, Capability::PROVISIONING));
+        peers
+    }
+
+    /// The peers that can deliver, except those that gossip has failed to reach since their last message.
+    pub(crate) async fn reachable_peers(&self) -> Vec<NodeId> {
+        let mut peers = self.capable_peers();
         if !peers.is_empty()
             && let Some(stats) = self.handle.gossip_stats().await
         {
@@ -49,7 +55,9 @@ impl App {
         };
         let has_timed_out = tokio::time::timeout(PEER_TIMEOUT, confirm).await.is_err();
         let reached = Freshness::of(&self.handle.view(), &reports);
-        if has_timed_out || reached == Freshness::Alone {
+        // While too many peers run an older version, no gossip round can produce a majority.
+        let attainable = Freshness::with_peers(&self.handle.view(), self.capable_peers().len());
+        if has_timed_out || (reached == Freshness::Alone && attainable > reached) {
             // Gossip could otherwise take a whole heartbeat to notice that a peer has died or returned.
             self.handle.notify_status_watch();
         }
