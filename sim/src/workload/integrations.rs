@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 use symbolon_core::replica::Table;
-use symbolon_core::state::{Profile, ProvisioningTarget, View};
+use symbolon_core::state::{Profile, ProvisioningTarget, View, Webhook};
 use symbolon_core::time::Now;
 use symbolon_core::wire::audit::AuditEntry;
 use symbolon_core::wire::audit_copy::AuditKey;
@@ -91,12 +91,8 @@ impl Model {
                     let entries = lines.filter_map(|line| {
                         Some((AuditKey::from_encoded(0, line)?, serde_json::from_slice::<AuditEntry>(line).ok()?))
                     });
-                    // The workload's only filter is `user.*`.
-                    let is_selected = |it: &AuditEntry| {
-                        webhook.events.is_empty() || it.changes.iter().any(|it| it.object.starts_with("users/"))
-                    };
                     let events = self.integrations.events.entry(host_of(&webhook.url).to_owned()).or_default();
-                    events.extend(entries.filter(|(_, it)| it.node.is_none() && is_selected(it)));
+                    events.extend(entries.filter(|(_, it)| it.node.is_none() && is_selected(&webhook, it)));
                 }
             }
             _ => {}
@@ -164,7 +160,9 @@ impl Model {
             // A procedure's receiver has no keys, and may reject events.
             let bodies = &receivers.webhooks.get(host).filter(|it| !it.keys.is_empty())?.bodies;
             let (_, entry) = self.integrations.events.get(host)?.iter().find(|(key, entry)| {
-                log.iter().any(|it| it.1 == key.1)
+                // A filter from a concurrent edit can arrive between a failed attempt and its retry.
+                is_selected(&webhook, entry)
+                    && log.iter().any(|it| it.1 == key.1)
                     && entry.entry_id.as_ref().is_some_and(|id| !bodies.contains_key(id))
             })?;
             let author = entry.origin_name.as_deref().unwrap_or_default();
@@ -181,6 +179,11 @@ impl Model {
                 .then(|| format!("{name} is one person at the source, but has {ids} IDs and {users} users"))
         })
     }
+}
+
+/// Whether a webhook's filter selects an entry. The workload's only filter is `user.*`.
+fn is_selected(webhook: &Webhook, entry: &AuditEntry) -> bool {
+    webhook.events.is_empty() || entry.changes.iter().any(|it| it.object.starts_with("users/"))
 }
 
 /// The enabled users whom an app's groups and denials admit, by `sub`.
