@@ -145,6 +145,32 @@ fn failure_explanation_names_the_cause() {
     assert!(text.len() <= 20);
 }
 
+const RESTARTS_PLAN: &str = r#"
+story = "During a partition, n1 restarts so often that its version vector no longer lists its first incarnations."
+nodes = 2
+start = "converged"
+gossip = { interval = "200ms", heartbeat = "1s", thresholds.incarnations = 2 }
+[[step]]
+at = "1s"
+do = { partition = [["n1"], ["n2"]], for = "60s" }
+"#;
+
+#[test]
+fn changes_of_closed_incarnations_are_recorded_when_they_replicate() {
+    let mut plan = RESTARTS_PLAN.to_owned();
+    for second in 10..30 {
+        plan += &format!("[[step]]\nat = '{second}s'\non = 'n1'\ndo = {{ kill = true, for = '100ms' }}\n");
+        plan += &format!("[[step]]\nat = '{second}500ms'\non = 'n1'\ndo = {{ create-client = 'shop{second}' }}\n");
+    }
+    let history = history_of(&plan);
+
+    for second in 10..30 {
+        let change = history.items.iter().find(|item| item.what.contains(&format!("shop{second}"))).unwrap();
+        let receipt = change.spread.iter().find(|event| event.node == 1 && event.held);
+        assert!(receipt.is_some_and(|event| event.at_ms > 29_500), "{}: {:?}", change.what, change.spread);
+    }
+}
+
 /// The causes of the entry that has these words at this node, as text.
 fn causes_of(history: &History, node: usize, words: &str) -> Vec<String> {
     let is_it = |entry: &Entry| entry.node == Some(node) && describe::entry(history, entry).starts_with(words);

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use symbolon_core::crdt::{Dot, MAX_SEQ};
+use symbolon_core::crdt::{Dot, Incarnation, MAX_SEQ, ReplicaId};
 use symbolon_core::replica::{Row, Table};
 use symbolon_core::state::{
     AppRule, CellId, Client, ClientSecret, Collection, CollectionValue, EntryId, EntryKind, ExchangeRule, Group,
@@ -84,8 +84,13 @@ impl Recorder {
         let history = &self.writer.history;
         let exists = |item: &Index| (0..self.ids.len()).any(|at| history.items[*item].is_stored_on(at, Index::MAX));
         for (replica, seq) in view.cells.vector().changes_since(held) {
-            let op = |seq| ItemId::Op(Dot { replica, seq });
-            let ops = self.items_by_id.range(op(held.get(replica) + 1)..).take_while(|(one, _)| **one <= op(seq));
+            // An entry that closes an incarnation stands for all earlier ones, too.
+            let first = match seq {
+                MAX_SEQ => ReplicaId { incarnation: Incarnation(0), ..replica }.dot(1),
+                _ => replica.dot(held.get(replica) + 1),
+            };
+            let ops = self.items_by_id.range(ItemId::Op(first)..=ItemId::Op(replica.dot(seq)));
+            let ops = ops.filter(|(one, _)| matches!(one, ItemId::Op(dot) if !held.knows(*dot)));
             // The vector of a closed incarnation also covers the changes that were lost with it.
             gained.extend(ops.map(|(_, item)| *item).filter(|item| seq < MAX_SEQ || exists(item)));
         }
