@@ -11,8 +11,9 @@
 //!   account may have lost its disk.
 //! * `activation`: a node that cannot reach a majority creates and activates no account, unless an administrator has
 //!   approved that.
-//! * `webhooks`: after the faults, the receiver has an event for each selected audit entry that the cluster still
-//!   has. Every request is signed, and requests with the same ID have the same body.
+//! * `webhooks`: after the faults, the receiver has an event for each audit entry that the cluster still has, and that
+//!   both its author's filter and the final one select. Every request is signed, and requests with the same ID have the
+//!   same body.
 //! * `identity`: a person whom the source creates on several nodes has one ID and one user.
 
 use std::collections::{BTreeMap, BTreeSet};

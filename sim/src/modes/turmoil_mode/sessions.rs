@@ -204,7 +204,14 @@ async fn relay_bytes(mut caller: DuplexStream, mut called: Socket, on_accept: im
     };
     if let Some(is_from_caller) = follows {
         on_accept(is_from_caller);
-        tokio::io::copy_bidirectional(&mut caller, &mut called).await?;
+        let (mut caller_reader, mut caller_writer) = tokio::io::split(caller);
+        let (mut called_reader, mut called_writer) = tokio::io::split(called);
+        // The socket counts as the caller's, so it must close with the caller's stream, even if the link is dead.
+        tokio::select! {
+            biased;
+            result = tokio::io::copy(&mut caller_reader, &mut called_writer) => result?,
+            result = tokio::io::copy(&mut called_reader, &mut caller_writer) => result?,
+        };
     }
     Ok(())
 }
