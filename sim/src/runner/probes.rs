@@ -10,9 +10,13 @@ use crate::workload::{self, ProbedNode};
 /// How often responses are checked and nodes are probed.
 const PROBE_INTERVAL: Span = Span::from_ms(100);
 
-/// Starts the periodic checks, unless they are running.
+/// Prepares the model for an operation, and starts the periodic checks unless they are running.
 pub(super) fn start(cluster: &mut dyn SimulatedCluster) {
-    if cluster.run().names.workload.mark_started() {
+    // An operation can end before the next tick, and must be judged by the faults that preceded it.
+    let run = cluster.run();
+    run.names.workload.record_conditions(&run.conditions);
+
+    if run.names.workload.mark_started() {
         tick(cluster);
     }
 }

@@ -41,6 +41,7 @@ pub(crate) use self::population::{APPS, CALLERS, EDITED_APPS, EDITED_USERS, USER
 use crate::checks::{Check, KindSet, Moment, Observation};
 use crate::client::CallResult;
 use crate::coverage::NamedCounters;
+use crate::environment::conditions::FaultConditions;
 use crate::plan::Plan;
 use crate::plan::action::{Perform, StepAction};
 
@@ -56,6 +57,11 @@ impl Workload {
     /// Records that the periodic checks run. Returns false if they already did.
     pub(crate) fn mark_started(&self) -> bool {
         !std::mem::replace(&mut self.model().is_started, true)
+    }
+
+    /// Updates the model's record of the injected faults.
+    pub(crate) fn record_conditions(&self, conditions: &FaultConditions) {
+        self.model().record_conditions(conditions);
     }
 
     fn model(&self) -> MutexGuard<'_, Model> {
