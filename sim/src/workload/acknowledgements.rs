@@ -10,6 +10,9 @@ use super::Workload;
 use crate::environment::conditions::FaultConditions;
 use crate::history::FrameDecoder;
 
+/// Marks a membership notice on the wire. An expelled node receives one in reply to a rejected request.
+const NOTICE_BASE: u64 = u64::MAX;
+
 /// A request between two nodes, and the receiver's reply.
 pub(crate) struct PeerExchange<'a> {
     pub sender: usize,
@@ -40,7 +43,9 @@ impl Workload {
         let decoder = model.decoder.get_or_insert_with(new_decoder);
         let Some(request) = gossip_message(decoder, sender, receiver, request) else { return };
         let mut entries = request.arrivals;
-        if entries.is_empty() || gossip_message(decoder, receiver, sender, reply).is_none() {
+        if entries.is_empty()
+            || gossip_message(decoder, receiver, sender, reply).is_none_or(|it| it.base == NOTICE_BASE)
+        {
             return;
         }
 
