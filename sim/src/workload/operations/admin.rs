@@ -190,6 +190,8 @@ impl Admin<'_> {
         let (cx, principal) = (self.cx, self.principal().await?);
         let is_administrator = || cx.expected_value(self.is_permitted(false.into())) == Some(true);
         let was_administrator = is_administrator();
+        // The role can be withdrawn between the node's decision and its response.
+        let may_have_had_role = self.may_have_role();
         let request = request(principal.actor());
         let (answer, has_effect) = cx.execute(ReportEffect(OnBehalfOf(principal, request))).await?;
         match answer {
@@ -200,7 +202,7 @@ impl Admin<'_> {
             }
             Err(refusal) => Err(refusal.to_operation_error()),
             // The core authorizes changes. Only the HTTP routes refuse a limited role's request that makes none.
-            Ok(_) if !has_effect && !was_administrator && self.may_have_role() => {
+            Ok(_) if !has_effect && !was_administrator && (may_have_had_role || self.may_have_role()) => {
                 Err(OperationError::Inconclusive("the request changes nothing".into()))
             }
             Ok(answer) => Ok(answer),
