@@ -85,6 +85,8 @@ impl Journal {
             for known in closed.collect::<Vec<_>>() {
                 // The mark stays in memory: a delta from the durable view, or from an earlier one, still needs it.
                 self.put_row(Table::Marks, row::mark_key(known), None);
+                // An earlier merge in the same batch must not write the row again.
+                self.pending.vector.remove(&known);
             }
         }
         self.pending.meta_dirty = true;
