@@ -10,7 +10,7 @@ pub(crate) mod names;
 pub mod postcondition;
 pub mod write_concern;
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 
 use foldhash::fast::FixedState;
 use symbolon_core::crdt::{Dot, MAX_SEQ, NodeId, ReplicaId, VersionVector};
@@ -34,7 +34,6 @@ struct Op {
 pub struct ReferenceModel {
     ops: HashMap<CellId, Vec<Op>, FixedState>,
     durable: HashMap<ReplicaId, u64, FixedState>,
-    closed: BTreeSet<ReplicaId>,
 }
 
 impl ReferenceModel {
@@ -74,8 +73,7 @@ impl ReferenceModel {
     /// They count as seen from now on, so a peer that still has one fails [`check_cell`](Self::check_cell).
     fn record_closing(&mut self, last: ReplicaId, stored: &VersionVector, batch: &Batch<'_>) {
         // After losing data, a node can receive its own earlier closing from a peer, together with the cells.
-        let is_new = self.closed.insert(last);
-        if !is_new && batch::keys(batch.rows()).next().is_some() {
+        if batch::has_received_closing(batch.rows(), last) {
             return;
         }
 

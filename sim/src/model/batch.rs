@@ -2,7 +2,7 @@
 
 use std::cell::OnceCell;
 
-use symbolon_core::crdt::{Cell, ReplicaId};
+use symbolon_core::crdt::{Cell, MAX_SEQ, ReplicaId};
 use symbolon_core::crypto::Crypto;
 use symbolon_core::replica::{IdentityKeys, Row, Table};
 use symbolon_core::state::{CellId, Value};
@@ -63,6 +63,15 @@ pub fn vector_updates(rows: &[Row]) -> impl Iterator<Item = (ReplicaId, u64)> + 
         let (seq, _) = row::read_mark(row.value.as_deref()?).ok()?;
         Some((replica, seq))
     })
+}
+
+/// Whether the batch closes an incarnation with a mark from a peer. A node signs its own closing only after the commit.
+pub(super) fn has_received_closing(rows: &[Row], replica: ReplicaId) -> bool {
+    let key = row::mark_key(replica);
+    rows.iter()
+        .filter(|row| row.table == Table::Marks && row.key == key)
+        .filter_map(|row| row::read_mark(row.value.as_deref()?).ok())
+        .any(|(_, signed)| matches!(signed, Some((MAX_SEQ, _))))
 }
 
 // Released names.
