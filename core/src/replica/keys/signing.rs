@@ -151,12 +151,24 @@ impl Replica {
     fn confirm_recovered_keys(&mut self) {
         let agrees = |peer: &Peer| peer.agrees_on_records(self.journal.record_digest());
         let may_settle = || {
-            self.gossip.peers.values().any(agrees) || self.context().is_isolated() || self.had_only_short_downtime()
+            self.gossip.peers.values().any(agrees)
+                || self.context().is_isolated()
+                || self.had_only_short_downtime()
+                || self.is_key_confirmation_overdue()
         };
         if !self.signing.may_sign() && self.journal.view_number() > 0 && may_settle() {
             self.signing.enable_recovered_keys();
             self.journal.mark_keys_dirty();
         }
+    }
+
+    /// Whether rounds with all peers still fail two heartbeats after the start. A peer behind a one-way link keeps
+    /// sending, so this node never counts as isolated, but that peer cannot receive the records to confirm.
+    fn is_key_confirmation_overdue(&self) -> bool {
+        let view = self.journal.head();
+        view.is_caught_up
+            && self.clock.tick().since(self.clock.started_at()) >= view.config.gossip.heartbeat * 2
+            && self.context().do_all_rounds_fail()
     }
 
     /// The latest expiry of any token issued by now, by every clock within `max_clock_drift`.

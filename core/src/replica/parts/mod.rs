@@ -65,6 +65,11 @@ impl ReplicaContext<'_> {
         self.durable.nodes.get(&self.node_id()).map(|own| &**own)
     }
 
+    /// Returns true if the last three rounds that this node opened with each peer have failed.
+    pub fn do_all_rounds_fail(&self) -> bool {
+        self.gossip.peers.values().all(|peer| peer.stats.failures > 2)
+    }
+
     /// Returns true if no peer has been reachable for so long that it makes no sense to wait.
     pub fn is_isolated(&self) -> bool {
         let timeout = self.head.config.gossip.heartbeat * 2;

@@ -228,8 +228,8 @@ impl SigningState {
         let peers = || context.gossip.peers.values();
         // A peer behind a one-way link keeps sending, but never receives the key.
         let overdue = context.now.wall.before(context.head.config.gossip.heartbeat * 3);
-        let is_overdue = durable.token_key(kid).is_some_and(|key| key.published < overdue)
-            && peers().all(|peer| peer.stats.failures > 2);
+        let is_overdue =
+            durable.token_key(kid).is_some_and(|key| key.published < overdue) && context.do_all_rounds_fail();
         peers().filter(|peer| peer.is_reachable()).all(knows)
             && (peers().any(knows) || peers().len() == 0 || (is_first && (is_overdue || context.is_isolated())))
     }
