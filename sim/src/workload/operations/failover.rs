@@ -143,7 +143,8 @@ async fn record_drill(cx: &Client) -> Outcome {
 /// Only a drill of every member verifies failover.
 fn expect_verified(cx: &Client) {
     let is_fixed = cx.workload.model().has_fixed_peers;
-    for node in (0..node_ids(cx).len()).filter(|node| is_fixed || *node == cx.node) {
+    let is_member = !cx.workload.model().nodes[cx.node].is_leaving;
+    for node in (0..node_ids(cx).len()).filter(|node| is_fixed || (is_member && *node == cx.node)) {
         cx.response_implies(has_passed_drill(node), "the node shows failover as verified");
     }
 }
