@@ -60,8 +60,13 @@ impl Replica {
             self.gossip.peers.entry(node).and_modify(|peer| peer.schedule_urgent_round(false, context.now));
         }
         if self.awaits_any_peer() && self.catch_up.take_due_retry(&context) {
+            // A peer that this node has asked to pause has nothing to add until the other transfer ends or stalls.
+            let is_paused =
+                |node: &NodeId| self.gossip.should_pause_delta(*node, self.journal.durable(), context.now);
+            let paused = Vec::from_iter(self.gossip.peers.keys().copied().filter(is_paused));
+
             let awaited = self.gossip.peers.values_mut().filter(|peer| self.catch_up.awaits(peer.node, &context));
-            let idle = awaited.filter(|peer| peer.open_exchange().is_none());
+            let idle = awaited.filter(|peer| peer.open_exchange().is_none() && !paused.contains(&peer.node));
             idle.for_each(|peer| peer.schedule_urgent_round(false, context.now));
         }
         self.schedule_end_of_wait();
