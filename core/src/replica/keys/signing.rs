@@ -7,7 +7,7 @@
 //! heartbeats, does not wait.
 //!
 //! A key loaded from disk may have been retired since, so it signs only after a peer agrees on all records, or after
-//! two heartbeats without contact. After a stop of at most `MAX_SHORT_STOP`, the node does not wait for unreachable
+//! two heartbeats if no peer responds. After a stop of at most `MAX_SHORT_STOP`, the node does not wait for unreachable
 //! peers.
 
 use std::collections::BTreeMap;
@@ -146,7 +146,7 @@ impl Replica {
         changed
     }
 
-    /// Allows recovered keys to sign once a peer has the same records, or if this node is alone. If the disk was
+    /// Allows recovered keys to sign once a peer has the same records, or if no peer responds. If the disk was
     /// restored from a backup, only the peers know which of its keys were retired since.
     fn confirm_recovered_keys(&mut self) {
         let agrees = |peer: &Peer| peer.agrees_on_records(self.journal.record_digest());
