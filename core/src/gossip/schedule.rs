@@ -252,15 +252,22 @@ impl Gossip {
         }
     }
 
-    /// Whether to ask this peer to pause its large delta. Every peer offers a node that is catching up nearly the same
+    /// Whether to ask this peer to pause its large delta. Peers usually offer a node that is catching up nearly the same
     /// cells, so only the peer that was fastest at first continues.
     pub(crate) fn should_pause_delta(&self, node: NodeId, view: &View, now: Tick) -> bool {
         let timeout = view.config.gossip.round_timeout;
         let rank = |peer: &Peer| Some((peer.known.incoming.as_ref()?.active_large_since(timeout, now)?, peer.node));
         let staging = self.peers.get(&node).and_then(|peer| peer.known.incoming.as_ref());
-        staging.is_some_and(|staging| staging.may_pause(now))
-            && !view.may(Activity::Validate)
-            && self.peers.values().filter_map(rank).min().is_some_and(|(_, first)| first != node)
+        let Some(staging) = staging.filter(|staging| staging.may_pause(now) && !view.may(Activity::Validate)) else {
+            return false;
+        };
+
+        // Peers on two sides of a partition can offer different cells. A pause would then only delay them.
+        let missing_ops = staging.vector.count_ops_beyond(view.cells.vector());
+        let fastest = self.peers.values().filter_map(rank).min().filter(|(_, first)| *first != node);
+        fastest
+            .and_then(|(_, first)| self.peers.get(&first)?.staged_vector())
+            .is_some_and(|offered| staging.vector.count_ops_beyond(offered) <= missing_ops / 2)
     }
 
     /// The peers whose open round has timed out.

@@ -137,8 +137,15 @@ impl Replica {
 
     /// Records that the peer has delivered another part of its delta, which may also contain other peers' changes.
     pub(in crate::replica) fn record_part_for_catch_up(&mut self, node: NodeId) {
-        if let Some(vector) = self.gossip.peers.get(&node).and_then(Peer::staged_vector) {
-            self.catch_up.record_for_all(WaitEvent::Part(vector), &wait_context(&self.journal, self.clock.tick()));
+        let context = wait_context(&self.journal, self.clock.tick());
+
+        // A transfer that this node has paused in favor of another has not stalled. The pause has its own time limit.
+        let is_paused = |peer: &Peer| {
+            peer.is_reachable() && self.gossip.should_pause_delta(peer.node, self.journal.durable(), context.now)
+        };
+        let senders = self.gossip.peers.values().filter(|peer| peer.node == node || is_paused(peer));
+        for vector in senders.filter_map(Peer::staged_vector) {
+            self.catch_up.record_for_all(WaitEvent::Part(vector), &context);
         }
     }
 
