@@ -180,9 +180,10 @@ impl Replica {
         if self.journal.has_failed() || self.journal.is_stalled() {
             return durable;
         }
-        let View { read, cells, aliases, settings, merges, entries, pinned, roster, .. } =
+        // A request names its own writes, which belong to a new incarnation even before that is durable.
+        let View { identity, read, cells, aliases, settings, merges, entries, pinned, roster, .. } =
             self.journal.head().clone();
-        View { read, cells, aliases, settings, merges, entries, pinned, roster, ..durable }
+        View { identity, read, cells, aliases, settings, merges, entries, pinned, roster, ..durable }
     }
 
     /// Resumes a request after its slow work. `None` means that the work was rejected because the queue was full.
