@@ -255,7 +255,8 @@ impl Gossip {
     /// Whether to ask this peer to pause its large delta. Peers usually offer a node that is catching up nearly the same
     /// cells, so only the peer that was fastest at first continues.
     pub(crate) fn should_pause_delta(&self, node: NodeId, view: &View, now: Tick) -> bool {
-        let timeout = view.config.gossip.round_timeout;
+        // If the fastest peer stops, the pause must end well before this node gives up on the paused one.
+        let timeout = view.config.gossip.round_timeout.min(view.config.gossip.heartbeat);
         let rank = |peer: &Peer| Some((peer.known.incoming.as_ref()?.active_large_since(timeout, now)?, peer.node));
         let staging = self.peers.get(&node).and_then(|peer| peer.known.incoming.as_ref());
         let Some(staging) = staging.filter(|staging| staging.may_pause(now) && !view.may(Activity::Validate)) else {
