@@ -258,9 +258,9 @@ impl Peer {
         let Some(staging) = mutate!(NeedlessDeltaAwaited, obsolete, { None }) else {
             return;
         };
-        // A placeholder stages nothing, and must not cost a large transfer its progress.
-        let is_kept = staging.next == 0 && self.has_large_outgoing_delta();
-        self.known.outgoing.take_if(|outgoing| !is_kept && !staging.is_covered_by(outgoing.vector()));
+        if self.known.outgoing.as_ref().is_some_and(|outgoing| !staging.is_covered_by(outgoing.vector())) {
+            self.known.outgoing = None;
+        }
         self.discard_staged_delta();
     }
 
