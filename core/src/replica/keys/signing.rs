@@ -162,13 +162,14 @@ impl Replica {
         }
     }
 
-    /// Whether rounds with all peers still fail two heartbeats after the start. A peer behind a one-way link keeps
+    /// Whether no peer responds to rounds two heartbeats after the start. A peer behind a one-way link keeps
     /// sending, so this node never counts as isolated, but that peer cannot receive the records to confirm.
     fn is_key_confirmation_overdue(&self) -> bool {
         let view = self.journal.head();
         view.is_caught_up
             && self.clock.tick().since(self.clock.started_at()) >= view.config.gossip.heartbeat * 2
             && self.context().do_all_rounds_fail()
+            && !self.gossip.peers.values().any(Peer::did_respond)
     }
 
     /// The latest expiry of any token issued by now, by every clock within `max_clock_drift`.
