@@ -208,7 +208,7 @@ impl Peer {
 
     /// Drops a delta that the peer no longer needs, and computes a new one if the peer lacks data.
     fn refresh_outgoing(&mut self, local: &LocalState<'_>) {
-        self.drop_redundant_staging(local.view.cells.vector());
+        self.drop_redundant_staging(local.view.cells.vector(), local.now);
         let Some(theirs) = self.vector().cloned() else {
             // A delta is relative to the peer's version vector, so none can be computed until the peer has sent it.
             return;
@@ -252,15 +252,16 @@ impl Peer {
 
     /// Gives up the delta that is being received if this replica has all of it by now. The peer learns this from the vector of
     /// our next message. A message with a part of a delta carries the vector of that delta, so our own delta is cut again if its
-    /// vector is too old to show this.
-    fn drop_redundant_staging(&mut self, held: &VersionVector) {
+    /// vector is too old to show this, and if that costs less than the peer's repetitions.
+    fn drop_redundant_staging(&mut self, held: &VersionVector, now: Tick) {
         let obsolete = self.known.incoming.as_ref().filter(|staging| staging.is_covered_by(held));
         let Some(staging) = mutate!(NeedlessDeltaAwaited, obsolete, { None }) else {
             return;
         };
-        if self.known.outgoing.as_ref().is_some_and(|outgoing| !staging.is_covered_by(outgoing.vector())) {
-            self.known.outgoing = None;
-        }
+        let is_kept = |outgoing: &OutgoingDelta| {
+            staging.is_covered_by(outgoing.vector()) || outgoing.outweighs_repeating(&staging.vector, now)
+        };
+        self.known.outgoing.take_if(|outgoing| !is_kept(outgoing));
         self.discard_staged_delta();
     }
 

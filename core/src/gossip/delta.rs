@@ -160,6 +160,15 @@ impl OutgoingDelta {
             && self.vector().count_ops_beyond(theirs) < self.unsent_cells as u64 / 2
     }
 
+    /// Whether a restart would repeat many cells, only to acknowledge a few operations of the peer's vector `theirs`.
+    /// Many operations justify a restart, because the peer's newer changes wait while it repeats them.
+    pub(super) fn outweighs_repeating(&self, theirs: &VersionVector, now: Tick) -> bool {
+        let few = Thresholds::DEFAULT.large_delta_cells;
+        self.is_pulled(now)
+            && self.cut.cell_count() - self.unsent_cells > few
+            && theirs.count_ops_beyond(self.vector()) <= few as u64
+    }
+
     /// The next part to send, with at most `cells` cells and about `bytes` bytes, or `None` if all were sent.
     pub fn next_part(
         &mut self,
