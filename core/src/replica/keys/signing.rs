@@ -163,13 +163,14 @@ impl Replica {
     }
 
     /// Whether no peer responds to rounds two heartbeats after the start. A peer behind a one-way link keeps
-    /// sending, so this node never counts as isolated, but that peer cannot receive the records to confirm.
+    /// sending, so this node never counts as isolated, but that peer cannot receive the records to confirm. A peer
+    /// with a different clock cannot confirm them either, so its rejections do not count as responses.
     fn is_key_confirmation_overdue(&self) -> bool {
         let view = self.journal.head();
         view.is_caught_up
             && self.clock.tick().since(self.clock.started_at()) >= view.config.gossip.heartbeat * 2
             && self.context().do_all_rounds_fail()
-            && !self.gossip.peers.values().any(Peer::did_respond)
+            && !self.gossip.peers.values().any(|peer| peer.did_respond() && !peer.refuses_clock())
     }
 
     /// The latest expiry of any token issued by now, by every clock within `max_clock_drift`.
