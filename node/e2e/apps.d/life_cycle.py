@@ -78,21 +78,36 @@ class LifeCycle:
         return "; ".join([*results, "restored"])
 
     def sign_out_at_app(self) -> str:
-        app, bench, page = self.app, self.bench, self.bench.page
+        app, bench = self.app, self.bench
         has_session = self.session_probe()
-        app.sign_out()
-        if app.no_id_token_hint:
-            page.wait_for_url(lambda url: url.startswith(bench.server.issuer))
-            page.click("form[action$='/ui/sign-out'] button")
-            page.click(f"a[href^='{bench.address}']")
-        if not app.no_rp_logout:
+        if app.no_rp_logout:
+            app.sign_out()
+        else:
+            self.follow_rp_logout()
             bench.wait(lambda: not has_session(), "the Symbolon session continues")
-            page.wait_for_url(lambda url: url.startswith(bench.address))
         bench.wait(lambda: app.user() is None, "the app's session continues")
         if app.no_rp_logout:
             assert has_session(), "the Symbolon session ended, although the app declares no_rp_logout"
             return "the app's session ended"
         return "both sessions ended, and the browser returned to the app"
+
+    def follow_rp_logout(self) -> None:
+        """Signs out at the app, and waits until the browser has returned from Symbolon."""
+        bench, page = self.bench, self.bench.page
+        requested: list[str] = []
+        page.on("request", lambda request: requested.append(request.url))
+
+        def has_returned() -> bool:
+            return page.url.startswith(bench.address) and any(url.startswith(f"{bench.server.issuer}/ui/sign-out") for url in requested)
+
+        # The page keeps the app's URL during redirects, so only a new navigation shows that they have ended.
+        with page.expect_event("framenavigated", lambda frame: frame == page.main_frame and has_returned()):
+            self.app.sign_out()
+            if self.app.no_id_token_hint:
+                page.wait_for_url(lambda url: url.startswith(bench.server.issuer))
+                page.click("form[action$='/ui/sign-out'] button")
+                page.click(f"a[href^='{bench.address}']")
+        page.wait_for_load_state()
 
     def sign_out_at_symbolon(self) -> str:
         app, bench = self.app, self.bench
