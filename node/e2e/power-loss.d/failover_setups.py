@@ -39,7 +39,10 @@ class Cluster:
         for member in self.members:
             until(f"{member.name} is ready", member.is_ready, 120)
         for member in self.members:
-            until(f"{member.name} is in sync", lambda: [row["health"] for row in member.command("status")] == ["healthy"] * len(self.members))
+            try:
+                until(f"{member.name} is in sync", lambda: [row["health"] for row in member.command("status")] == ["healthy"] * len(self.members))
+            except AssertionError as error:
+                raise AssertionError(f"{error}:\n{member.command('status')}") from None
 
     def wait_for_issuer(self, address: str) -> None:
         endpoint = Endpoint(443, trusting(self.ca_file), ISSUER_HOST, address=address)
