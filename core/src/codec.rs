@@ -170,6 +170,15 @@ pub(crate) fn read_byte_array<const N: usize>(d: &mut Decoder<'_>) -> Result<[u8
     d.bytes()?.try_into().map_err(|_| WireFault("a byte string has the wrong length"))
 }
 
+/// Decodes an optional `index_only` enum, and rejects an unknown variant. A derived decoder would instead skip the item
+/// after the index, which belongs to the next field.
+pub(crate) fn read_optional_variant<'b, C, T: minicbor::Decode<'b, C>>(
+    d: &mut Decoder<'b>,
+    context: &mut C,
+) -> Result<Option<T>, decode::Error> {
+    d.decode_with(context).map_err(|_| decode::Error::message("invalid enum variant"))
+}
+
 /// Reads a string of at most `max` bytes.
 pub(crate) fn read_text<'b>(d: &mut Decoder<'b>, max: usize) -> Result<&'b str, WireFault> {
     let text = d.str()?;

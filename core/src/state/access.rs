@@ -40,7 +40,7 @@ pub struct AppRule {
     pub groups: Option<BTreeSet<String>>,
     /// Set to `required` to deny access to users who sign in without a second factor. If absent, a second factor is
     /// optional.
-    #[n(1)]
+    #[cbor(n(1), decode_with = "codec::read_optional_variant")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub second_factor: Option<SecondFactor>,
     /// The groups that had access before the app was disabled. They grant no access, and are suggested when the app is

@@ -77,7 +77,7 @@ pub struct ClaimMapping {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub multivalued: Option<bool>,
     /// The JSON type of each value.
-    #[n(9)]
+    #[cbor(n(9), decode_with = "crate::codec::read_optional_variant")]
     #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
     pub json_type: Option<ClaimType>,
     /// A scope without which the mapping adds nothing.
