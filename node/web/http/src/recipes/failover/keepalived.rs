@@ -184,6 +184,7 @@ impl Layout {
                 // A negative weight keeps the priority equal to that of a machine without this check.
                 ("track_node", checked_node.map_or("", |_| "symbolon_node weight -20")),
                 ("check", &check),
+                ("family", family),
                 ("ip", &options.address.to_string()),
                 ("interface", &options.interface),
                 ("router_id", &options.router_id.unwrap_or(last_byte.max(1)).to_string()),
