@@ -170,8 +170,8 @@ pub(crate) fn read_byte_array<const N: usize>(d: &mut Decoder<'_>) -> Result<[u8
     d.bytes()?.try_into().map_err(|_| WireFault("a byte string has the wrong length"))
 }
 
-/// Decodes an optional `index_only` enum, and rejects an unknown variant. A derived decoder would instead skip the item
-/// after the index, which belongs to the next field.
+/// Decodes an optional value that is or contains an `index_only` enum, and rejects an unknown variant. A derived
+/// decoder would instead skip the item after the index, and treat the field as absent.
 pub(crate) fn read_optional_variant<'b, C, T: minicbor::Decode<'b, C>>(
     d: &mut Decoder<'b>,
     context: &mut C,

@@ -439,3 +439,14 @@ fn stored_identity_mapping_neither_blocks_a_scim_source_nor_receives_its_values(
     assert_eq!(source.replace(&id, USER, true).attributes["title"], USER);
     assert_eq!(source.attributes(), json!({ "scim_user_type": ["Employee"] }));
 }
+
+#[test]
+fn a_stored_mapping_with_an_unknown_type_or_target_is_rejected() {
+    let decodes = |bytes: &[u8]| minicbor::decode::<symbolon_core::state::ClaimMapping>(bytes).is_ok();
+
+    // Another item follows each variant, because the derived decoder would skip it and succeed.
+    for (variant, is_known) in [(1, true), (23, false)] {
+        assert_eq!(decodes(&[0xa2, 0, 0, 9, variant, 0]), is_known, "type {variant}");
+        assert_eq!(decodes(&[0xa2, 0, 0, 11, 0x82, variant, 0]), is_known, "target {variant}");
+    }
+}

@@ -85,7 +85,7 @@ pub struct ClaimMapping {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub scope: Option<String>,
     /// Where the mapping applies. Defaults to everywhere for a claim, and to access tokens for an audience.
-    #[n(11)]
+    #[cbor(n(11), decode_with = "crate::codec::read_optional_variant")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub targets: Option<BTreeSet<ClaimTarget>>,
 }
