@@ -9,14 +9,14 @@ from concurrent.futures import ThreadPoolExecutor
 
 from failover_clients import SOURCES
 from failover_setups import FLOATING_ADDRESS, FloatingAddress
-from failover_trials import SETTLE_S, freeze
+from failover_trials import SETTLE_S, freeze, standby
 from harness.checks import check, until
 from harness.lan import Host, Lan
 
 
 def reconnect_during_reset(cluster: FloatingAddress, remote: Host) -> None:
     victim = cluster.active()
-    hosts = {"a client with a stale ARP entry": remote, "a client on the same machine": victim.host}
+    hosts = {"with a stale ARP entry": remote, "on the failed machine": victim.host, "on the survivor": standby(cluster).host}
 
     # Such an entry arises when two machines take the address at once, and the one that yields announces it last.
     entry = [FLOATING_ADDRESS, "dev", "eth0"]
@@ -29,7 +29,7 @@ def reconnect_during_reset(cluster: FloatingAddress, remote: Host) -> None:
         remote.run("ip", "neighbor", "delete", *entry)
 
     outcomes = {name: result.result().strip() for name, result in results.items()}
-    check("both clients reach the survivor", set(outcomes.values()) == {"ok"}, outcomes)
+    check("all clients reach the survivor", set(outcomes.values()) == {"ok"}, outcomes)
     check("the reset leaves no firewall rule", victim.host.run("nft", "list", "ruleset").strip() == "")
 
 
