@@ -10,6 +10,7 @@ use symbolon_sim::modes::live::{ActOutcome, LiveRun, PortSelection, Progress};
 use symbolon_sim::plan::Plan;
 use symbolon_sim::report::NodeRecord;
 
+use super::startup::AWAIT_STARTUP_WRITES;
 use crate::common::poll_until;
 
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -74,12 +75,10 @@ async fn peer_status(live: &LiveRun, queried: usize) -> [String; 2] {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn status_metrics_and_convergence_include_revocations() {
-    let (mut live, outcomes) = run(r#"
+    let entries = r#"
         [[step]]
         on = "n1"
         do = { token = "t", client = "shop" }
-        [[step]]
-        do = { wait = "3s" }
         [[step]]
         do = { partition = [["n1"], ["n2"]] }
         [[step]]
@@ -89,8 +88,8 @@ async fn status_metrics_and_convergence_include_revocations() {
         converged = false
         [[expect]]
         converged = true
-        "#)
-    .await;
+        "#;
+    let (mut live, outcomes) = run(&format!("{AWAIT_STARTUP_WRITES}{entries}")).await;
     assert!(last_result(&outcomes).unwrap_err().contains("n1 and n2 differ"));
 
     poll_until(PATIENCE, "a round fails", async || metric(&live, "symbolon_peer_consecutive_failures").await > 0)
@@ -178,8 +177,7 @@ async fn matching_response_after_the_deadline_fails() {
 async fn time_until_a_round_fails(fault: &str) -> Duration {
     let (live, outcomes) = run(&format!(
         r#"
-        [[step]]
-        do = {{ wait = "3s" }}
+        {AWAIT_STARTUP_WRITES}
         [[step]]
         {fault}
         [[step]]

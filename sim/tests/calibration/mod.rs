@@ -5,4 +5,5 @@ mod convergence;
 mod live_figures;
 mod message_faults;
 mod reports;
+mod startup;
 mod table;

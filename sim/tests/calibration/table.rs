@@ -10,6 +10,7 @@ use symbolon_sim::plan::{Expect, Plan, StepAction};
 use toml::Table;
 
 use super::command::{Report, simulate};
+use super::startup::AWAIT_STARTUP_WRITES;
 use crate::common::sample::sample_every;
 
 /// Short timers keep the runs cheap. No row measures them.
@@ -47,6 +48,8 @@ struct Row {
     modes: Option<Vec<Mode>>,
     #[serde(default)]
     settings: Table,
+    #[serde(default)]
+    awaits_startup: bool,
     #[serde(default)]
     before: Vec<Table>,
     cause: Table,
@@ -100,7 +103,8 @@ impl Row {
     fn setup(&self, mode: Mode) -> String {
         let mut settings: Table = SETTINGS.parse().expect("the settings are valid TOML");
         settings.extend(self.settings.clone());
-        settings.to_string() + &format_entries(&self.before, mode, Verdict::Pass)
+        let startup = if mode == Mode::Live && self.awaits_startup { AWAIT_STARTUP_WRITES } else { "" };
+        settings.to_string() + startup + &format_entries(&self.before, mode, Verdict::Pass)
     }
 
     fn cause(&self, mode: Mode) -> String {
