@@ -355,7 +355,7 @@ impl Peer {
             self.rounds_without_progress = 0;
             return false;
         }
-        if !has_updates && self.is_pulling_the_rest(view, round.sent) {
+        if !has_updates && self.is_pulling_the_rest(view, round.sent) && !self.has_changes_after_last_part(view) {
             return false;
         }
         self.rounds_without_progress = self.rounds_without_progress.saturating_add(1);
@@ -369,6 +369,12 @@ impl Peer {
             && self.known.arrivals_acked >= view.entries.arrivals_end()
             && self.known.incoming.is_none()
             && self.has_sent_all(view)
+    }
+
+    /// Whether a delta was sent completely, but lacks newer changes. They were not announced, so the peer stops pulling.
+    fn has_changes_after_last_part(&self, view: &View) -> bool {
+        let sent = self.known.outgoing.as_ref().filter(|outgoing| outgoing.is_sent());
+        sent.is_some_and(|outgoing| !outgoing.vector().covers(view.cells.vector()))
     }
 
     /// Whether this round left something to send, in either direction.
