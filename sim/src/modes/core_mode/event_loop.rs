@@ -297,6 +297,7 @@ impl CoreWorld<'_> {
         let wall = self.nodes[node].now(self.at_ms).wall;
         let before = self.nodes[node].view.replace(view.clone());
         let before = before.unwrap_or_else(|| view.clone());
+        self.nodes[node].peer_changes += u64::from(before.pinned.keys().ne(view.pinned.keys()));
         self.with_recorder(|recorder| recorder.record_view(node, &view));
         let waiting = self.run.open.values_mut().filter(|open| open.node == node);
         waiting.for_each(|open| open.later.push(view.clone()));

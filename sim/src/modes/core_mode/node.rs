@@ -27,6 +27,8 @@ pub(super) struct CoreNode {
     /// When this incarnation began, by the node's own clock.
     pub started_at: Wall,
     pub view: Option<Arc<View>>,
+    /// The number of published views that changed the set of peers.
+    pub peer_changes: u64,
     pub disk: CoreDisk,
     pub clock: Clock,
     /// The events that wait for the node, while it is paused.
@@ -72,6 +74,7 @@ impl CoreNode {
             incarnation: 0,
             started_at: Wall(0),
             view: None,
+            peer_changes: 0,
             disk: CoreDisk::default(),
             clock: Clock::new(plan, index),
             paused: Pause::default(),

@@ -27,6 +27,8 @@ pub(super) struct OpenRequest {
     sent_ms: u64,
     /// The end of the entries that the node had published before the request.
     published: ArrivalCursor,
+    /// How often the node's peers had changed before the request.
+    peer_changes: u64,
     decision: Arc<Mutex<Option<Decision>>>,
 }
 
@@ -112,6 +114,7 @@ impl CoreWorld<'_> {
             concern,
             sent_ms: self.at_ms,
             published: self.nodes[node].view.as_ref().map(|view| view.entries.arrivals_end()).unwrap_or_default(),
+            peer_changes: self.nodes[node].peer_changes,
             decision: Arc::default(),
         };
         (Box::new(ObservedRequest { inner, decision: open.decision.clone() }), open)
@@ -173,6 +176,11 @@ impl CoreWorld<'_> {
         let has_same_peers = receipt.peers == state.pinned.len()
             && self.nodes[node].view.as_ref().is_some_and(|view| view.pinned.keys().eq(state.pinned.keys()));
         let Some(concern) = request.concern.filter(|_| has_same_peers) else { return Ok(()) };
+
+        // A majority is counted when the wait begins, so it may include a peer that has joined and left since the request.
+        if concern.holders == RequiredAcks::Majority && self.nodes[node].peer_changes - request.peer_changes >= 2 {
+            return Ok(());
+        }
 
         // A node responds at once if its disk fails or stalls, or if it finds that its database was replaced.
         let disk = &self.nodes[node].disk;
