@@ -23,7 +23,11 @@ const STATEMENTS: &[(&str, &str)] = &[
     ("devices", "A device gets tokens from any node once a user approves it, and none after a denial or expiry."),
     ("digests", "Two nodes have the same digest if and only if they have the same state."),
     ("dots", "No incarnation of a node starts twice, and no two changes have the same ID."),
-    ("economy", "Unless a round fails, a node sends nothing to a peer more than a few times, and a large delta once."),
+    (
+        "economy",
+        "Unless a round fails, a node sends nothing to a peer more than a few times, and repeats a large delta only \
+         to acknowledge the peer's changes.",
+    ),
     ("edits", "An acknowledged edit is undone only by a later change, or by a concurrent change of the same field."),
     ("ended-sessions", "A node that has ended a session issues no code for it, and refreshes only offline tokens."),
     ("expectation", "Every expectation of the scenario is met within its time limit."),

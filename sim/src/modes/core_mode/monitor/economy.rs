@@ -1,5 +1,6 @@
 //! The invariant `economy`: unless a round fails, a node sends nothing to a peer more than a few times, a large
-//! delta is transferred only once, and rounds that make no progress are not repeated without a pause.
+//! delta is repeated only to acknowledge the peer's changes, and rounds that make no progress are not repeated without
+//! a pause.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, Hash};
@@ -17,8 +18,8 @@ const MAX_COPIES: u8 = 10;
 const LARGE_DELTA_CELLS: usize = 256;
 /// Parts that are already in transit cannot be withheld.
 const MAX_REPEATED_PARTS: usize = 2;
-/// A peer continues a paused delta after this time.
-const MAX_PAUSE_MS: u64 = 60_000;
+/// Peers continue their paused deltas before these count as stalled. Only the start of that period is checked.
+const CHECKED_PAUSE_DIVISOR: u32 = 4;
 /// Each scheduled round may be followed by a few more, which find that the exchange makes no progress.
 const MAX_FUTILE_ROUNDS_PER_INTERVAL: u64 = 5;
 
@@ -29,6 +30,10 @@ pub(super) struct Copies {
     counts: BTreeMap<u64, u8>,
     /// The number of the latest delta, and the number of cells in each of its parts.
     delta: (u64, Vec<usize>),
+    /// When the first part of that delta was sent.
+    delta_began_ms: u64,
+    /// Whether its latest part was sent in a request.
+    is_delta_pushed: bool,
     /// Whether the peer's last message had a part. Until its delta is complete, it acknowledges no cells.
     is_peer_sending: bool,
     /// The digests of the records and of the expiring entries in the peer's last message.
@@ -48,8 +53,10 @@ struct FutileRounds {
 /// The parts of large deltas that were sent to a process, without the first [`LARGE_DELTA_CELLS`] cells of each.
 #[derive(Default)]
 pub(super) struct BulkTransfers {
-    cells: BTreeSet<u64>,
+    /// The hash of each cell, with the node that sent it last.
+    cells: BTreeMap<u64, usize>,
     repeated_parts: usize,
+    /// When the first of these deltas began.
     began_ms: Option<u64>,
 }
 
@@ -117,11 +124,20 @@ impl Copies {
         })
     }
 
+    /// Whether this message replaces a pushed delta while the peer sends one. Manual: "If the peer begins to repeat a
+    /// delta of several parts, the sender restarts its own with a newer vector."
+    fn replaces_pushed_delta(&self, message: &Message) -> bool {
+        self.delta.0 != message.number && self.is_delta_pushed && self.is_peer_sending
+    }
+
     /// Records a part, and returns the number of cells that precede it in its delta.
-    fn record_part(&mut self, number: u64, part: &DeltaPart) -> usize {
-        if self.delta.0 != number {
-            self.delta = (number, Vec::new());
+    fn record_part(&mut self, message: &Message, part: &DeltaPart, at_ms: u64) -> usize {
+        if self.delta.0 != message.number {
+            self.delta = (message.number, Vec::new());
+            self.delta_began_ms = at_ms;
         }
+        self.is_delta_pushed = message.answers.is_none();
+
         let sizes = &mut self.delta.1;
         if sizes.len() == part.index as usize {
             sizes.push(part.cells.len());
@@ -179,6 +195,10 @@ impl GossipMonitor {
         {
             self.processes[node].links[peer].copies.counts.clear();
         }
+        // A pushed transfer may restart to acknowledge the peer's changes, and then repeats its cells.
+        if self.processes[frame.from].links[frame.to].copies.replaces_pushed_delta(message) {
+            self.processes[frame.to].bulk.cells.retain(|_, sender| *sender != frame.from);
+        }
         // A node whose rounds fail asks for everything that it has not acknowledged.
         let is_working = self.is_working(frame.from, frame.to);
         let (peer, copies) = (scene.name(frame.to), &mut self.processes[frame.from].links[frame.to].copies);
@@ -194,18 +214,21 @@ impl GossipMonitor {
             }
         }
         let Some(part) = message.part.as_ref().filter(|part| !part.cells.is_empty()) else { return Ok(()) };
-        if copies.record_part(message.number, part) <= LARGE_DELTA_CELLS {
+        if copies.record_part(message, part, scene.at_ms) <= LARGE_DELTA_CELLS {
             return Ok(());
         }
+        let delta_began_ms = copies.delta_began_ms;
+
         let receiver = &mut self.processes[frame.to];
         let bulk = &mut receiver.bulk;
         // Only a node that is catching up asks its other peers to pause.
         let is_catching_up = receiver.view.as_ref().is_some_and(|view| !view.may(Activity::Validate));
+        let pause = scene.plan.gossip.config().thresholds.delta_stall_timeout / CHECKED_PAUSE_DIVISOR;
         let is_exclusive =
-            is_catching_up && scene.at_ms < *bulk.began_ms.get_or_insert(scene.at_ms) + MAX_PAUSE_MS / 2;
+            is_catching_up && scene.at_ms < *bulk.began_ms.get_or_insert(delta_began_ms) + pause.as_millis() as u64;
         let sender = (!is_exclusive).then_some(frame.from);
-        let repeated =
-            part.cells.iter().filter(|(_, cell)| !bulk.cells.insert(hash((sender, cell_hash(cell))))).count();
+        let hashes = part.cells.iter().map(|(_, cell)| hash((sender, cell_hash(cell))));
+        let repeated = hashes.filter_map(|hash| bulk.cells.insert(hash, frame.from)).count();
         bulk.repeated_parts += usize::from(repeated > part.cells.len() / 2);
         if bulk.repeated_parts > MAX_REPEATED_PARTS {
             return Err(("economy", format!("a large delta was sent to {peer} twice, although no round failed")));
