@@ -10,7 +10,7 @@ use symbolon_sim::plan::{Plan, Promise};
 use symbolon_sim::simulation::SimulationMode;
 
 /// The pages in which every table row and every bold statement needs a promise.
-const PAGES: [&str; 2] = ["concepts/guarantees.md", "concepts/consistency.md"];
+const PAGES: [&str; 2] = ["reference/guarantees.md", "concepts/consistency.md"];
 /// The ends of the ranges that `.ci/run` requires to pass.
 const FIXED_SEEDS: [(SimulationMode, u64); 2] = [(SimulationMode::Quick, 208), (SimulationMode::Whole, 17)];
 

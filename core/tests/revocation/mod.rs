@@ -1,4 +1,4 @@
-//! The revocation guarantee, as docs/concepts/guarantees.md and docs/concepts/consistency.md state it.
+//! The revocation guarantee, as docs/reference/guarantees.md and docs/concepts/consistency.md state it.
 
 mod credentials;
 mod events;

@@ -1,5 +1,5 @@
 //! Simulates an operator who runs recovery commands after all faults have ended. The operator acts only in the cases
-//! that `docs/concepts/guarantees.md` lists under "Faults that require an operator", and for the `outdated_node`
+//! that `docs/reference/guarantees.md` lists under "Faults that require an operator", and for the `outdated_node`
 //! alarm.
 //!
 //! If no remaining member can confirm a database, the operator accepts one. The operator also accepts a node's clock

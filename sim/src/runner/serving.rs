@@ -1,4 +1,4 @@
-//! Checks the availability guarantee of `docs/concepts/guarantees.md` in both simulated modes. The injected faults
+//! Checks the availability guarantee of `docs/reference/guarantees.md` in both simulated modes. The injected faults
 //! determine whether a node must serve requests, must refuse to validate credentials, or may do either.
 //!
 //! A node that validates too early violates `freshness` (safety), and one that serves too late violates `serving`

@@ -40,7 +40,7 @@ pub(super) struct Edit {
 
 impl Model {
     /// Whether the node must show the value of this edit. Each reason why it need not is in
-    /// `docs/concepts/guarantees.md` or `docs/concepts/consistency.md`.
+    /// `docs/reference/guarantees.md` or `docs/concepts/consistency.md`.
     pub fn is_in_force(&self, Edit { event, field, value }: &Edit, at: &NodeKnowledge) -> bool {
         if self.events[*event].status != EventStatus::Applied
             || delivery_status(&at.received, *event) != DeliveryStatus::Yes
