@@ -29,7 +29,7 @@ def signed_in_there(stage, person):
     person.open(f"/ui/apps/{client}")
     person.give_password()
     person.see("Signed-in users")
-    person.read("Eva <b>Morel</b>")
+    person.wait_for_entry(person.page.get_by_text("Eva <b>Morel</b>"))
     person.look("app-people")
     person.page.locator(f"button[name=end][value='{eva}']").click()
     person.read("Access revoked. The app may keep its own session.")

@@ -161,7 +161,8 @@ def who_is_in(stage, person):
     administer(person, "/ui/people")
     person.page.locator("select[name=state]").select_option("signed-in")
     person.press("Search")
-    person.page.get_by_role("link", name=person.name, exact=True).first.wait_for()
+    person.page.wait_for_url(lambda url: "state=signed-in" in url)
+    person.wait_for_entry(person.page.get_by_role("link", name=person.name, exact=True))
     expect(person.page.get_by_text("Eva <b>Morel</b>")).to_have_count(0)
     person.look("people-signed-in")
     for _ in range(10):

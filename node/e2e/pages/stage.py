@@ -25,7 +25,7 @@ from harness.checks import until
 from harness.network import free_port as free_port
 from harness.web import Handler, Server
 from playwright.sync_api import Error as PlaywrightError
-from playwright.sync_api import expect, sync_playwright
+from playwright.sync_api import Locator, expect, sync_playwright
 
 PASSWORD = "correct horse 7"
 VERIFIER = "a-verifier-of-at-least-forty-three-characters-0"
@@ -252,6 +252,17 @@ class Person:
 
     def read(self, text):
         expect(self.page.get_by_text(text).first).to_be_visible(timeout=PATIENCE_MS)
+
+    def wait_for_entry(self, entry: Locator) -> None:
+        """Waits for an entry of a list that the node builds on first use. Until then, the page only offers a refresh."""
+        refresh = self.page.get_by_role("link", name="Refresh", exact=True)
+        for _ in range(PATIENCE_MS // 500):
+            expect(entry.or_(refresh).first).to_be_visible(timeout=PATIENCE_MS)
+            if entry.count():
+                return
+            self.page.wait_for_timeout(500)
+            self.page.reload()
+        raise AssertionError("the list is still being prepared")
 
     def give_password(self, password=PASSWORD):
         self.fill("User name", self.name)
