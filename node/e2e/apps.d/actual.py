@@ -5,6 +5,9 @@ import re
 from app import App, User
 from harness.install import Home
 
+# The button that a signed-in user without a budget sees. Its label depends on the version.
+START_BUTTON = "Start fresh|Start budgeting"
+
 
 class Actual(App):
     name = "Eva Example"
@@ -45,13 +48,13 @@ class Actual(App):
             self.token = url.partition("token=")[2]
 
     def finish_sign_in(self) -> None:
-        self.bench.page.get_by_role("button", name="Start fresh").wait_for()
+        self.bench.page.get_by_role("button", name=re.compile(START_BUTTON)).wait_for()
 
     def user(self) -> User | None:
         # Signing out only deletes the browser's copy of the token, so the page decides whether there is a session.
         page = self.bench.page
         self.open("/")
-        if "OpenID" in page.get_by_role("button", name=re.compile("Start fresh|OpenID")).inner_text():
+        if "OpenID" in page.get_by_role("button", name=re.compile(f"{START_BUTTON}|OpenID")).inner_text():
             return None
         session = page.request.get(f"{self.bench.address}/account/validate", headers={"x-actual-token": self.token})
         return User(session.json()["data"]["displayName"])
