@@ -6,8 +6,8 @@ complete output, in which `…` matches any text. A `text` block is an excerpt o
 import re
 from typing import NamedTuple
 
-# Text that differs in each run: the start of an abbreviated random value, or a date.
-VARIABLE_TEXT = r"[\w-]+…|\w{3}, \d\d \w{3} \d{4} [\d:]{8} GMT"
+# Text that differs in each run: the start of an abbreviated random value, a date, or a measured duration.
+VARIABLE_TEXT = r"[\w-]+…|\w{3}, \d\d \w{3} \d{4} [\d:]{8} GMT|(?:≤ )?[\d.–]+(?= ms\b)"
 
 
 class Step(NamedTuple):
@@ -34,5 +34,17 @@ def parse_block(language: str, block: str) -> list[Step]:
 
 def matches(expected: str, output: str) -> bool:
     """Ignores the amount of whitespace, because column widths depend on the port."""
-    parts = re.split(f"{VARIABLE_TEXT}|…", " ".join(expected.split()))
-    return bool(re.fullmatch(".*".join(map(re.escape, parts)), " ".join(output.split())))
+    first, *others = re.split(f"{VARIABLE_TEXT}|…", " ".join(expected.split()))
+    rest = " ".join(output.split())
+    if not others:
+        return rest == first
+    if not rest.startswith(first):
+        return False
+
+    # A regular expression with this many wildcards would backtrack for minutes on a long output.
+    rest = rest.removeprefix(first)
+    for part in filter(None, others[:-1]):
+        _, found, rest = rest.partition(part)
+        if not found:
+            return False
+    return rest.endswith(others[-1])
