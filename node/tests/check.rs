@@ -93,6 +93,31 @@ fn sign_in_passes_under_the_strictest_policies() {
 }
 
 #[test]
+fn checks_pass_when_the_issuer_url_has_a_path() {
+    let mut cluster = TestCluster::empty();
+    let node = cluster.add_node(&["--issuer", "https://id.example.org/auth"]);
+    common::disable_rsa(node.config());
+    node.serve();
+
+    let assert_passes = |arguments: &[&str]| {
+        let (code, report, errors) = check(&cluster, arguments);
+        assert_eq!(code, Some(0), "{arguments:?}: {report} {errors}");
+    };
+    assert_passes(&["sign-in"]);
+    assert_passes(&["loop", "--for", "200ms", "--every", "20ms"]);
+
+    // Enrolling a second factor visits further pages.
+    cluster.run_expecting(
+        0,
+        &["settings", "set", "policies", "two_factor=everyone", "two_factor_grace_days=0"],
+        "",
+        0,
+    );
+    assert_passes(&["sign-in"]);
+    assert_cleaned_up(&cluster, &[0]);
+}
+
+#[test]
 #[ignore = "waits for a fixed timeout; SLOW=1 runs it"]
 fn a_node_that_hangs_or_is_cut_off_is_named() {
     let cluster = TestCluster::start();

@@ -166,7 +166,7 @@ impl SignInCheck<'_> {
         let request = serde_urlencoded::to_string(request).expect("pairs of text make a query");
         let login = [("username", self.objects.name.as_str()), ("password", &self.objects.password)];
 
-        let address = format!("/authorize?{request}");
+        let address = browser.absolute_url(&format!("/authorize?{request}"));
         let next = self
             .run_step("accepts the authorization request", async |at| {
                 browser.open(at, &address).await?.redirect_target()
@@ -299,8 +299,9 @@ impl SignInCheck<'_> {
     }
 
     async fn sign_out(&self, browser: &mut Browser, tokens: &Tokens) -> Result<(), Failure> {
+        let address = browser.absolute_url("/ui/sign-out");
         let form = self
-            .run_step("shows the sign-out page", async |at| browser.open(at, "/ui/sign-out").await?.parse_form())
+            .run_step("shows the sign-out page", async |at| browser.open(at, &address).await?.parse_form())
             .await?;
         self.run_step("signs the user out", async |at| {
             browser.submit(at, &form, &[]).await?;
