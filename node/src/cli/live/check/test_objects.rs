@@ -52,6 +52,14 @@ struct TestObject {
     id: Option<String>,
 }
 
+/// The result of one attempt to delete a test object.
+#[derive(Clone, Copy)]
+enum Deletion {
+    Done,
+    NotFound,
+    Failed,
+}
+
 /// Signals that end a command.
 pub(super) struct InterruptSignals {
     signals: [Signal; 3],
@@ -159,12 +167,11 @@ impl TestObjects {
 
     /// Removes all test objects. Returns the commands with which to remove any that remain.
     async fn remove(&mut self, check: &CheckRun, interrupts: &mut InterruptSignals) -> Vec<String> {
+        let replicated_at = Instant::now() + REPLICATION_TIMEOUT;
         let removal = async {
             while let Some(object) = self.requested.last_mut() {
-                match object.remove(check, &self.name).await {
-                    true => drop(self.requested.pop()),
-                    false => tokio::time::sleep(RETRY_DELAY).await,
-                }
+                delete_with_retries(replicated_at, async || object.delete(check, &self.name).await).await;
+                self.requested.pop();
             }
         };
         tokio::select! {
@@ -177,13 +184,12 @@ impl TestObjects {
 }
 
 impl TestObject {
-    /// Deletes the test object, and returns whether it is gone.
-    async fn remove(&mut self, check: &CheckRun, name: &str) -> bool {
+    async fn delete(&mut self, check: &CheckRun, name: &str) -> Deletion {
         if self.id.is_none() {
             match find_client(check, name).await {
-                Ok(None) => return true,
+                Ok(None) => return Deletion::NotFound,
                 Ok(found) => self.id = found,
-                Err(_) => return false,
+                Err(_) => return Deletion::Failed,
             }
         }
         let id = path_segment(self.id.as_deref().unwrap_or_default());
@@ -193,13 +199,14 @@ impl TestObject {
             check.nodes.iter().filter(|target| node.has_cluster_credentials() && target.origin != node.origin);
         let elsewhere = elsewhere.map(|target| target.origin.as_str());
         for origin in [node.origin.as_str()].into_iter().chain(elsewhere) {
-            let answer = node.send(origin, ("DELETE", &path), None).await;
-            // Only the creating node's 404 counts: other nodes may not have received the object yet.
-            if answer.is_ok_and(|answer| answer.status < 300 || answer.status == 404 && origin == node.origin) {
-                return true;
+            match node.send(origin, ("DELETE", &path), None).await {
+                Ok(answer) if answer.status < 300 => return Deletion::Done,
+                // Only the creating node's 404 counts: other nodes may not have received the object yet.
+                Ok(answer) if answer.status == 404 && origin == node.origin => return Deletion::NotFound,
+                _ => {}
             }
         }
-        false
+        Deletion::Failed
     }
 
     fn delete_command(&self, name: &str) -> String {
@@ -236,6 +243,18 @@ impl InterruptSignals {
     }
 }
 
+/// Repeats a deletion until the object is gone. Before `replicated_at`, "not found" is inconclusive, because a load
+/// balancer may have chosen a node that has not received the object yet.
+async fn delete_with_retries(replicated_at: Instant, mut delete: impl AsyncFnMut() -> Deletion) {
+    loop {
+        match delete().await {
+            Deletion::Done => return,
+            Deletion::NotFound if Instant::now() >= replicated_at => return,
+            Deletion::NotFound | Deletion::Failed => tokio::time::sleep(RETRY_DELAY).await,
+        }
+    }
+}
+
 /// Finds a client by its name, if the answer with its id was lost.
 async fn find_client(check: &CheckRun, name: &str) -> Result<Option<String>, Failure> {
     let clients = fetch_all::<ClientResponse>(&check.node, "clients").await?;
@@ -251,4 +270,27 @@ pub(super) fn random_text() -> Zeroizing<String> {
     use base64::Engine;
     let random = crypto::production().bytes::<32>();
     Zeroizing::new(base64::engine::general_purpose::URL_SAFE_NO_PAD.encode(*random))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the number of attempts that a deletion makes, given the result of each.
+    async fn attempts(replication_time: Duration, results: &[Deletion]) -> usize {
+        let mut count = 0;
+        delete_with_retries(Instant::now() + replication_time, async || {
+            count += 1;
+            results[count - 1]
+        })
+        .await;
+        count
+    }
+
+    #[tokio::test]
+    async fn missing_object_counts_as_deleted_only_after_it_had_time_to_replicate() {
+        let hour = Duration::from_secs(3600);
+        assert_eq!(attempts(hour, &[Deletion::NotFound, Deletion::Done]).await, 2);
+        assert_eq!(attempts(Duration::ZERO, &[Deletion::Failed, Deletion::NotFound]).await, 2);
+    }
 }
