@@ -58,6 +58,8 @@ pub(super) struct Reachability {
     /// True if the last round failed slowly although the peer sent a message in the meantime. This happens when a round
     /// is lost shortly before the peer returns.
     had_contact_during_failure: bool,
+    /// True if the last round failed only because a copy of its request had reached the peer first.
+    was_replayed: bool,
     /// True if the peer has sent a message since our clock was last in doubt.
     contact_since_clock_doubt: bool,
 }
@@ -78,6 +80,7 @@ impl Reachability {
             last_contact: None,
             fails_slowly: false,
             had_contact_during_failure: false,
+            was_replayed: false,
             contact_since_clock_doubt: false,
         }
     }
@@ -112,10 +115,12 @@ impl Peer {
 
     /// Returns true unless a round has failed that began after the peer's last message. A peer that has just joined or
     /// restarted serves requests before a round of this node succeeds, which [`Peer::is_reachable`] requires. A peer
-    /// behind a one-way link is excluded, because waiting for it would delay every write.
+    /// that rejects a duplicate request is running too. A peer behind a one-way link is excluded, because waiting for it
+    /// would delay every write.
     pub(crate) fn may_be_serving(&self) -> bool {
         let reach = &self.reachability;
-        (reach.failures_since_contact == 0 || reach.had_contact_during_failure) && !self.is_behind_one_way_link()
+        let is_running = reach.failures_since_contact == 0 || reach.had_contact_during_failure || reach.was_replayed;
+        is_running && !self.is_behind_one_way_link()
     }
 
     /// Returns true if this node's rounds keep failing although the peer sends messages. Only a successful round can
@@ -201,6 +206,7 @@ impl Peer {
         let reach = &mut self.reachability;
         // A peer whose store has failed reports the failure, but it can take no part in a round.
         reach.did_respond = reason.is_some_and(|reason| !matches!(reason, Reject::Unavailable | Reject::Busy));
+        reach.was_replayed = reason == Some(Reject::Replayed);
         let is_unavailable = reason == Some(Reject::Unavailable);
         reach.unavailable_since = is_unavailable.then(|| reach.unavailable_since.unwrap_or(now));
         let is_refusal = matches!(reason, Some(Reject::UnknownSender | Reject::NotAdmitted | Reject::LinkSecret));
