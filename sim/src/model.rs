@@ -33,6 +33,8 @@ struct Op {
 #[derive(Default)]
 pub struct ReferenceModel {
     ops: HashMap<CellId, Vec<Op>, FixedState>,
+    /// The ops that their author lost. They return if it restores a backup that contains them.
+    lost: HashMap<CellId, Vec<Op>, FixedState>,
     durable: HashMap<ReplicaId, u64, FixedState>,
 }
 
@@ -77,13 +79,20 @@ impl ReferenceModel {
             return;
         }
 
+        for (key, lost) in &mut self.lost {
+            let restored = lost.extract_if(.., |op| op.is_restored(last.node, stored));
+            self.ops.entry(key.clone()).or_default().extend(restored);
+        }
+
         let is_lost = |dot: Dot| {
             let is_closed = dot.replica.node == last.node && dot.replica.incarnation <= last.incarnation;
             let mut written = batch.cells().iter().flat_map(|(_, cell)| cell.ops());
             is_closed && !stored.knows(dot) && written.all(|op| op.dot != dot)
         };
-        for ops in self.ops.values_mut() {
-            ops.retain(|op| !is_lost(op.dot));
+        for (key, ops) in &mut self.ops {
+            for op in ops.extract_if(.., |op| is_lost(op.dot)) {
+                self.lost.entry(key.clone()).or_default().push(op);
+            }
         }
     }
 
@@ -113,12 +122,15 @@ impl ReferenceModel {
         self.ops.keys()
     }
 
-    /// The dots of the values that a cell must have on a node with the version vector `stored`. A value survives unless
-    /// another op that the vector covers had seen it.
-    fn live_dots<'a>(&'a self, key: &CellId, stored: &'a VersionVector) -> impl Iterator<Item = Dot> + 'a {
-        let ops = self.ops.get(key).map_or(&[][..], Vec::as_slice);
-        let seen = |op: &Op| ops.iter().any(|other| stored.knows(other.dot) && other.has_seen(op.dot));
-        ops.iter().filter(move |op| op.is_value && stored.knows(op.dot) && !seen(op)).map(|op| op.dot)
+    /// The dots of the values that a cell must have in a view. A value survives unless another op that the view's
+    /// version vector covers had seen it.
+    fn live_dots<'a>(&'a self, key: &CellId, view: &'a View) -> impl Iterator<Item = Dot> + 'a {
+        let stored = view.cells.vector();
+        let [kept, lost] = [&self.ops, &self.lost].map(|ops| ops.get(key).map_or(&[][..], Vec::as_slice));
+        let restored = lost.iter().filter(|op| op.is_restored(view.identity.node, stored));
+        let ops = kept.iter().filter(|op| stored.knows(op.dot)).chain(restored);
+        let others = ops.clone();
+        ops.filter(move |op| op.is_value && !others.clone().any(|other| other.has_seen(op.dot))).map(|op| op.dot)
     }
 
     /// Checks that a view holds exactly the values in a cell that its version vector implies.
@@ -128,7 +140,7 @@ impl ReferenceModel {
     pub fn check_cell(&self, view: &View, key: &CellId) -> Result<(), String> {
         let found = view.cells.get(key);
         let stored = || found.into_iter().flat_map(|cell| cell.siblings().map(|sibling| sibling.dot));
-        let expected = || self.live_dots(key, view.cells.vector());
+        let expected = || self.live_dots(key, view);
         let is_held = |dot: Dot| found.is_some_and(|cell| cell.sibling(dot).is_some());
         let common = expected().try_fold(0, |count, dot| is_held(dot).then_some(count + 1));
         if common == Some(stored().count()) {
@@ -148,6 +160,11 @@ impl ReferenceModel {
 }
 
 impl Op {
+    /// Whether this node wrote the op, and has a disk that contains it and predates the closing of its incarnation.
+    fn is_restored(&self, node: NodeId, stored: &VersionVector) -> bool {
+        self.dot.replica.node == node && stored.knows(self.dot) && !stored.knows(self.dot.replica.dot(MAX_SEQ))
+    }
+
     /// Whether the author of this op had seen another op: an earlier one of its own, or one in its version vector.
     fn has_seen(&self, dot: Dot) -> bool {
         if dot.replica == self.dot.replica { dot.seq < self.dot.seq } else { self.context.knows(dot) }
