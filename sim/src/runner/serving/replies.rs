@@ -54,6 +54,8 @@ pub(super) struct ReplyHistory {
     votes: BTreeMap<usize, ClockVote>,
     /// The latest frames, with the time at which each was sent.
     sent: VecDeque<(u64, Arc<[u8]>)>,
+    /// The hashes of the latest requests.
+    requests: VecDeque<u64>,
     /// An operator's `--accept-clock` discards the votes that arrive until this time.
     ignores_votes_until_ms: u64,
     /// After an operator's `symbolon node resume`, a reply that arrives before this time creates no obligation.
@@ -67,6 +69,10 @@ impl ReplyHistory {
             Observation::Sent(frame) => {
                 self.sent.truncate(MAX_SENT_FRAMES - 1);
                 self.sent.push_front((at_ms, Arc::from(*frame)));
+            }
+            Observation::Requested { name, .. } => {
+                self.requests.truncate(MAX_SENT_FRAMES - 1);
+                self.requests.push_front(*name);
             }
             Observation::Recovery(RecoveryStep::AcceptingClock) => {
                 self.ignores_votes_until_ms = at_ms + DETECTION_DELAY_MS;
@@ -114,6 +120,14 @@ impl NodeHistory {
 }
 
 impl ServingCheck {
+    /// A request with an acceptable time withdraws its sender's vote. The node cannot distinguish one that was delayed
+    /// since before the sender's clock jumped from one that was sent after a correction.
+    pub(super) fn record_accepted_request(&mut self, node: usize, hash: u64) {
+        if let Some(peer) = self.nodes.iter().position(|sender| sender.replies.requests.contains(&hash)) {
+            self.nodes[node].replies.votes.remove(&peer);
+        }
+    }
+
     /// With `symbolon node resume`, the operator accepts that the node lacks what it has not received so far.
     pub(crate) fn record_resume(&mut self, at_ms: u64, node: usize) {
         let history = &mut self.nodes[node];
