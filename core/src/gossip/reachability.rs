@@ -58,7 +58,7 @@ pub(super) struct Reachability {
     /// True if the last round failed slowly although the peer sent a message in the meantime. This happens when a round
     /// is lost shortly before the peer returns.
     had_contact_during_failure: bool,
-    /// True if the last round failed only because a copy of its request had reached the peer first.
+    /// True if, in the last failed round, a copy of the request had reached the peer first.
     was_replayed: bool,
     /// True if the peer has sent a message since our clock was last in doubt.
     contact_since_clock_doubt: bool,
@@ -119,7 +119,9 @@ impl Peer {
     /// would delay every write.
     pub(crate) fn may_be_serving(&self) -> bool {
         let reach = &self.reachability;
-        let is_running = reach.failures_since_contact == 0 || reach.had_contact_during_failure || reach.was_replayed;
+        // That rejection is unsigned, so it must not keep a silent peer reachable for long.
+        let rejected_duplicate = reach.was_replayed && reach.failures_since_contact < LOST_AFTER_FAILURES;
+        let is_running = reach.failures_since_contact == 0 || reach.had_contact_during_failure || rejected_duplicate;
         is_running && !self.is_behind_one_way_link()
     }
 
