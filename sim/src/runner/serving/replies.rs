@@ -120,8 +120,8 @@ impl NodeHistory {
 }
 
 impl ServingCheck {
-    /// A request with an acceptable time withdraws its sender's vote. The node cannot distinguish one that was delayed
-    /// since before the sender's clock jumped from one that was sent after a correction.
+    /// A request with an acceptable time withdraws its sender's vote, even if it was delayed since before the sender's
+    /// clock jumped. Its time looks the same as that of a request after a correction.
     pub(super) fn record_accepted_request(&mut self, node: usize, hash: u64) {
         if let Some(peer) = self.nodes.iter().position(|sender| sender.replies.requests.contains(&hash)) {
             self.nodes[node].replies.votes.remove(&peer);
