@@ -16,6 +16,8 @@ QUICK_START = "-XX:TieredStopAtLevel=1"
 class Keycloak(App):
     name = "Eva Example"
     roles = ("keycloak-users", "default roles")
+    # The downstream client's token for the current session; empty until it has asked for one.
+    access_token = ""
 
     def install(self, home: Home) -> str:
         home.maven("org.keycloak", "keycloak-quarkus-dist", VERSION)
@@ -40,6 +42,7 @@ class Keycloak(App):
         bench.shell("kcadm.sh", env)
 
     def begin_sign_in(self) -> None:
+        self.access_token = ""
         super().begin_sign_in()
         self.bench.page.click("#social-symbolon")
 
@@ -56,9 +59,12 @@ class Keycloak(App):
         return self.bench.post_form(f"{self.bench.address}{PROTOCOL}/token", form)
 
     def user(self) -> User | None:
-        if not (tokens := self.tokens()):
+        # A silent sign-in changes the session, and would race with a back-channel logout. Userinfo only reads it.
+        if not (self.access_token and self.bench.get(f"{PROTOCOL}/userinfo", self.access_token).ok):
+            self.access_token = self.tokens().get("access_token", "")
+        if not self.access_token:
             return None
-        claims = json.loads(base64.urlsafe_b64decode(tokens["access_token"].split(".")[1] + "=="))
+        claims = json.loads(base64.urlsafe_b64decode(self.access_token.split(".")[1] + "=="))
         has_role = "keycloak-users" in claims["realm_access"]["roles"]
         return User(claims["name"], claims["email"], "keycloak-users" if has_role else "default roles")
 
