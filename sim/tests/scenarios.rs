@@ -213,9 +213,10 @@ fn check_regression_plans(is_selected: fn(usize) -> bool) {
     for (_, file) in plans.into_iter().enumerate().filter(|(index, _)| is_selected(*index)) {
         let text = std::fs::read_to_string(&file).expect("it can be read");
         let plan = Plan::parse(&file.display().to_string(), &text).expect("it is a plan");
-        let (world, failure) = match core_mode::find_unsupported(&plan) {
-            None => ("core", core_mode::run(&plan).failure),
-            Some(_) => ("turmoil", turmoil_mode::run(&plan).verdict.failure),
+        let (world, failure) = if plan.sqlite || core_mode::find_unsupported(&plan).is_some() {
+            ("turmoil", turmoil_mode::run(&plan).verdict.failure)
+        } else {
+            ("core", core_mode::run(&plan).failure)
         };
         assert_eq!(failure, None, "symbolon-sim replay scenarios/regressions/{}.toml --world {world}", stem(&file));
     }

@@ -205,8 +205,11 @@ impl Driver {
             DriverInput::Ask { answer, .. } if full => {
                 answer_caller(Some(ResponseChannel::Caller(answer)), (Err(Unavailable::Busy), Receipt::default()));
             }
-            // Dropping the reply channel signals overload to the sender.
-            DriverInput::Frame { .. } | DriverInput::Report { .. } if full => {}
+            DriverInput::Frame { reply, .. } if full => {
+                reply_to_peer(Some(ResponseChannel::Peer(reply)), Err(Reject::Busy));
+            }
+            // Dropping the response channel signals overload to the caller.
+            DriverInput::Report { .. } if full => {}
             DriverInput::Ask { actor, question, concern, answer } => {
                 self.waiters.insert(call, ResponseChannel::Caller(answer));
                 self.handle_event(Event::Ask { call, actor, question, concern });

@@ -92,6 +92,7 @@ pub enum ReplyError {
     Rejected(Reject),
     /// The node is overloaded.
     Busy,
+    /// No replica is running, because the node is stopping or its store has failed.
     Stopped,
 }
 
@@ -344,9 +345,13 @@ impl Handle {
 
     /// Hands a peer's frame to the replica.
     pub async fn deliver_frame(&self, bytes: Vec<u8>) -> Result<Vec<u8>, ReplyError> {
+        // In the queue, the frame could time out as `busy`, and a peer that is catching up waits long for a busy node.
+        if self.shared.is_down() {
+            return Err(ReplyError::Stopped);
+        }
         let (reply, answer) = oneshot::channel();
         match self.inputs.try_send(DriverInput::Frame { bytes, reply }) {
-            Ok(()) => answer.await.map_err(|_| ReplyError::Busy)?.map_err(ReplyError::Rejected),
+            Ok(()) => answer.await.map_err(|_| ReplyError::Stopped)?.map_err(ReplyError::Rejected),
             Err(mpsc::error::TrySendError::Full(_)) => Err(ReplyError::Busy),
             Err(mpsc::error::TrySendError::Closed(_)) => Err(ReplyError::Stopped),
         }

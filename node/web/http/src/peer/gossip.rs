@@ -104,7 +104,9 @@ async fn exchange_frame(app: &App, frame: Vec<u8>) -> Result<Response, ApiError>
         }
         Err(ReplyError::Rejected(reject)) => Err(reject.into()),
         Err(ReplyError::Busy) => Err(busy_error()),
-        Err(ReplyError::Stopped) => Err(ApiError::new(503, "unavailable", "the node is shutting down").retryable()),
+        Err(ReplyError::Stopped) => {
+            Err(ApiError::new(503, "unavailable", "the node is shutting down, or its store has failed").retryable())
+        }
     }
 }
 
