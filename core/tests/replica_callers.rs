@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use symbolon_core::admin::{PinPeer, RotateSigningKey};
 use symbolon_core::config::{MAX_PULLS, PULL_BURST, PULL_NEGATIVE_TTL, PULL_PEERS, PULL_TIMEOUT};
+use symbolon_core::fault::Reject;
 use symbolon_core::replica::CallId;
 use symbolon_core::request::{Actor, Change, Receipt, RequiredAcks, Unavailable, WriteConcern};
 use symbolon_core::state::{CellId, Client, DataKey, UserCode};
@@ -189,6 +190,25 @@ fn reachable_concern_skips_a_stopped_peer_and_waits_for_it_after_its_restart() {
     cluster.boot(1).expect("an intact disk");
     cluster.run_ms(1);
     assert_reachable_write_reaches(&mut cluster, &[1]);
+}
+
+#[test]
+fn reachable_concern_waits_after_a_rejected_duplicate_but_not_after_many() {
+    let mut cluster = Cluster::with_nodes(2);
+    cluster.kill(1);
+    cluster.rejecting.insert(1, Reject::Replayed);
+    let failed = cluster.stats(0).rounds_failed;
+    assert!((0..65_000).any(|_| {
+        cluster.run_ms(1);
+        cluster.stats(0).rounds_failed > failed
+    }));
+
+    let call = begin_write(&mut cluster, RequiredAcks::Reachable, 200);
+    cluster.run_ms(300);
+    assert_eq!(receipt(&mut cluster, call).map(|receipt| receipt.concern_met), Some(false));
+
+    cluster.run_ms(120_000);
+    assert_reachable_write_reaches(&mut cluster, &[]);
 }
 
 #[test]

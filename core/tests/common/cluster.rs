@@ -150,6 +150,8 @@ pub struct Cluster {
     pub silent: BTreeSet<(usize, usize)>,
     /// Nodes that silently drop requests and probes, but receive replies.
     pub behind_nat: BTreeSet<usize>,
+    /// Nodes at whose address another host rejects every request for this reason.
+    pub rejecting: BTreeMap<usize, Reject>,
     pub weather: Option<FaultProfile>,
     /// The bandwidth of each connection, in bytes per millisecond.
     pub bandwidth: Option<u64>,
@@ -202,6 +204,7 @@ impl Cluster {
             cut: BTreeSet::new(),
             silent: BTreeSet::new(),
             behind_nat: BTreeSet::new(),
+            rejecting: BTreeMap::new(),
             weather: None,
             bandwidth: None,
             withholding: BTreeSet::new(),
@@ -546,6 +549,11 @@ impl Cluster {
                 }
                 NetworkMessage::Request { to, .. } if self.behind_nat.contains(&to) => {}
                 NetworkMessage::Request { from, to, exchange, frame } => {
+                    if let Some(reason) = self.rejecting.get(&to).copied() {
+                        let status = Some(reason.status());
+                        self.handle(from, Event::Failed { exchange, status, reason: Some(reason) });
+                        continue;
+                    }
                     if self.cut.contains(&(from, to)) || self.nodes[to].replica.is_none() {
                         self.handle(from, Event::Failed { exchange, status: None, reason: None });
                         continue;
