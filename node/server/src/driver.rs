@@ -155,6 +155,10 @@ impl Driver {
     }
 
     async fn shut_down(mut self) -> ExitReason {
+        // Closing a failed store can be slow, and callers and peers must not wait for it.
+        if matches!(self.exit_reason, Some(ExitReason::StoreFailed(_) | ExitReason::Unsound)) {
+            self.shared.set_down(true);
+        }
         if tokio::time::timeout(CLOSE_TIMEOUT, self.store.close()).await.is_err() {
             tracing::error!("timed out flushing the last writes to disk; they were not acknowledged as durable");
         }

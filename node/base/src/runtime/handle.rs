@@ -44,7 +44,7 @@ pub enum DriverInput {
     Frame {
         /// The frame as received, still encrypted.
         bytes: Vec<u8>,
-        /// The channel for the reply to the frame. It is dropped if the node is overloaded.
+        /// The channel for the reply to the frame. It is dropped if the node stops or its store fails.
         reply: oneshot::Sender<Result<Vec<u8>, Reject>>,
     },
     /// A caller's request.
@@ -92,7 +92,7 @@ pub enum ReplyError {
     Rejected(Reject),
     /// The node is overloaded.
     Busy,
-    /// No replica is running, because the node is stopping or its store has failed.
+    /// The node is stopping, or its store has failed.
     Stopped,
 }
 
@@ -345,7 +345,7 @@ impl Handle {
 
     /// Hands a peer's frame to the replica.
     pub async fn deliver_frame(&self, bytes: Vec<u8>) -> Result<Vec<u8>, ReplyError> {
-        // In the queue, the frame could time out as `busy`, and a peer that is catching up waits long for a busy node.
+        // A queued frame could time out as `busy`, which would delay a peer that is catching up by two heartbeats.
         if self.shared.is_down() {
             return Err(ReplyError::Stopped);
         }

@@ -646,7 +646,6 @@ impl Supervisor {
                 }
                 ExitReason::StoreFailed(_) => {}
             }
-            self.shared.set_down(true);
             deferred = Vec::new();
             incarnation = loop {
                 tokio::select! {
