@@ -1,15 +1,18 @@
 //! Gossip over HTTP under interference: valid frames get through, and a node that its peers reject reports it.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::json;
 use symbolon_core::config::MAX_FRAME_BYTES;
+use symbolon_server::runtime::handle::{Handle, QUEUE_CAPACITY, ReplyError, SharedState};
+use symbolon_server::telemetry::{EventLogger, Metrics};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 
 use crate::common::wait::wait_until;
-use crate::common::{TEST_TIMEOUT, TestNode};
+use crate::common::{TEST_TIMEOUT, TestNode, init_node_dir};
 
 /// Peers get through within a second. Busy machines that run tests get more time.
 const GOSSIP_TIMEOUT: Duration = Duration::from_secs(5);
@@ -119,4 +122,23 @@ async fn node_rejected_by_its_peers_reports_it_and_admits_an_administrator() {
     other.pin_peer(&one).await;
     one.wait_until_ready().await;
     tokio::join!(one.stop(), other.stop());
+}
+
+#[tokio::test]
+async fn only_an_overloaded_node_rejects_frames_as_busy() {
+    let world = TestNode::start_in(init_node_dir(), &[("SYMBOLON_HTTP__PLAIN", "true")]).await;
+    let shared = Arc::new(SharedState::new(world.node.handle.view().clone(), EventLogger::new(&Metrics::default())));
+    let (handle, mut inputs) = Handle::new(shared.clone());
+
+    let (outcome, ()) = tokio::join!(handle.deliver_frame(Vec::new()), async { drop(inputs.recv().await) });
+    assert_eq!(outcome, Err(ReplyError::Stopped), "the replica stopped before it replied");
+
+    for _ in 0..QUEUE_CAPACITY {
+        handle.notify_status_watch();
+    }
+    assert_eq!(handle.deliver_frame(Vec::new()).await, Err(ReplyError::Busy));
+
+    shared.set_down(true);
+    assert_eq!(handle.deliver_frame(Vec::new()).await, Err(ReplyError::Stopped));
+    world.stop().await;
 }

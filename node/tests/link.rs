@@ -32,7 +32,7 @@ use symbolon_server::crypto::{identity, provider as crypto};
 use symbolon_server::net::dial::TcpDial;
 use symbolon_server::pki::tls;
 use symbolon_server::runtime::clock::SystemClock;
-use symbolon_server::runtime::handle::{DriverInput, Handle, QUEUE_CAPACITY, ReplyError, SharedState};
+use symbolon_server::runtime::handle::{DriverInput, Handle, SharedState};
 use symbolon_server::runtime::ports::{Clock, Net, Payload, PeerRequest};
 use symbolon_server::telemetry::{EventLogger, Metrics};
 use tempfile::TempDir;
@@ -591,24 +591,6 @@ async fn busy_link_declines_a_further_request_so_that_it_goes_over_http() {
         assert!(tokio::time::timeout(Duration::ZERO, exchange).await.is_err(), "the request waits for its answer");
     }
     assert_eq!(link.exchange(&request).await, None);
-}
-
-#[tokio::test]
-async fn only_an_overloaded_node_rejects_frames_as_busy() {
-    let world = TestNode::start_in(init_node_dir(), &[("SYMBOLON_HTTP__PLAIN", "true")]).await;
-    let shared = Arc::new(SharedState::new(world.node.handle.view().clone(), EventLogger::new(&Metrics::default())));
-    let (handle, mut inputs) = Handle::new(shared.clone());
-
-    let (outcome, ()) = tokio::join!(handle.deliver_frame(Vec::new()), async { drop(inputs.recv().await) });
-    assert_eq!(outcome, Err(ReplyError::Stopped), "the replica stopped before it replied");
-
-    for _ in 0..QUEUE_CAPACITY {
-        handle.notify_status_watch();
-    }
-    assert_eq!(handle.deliver_frame(Vec::new()).await, Err(ReplyError::Busy));
-
-    shared.set_down(true);
-    assert_eq!(handle.deliver_frame(Vec::new()).await, Err(ReplyError::Stopped));
 }
 
 #[tokio::test]
