@@ -63,7 +63,9 @@ fn shrunk_plan_has_concrete_names() {
 
 #[test]
 fn shrinking_never_leaves_nodes_running_through_a_long_wait() {
-    let steps = "[[step]]\ndo = { kill = true, for = \"9h\" }\n[[step]]\ndo = { wait = \"9h\" }";
+    let outage =
+        |span| format!("[[step]]\ndo = {{ kill = true, for = '{span}' }}\n[[step]]\ndo = {{ wait = '{span}' }}\n");
+    let steps = outage("400s") + &outage("10d");
     let plan = parse(&format!("story = \"s\"\nnodes = 2\nforgiving = true\n{steps}"));
     let failure = Failure { check: "promises", at_ms: 0, node: None, what: String::new() };
     let is_tried_without = |acts| {
@@ -71,7 +73,9 @@ fn shrinking_never_leaves_nodes_running_through_a_long_wait() {
         smaller.delete(acts);
         smaller.keeps_dependencies(&plan, &failure)
     };
-    assert_eq!([0..1, 1..2, 0..2].map(is_tried_without), [false, true, true]);
+    assert_eq!([0..1, 1..2, 0..2, 2..3, 3..4, 2..4].map(is_tried_without), [false, false, true, false, true, true]);
+    // The earlier, shorter kill would restart the nodes during the later wait.
+    assert!(!is_tried_without(1..3));
 }
 
 /// Creates three clients, deletes `c1`, and then requests 100 tokens for `c*`.

@@ -65,13 +65,28 @@ fn keeps_promise(smaller: &Plan, original: &Plan) -> bool {
 /// The total length of the long waits during which some node runs. Without the step that kills all nodes before a wait
 /// of several days, a run would simulate each of their heartbeats.
 pub(super) fn long_uptime_ms(plan: &Plan) -> u64 {
-    let kills_all = |step: &Step| matches!(step.verb, StepAction::Kill(_)) && step.on == NodeSelector::default();
-    let previous = std::iter::once(None).chain(plan.steps().map(Some));
-    let waits = previous.zip(plan.steps()).filter_map(|(previous, step)| match &step.verb {
-        StepAction::Wait(wait) if !previous.is_some_and(kills_all) => Some(wait.span.ms()),
-        _ => None,
-    });
-    waits.filter(|span_ms| *span_ms >= LONG_WAIT_MS).sum()
+    // Each kill schedules its own restart, so a later kill does not postpone the restart of an earlier one.
+    let mut restarts_ms: Vec<u64> = Vec::new();
+    let (mut waited_ms, mut uptime_ms, mut are_all_down) = (0, 0, false);
+
+    for step in plan.steps() {
+        match &step.verb {
+            StepAction::Kill(kill) => restarts_ms.extend(kill.lasts.map(|lasts| waited_ms + lasts.ms())),
+            StepAction::Wait(wait) => {
+                let end_ms = waited_ms + wait.span.ms();
+                let first_restart_ms = restarts_ms.iter().copied().min().unwrap_or(end_ms);
+                let running_ms = if are_all_down { end_ms.saturating_sub(first_restart_ms) } else { wait.span.ms() };
+                if running_ms >= LONG_WAIT_MS {
+                    uptime_ms += running_ms;
+                }
+                restarts_ms.retain(|restart_ms| *restart_ms > end_ms);
+                waited_ms = end_ms;
+            }
+            _ => {}
+        }
+        are_all_down = matches!(step.verb, StepAction::Kill(_)) && step.on == NodeSelector::default();
+    }
+    uptime_ms
 }
 
 /// The earlier acts that decide the outcome of the failed one: the steps that create or change its objects, and the
