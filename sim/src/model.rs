@@ -13,7 +13,7 @@ pub mod write_concern;
 use std::collections::HashMap;
 
 use foldhash::fast::FixedState;
-use symbolon_core::crdt::{Dot, MAX_SEQ, NodeId, ReplicaId, VersionVector};
+use symbolon_core::crdt::{Cell, Dot, MAX_SEQ, NodeId, ReplicaId, VersionVector};
 use symbolon_core::replica::Row;
 use symbolon_core::state::{CellId, View};
 
@@ -169,6 +169,11 @@ impl Op {
     fn has_seen(&self, dot: Dot) -> bool {
         if dot.replica == self.dot.replica { dot.seq < self.dot.seq } else { self.context.knows(dot) }
     }
+}
+
+/// Whether a cell is stored, but its object is deleted.
+pub(crate) fn has_deletion_marker(view: &View, key: &CellId) -> bool {
+    view.cells.get(key).is_some_and(Cell::is_live) && view.value(key.collection, &key.id).is_none()
 }
 
 // Released names.

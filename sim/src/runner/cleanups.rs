@@ -4,13 +4,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use symbolon_core::crdt::{Cell, VersionVector};
+use symbolon_core::crdt::VersionVector;
 use symbolon_core::replica::Fact;
-use symbolon_core::state::{CellId, EntryId, View};
+use symbolon_core::state::{EntryId, View};
 use symbolon_core::time::Wall;
 
 use crate::checks::Observation;
 use crate::coverage::{Cleanup, NamedCounters};
+use crate::model::has_deletion_marker;
 
 /// What the commit of an operation added to its node's state.
 struct Operation {
@@ -94,8 +95,4 @@ pub(super) fn has_closed_incarnations(before: &View, after: &View) -> bool {
 fn has_purged_entries(before: &View, after: &View) -> bool {
     let mark = after.entries.purge_mark();
     before.entries.purge_mark() < mark && before.entries.iter().any(|(expiry, _, _)| expiry < mark)
-}
-
-fn has_deletion_marker(view: &View, key: &CellId) -> bool {
-    view.cells.get(key).is_some_and(Cell::is_live) && view.value(key.collection, &key.id).is_none()
 }

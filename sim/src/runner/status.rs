@@ -14,6 +14,7 @@ use symbolon_core::time::Now;
 
 use super::RunState;
 use crate::checks::Observation;
+use crate::model::has_deletion_marker;
 use crate::plan::expect::StatusField;
 use crate::plan::{Plan, PlanEntry, PlanItem};
 
@@ -135,8 +136,7 @@ fn retained_data(view: &View, now: Now) -> Value {
     const DAY_MS: u64 = 24 * 3600 * 1000;
     let cutoffs = view.entries.iter().filter(|(_, id, _)| id.kind == EntryKind::CUTOFF);
     let days = cutoffs.map(|(expiry, _, _)| (expiry.0.saturating_sub(now.wall.0) + DAY_MS / 2) / DAY_MS);
-    let markers =
-        view.cells.iter().filter(|(key, cell)| cell.is_live() && view.value(key.collection, &key.id).is_none());
+    let markers = view.cells.iter().filter(|(key, _)| has_deletion_marker(view, key));
     let keys = view.nodes.values().flat_map(|record| &record.token_keys);
     let keys = keys.filter(|key| key.algorithm() == JwsAlgorithm::Es256);
     json!({

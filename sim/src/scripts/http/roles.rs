@@ -3,7 +3,7 @@
 //!
 //! A run repeats a role only after it has tried all roles.
 
-use symbolon_core::state::{TokenGrant, TokenRole};
+use symbolon_core::state::{CellId, TokenGrant, TokenRole, View};
 use symbolon_core::testkit::{PASSWORD, USER};
 
 use super::admin::RECENT_SIGN_IN_S;
@@ -13,6 +13,7 @@ use super::sign_in::SIGN_IN;
 use super::*;
 use crate::client::ADMINS;
 use crate::client::api::path_segment;
+use crate::model::has_deletion_marker;
 use crate::scripts::ledger::EXPIRY_MARGIN_S;
 use crate::scripts::request::Request;
 
@@ -168,6 +169,14 @@ fn is_refusal(page: &Page) -> bool {
     matches!(page.status, 401 | 403) || page.leads_to(SIGN_IN) || page.text.starts_with("event: over")
 }
 
+/// Whether a node's cells are unchanged, apart from deletion markers, which its maintenance can purge at any time.
+fn has_same_cells(before: &View, after: &View) -> bool {
+    let is_purged =
+        |key: &CellId| has_deletion_marker(before, key) && !after.cells.get(key).is_some_and(|cell| cell.is_live());
+    let retained = before.cells.iter().filter(|(key, cell)| cell.is_live() && !is_purged(key));
+    before.cells.root() == after.cells.root() || retained.eq(after.cells.iter().filter(|(_, cell)| cell.is_live()))
+}
+
 impl RouteVisitor<'_> {
     async fn visit(&self, route: &Route) -> Result<()> {
         let is_read = matches!(route.method, Method::GET | Method::OPTIONS);
@@ -248,14 +257,16 @@ impl RouteVisitor<'_> {
     }
 
     async fn send_without_effect(&self, request: HttpRequest) -> Result<Page> {
-        let state = || {
-            let (probe, view) = (self.node.probe(), self.node.gateway.view(self.node.index));
-            let sessions = [&self.browser, &self.targets.browser].map(|browser| browser.session(&probe).is_some());
-            (view.map(|view| view.cells.root()), sessions)
-        };
-        let before = state();
+        let sessions =
+            |probe: &Probe| [&self.browser, &self.targets.browser].map(|browser| browser.session(probe).is_some());
+        let before = self.node.probe();
         let page = self.send(request).await?;
-        ensure!(state() == before, "{}, and unexpectedly changes the node's state", page.summary());
+        let after = self.node.probe();
+        ensure!(
+            has_same_cells(&before.view, &after.view) && sessions(&before) == sessions(&after),
+            "{}, and unexpectedly changes the node's state",
+            page.summary()
+        );
         ensure!(self.node.take_mails().is_empty(), "{}, and unexpectedly sends an email", page.summary());
         Ok(page)
     }
