@@ -58,13 +58,18 @@ impl Ecdsa for AwsEcdsa {
     }
 
     fn verifying_key(&self, point: &PublicPoint) -> Option<Arc<dyn VerifyingKey>> {
-        let key = ParsedPublicKey::new(&ECDSA_P256_SHA256_FIXED, point).ok()?;
+        let key = ParsedPublicKey::new(&ECDSA_P256_SHA256_FIXED, point).ok().filter(|_| is_uncompressed(point))?;
         Some(Arc::new(AwsVerifyingKey { key, point: *point, signature_cache: self.signature_cache.clone() }))
     }
 
     fn verify_es256(&self, point: &PublicPoint, message: &[u8], signature: &[u8]) -> bool {
-        foreign_jwt::verify(&ForeignKey::Es256(*point), message, signature)
+        is_uncompressed(point) && foreign_jwt::verify(&ForeignKey::Es256(*point), message, signature)
     }
+}
+
+/// aws-lc also parses the hybrid form of a point, which would give one key a second encoding.
+fn is_uncompressed(point: &PublicPoint) -> bool {
+    point[0] == 0x04
 }
 
 impl SigningKey for AwsSigningKey {

@@ -38,6 +38,8 @@ pub fn fuzz_keys(data: &[u8]) -> bool {
             let [one, other] = [soft, aws]
                 .map(|crypto| crypto.ecdsa.verifying_key(&point).map(|key| key.verify(message, &signature)));
             assert_eq!(one, other);
+            let foreign = [soft, aws].map(|crypto| crypto.ecdsa.verify_es256(&point, message, &signature));
+            assert_eq!(foreign[0], foreign[1], "as a third party's signature");
             one == Some(true)
         }
         1 => {
