@@ -84,10 +84,16 @@ impl ReferenceModel {
             self.ops.entry(key.clone()).or_default().extend(restored);
         }
 
+        // The same batch can merge the missing ops, and the closing hides the vector entries that show this. Each op
+        // in a cell implies the earlier ones of its author, and the GC floor covers those of dropped cells.
+        let mut received = batch::gc_floor(batch.rows());
+        for op in batch.cells().iter().flat_map(|(_, cell)| cell.ops()) {
+            received.raise(op.dot.replica, op.dot.seq);
+        }
+
         let is_lost = |dot: Dot| {
             let is_closed = dot.replica.node == last.node && dot.replica.incarnation <= last.incarnation;
-            let mut written = batch.cells().iter().flat_map(|(_, cell)| cell.ops());
-            is_closed && !stored.knows(dot) && written.all(|op| op.dot != dot)
+            is_closed && !stored.knows(dot) && !received.knows(dot)
         };
         for (key, ops) in &mut self.ops {
             for op in ops.extract_if(.., |op| is_lost(op.dot)) {

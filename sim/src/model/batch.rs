@@ -2,7 +2,7 @@
 
 use std::cell::OnceCell;
 
-use symbolon_core::crdt::{Cell, MAX_SEQ, ReplicaId};
+use symbolon_core::crdt::{Cell, MAX_SEQ, ReplicaId, VersionVector};
 use symbolon_core::crypto::Crypto;
 use symbolon_core::replica::{IdentityKeys, Row, Table};
 use symbolon_core::state::{CellId, Value};
@@ -63,6 +63,15 @@ pub fn vector_updates(rows: &[Row]) -> impl Iterator<Item = (ReplicaId, u64)> + 
         let (seq, _) = row::read_mark(row.value.as_deref()?).ok()?;
         Some((replica, seq))
     })
+}
+
+/// The GC floor that the batch stores. The node has seen each op that it covers, or closed its incarnation earlier.
+pub(super) fn gc_floor(rows: &[Row]) -> VersionVector {
+    rows.iter()
+        .filter(|row| row.table == Table::Meta)
+        .filter_map(|row| row::read_meta(row.value.as_deref()?).ok())
+        .flat_map(|meta| meta.floor)
+        .collect()
 }
 
 /// Whether the batch closes an incarnation with a mark from a peer. A node signs its own closing only after the commit.
