@@ -20,6 +20,7 @@ mod claims;
 mod cluster;
 mod confirmation;
 mod conflicts;
+mod form_status;
 mod frame;
 mod group;
 mod groups;
@@ -62,6 +63,7 @@ use symbolon_server_http::pages::response::see_other;
 use symbolon_server_http::session::{from_cookie, sign_in_and_return};
 use symbolon_server_http::{avatar, glyph, icon};
 
+use self::form_status::Unavailability;
 use self::frame::{Frame, MenuItem};
 pub use self::users::users_csv;
 
@@ -97,6 +99,7 @@ pub(crate) struct ConsoleUser {
     path: String,
     /// The requested path with its query string, to return to after a sign-in.
     address: String,
+    unavailability: Unavailability,
 }
 
 /// A signed-in user on a page for administrators or the help desk.
@@ -131,7 +134,8 @@ impl FromRequestParts<Arc<App>> for ConsoleUser {
                     cluster::monitor_cluster(app).await;
                     app.component::<users::UserSearchIndex>().prepare(app);
                 }
-                let viewer = ConsoleUser { app: pages, session, path, address };
+                let unavailability = parts.extensions.get().cloned().unwrap_or_default();
+                let viewer = ConsoleUser { app: pages, session, path, address, unavailability };
                 // A route that declares no requirement fails closed: it needs an administrator who signed in
                 // recently.
                 viewer
@@ -286,7 +290,9 @@ impl Console {
         changed.map_err(|error| self.translate_error(error))
     }
 
+    /// Translates an error for a page, and records it for [`form_status`].
     fn translate_error(&self, error: error::ApiError) -> error::ApiError {
+        self.unavailability.record(&error);
         error.translated(&self.app.text)
     }
 

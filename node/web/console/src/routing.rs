@@ -1,8 +1,11 @@
 //! Declares console routes. Each handler has an access [`Requirement`], which is checked when the signed-in user is
 //! extracted from the request.
 
+use axum::extract::State;
 pub(crate) use symbolon_server_http::commit::requirement::Requirement;
 use symbolon_server_http::middleware::routing::{self, Endpoint};
+
+use crate::form_status;
 
 /// Routes whose handlers all have an access requirement.
 pub(crate) struct Routes(routing::Routes);
@@ -32,12 +35,14 @@ pub(crate) fn get<T>(handler: impl Endpoint<T>, requirement: Requirement) -> Met
     Methods(routing::get(handler).with_extension(requirement))
 }
 
-pub(crate) fn post<T>(handler: impl Endpoint<T>, requirement: Requirement) -> Methods {
-    Methods(routing::post(handler).with_extension(requirement))
+pub(crate) fn post<T: 'static>(handler: impl Endpoint<T>, requirement: Requirement) -> Methods {
+    let submit = move |State(app), request| form_status::submit(handler, app, request);
+    Methods(routing::post(submit).with_extension(requirement))
 }
 
 impl Methods {
-    pub(super) fn post<T>(self, handler: impl Endpoint<T>, requirement: Requirement) -> Methods {
-        Methods(self.0.post(handler).with_extension(requirement))
+    pub(super) fn post<T: 'static>(self, handler: impl Endpoint<T>, requirement: Requirement) -> Methods {
+        let submit = move |State(app), request| form_status::submit(handler, app, request);
+        Methods(self.0.post(submit).with_extension(requirement))
     }
 }

@@ -45,11 +45,7 @@ pub(super) async fn remove(console: Console, method: Method, form: SettingsForm)
             .await
         {
             Ok(receipt) => console.redirect_with_notice(form.area.path(), "deleted", &receipt),
-            Err(error) => reject_form(&confirmation_page(
-                &console,
-                &form,
-                console.app.text.localize(&error.reason).into_owned(),
-            )),
+            Err(error) => reject_form(&confirmation_page(&console, &form, console.translate_error(error).message)),
         },
     )
 }
