@@ -69,6 +69,8 @@ pub(super) struct LinkCounts {
     announced: VersionVector,
     /// The vector in the peer's latest messages, and the number of replies among them.
     repeated: (VersionVector, u32),
+    /// The sender of the latest message. A new incarnation has to acknowledge everything again.
+    sender: ReplicaId,
     entry_lag: EntryLag,
     is_reported_lost: bool,
     /// Whether the failure in the current event must be reported as the peer's loss.
@@ -142,7 +144,9 @@ impl LinkCounts {
         // An expulsion notice has no vector, and one from a restarted sender voids its earlier acknowledgments.
         let is_notice = !frame.view.pinned.contains_key(&scene.nodes[frame.to].keys.node());
         let is_current = !is_notice && message.is_some_and(|message| message.part.is_none());
-        let earlier = if self.repeated.0 == *vector { self.repeated.1 } else { 0 };
+        let sender = own_replica(&frame.view);
+        let earlier = if self.sender == sender && self.repeated.0 == *vector { self.repeated.1 } else { 0 };
+        self.sender = sender;
         self.repeated =
             (vector.clone(), if is_current { earlier + u32::from(frame.purpose == Purpose::SyncReply) } else { 0 });
         if message.is_some() {
