@@ -315,14 +315,30 @@ fn a_secret_that_may_be_built_into_an_app_proves_nothing() {
 fn reused_client_id_inherits_nothing_from_deleted_client() {
     let mut cluster = Cluster::unpinned(1);
     cluster.ask(0, create_with_credentials("wiki", SUPPLIED_SECRET)).expect("it is free");
+    cluster.ask(0, DeleteClient { id: "wiki".into() }).expect("it is there");
+    // The creation needs its own cutoff, because earlier releases write none when they delete an app.
     let subjects = [CutoffSubject::Client("wiki")];
     let known = cluster.nodes[0].view.cutoffs(&subjects);
-    cluster.ask(0, DeleteClient { id: "wiki".into() }).expect("it is there");
     assert!(cluster.nodes[0].view.get::<Client>("wiki").is_none());
     cluster.ask(0, create_with_credentials("wiki", "")).expect("it is free again");
     let view = &cluster.nodes[0].view;
     assert!(view.get::<Client>("wiki").is_some() && view.is_revoked_by_cutoff(&subjects, &known));
     assert_ne!(view.client_secret("wiki").expect("another one").current, *Sha256::digest(SUPPLIED_SECRET));
+}
+
+#[test]
+fn deletion_revokes_tokens_without_the_cutoff_of_a_reused_id() {
+    let mut cluster = Cluster::with_nodes(2);
+    cluster.ask(0, create_with_credentials("wiki", SUPPLIED_SECRET)).expect("the ID is free");
+    let subjects = [CutoffSubject::Client("wiki")];
+    let known = cluster.nodes[0].view.cutoffs(&subjects);
+
+    cluster.ask(0, DeleteClient { id: "wiki".into() }).expect("the app exists");
+    cluster.run_ms(1000);
+
+    for node in &cluster.nodes {
+        assert!(node.view.is_revoked_by_cutoff(&subjects, &known));
+    }
 }
 
 #[test]

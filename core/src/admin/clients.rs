@@ -15,7 +15,6 @@ use crate::apps;
 use crate::compact::CollectTree;
 use crate::crypto::JwsAlgorithm;
 use crate::fault::Invalid;
-use crate::mutants::perform;
 use crate::oauth::grants::{self, Grant};
 use crate::oauth::pairwise;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal, Revocation};
@@ -363,10 +362,7 @@ impl Decision for DeleteClient {
         changes.extend(super::app_roles::role_removals(on.state, &self.id, client));
         changes.extend(apps::deletion_changes(on, &self.id, client));
         changes.extend(super::settings::provisioning_removal(on, &self.id)?);
-        perform!(DenyLoses, {
-            // Removing the cell is not enough, because a concurrent edit would survive it. The denial wins the merge.
-            changes.push(Change::deny(status::CLIENTS, &self.id));
-        });
+        changes.extend(Change::revoke(Revocation::DeletedApp(&self.id), on.state));
         Ok(((), changes))
     }
 }

@@ -23,9 +23,9 @@ use crate::oauth::near_miss::{NearMiss, explained};
 use crate::oauth::{
     FOREIGN_ALGORITHMS, HS256, McpClient, OAuthError, SignatureCache, pairwise, validate_access_token,
 };
-use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit, Refusal, UrlSource, Work};
+use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation, UrlSource, Work};
 use crate::state::text::check_https_url;
-use crate::state::{Client, ClientAuthMethod, ClientSecret, DataKey, SharedSecrets, Sub, status};
+use crate::state::{Client, ClientAuthMethod, ClientSecret, DataKey, SharedSecrets, Sub};
 
 /// The scope of an access token that allows its bearer to register apps.
 pub const REGISTRATION_SCOPE: &str = "register_clients";
@@ -237,8 +237,8 @@ impl Decision for ManageRegistration {
                     Change::remove::<Client>(&self.id),
                     Change::remove::<ClientSecret>(&self.id),
                     Change::remove::<SharedSecrets>(&self.id),
-                    Change::deny(status::CLIENTS, &self.id),
                 ];
+                changes.extend(Change::revoke(Revocation::DeletedApp(&self.id), on.state));
                 changes.extend(super::logos::logo_removal(on.state, &self.id));
                 Ok((Value::Null, changes))
             }

@@ -36,6 +36,8 @@ pub(crate) enum Revocation<'a> {
     UserAppAccess { user: &'a str, client: &'a str },
     /// Everything that was issued under an app's ID. The ID is usable afterwards, even if its app was deleted.
     App(&'a str),
+    /// Like `App`, but the ID stays unusable until another app is created with it.
+    DeletedApp(&'a str),
     /// The grants and tokens that name the former URL of an MCP server, but have no record of that server.
     McpResource(&'a str),
     /// The links that were emailed to a user.
@@ -73,6 +75,7 @@ impl Change {
             Revocation::App(id) => {
                 vec![Change::cut_off(CutoffSubject::Client(id)), Change::reinstate(status::CLIENTS, id)]
             }
+            Revocation::DeletedApp(id) => revoke_deleted_app(id),
             Revocation::McpResource(url) => vec![Change::cut_off(CutoffSubject::Client(url))],
             Revocation::Mailbox(user) => vec![Change::cut_off(CutoffSubject::Mailbox(user))],
             Revocation::Group(name) => vec![Change::cut_off(CutoffSubject::Group(name))],
@@ -163,6 +166,19 @@ fn revoke_access(user: &str, client: &str, state: &View) -> Vec<Change> {
     if trigger(Mutant::AccessRevocationExpires, !is_unstored) {
         changes.extend(Change::end_app_passwords(user, Some(client), state));
     }
+    changes
+}
+
+fn revoke_deleted_app(id: &str) -> Vec<Change> {
+    let mut changes = Vec::new();
+    perform!(DeletedClientKept, {
+        // Reusing the ID lifts the denial, and the new app can reach a node before the cutoff of that creation does.
+        changes.push(Change::cut_off(CutoffSubject::Client(id)));
+    });
+    perform!(DenyLoses, {
+        // Removing the cell is not enough, because a concurrent edit would survive it. The denial wins the merge.
+        changes.push(Change::deny(status::CLIENTS, id));
+    });
     changes
 }
 
