@@ -37,7 +37,7 @@ fn every_acknowledged_change_survives_a_restart() {
     let view = &cluster.nodes[0].view;
     assert_eq!(view.cells.root(), root);
     assert!(view.get::<Client>(&ids[0]).is_none() && ids[1..].iter().all(|id| view.get::<Client>(id).is_some()));
-    assert_eq!(view.entries.len(), 1);
+    assert_eq!(view.entries.len(), 2, "the revoked session, and the cutoff of the deleted client");
     assert_eq!(view.signer.as_ref().expect("ready").kid, kid, "a restart keeps the active key");
     assert!(incarnation(&cluster, 0) > before, "every boot takes a fresh incarnation");
     assert!(view.readiness.is_ready());
