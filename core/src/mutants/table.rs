@@ -249,8 +249,8 @@ mutant_table! {
     OvertakenReplyCounts "overtaken-reply-counts" ByPlan("regressions/overtaken-by-a-later-message"),
         "design: vectors and deltas";
     /// A request with cells omits the revocations that a lost reply contained.
-    CellsOvertakeRevocations "cells-overtake-revocations" ByPlan("regressions/new-app-overtakes-its-cutoff"),
-        "guarantee: a node that has received a revocation never accepts that credential again";
+    CellsOvertakeRevocations "cells-overtake-revocations" ByPlan("regressions/change-overtakes-a-revocation"),
+        "design: vectors and deltas";
     /// A reply omits a conflicting redemption that an earlier, lost reply contained.
     ContestedRedemptionOmitted "contested-redemption-omitted" ByPlan("regressions/late-request-hides-a-redemption"),
         "guarantee: a code without PKCE is redeemed at most once";
