@@ -521,3 +521,24 @@ fn stored_clients_pass_the_rule_of_the_server() {
         assert!(mcp.refresh(client, tokens, &resource).is_err() && !mcp.is_active("tools", tokens), "{client}");
     }
 }
+
+#[test]
+fn deleting_an_app_whose_id_is_a_url_revokes_only_earlier_grants_for_that_audience() {
+    let mut mcp = McpFixture::without_server();
+    let profile = json!({ "client_name": "Shop", "redirect_uris": [REDIRECT_URI] });
+    mcp.add_server(SERVER_URL, profile.clone()).expect("valid");
+    let shop = Client {
+        auth_method: ClientAuthMethod::None,
+        audience: vec![SERVER_URL.into()],
+        ..new_client(&profile).expect("a profile")
+    };
+    mcp.flow.world.put("shop", &shop);
+    let resource = format!("&resource={SERVER_URL}");
+    let earlier = mcp.code(&query("shop", REDIRECT_URI, &resource)).expect("a code");
+
+    // The fixture drops the cutoff, which older builds do not write either.
+    mcp.ask(DeleteClient { id: SERVER_URL.into() }).expect("the app exists");
+    assert_eq!(mcp.redeem("shop", REDIRECT_URI, &earlier).err(), Some("invalid_grant"));
+    let tokens = mcp.connect("shop", REDIRECT_URI, &resource);
+    assert_eq!(claims(&tokens.access_token)["aud"], SERVER_URL);
+}

@@ -9,7 +9,7 @@ use crate::mutants::{Mutant, enforce, mutate};
 use crate::request::Context;
 use crate::state::{
     Client, CollectionValue, CredentialKind, CutoffSubject, KnownCutoffs, Requirements, Revocable, Validity, View,
-    canonical_mcp_resource,
+    canonical_mcp_resource, status,
 };
 use crate::time::Wall;
 
@@ -31,6 +31,9 @@ pub(in crate::oauth) struct McpServerRecord {
     /// Whether the server listed any scopes.
     #[n(3)]
     has_scopes: bool,
+    /// True if the URL was already the ID of a deleted app. That deletion does not affect the grant.
+    #[n(4)]
+    was_deleted: Option<bool>,
 }
 
 /// What a grant or token has recorded about the servers in its audience.
@@ -83,6 +86,7 @@ pub(in crate::oauth) fn build_server_records(
                     server: id.to_owned(),
                     known_cutoffs: known,
                     has_scopes,
+                    was_deleted: None,
                 });
             }
         }
@@ -95,6 +99,7 @@ pub(in crate::oauth) fn build_server_records(
                 server: String::new(),
                 known_cutoffs: known,
                 has_scopes: false,
+                was_deleted: view.is_denied(status::CLIENTS, &resource).then_some(true),
             });
         }
     }
@@ -152,10 +157,12 @@ impl Revocable for AudienceTarget<'_> {
         let url = canonical_mcp_resource(self.audience);
         // No user has the empty name, so only the server's own cutoffs apply to a client's token.
         let subjects = |server| CutoffSubject::of_app(user.unwrap_or_default(), server);
-        for McpServerRecord { server, known_cutoffs: known, .. } in records_for_audience(records, self.audience) {
-            let server = url.as_ref().filter(|_| server.is_empty()).unwrap_or(server);
-            require.app_not_deleted(server)?;
-            require.no_new_cutoffs(&subjects(server), &KnownCutoffs::from_text(known))?;
+        for record in records_for_audience(records, self.audience) {
+            let server = url.as_ref().filter(|_| record.server.is_empty()).unwrap_or(&record.server);
+            if record.was_deleted != Some(true) {
+                require.app_not_deleted(server)?;
+            }
+            require.no_new_cutoffs(&subjects(server), &KnownCutoffs::from_text(&record.known_cutoffs))?;
         }
         for server in &self.servers {
             if records_for_audience(records, self.audience).all(|record| record.server != *server) {
