@@ -9,8 +9,8 @@ use crate::compact::CollectTree;
 use crate::config::Upstream;
 use crate::request::{Change, EarlyExit};
 use crate::state::{
-    CollectionValue, Group, Membership, NameClaimant, Namespace, PossibleLeaver, ScimFact, ScimLookup, ScimMark,
-    ScimRecord, SectionName, StoredSection, Sub, View, status,
+    CellId, CollectionValue, Group, Membership, NameClaimant, Namespace, PossibleLeaver, ScimFact, ScimLookup,
+    ScimMark, ScimRecord, SectionName, StoredSection, Sub, View, status,
 };
 
 /// What the sources of a provider know about an account that signs in there.
@@ -209,5 +209,8 @@ pub(crate) fn withdraw_unmapped_memberships(state: &View, users: &[&str]) -> Vec
     let holders = [state.admin_group(), state.helper_group()].into_iter().flat_map(|it| state.members_after(it, ""));
     let users = holders.chain(users.iter().copied()).collect_tree::<BTreeSet<_>>().into_iter();
     let changes = users.flat_map(|user| MAPPING_UPDATES.into_iter().flat_map(move |update| update(state, user)));
-    changes.filter(|change| matches!(change, Change::Remove(_))).collect()
+    // A copy's grant can arrive before the copy is merged. Removing the membership that the user does not have yet
+    // would undo the concurrent merge on another node.
+    let is_stored = |cell: &CellId| state.value(cell.collection, &cell.id).is_some();
+    changes.filter(|change| matches!(change, Change::Remove(cell) if is_stored(cell))).collect()
 }
