@@ -302,9 +302,11 @@ impl CoreWorld<'_> {
                 self.handle_event(to.node, Event::Returned { exchange, bytes });
             }
             Ok(_) | Err(None) => {
+                self.run.serving.record_failed_exchange(self.at_ms, to.node, to.from);
                 self.handle_event(to.node, Event::Failed { exchange, status: None, reason: None });
             }
             Err(Some(reject)) => {
+                self.run.serving.record_failed_exchange(self.at_ms, to.node, to.from);
                 let (status, reason) = (Some(reject.status()), Some(reject));
                 self.handle_event(to.node, Event::Failed { exchange, status, reason });
             }

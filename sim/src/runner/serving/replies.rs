@@ -51,6 +51,10 @@ struct ClockVote {
 pub(super) struct ReplyHistory {
     /// When the latest reply of each peer arrived, other than a refusal.
     arrived_ms: BTreeMap<usize, u64>,
+    /// When each peer last returned a frame of any kind.
+    returned_ms: BTreeMap<usize, u64>,
+    /// When an exchange with each peer last failed, or returned a frame that is not authentic.
+    failed_ms: BTreeMap<usize, u64>,
     votes: BTreeMap<usize, ClockVote>,
     /// The latest frames, with the time at which each was sent.
     sent: VecDeque<(u64, Arc<[u8]>)>,
@@ -83,6 +87,26 @@ impl ReplyHistory {
 
     pub(super) fn may_have_replied_since(&self, peer: usize, at_ms: u64) -> bool {
         self.arrived_ms.get(&peer).is_some_and(|arrived_ms| *arrived_ms >= at_ms)
+    }
+
+    /// Whether the reply's round is certainly still open. A round can have two requests, which share the timeout of the
+    /// first, and the failure of one can end it. `returned_ms` is the arrival of the peer's previous frame.
+    fn is_in_open_round(
+        &self,
+        decoder: &FrameDecoder,
+        reply: &DeliveredReply<'_>,
+        returned_ms: Option<u64>,
+        timeout_ms: u64,
+    ) -> bool {
+        let DeliveredReply { node, peer, requested_ms, at_ms, .. } = *reply;
+        let failed_ms = self.failed_ms.get(&peer).copied();
+        let earliest_ms = returned_ms.max(failed_ms).unwrap_or(0).max(requested_ms.saturating_sub(timeout_ms));
+        let unanswered = self.sent.iter().filter(|(sent_ms, frame)| {
+            (earliest_ms..requested_ms).contains(sent_ms)
+                && decoder.open(node, peer, frame).is_some_and(|request| request.purpose == Purpose::Sync)
+        });
+        let began_ms = unanswered.map(|(sent_ms, _)| *sent_ms).min().unwrap_or(requested_ms);
+        at_ms + HANDLING_MS < began_ms + timeout_ms && failed_ms.is_none_or(|failed_ms| failed_ms < requested_ms)
     }
 
     /// Refusals of key requests, code claims and presentations have the same purpose, but only rounds carry votes.
@@ -128,6 +152,11 @@ impl ServingCheck {
         }
     }
 
+    /// Records that an exchange has ended without an authentic reply.
+    pub(crate) fn record_failed_exchange(&mut self, at_ms: u64, node: usize, peer: usize) {
+        self.nodes[node].replies.failed_ms.insert(peer, at_ms);
+    }
+
     /// With `symbolon node resume`, the operator accepts that the node lacks what it has not received so far.
     pub(crate) fn record_resume(&mut self, at_ms: u64, node: usize) {
         let history = &mut self.nodes[node];
@@ -144,6 +173,7 @@ impl RunState {
         let DeliveredReply { node, peer, requested_ms, at_ms, wall, frame } = reply;
         let serving = &mut self.serving;
         let history = &mut serving.nodes[node];
+        let returned_ms = history.replies.returned_ms.insert(peer, at_ms);
         let connects = history.links.get(peer).is_some_and(|link| !link.hindered.since(requested_ms))
             && !serving.log.connected_ms.contains_key(&(node, peer));
         let may_vote = [node, peer].iter().any(|end| self.conditions.faults(*end).clock_fault.is_some());
@@ -152,15 +182,21 @@ impl RunState {
         }
 
         let decoder = &*serving.decoder.get_or_insert_with(decoder);
-        let packet = decoder.open(peer, node, frame);
-        let Some(packet) = packet.filter(|packet| packet.purpose == Purpose::SyncReply) else { return };
+        let Some(packet) = decoder.open(peer, node, frame) else {
+            return serving.record_failed_exchange(at_ms, node, peer);
+        };
+        if packet.purpose != Purpose::SyncReply {
+            return;
+        }
+
         let Ok(body) = message::decode(&packet.body) else { return };
         if matches!(body, Body::Message(_)) {
             history.replies.arrived_ms.insert(peer, at_ms);
         }
 
         let gossip = self.plan.gossip.config();
-        let is_awaited = at_ms + HANDLING_MS < requested_ms + gossip.round_timeout.as_millis() as u64
+        let timeout_ms = gossip.round_timeout.as_millis() as u64;
+        let is_awaited = history.replies.is_in_open_round(decoder, &reply, returned_ms, timeout_ms)
             && history.gaps.booted.as_ref().is_some_and(|(booted_ms, _)| *booted_ms <= requested_ms);
         if !is_awaited || self.conditions.faults(node).is_paused {
             return;
