@@ -5,6 +5,7 @@
 //! `If-Match`. A 409 requires a change to that field, and a 412 a change to the object.
 
 use hyper::Method;
+use symbolon_core::state::Capability;
 
 use super::edits::EditedObject::{self, App, Policies, User};
 use super::edits::{FieldEdit, PAGES_SECTION};
@@ -132,6 +133,11 @@ async fn write_stale_object(cx: &Client, target: EditedObject) -> Outcome {
         User(user) => (format!("/api/admin/users/{user}"), false),
         _ => (format!("/api/admin/settings/{}", target.name()), true),
     };
+    // A simulated older node has today's routes, but the release that it stands for has none for settings.
+    if target == PAGES_SECTION && !cx.snapshot().view.supports(Capability::SETTINGS) {
+        return Err(OperationError::Skipped("the node's release has no settings API".into()));
+    }
+
     let (key, difference) = cx.choose(&target.possible_edits());
     let reading = StaleRead::new(cx, target, &path).await?;
     let (body, tag) = (reading.page.json()?, reading.page.header("etag"));
