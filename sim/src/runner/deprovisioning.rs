@@ -78,6 +78,13 @@ pub(super) fn await_alarms_and_repair(cluster: &mut dyn SimulatedCluster, first:
     false
 }
 
+/// Has the operator approve the large removals that a node reports. Returns false if there are none.
+pub(super) fn approve_removals(cluster: &mut dyn SimulatedCluster) -> bool {
+    let workload = cluster.run().names.workload.clone();
+    let node = read_reports(cluster).into_iter().flatten().find(|node| workload.needs_approval(*node));
+    node.is_some_and(|node| perform(cluster, &[node], "review-scim"))
+}
+
 /// Once the apps are healthy and up to date, waits until no node reports a pending removal or the alarm.
 pub(super) fn await_clear_reports(cluster: &mut dyn SimulatedCluster, first: usize, deadline_ms: u64) {
     let workload = cluster.run().names.workload.clone();

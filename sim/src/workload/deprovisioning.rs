@@ -9,6 +9,8 @@
 //! After a comparison, an app's own active account with a disabled user's name is an open removal. The operator
 //! resolves only those removals that the real accounts justify, so any other remains as a false alarm.
 
+use std::collections::BTreeSet;
+
 use serde_json::Value;
 use symbolon_core::state::{Profile, ProvisioningTarget};
 use symbolon_core::time::Now;
@@ -20,6 +22,8 @@ use crate::environment::receivers::host_of;
 use crate::environment::scim_app::{Quirk, text};
 
 const ALARM: &str = "removal_unconfirmed";
+/// The manual promises that this many removals never need approval.
+const FREE_REMOVALS: usize = 10;
 
 /// The responses of a ready node.
 pub(super) struct NodeReport {
@@ -39,6 +43,10 @@ pub(crate) enum RemovalProblem {
 
 /// What the operator does about a node's report on healthy apps.
 pub(super) enum Remedy {
+    /// Approves a large removal.
+    Approve {
+        app: String,
+    },
     Sync {
         app: String,
     },
@@ -123,6 +131,18 @@ impl Model {
         })
     }
 
+    /// Whether a node reports that removals wait for approval, and there are enough users and accounts to justify that.
+    fn needs_approval(&self, node: usize, target: &ProvisioningTarget) -> bool {
+        let (view, receivers) = (self.view(node), self.integrations.receivers.state());
+        let accounts = receivers.apps.get(host_of(&target.url)).into_iter().flat_map(|app| app.users.by_id.values());
+        let mut names = BTreeSet::from_iter(accounts.map(|account| text(&account["userName"]).to_owned()));
+        names.extend(view.all::<Profile>("").map(|(name, _)| name.to_string()));
+        names.retain(|name| !name.starts_with(UNMANAGED_PREFIX));
+
+        let report = self.integrations.reports.get(&node);
+        names.len() > FREE_REMOVALS && report.is_some_and(|it| it.status(&target.app)["state"] == "removals_held")
+    }
+
     /// What the manual asks of the operator, given that all managed accounts are up to date.
     pub(super) fn remedies(&self, node: usize) -> Vec<Remedy> {
         let Some(report) = self.integrations.reports.get(&node) else { return Vec::new() };
@@ -132,6 +152,11 @@ impl Model {
         let mut remedies = Vec::from_iter(items(&report.provisioning["stopped_removals"]).map(dismiss));
 
         for target in view.provisioning_targets() {
+            if self.needs_approval(node, &target) {
+                remedies.push(Remedy::Approve { app: target.app });
+                continue;
+            }
+
             let status = report.status(&target.app);
             let mut needs_sync = self.unreported_leaver(node, &target).is_some();
             for removal in items(&status["open_removals"]) {
@@ -174,6 +199,11 @@ impl Workload {
 
     pub(crate) fn forget_reports(&self) {
         self.model().integrations.reports.clear();
+    }
+
+    pub(crate) fn needs_approval(&self, node: usize) -> bool {
+        let model = self.model();
+        model.view(node).provisioning_targets().any(|target| model.needs_approval(node, &target))
     }
 
     pub(crate) fn needs_review(&self, node: usize) -> bool {

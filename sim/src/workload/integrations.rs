@@ -8,7 +8,7 @@
 //! * `provisioning`: after the faults, the app's active accounts, their full names and their group match its access
 //!   rule, and its own accounts stay active. If a member never returns or runs an older release, or a database was
 //!   accepted, it checks only that no account has too much access. It does not apply if every node that recorded an
-//!   account may have lost its disk.
+//!   account may have lost its disk. If more than ten removals wait for approval, the operator approves them once.
 //! * `activation`: a node that cannot reach a majority creates and activates no account, unless an administrator has
 //!   approved that.
 //! * `webhooks`: after the faults, the receiver has an event for each audit entry that the cluster still has, and that

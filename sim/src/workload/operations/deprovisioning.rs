@@ -82,6 +82,7 @@ async fn review_removals(cx: &Client) -> Outcome {
     let remedies = cx.workload.model().remedies(cx.node);
     for remedy in remedies {
         let (app, action, body) = match remedy {
+            Remedy::Approve { app } => (app, "approve", json!({})),
             Remedy::Sync { app } => (app, "sync", json!({})),
             Remedy::Dismiss { app, user } => (app, "dismiss", json!({ "users": [user] })),
             Remedy::Resolve { target, account, user } => {
