@@ -205,12 +205,24 @@ const MAPPING_UPDATES: [fn(&View, &str) -> Vec<Change>; 2] = [
 
 /// Removes the memberships that no mapping grants any longer, because nodes changed mappings or memberships
 /// concurrently. It checks these users and all users with a role.
-pub(crate) fn withdraw_unmapped_memberships(state: &View, users: &[&str]) -> Vec<Change> {
+///
+/// While `awaits_merge`, a grant without its membership may be that of a copy, so it stays. Removing it would undo the
+/// merge on other nodes.
+pub(crate) fn withdraw_unmapped_memberships(state: &View, users: &[&str], awaits_merge: bool) -> Vec<Change> {
     let holders = [state.admin_group(), state.helper_group()].into_iter().flat_map(|it| state.members_after(it, ""));
-    let users = holders.chain(users.iter().copied()).collect_tree::<BTreeSet<_>>().into_iter();
-    let changes = users.flat_map(|user| MAPPING_UPDATES.into_iter().flat_map(move |update| update(state, user)));
-    // A copy's grant can arrive before the copy is merged. Removing the membership that the user does not have yet
-    // would undo the concurrent merge on another node.
-    let is_stored = |cell: &CellId| state.value(cell.collection, &cell.id).is_some();
-    changes.filter(|change| matches!(change, Change::Remove(cell) if is_stored(cell))).collect()
+    let is_membership = |cell: &CellId| cell.collection == Membership::COLLECTION;
+    let is_absent = |cell: &CellId| is_membership(cell) && state.value(cell.collection, &cell.id).is_none();
+
+    let mut withdrawals = Vec::new();
+    for user in holders.chain(users.iter().copied()).collect_tree::<BTreeSet<_>>() {
+        for update in MAPPING_UPDATES {
+            let mut changes = update(state, user);
+            changes.retain(|change| matches!(change, Change::Remove(_)));
+            if awaits_merge && changes.iter().filter_map(Change::cell).any(is_absent) {
+                changes.retain(|change| change.cell().is_some_and(|cell| is_membership(cell) && !is_absent(cell)));
+            }
+            withdrawals.append(&mut changes);
+        }
+    }
+    withdrawals
 }

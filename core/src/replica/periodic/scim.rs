@@ -20,6 +20,7 @@ impl Replica {
     pub(in crate::replica) fn repair_provisioned_users(&mut self) {
         // The rest of a transfer may protect a copy or change its memberships.
         let is_receiving = self.gossip.peers.keys().any(|node| self.awaits_changes_of(*node));
+        let mut is_done = false;
         for _ in 0..MAX_MERGED_RESOURCES {
             let state = self.journal.head();
             let on = Context { state, known: &WorkResults::default(), now: self.clock.now(), crypto: &self.crypto };
@@ -27,19 +28,19 @@ impl Replica {
             if changes.is_empty() && !is_receiving {
                 changes = inherit_next_restrictions(&on);
             }
-            let is_done = changes.is_empty();
+            is_done = changes.is_empty();
             follow_group_mappings(state, &mut changes);
             self.commit_scim_repair("scim_merge", changes);
             if is_done {
                 break;
             }
         }
-        let withdrawals = self.check_mapped_memberships();
+        let withdrawals = self.check_mapped_memberships(is_receiving || !is_done);
         self.commit_scim_repair("scim_withdraw", withdrawals);
     }
 
     /// Checks the users with a role and the next batch of the others, and returns the necessary removals.
-    fn check_mapped_memberships(&mut self) -> Vec<Change> {
+    fn check_mapped_memberships(&mut self, awaits_merge: bool) -> Vec<Change> {
         let state = self.journal.head();
         if state.ids(ScimMark::COLLECTION, "").next().is_none() {
             return Vec::new();
@@ -51,7 +52,7 @@ impl Replica {
             users.extend(state.ids(Sub::COLLECTION, &after).take(MAX_CHECKED_USERS).map(|user| &**user));
             self.upkeep.set_mapping_cursor(users.get(MAX_CHECKED_USERS - 1).map(|user| (*user).to_owned()));
         }
-        withdraw_unmapped_memberships(state, &users)
+        withdraw_unmapped_memberships(state, &users, awaits_merge)
     }
 
     fn commit_scim_repair(&mut self, action: &'static str, changes: Vec<Change>) {
