@@ -16,7 +16,7 @@ use symbolon_core::state::{Profile, ProvisioningTarget};
 use symbolon_core::time::Now;
 
 use super::Workload;
-use super::integrations::{Leftover, UNMANAGED_PREFIX};
+use super::integrations::{ExpectedAccess, Leftover, UNMANAGED_PREFIX, admitted_users};
 use super::model::Model;
 use crate::environment::receivers::host_of;
 use crate::environment::scim_app::{Quirk, text};
@@ -131,13 +131,18 @@ impl Model {
         })
     }
 
-    /// Whether a node reports that removals wait for approval, and there are enough users and accounts to justify that.
+    /// Whether a node reports that removals wait for approval, and enough users lack access to justify that.
     fn needs_approval(&self, node: usize, target: &ProvisioningTarget) -> bool {
         let (view, receivers) = (self.view(node), self.integrations.receivers.state());
-        let accounts = receivers.apps.get(host_of(&target.url)).into_iter().flat_map(|app| app.users.by_id.values());
+        let Some(app) = receivers.apps.get(host_of(&target.url)) else { return false };
+        let access = ExpectedAccess { admitted: admitted_users(&view, &target.app), uncertain: None };
+
+        // Recent deactivations count, and so do users whose account may be in creation.
+        let accounts = app.users.by_id.values();
         let mut names = BTreeSet::from_iter(accounts.map(|account| text(&account["userName"]).to_owned()));
         names.extend(view.all::<Profile>("").map(|(name, _)| name.to_string()));
-        names.retain(|name| !name.starts_with(UNMANAGED_PREFIX));
+        names.retain(|name| !name.starts_with(UNMANAGED_PREFIX) && !access.admitted.values().any(|it| it == name));
+        names.extend(access.leftovers(&view, app).into_iter().map(|leftover| leftover.name));
 
         let report = self.integrations.reports.get(&node);
         names.len() > FREE_REMOVALS && report.is_some_and(|it| it.status(&target.app)["state"] == "removals_held")

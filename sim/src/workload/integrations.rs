@@ -8,7 +8,7 @@
 //! * `provisioning`: after the faults, the app's active accounts, their full names and their group match its access
 //!   rule, and its own accounts stay active. If a member never returns or runs an older release, or a database was
 //!   accepted, it checks only that no account has too much access. It does not apply if every node that recorded an
-//!   account may have lost its disk. If more than ten removals wait for approval, the operator approves them once.
+//!   account may have lost its disk. If more than ten users lack access, the operator approves held removals once.
 //! * `activation`: a node that cannot reach a majority creates and activates no account, unless an administrator has
 //!   approved that.
 //! * `webhooks`: after the faults, the receiver has an event for each audit entry that the cluster still has, and that
@@ -65,14 +65,14 @@ pub(super) struct Integrations {
 /// The users who should have an active account in an app.
 pub(super) struct ExpectedAccess {
     /// Their login names, by `sub`.
-    admitted: BTreeMap<String, String>,
+    pub admitted: BTreeMap<String, String>,
     /// An admitted user whom the directory's recheck may have locked out.
-    uncertain: Option<&'static str>,
+    pub uncertain: Option<&'static str>,
 }
 
 /// An account that has more access in an app than its user has in the cluster.
 pub(super) struct Leftover {
-    name: String,
+    pub name: String,
     pub sub: String,
     /// Whether it should be deactivated. Otherwise only its membership should be removed.
     pub is_active: bool,
@@ -188,7 +188,7 @@ fn is_selected(webhook: &Webhook, entry: &AuditEntry) -> bool {
 }
 
 /// The enabled users whom an app's groups and denials admit, by `sub`.
-fn admitted_users(view: &View, app: &str) -> BTreeMap<String, String> {
+pub(super) fn admitted_users(view: &View, app: &str) -> BTreeMap<String, String> {
     let (rules, denied) = (view.app_rules(app), view.denied_users(app));
     let admit = |name: &str| {
         let user = view.user(name).filter(|user| !user.is_disabled && !denied.contains(&name))?;
