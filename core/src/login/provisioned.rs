@@ -101,10 +101,18 @@ pub(crate) fn sync_mapped_groups(state: &View, user: &str, changes: &mut Vec<Cha
     for &group in granted.iter().filter(|group| !wanted.contains(**group)) {
         // If the user has left the source's group, a provider's grant may be outdated too, so it must be repeated.
         let mut mappings = state.scim_source(&record.source).into_iter().flat_map(|source| source.groups);
-        if mappings.any(|(_, ours)| state.group_key(&ours) == group) || !origins.is_granted_upstream(group) {
+        let is_withdrawn =
+            mappings.any(|(_, ours)| state.group_key(&ours) == group) || !origins.is_granted_upstream(group);
+        // Copies of a user share their grants. Without its grant, another copy's membership would outlast the mapping.
+        let copies = state.scim_matches(&record.source, Namespace::Users, ScimLookup::Id, &record.id);
+        let is_shared = copies.iter().any(|&(copy, _)| copy != user && state.is_member(copy, group));
+
+        if is_withdrawn && (!is_shared || state.is_member(user, group)) {
             changes.push(Change::remove::<Membership>(&Membership::id(user, group)));
         }
-        changes.push(Change::remove::<ScimMark>(&mark(group)));
+        if !is_shared {
+            changes.push(Change::remove::<ScimMark>(&mark(group)));
+        }
     }
     let grantor = SectionName::ScimSource(record.source.clone());
     let removals = origins.marks_by(&grantor);
