@@ -164,15 +164,20 @@ impl<'a> Transaction<'a> {
             Namespace::Groups => before.memberships_in(&groups).collect(),
         };
         for (cell, (member, group)) in ids.into_iter().filter_map(|cell| Some((cell, Membership::parse(cell)?))) {
-            let (user, group) = if self.kind == Namespace::Users { (key, group) } else { (member, key) };
+            let (user, target) = if self.kind == Namespace::Users { (key, group) } else { (member, key) };
             let sub = before.get::<Sub>(user).copied();
             let is_member =
                 self.subject_of(id, copy).or(sub).and_then(|sub| before.of_person::<Membership>(sub, cell));
-            if is_member.is_some() && self.owns(Namespace::Users, user) && self.owns(Namespace::Groups, group) {
-                let moved = Membership::id(user, group);
+            if is_member.is_some() && self.owns(Namespace::Users, user) && self.owns(Namespace::Groups, target) {
+                let moved = Membership::id(user, target);
                 // A removal after the merge wins over an addition to the deleted copy.
                 let is_late = before.get::<Sub>(member).is_none();
-                if !(is_late && before.had_deletion_marker(&CellId::of::<Membership>(moved.as_str()))) {
+                let was_removed = is_late && before.had_deletion_marker(&CellId::of::<Membership>(moved.as_str()));
+                // The mapping grants its group again. A moved membership could lose its grant and outlast the mapping.
+                let is_mapped = before.scim_record(Namespace::Users, user).is_some_and(|record| {
+                    before.has_scim_mark(&ScimFact::Granted.id(&record.source, &record.id, group))
+                });
+                if !was_removed && !is_mapped {
                     self.write(vec![Change::put(moved, &Membership { sub })?]);
                 }
                 self.write(vec![Change::remove::<Membership>(cell)]);
