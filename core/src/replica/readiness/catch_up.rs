@@ -83,9 +83,9 @@ impl Replica {
         self.gossip.peers.keys().any(|node| self.catch_up.awaits(*node, &context))
     }
 
-    /// Records a reply that is merged, and waits for the disk.
+    /// Records a reply that is merged, and waits for the disk. It also counts if another gap occurred on its way.
     pub(in crate::replica) fn record_merge_for_catch_up(&mut self, node: NodeId, exchange: ExchangeId) {
-        if self.catch_up.is_after_gap(exchange) {
+        if self.catch_up.is_during_wait(exchange) {
             self.catch_up.record_merged_reply(node, &wait_context(&self.journal, self.clock.tick()));
         }
     }

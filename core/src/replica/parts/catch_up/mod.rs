@@ -62,6 +62,8 @@ pub struct CatchUp {
     gap_at: Tick,
     /// Exchanges with greater IDs began after the gap.
     last_exchange: ExchangeId,
+    /// Exchanges with greater IDs began after the node last validated, though perhaps before the latest gap.
+    last_exchange_before_wait: ExchangeId,
     /// After the wait, only the peers whose announced changes are still missing remain.
     peers: BTreeMap<NodeId, AwaitedPeer>,
     /// `None` while no peer is awaited.
@@ -70,11 +72,19 @@ pub struct CatchUp {
 
 impl CatchUp {
     pub fn after(gap: Gap, last_exchange: ExchangeId, now: Tick) -> CatchUp {
-        CatchUp { gap, gap_at: now, last_exchange, peers: BTreeMap::new(), retry_at: None }
+        CatchUp {
+            gap,
+            gap_at: now,
+            last_exchange,
+            last_exchange_before_wait: last_exchange,
+            peers: BTreeMap::new(),
+            retry_at: None,
+        }
     }
 
     /// Keeps waiting for the transfers that this gap interrupted, so that one lost round cannot end the wait for them.
     pub fn continue_transfers(&mut self, interrupted: &CatchUp, context: &WaitContext<'_>) {
+        self.last_exchange_before_wait = interrupted.last_exchange_before_wait;
         for (node, peer) in &interrupted.peers {
             if let Some(deadline) = peer.transfer_deadline(context) {
                 self.peers.insert(*node, AwaitedPeer::new(Some(deadline)));
@@ -92,6 +102,11 @@ impl CatchUp {
 
     pub fn is_after_gap(&self, exchange: ExchangeId) -> bool {
         exchange > self.last_exchange
+    }
+
+    /// Returns true if the exchange began after the first of the gaps that this wait covers.
+    pub fn is_during_wait(&self, exchange: ExchangeId) -> bool {
+        exchange > self.last_exchange_before_wait
     }
 
     /// Applies an event to the wait for one peer.
