@@ -113,7 +113,9 @@ impl GapHistory {
 
         // A node reads its clock only at events, so it may miss a small jump, or one that ends a standstill.
         let is_detected = reports(after, "clock_jumped") && !reports(before, "clock_jumped");
-        offset_ms > previous.published_ms + 2 * drift_ms || (is_detected && offset_ms > previous.lowest_ms + drift_ms)
+        // If the clock is still behind its published reading, the node may have detected only the step back.
+        let has_advanced = offset_ms > previous.lowest_ms + drift_ms && offset_ms > previous.published_ms - drift_ms;
+        offset_ms > previous.published_ms + 2 * drift_ms || (is_detected && has_advanced)
     }
 }
 
