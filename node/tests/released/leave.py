@@ -1,4 +1,4 @@
-"""Creates the fixtures of a release: the directory of a node that uses every feature, and the public names in `names/`.
+"""Creates the fixtures of a release: the directory of a node that uses every feature, and its public names in `names/`.
 
 Run it with the binary of a commit that was released, and add that commit to RELEASES in mod.rs:
 
@@ -31,6 +31,7 @@ sys.path.append(os.path.join(HERE, "../../e2e"))
 
 from harness.checks import until  # noqa: E402
 from harness.receiver import Receiver  # noqa: E402
+from harness.web import Handler, Server  # noqa: E402
 
 BIN, COMMIT = os.path.abspath(sys.argv[1]), sys.argv[2]
 OUT, NAMES = os.path.join(HERE, COMMIT), os.path.join(HERE, "names")
@@ -66,6 +67,12 @@ class Browser:
         return self.ask("/ui/sign-in", {"request": request, "username": name, "password": password})
 
 
+class LogoutHandler(Handler):
+    def do_POST(self):
+        self.read_body()
+        self.respond(200)
+
+
 def is_ready(url):
     try:
         return json.loads(Browser(url).ask("/readyz")[0])["ready"]
@@ -95,7 +102,7 @@ def fill(node, url):
     node("group", "set", "staff", 'claims={"floor":["2"]}')
     node("user", "add", "ada", "--group", "admins", typed=left["ada"]["password"] + "\n")
     node("user", "add", "eva", "email=eva@example.org", "email_verified=true", typed=left["eva"]["password"] + "\n")
-    node("group", "join", "staff", "eva")
+    node("group", "add-member", "staff", "eva")
     node("user", "add", "tom", typed="tom tom tom tom\n")
     node("user", "disable", "tom")
     left["shop"] = client("shop", "scope=orders.read orders.write", 'audience=["https://orders.example"]')
@@ -109,6 +116,27 @@ def fill(node, url):
     return left
 
 
+def code_flow(url, client, user, password):
+    """Signs a user in to a public client, and returns the token response."""
+    browser, verifier, back = Browser(url), secrets.token_urlsafe(48), "https://app.example/cb"
+    challenge = base64.urlsafe_b64encode(hashlib.sha256(verifier.encode()).digest()).rstrip(b"=").decode()
+    query = {"client_id": client, "redirect_uri": back, "response_type": "code", "scope": "openid offline_access", "prompt": "consent",
+             "code_challenge": challenge, "code_challenge_method": "S256"}
+    page, to = browser.ask("/authorize?" + urllib.parse.urlencode(query))
+    page, to = browser.ask(to) if to else (page, to)
+    page, to = browser.sign_in(value(page, "request"), user, password)
+    while not (to or "").startswith(back):
+        on = re.search(r'http-equiv="refresh" content="0;url=([^"]+)"', page)
+        if to or on:
+            to = to or html.unescape(on[1])
+            page, to = (page, to) if to.startswith(back) else browser.ask(to)
+        else:
+            page, to = browser.ask("/ui/consent", {"request": value(page, "request"), "answer": "allow"})
+    code = dict(urllib.parse.parse_qsl(urllib.parse.urlsplit(to).query))["code"]
+    form = {"grant_type": "authorization_code", "code": code, "redirect_uri": back, "code_verifier": verifier, "client_id": client}
+    return json.loads(Browser(url).ask("/token", form)[0])
+
+
 def use(url, left):
     """Tokens, good and revoked, and a second factor."""
     app, shop, notes = Browser(url), left["shop"], left["notes"]["client_id"]
@@ -118,23 +146,7 @@ def use(url, left):
         left[name] = json.loads(app.ask("/token", {"grant_type": "client_credentials"}, login)[0])["access_token"]
     app.ask("/revoke", {"token": left["revoked_token"]}, login)
 
-    ada, verifier, back = Browser(url), secrets.token_urlsafe(48), "https://app.example/cb"
-    challenge = base64.urlsafe_b64encode(hashlib.sha256(verifier.encode()).digest()).rstrip(b"=").decode()
-    query = {"client_id": notes, "redirect_uri": back, "response_type": "code", "scope": "openid offline_access", "prompt": "consent",
-             "code_challenge": challenge, "code_challenge_method": "S256"}
-    page, to = ada.ask("/authorize?" + urllib.parse.urlencode(query))
-    page, to = ada.ask(to) if to else (page, to)
-    page, to = ada.sign_in(value(page, "request"), "ada", left["ada"]["password"])
-    while not (to or "").startswith(back):
-        on = re.search(r'http-equiv="refresh" content="0;url=([^"]+)"', page)
-        if to or on:
-            to = to or html.unescape(on[1])
-            page, to = (page, to) if to.startswith(back) else ada.ask(to)
-        else:
-            page, to = ada.ask("/ui/consent", {"request": value(page, "request"), "answer": "allow"})
-    code = dict(urllib.parse.parse_qsl(urllib.parse.urlsplit(to).query))["code"]
-    form = {"grant_type": "authorization_code", "code": code, "redirect_uri": back, "code_verifier": verifier, "client_id": notes}
-    left["ada"]["refresh_token"] = json.loads(app.ask("/token", form)[0])["refresh_token"]
+    left["ada"]["refresh_token"] = code_flow(url, notes, "ada", left["ada"]["password"])["refresh_token"]
 
     eva = Browser(url)
     eva.sign_in("to=/ui/account", "eva", left["eva"]["password"])
@@ -190,15 +202,19 @@ def fill_more(node, url, left, top):
             "settings/pages", "settings/policies", "settings/upstream.work", "saml-certificates"]
 
 
+def create_scim_user(url, left, name):
+    user = {"schemas": ["urn:ietf:params:scim:schemas:core:2.0:User"], "userName": name, "externalId": f"{name}-1"}
+    headers = {"Authorization": "Bearer " + left["scim_token"], "Content-Type": "application/scim+json"}
+    return json.load(urllib.request.urlopen(urllib.request.Request(url + "/scim/v2/Users", json.dumps(user).encode(), headers)))
+
+
 def fill_integrations(node, url, left):
     """Adds the objects that exist since bd046471, and returns their paths in the admin API."""
     receiver = Receiver()
     node("webhook", "add", "hr", f"url={receiver.url}/hooks", "events+=user.created")
     node("settings", "set", "scim.work", "provider=work")
     left["scim_token"] = json.loads(node("--json", "scim", "token", "work", "--owner", "ada"))["token"]
-    user = {"schemas": ["urn:ietf:params:scim:schemas:core:2.0:User"], "userName": "sam", "externalId": "sam-1"}
-    headers = {"Authorization": "Bearer " + left["scim_token"], "Content-Type": "application/scim+json"}
-    left["scim_user"] = json.load(urllib.request.urlopen(urllib.request.Request(url + "/scim/v2/Users", json.dumps(user).encode(), headers)))
+    left["scim_user"] = create_scim_user(url, left, "sam")
 
     node("app", "add", "desk", "https://desk.example/cb", "for=staff", "claim_mappings.cost.source=attribute",
          "claim_mappings.cost.from=cost_center", "claim_mappings.cost.claim=org.cost")
@@ -232,6 +248,31 @@ def fill_defaults(node, top):
     return ["clients/till"]
 
 
+def fill_sites(node, url, left):
+    """Adds the bypass entries, retired hosts, scope mappings and merged users that exist since 73f66e8a8, and returns their paths."""
+    node("app", "add", "home", "https://*.home.example", "protect=true", "trust_own_origins=true", "bypass+=GET /feeds/")
+    node("app", "add", "nas", "https://nas.home.example", "protect=true", "for=staff")
+    node("app", "delete", "nas", "--yes")
+    node("scope", "set", "accounting", "description=Accounting", "claim_mappings.cost.source=attribute",
+         "claim_mappings.cost.from=cost_center", "claim_mappings.cost.claim=cost_center")
+    create_scim_user(url, left, "sam-2")
+    node("user", "invite", "samuel")
+    node("user", "merge", "samuel", "sam-2", "--yes")
+    return ["clients/home", "retired-hosts", "scopes/accounting", "users/samuel"]
+
+
+def fill_app_sessions(node, url):
+    """Adds a recorded app session with a confirmed logout, which exist since 73f66e8a8, and returns its path."""
+    receiver = Server(LogoutHandler)
+    node("app", "add", "chat", "https://app.example/cb", "token_endpoint_auth_method=none", f"backchannel_logout_uri={receiver.url}/logout")
+    password = "amber meadow compass"
+    node("user", "add", "uma", typed=password + "\n")
+    code_flow(url, "chat", "uma", password)
+    node("user", "offboard", "uma")
+    until("the logout is confirmed", lambda: re.search(r'"confirmed": ?1', node("--json", "user", "offboard", "uma", "--status")))
+    return ["users/uma/offboarding"]
+
+
 def record_objects(url, left, paths):
     # The tests read them in an administrator's session too. An API token gets redacted webhook URLs.
     ada = Browser(url)
@@ -240,27 +281,47 @@ def record_objects(url, left, paths):
     assert not any("error" in shown for shown in left["objects"].values()), left["objects"]
 
 
-def commands(path=()):
-    """Each command with its options, as its help shows them."""
+def earlier_commands():
+    """The options of each command in the list that this run replaces."""
+    with open(os.path.join(NAMES, "commands.txt")) as earlier:
+        lines = [re.split(" (?=-)", line) for line in earlier.read().splitlines()]
+    return {tuple(name.split()): flags for name, *flags in lines}
+
+
+def attempt(*arguments):
+    return subprocess.run([BIN, *arguments, "--help"], capture_output=True, text=True, check=False)
+
+
+def commands(earlier, path=()):
+    """Each command with its options, and each alias. The help omits some names, so those of the earlier list are tried too."""
     text = run(*path, "--help")
     listed = re.search(r"(?ms)^Commands:\n(.*?)(\n\n|\Z)", text)
-    options = [name for pair in re.findall(r"(?m)^\s+(?:(-\w), )?(--[a-z][a-z-]*)", text) for name in pair if name]
-    options = sorted(set(options) - {"--help", "--version", "-h", "-V"})
-    if not listed or not path:
-        yield " ".join([*(path or ["symbolon"]), *options])
-    for name in re.findall(r"(?m)^  ([a-z][a-z-]*)(?:\s|$)", listed[1]) if listed else []:
-        if name != "help":
-            yield from commands((*path, name))
+    options = {name for pair in re.findall(r"(?m)^\s+(?:(-\w), )?(--[a-z][a-z-]*)", text) for name in pair if name}
+    options |= {name for name in set(earlier.get(path, [])) - options if "unexpected argument" not in attempt(*path, f"{name}=1").stderr}
+    if not listed or not path or path in earlier:
+        yield " ".join([*(path or ["symbolon"]), *sorted(options - {"--help", "--version", "-h", "-V"})])
+    if not listed:
+        return
+
+    shown = set(re.findall(r"(?m)^  ([a-z][a-z-]*)(?:\s|$)", listed[1])) - {"help"}
+    aliases = {name for names in re.findall(r"\[alias(?:es)?:\s+([^]]+)\]", listed[1]) for name in re.split(r",\s+", names)}
+    known = {command[len(path)] for command in earlier if command[:len(path)] == path != command}
+    hidden = {name for name in known - shown - aliases if attempt(*path, name).returncode == 0}
+    yield from (" ".join([*path, alias]) for alias in aliases)
+    for name in shown | hidden:
+        yield from commands(earlier, (*path, name))
 
 
-def merged(file, lines):
-    """Adds these lines to those of earlier releases, whose names may be missing from the help. Joins the options of each command."""
-    known = {}
-    with open(os.path.join(NAMES, file)) as earlier:
-        for line in [*earlier.read().splitlines(), *lines]:
-            name, *flags = re.split(" (?=-)", line)
-            known.setdefault(name, set()).update(flags)
-    return "\n".join(" ".join([name, *sorted(flags)]) for name, flags in sorted(known.items()))
+def metrics(served):
+    """The metrics that the node serves, and those of the release's manual, some of which appear only after an event."""
+    manual = subprocess.check_output(["git", "show", f"{COMMIT}:docs/reference/metrics.md"], cwd=HERE, text=True)
+    yield from re.findall(r"(?m)^# TYPE (\S+)", served)
+    for names in re.findall(r"(?m)^\| (`[^|]+)\|", manual):
+        yield from (name.replace("…", "symbolon_peer") for name in re.findall("`([^`]+)`", names))
+
+
+def sorted_lines(lines):
+    return "\n".join(sorted(set(lines)))
 
 
 def options():
@@ -297,10 +358,13 @@ def main():
         node = functools.partial(run, "--config", config)
         left = fill(node, url)
         use(url, left)
-        record_objects(url, left, fill_more(node, url, left, top) + fill_integrations(node, url, left) + fill_defaults(node, top))
+        paths = fill_more(node, url, left, top) + fill_integrations(node, url, left) + fill_defaults(node, top)
+        paths += fill_sites(node, url, left) + fill_app_sessions(node, url)
+        record_objects(url, left, paths)
         people = json.loads(run("--config", config, "user", "list", "--json"))
         left["eva"]["sub"] = next(user["sub"] for user in people if user["username"] == "eva")
         interface = names(json.loads(Browser(url).ask("/api/openapi.json")[0]))
+        served_metrics = Browser(url).ask("/metrics")[0]
     finally:
         serving.terminate()
         serving.wait(20)
@@ -311,10 +375,10 @@ def main():
     shutil.rmtree(top)
     texts = {
         f"{OUT}/expected.json": json.dumps(left, indent=1),
-        # The tests have shown that this document contains the names of the one that it replaces.
         f"{NAMES}/openapi.json": json.dumps({part: interface[part] for part in ["openapi", "paths", "components"]}, separators=(",", ":"), sort_keys=True),
-        f"{NAMES}/commands.txt": merged("commands.txt", commands()),
-        f"{NAMES}/options.txt": merged("options.txt", options()),
+        f"{NAMES}/commands.txt": sorted_lines(commands(earlier_commands())),
+        f"{NAMES}/options.txt": sorted_lines(options()),
+        f"{NAMES}/metrics.txt": sorted_lines(metrics(served_metrics)),
     }
     for file, text in texts.items():
         with open(file, "w") as out:

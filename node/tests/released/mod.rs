@@ -3,7 +3,7 @@
 //! `released/COMMIT/` holds the directory of a node as that build left it, and `expected.json` says what is in it: names, secrets and tokens,
 //! all made for these tests. A test opens it with the clock of the day on which it was made, since tokens and grants expire.
 //!
-//! `released/names/` has the commands, options and routes of all releases together.
+//! `released/names/` has the commands, routes, options and metrics of the last release.
 
 mod migration;
 mod names;
@@ -23,7 +23,7 @@ use tempfile::TempDir;
 /// A store of version 1.
 const V1_STORE_COMMIT: &str = "fe771d8";
 /// The released builds, oldest first. `released/leave.py` creates the directory for another one.
-const RELEASES: &[&str] = &["12b34a1", "12eaf8d", "e7f74b7", "bd046471", "5d571e724"];
+const RELEASES: &[&str] = &["12b34a1", "12eaf8d", "e7f74b7", "bd046471", "5d571e724", "73f66e8a8"];
 
 fn release_dir(commit: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(commit)
