@@ -188,7 +188,10 @@ docs: tools ## build the manual as a searchable site in target/book, with exampl
 	    $(SIM) replay scenarios/$$name.toml --html target/book/$$page >/dev/null || status=$$?; \
 	    [ $$status = $${example#*:} ] && [ -s target/book/$$page ] || { echo "scenarios/$$name.toml: unexpected exit code $$status, or no page" >&2; exit 1; }; \
 	    grep -rlF --include='*.html' "../scenarios/$$name.toml\"" target/book | xargs sed -i.bak "s|\.\./scenarios/$$name\.toml\"|$$page\"|g"; \
-	done; find target/book -name '*.bak' -delete
+	done
+	@cp CHANGELOG.md target/book/
+	@grep -rlF --include='*.html' '../CHANGELOG.html' target/book | xargs sed -i.bak 's|\.\./CHANGELOG\.html|CHANGELOG.md|g'
+	@find target/book -name '*.bak' -delete
 	@echo 'open target/book/index.html'
 
 .PHONY: clean
