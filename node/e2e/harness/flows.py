@@ -21,7 +21,15 @@ def sign_in(node: Node, person: Caller, client: str, user: str, *, scope: str = 
     verifier = secrets.token_urlsafe(48)
     challenge = base64.urlsafe_b64encode(hashlib.sha256(verifier.encode()).digest()).rstrip(b"=").decode()
     query = {"client_id": client, "redirect_uri": back, "response_type": "code", "scope": scope, "prompt": "consent"}
-    status, page, to = person.ask(f"{node.url}/authorize?{urlencode(query | {'code_challenge': challenge, 'code_challenge_method': 'S256'})}")
+    code = authorize(node, person, user, query | {"code_challenge": challenge, "code_challenge_method": "S256"})
+    form = {"grant_type": "authorization_code", "code": code, "redirect_uri": back, "code_verifier": verifier, "client_id": client}
+    return given(node, form, basic(client, secret) if secret else None)
+
+
+def authorize(node: Node, person: Caller, user: str, query: dict[str, str]) -> str:
+    """Sends an authorization request, signs the user in and consents if asked, and returns the code."""
+    back = query["redirect_uri"]
+    status, page, to = person.ask(f"{node.url}/authorize?{urlencode(query)}")
     steps = 0
     while not to.startswith(back):
         steps += 1
@@ -41,8 +49,7 @@ def sign_in(node: Node, person: Caller, client: str, user: str, *, scope: str = 
             status, page, to = person.ask(f"{node.url}/ui/consent", form)
     code = dict(parse_qsl(urlsplit(to).query)).get("code")
     assert code, f"{node.name}: {to}"
-    form = {"grant_type": "authorization_code", "code": code, "redirect_uri": back, "code_verifier": verifier, "client_id": client}
-    return given(node, form, basic(client, secret) if secret else None)
+    return code
 
 
 def at(node: Node, to: str) -> str:
