@@ -1,4 +1,4 @@
-//! The message catalog is consistent, and renders current, released and recorded messages in the reader's language.
+//! The message catalog is consistent, and renders current and recorded messages in the reader's language.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -25,14 +25,6 @@ pub struct Entry {
     pub en: String,
     pub de: String,
     pub fr: String,
-    pub released: Option<String>,
-}
-
-impl Entry {
-    /// The current English sentence, and the released one.
-    fn wordings(&self) -> impl Iterator<Item = &String> {
-        [&self.en].into_iter().chain(&self.released)
-    }
 }
 
 /// The entries of all files of the catalog.
@@ -51,10 +43,8 @@ pub fn catalog() -> Vec<Entry> {
     entries
 }
 
-/// The entry with this released sentence. Unlike the current wording, that sentence never changes.
-pub fn entry_by_released_text(sentence: &str) -> Entry {
-    let entry = catalog().into_iter().find(|entry| entry.released.as_deref() == Some(sentence));
-    entry.unwrap_or_else(|| panic!("no entry has released = {sentence:?}"))
+pub fn entry_by_id(id: &str) -> Entry {
+    catalog().into_iter().find(|entry| entry.id == id).unwrap_or_else(|| panic!("no entry has the ID {id}"))
 }
 
 fn placeholders(sentence: &str) -> BTreeSet<&str> {
@@ -78,7 +68,7 @@ fn ids_are_snake_case_and_no_key_names_two_messages() {
             !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit())
         };
         assert!(entry.id.split('_').all(is_word), "{} is not snake_case", entry.id);
-        for key in entry.wordings().chain([&entry.id]).collect::<BTreeSet<_>>() {
+        for key in BTreeSet::from([&entry.en, &entry.id]) {
             assert!(keys.insert(key), "{}: another entry has {key:?} as its ID or sentence", entry.id);
         }
     }
@@ -87,7 +77,7 @@ fn ids_are_snake_case_and_no_key_names_two_messages() {
 #[test]
 fn all_sentences_of_an_entry_have_the_same_placeholders() {
     for entry in catalog() {
-        for sentence in entry.wordings().chain([&entry.de, &entry.fr]) {
+        for sentence in [&entry.en, &entry.de, &entry.fr] {
             assert!(!sentence.is_empty(), "{} has an empty sentence", entry.id);
             assert_eq!(placeholders(sentence), placeholders(&entry.en), "{}: {sentence}", entry.id);
         }
@@ -95,16 +85,13 @@ fn all_sentences_of_an_entry_have_the_same_placeholders() {
 }
 
 #[test]
-fn current_and_released_sentences_resolve_to_their_own_entry() {
+fn sentences_resolve_to_their_own_entry() {
     let (german, french) = (Messages::built_in("de-CH"), Messages::built_in("fr"));
     for entry in catalog().into_iter().filter(|entry| entry.file != "by_id") {
-        for wording in entry.wordings() {
-            let sentence = fill_placeholders(wording);
-            let found = recognize(&sentence).map(|found| (found.id(), found.is_current()));
-            assert_eq!(found, Some((entry.id.as_str(), *wording == entry.en)), "{sentence}");
-            assert_eq!(german.localize_text(&sentence), fill_placeholders(&entry.de), "{}", entry.id);
-            assert_eq!(french.localize_text(&sentence), fill_placeholders(&entry.fr), "{}", entry.id);
-        }
+        let sentence = fill_placeholders(&entry.en);
+        assert_eq!(recognize(&sentence).map(|found| found.id()), Some(entry.id.as_str()), "{sentence}");
+        assert_eq!(german.localize_text(&sentence), fill_placeholders(&entry.de), "{}", entry.id);
+        assert_eq!(french.localize_text(&sentence), fill_placeholders(&entry.fr), "{}", entry.id);
     }
 }
 
@@ -142,48 +129,21 @@ fn quoted_arguments_are_escaped_and_never_expanded() {
 }
 
 #[test]
-fn english_shows_the_current_wording() {
-    let english = Messages::built_in("en");
-    for entry in catalog() {
-        let current = fill_placeholders(&entry.en);
-        assert_eq!(english.localize_text(&current), current, "{}", entry.id);
-        // A shorter sentence without placeholders could be unrelated text.
-        let is_distinctive = |old: &&String| old.contains('{') || old.split(' ').count() > 2;
-        if let Some(old) = entry.released.as_ref().filter(is_distinctive) {
-            assert_eq!(english.localize_text(&fill_placeholders(old)), current, "{}", entry.id);
-        }
-    }
-}
-
-#[test]
-fn english_text_that_resembles_a_short_message_is_unchanged() {
-    let english = Messages::built_in("en");
-    for text in ["the key to the shed is missing", "takes a long time", "Old games", "our client", "a: Short notes"] {
-        assert!(recognize(text).is_some(), "{text}");
-        assert_eq!(english.localize_text(text), text);
-    }
-}
-
-#[test]
 fn nested_messages_and_prefixes_are_rendered() {
-    let (outer, inner) = (
-        entry_by_released_text("the passkey was not accepted: {problem}"),
-        entry_by_released_text("a text is needed"),
-    );
-    let (missing, noun) =
-        (entry_by_released_text("there is no {what} \"{name}\""), entry_by_released_text("cluster key"));
+    let (outer, inner) = (entry_by_id("passkey_rejected"), entry_by_id("field_not_string"));
+    let (missing, noun) = (entry_by_id("object_not_found"), entry_by_id("noun_cluster_key"));
     for (language, outer, inner, missing, noun) in
         [("en", &outer.en, &inner.en, &missing.en, &noun.en), ("de", &outer.de, &inner.de, &missing.de, &noun.de)]
     {
         let messages = Messages::built_in(language);
-        assert_eq!(messages.localize_text("client_name: a text is needed"), format!("client_name: {inner}"));
+        assert_eq!(messages.localize_text("client_name: must be a string"), format!("client_name: {inner}"));
         assert_eq!(
-            messages.localize_text("the passkey was not accepted: a text is needed"),
+            messages.localize_text("the passkey was not accepted: must be a string"),
             outer.replace("{problem}", inner)
         );
-        let expected = missing.replace("{what}", noun).replace("{name}", "a text is needed");
+        let expected = missing.replace("{what}", noun).replace("{name}", "must be a string");
         assert_eq!(
-            messages.localize_text("there is no cluster key \"a text is needed\""),
+            messages.localize_text("cluster key \"must be a string\" does not exist"),
             expected,
             "names stay as they are"
         );
@@ -192,13 +152,13 @@ fn nested_messages_and_prefixes_are_rendered() {
 
 #[test]
 fn nesting_has_a_limit() {
-    let sentence = "unavailable: ".repeat(10_000) + "a text is needed";
-    assert!(Messages::built_in("de").localize_text(&sentence).ends_with("unavailable: a text is needed"));
+    let sentence = "unavailable: ".repeat(10_000) + "must be a string";
+    assert!(Messages::built_in("de").localize_text(&sentence).ends_with("unavailable: must be a string"));
 }
 
 #[test]
 fn record_is_preferred_unless_it_is_unusable() {
-    let (entry, german) = (entry_by_released_text("at most {count} characters"), Messages::built_in("de"));
+    let (entry, german) = (entry_by_id("field_too_many_characters"), Messages::built_in("de"));
     let sentence = format!("client_name: {}", entry.en.replace("{count}", "80"));
     let record = message_record(&sentence).expect("it is a message");
     assert_eq!(record, json!({ "id": entry.id, "args": { "count": "80" }, "prefix": "client_name: " }));
@@ -217,8 +177,8 @@ async fn audit_log_records_message_ids_and_translates_entries_without_one() {
     let error = world.json("PUT", "/api/admin/users/bob/groups/absent", None).await.expect(404).json();
     let log = world.admin_get("audit").await;
     let line = log["lines"].as_array().expect("lines").iter().find(|line| line["refused"].is_string());
-    let (line, entry) = (line.expect("a refusal"), entry_by_released_text("there is no {what} \"{name}\""));
-    let arguments = json!({ "what": entry_by_released_text("group").en, "name": "absent" });
+    let (line, entry) = (line.expect("a refusal"), entry_by_id("object_not_found"));
+    let arguments = json!({ "what": entry_by_id("noun_group").en, "name": "absent" });
     assert_eq!(line["details"]["message"], json!({ "id": entry.id, "args": arguments }), "{line}");
     assert_eq!(error["reason"], line["details"]["message"]);
     let invalid = world.json("POST", "/api/admin/clients", Some(json!({ "client_name": "" }))).await.expect(400);
@@ -226,10 +186,12 @@ async fn audit_log_records_message_ids_and_translates_entries_without_one() {
     let invalid = world.json("POST", "/api/admin/users", Some(json!({ "username": "" }))).await.expect(400);
     assert_eq!(invalid.json()["reason"]["field"], "username");
 
-    // One entry as a release without IDs stored it, and one whose text only its ID explains.
-    let (old, by_id) = (entry_by_released_text("the link has ended"), entry_by_released_text("a text is needed"));
+    // Two entries without an ID, of which the catalog has only the first, and one whose text only its ID explains.
+    let (old, by_id) = (entry_by_id("link_expired"), entry_by_id("field_not_string"));
     let at = Wall(line["at_ms"].as_u64().expect("a time"));
     let mut stored = AuditEntry { actor: "user bob".into(), action: "use_link".into(), ..AuditEntry::default() };
+    stored.refused = Some("invalid_grant: the link has expired".into());
+    world.node.handle.write_audit_entry(&stored, at);
     stored.refused = Some("invalid_grant: the link has ended".into());
     world.node.handle.write_audit_entry(&stored, at);
     stored.refused = Some("wording of another version".into());
@@ -244,6 +206,7 @@ async fn audit_log_records_message_ids_and_translates_entries_without_one() {
         for sentence in sentences {
             assert!(page.contains(sentence.as_str()), "{sentence:?} is missing: {page}");
         }
+        assert!(page.contains("the link has ended"), "an unknown sentence is shown as it was stored: {page}");
         assert!(!page.contains("wording of another version"), "{page}");
     }
 }

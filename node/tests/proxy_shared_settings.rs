@@ -32,7 +32,7 @@ fn render(setup: ForwardAuthSetup, format: &str, origin: &str, outdated_nodes: &
 
     let files = setup.settings(&app, format);
     for sentence in setup.notes(&app, format).iter().chain(files.as_ref().err()) {
-        assert!(recognize(sentence).is_some_and(|found| found.is_current()), "{format}: {sentence}");
+        assert!(recognize(sentence).is_some(), "{format}: {sentence}");
     }
     Ok(files?.into_iter().map(|file| file.text).collect())
 }

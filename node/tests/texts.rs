@@ -11,7 +11,7 @@ use symbolon_server::i18n::{BUILT_IN, ENGLISH, Languages, MAX_PREFERRED_LANGUAGE
 use tempfile::TempDir;
 
 use crate::common::{FORM_CONTENT_TYPE, TestNode, init_node_dir, symbolon};
-use crate::message_catalog::{catalog, entry_by_released_text};
+use crate::message_catalog::{catalog, entry_by_id};
 
 const GERMAN: &str = r#"
 [common]
@@ -191,15 +191,15 @@ async fn pages_speak_german_and_french_without_any_setting() {
 #[tokio::test]
 async fn an_operator_translates_the_reasons_of_refusals_too() {
     let dir = init_node_dir();
-    let entry = entry_by_released_text("{name} is missing");
-    let keys = [("it", entry.id.as_str()), ("es", "{name} is missing"), ("nl", entry.en.as_str())];
+    let entry = entry_by_id("field_missing");
+    let keys = [("it", entry.id.as_str()), ("nl", entry.en.as_str())];
     for (language, key) in keys {
         let content = format!("[messages]\nnot_in_the_catalog = \"x\"\n{key:?} = \"{language} lacks {{name}}\"\n");
         std::fs::write(dir.path().join(format!("node/{language}.toml")), content).expect("our directory");
     }
     let config = dir.path().join("node/symbolon.toml");
     let text = std::fs::read_to_string(&config).expect("init made it");
-    let text = format!("{text}\n[pages]\ntexts = [\"it.toml\", \"es.toml\", \"nl.toml\"]\n");
+    let text = format!("{text}\n[pages]\ntexts = [\"it.toml\", \"nl.toml\"]\n");
     std::fs::write(&config, text).expect("our directory");
     let world = TestNode::start_in(dir, &[("SYMBOLON_HTTP__PLAIN", "true")]).await;
     let own = keys.map(|(language, _)| (language, format!("{language} lacks {{name}}")));
@@ -212,26 +212,17 @@ async fn an_operator_translates_the_reasons_of_refusals_too() {
 }
 
 #[test]
-fn a_file_with_every_released_sentence_loads_without_warnings() {
-    let sentences = catalog().into_iter().filter_map(|entry| entry.released);
-    let section: BTreeMap<String, String> = sentences.map(|sentence| (sentence.clone(), sentence)).collect();
-    assert_eq!(section.len(), 745, "no released sentence is ever removed");
-    let content = toml::to_string(&BTreeMap::from([("messages", section)])).expect("TOML");
-    assert_eq!(warnings("it.toml", &content), Vec::<String>::new());
-}
-
-#[test]
 fn unknown_and_duplicate_keys_are_warnings() {
-    let id = entry_by_released_text("the link has ended").id;
+    let id = entry_by_id("link_expired").id;
     let content = format!(
         "[sign_in]\nwrnog = \"x\"\n[zzz]\nb = \"x\"\n[messages]\n\"not in the catalog\" = \"x\"\n\
-         {id} = \"x\"\n\"the link has ended\" = \"y\"\n"
+         {id} = \"x\"\n\"the link has expired\" = \"y\"\n"
     );
     let expected = [
         "it.toml:2: sign_in.wrnog: unknown key, ignored; did you mean sign_in.wrong?",
         "it.toml:4: zzz.b: unknown key",
-        "it.toml:6: messages.\"not in the catalog\": unknown message",
-        "it.toml:8: messages.\"the link has ended\": duplicate message",
+        "it.toml:6: messages.\"not in the catalog\": unknown message, ignored; replace the key with a message ID",
+        "it.toml:8: messages.\"the link has expired\": duplicate message",
     ];
     let found = warnings("it.toml", &content);
     assert_eq!(found.len(), expected.len(), "{found:?}");

@@ -34,10 +34,8 @@ const FILES: &[&str] = &[
     include_str!("../../../texts/messages/why.toml"),
 ];
 
-/// The placeholder whose value is a noun from the catalog, such as `group`.
-pub(super) const NOUN_PLACEHOLDER: &str = "what";
-/// The placeholders whose values are messages themselves.
-pub(super) const NESTED_PLACEHOLDERS: [&str; 2] = [NOUN_PLACEHOLDER, "problem"];
+/// The placeholders whose values are messages themselves. That of `what` is a noun, such as `group`.
+pub(super) const NESTED_PLACEHOLDERS: [&str; 2] = ["what", "problem"];
 
 /// The maximum number of colons after which a message is looked for. Names of fields and errors may precede it.
 const MAX_COLONS: usize = 3;
@@ -52,7 +50,7 @@ pub(super) struct Catalog {
     pub(super) entries: Vec<CatalogEntry>,
     /// The index in `entries` for each ID.
     ids: BTreeMap<String, usize>,
-    /// Every current and released sentence.
+    /// The sentences that are recognized by text.
     sentences: BTreeMap<String, EnglishWording>,
     /// The sentences that have placeholders. The one with the most literal text comes first.
     patterns: Vec<EnglishWording>,
@@ -73,15 +71,13 @@ pub(super) struct EntryText {
     pub(super) en: String,
     pub(super) de: String,
     pub(super) fr: String,
-    released: Option<String>,
 }
 
-/// The current or the released English sentence of a message.
+/// The English sentence of a message.
 #[derive(Clone)]
 struct EnglishWording {
     entry: usize,
     pattern: MessagePattern,
-    is_current: bool,
 }
 
 /// A sentence that was recognized as a message of the catalog.
@@ -94,7 +90,6 @@ pub struct RecognizedMessage<'a> {
     pub(super) arguments: Vec<(&'a str, &'a str)>,
     /// Whether the match could be an accident, as `the key to the shed is missing` is for `{name} is missing`.
     pub(super) is_ambiguous: bool,
-    is_current: bool,
 }
 
 impl RecognizedMessage<'_> {
@@ -102,14 +97,9 @@ impl RecognizedMessage<'_> {
     pub fn id(&self) -> &'static str {
         &CATALOG.entries[self.entry].id
     }
-
-    /// Whether the sentence has the current wording, and not only the released one.
-    pub fn is_current(&self) -> bool {
-        self.is_current
-    }
 }
 
-/// Recognizes an English sentence by its current or its released wording.
+/// Recognizes a message by its English sentence.
 pub fn recognize(english: &str) -> Option<RecognizedMessage<'_>> {
     CATALOG.recognize(english, |_| true)
 }
@@ -118,7 +108,7 @@ pub fn recognize(english: &str) -> Option<RecognizedMessage<'_>> {
 /// catalog.
 pub fn message_record(english: &str) -> Option<Value> {
     let certain = CATALOG.recognize(english, |found| !found.is_ambiguous);
-    let found = certain.or_else(|| CATALOG.recognize(english, |found| found.is_current))?;
+    let found = certain.or_else(|| recognize(english))?;
     Some(build_record(found.id(), &found.arguments, found.prefix))
 }
 
@@ -162,26 +152,24 @@ impl Catalog {
                 catalog.add(id, text, is_recognized);
             }
         }
-        catalog.patterns.sort_by_key(|wording| (Reverse(wording.pattern.literal_bytes()), !wording.is_current));
+        catalog.patterns.sort_by_key(|wording| Reverse(wording.pattern.literal_bytes()));
         catalog
     }
 
     fn add(&mut self, id: String, text: EntryText, is_recognized: bool) {
         let entry = self.entries.len();
-        let released = text.released.as_ref().filter(|released| **released != text.en);
-        for sentence in [&text.en].into_iter().chain(released).filter(|_| is_recognized) {
-            let wording =
-                EnglishWording { entry, pattern: MessagePattern::parse(sentence), is_current: *sentence == text.en };
+        if is_recognized {
+            let wording = EnglishWording { entry, pattern: MessagePattern::parse(&text.en) };
             if !wording.pattern.names.is_empty() {
                 self.patterns.push(wording.clone());
             }
-            self.sentences.insert(sentence.clone(), wording);
+            self.sentences.insert(text.en.clone(), wording);
         }
         self.ids.insert(id.clone(), entry);
         self.entries.push(CatalogEntry { id, english: MessagePattern::parse(&text.en), text });
     }
 
-    /// The index of the message that a key of a language file names: by its current or released sentence, or by its ID.
+    /// The index of the message that a key of a language file names: by its English sentence, or by its ID.
     pub(super) fn index_of_key(&self, key: &str) -> Option<usize> {
         self.sentences.get(key).map(|wording| wording.entry).or_else(|| self.ids.get(key).copied())
     }
@@ -195,7 +183,7 @@ impl Catalog {
             arguments.push((name.as_str(), record["args"][name.as_str()].as_str()?));
         }
         let prefix = record["prefix"].as_str().unwrap_or_default();
-        Some(RecognizedMessage { entry, prefix, arguments, is_ambiguous: false, is_current: true })
+        Some(RecognizedMessage { entry, prefix, arguments, is_ambiguous: false })
     }
 
     /// Finds the most specific match that `accept` allows. The message is either the whole sentence, or follows the
@@ -235,6 +223,6 @@ impl EnglishWording {
             arguments.iter().any(|(name, value)| !NESTED_PLACEHOLDERS.contains(name) && value.contains(' '));
         let is_short = self.pattern.literal_words() < MIN_DISTINCTIVE_WORDS;
         let is_ambiguous = is_short && (arguments.is_empty() || has_prose);
-        RecognizedMessage { entry: self.entry, prefix, arguments, is_ambiguous, is_current: self.is_current }
+        RecognizedMessage { entry: self.entry, prefix, arguments, is_ambiguous }
     }
 }

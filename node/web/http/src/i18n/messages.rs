@@ -7,27 +7,24 @@
 //! en = "at most {count} groups are allowed"
 //! de = "höchstens {count} Gruppen sind erlaubt"
 //! fr = "{count} groupes au plus sont autorisés"
-//! released = "at most {count} groups"
 //! ```
 //!
 //! * The table name is the message ID: snake_case, and unique across all files. Audit entries and operators' language
 //!   files refer to it, so never change or reuse it.
 //! * `en` is the sentence exactly as the code formats it. New messages belong in `by_id.toml`, and the code names their
 //!   IDs with `Message::new`. The sentences in the other files are also matched against text that has no ID.
-//! * `released` is the sentence of the releases that had no message IDs, and is absent from later messages. Their audit
-//!   entries, their nodes and language files written for them use it, so never change or remove it.
 //! * All sentences of an entry have the same placeholders. A placeholder's name consists of lowercase letters, and it
 //!   needs literal text beside it. The values of `{what}` and `{problem}` are messages themselves.
 //!
-//! A sentence that matches `en` or `released` yields an ID and arguments, which are rendered in the reader's language,
-//! or else in the current English wording. `node/tests/messages.rs` checks the catalog against the code.
+//! A sentence that matches `en` yields an ID and arguments, which are rendered in the reader's language. Any other text
+//! is shown unchanged. `node/tests/messages.rs` checks the catalog against the code.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::catalog::{CATALOG, NESTED_PLACEHOLDERS, NOUN_PLACEHOLDER, RecognizedMessage, is_field_or_error_name};
+use super::catalog::{CATALOG, NESTED_PLACEHOLDERS, RecognizedMessage, is_field_or_error_name};
 use super::languages::same_language;
 use super::pattern::MessagePattern;
 
@@ -65,10 +62,9 @@ impl Messages {
         messages
     }
 
-    /// Renders a message in this language, or in the current English wording if it has no translation. Any other
-    /// text is returned unchanged.
+    /// Renders a message in this language. A message without a translation, and any other text, is returned unchanged.
     pub fn localize_text<'a>(&self, english: &'a str) -> Cow<'a, str> {
-        self.localize_nested(english, 0, false)
+        self.localize_nested(english, 0)
     }
 
     /// Renders a stored message by its [record](super::message_record). Without a usable record, this is
@@ -96,28 +92,23 @@ impl Messages {
         Some(self.render(&found, depth))
     }
 
-    fn localize_nested<'a>(&self, english: &'a str, depth: usize, is_noun: bool) -> Cow<'a, str> {
+    fn localize_nested<'a>(&self, english: &'a str, depth: usize) -> Cow<'a, str> {
         if depth > MAX_DEPTH {
             return Cow::Borrowed(english);
         }
-        // English text is already readable, so it is reworded only if it certainly is a message.
-        let reworded = || {
-            let found = CATALOG.recognize(english, |found| is_noun || !found.is_ambiguous)?;
-            Some(Messages::default().render(&found, depth))
-        };
-        self.translate(english, depth).or_else(reworded).map_or(Cow::Borrowed(english), Cow::Owned)
+        self.translate(english, depth).map_or(Cow::Borrowed(english), Cow::Owned)
     }
 
     fn render(&self, found: &RecognizedMessage<'_>, depth: usize) -> String {
         let prefix = match found.prefix.strip_suffix(": ").filter(|name| !is_field_or_error_name(name)) {
-            Some(name) => format!("{}: ", self.localize_nested(name, depth + 1, false)),
+            Some(name) => format!("{}: ", self.localize_nested(name, depth + 1)),
             None => found.prefix.to_owned(),
         };
         let pattern = self.translations.get(&found.entry).unwrap_or(&CATALOG.entries[found.entry].english);
         let sentence = pattern.fill(|name| {
             let value = found.arguments.iter().find(|(known, _)| *known == name).map_or("", |(_, value)| *value);
             if NESTED_PLACEHOLDERS.contains(&name) {
-                self.localize_nested(value, depth + 1, name == NOUN_PLACEHOLDER)
+                self.localize_nested(value, depth + 1)
             } else {
                 Cow::Borrowed(value)
             }

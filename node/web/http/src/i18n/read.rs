@@ -138,7 +138,8 @@ fn message_overrides(
     for (key, line) in lines {
         let finding = |message: &str| (line.at, format!("{}.{key:?}", messages::SECTION), message.to_owned());
         let Some(entry) = CATALOG.index_of_key(key) else {
-            let message = "unknown message, ignored; `symbolon config texts` lists the message IDs".to_owned();
+            let message =
+                "unknown message, ignored; replace the key with a message ID from `symbolon config texts`".to_owned();
             // A key may also be an English sentence, in which quotes are normal.
             let message =
                 if SuspiciousChar::find_invisible(key, key).is_some() { explain_name(key, message) } else { message };
