@@ -70,28 +70,55 @@ pub fn explain_name(name: &str, message: String) -> String {
 pub fn explain_syntax(text: &str, offset: usize, message: &str) -> String {
     let start = text.get(..offset).and_then(|before| before.rfind('\n')).map_or(0, |newline| newline + 1);
     let line = text[start..].lines().next().unwrap_or_default();
-    let line = if start == 0 { line.strip_prefix('\u{feff}').unwrap_or(line) } else { line };
-    if line.trim_start().starts_with("```") {
-        return format!("{message}: the line is a Markdown code fence: delete it");
-    }
-    // Control characters are invalid even in strings and comments.
-    let control = || line.chars().find(|char| char.is_ascii_control() && *char != '\t');
-    if let Some(char) = find_outside_strings(line).or_else(control) {
-        return format!("{message}: the line contains {}", SuspiciousChar(char));
+    if let Some(cause) = cause_in_line(line) {
+        return format!("{message}: {cause}");
     }
     // In an array, the parser takes a hidden character for a value, and fails only at the next value. Its errors
     // have no kinds, so only the text identifies a missing comma.
-    let has_content = |line: &&str| !matches!(line.trim_ascii().chars().next(), None | Some('#'));
     match text[..start]
         .lines()
         .rev()
-        .find(has_content)
+        .find(|line| has_content(line))
         .and_then(find_outside_strings)
         .filter(|_| message.contains("comma"))
     {
         Some(char) => format!("{message}: the preceding line contains {}", SuspiciousChar(char)),
         None => message.to_owned(),
     }
+}
+
+/// Adds the likely cause to the message about a YAML syntax error in a line, given the lines before it.
+pub fn explain_yaml_syntax<'a>(earlier: impl Iterator<Item = &'a str>, line: &str, message: &str) -> String {
+    // The parser takes a key that a hidden character follows for the start of a long value, and fails only at the next
+    // key. Values need no quotes, so their typographic characters are less likely to be the cause.
+    let hidden = |line: &str| {
+        let uncommented = line.split(" #").next().unwrap_or_default();
+        let syntax = uncommented.split_once(": ").map_or(uncommented, |(key, _)| key);
+        SuspiciousChar::find_invisible(syntax, syntax).filter(|_| has_content(line))
+    };
+    if let Some(suspect) = hidden(line) {
+        return format!("{message}: the line contains {suspect}");
+    }
+    if let Some(suspect) = earlier.filter(|line| has_content(line)).last().and_then(hidden) {
+        return format!("{message}: the preceding line contains {suspect}");
+    }
+    cause_in_line(line).map_or_else(|| message.to_owned(), |cause| format!("{message}: {cause}"))
+}
+
+/// The likely cause of a syntax error in this line, with its remedy.
+fn cause_in_line(line: &str) -> Option<String> {
+    if line.trim_start().starts_with("```") {
+        return Some("the line is a Markdown code fence: delete it".to_owned());
+    }
+    // Control characters are invalid even in strings and comments.
+    let control = || line.chars().find(|char| char.is_ascii_control() && *char != '\t');
+    let char = find_outside_strings(line).or_else(control)?;
+    Some(format!("the line contains {}", SuspiciousChar(char)))
+}
+
+/// Whether a line is neither empty nor a comment.
+fn has_content(line: &str) -> bool {
+    !matches!(line.trim_ascii().chars().next(), None | Some('#'))
 }
 
 /// The first suspicious character in a line of TOML outside its strings and its comment, or else the typographic
@@ -195,6 +222,21 @@ mod tests {
         ] {
             assert_eq!(SuspiciousChar::in_identifier(value, value), expected.map(SuspiciousChar), "{value:?}");
             assert_eq!(SuspiciousChar::in_identifier(value, &value.escape_default().to_string()), None, "{value:?}");
+        }
+    }
+
+    #[test]
+    fn yaml_errors_are_blamed_on_hidden_characters_around_keys() {
+        for (earlier, line, expected) in [
+            ("a:\u{a0}b\n# note\n", "c: d", "error: the preceding line contains U+00A0"),
+            ("a: b", "\u{a0} c: d", "error: the line contains U+00A0"),
+            ("a:\u{200b} b", "c: O\u{2019}Brien", "error: the preceding line contains U+200B"),
+            ("a: b", "c: \u{201c}d: e\u{201d}", "error: the line contains U+201C"),
+            ("a: Jean\u{a0}Luc O\u{2019}Brien", "c d", "error"),
+            ("a: # \u{a0}", "c d", "error"),
+        ] {
+            let explained = explain_yaml_syntax(earlier.lines(), line, "error");
+            assert_eq!(explained.split(',').next(), Some(expected), "{earlier:?} {line:?}");
         }
     }
 

@@ -32,6 +32,7 @@ pub mod replica;
 pub mod request;
 pub mod state;
 pub mod testkit;
+pub mod text;
 pub mod time;
 pub mod uri;
 pub mod wire;

@@ -30,8 +30,7 @@ fn read_settings(dir: &Path, text: impl AsRef<[u8]>, variables: &[(&str, &str)])
 fn encodings(text: &str) -> Vec<Vec<u8>> {
     let (windows, marked) = (text.replace('\n', "\r\n"), format!("\u{feff}{text}"));
     vec![
-        windows.encode_utf16().flat_map(u16::to_le_bytes).collect(),
-        windows.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+        marked.replace('\n', "\r\n").encode_utf16().flat_map(u16::to_be_bytes).collect(),
         marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
         marked.into_bytes(),
         format!("{windows}\u{1a}").into_bytes(),
@@ -52,12 +51,14 @@ fn all_encodings_give_the_same_text() {
         assert_eq!(config::read_text(&save(dir.path(), "file", &bytes)).expect("it is text"), text.trim_end());
         assert_eq!(read_settings(dir.path(), &bytes, &[]).expect("it is valid").node_name, "Zürich");
     }
-    for (bytes, location, cause) in [
-        (&b"[node]\nname = \"Z\xfcrich\""[..], "s.toml:2: ", "UTF-8"),
-        (b"\xff\xfe#\0\n\0\0\xd8#\0", "s.toml:2: ", "UTF-16"),
-        (b"\xff\xfe\0\0#\0\0\0", "s.toml:1: ", "UTF-32"),
+    for (bytes, location) in [
+        (&b"[node]\nname = \"Z\xfcrich\""[..], "s.toml:2: "),
+        (b"\xff\xfe#\0\n\0\0\xd8#\0", "s.toml:2: "),
+        (b"\xff\xfe\0\0#\0\0\0", "s.toml:1: "),
+        (b"#\0\n\0", "s.toml:1: "),
     ] {
-        assert_mentions(&read_settings(dir.path(), bytes, &[]).expect_err(cause), location, cause);
+        let problem = read_settings(dir.path(), bytes, &[]).expect_err("it is not text");
+        assert_mentions(&problem, location, "save the file as UTF-8");
     }
 }
 
@@ -153,7 +154,7 @@ fn secrets_get_a_warning_that_does_not_reveal_them() {
         }
     }
     let wide = secret_text::read_password(&save(dir.path(), "secret", "h\0u\0n\0t\0"));
-    assert!(wide.is_err_and(|problem| problem.contains("UTF-16")));
+    assert!(wide.is_err_and(|problem| problem.contains("save the file as UTF-8")));
     for (input, succeeds, cause) in [("h\0u\0\n\0", false, "UTF-16"), ("correct horse\u{200b}\n", true, "U+200B")] {
         let hashed = run_with_input(&["user", "hash"], input);
         assert_eq!(hashed.status.success(), succeeds, "{hashed:?}");

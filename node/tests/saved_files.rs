@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use symbolon_server::config;
+use symbolon_server::crypto::identity::{ProtectionKey, new_kdf_params};
 use symbolon_server::crypto::secret_text;
 use symbolon_server::pki::authority::{CertificateAuthority, Validity, new_key};
 use symbolon_server::pki::tls;
@@ -37,12 +38,37 @@ fn a_secret_is_the_same_however_it_was_saved() {
         utf_16(SECRET, true),
     ];
     for bytes in saved {
-        assert_eq!(secret_text::normalize(&bytes).as_slice(), SECRET.as_bytes(), "{bytes:?}");
+        assert_eq!(secret_text::decode(&bytes).expect("text").as_str(), SECRET, "{bytes:?}");
     }
     // Spaces and quotes may be part of a secret.
     for text in [" a ", "\"a\"", "'a'", ""] {
-        assert_eq!(secret_text::normalize(text.as_bytes()).as_slice(), text.as_bytes());
+        assert_eq!(secret_text::decode(text.as_bytes()).expect("text").as_str(), text);
     }
+}
+
+#[test]
+fn an_undecodable_secret_is_refused() {
+    let with_appended_line_feed = [utf_16(SECRET, false), b"\n".to_vec()].concat();
+    for bytes in [&with_appended_line_feed[..], &utf_16(SECRET, false)[2..], b"\xff\xfe\0\0a\0\0\0", b"caf\xe9"] {
+        let error = secret_text::decode(bytes).expect_err("it is not text");
+        assert!(error.to_string().ends_with("save the file as UTF-8"), "{bytes:?}");
+    }
+}
+
+#[test]
+fn a_key_may_be_binary_unless_it_is_marked_as_text() {
+    let params = new_kdf_params(&symbolon_server::crypto::provider::production());
+    let derive = |bytes: &[u8]| {
+        ProtectionKey::new(bytes.to_vec().into()).map(|key| *key.derive_secret(&params).expect("valid parameters"))
+    };
+
+    let binary = derive(b"\x80\0key").expect("a key");
+    assert_eq!(derive(b"\x80\0key\r\n").ok(), Some(binary));
+    assert_ne!(derive(b"\x81\0key").expect("a key"), binary, "malformed bytes are not replaced");
+
+    assert_eq!(derive(&utf_16(SECRET, true)).expect("a key"), derive(SECRET.as_bytes()).expect("a key"));
+    let error = derive(b"\xff\xfek\0\n").expect_err("half a character");
+    assert!(error.to_string().ends_with("save the file as UTF-8"), "{error}");
 }
 
 #[test]
@@ -52,7 +78,7 @@ fn a_secret_may_have_the_modes_that_containers_give_it() {
     fs::write(&file, SECRET).expect("our directory");
     let read = |path: &Path, mode: u32| {
         fs::set_permissions(&file, Permissions::from_mode(mode)).expect("our file");
-        secret_text::read(path, 100).map(|secret| secret.to_vec()).map_err(|error| error.to_string())
+        secret_text::read(path, 100).map(|secret| secret.to_string()).map_err(|error| error.to_string())
     };
     for mode in [0o600, 0o400, 0o640, 0o440, 0o444] {
         assert_eq!(read(&file, mode), Ok(SECRET.into()), "{mode:o}");
@@ -181,7 +207,7 @@ fn a_configuration_is_the_same_in_other_encodings() {
     }
     fs::write(&file, b"[node]\nname = \"Z\xfcrich\"\n").expect("our directory");
     let problems = config::read(&file, []).expect_err("it is Latin-1");
-    assert!(problems[0].to_string().contains("save it as UTF-8"), "{problems:?}");
+    assert!(problems[0].to_string().contains("save the file as UTF-8"), "{problems:?}");
 }
 
 #[test]

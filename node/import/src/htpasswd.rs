@@ -57,6 +57,7 @@ fn decode(file: &InputFile) -> Result<std::borrow::Cow<'_, str>, Note> {
 
 /// The lines that are neither empty nor comments, with their numbers.
 fn content_lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
+    // Concatenated files have byte order marks at the start of later lines, where decoding keeps them.
     let lines = sniff::split_lines(text).map(|line| line.trim_start_matches('\u{feff}').trim());
     (1..).zip(lines).filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
 }

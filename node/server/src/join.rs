@@ -151,8 +151,7 @@ fn install_certificate(settings: &Settings, issued: Option<&IssuedCertificate>) 
 pub fn stored_invitation(settings: &Settings) -> Result<Option<Zeroizing<String>>, String> {
     let path = settings.invitation_file();
     match secret_text::read(&path, MAX_INVITATION_BYTES) {
-        // Invalid UTF-8 yields an invalid invitation, which is rejected later.
-        Ok(bytes) => Ok(Some(String::from_utf8_lossy(&bytes).into_owned().into())),
+        Ok(invitation) => Ok(Some(invitation)),
         Err(SecretFileError::Io(e)) if e.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(format!("{}: {error}", path.display())),
     }

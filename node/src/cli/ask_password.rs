@@ -1,9 +1,11 @@
 //! Reads a password: from a terminal without echoing it, or otherwise as a line of standard input.
 
+use std::borrow::Cow;
 use std::io::{self, BufRead, IsTerminal, Write};
 
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
 use symbolon_core::characters::SuspiciousChar;
+use symbolon_core::text;
 use zeroize::Zeroizing;
 
 use super::Failure;
@@ -19,11 +21,13 @@ pub(super) fn prompt_for_password(prompt: &str) -> Result<Zeroizing<String>, Fai
     }
     let mut line = Zeroizing::new(Vec::new());
     stdin.lock().read_until(b'\n', &mut line).map_err(failed)?;
-    let line = std::str::from_utf8(&line).ok().filter(|line| !line.contains('\0')).ok_or_else(|| {
-        Failure::Failed("standard input is UTF-16 or another unsupported encoding: convert it to UTF-8".into())
-    })?;
-    // A file that was piped in may begin with a byte order mark.
-    Ok(Zeroizing::new(line.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']).to_owned()))
+    // In UTF-16, the byte that ended the line may be half of another character, so only borrowed UTF-8 is complete.
+    let Ok(Cow::Borrowed(line)) = text::decode(&line) else {
+        return Err(Failure::Failed(
+            "standard input is UTF-16 or another unsupported encoding: convert it to UTF-8".into(),
+        ));
+    };
+    Ok(Zeroizing::new(line.trim_end_matches(['\r', '\n']).to_owned()))
 }
 
 /// Reads a new password. At a terminal it must be entered twice, so that a typo does not lock the user out.

@@ -64,7 +64,8 @@ fn find_key(settings: &Settings) -> Result<Option<ProtectionKey>, Failure> {
 
 fn read_key_file(name: &str, path: &Path) -> Result<ProtectionKey, Failure> {
     let bytes = secret_text::read_raw(path, password::MAX_PASSWORD_BYTES as u64);
-    parse_protection_key(name, bytes.map_err(|error| Failure::Usage(format!("{name}: {}: {error}", path.display())))?)
+    let source = format!("{name}: {}", path.display());
+    parse_protection_key(&source, bytes.map_err(|error| Failure::Usage(format!("{source}: {error}")))?)
 }
 
 fn prompt_key(prompt: &str) -> Result<ProtectionKey, Failure> {

@@ -1,43 +1,41 @@
-//! Reads text files in the forms in which editors and shells save them: UTF-8 or UTF-16, with or without a byte order
-//! mark, and with any line ending.
+//! Reads text files: UTF-8, or UTF-16 that starts with a byte order mark, with any line ending.
 
 use std::path::Path;
 
 /// The contents of a text file, without a byte order mark and with `\n` as the line ending.
 ///
 /// # Errors
-/// A message that names the file, and the line of the first byte that cannot be decoded.
+/// A message that names the file, and the first line that cannot be decoded.
 pub fn read(file: &Path) -> Result<String, String> {
-    let name = file.display();
-    let bytes = std::fs::read(file).map_err(|error| format!("{name}: {error}"))?;
-    let text = decode(&bytes).map_err(|(line, problem)| format!("{name}:{line}: {problem}; save it as UTF-8"))?;
-    Ok(normalize(&text))
-}
-
-/// Removes byte order marks and end-of-file characters from the ends of a text, and converts its line endings to `\n`.
-pub fn normalize(text: &str) -> String {
-    let text = text.trim_start_matches('\u{feff}').trim_end_matches(['\u{1a}', '\0']);
-    text.replace("\r\n", "\n").replace('\r', "\n")
-}
-
-/// Decodes the bytes of a file. An error has a line number and a description.
-fn decode(bytes: &[u8]) -> Result<String, (usize, String)> {
-    match bytes {
-        [0xff, 0xfe, 0, 0, ..] | [0, 0, ..] => Err((1, "the file is UTF-32 or not text".into())),
-        // Without a byte order mark, the zero byte of a leading ASCII character reveals UTF-16 and its byte order.
-        [0xff, 0xfe, ..] | [1..=0xff, 0, ..] => decode_utf16(bytes, u16::from_le_bytes),
-        [0xfe, 0xff, ..] | [0, 1..=0xff, ..] => decode_utf16(bytes, u16::from_be_bytes),
-        _ => std::str::from_utf8(bytes).map(str::to_owned).map_err(|error| {
-            let (valid, rest) = bytes.split_at(error.valid_up_to());
-            let line = valid.iter().filter(|byte| **byte == b'\n').count() + 1;
-            (line, format!("the file is not valid UTF-8 (byte 0x{:02x})", rest[0]))
-        }),
+    let (text, is_malformed) = decode(file)?;
+    // UTF-32, and UTF-16 without a byte order mark, decode to NUL characters.
+    if is_malformed || text.contains('\0') {
+        let valid = text.split(['\0', char::REPLACEMENT_CHARACTER]).next().unwrap_or_default();
+        let line = valid.matches('\n').count() + 1;
+        return Err(format!("{}:{line}: the text is not valid UTF-8: save the file as UTF-8", file.display()));
     }
+    Ok(text)
 }
 
-fn decode_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, (usize, String)> {
-    let (pairs, rest) = bytes.as_chunks::<2>();
-    let units: Vec<u16> = pairs.iter().copied().map(unit).collect();
-    let text = String::from_utf16(&units).ok().filter(|_| rest.is_empty());
-    text.ok_or_else(|| (1, "the file is neither valid UTF-8 nor valid UTF-16".into()))
+/// Like [`read`], for a log that a crash may have damaged. Malformed bytes become U+FFFD, and NUL characters at the end
+/// are removed.
+///
+/// # Errors
+/// A message that names the file, if it cannot be read.
+pub fn read_lossy(file: &Path) -> Result<String, String> {
+    let (mut text, _) = decode(file)?;
+    text.truncate(text.trim_end_matches('\0').len());
+    Ok(text)
+}
+
+/// Converts the line endings of a text to `\n`, and removes end-of-file characters from its end.
+pub fn normalize(text: &str) -> String {
+    text.trim_end_matches('\u{1a}').replace("\r\n", "\n").replace('\r', "\n")
+}
+
+/// The normalized text of a file, and whether it had malformed bytes.
+fn decode(file: &Path) -> Result<(String, bool), String> {
+    let bytes = std::fs::read(file).map_err(|error| format!("{}: {error}", file.display()))?;
+    let (text, _, is_malformed) = encoding_rs::UTF_8.decode(&bytes);
+    Ok((normalize(&text), is_malformed))
 }

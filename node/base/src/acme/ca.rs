@@ -62,7 +62,7 @@ impl AcmeCa {
         let binding = settings.acme.eab_secret_file.as_ref().map(|path| {
             let invalid = |problem: &str| format!("acme.eab_secret_file: {}: {problem}", path.display());
             let text = secret_text::read(path, MAX_SECRET_BYTES).map_err(|error| invalid(&error.to_string()))?;
-            let unpadded = text.trim_ascii().split(|byte| *byte == b'=').next().unwrap_or_default();
+            let unpadded = text.trim_ascii().split('=').next().unwrap_or_default();
             let key = URL_SAFE_NO_PAD.decode(unpadded).ok().filter(|key| !key.is_empty()).map(Zeroizing::new);
             let key = key.ok_or_else(|| invalid("does not contain a base64url-encoded HMAC key"))?;
             Ok::<_, String>(ExternalAccountKey::new(settings.acme.eab_key_id.clone(), &key))

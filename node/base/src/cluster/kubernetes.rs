@@ -88,10 +88,10 @@ impl PodVerifier for Arc<KubernetesClient> {
 /// # Errors
 /// A message that names the file.
 pub fn read_token(path: &Path) -> Result<Zeroizing<String>, String> {
-    let bytes = secret_text::read(path, MAX_TOKEN_BYTES).map_err(|error| format!("{}: {error}", path.display()))?;
-    match std::str::from_utf8(&bytes).map(str::trim) {
-        Ok(token) if !token.is_empty() => Ok(token.to_owned().into()),
-        _ => Err(format!("{}: the file does not contain a token", path.display())),
+    let text = secret_text::read(path, MAX_TOKEN_BYTES).map_err(|error| format!("{}: {error}", path.display()))?;
+    match text.trim() {
+        "" => Err(format!("{}: the file does not contain a token", path.display())),
+        token => Ok(token.to_owned().into()),
     }
 }
 

@@ -79,8 +79,7 @@ pub struct Secret(pub Zeroizing<String>);
 impl Secret {
     /// The password in this text, without a byte order mark or trailing line endings.
     pub(super) fn from_text(text: &str) -> Secret {
-        let normalized = secret_text::normalize(text.as_bytes());
-        Secret(Zeroizing::new(String::from_utf8_lossy(&normalized).into_owned()))
+        Secret(Zeroizing::new(secret_text::trim_value(text).to_owned()))
     }
 }
 

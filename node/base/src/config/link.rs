@@ -102,7 +102,7 @@ impl LinkSettings {
             _ => return None,
         };
         let secret =
-            Secret::new(secret_text::normalize(value.as_bytes()).trim_ascii()).map_err(|error| error.to_string());
+            Secret::new(secret_text::trim_value(value).trim_ascii().as_bytes()).map_err(|error| error.to_string());
         Some(secret.map(|secret| *authority = Some(secret)))
     }
 
@@ -123,7 +123,7 @@ impl LinkSettings {
 }
 
 fn read_secret_file(key: &'static str, path: &Path) -> Result<Secret, SecretError> {
-    let text = secret_text::read(path, MAX_SECRET_BYTES);
-    let text = text.map_err(|error| SecretError::File { key, path: path.to_owned(), flaw: error })?;
-    Secret::new(text.trim_ascii()).map_err(|error| SecretError::Secret { key, path: path.to_owned(), flaw: error })
+    let bytes = secret_text::read_raw(path, MAX_SECRET_BYTES).and_then(|raw| Ok(secret_text::key_material(&raw)?));
+    let bytes = bytes.map_err(|error| SecretError::File { key, path: path.to_owned(), flaw: error })?;
+    Secret::new(bytes.trim_ascii()).map_err(|error| SecretError::Secret { key, path: path.to_owned(), flaw: error })
 }

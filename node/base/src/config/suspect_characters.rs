@@ -72,10 +72,8 @@ fn part_to_check<'a>(key: &str, value: &'a str) -> Option<&'a str> {
         "mail.from" => value.rsplit('<').next().map(str::trim),
         // The setters of these options remove the same characters.
         "mail.server" | "mail.user" | "upstream.issuer" => Some(value.trim()),
-        "upstream.client_id" | "upstream.client_secret" => {
-            Some(value.trim_matches(|char: char| char.is_whitespace() || char == '\u{feff}'))
-        }
-        _ if is_secret(key) => Some(value.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n'])),
+        "upstream.client_id" | "upstream.client_secret" => Some(super::upstreams::trim_pasted(value)),
+        _ if is_secret(key) => Some(secret_text::trim_value(value)),
         _ => Some(value),
     }
 }
@@ -116,7 +114,7 @@ pub(super) fn find_in_secret_files(settings: &Settings) -> Vec<String> {
         // A pipe can be read only once.
         let path = path.as_ref().filter(|path| path.is_file())?;
         let secret = secret_text::read(path, MAX_SECRET_FILE_BYTES).ok()?;
-        let secret = std::str::from_utf8(secret.trim_ascii()).ok()?;
+        let secret = secret.trim_ascii();
         // Generated link secrets may be wrapped over several lines.
         let is_link = key.starts_with("link.");
         let suspect = if is_link {

@@ -4,6 +4,7 @@ use std::io;
 use std::path::Path;
 
 use symbolon_core::characters::{SuspiciousChar, explain_syntax};
+use symbolon_core::text;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
@@ -24,40 +25,16 @@ pub fn decode_text(bytes: &[u8]) -> Result<String, String> {
     decode(bytes).map_err(|(line, problem)| format!("line {line}: {problem}"))
 }
 
-/// Decodes UTF-8 or UTF-16, with or without a byte order mark. All line endings become line feeds. Those at the end
-/// are removed, as are end-of-file characters.
+/// Decodes a file with [`text::decode`]. All line endings become line feeds. Those at the end are removed, as are
+/// end-of-file characters.
 ///
 /// # Errors
 /// The line that cannot be decoded, and a message.
 pub fn decode(bytes: &[u8]) -> Result<String, (usize, String)> {
-    let (encoding, decoded) = match bytes {
-        // The byte order mark of UTF-32LE starts with that of UTF-16LE, so it is tested first.
-        [0xff, 0xfe, 0, 0, ..] | [0, 0, ..] | [_, 0, 0, 0, ..] => {
-            return Err((1, "the file is UTF-32 or is not text: save it as UTF-8 in your editor".to_owned()));
-        }
-        [0xff, 0xfe, ..] | [_, 0, ..] => ("UTF-16", decode_utf16(bytes, u16::from_le_bytes)),
-        [0xfe, 0xff, ..] | [0, _, ..] => ("UTF-16", decode_utf16(bytes, u16::from_be_bytes)),
-        _ => {
-            let line = |error: std::str::Utf8Error| line_at(bytes, error.valid_up_to());
-            ("UTF-8", std::str::from_utf8(bytes).map(str::to_owned).map_err(line))
-        }
-    };
-    let decoded = zeroize::Zeroizing::new(
-        decoded
-            .map_err(|line| (line, format!("the file is not valid {encoding}: save it as UTF-8 in your editor")))?,
-    );
-    let text = decoded.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n', '\u{1a}']);
+    let decoded = text::decode(bytes).map_err(|error| (error.line, error.to_string()))?;
+    let decoded = zeroize::Zeroizing::new(decoded.into_owned());
+    let text = decoded.trim_end_matches(['\r', '\n', '\u{1a}']);
     Ok(if text.contains('\n') { text.replace("\r\n", "\n") } else { text.replace('\r', "\n") })
-}
-
-/// The error is the line that cannot be decoded.
-fn decode_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, usize> {
-    let (pairs, rest) = bytes.as_chunks::<2>();
-    let mut text = String::with_capacity(bytes.len());
-    for char in char::decode_utf16(pairs.iter().copied().map(unit)) {
-        text.push(char.map_err(|_| line_at(text.as_bytes(), text.len()))?);
-    }
-    if rest.is_empty() { Ok(text) } else { Err(line_at(text.as_bytes(), text.len())) }
 }
 
 /// The line of a byte offset, counted from 1.

@@ -107,7 +107,7 @@ pub const FIELDS: &[UpstreamField] = &[
         kind: OptionKind::Text,
         default: None,
         meaning: "Client ID that the provider assigned to this server.",
-        set: |upstream, given| require_non_empty(trim_pasted(&given.into_text())).map(|id| upstream.client_id = id),
+        set: |upstream, given| require_non_empty(trim_pasted(&given.into_text()).to_owned()).map(|id| upstream.client_id = id),
     },
     UpstreamField {
         key: "client_secret",
@@ -115,7 +115,7 @@ pub const FIELDS: &[UpstreamField] = &[
         default: Some(""),
         meaning: "Client secret. Required unless `client_secret_file` is set, which it overrides.",
         set: |upstream, given| {
-            let secret = require_non_empty(trim_pasted(&Zeroizing::new(given.into_text())))?;
+            let secret = require_non_empty(trim_pasted(&Zeroizing::new(given.into_text())).to_owned())?;
             upstream.client_secret = Zeroizing::new(secret);
             Ok(())
         },
@@ -205,7 +205,7 @@ pub const FIELDS: &[UpstreamField] = &[
         meaning: "Groups at the provider, of which a user must belong to at least one. If empty, all of the \
                   provider's users may sign in. For `github`, a group is `ORGANIZATION` or `ORGANIZATION/TEAM`.",
         set: |upstream, given| {
-            let groups = given.into_list().into_iter().map(|group| require_non_empty(trim_pasted(&group)));
+            let groups = given.into_list().into_iter().map(|group| require_non_empty(trim_pasted(&group).to_owned()));
             upstream.allowed_groups = groups.collect::<Result<_, String>>()?;
             Ok(())
         },
@@ -313,7 +313,7 @@ pub fn load_with_secrets(settings: &Settings) -> Result<Vec<Upstream>, (PathBuf,
     let mut upstreams = settings.upstreams.clone();
     for upstream in upstreams.iter_mut().filter(|upstream| upstream.client_secret.is_empty()) {
         let Some(path) = settings.upstream_secret_files.get(&upstream.name) else { continue };
-        let secret = secret_text::read_password(path).and_then(|secret| require_non_empty(trim_pasted(&secret)));
+        let secret = secret_text::read_password(path).and_then(|secret| require_non_empty(trim_pasted(&secret).to_owned()));
         upstream.client_secret = Zeroizing::new(secret.map_err(|problem| (path.clone(), problem))?);
     }
     Ok(upstreams)
@@ -321,8 +321,8 @@ pub fn load_with_secrets(settings: &Settings) -> Result<Vec<Upstream>, (PathBuf,
 
 /// Trims the whitespace that copying from a web page adds to an ID or secret. No provider issues values with
 /// surrounding whitespace.
-fn trim_pasted(text: &str) -> String {
-    text.trim_matches(|char: char| char.is_whitespace() || char == '\u{feff}').to_owned()
+pub(super) fn trim_pasted(text: &str) -> &str {
+    text.trim_matches(|char: char| char.is_whitespace() || char == '\u{feff}')
 }
 
 fn parse_provider_name(name: String) -> Result<String, String> {

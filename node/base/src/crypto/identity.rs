@@ -85,13 +85,11 @@ impl ProtectionKey {
     /// ignored.
     ///
     /// # Errors
-    /// The key is empty or too long.
-    pub fn new(mut bytes: Zeroizing<Vec<u8>>) -> Result<ProtectionKey, IdentityError> {
-        let normalized = secret_text::normalize(&bytes);
-        while bytes.last().is_some_and(|byte| b"\r\n".contains(byte)) {
-            bytes.pop();
-        }
-        let raw = Some(bytes).filter(|raw| *raw != normalized);
+    /// The key is empty or too long, or is not the text that its byte order mark declares.
+    pub fn new(bytes: Zeroizing<Vec<u8>>) -> Result<ProtectionKey, IdentityError> {
+        let normalized = secret_text::key_material(&bytes).map_err(|error| IdentityError::Key(error.to_string()))?;
+        let raw = Zeroizing::new(secret_text::without_line_endings(&bytes).to_vec());
+        let raw = Some(raw).filter(|raw| *raw != normalized);
         match (1..=MAX_PASSWORD_BYTES).contains(&normalized.len()) {
             true => Ok(ProtectionKey { normalized, raw }),
             false => Err(IdentityError::Key(format!("must be 1 to {MAX_PASSWORD_BYTES} bytes long"))),

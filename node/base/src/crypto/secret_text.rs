@@ -6,7 +6,8 @@ use std::io::Read;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
-use zeroize::{Zeroize, Zeroizing};
+use symbolon_core::text::{self, Undecodable};
+use zeroize::Zeroizing;
 
 use crate::crypto::password::MAX_PASSWORD_BYTES;
 
@@ -27,59 +28,71 @@ pub enum SecretFileError {
     /// The file is too long to be a secret.
     #[error("is larger than {0} bytes")]
     Long(u64),
+    /// The file is not text.
+    #[error(transparent)]
+    Encoding(#[from] Undecodable),
 }
 
-/// The secret in these bytes: without a byte order mark and without trailing line endings. Text in UTF-16, as the `>`
-/// of PowerShell writes it, becomes UTF-8.
-pub fn normalize(bytes: &[u8]) -> Zeroizing<Vec<u8>> {
-    let from_utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
-        let mut units: Vec<u16> = bytes.as_chunks().0.iter().map(|pair| unit(*pair)).collect();
-        let text = String::from_utf16(&units).map(String::into_bytes);
-        units.zeroize();
-        text.ok()
-    };
-    let text = match bytes {
-        [0xff, 0xfe, rest @ ..] => from_utf16(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => from_utf16(rest, u16::from_be_bytes),
-        _ => None,
-    };
-    let mut text =
-        Zeroizing::new(text.unwrap_or_else(|| bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes).to_vec()));
-    while text.last().is_some_and(|byte| b"\r\n".contains(byte)) {
-        text.pop();
+const LINE_ENDINGS: [char; 2] = ['\r', '\n'];
+
+/// The secret in the value of an option. A shell that substitutes a file's contents passes on the byte order mark and
+/// the line endings, which are not part of the secret.
+pub(crate) fn trim_value(value: &str) -> &str {
+    value.strip_prefix('\u{feff}').unwrap_or(value).trim_end_matches(LINE_ENDINGS)
+}
+
+/// The text in these bytes, without trailing line endings.
+///
+/// # Errors
+/// The bytes are not text.
+pub fn decode(bytes: &[u8]) -> Result<Zeroizing<String>, Undecodable> {
+    let mut secret = Zeroizing::new(text::decode(bytes)?.into_owned());
+    let length = secret.trim_end_matches(LINE_ENDINGS).len();
+    secret.truncate(length);
+    Ok(secret)
+}
+
+/// The key material in these bytes, without trailing line endings. Unlike a password, a key may be random bytes, which
+/// cannot be saved in another encoding without losing what the key protects.
+///
+/// # Errors
+/// The bytes start with a byte order mark, but are not text.
+pub(crate) fn key_material(bytes: &[u8]) -> Result<Zeroizing<Vec<u8>>, Undecodable> {
+    if text::has_byte_order_mark(bytes) {
+        return decode(bytes).map(|key| Zeroizing::new(key.as_bytes().to_vec()));
     }
-    text
+    Ok(Zeroizing::new(without_line_endings(bytes).to_vec()))
+}
+
+pub(crate) fn without_line_endings(mut bytes: &[u8]) -> &[u8] {
+    while let [rest @ .., b'\r' | b'\n'] = bytes {
+        bytes = rest;
+    }
+    bytes
 }
 
 /// Reads a secret of at most `max_bytes` from a file that only its owner and group may access. A secret mounted into
 /// a container may have any mode, because the mode cannot be changed from inside the container.
 ///
 /// # Errors
-/// The file cannot be read, is too long, or is world-readable.
-pub fn read(path: &Path, max_bytes: u64) -> Result<Zeroizing<Vec<u8>>, SecretFileError> {
-    Ok(normalize(&read_raw(path, max_bytes)?))
+/// The file cannot be read, is too long, is world-readable, or is not text.
+pub fn read(path: &Path, max_bytes: u64) -> Result<Zeroizing<String>, SecretFileError> {
+    Ok(decode(&read_raw(path, max_bytes)?)?)
 }
 
 /// Reads a password with which this node authenticates to another server.
 ///
 /// # Errors
-/// A message: an error of [`read`], or the file contains no text.
+/// A message: an error of [`read`], or the file is empty.
 pub fn read_password(path: &Path) -> Result<Zeroizing<String>, String> {
-    let secret = read(path, MAX_PASSWORD_BYTES as u64).map_err(|error| error.to_string())?;
-    match std::str::from_utf8(&secret) {
-        Ok("") => Err("is empty".to_owned()),
-        Ok(password) if password.contains('\0') => {
-            Err("contains NUL bytes, as UTF-16 without a byte order mark does: save it as UTF-8".to_owned())
-        }
-        Ok(password) => Ok(Zeroizing::new(password.to_owned())),
-        Err(_) => Err("is not valid UTF-8".to_owned()),
-    }
+    let password = read(path, MAX_PASSWORD_BYTES as u64).map_err(|error| error.to_string())?;
+    if password.is_empty() { Err("is empty".to_owned()) } else { Ok(password) }
 }
 
 /// Reads a secret as [`read`] does, but byte for byte as it was saved.
 ///
 /// # Errors
-/// The errors of [`read`].
+/// The file cannot be read, is too long, or is world-readable.
 pub fn read_raw(path: &Path, max_bytes: u64) -> Result<Zeroizing<Vec<u8>>, SecretFileError> {
     let metadata = fs::metadata(path)?;
     let mode = metadata.permissions().mode() & 0o777;
@@ -111,4 +124,4 @@ fn is_container_secret(path: &Path, mode: u32) -> bool {
 
 // Released names.
 #[doc(hidden)]
-pub use self::{normalize as meant, read_password as password, read_raw as saved};
+pub use self::{decode as meant, read_password as password, read_raw as saved};

@@ -138,10 +138,6 @@ fn token_error(is_final: bool, problem: &str) -> DeliveryError {
 fn load_secret(key: &'static str, given: &Secret, file: &Option<PathBuf>) -> Result<Secret, MailConfigError> {
     let Some(path) = file.as_ref().filter(|_| given.is_empty()) else { return Ok(given.clone()) };
     let invalid = |problem: String| MailConfigError::OAuthSecret { key, path: path.clone(), problem };
-    let bytes = secret_text::read(path, MAX_SECRET_BYTES).map_err(|problem| invalid(problem.to_string()))?;
-    match std::str::from_utf8(&bytes) {
-        Ok("") => Err(invalid("is empty".to_owned())),
-        Ok(text) => Ok(Secret::new(text.to_owned())),
-        Err(_) => Err(invalid("is not valid UTF-8".to_owned())),
-    }
+    let secret = secret_text::read(path, MAX_SECRET_BYTES).map_err(|problem| invalid(problem.to_string()))?;
+    if secret.is_empty() { Err(invalid("is empty".to_owned())) } else { Ok(secret) }
 }

@@ -144,7 +144,7 @@ pub(crate) fn find_leaf(mut found: Vec<CertificateDer<'static>>) -> CertificateD
     found.swap_remove(leaf_index.unwrap_or_default())
 }
 
-/// Reads a text file, dropping a byte order mark and decoding UTF-16 if an editor saved it that way.
+/// Reads a text file, and explains how to convert the binary formats of certificates and keys.
 fn read(path: &Path) -> Result<Zeroizing<Vec<u8>>, String> {
     let bytes = secret_text::read_limited(path, MAX_BYTES).map_err(|e| e.to_string())?;
     let bytes = bytes.ok_or_else(|| format!("is larger than {MAX_BYTES} bytes"))?;
@@ -156,7 +156,8 @@ fn read(path: &Path) -> Result<Zeroizing<Vec<u8>>, String> {
         let command = unsupported.convert_command.replace("FILE", &path.display().to_string());
         return Err(format!("is {}, but PEM is required: convert it with {command}", unsupported.name));
     }
-    Ok(secret_text::normalize(&bytes))
+    let text = secret_text::decode(&bytes).map_err(|error| format!("line {}: {error}", error.line))?;
+    Ok(Zeroizing::new(text.as_bytes().to_vec()))
 }
 
 fn contains(text: &[u8], needle: &str) -> bool {

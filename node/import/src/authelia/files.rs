@@ -73,10 +73,6 @@ pub fn decode_file(file: &InputFile) -> Result<FileText<'_>, Note> {
         return Err(note_at(&file.name, problem));
     }
     let mut yaml = crate::text::decode(file)?;
-    // The YAML parser treats NUL as the end of its input, and would drop the rest of the file.
-    if yaml.contains('\0') {
-        return Err(note_at(&file.name, "this is a binary file, not one of Authelia's YAML files"));
-    }
     let is_section = |line: &str| line.split_once(':').is_some_and(|(key, _)| SECTIONS.contains(&key));
     let mut first_lines = yaml.trim_start().lines().take(MAX_TITLE_LINES).peekable();
     if first_lines.peek().is_some_and(|line| line.trim() == TOTP_HEADER) {

@@ -4,10 +4,12 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use saphyr_parser::{Event, Parser, ScalarStyle};
+use saphyr_parser::{Event, Parser, ScalarStyle, ScanError};
 use symbolon_api::import::Note;
+use symbolon_core::characters::explain_yaml_syntax;
 
 use crate::representable::quote_name;
+use crate::sniff::split_lines;
 use crate::{MAX_USERS, note_at};
 
 /// The maximum nesting of lists and mappings, including those that aliases insert.
@@ -67,14 +69,21 @@ pub fn parse<'a>(name: &str, text: &'a str) -> Result<Node<'a>, Note> {
     build_tree(text).map_err(|(line, problem)| note_at(format!("{name}, line {line}"), problem))
 }
 
+fn syntax_error(text: &str, error: &ScanError) -> YamlError {
+    let number = error.marker().line();
+    let index = number.saturating_sub(1);
+    let line = split_lines(text).nth(index).unwrap_or_default();
+    let message = format!("the file is not valid YAML: {}", error.info());
+    (number, explain_yaml_syntax(split_lines(text).take(index), line, &message))
+}
+
 fn build_tree(text: &str) -> Result<Node<'_>, YamlError> {
     let mut open: Vec<OpenCollection<'_>> = Vec::new();
     let mut anchors: BTreeMap<usize, SizedNode<'_>> = BTreeMap::new();
     let mut root = Node { line: 1, value: Value::Null("") };
     let mut alias_budget = BASE_ALIAS_BYTES + ALIAS_FACTOR * text.len();
     for (count, event) in Parser::new_from_str(text).enumerate() {
-        let (event, span) = event
-            .map_err(|error| (error.marker().line(), format!("the file is not valid YAML: {}", error.info())))?;
+        let (event, span) = event.map_err(|error| syntax_error(text, &error))?;
         let line = span.start.line();
         let too_deep = || (line, format!("the file is nested more than {MAX_DEPTH} levels deep"));
         if count > MAX_NODES {

@@ -100,7 +100,7 @@ impl CsvReader {
         if let Some(message) = sniff::binary_format_error(&file.bytes) {
             return Err(note_at(&file.name, message));
         }
-        let text = text::decode(file).map_err(|error| encoding_error(file).unwrap_or(error))?;
+        let text = text::decode(file)?;
         let (text, declared) = without_sep_line(&text);
         let (delimiter, header) = find_header(text, declared).ok_or_else(|| missing_header(file, text, declared))?;
         let columns = columns::parse(&header).map_err(|message| note_at(location(file, header.number), message))?;
@@ -225,19 +225,6 @@ fn commonest_delimiter(text: &str) -> u8 {
 fn quote_error(file: &InputFile, row: usize) -> Note {
     let message = "a quoted cell is not closed correctly: end it with a quotation mark, and double those inside it";
     note_at(location(file, row), message)
-}
-
-/// The error for a file in a legacy encoding. Windows-1252, Windows-1250 and Mac Roman cannot be distinguished
-/// reliably, and a wrong guess would corrupt names and passwords.
-fn encoding_error(file: &InputFile) -> Option<Note> {
-    let valid = file.bytes.utf8_chunks().next()?.valid();
-    if valid.is_empty() && matches!(file.bytes.first(), Some(0xfe | 0xff)) || valid.contains('\0') {
-        return None;
-    }
-    let (text, declared) = without_sep_line(valid.trim_start_matches('\u{feff}'));
-    let row = Table::new(text, declared.unwrap_or_else(|| commonest_delimiter(text))).last_row;
-    let message = "the text is not UTF-8, but probably Windows-1252: save the file as CSV UTF-8";
-    Some(note_at(location(file, row), message))
 }
 
 // Released names.

@@ -13,7 +13,7 @@ pub(super) struct Table {
     /// The row at which the quotes are malformed. The rows from there on cannot be separated reliably.
     pub(super) malformed_row: Option<usize>,
     /// The row in which reading ended.
-    pub(super) last_row: usize,
+    last_row: usize,
 }
 
 /// A row. Unquoted cells have no padding.

@@ -82,6 +82,7 @@ impl<'a, I: Iterator<Item = &'a str>> EntryReader<'a, I> {
 
     /// The next line with its continuation lines, and its number.
     fn next_unfolded_line(&mut self) -> Option<(usize, Cow<'a, str>)> {
+        // Concatenated files have byte order marks at the start of later lines, where decoding keeps them.
         let mut line = Cow::Borrowed(self.lines.next()?.trim_start_matches('\u{feff}'));
         self.line_number += 1;
         let number = self.line_number;

@@ -137,9 +137,8 @@ impl RestorePlan {
             // A backup without the identity can only be restored to the node that made it, with that node's existing
             // configuration.
             (Ok(text), _) if !has_identity => text,
-            (_, Some(bytes)) => {
-                String::from_utf8_lossy(&symbolon_server::crypto::secret_text::normalize(&bytes)).into_owned()
-            }
+            (_, Some(bytes)) => config::decode_text(&bytes)
+                .map_err(|problem| Failure::Failed(format!("{CONFIGURATION} in the backup: {problem}")))?,
             (Err(_), None) => return Err(missing_identity_error(&install.display().to_string())),
             (Ok(text), None) => text,
         };

@@ -71,7 +71,7 @@ impl Recording {
         let (mut lines, mut unread) = (Vec::new(), Vec::new());
         for path in [name.as_path()].into_iter().filter(|name| name.exists()).chain([path]) {
             // The text is leaked, because facts contain `&'static str`.
-            let text: &'static str = read_lossy(path)?.leak();
+            let text: &'static str = text::read_lossy(path)?.leak();
             // A node that crashes while it rotates its file leaves the new one without a complete line.
             let is_torn = !lines.is_empty() && !text.contains('\n');
             if !is_torn {
@@ -129,14 +129,6 @@ fn rotated_path(path: &Path) -> PathBuf {
     let mut name = OsString::from(path);
     name.push(".1");
     name.into()
-}
-
-/// The text of a file. Damaged bytes make only their own lines unreadable.
-fn read_lossy(path: &Path) -> Result<String, String> {
-    text::read(path).or_else(|problem| {
-        let bytes = std::fs::read(path).map_err(|_| problem)?;
-        Ok(text::normalize(&String::from_utf8_lossy(&bytes)))
-    })
 }
 
 /// The first line of a recording names its format and version. Later versions may change everything else.

@@ -71,6 +71,11 @@ impl SecretArgs {
         if read.map_err(|problem| failed(&problem))? as u64 > MAX_SECRET_BYTES {
             return Err(failed(&format!("larger than {} KiB", MAX_SECRET_BYTES >> 10)));
         }
-        decode_text(&bytes).map(Zeroizing::new).map_err(|problem| failed(&problem))
+        let secret = decode_text(&bytes).map(Zeroizing::new).map_err(|problem| failed(&problem))?;
+        // Converting a file that has a byte order mark can add another, which would become part of the secret.
+        if secret.starts_with('\u{feff}') {
+            return Err(failed(&"starts with two byte order marks: save the file as UTF-8 without one"));
+        }
+        Ok(secret)
     }
 }

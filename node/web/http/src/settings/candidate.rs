@@ -251,14 +251,12 @@ fn read_file(section: &SectionName, key: &str, path: &Path) -> Result<String, St
             Logo::read(path).map(|logo| STANDARD.encode(logo.bytes)).map_err(|problem| problem.to_string())
         }
         Some(UploadKind::Pem) => {
-            let mut text = String::new();
-            let read = std::fs::File::open(path).and_then(|file| file.take(limit + 1).read_to_string(&mut text));
-            read.map(|_| text).map_err(|problem| problem.to_string())
+            let mut bytes = Vec::new();
+            let read = std::fs::File::open(path).and_then(|file| file.take(limit + 1).read_to_end(&mut bytes));
+            read.map_err(|problem| problem.to_string())?;
+            symbolon_core::text::decode(&bytes).map(String::from).map_err(|problem| problem.to_string())
         }
-        None => {
-            let bytes = secret_text::read(path, limit).map_err(|problem| problem.to_string())?;
-            std::str::from_utf8(&bytes).map(str::to_owned).map_err(|_| "is not valid UTF-8".to_owned())
-        }
+        None => secret_text::read(path, limit).map(|secret| secret.to_string()).map_err(|problem| problem.to_string()),
     }
 }
 
