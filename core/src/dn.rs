@@ -95,9 +95,8 @@ impl DnSyntax {
 
     /// Decodes what follows a backslash. Returns the byte, and the number of bytes consumed.
     fn unescape(self, escaped: &[u8]) -> Option<(u8, usize)> {
-        let digit = |at: usize| char::from(*escaped.get(at)?).to_digit(16);
-        if let (Some(high), Some(low)) = (digit(0), digit(1)) {
-            return Some((u8::try_from(high * 16 + low).ok()?, 2));
+        if let Some([byte]) = escaped.get(..2).and_then(crate::hex::decode) {
+            return Some((byte, 2));
         }
         let byte = *escaped.first()?;
         (self != DnSyntax::Strict || b" \"#+,;<=>\\".contains(&byte)).then_some((byte, 1))

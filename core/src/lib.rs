@@ -21,6 +21,7 @@ pub mod dn;
 pub mod envelope;
 pub mod fault;
 pub mod gossip;
+pub mod hex;
 pub mod keys;
 pub mod link;
 pub mod login;

@@ -56,7 +56,8 @@ mod tests {
     #[test]
     fn utf8_and_marked_utf16_give_the_same_text() {
         let marked = format!("\u{feff}{TEXT}");
-        for bytes in [TEXT.into(), utf16(&marked, u16::to_le_bytes), utf16(&marked, u16::to_be_bytes), marked.into()] {
+        for bytes in [TEXT.into(), utf16(&marked, u16::to_le_bytes), utf16(&marked, u16::to_be_bytes), marked.into()]
+        {
             assert_eq!(decode(&bytes).as_deref(), Ok(TEXT), "{bytes:?}");
         }
     }

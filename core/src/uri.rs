@@ -158,8 +158,8 @@ fn normalize_percent_encoding(text: &str) -> Option<String> {
     let mut pieces = text.split('%');
     let mut normal = pieces.next()?.to_owned();
     for piece in pieces {
-        let digits = piece.get(..2).filter(|digits| digits.bytes().all(|byte| byte.is_ascii_hexdigit()))?;
-        normal.extend(percent_encode(&[u8::from_str_radix(digits, 16).ok()?], ESCAPED_CHARACTERS));
+        let byte: [u8; 1] = crate::hex::decode(piece.get(..2)?)?;
+        normal.extend(percent_encode(&byte, ESCAPED_CHARACTERS));
         normal.push_str(&piece[2..]);
     }
     Some(normal)

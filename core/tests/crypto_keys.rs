@@ -13,7 +13,7 @@ fn crypto(seed: u8) -> Crypto {
 }
 
 fn unhex<const N: usize>(text: &str) -> [u8; N] {
-    std::array::from_fn(|i| u8::from_str_radix(&text[2 * i..2 * i + 2], 16).expect("hex"))
+    symbolon_core::hex::decode(text).expect("hexadecimal digits")
 }
 
 #[test]

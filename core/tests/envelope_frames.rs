@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use cms::content_info::ContentInfo;
 use cms::signed_data::{SignedData, SignerIdentifier, SignerInfos};
+use data_encoding::HEXLOWER;
 use der::asn1::{Any, OctetString, SetOfVec};
 use der::{Decode, Encode};
 use sha2::{Digest, Sha256};
@@ -22,12 +23,11 @@ const GOLDEN: &str = include_str!("golden/frame-v1.hex");
 const GOLDEN_BODY: &[u8] = b"whoever held the matching half was recognised";
 
 fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    HEXLOWER.encode(bytes)
 }
 
 fn unhex(text: &str) -> Vec<u8> {
-    let digits: Vec<u32> = text.chars().filter_map(|c| c.to_digit(16)).collect();
-    digits.chunks(2).map(|pair| (pair[0] * 16 + pair[1]) as u8).collect()
+    HEXLOWER.decode(String::from_iter(text.split_whitespace()).as_bytes()).expect("hexadecimal digits")
 }
 
 #[test]

@@ -7,6 +7,7 @@
 use std::io::Write;
 use std::process::{Command, Stdio};
 
+use data_encoding::HEXLOWER;
 use serde_json::{Value, json};
 use symbolon_core::wire::packet;
 
@@ -49,12 +50,11 @@ fn call_python_reader(question: &Value) -> Result<Value, String> {
 }
 
 fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    HEXLOWER.encode(bytes)
 }
 
 fn unhex(value: &Value) -> Vec<u8> {
-    let text = value.as_str().expect("a string");
-    (0..text.len()).step_by(2).map(|at| u8::from_str_radix(&text[at..at + 2], 16).expect("hex")).collect()
+    HEXLOWER.decode(value.as_str().expect("a string").as_bytes()).expect("hexadecimal digits")
 }
 
 /// A node with a known signing scalar and KEM seed.

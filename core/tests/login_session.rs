@@ -64,7 +64,7 @@ fn session_is_valid_on_any_node_with_the_wrapping_key() {
 #[test]
 fn session_subkey_matches_known_answer() {
     let expected = "b3a343874f84f9522875e4f47902f4344db04a56bd24533575373bde91987b84";
-    let found: String = wrapping_key(7).session().iter().map(|byte| format!("{byte:02x}")).collect();
+    let found = data_encoding::HEXLOWER.encode(&wrapping_key(7).session()[..]);
     assert_eq!(found, expected);
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use data_encoding::HEXLOWER;
 use proptest::prelude::*;
 use symbolon_core::config::{MAX_ADDRESS_BYTES, MAX_ID_BYTES, MAX_TOKEN_KEYS, MAX_VALUE_BYTES};
 use symbolon_core::crdt::{Cell, Digest, Dot, Epoch, Hlc, Incarnation, NodeId, Op, ReplicaId};
@@ -155,12 +156,11 @@ fn full_message() -> Message {
 }
 
 fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    HEXLOWER.encode(bytes)
 }
 
 fn unhex(text: &str) -> Vec<u8> {
-    let digits = text.trim().as_bytes().chunks(2).map(|pair| std::str::from_utf8(pair).expect("ASCII"));
-    digits.map(|pair| u8::from_str_radix(pair, 16).expect("hexadecimal digits")).collect()
+    HEXLOWER.decode(text.trim().as_bytes()).expect("hexadecimal digits")
 }
 
 /// Asserts that the bytes match a golden file, which is kept for ever. `UPDATE_GOLDEN=1` writes the file; use that only

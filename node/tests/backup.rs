@@ -334,7 +334,7 @@ fn modified_backup_is_rejected_and_changes_nothing() {
     changed[users].1.extend(b"# and me\n");
     let hash = |bytes: &[u8]| {
         use sha2::Digest;
-        sha2::Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect::<String>()
+        data_encoding::HEXLOWER.encode(&sha2::Sha256::digest(bytes)[..])
     };
     let sums = changed.len() - 2;
     let text: String = changed[..sums].iter().map(|(name, bytes)| format!("{}  {name}\n", hash(bytes))).collect();

@@ -51,7 +51,7 @@ fn another_process_gives_the_same_trace() {
         output.lines().find(|line| line.starts_with("trace ")).expect("the output contains the trace").to_owned()
     };
     let plan = SimulationMode::Quick.with_mutant(None).draw(3);
-    let here: String = run(&plan).trace.iter().take(8).map(|byte| format!("{byte:02x}")).collect();
+    let here = data_encoding::HEXLOWER.encode(&run(&plan).trace[..8]);
     assert_eq!(tell(), tell());
     assert_eq!(tell(), format!("trace {here}"));
 }

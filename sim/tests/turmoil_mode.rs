@@ -84,7 +84,7 @@ fn run_with_link(seed: u64, link: LinkSetting) -> Outcome {
 }
 
 fn trace_hex(outcome: &Outcome) -> String {
-    outcome.verdict.trace.iter().map(|byte| format!("{byte:02x}")).collect()
+    data_encoding::HEXLOWER.encode(&outcome.verdict.trace[..])
 }
 
 #[test]

@@ -9,7 +9,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::cell::Sibling;
-use super::dot::write_hex;
+use crate::hex;
 use crate::mutants::mutate;
 
 /// The number of buckets in a store's digest.
@@ -53,7 +53,7 @@ pub(super) struct KeyHash([u8; 32]);
 
 impl fmt::Display for Digest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write_hex(&self.0, f)
+        hex::write_id(&self.0, f)
     }
 }
 

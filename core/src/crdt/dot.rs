@@ -7,6 +7,8 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 
+use crate::hex;
+
 /// The greatest sequence number that is accepted. A replica with a million writes a second would need two thousand
 /// years to reach it, so a greater number must be forged. A vector entry of this number closes the incarnation.
 pub const MAX_SEQ: u64 = 1 << 56;
@@ -57,7 +59,7 @@ impl PartialOrd for NodeId {
 
 impl fmt::Display for NodeId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write_hex(&self.0, f)
+        hex::write_id(&self.0, f)
     }
 }
 
@@ -85,15 +87,7 @@ impl FromStr for NodeId {
     type Err = NodeIdError;
 
     fn from_str(text: &str) -> Result<NodeId, NodeIdError> {
-        let digits = text.as_bytes();
-        if digits.len() != 32 {
-            return Err(NodeIdError);
-        }
-        let mut id = [0; 16];
-        for (byte, pair) in id.iter_mut().zip(digits.chunks_exact(2)) {
-            *byte = parse_hex_digit(pair[0])? << 4 | parse_hex_digit(pair[1])?;
-        }
-        Ok(NodeId(id))
+        hex::decode(text).map(NodeId).ok_or(NodeIdError)
     }
 }
 
@@ -121,29 +115,5 @@ impl ReplicaId {
     /// The op of this replica with the sequence number `seq`.
     pub fn dot(self, seq: u64) -> Dot {
         Dot { replica: self, seq }
-    }
-}
-
-/// Writes the 32 hex digits of an id in a single call.
-pub(crate) fn write_hex(id: &[u8; 16], f: &mut fmt::Formatter<'_>) -> fmt::Result {
-    f.write_str(std::str::from_utf8(&to_hex(id)).expect("hex digits are text"))
-}
-
-/// The 32 hex digits of an id.
-pub(crate) fn to_hex(id: &[u8; 16]) -> [u8; 32] {
-    const DIGITS: &[u8; 16] = b"0123456789abcdef";
-    let mut text = [0; 32];
-    for (pair, byte) in text.chunks_exact_mut(2).zip(id) {
-        pair.copy_from_slice(&[DIGITS[usize::from(byte >> 4)], DIGITS[usize::from(byte & 0xf)]]);
-    }
-    text
-}
-
-fn parse_hex_digit(digit: u8) -> Result<u8, NodeIdError> {
-    match digit {
-        b'0'..=b'9' => Ok(digit - b'0'),
-        b'a'..=b'f' => Ok(digit - b'a' + 10),
-        b'A'..=b'F' => Ok(digit - b'A' + 10),
-        _ => Err(NodeIdError),
     }
 }

@@ -23,7 +23,6 @@ pub(crate) use compact_map::CompactMap;
 pub use delta::{Changes, CutPart, Delta, DeltaCut};
 pub use digest::{BUCKETS, Digest, Fingerprint};
 pub use dot::{Dot, Incarnation, MAX_SEQ, NodeId, NodeIdError, ReplicaId};
-pub(crate) use dot::{to_hex, write_hex};
 pub use expiring::{
     ArrivalCursor, EPOCH_MS, Entry, Epoch, ExpiringMap, MAX_ARRIVAL_BYTES, MAX_ARRIVALS, MAX_ARRIVALS_AT_ONCE, Span,
 };

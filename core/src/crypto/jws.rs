@@ -255,8 +255,7 @@ impl Crypto {
 
 impl fmt::Debug for JwsPublicKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}(", self.algorithm().name())?;
-        self.bytes().iter().take(8).try_for_each(|byte| write!(f, "{byte:02x}"))?;
-        f.write_str("…)")
+        let digits = data_encoding::HEXLOWER.encode(&self.bytes());
+        write!(f, "{}({digits:.16}…)", self.algorithm().name())
     }
 }

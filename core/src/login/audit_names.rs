@@ -31,5 +31,5 @@ pub fn audit_client_id(state: &View, id: &str) -> String {
 /// `None` while this node has no wrapping key.
 fn fingerprint(state: &View, text: &str) -> Option<String> {
     let digest = hkdf32(&state.wrapping.sealing()?.secret[..], text.as_bytes(), b"symbolon typed name v1");
-    Some(digest[..4].iter().map(|byte| format!("{byte:02x}")).collect())
+    Some(data_encoding::HEXLOWER.encode(&digest[..4]))
 }

@@ -164,23 +164,15 @@ pub(super) fn decode(encoded: &[u8], out: &mut Vec<u8>) -> Option<()> {
         out.push(match byte {
             b'+' => b' ',
             b'%' => {
-                let [high, low, tail @ ..] = rest else { return None };
+                let (digits, tail) = rest.split_at_checked(2)?;
+                let [byte] = crate::hex::decode(digits)?;
                 rest = tail;
-                parse_hex_digit(*high)? << 4 | parse_hex_digit(*low)?
+                byte
             }
             byte => *byte,
         });
     }
     Some(())
-}
-
-fn parse_hex_digit(digit: u8) -> Option<u8> {
-    match digit {
-        b'0'..=b'9' => Some(digit - b'0'),
-        b'a'..=b'f' => Some(digit - b'a' + 10),
-        b'A'..=b'F' => Some(digit - b'A' + 10),
-        _ => None,
-    }
 }
 
 fn read_pair(pair: &[u8], decoded: &mut Vec<u8>) -> Option<PairOffsets> {

@@ -7,7 +7,8 @@ use std::sync::Arc;
 
 use super::{app_sessions, grant, roster, rotation, session_clients, session_list, user_code};
 use crate::config::Config;
-use crate::crdt::{Entry, Fingerprint, Incarnation, NodeId, ReplicaId, VersionVector, write_hex};
+use crate::crdt::{Entry, Fingerprint, Incarnation, NodeId, ReplicaId, VersionVector};
+use crate::hex;
 
 /// The most values that are kept for an entry of an unknown kind. Those that expire last stay.
 pub const MAX_UNKNOWN_VALUES: usize = 8;
@@ -161,7 +162,7 @@ impl fmt::Debug for EntryId {
             EntryKind::APP_SESSIONS => f.write_str("app sessions/")?,
             EntryKind(kind) => write!(f, "kind {kind}/")?,
         }
-        write_hex(&self.id, f)
+        hex::write_id(&self.id, f)
     }
 }
 

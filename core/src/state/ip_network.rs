@@ -72,7 +72,9 @@ mod tests {
 
     #[test]
     fn malformed_networks_are_refused() {
-        for text in ["", "10/8", "10.0.0.0/", "10.0.0.0/33", "010.0.0.0/8", "10.0.0.0/8/8", "::/129", "::ffff:10.0.0.0/104"] {
+        for text in
+            ["", "10/8", "10.0.0.0/", "10.0.0.0/33", "010.0.0.0/8", "10.0.0.0/8/8", "::/129", "::ffff:10.0.0.0/104"]
+        {
             assert_eq!(IpNetwork::parse(text), None, "{text}");
         }
     }

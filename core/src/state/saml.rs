@@ -79,7 +79,11 @@ impl SamlCertificate {
 
     /// The SHA-256 fingerprint, in the format of `openssl x509 -fingerprint`.
     pub fn fingerprint(&self) -> String {
-        Sha256::digest(&self.der).iter().map(|byte| format!("{byte:02X}")).collect::<Vec<_>>().join(":")
+        Sha256::digest(&self.der)
+            .chunks(1)
+            .map(|byte| data_encoding::HEXUPPER.encode(byte))
+            .collect::<Vec<_>>()
+            .join(":")
     }
 
     /// The certificate in PEM format.

@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 use super::claims::{self, ClaimTypes, Claims};
 use super::text::{MAX_URI_BYTES, check_text};
 use super::{Collection, CollectionValue, attributes};
-use crate::crdt::to_hex;
 use crate::fault::Invalid;
+use crate::hex;
 use crate::time::Wall;
 
 /// A user's profile: the standard claims of OpenID Connect Core, section 5.1, and custom claims. `sub` and
@@ -333,8 +333,7 @@ impl Sub {
         if !text.split('-').map(str::len).eq([8, 4, 4, 4, 12]) {
             return None;
         }
-        let bytes = data_encoding::HEXLOWER_PERMISSIVE.decode(text.replace('-', "").as_bytes()).ok()?;
-        bytes.try_into().ok().map(Sub)
+        hex::decode(text.replace('-', "")).map(Sub)
     }
 
     /// A bit of the eighth byte. It distinguishes identifiers for external accounts from those for the users file.
@@ -358,7 +357,7 @@ impl Sub {
 
 impl fmt::Display for Sub {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (digits, mut text) = (to_hex(&self.0), [b'-'; 36]);
+        let (digits, mut text) = (hex::encode_id(&self.0), [b'-'; 36]);
         for (hyphens, part) in [0..8, 8..12, 12..16, 16..20, 20..32].into_iter().enumerate() {
             text[part.start + hyphens..part.end + hyphens].copy_from_slice(&digits[part]);
         }

@@ -7,9 +7,9 @@ use std::sync::{Arc, OnceLock};
 use minicbor::{Decode, Encode};
 
 use super::{Collection, CollectionValue};
-use crate::crdt::write_hex;
 use crate::crypto::{Secret32, hkdf32};
 use crate::fault::Invalid;
+use crate::hex;
 use crate::time::Wall;
 
 /// The public name of a wrapping key: the first 16 bytes of SHA-256 over a domain tag and the key.
@@ -70,13 +70,7 @@ impl WrappingKey {
 impl WrappingKeyId {
     /// Reads 32 hexadecimal digits.
     pub fn parse(text: &str) -> Option<WrappingKeyId> {
-        let digit = |digit: u8| char::from(digit).to_digit(16);
-        let digits: &[u8; 32] = text.as_bytes().try_into().ok()?;
-        let mut id = [0; 16];
-        for (byte, pair) in id.iter_mut().zip(digits.chunks_exact(2)) {
-            *byte = (digit(pair[0])? << 4 | digit(pair[1])?) as u8;
-        }
-        Some(WrappingKeyId(id))
+        hex::decode(text).map(WrappingKeyId)
     }
 }
 
@@ -119,6 +113,6 @@ impl fmt::Debug for WrappingKeyId {
 
 impl fmt::Display for WrappingKeyId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write_hex(&self.0, f)
+        hex::write_id(&self.0, f)
     }
 }

@@ -147,7 +147,7 @@ fn summary(plan: &Plan, verdict: &phases::Verdict) -> SimulationRecord {
         seed: plan.seed,
         converged_ms: verdict.converged_ms,
         convergence: verdict.convergence.clone(),
-        trace: verdict.trace.iter().take(8).map(|byte| format!("{byte:02x}")).collect(),
+        trace: data_encoding::HEXLOWER.encode(&verdict.trace[..8]),
         failed,
     }
 }

@@ -66,11 +66,7 @@ impl fmt::Display for Colour {
 
 impl Colour {
     fn parse(text: &str) -> Option<Colour> {
-        let digits = text.strip_prefix('#').filter(|digits| digits.len() == 6)?;
-        // `from_str_radix` alone would also accept a leading `+`.
-        let is_hex = digits.bytes().all(|digit| digit.is_ascii_hexdigit());
-        let [_, red, green, blue] = u32::from_str_radix(digits, 16).ok().filter(|_| is_hex)?.to_be_bytes();
-        Some(Colour([red, green, blue]))
+        symbolon_core::hex::decode(text.strip_prefix('#')?).map(Colour)
     }
 
     /// How light the colour is, from 0 to 1 (WCAG 2.2, "relative luminance").

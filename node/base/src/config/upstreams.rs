@@ -107,7 +107,9 @@ pub const FIELDS: &[UpstreamField] = &[
         kind: OptionKind::Text,
         default: None,
         meaning: "Client ID that the provider assigned to this server.",
-        set: |upstream, given| require_non_empty(trim_pasted(&given.into_text()).to_owned()).map(|id| upstream.client_id = id),
+        set: |upstream, given| {
+            require_non_empty(trim_pasted(&given.into_text()).to_owned()).map(|id| upstream.client_id = id)
+        },
     },
     UpstreamField {
         key: "client_secret",
@@ -313,7 +315,8 @@ pub fn load_with_secrets(settings: &Settings) -> Result<Vec<Upstream>, (PathBuf,
     let mut upstreams = settings.upstreams.clone();
     for upstream in upstreams.iter_mut().filter(|upstream| upstream.client_secret.is_empty()) {
         let Some(path) = settings.upstream_secret_files.get(&upstream.name) else { continue };
-        let secret = secret_text::read_password(path).and_then(|secret| require_non_empty(trim_pasted(&secret).to_owned()));
+        let secret =
+            secret_text::read_password(path).and_then(|secret| require_non_empty(trim_pasted(&secret).to_owned()));
         upstream.client_secret = Zeroizing::new(secret.map_err(|problem| (path.clone(), problem))?);
     }
     Ok(upstreams)

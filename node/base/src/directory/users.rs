@@ -200,11 +200,7 @@ pub(super) fn permanent_id(user: &SearchEntry, attribute: &str) -> Result<String
     if let Some(text) = attribute_values(user, attribute).next().filter(is_text) {
         return Ok(text.to_owned());
     }
-    let mut text = String::new();
-    for byte in attribute_bytes(user, attribute).ok_or_else(missing)? {
-        write!(text, "{byte:02x}").expect("memory");
-    }
-    Ok(text)
+    Ok(data_encoding::HEXLOWER.encode(attribute_bytes(user, attribute).ok_or_else(missing)?))
 }
 
 /// The user's attributes as the claims of an OpenID provider. If no attribute provides `preferred_username`, it is

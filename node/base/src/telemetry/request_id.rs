@@ -41,7 +41,9 @@ impl RequestIdGenerator {
     /// Returns a new ID.
     pub fn generate(&self) -> RequestId {
         let hash = blake3::keyed_hash(&self.key, &self.count.fetch_add(1, Ordering::Relaxed).to_le_bytes());
-        RequestId(std::array::from_fn(|index| b"0123456789abcdef"[usize::from(hash.as_bytes()[index] & 0xf)]))
+        let mut digits = [0; 16];
+        data_encoding::HEXLOWER.encode_mut(&hash.as_bytes()[..8], &mut digits);
+        RequestId(digits)
     }
 }
 

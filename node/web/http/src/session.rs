@@ -53,9 +53,7 @@ pub(crate) fn session_cookie(app: &App, value: &str, max_age_s: Option<u64>) -> 
 
 /// Parses the id of a session, as the audit log and lists show it.
 pub fn decode_session_id(text: &str) -> Option<[u8; 16]> {
-    // `from_str_radix` would also take a leading sign.
-    let is_hex = text.len() == 32 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
-    u128::from_str_radix(text, 16).ok().filter(|_| is_hex).map(u128::to_be_bytes)
+    symbolon_core::hex::decode(text)
 }
 
 /// The session cookie of a request.

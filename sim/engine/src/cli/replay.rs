@@ -184,7 +184,7 @@ fn print_verdict(
     verdict: &Verdict,
     history: &History,
 ) -> Result<CommandStatus> {
-    let hash: String = verdict.trace.iter().take(8).map(|byte| format!("{byte:02x}")).collect();
+    let hash = format!("{:.16}", blake3::Hash::from_bytes(verdict.trace).to_hex());
     let WorkCounts { calls, delivered, events, .. } = verdict.counts;
     let [calls, frames, events] = [(calls, "call"), (delivered, "frame"), (events, "event")]
         .map(|(count, noun)| format!("{count} {noun}{}", if count == 1 { "" } else { "s" }));

@@ -106,7 +106,7 @@ impl TestAppKind {
 impl TestObjects {
     fn new(kind: TestAppKind) -> TestObjects {
         let random = crypto::production().bytes::<6>();
-        let name = random.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
+        let name = data_encoding::HEXLOWER.encode(&random[..]);
         let (password, client_secret) = (password::generate(password::MAX_REQUIRED_CHARS), Zeroizing::default());
         TestObjects { kind, name: format!("check-{name}"), password, client_secret, requested: Vec::new() }
     }

@@ -123,7 +123,7 @@ pub async fn redeliver(app: &App, admin: Admin, name: &str, id: &str) -> Result<
         );
         ApiError::with_message(404, "not_found", problem)
     };
-    let entry_id = u128::from_str_radix(id, 16).map_err(|_| unknown())?.to_be_bytes();
+    let entry_id = symbolon_core::hex::decode(id).ok_or_else(unknown)?;
     let attempt =
         sender::redeliver(app, &view, &webhook, entry_id).await.map_err(unavailable)?.ok_or_else(unknown)?;
     app.audit_event(&admin.0, "redeliver_webhook", format!("{name}/{}", attempt.id));

@@ -77,7 +77,7 @@ impl RoleClaim {
         // An attribute can outlive its app, for example if an older node deletes the app. Its name depends on the
         // chosen groups, so that it grants nothing in a later app with the same ID and other groups.
         let digest = Sha256::digest(json!([app, name, by_group]).to_string().as_bytes());
-        let digest: String = digest.iter().take(6).map(|byte| format!("{byte:02x}")).collect();
+        let digest = data_encoding::HEXLOWER.encode(&digest[..6]);
         let label = slugify(app).replace('.', "-");
         let attribute = format!("{ROLE_ATTRIBUTE_PREFIX}{label:.64}-{digest}");
 

@@ -51,7 +51,7 @@ pub fn read_private_ca(path: &Path) -> Option<String> {
 
 /// Generates a random key, for apps that need a secret of their own.
 pub fn random_key() -> String {
-    crypto::production().bytes::<16>().iter().map(|byte| format!("{byte:02x}")).collect()
+    data_encoding::HEXLOWER.encode(&crypto::production().bytes::<16>()[..])
 }
 
 /// The values for an app that is already registered. Its secrets were shown only once, so stand-ins replace them.

@@ -256,7 +256,9 @@ fn read_file(section: &SectionName, key: &str, path: &Path) -> Result<String, St
             read.map_err(|problem| problem.to_string())?;
             symbolon_core::text::decode(&bytes).map(String::from).map_err(|problem| problem.to_string())
         }
-        None => secret_text::read(path, limit).map(|secret| secret.to_string()).map_err(|problem| problem.to_string()),
+        None => {
+            secret_text::read(path, limit).map(|secret| secret.to_string()).map_err(|problem| problem.to_string())
+        }
     }
 }
 

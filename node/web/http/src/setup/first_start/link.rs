@@ -86,7 +86,7 @@ impl SetupLinkKey {
         }
         let text = Zeroizing::new(io::read_to_string(file).map_err(failed)?);
         let mut lines = text.lines();
-        let secret = lines.next().and_then(decode_hex);
+        let secret = lines.next().and_then(symbolon_core::hex::decode).map(Secret32::new);
         let key = secret.zip(lines.next()).map(|(secret, origin)| SetupLinkKey { secret, origin: origin.to_owned() });
         key.map(Some).ok_or_else(|| format!("{} is incomplete: try again in a moment", path.display()))
     }
@@ -115,20 +115,7 @@ impl SetupLinkKey {
 }
 
 fn encode_hex(bytes: &[u8]) -> Zeroizing<String> {
-    let mut text = Zeroizing::new(String::with_capacity(2 * bytes.len()));
-    bytes.iter().for_each(|byte| text.push_str(&format!("{byte:02x}")));
-    text
-}
-
-fn decode_hex(text: &str) -> Option<Secret32> {
-    let mut secret = Secret32::default();
-    if text.len() != 2 * secret.len() || !text.is_ascii() {
-        return None;
-    }
-    for (at, byte) in secret.iter_mut().enumerate() {
-        *byte = u8::from_str_radix(&text[2 * at..2 * at + 2], 16).ok()?;
-    }
-    Some(secret)
+    Zeroizing::new(data_encoding::HEXLOWER.encode(bytes))
 }
 
 // Released names.

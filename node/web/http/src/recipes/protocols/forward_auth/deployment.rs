@@ -222,7 +222,7 @@ fn short_label(id: &str) -> String {
     if plain == id {
         return plain;
     }
-    let hash: String = Sha256::digest(id.as_bytes()).iter().take(6).map(|byte| format!("{byte:02x}")).collect();
+    let hash = data_encoding::HEXLOWER.encode(&Sha256::digest(id.as_bytes())[..6]);
     format!("{plain}_{hash}")
 }
 
