@@ -135,7 +135,7 @@ fn invalid_input_reports_its_line_and_exits_with_2() {
     std::fs::write(workspace.0.path().join("b.toml"), b"# a\n# \xe4\n").unwrap();
     assert_usage_error(
         &run(&workspace.0.path().join("b.toml").display().to_string(), &CORE_MODE),
-        "b.toml:2: the file is not valid UTF-8",
+        "b.toml:2: the text is not valid UTF-8",
     );
 }
 

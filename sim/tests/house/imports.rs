@@ -99,7 +99,9 @@ const CORE: &[(&str, &[&str])] = &[
     ("dn", &[]),
     ("uri", &[]),
     ("mutants", &[]),
+    ("text", &[]),
     ("compact", &[]),
+    ("hex", &[]),
 ];
 
 /// The modules of a crate, the top layer first. A module imports only from layers further down, never from its own.
@@ -209,7 +211,7 @@ const AT_PORTS: [&str; 2] = ["sim/src/client/", "sim/src/environment/"];
 
 fn core_layers(sources: &[Source]) -> Vec<Finding> {
     forbidden_imports(sources, "core/src/", |room| {
-        CORE.iter().find(|(name, _)| *name == room).map(|(_, allowed)| [allowed, &["compact"][..]].concat())
+        CORE.iter().find(|(name, _)| *name == room).map(|(_, allowed)| [allowed, &["compact", "hex"][..]].concat())
     })
 }
 

@@ -394,7 +394,7 @@ fn bad_files_get_an_error_with_the_line_and_without_the_value() {
         ("users:\n\tada: hunter2", ", line 2", "not valid YAML"),
         ("users: {}\n---\nusers: {}", ", line 3", "documents"),
         ("users: &a [*a]", ", line 1", "alias"),
-        ("users: {}\0", "", "binary"),
+        ("users: {}\0", ", line 1", "save the file as UTF-8"),
         (&bomb, ", line 6", "aliases"),
         (&chain, ", line 32", "nested"),
         (&format!("users: {}", "[".repeat(MAX_DEPTH) + &"]".repeat(MAX_DEPTH)), ", line 1", "nested"),
