@@ -8,7 +8,7 @@ use crate::source::{self, Source};
 use crate::{Finding, lines, uphold};
 
 /// Each module of the core with all modules that it may import. A module may import only modules that are further
-/// down. `compact` extends the standard library, so every module may import it.
+/// down. `compact` and `hex` extend the standard library, so every module may import them.
 const CORE: &[(&str, &[&str])] = &[
     (
         "compat",

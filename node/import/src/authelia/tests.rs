@@ -392,6 +392,11 @@ fn bad_files_get_an_error_with_the_line_and_without_the_value() {
         ("users:\n  ada: {}\n  ada: {}", ", line 3", "twice"),
         ("users:\n  ada:\n  password: hunter2", ", line 2", "indentation"),
         ("users:\n\tada: hunter2", ", line 2", "not valid YAML"),
+        (
+            "users:\n  ada:\n    displayname:\u{a0}Ada\n    password: hunter2",
+            ", line 4",
+            "preceding line contains U+00A0",
+        ),
         ("users: {}\n---\nusers: {}", ", line 3", "documents"),
         ("users: &a [*a]", ", line 1", "alias"),
         ("users: {}\0", ", line 1", "save the file as UTF-8"),
