@@ -76,17 +76,13 @@ tests:
         eval_time: 1h
         exp_samples: []
 
-  - name: an expiring certificate alerts once per node, under either metric name
+  - name: a certificate alerts on its last day
     interval: 15s
     input_series:
       - series: 'symbolon_certificate_expiry_timestamp_seconds{job="symbolon", instance="n1"}'
         values: '3660x8'
-      - series: 'symbolon_certificate_expires_seconds{job="symbolon", instance="n1"}'
-        values: '3660x8'
-      - series: 'symbolon_certificate_expires_seconds{job="symbolon", instance="n2"}'
-        values: '3660x8'
-      - series: 'symbolon_certificate_expiry_timestamp_seconds{job="symbolon", instance="n3"}'
-        values: '3660x8'
+      - series: 'symbolon_certificate_expiry_timestamp_seconds{job="symbolon", instance="n2"}'
+        values: '90000x8'
     alert_rule_test:
       - alertname: SymbolonCertificateEnds
         eval_time: 1m
@@ -94,16 +90,6 @@ tests:
           - exp_labels: {job: symbolon, instance: n1, severity: critical}
             exp_annotations:
               summary: "the TLS certificate of n1 expires in 1h 0m 0s"
-              description: "Renew the certificate now. A running node loads the new file within a minute."
-              runbook: docs/operate/alerts.md#certificate-problem
-          - exp_labels: {job: symbolon, instance: n2, severity: critical}
-            exp_annotations:
-              summary: "the TLS certificate of n2 expires in 1h 0m 0s"
-              description: "Renew the certificate now. A running node loads the new file within a minute."
-              runbook: docs/operate/alerts.md#certificate-problem
-          - exp_labels: {job: symbolon, instance: n3, severity: critical}
-            exp_annotations:
-              summary: "the TLS certificate of n3 expires in 1h 0m 0s"
               description: "Renew the certificate now. A running node loads the new file within a minute."
               runbook: docs/operate/alerts.md#certificate-problem
 

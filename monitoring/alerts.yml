@@ -63,8 +63,7 @@ groups:
           runbook: docs/operate/alerts.md#certificate-problem
 
       - alert: SymbolonCertificateEnds
-        # Older nodes export only the second name.
-        expr: (symbolon_certificate_expiry_timestamp_seconds or symbolon_certificate_expires_seconds) - time() < 86400
+        expr: symbolon_certificate_expiry_timestamp_seconds - time() < 86400
         labels:
           severity: critical
         annotations:

@@ -31,7 +31,7 @@ fn commands_list_allowed_users_and_explain_denials() {
         stdout
     };
     assert!(why(4).contains("notes is restricted to crew, and eva is not a member"));
-    node.run_json(&["group", "join", "crew", "eva"], "");
+    node.run_json(&["group", "add-member", "crew", "eva"], "");
     assert!(why(0).starts_with("yes: eva may use notes after setting up a sign-in method"));
 
     node.run_json(&["app", "deny", "notes", "eva"], "");

@@ -70,10 +70,8 @@ async fn every_operator_tool_reports_certificate_problems() {
     };
     assert_eq!(alarms().await, "certificate_expired certificate_name");
     let metrics = get("/metrics").await;
-    for name in ["symbolon_certificate_expiry_timestamp_seconds", "symbolon_certificate_expires_seconds"] {
-        let line = format!("{name} {}", ended.seconds());
-        assert!(metrics.lines().any(|found| found == line), "{metrics}");
-    }
+    let line = format!("symbolon_certificate_expiry_timestamp_seconds {}", ended.seconds());
+    assert!(metrics.lines().any(|found| found == line), "{metrics}");
 
     let ask = async |arguments: Vec<&'static str>| {
         let arguments =
@@ -84,9 +82,9 @@ async fn every_operator_tool_reports_certificate_problems() {
     let status = ask(vec!["status"]).await;
     let table = String::from_utf8_lossy(&status.stdout).into_owned();
     assert!(table.contains("ALARM: certificate_expired, certificate_name"), "{table}");
-    let golden = ask(vec!["check", "golden"]).await;
-    assert_eq!(golden.status.code(), Some(1), "{golden:?}");
-    let output_text = String::from_utf8_lossy(&golden.stderr).into_owned();
+    let checked = ask(vec!["check", "sign-in"]).await;
+    assert_eq!(checked.status.code(), Some(1), "{checked:?}");
+    let output_text = String::from_utf8_lossy(&checked.stderr).into_owned();
     assert!(
         output_text.contains("presents a valid certificate") && output_text.contains("expired on "),
         "{output_text}"
@@ -98,8 +96,8 @@ async fn every_operator_tool_reports_certificate_problems() {
     reloader.reload(&world.settings).await.expect("good files");
     assert_eq!(alarms().await, "");
     world.wait_until_ready().await;
-    let golden = ask(vec!["check", "golden"]).await;
-    assert!(golden.status.success(), "{golden:?}");
+    let checked = ask(vec!["check", "sign-in"]).await;
+    assert!(checked.status.success(), "{checked:?}");
 }
 
 #[test]

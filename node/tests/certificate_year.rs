@@ -66,7 +66,7 @@ async fn is_trusted_by_ca(ca: &Path, world: &TestNode) -> bool {
 
 /// A node that a member invited, before it serves.
 async fn init_invited_node(name: &str, inviter: &TestNode) -> TempDir {
-    let invited = symbolon_async(&["--config", &config(inviter.dir.path()), "cluster", "invite"]).await;
+    let invited = symbolon_async(&["--config", &config(inviter.dir.path()), "node", "invite"]).await;
     let invitation =
         invited.split_whitespace().find(|word| join::parse_invitation(word).is_some()).expect("an invitation");
     let dir = init_node(name, &["--join", invitation]).await;

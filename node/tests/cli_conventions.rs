@@ -64,7 +64,7 @@ fn every_command_has_its_own_description_and_every_argument_has_help() {
 }
 
 #[test]
-fn common_verbs_and_released_names_select_the_right_command() {
+fn common_verbs_select_the_right_command() {
     for noun in ["user", "group", "app", "client", "scope", "exchange-rule", "trusted-issuer"] {
         for (alias, verb) in
             [("create x", "add"), ("get x", "show"), ("ls", "list"), ("update x", "set"), ("rm x", "delete")]
@@ -74,10 +74,7 @@ fn common_verbs_and_released_names_select_the_right_command() {
     }
     for (line, command) in [
         ("group add-member staff eva", "group add-member"),
-        ("group join staff eva", "group add-member"),
-        ("group leave staff eva", "group remove-member"),
-        ("check golden", "check sign-in"),
-        ("cluster add", "node invite"),
+        ("node add", "node invite"),
         ("node delete n2", "node expel"),
         ("node rm n2", "node expel"),
         ("node leave", "node leave"),

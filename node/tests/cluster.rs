@@ -11,7 +11,7 @@ use crate::common::process::{run_with_input, stderr_text, stdout_text};
 use crate::common::trio::TestCluster;
 
 fn bootstrap(arguments: &[&str], password: &str) -> Output {
-    run_with_input(&[&["cluster", "bootstrap"], arguments].concat(), &format!("{password}\n"))
+    run_with_input(&[&["node", "bootstrap"], arguments].concat(), &format!("{password}\n"))
 }
 
 /// Running nodes that do not know each other yet, and the administrator's password.

@@ -104,11 +104,8 @@ fn every_collection_has_its_commands_and_each_command_its_page() {
     for command in ["user", "group", "app", "scope", "node", "session", "key", "recipe", "status", "audit"] {
         assert!(help.contains(&format!("\n  {command} ")), "{help}");
     }
-    // Former command names still work. Help shows them only where there is no new name.
-    for (former, now) in [("client", "app"), ("cluster", "node")] {
-        assert!(!help.contains(&format!("\n  {former} ")) && help.contains(&format!("\n  {now} ")), "{help}");
-        assert!(symbolon(&[former, "--help"]).status.success());
-    }
+    assert!(!help.contains("\n  client "), "help recommends `app`: {help}");
+    assert!(symbolon(&["client", "--help"]).status.success());
     for shell in ["bash", "zsh", "fish"] {
         assert!(symbolon(&["completions", shell]).stdout.len() > 1000);
     }
@@ -120,7 +117,7 @@ fn every_collection_has_its_commands_and_each_command_its_page() {
 }
 
 #[tokio::test]
-async fn wrapping_keys_are_shared_by_the_new_route_and_its_former_name() {
+async fn wrapping_keys_are_shared_by_both_of_their_routes() {
     let world = TestNode::start_plain().await;
     world.wait_until_ready().await;
     let paths = ["/api/admin/keys/wrapping", "/api/admin/keys/cluster"];
@@ -141,7 +138,7 @@ async fn wrapping_keys_are_shared_by_the_new_route_and_its_former_name() {
 }
 
 #[test]
-fn member_list_reports_an_expelled_node_in_new_and_released_fields() {
+fn member_list_reports_an_expelled_node() {
     let dir = tempfile::tempdir().expect("a directory");
     let first = free_address().to_string();
     let origin = format!("https://{first}");
@@ -202,8 +199,6 @@ fn member_list_reports_an_expelled_node_in_new_and_released_fields() {
     let after = members();
     assert_eq!(statuses(&after["members"]), [(json!("n1"), json!("member"))], "{after}");
     assert_eq!(statuses(&after["expelled"]), [(json!("n2"), json!("expelled"))], "{after}");
-    assert_eq!(after["put_out"], after["expelled"], "{after}");
-    assert_eq!(after["expelled"][0]["standing"], "put_out", "{after}");
 }
 
 #[test]

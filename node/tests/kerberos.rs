@@ -146,7 +146,7 @@ impl Realm {
 
     fn expel(&self, from: &str, name: &str) -> Output {
         let mut process = Command::new(env!("CARGO_BIN_EXE_symbolon"));
-        process.args(["--config", &self.config(from), "cluster", "expel", name]);
+        process.args(["--config", &self.config(from), "node", "expel", name]);
         let process = process.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
         let mut process = process.expect("the binary runs");
         writeln!(process.stdin.take().expect("a pipe"), "{}", self.key).expect("it listens");
@@ -157,7 +157,7 @@ impl Realm {
     fn wait_for_members(&self, name: &str, expected: &[&str]) {
         let begun = Instant::now();
         loop {
-            let members = self.run_json(name, &["cluster", "list"]);
+            let members = self.run_json(name, &["node", "list"]);
             let names = members.as_array().into_iter().flatten().filter_map(|member| member["name"].as_str());
             let mut names: Vec<&str> = names.collect();
             names.sort_unstable();
@@ -189,7 +189,7 @@ fn host_enrolls_successive_nodes() {
     realm.init("n4", "127.0.0.3", "");
     realm.assert_rejected("n4", "127.0.0.3", "not listed in gossip.allowed_nodes or in the directory");
 
-    assert_eq!(realm.run_json("n2", &["cluster", "leave"])["state"], "left");
+    assert_eq!(realm.run_json("n2", &["node", "leave"])["state"], "left");
     realm.wait_for_members("n1", &["n1"]);
     realm.serve("n3", "127.0.0.2", true);
     realm.wait_for_members("n1", &["n1", "n3"]);

@@ -667,8 +667,8 @@ async fn requests_do_not_hang_after_the_link_task_ends() {
 fn secret_files_must_be_private() {
     let dir: TempDir = init_node_dir();
     let (config, file) = (path_in(dir.path(), "node/symbolon.toml"), dir.path().join("node/link.secret"));
-    let output = symbolon(&["cluster", "secret"]);
-    let (output, another) = (output.stdout, symbolon(&["cluster", "secret"]).stdout);
+    let output = symbolon(&["node", "secret"]);
+    let (output, another) = (output.stdout, symbolon(&["node", "secret"]).stdout);
     assert!(output.len() == 44 && another.len() == 44 && output != another, "32 random bytes as text, and a newline");
     let text = std::fs::read_to_string(&config).expect("init made it");
     let link = "\n[link]\nlisten = \"127.0.0.1:0\"\nmode = \"required\"\nsecret_file = \"link.secret\"\n";

@@ -135,12 +135,12 @@ impl Cluster {
     }
 
     fn invite(&self, name: &str) -> String {
-        let invited = self.run_json(name, &["cluster", "invite"]);
+        let invited = self.run_json(name, &["node", "invite"]);
         invited["invitation"].as_str().expect("an invitation").to_owned()
     }
 
     fn members(&self, name: &str) -> Vec<String> {
-        let members = self.run_json(name, &["cluster", "list"]);
+        let members = self.run_json(name, &["node", "list"]);
         let names = members.as_array().into_iter().flatten().filter_map(|member| member["name"].as_str());
         let mut names: Vec<String> = names.map(str::to_owned).collect();
         names.sort();
@@ -189,7 +189,7 @@ fn nodes_join_by_invitation_and_leave_by_command() {
     assert_eq!(added["concern_met"], true, "{added}");
 
     // n3's membership depends on n2, so n1 vouches for n3 before n2 leaves.
-    assert_eq!(cluster.run_json("n2", &["cluster", "leave"])["state"], "left");
+    assert_eq!(cluster.run_json("n2", &["node", "leave"])["state"], "left");
     for name in ["n1", "n3"] {
         cluster.wait_until("n2 is gone", |cluster| cluster.members(name) == ["n1", "n3"]);
     }
@@ -210,23 +210,23 @@ fn nodes_join_by_invitation_and_leave_by_command() {
         assert!(String::from_utf8_lossy(&local.stderr).contains("repeat the command on a member"), "{local:?}");
     }
 
-    let again = symbolon(&["--config", &cluster.config("n2"), "cluster", "leave"]);
+    let again = symbolon(&["--config", &cluster.config("n2"), "node", "leave"]);
     assert!(String::from_utf8_lossy(&again.stderr).contains("already left"), "{again:?}");
 
     // Every membership now depends on n1.
-    let stays = symbolon(&["--config", &cluster.config("n1"), "cluster", "leave"]);
+    let stays = symbolon(&["--config", &cluster.config("n1"), "node", "leave"]);
     assert!(String::from_utf8_lossy(&stays.stderr).contains("symbolon node renew"), "{stays:?}");
     // A thief may have made n2 leave, so n2 can still be expelled permanently afterwards.
-    let expelled = cluster.run_with_key("n3", &["cluster", "expel", "n2", "--keep", "n3"]);
+    let expelled = cluster.run_with_key("n3", &["node", "expel", "n2", "--keep", "n3"]);
     assert!(String::from_utf8_lossy(&expelled.stdout).contains("expelled n2"), "{expelled:?}");
     assert!(
-        !cluster.run_with_key("n3", &["cluster", "expel", "n2", "--keep", "n3"]).status.success(),
+        !cluster.run_with_key("n3", &["node", "expel", "n2", "--keep", "n3"]).status.success(),
         "nobody is called so any more"
     );
-    let renewed = cluster.run_with_key("n1", &["cluster", "renew"]);
+    let renewed = cluster.run_with_key("n1", &["node", "renew"]);
     assert!(renewed.status.success(), "{renewed:?}");
     // n1 was compromised: after the expulsion, nothing that the attacker holds gives access.
-    let expelled = cluster.run_with_key("n3", &["cluster", "expel", "n1", "--compromised"]);
+    let expelled = cluster.run_with_key("n3", &["node", "expel", "n1", "--compromised"]);
     assert!(expelled.status.success(), "{expelled:?}");
     let said = String::from_utf8_lossy(&expelled.stdout).into_owned();
     assert!(said.contains("administrator admin has the password "), "{said}");
@@ -432,7 +432,7 @@ fn changes_are_listed_after_a_node_compromise() {
         let set = ["scope", "set", scope, "description=x", "--wait", "all", "--timeout", "20"];
         assert_eq!(cluster.run_json(name, &set)["concern_met"], true);
     }
-    let expel = ["--json", "cluster", "expel", "n3", "--keep", "n2", "--compromised", "--since", "1"];
+    let expel = ["--json", "node", "expel", "n3", "--keep", "n2", "--compromised", "--since", "1"];
     let expelled = cluster.run_with_key("n1", &expel);
     assert!(expelled.status.success(), "{expelled:?}");
     let documents = serde_json::Deserializer::from_slice(&expelled.stdout).into_iter::<Value>();
@@ -449,10 +449,10 @@ fn changes_are_listed_after_a_node_compromise() {
     assert_eq!(listed["complete"], true);
 
     // Other nodes list the changes too, without the cluster key. Changes older than `--since` are left out.
-    let known = cluster.run_json("n2", &["cluster", "changed", "--since", "1"]);
+    let known = cluster.run_json("n2", &["node", "changed", "--since", "1"]);
     assert!(known["changed_entries"].to_string().contains("scopes/stolen"), "{known}");
     cluster.wait_until("what is older is left out", |cluster| {
-        let recent = cluster.run_json("n2", &["cluster", "changed", "--since", "0"]);
+        let recent = cluster.run_json("n2", &["node", "changed", "--since", "0"]);
         !recent["changed_entries"].to_string().contains("stolen")
     });
 }
@@ -495,28 +495,28 @@ fn members_are_expelled_by_id_and_many_can_be_kept() {
     let [bad, good] = [NodeId([0xbb; 16]), NodeId([0xaa; 16])];
     cluster.submit_statements("n1", &[by_node(bad), by_node(good)]);
     let ids = || {
-        let members = cluster.run_json("n1", &["cluster", "list"]);
+        let members = cluster.run_json("n1", &["node", "list"]);
         let ids = members.as_array().into_iter().flatten().filter_map(|member| member["node_id"].as_str());
         ids.map(str::to_owned).collect::<Vec<_>>()
     };
     assert_eq!(ids().len(), 19);
 
     let (bad, good) = (bad.to_string(), good.to_string());
-    let doubtful = cluster.run_with_key("n1", &["cluster", "expel", &bad]);
+    let doubtful = cluster.run_with_key("n1", &["node", "expel", &bad]);
     let said = String::from_utf8_lossy(&doubtful.stderr).into_owned();
     assert!(!doubtful.status.success() && said.contains(&good) && said.contains("--keep"), "{said}");
-    let expelled = cluster.run_with_key("n1", &["cluster", "expel", &bad, "--keep", &good]);
+    let expelled = cluster.run_with_key("n1", &["node", "expel", &bad, "--keep", &good]);
     assert!(expelled.status.success(), "{expelled:?}");
     let left = ids();
     assert!(left.len() == 18 && left.contains(&good) && !left.contains(&bad), "{left:?}");
     // The cluster key has admitted the kept node meanwhile, so the command does not ask about it again.
     let last = NodeId([1; 16]).to_string();
-    assert!(cluster.run_with_key("n1", &["cluster", "expel", &last]).status.success());
+    assert!(cluster.run_with_key("n1", &["node", "expel", &last]).status.success());
 }
 
 #[test]
 fn joining_requires_the_link_secret() {
-    let (mut cluster, secret) = (Cluster::with_first_node(), symbolon(&["cluster", "secret"]).stdout);
+    let (mut cluster, secret) = (Cluster::with_first_node(), symbolon(&["node", "secret"]).stdout);
     cluster.running.clear();
     cluster.enable_link("n1", &secret);
     cluster.serve("n1", None);
@@ -615,7 +615,7 @@ fn a_node_that_is_made_to_join_never_begins_a_cluster_of_its_own() {
 #[test]
 fn single_node_warns_of_a_late_invitation_and_cannot_leave() {
     let mut cluster = Cluster::with_first_node();
-    let left = symbolon(&["--config", &cluster.config("n1"), "cluster", "leave"]);
+    let left = symbolon(&["--config", &cluster.config("n1"), "node", "leave"]);
     assert!(String::from_utf8_lossy(&left.stderr).contains("the last member cannot leave"), "{left:?}");
     assert_eq!(cluster.members("n1"), ["n1"]);
 
@@ -669,7 +669,7 @@ fn expelled_node_rejects_requests_and_is_listed_as_expelled() {
         cluster.add_member(name, "n1");
     }
     cluster.wait_until("all know all", |cluster| cluster.members("n2") == ["n1", "n2", "n3"]);
-    let expelled = cluster.run_with_key("n1", &["cluster", "expel", "n3", "--keep", "n2"]);
+    let expelled = cluster.run_with_key("n1", &["node", "expel", "n3", "--keep", "n2"]);
     let said = String::from_utf8_lossy(&expelled.stdout).into_owned();
     assert!(expelled.status.success() && said.contains("from your load balancer"), "{expelled:?}");
     let state = |cluster: &Cluster, of: &str, asked: &str| {
@@ -681,13 +681,13 @@ fn expelled_node_rejects_requests_and_is_listed_as_expelled() {
     };
     // The command of n3 asks n3 itself.
     cluster.wait_until("n3 is not ready", |cluster| state(cluster, "n3", "n3").contains("not_a_member"));
-    assert_eq!(state(&cluster, "n3", "n1"), "\"put out\"");
-    let listed = symbolon(&["--config", &cluster.config("n1"), "cluster", "list"]);
+    assert_eq!(state(&cluster, "n3", "n1"), "\"expelled\"");
+    let listed = symbolon(&["--config", &cluster.config("n1"), "node", "list"]);
     assert!(String::from_utf8_lossy(&listed.stdout).contains("expelled"), "{listed:?}");
     assert_eq!(cluster.members("n1"), ["n1", "n2"], "programs read the members alone");
 
-    let again = cluster.run_with_key("n1", &["cluster", "expel", "n3"]);
+    let again = cluster.run_with_key("n1", &["node", "expel", "n3"]);
     assert!(String::from_utf8_lossy(&again.stderr).contains("has already been expelled"), "{again:?}");
-    let stolen = cluster.run_with_key("n1", &["cluster", "expel", "n3", "--compromised"]);
+    let stolen = cluster.run_with_key("n1", &["node", "expel", "n3", "--compromised"]);
     assert!(stolen.status.success(), "{stolen:?}");
 }

@@ -110,7 +110,7 @@ fn a_command_waits_for_a_node_that_has_only_just_begun() {
             stream.write_all((head + body).as_bytes()).expect("it listens");
         }
     });
-    let invited = symbolon(&["--config", &config, "cluster", "invite"]);
+    let invited = symbolon(&["--config", &config, "node", "invite"]);
     assert_eq!(String::from_utf8_lossy(&invited.stdout), "a string\n", "{invited:?}");
     node.join().expect("all requests were received");
 }

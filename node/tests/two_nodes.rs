@@ -35,7 +35,7 @@ impl NodePair {
         pair.cluster.add_node(arguments);
         pair.serve(0);
         pair.run(0, &["user", "add", "eva"]);
-        pair.run(0, &["group", "join", "admins", "eva"]);
+        pair.run(0, &["group", "add-member", "admins", "eva"]);
         pair.sign_in().await;
         pair
     }

@@ -48,7 +48,7 @@ const COVERAGE_EXEMPTIONS: &[(&str, &str)] = &[
     ("route /api/admin/members/statements POST", "membership steps reach it, and the gate's clusters are fixed"),
     ("route /ui/nodes/{id}/expel GET", "membership changes use the API"),
     ("route /ui/nodes/invit*", "membership changes use the API"),
-    ("route /api/admin/keys/cluster PUT", "an older name of /api/admin/keys/wrapping"),
+    ("route /api/admin/keys/cluster PUT", "the same as /api/admin/keys/wrapping"),
     ("route /ui/advanced/keys/*", "not covered: replacing and withdrawing keys in the console"),
     ("route /ui/conflicts POST", "the gate's clusters are not partitioned"),
     ("route /ui/overview/reviewed POST", "the gate's clusters are not restored"),

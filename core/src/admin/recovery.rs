@@ -1,6 +1,6 @@
 //! Recovery requests for a node whose database was lost or restored, and that no peer has confirmed yet. An operator
 //! can accept the database, end the wait for peers, report a rollback, or clear a conflict with a clone. This module
-//! also authenticates `cluster bootstrap` on a node that has not imported its users file yet.
+//! also authenticates `node bootstrap` on a node that has not imported its users file yet.
 
 use std::borrow::Cow;
 
@@ -190,7 +190,7 @@ pub(super) fn refuse_stale_no_op<T>(
     Outcome::answer(Err(Refusal::invalid("database", problem)))
 }
 
-/// The state on which the requests of `cluster bootstrap` are authenticated. On a joining node it also contains the
+/// The state on which the requests of `node bootstrap` are authenticated. On a joining node it also contains the
 /// administrators of the users file; they are never stored or replicated. On any other node it is `state` itself.
 pub fn bootstrap_view(state: &View) -> Cow<'_, View> {
     if state.own_recovery_mark() != Some(RecoveryMark::Joining) {

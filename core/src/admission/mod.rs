@@ -35,8 +35,8 @@ impl Standing {
         match self {
             Standing::Member => "member",
             Standing::Left => "left",
-            Standing::PutOut => "put_out",
-            Standing::Stranger => "stranger",
+            Standing::PutOut => "expelled",
+            Standing::Stranger => "unknown",
         }
     }
 }

@@ -16,11 +16,7 @@ pub struct MemberList {
     /// The nodes that left.
     pub left: Vec<Member>,
     /// The nodes that were expelled.
-    #[schemars(with = "Vec<Member>")]
-    pub expelled: Option<Vec<Member>>,
-    /// The former name of `expelled`.
-    #[schemars(with = "Vec<Member>")]
-    pub put_out: Option<Vec<Member>>,
+    pub expelled: Vec<Member>,
     /// Running nodes that the responding node rejects, because a former member invited them without its knowledge.
     /// Their names and addresses are unverified.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -46,11 +42,8 @@ pub struct Member {
     /// Whether the node is currently a member.
     pub member: bool,
     /// The membership status.
-    #[schemars(with = "String", extend("enum" = ["member", "left", "expelled", "unknown"]))]
-    pub status: Option<String>,
-    /// The membership status, with the former names for its values.
-    #[schemars(with = "String", extend("enum" = ["member", "left", "put_out", "stranger"]))]
-    pub standing: Option<String>,
+    #[schemars(extend("enum" = ["member", "left", "expelled", "unknown"]))]
+    pub status: String,
     /// Whether overviews still show the node.
     #[schemars(with = "bool")]
     pub listed: Option<bool>,

@@ -52,11 +52,8 @@ pub struct NodeStatus {
     #[schemars(with = "bool")]
     pub owns_issuer: Option<bool>,
     /// The membership status.
-    #[schemars(with = "String", extend("enum" = ["member", "left", "expelled", "unknown"]))]
-    pub status: Option<String>,
-    /// The membership status, with the former names for its values.
-    #[schemars(with = "String", extend("enum" = ["member", "left", "put_out", "stranger"]))]
-    pub standing: Option<String>,
+    #[schemars(extend("enum" = ["member", "left", "expelled", "unknown"]))]
+    pub status: String,
     /// The readiness of the responding node, or `null` for other nodes.
     #[serde(deserialize_with = "Option::deserialize")]
     pub ready: Option<Readiness>,

@@ -1,4 +1,4 @@
-//! Checks that responses of older and newer nodes decode, and that incomplete responses do not.
+//! Checks that responses with unknown fields and values decode, and that incomplete responses do not.
 
 use serde::de::DeserializeOwned;
 use serde_json::{Value, from_value, json};
@@ -6,37 +6,10 @@ use symbolon_api::clients::ClientResponse;
 use symbolon_api::members::MemberList;
 use symbolon_api::nodes::Peer;
 use symbolon_api::receipt::Receipt;
-use symbolon_api::statistics::Statistics;
-use symbolon_api::status::ClusterStatus;
 use symbolon_api::users::UserBody;
 
 fn decode_error<T: DeserializeOwned>(body: Value) -> String {
     from_value::<T>(body).err().expect("the body is invalid").to_string()
-}
-
-#[test]
-fn responses_of_release_12eaf8d_decode() {
-    let ready = json!({ "ready": true, "reasons": [], "alarms": [], "version": "0.1.0" });
-    let node = json!({
-        "node_id": "01", "name": "n1", "address": "https://n1", "self": true, "standing": "member", "ready": ready,
-        "peer": null,
-    });
-    let status: ClusterStatus = from_value(json!({ "now": 1.5, "nodes": [node] })).expect("a status");
-    assert_eq!((status.issuer, status.nodes[0].owns_issuer), (None, None));
-
-    let member = json!({
-        "node_id": "01", "name": "n1", "address": null, "self": false, "member": false, "standing": "put_out",
-        "listed": true, "brought_in_by": ["cluster key"], "by_cluster_key": true,
-    });
-    let members = json!({ "cluster_key": null, "members": [], "left": [], "put_out": [member] });
-    let members: MemberList = from_value(members).expect("a member list");
-    assert!(members.expelled.is_none() && members.put_out.expect("a list")[0].status.is_none());
-
-    let statistics = json!({
-        "node_id": "01", "crdt_generation": 1, "counts": { "users": 1 }, "peers": { "configured": 0, "discovered": 0 },
-        "kem_enrolled": true, "gossip_signing_enrolled": true, "digest": "ab",
-    });
-    assert_eq!(from_value::<Statistics>(statistics).expect("statistics").unconfirmed, None);
 }
 
 #[test]
@@ -52,7 +25,7 @@ fn client_with_unknown_fields_and_values_round_trips() {
 fn missing_required_field_fails_even_if_nullable() {
     assert!(decode_error::<Receipt>(json!({ "changed": true, "held_by": [], "peers": 2 })).contains("`concern_met`"));
     assert!(
-        decode_error::<MemberList>(json!({ "members": [], "left": [], "put_out": [] })).contains("`cluster_key`")
+        decode_error::<MemberList>(json!({ "members": [], "left": [], "expelled": [] })).contains("`cluster_key`")
     );
 }
 

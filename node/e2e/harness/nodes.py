@@ -147,7 +147,7 @@ def form_cluster(nodes: list[Node], binary: Path, issuer: str = "") -> None:
         subprocess.run([binary, "init", node.home, *listen], check=True, capture_output=True, env=node.environment)
     first.start(binary)
     for node in others:
-        invitation = re.search(r"(?:http://)?127\.0\.0\.1:\d+/\S+", first.run(binary, "cluster", "invite"))
+        invitation = re.search(r"(?:http://)?127\.0\.0\.1:\d+/\S+", first.run(binary, "node", "invite"))
         assert invitation, "no invitation was printed"
         node.start(binary, "--join", invitation[0])
 

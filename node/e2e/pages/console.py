@@ -6,7 +6,7 @@ from scenes import scene
 
 def administer(person, path):
     """Opens a page of the console as an administrator, who signs in on the way."""
-    person.node.run("group", "join", "admins", person.name)
+    person.node.run("group", "add-member", "admins", person.name)
     person.open(path)
     person.give_password()
 

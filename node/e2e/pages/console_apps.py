@@ -10,7 +10,7 @@ from stage import PASSWORD, Person
 
 
 def become_administrator(stage, person):
-    stage.node.run("group", "join", "admins", person.name)
+    stage.node.run("group", "add-member", "admins", person.name)
 
 
 @scene("see who is signed in at an app, and end it")

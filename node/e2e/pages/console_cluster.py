@@ -15,7 +15,7 @@ LIVELY = {"GOSSIP__INTERVAL_MS": "200", "GOSSIP__HEARTBEAT_MS": "1000"}
 
 def administer(person, path):
     """Opens a page of the console as an administrator, who signs in on the way."""
-    person.node.run("group", "join", "admins", person.name)
+    person.node.run("group", "add-member", "admins", person.name)
     person.open(path)
     person.give_password()
 

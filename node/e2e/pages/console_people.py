@@ -187,7 +187,7 @@ def help_somebody(stage, person):
     node = person.node = stage.begin_node(person.name, {"USERS__HELPER_GROUP": "helpdesk"})
     node.run("group", "add", "helpdesk")
     node.run("user", "add", person.name, text=PASSWORD + "\n")
-    node.run("group", "join", "helpdesk", person.name)
+    node.run("group", "add-member", "helpdesk", person.name)
     node.run("user", "add", "eva", "name=Eva <b>Morel</b>", "email=eva@example.org", "phone_number=+49 69 1234", text=PASSWORD + "\n")
     person.open("/")
     person.give_password()

@@ -212,7 +212,7 @@ def cluster_settings(stage: Stage, person: Person) -> None:
     accept(visitor(stage, fourth, "tom"), invite(admin, post, "tom"))
 
     # The policy also applies to an administrator who is appointed later.
-    fourth.run("group", "join", "admins", "eva")
+    fourth.run("group", "add-member", "admins", "eva")
     eva = visitor(stage, fourth, "eva")
     eva.open("/ui/settings")
     eva.give_password()
@@ -300,7 +300,7 @@ def app_logo(stage: Stage, person: Person) -> None:
 def app_passwords(stage: Stage, person: Person) -> None:
     person.node = node = stage.begin_node(f"passwords-{person.name}")
     node.run("user", "add", person.name, text=PASSWORD + "\n")
-    node.run("group", "join", "admins", person.name)
+    node.run("group", "add-member", "admins", person.name)
     person.sign_in()
     expect(person.page.locator("#app-passwords")).to_have_count(0)
     node.run("app", "add", "mail", "ldap=true")
@@ -402,7 +402,7 @@ def withdrawals(stage: Stage, person: Person) -> None:
     person.node = node = stage.begin_node("withdrawals")
     for name in (person.name, "ben", "eva"):
         node.run("user", "add", name, text=PASSWORD + "\n")
-    node.run("group", "join", "admins", "ben")
+    node.run("group", "add-member", "admins", "ben")
     node.run("token", "create", "deploy", "--role", "admin", "--owner", "ben")
     link = node.run("invitation", "create", "Drivers", "--uses", "3")["link"]
     administer(person, "/ui/settings/tokens")
@@ -428,7 +428,7 @@ def withdrawals(stage: Stage, person: Person) -> None:
     eva.look("invitation-closed")
 
     node.run("group", "set", "finance", "description=Accounting")
-    node.run("group", "join", "finance", "eva")
+    node.run("group", "add-member", "finance", "eva")
     node.run("settings", "set", "policies", "two_factor_groups=finance", "two_factor_grace_days=0")
     eva.open("/ui/account")
     eva.give_password()

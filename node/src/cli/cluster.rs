@@ -1,4 +1,4 @@
-//! `symbolon cluster`: joins running nodes into one cluster. It only calls their HTTP API, as an administrator could
+//! `symbolon node bootstrap`: joins running nodes into one cluster. It only calls their HTTP API, as an administrator could
 //! with curl.
 
 use std::collections::BTreeSet;

@@ -62,7 +62,7 @@ enum Command {
         dir: Option<PathBuf>,
     },
     /// Manage cluster membership: invite, list and expel nodes.
-    #[command(subcommand, name = "node", alias = "cluster")]
+    #[command(subcommand, name = "node")]
     Cluster(cluster::ClusterCommand),
     /// Back up the local node to a file. Safe while the node is running.
     Backup(backup::BackupArgs),

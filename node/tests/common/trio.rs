@@ -15,10 +15,10 @@ pub struct TestCluster {
     pub nodes: Vec<NodeProcess>,
 }
 
-/// Runs `cluster bootstrap` on these nodes as alice.
+/// Runs `node bootstrap` on these nodes as alice.
 pub fn bootstrap_as_alice(nodes: &[&NodeProcess]) -> Output {
     let (ca, origins) = (nodes[0].ca(), Vec::from_iter(nodes.iter().map(|node| node.origin())));
-    let mut arguments = vec!["cluster", "bootstrap", "--user", "alice", "--ca", &ca];
+    let mut arguments = vec!["node", "bootstrap", "--user", "alice", "--ca", &ca];
     arguments.extend(origins.iter().map(String::as_str));
     run_with_input(&arguments, "alice123\n")
 }

@@ -190,8 +190,6 @@ impl Metrics {
     /// Sets the gauge for the expiry time of the certificate that callers see.
     pub fn set_certificate_expiry(&self, at: Wall) {
         self.set_gauge("symbolon_certificate_expiry_timestamp_seconds", at.seconds() as f64);
-        // The released name.
-        self.set_gauge("symbolon_certificate_expires_seconds", at.seconds() as f64);
     }
 
     /// Sets the metrics of the ACME client. The counts of orders are totals since the start.

@@ -25,7 +25,7 @@ use symbolon_server::recipes::protocols::{METADATA_FIELD, protocol_from_fields};
 /// The fields that can be set for a new client beside its profile.
 pub(super) const CREDENTIAL_FIELDS: [&str; 2] = ["client_id", "client_secret"];
 
-/// `symbolon client`, the former name of `symbolon app`.
+/// `symbolon client`, which manages OAuth clients without recipes.
 #[derive(Subcommand)]
 pub(in crate::cli) enum ClientCommand {
     /// Register a client, and print its ID and secret. The secret is shown only once.

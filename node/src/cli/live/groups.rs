@@ -58,7 +58,7 @@ pub(in crate::cli) enum GroupCommand {
         wait: WaitArgs,
     },
     /// Add users to a group.
-    #[command(name = "add-member", alias = "join")]
+    #[command(name = "add-member")]
     Join {
         #[command(flatten)]
         members: MemberArgs,
@@ -66,7 +66,7 @@ pub(in crate::cli) enum GroupCommand {
         promotion: PromotionArgs,
     },
     /// Remove users from a group.
-    #[command(name = "remove-member", alias = "leave")]
+    #[command(name = "remove-member")]
     Leave(MemberArgs),
     /// Show or change the groups that confer roles on all nodes.
     Roles {

@@ -23,7 +23,7 @@ impl IssuerWarning {
         Some(IssuerWarning {
             issuer: show::printable(status.issuer.as_ref()?),
             node: show::printable(&node.name),
-            has_peers: status.nodes.iter().filter(|node| node.standing.as_deref() == Some("member")).count() > 1,
+            has_peers: status.nodes.iter().filter(|node| node.status == "member").count() > 1,
         })
     }
 

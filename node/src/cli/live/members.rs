@@ -535,18 +535,10 @@ async fn send_statements(node: &RemoteNode, signed: Vec<String>, wait: &WaitArgs
 
 impl Membership {
     async fn read(node: &RemoteNode) -> Result<Membership, Failure> {
-        let MemberList { members, left, put_out, rejected, cluster_key, statement_time_ms, .. } =
+        let MemberList { members, left, expelled, rejected, cluster_key, statement_time_ms, .. } =
             node.get("/api/admin/members").await?;
         let (time, has_dates) = (statement_time_ms.map_or_else(now, Wall), statement_time_ms.is_some());
-        Ok(Membership {
-            members,
-            departed: left,
-            expelled: put_out.unwrap_or_default(),
-            rejected,
-            cluster_key,
-            time,
-            has_dates,
-        })
+        Ok(Membership { members, departed: left, expelled, rejected, cluster_key, time, has_dates })
     }
 
     fn sign_expulsion(
@@ -571,19 +563,18 @@ impl Membership {
     fn show(&self) -> Result<(), Failure> {
         let gone = self.departed.iter().chain(&self.expelled).filter(|node| node.listed == Some(true));
         let row = |node: &Member| {
-            let standing = match node.standing.as_deref() {
-                Some("put_out") => "expelled",
+            let status = match node.status.as_str() {
+                "expelled" => "expelled",
                 _ if self.find_rejected(&node.node_id).is_some() => "rejected",
-                None if node.member => "member",
-                Some("stranger") | None => "not a member",
-                Some(standing) => standing,
+                "unknown" => "not a member",
+                status => status,
             };
-            json!(Member { standing: Some(standing.to_owned()), ..node.clone() })
+            json!(Member { status: status.to_owned(), ..node.clone() })
         };
         let members = self.members.iter().filter(|member| self.find_rejected(&member.node_id).is_none());
         let rows: Vec<Value> = members.chain(&self.rejected).chain(gone).map(row).collect();
         let by = column("admitted by", "brought_in_by");
-        show::table(&[field("name"), field("node_id"), field("address"), column("state", "standing"), by], &rows)
+        show::table(&[field("name"), field("node_id"), field("address"), column("state", "status"), by], &rows)
     }
 
     /// Asks the operator for the cluster key.

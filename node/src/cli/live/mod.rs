@@ -120,7 +120,7 @@ pub(super) enum LiveCommand {
     /// Manage API tokens for scripts and pipelines.
     ///
     /// To use a token, set the environment variable SYMBOLON_TOKEN and pass --url to any command.
-    #[command(subcommand, alias = "api-token")]
+    #[command(subcommand)]
     Token(api_tokens::TokenCommand),
     /// List the SCIM sources that provision users here, and create their tokens.
     ///

@@ -248,9 +248,9 @@ async fn fetch_status(
     let mut rows = Vec::new();
     for one in &status.nodes {
         let peer = one.peer.as_ref();
-        let former = match one.standing.as_deref() {
-            Some("put_out") => Some(ReadinessSummary::from_state("put out", Health::Expelled)),
-            Some("left") => Some(ReadinessSummary::from_state("left", Health::Left)),
+        let former = match one.status.as_str() {
+            "expelled" => Some(ReadinessSummary::from_state("expelled", Health::Expelled)),
+            "left" => Some(ReadinessSummary::from_state("left", Health::Left)),
             _ => None,
         };
         // A former member is not asked, since another node may have its address by now.
@@ -455,7 +455,7 @@ mod tests {
     }
 
     #[test]
-    fn the_table_names_each_problem_once_and_json_keeps_the_released_state() {
+    fn the_table_names_each_problem_once_and_json_lists_them_in_the_state() {
         for (reasons, alarms, is_behind, table, state, health) in [
             ("", "", false, "Healthy", "ready", "healthy"),
             ("", "", true, "Syncing", "ready", "syncing"),

@@ -180,13 +180,13 @@ pub(in crate::cli) struct ProfileFlags {
     #[arg(long)]
     email_verified: bool,
     /// The display name. Same as name=TEXT.
-    #[arg(long = "name", alias = "display-name", value_name = "TEXT")]
+    #[arg(long = "name", value_name = "TEXT")]
     display_name: Option<String>,
     /// The given name. Same as given_name=TEXT.
-    #[arg(long, alias = "first-name", value_name = "TEXT")]
+    #[arg(long, value_name = "TEXT")]
     given_name: Option<String>,
     /// The family name. Same as family_name=TEXT.
-    #[arg(long, alias = "last-name", value_name = "TEXT")]
+    #[arg(long, value_name = "TEXT")]
     family_name: Option<String>,
 }
 

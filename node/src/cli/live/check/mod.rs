@@ -37,7 +37,7 @@ pub(in crate::cli) enum CheckCommand {
     ///
     /// A test user signs in to a test app, with each step sent to a different node. Every node must then reject the
     /// revoked tokens.
-    #[command(name = "sign-in", alias = "golden", after_help = EXIT_CODES)]
+    #[command(name = "sign-in", after_help = EXIT_CODES)]
     Golden {
         #[command(flatten)]
         which: NodeSelection,

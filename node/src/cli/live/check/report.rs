@@ -13,25 +13,6 @@ use crate::cli::{Failure, print};
 
 /// The label of a report line that applies to all nodes.
 const ALL_NODES_LABEL: &str = "each";
-/// Steps whose name in the JSON report differs from their label, as (label, name). Scripts match the names.
-const JSON_NAMES: [(&str, &str); 16] = [
-    ("presents a valid certificate", "shows a certificate that apps take"),
-    ("reports the cluster's issuer URL", "names the issuer"),
-    ("creates a test user, scope and client", "takes up a test user, a scope and a client"),
-    ("creates a test scope and client", "takes up a scope and a test client"),
-    ("accepts the authorization request", "asks who comes from the app"),
-    ("signs the user in", "signs the person in"),
-    ("issues an authorization code", "gives the app a code"),
-    ("exchanges the code for tokens", "takes the code for tokens"),
-    ("publishes the ID token's signing key", "has the key of the ID token"),
-    ("returns the user's claims", "tells the app who it is"),
-    ("reports the token as active", "calls the token active"),
-    ("rejects the revoked token", "refuses the revoked token"),
-    ("shows the sign-out page", "asks whether to sign out"),
-    ("signs the user out", "signs the person out"),
-    ("rejects the refresh token", "refuses to refresh the token"),
-    ("deletes the test objects", "removes them again"),
-];
 
 pub(super) struct CheckReport {
     json: bool,
@@ -82,9 +63,7 @@ impl CheckReport {
     /// Reports that a step passed at a node, or failed with `problem`.
     pub(super) fn record_step(&self, node: &CheckedNode, label: &str, elapsed: Duration, problem: Option<&str>) {
         let ms = elapsed.as_millis();
-        self.steps
-            .borrow_mut()
-            .push(json!({ "node": node.name, "step": json_name(label), "ms": ms, "problem": problem }));
+        self.steps.borrow_mut().push(json!({ "node": node.name, "step": label, "ms": ms, "problem": problem }));
         if let Some(problem) = problem {
             self.print_line(&self.format_line("FAILED", elapsed, &node.name, &format!("{label}: {problem}")));
             return;
@@ -145,11 +124,6 @@ impl CheckReport {
         all.insert("steps".into(), self.steps.into_inner().into());
         show::json(&Value::Object(all)).and(outcome)
     }
-}
-
-/// The name of a step in the JSON report.
-fn json_name(label: &str) -> &str {
-    JSON_NAMES.into_iter().find(|(known, _)| *known == label).map_or(label, |(_, name)| name)
 }
 
 /// The error that names the node and the step at which a check failed.

@@ -120,7 +120,7 @@ impl Environment {
         let Some(issuer) = status.issuer else {
             return Err(Failure::Failed(format!("{} does not report its issuer URL: upgrade it", node.origin)));
         };
-        let members = status.nodes.into_iter().filter(|it| it.standing.as_deref() == Some("member"));
+        let members = status.nodes.into_iter().filter(|it| it.status == "member");
         let members =
             members.map(|it| Member { name: it.name, address: it.address, is_self: it.is_self && config.is_some() });
 

@@ -50,12 +50,8 @@ pub(super) fn routes() -> Routes {
         )
         .put(set_wrapping_key, Requirement::ADMINISTRATORS, adds("Adds a wrapping key: 32 bytes in base64url."))
         .at("/api/admin/keys/cluster")
-        .get(list_wrapping_keys, Requirement::VIEW, lists("The former name of `GET /api/admin/keys/wrapping`."))
-        .put(
-            set_wrapping_key,
-            Requirement::ADMINISTRATORS,
-            adds("The former name of `PUT /api/admin/keys/wrapping`."),
-        )
+        .get(list_wrapping_keys, Requirement::VIEW, lists("Equivalent to `GET /api/admin/keys/wrapping`."))
+        .put(set_wrapping_key, Requirement::ADMINISTRATORS, adds("Equivalent to `PUT /api/admin/keys/wrapping`."))
         .at("/api/admin/keys/{kid}")
         .delete(
             withdraw_signing_key,

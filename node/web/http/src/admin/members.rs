@@ -17,7 +17,7 @@ use symbolon_core::admin::{
     FoundCluster, Invite, Leave, LeaveOutcome, ListedInvitation, RevokeNodeInvitation, SubmitStatements,
     node_invitations,
 };
-use symbolon_core::admission::{self, Standing};
+use symbolon_core::admission;
 use symbolon_core::config::Config;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::request::{Actor, Context, Decision, Receipt, WorkResults};
@@ -173,8 +173,7 @@ async fn list(State(app): State<Arc<App>>, _: Admin) -> axum::Json<Value> {
         address: view.nodes.get(&node).map(|record| record.address.to_string()),
         is_self: node == own,
         member: roster.is_member(node),
-        status: Some(membership_status(admission::standing(&view, node)).to_owned()),
-        standing: Some(admission::standing(&view, node).name().to_owned()),
+        status: admission::standing(&view, node).name().to_owned(),
         listed: Some(admission::is_listed(&view, node, app.now())),
         brought_in_by: inviters(node),
         by_cluster_key: roster.is_admitted_by_cluster_key(node),
@@ -193,22 +192,10 @@ async fn list(State(app): State<Arc<App>>, _: Admin) -> axum::Json<Value> {
         cluster_key: roster.key().map(|key| URL_SAFE_NO_PAD.encode(key)),
         members: roster.members().chain(roster.orphaned()).map(member).collect(),
         left: roster.departed_nodes().map(member).collect(),
-        expelled: Some(expelled.clone()),
-        // `put_out` is the former name of `expelled`, which existing API clients may still read.
-        put_out: Some(expelled),
+        expelled,
         rejected: view.readiness.rejected_invitees.iter().map(rejected).collect(),
         statement_time_ms: Some(app.now().max(roster.last_reset()).0),
     })
-}
-
-/// The value of the JSON field `status`. The older field `standing` has other names for the last two.
-pub(super) fn membership_status(standing: Standing) -> &'static str {
-    match standing {
-        Standing::Member => "member",
-        Standing::Left => "left",
-        Standing::PutOut => "expelled",
-        Standing::Stranger => "unknown",
-    }
 }
 
 /// Whether the node would leave now.

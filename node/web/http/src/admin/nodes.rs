@@ -16,7 +16,6 @@ use symbolon_core::crdt::NodeId;
 use symbolon_core::state::{Membership, View};
 
 use super::apply_change;
-use super::members::membership_status;
 use super::recovery::PeerIntroducer;
 use super::routing::Routes;
 use crate::admin::issuer_url;
@@ -99,8 +98,7 @@ async fn status(State(app): State<Arc<App>>, _: Admin) -> Response {
                 address: address.unwrap_or(&view.config.address).to_owned(),
                 is_self: id == own,
                 owns_issuer: Some(issuer_node == Some(id)),
-                status: Some(membership_status(admission::standing(&view, id)).to_owned()),
-                standing: Some(admission::standing(&view, id).name().to_owned()),
+                status: admission::standing(&view, id).name().to_owned(),
                 ready: (id == own).then(|| ops::readiness(&app)),
                 peer: stats.as_ref().and_then(|stats| stats.peers.get(&id)).map(gossip::peer_status),
             }

@@ -1,4 +1,4 @@
-//! The routes that recover a node's database, and the authentication of `cluster bootstrap` on a joining node.
+//! The routes that recover a node's database, and the authentication of `node bootstrap` on a joining node.
 
 use std::sync::Arc;
 

@@ -127,7 +127,7 @@ impl SignInContext<'_> {
         let request = LogIn { username: username.to_owned(), password };
         let result = match self.session_kind {
             SessionKind::ApiClient | SessionKind::Tokens => {
-                // `cluster bootstrap` signs in through the API, before a joining node has imported its users file.
+                // `node bootstrap` signs in through the API, before a joining node has imported its users file.
                 self.check_credential(&user, DuringBootstrap(request), None).await
             }
             SessionKind::Browser | SessionKind::Persistent => self.check_credential(&user, request, None).await,
