@@ -194,10 +194,6 @@ impl fmt::Display for SuspiciousChar {
     }
 }
 
-// Released names.
-#[doc(hidden)]
-pub use self::SuspiciousChar as Suspect;
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -11,8 +11,6 @@ pub mod apps;
 pub mod characters;
 mod codec;
 mod compact;
-#[rustfmt::skip]
-mod compat;
 pub mod config;
 pub mod crdt;
 pub mod crypto;
@@ -40,7 +38,3 @@ pub mod wire;
 
 /// Whether this is a `dev` build. Other crates cannot detect that, because only the core has debug assertions.
 pub const IS_DEV_BUILD: bool = cfg!(debug_assertions);
-
-// Released names.
-#[doc(hidden)]
-pub use self::request as ask;

@@ -152,7 +152,3 @@ impl QueryParty<'_> {
         if packet.incarnation < latest { Err(Reject::Superseded) } else { Ok((peer.node, packet)) }
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::MAX_QUERY_BYTES as MAX_QUESTION_BYTES;

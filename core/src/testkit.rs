@@ -102,9 +102,3 @@ pub fn disk_with_pins(peers: impl IntoIterator<Item = PeerInfo>) -> Disk {
     };
     peers.into_iter().map(row).collect_tree()
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    disk_after_loss as after_loss, disk_rows as rows, disk_with_pins as pins, peer_info as peer, perform_work as work,
-};

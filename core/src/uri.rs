@@ -236,10 +236,6 @@ fn is_scheme(scheme: &str) -> bool {
         && bytes.all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'-' | b'.'))
 }
 
-// Released names.
-#[doc(hidden)]
-pub use self::{is_loopback_or_private_scheme as is_on_this_machine, normalize_url as normalized};
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -116,7 +116,6 @@ mod policies;
 mod provisioning_leavers;
 mod provisioning_sender;
 mod provisioning_tracker;
-mod released_names;
 mod renames;
 mod replica_admission;
 mod replica_arbiter;

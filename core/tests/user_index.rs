@@ -99,7 +99,6 @@ impl Fixture {
                 );
             }
         }
-        assert_eq!(*index.group_sizes(&self.world.view), self.world.view.group_sizes());
     }
 }
 

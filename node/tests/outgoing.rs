@@ -84,7 +84,7 @@ fn fetcher(ca: Option<&Path>, allows_private: bool, variables: &[(&str, &str)]) 
 }
 
 async fn can_fetch(fetcher: &Fetcher, source: UrlSource, url: &str) -> bool {
-    let fetched = fetcher.document_for(source, url.to_owned(), Duration::from_secs(600)).await;
+    let fetched = fetcher.document(source, url.to_owned(), Duration::from_secs(600)).await;
     matches!(fetched, WorkResult::Fetched { text: Some(_), .. })
 }
 
@@ -105,7 +105,7 @@ async fn cached_documents_outlast_an_outage_unless_the_caller_needs_a_recent_cop
     let fetcher = fetcher(None, false, &[]);
     let calls = async |call| matches!(fetcher.call_upstream(call).await, WorkResult::Called { text: Some(_), .. });
     assert!(can_fetch(&fetcher, Administrator, &url).await && calls(UpstreamRequest::read(&url)).await);
-    let recent = fetcher.document_for(Administrator, url.clone(), Duration::ZERO).await;
+    let recent = fetcher.document(Administrator, url.clone(), Duration::ZERO).await;
     assert!(matches!(recent, WorkResult::Fetched { text: None, is_fresh: true, .. }));
     assert!(can_fetch(&fetcher, Administrator, &url).await);
     tokio::time::sleep(Duration::from_secs(1)).await;
@@ -123,7 +123,7 @@ async fn private_addresses_are_reached_for_administrators_and_by_option() {
         // The administrator's document is cached first, and must not be served for the other source.
         for (source, is_reached) in [(Administrator, true), (SelfRegistered, allows_private)] {
             assert_eq!(can_fetch(&fetcher, source, &url).await, is_reached, "{source:?}");
-            assert_eq!(fetcher.send_logout_token_for(source, &url, "token").await, is_reached, "{source:?}");
+            assert_eq!(fetcher.send_logout_token(source, &url, "token").await, is_reached, "{source:?}");
             let heads = server.take_requests();
             assert_eq!(heads.len(), if is_reached { 2 } else { 0 }, "{source:?}");
             assert!(heads.iter().all(|head| head.contains("\r\nuser-agent: Symbolon/")), "{heads:?}");
@@ -236,7 +236,7 @@ async fn unreadable_bodies_matter_only_for_successful_documents() {
         for body in ["x".repeat(LENGTH), "truncated".to_owned()] {
             let response = format!("HTTP/1.1 {status} Status\r\ncontent-length: {LENGTH}\r\n\r\n{body}");
             let url = format!("http://{}/", canned_server(response).await);
-            let is_finished = fetcher.send_logout_token_for(Administrator, &url, "token").await;
+            let is_finished = fetcher.send_logout_token(Administrator, &url, "token").await;
             assert_eq!(is_finished, is_logout_finished, "{status} {}", body.len());
             let reported = fetcher.send("GET", &url, None).await.ok().map(|(status, _)| status.as_u16());
             assert_eq!(reported, (status != 200).then_some(status), "{status} {}", body.len());

@@ -9,8 +9,6 @@ pub mod bench;
 pub mod checks;
 pub mod cli;
 pub mod client;
-#[rustfmt::skip]
-mod compat;
 pub mod coverage;
 pub mod environment;
 pub mod generators;
@@ -31,10 +29,3 @@ pub mod scripts;
 mod shrink;
 pub mod simulation;
 pub mod workload;
-
-#[doc(hidden)]
-pub use scripts as errands;
-
-// Released names.
-#[doc(hidden)]
-pub use self::{modes as worlds, mutant_search as hunt};

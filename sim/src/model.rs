@@ -181,10 +181,3 @@ impl Op {
 pub(crate) fn has_deletion_marker(view: &View, key: &CellId) -> bool {
     view.cells.get(key).is_some_and(Cell::is_live) && view.value(key.collection, &key.id).is_none()
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    IntrospectionResult as Judgement, LogicalClient as ClientMeaning, LogicalOutcome as Sense,
-    LogicalState as Meaning, ReferenceModel as Model,
-};

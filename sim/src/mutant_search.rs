@@ -66,7 +66,3 @@ impl Detection {
         shrink_with(&self.plan, bound, |plan| mutant_failure(&mutant.simulation(), plan))
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{Detection as Catch, SearchOutcome as Hunt, find_mutant as hunt};

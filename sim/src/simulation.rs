@@ -378,7 +378,3 @@ pub fn build_info() -> Build {
         lock: lock[..SHORT_HASH_LEN].to_owned(),
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{SimulationMode as World, build_info as build};

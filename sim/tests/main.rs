@@ -31,7 +31,6 @@ mod readable_timelines;
 mod recording;
 mod recording_live;
 mod recording_scenario;
-mod released_paths;
 mod run_command;
 mod scenario_seeds;
 mod scripts;

@@ -237,14 +237,3 @@ fn plans_of_open_bugs_still_fail() {
         assert_eq!(failure.check, check, "{name}");
     }
 }
-
-#[test]
-fn released_scenario_names_still_open() {
-    let root = root().join("scenarios");
-    let entries = [root.join("regressions"), root].into_iter().flat_map(|dir| std::fs::read_dir(dir).unwrap());
-    let links: Vec<_> = entries.map(|entry| entry.unwrap().path()).filter(|path| path.is_symlink()).collect();
-    assert_eq!(links.len(), 33);
-    for link in links {
-        assert!(link.is_file(), "{} is a broken link", link.display());
-    }
-}

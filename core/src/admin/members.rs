@@ -161,19 +161,6 @@ impl Decision for FoundCluster {
     }
 }
 
-/// Returns the inviter and expiry time of each invitation that is still usable, according to this node's state.
-pub fn open_invitations(state: &View, now: Wall) -> Vec<(NodeId, Wall)> {
-    let Some(key) = state.roster.key() else { return Vec::new() };
-    let all = EntryId::new(EntryKind::INVITATION, [0; 16])..=EntryId::new(EntryKind::INVITATION, [0xff; 16]);
-    let open = state.entries.range(all).filter(|(id, _)| state.roster.invited_node(id.id).is_none());
-    let created = open.filter_map(|(id, _)| {
-        let statement = Statement::from_bytes(state.entries.get(id)?.bytes())?;
-        let is_ended = state.is_revoked_by_acceptance(&statement);
-        (!is_ended).then_some((statement.author(key)?, statement.made.after(INVITATION_TTL)))
-    });
-    created.filter(|(_, until)| *until > now).collect()
-}
-
 /// How many invitations of this member can still be used.
 fn count_invitations(on: &Context<'_>, key: &PublicPoint, member: &PublicPoint) -> usize {
     let all = EntryId::new(EntryKind::INVITATION, [0; 16])..=EntryId::new(EntryKind::INVITATION, [0xff; 16]);

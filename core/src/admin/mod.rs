@@ -70,7 +70,7 @@ pub use keys::{RotateSigningKey, SetWrappingKey, WithdrawSigningKey};
 pub use logos::{RemoveAppLogo, SetAppLogo};
 pub use members::{
     FoundCluster, Invitation, Invite, Join, Leave, LeaveOutcome, SubmitStatements, fingerprint, join_message,
-    open_invitations, welcome_message,
+    welcome_message,
 };
 pub use node_invitations::{ListedInvitation, RevokeNodeInvitation, node_invitations};
 pub use nodes::{PeerInfo, PinPeer, SharedClusterSettings};
@@ -186,13 +186,3 @@ fn merge_patch(target: &mut Value, patch: &Value) {
         }
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    AccessExplanation as Verdict, ClientOptions as Given, CreateClientWithOptions as CreateGiven,
-    ExplainAccess as Why, FoundCluster as Found, LeaveOutcome as Departure, NewClientCredentials as Created,
-    PutItem as PutPlain, RecoveryReview as Review, RegistrationAction as Manage, RemoveItem as RemovePlain,
-    RevokeEverything as EndEverything, SharedClusterSettings as Terms, SubmitStatements as TellRoster,
-    import_users_file as take_up, join_message as joining, welcome_message as welcoming,
-};

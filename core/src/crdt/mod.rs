@@ -30,7 +30,3 @@ pub use fault::DeltaFault;
 pub use load::{DigestBuilder, StoreLoader};
 pub use store::DottedStore;
 pub use vector::VersionVector;
-
-// Released names.
-#[doc(hidden)]
-pub use self::{ArrivalCursor as Cursor, DeltaCut as Cut, DigestBuilder as Tally, StoreLoader as Loading};

@@ -135,7 +135,3 @@ impl fmt::Debug for Crypto {
         f.write_str("Crypto")
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::Es256Only as Es256Alone;

@@ -39,11 +39,3 @@ pub use stats::{PeerStats, Stats, joint};
 /// The id of an exchange that this replica opened with a peer. The replica chooses it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ExchangeId(pub u64);
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    AbortedTransfer as BrokenOff, BATCHED_PUSH_DELAY as UNHURRIED, IncomingDelta as Staging,
-    IncomingMessage as Incoming, LocalState as Local, OpenRound as Flight, PartOutcome as Taken,
-    PeerDigests as Comparison, ReceivedData as Heard, ReceivedDelta as Complete, SentSummary as Sent,
-};

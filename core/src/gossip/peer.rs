@@ -12,7 +12,7 @@ use super::knowledge::PeerKnowledge;
 use super::one_way::LinkDirections;
 use super::probe::ProbeState;
 use super::reachability::Reachability;
-use crate::config::{MAX_FRAMES_OF_PEER, MAX_PART_CELLS};
+use crate::config::MAX_PART_CELLS;
 use crate::crdt::{ArrivalCursor, Digest, Incarnation, MAX_SEQ, NodeId, ReplicaId, VersionVector};
 use crate::gossip::ExchangeId;
 use crate::mutants::{Mutant, enforce, mutate, perform};
@@ -267,11 +267,6 @@ impl Peer {
     /// unconfirmed.
     pub fn has_confirmed(&self, since: Tick) -> bool {
         self.confirmed_at.is_some_and(|at| at >= since)
-    }
-
-    /// Returns true if more of the peer's frames wait for their replies than an honest peer would send.
-    pub fn has_too_many_requests(&self) -> bool {
-        self.has_pending_requests(MAX_FRAMES_OF_PEER)
     }
 
     /// Returns true if at least `count` of the peer's requests wait for their replies.

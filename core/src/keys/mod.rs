@@ -12,7 +12,3 @@ use crate::state::MAX_ACCESS_TTL_S;
 /// The upper limit on an access token's lifetime, regardless of client settings and configuration. It bounds how long
 /// a retired key must stay published.
 pub const MAX_ACCESS_TTL: Duration = Duration::from_secs(MAX_ACCESS_TTL_S as u64);
-
-// Released names.
-#[doc(hidden)]
-pub use self::jwk_members as members;

@@ -313,9 +313,3 @@ impl fmt::Debug for OwnKey {
         f.debug_struct("OwnKey").field("published", &self.published).finish_non_exhaustive()
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    RotationContext as Surroundings, active_key as signing, due_steps as advance, plan_rotation as rotate,
-};

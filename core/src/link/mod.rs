@@ -17,11 +17,3 @@ pub use handshake::{AuthenticatedPeer, HandshakeParty, Initiator};
 pub use redial::{MAX_BACKOFF, reconnect_delay};
 pub use request::{HEADER_BYTES, RequestProof, RequestTarget, UNKNOWN_RECIPIENT, VerifiedRequest};
 pub use secret::{InvalidSecret, MIN_SECRET_BYTES, Secret, SecretMode, SecretProof, Secrets};
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    AuthenticatedPeer as Met, HandshakeParty as Party, HandshakeStatus as Status, InvalidSecret as SecretFlaw,
-    MAX_BACKOFF as MAX_PAUSE, RequestProof as Asked, RequestTarget as Place, SecretMode as Mode,
-    UNKNOWN_RECIPIENT as NO_NAME, VerifiedRequest as Admitted, reconnect_delay as pause,
-};

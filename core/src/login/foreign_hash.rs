@@ -244,7 +244,3 @@ impl std::fmt::Debug for ForeignHash {
         f.debug_struct("ForeignHash").field("scheme", &self.scheme).finish_non_exhaustive()
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{HashScheme as Scheme, imported_password_scheme as scheme_of};

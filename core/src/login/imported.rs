@@ -299,11 +299,3 @@ impl std::fmt::Debug for SourceTotp<'_> {
         f.write_str("SourceTotp")
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    ImportedPasskeys as Passkeys, ImportedSubjects as Subjects, check_cluster_support as check_members,
-    derive_subjects as subjects, import_authenticator as authenticator, import_passkeys as passkeys,
-    needs_import_capability as needs_capability,
-};

@@ -80,19 +80,3 @@ pub use session::{OpenLinkSession, OpenSession, Session, SessionFault};
 pub use session_list::AddToSessionList;
 pub(crate) use site_session::{SiteBinding, SiteSession, SiteSessionFault};
 pub use upstream::{ExternalIdentity, LinkUpstream, LogInFromUpstream, MAX_LINKED_ACCOUNTS, UpstreamFault};
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    AddToSessionList as ListSession, AuthenticatorSetup as SetUpStarted, BeginPasskeyLogin as AskForPasskey,
-    BeginPasskeyRegistration as NewPasskey, ConfirmAuthenticator as NewAuthenticator,
-    DisableSecondFactor as StopSecondFactor, EnrolmentResult as Enrolled, EnrolmentStatus as Enrolling,
-    ExternalIdentity as Vouched, FactorToEnrol as FirstFactor, FirstFactorResult as Passed,
-    IsDirectoryAccountInactive as HasEnded, IssueBrowserSession as KeepInBrowser, IssuedSession as LoggedIn,
-    LinkInfo as Opened, LinkUpstream as TieUpstream, MAX_LINKED_ACCOUNTS as MAX_ACCOUNTS,
-    MayAutoStartKerberos as MayNegotiate, PasswordWeakness as Weakness, PlainRecoveryCodes as Codes,
-    RecheckOutcome as Rechecked, RenewedSession as Renewed, RequestedResetLink as Forgotten,
-    SecondFactorOptions as Awaited, SetPasswordByLink as UseLink, TRUSTED_BROWSER_TTL_MS as TRUST_TTL_MS,
-    UnlinkUpstream as UntieUpstream, VerifySecondFactor as ShowSecondFactor, audit_client_id as client_in_trail,
-    audit_user_name as name_in_trail, complete_first_factor as admit,
-};

@@ -94,7 +94,3 @@ fn signing_input(request: &Request<'_>, proof: &OperatorProof) -> Vec<u8> {
     }
     [DOMAIN_SEPARATOR, &request.node, &proof.signed.0.to_be_bytes(), &proof.nonce, &hash.finalize()].concat()
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::VALIDITY_WINDOW_MS as WINDOW_MS;

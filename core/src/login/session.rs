@@ -44,8 +44,6 @@ pub mod amr {
     pub const LINK: &str = "link";
     /// More than one factor.
     pub const MFA: &str = "mfa";
-    #[doc(hidden)]
-    pub use self::MFA as SEVERAL;
 }
 
 /// Distinguishes a revocation from other faults, which [`SessionFault::Void`] does only in its text.
@@ -440,7 +438,3 @@ impl std::fmt::Debug for OpenSession {
         f.write_str("OpenSession")
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::issue_session as seal;

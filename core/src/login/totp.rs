@@ -70,7 +70,3 @@ fn code_at_step(key: &TotpKey, step: u64) -> String {
     };
     format!("{:0width$}", number % 10_u32.pow(key.digits.into()), width = usize::from(key.digits))
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{TIME_STEP_S as STEP_S, hotp_value as number};

@@ -259,7 +259,3 @@ impl std::fmt::Debug for PublicKeyCredential {
         f.write_str("PublicKeyCredential")
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{AuthenticatorResponse as Response, PublicKeyCredential as Answer};

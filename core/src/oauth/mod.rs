@@ -46,8 +46,6 @@ mod userinfo;
 mod verify;
 
 pub use app_logout::{AppLogoutSchedule, LogoutFailure, SendAppLogout};
-#[doc(hidden)]
-pub use authorize::AccessDenied as Turned;
 pub(crate) use authorize::SamlHandover;
 pub(crate) use authorize::SiteAttempt;
 pub use authorize::{
@@ -92,16 +90,3 @@ pub use upstream::{
 };
 pub use userinfo::{BearerError, UserInfo, UserInfoReply};
 pub use verify::{PresentedToken, SignatureCache, TokenError, VerifiedToken, verify};
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    ClaimRequest as ClaimWish, ClientRequest as Presentation, ConsentPrompt as Asking,
-    DecideDeviceRequest as AnswerDevice, DpopError as BadProof, DpopProof as KeyProof,
-    FindDeviceRequest as FindDevice, GrantConsent as Allow, GrantedTokens as Issued, LogoutOutcome as Leaving,
-    ParResponse as Pushed, PendingDeviceInfo as WaitingDevice, PresentedToken as Presented,
-    RevokeConsent as TakeBack, SendLogoutTokens as NotifyApps, SignatureCache as Proof,
-    StartUpstreamSignIn as LeaveFor, TokenError as Flaw, UpstreamCallback as ComeBack,
-    UpstreamCallbackResult as Returned, UpstreamRedirect as Left, pkce_challenge as challenge,
-    sanitize_realm as quotable,
-};

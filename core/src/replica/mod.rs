@@ -171,10 +171,3 @@ impl Replica {
         self.out.push(Effect::Note(fact));
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    ClusterKeyError as Doubt, DecodedRow as Content, RecoveredRows as Recovered, StoreCheck as Audit,
-    StoreVerifier as Auditor, resolve_cluster_key as cluster_key,
-};

@@ -89,7 +89,3 @@ pub(super) mod text {
         String::deserialize(deserializer).map(Arc::from)
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{RecordedEvent as What, RecordingHeader as Head, RecordingLine as Line};

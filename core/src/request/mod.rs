@@ -346,11 +346,3 @@ pub fn try_from_view<Q: Question>(question: &Q, state: &View, now: Now, crypto: 
         Outcome::Done { .. } | Outcome::Missing(..) | Outcome::Work(_) => None,
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    AnyResponse as AnyAnswer, AuditDetails as Details, DecisionResult as Decided, DirectoryQuery as Inquiry,
-    DirectoryResponse as Attested, EarlyExit as Stop, RequiredAcks as Holders, UpstreamRequest as Call,
-    WorkResult as Worked, WorkResults as Known, downcast_answer as typed, try_from_view as at_once,
-};

@@ -98,22 +98,11 @@ impl Change {
         Change::CutOff(subject.entry())
     }
 
-    /// Revokes all sessions, tokens, consents and app passwords of a user.
-    pub fn end_all_of(user: &str, state: &View) -> Vec<Change> {
-        Change::revoke(Revocation::User(user), state)
-    }
-
     /// Revokes a user's app passwords for one app or for all, including those that this node has not received. `None`
     /// if this build has no app passwords.
     pub fn end_app_passwords(user: &str, client: Option<&str>, state: &View) -> Option<Change> {
         let value = if client.is_some() { status::denied_value() } else { state.app_passwords_mark(user) };
         state.supports(Capability::APP_PASSWORDS).then(|| Change::Put(AppPassword::mark_cell(user, client), value))
-    }
-
-    /// Revokes the API tokens and node invitations that depend on a user, and releases the tokens that were transferred
-    /// from the user to another owner.
-    pub fn end_api_tokens_of(user: &str, state: &View, now: Wall) -> Vec<Change> {
-        Change::revoke(Revocation::Delegations(user, now), state)
     }
 
     /// Writes the cluster's mark, which revokes all API tokens, including those that this node has not received. `None`

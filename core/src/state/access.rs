@@ -308,11 +308,6 @@ impl View {
         Ok(())
     }
 
-    /// Returns an app in `audience` that the user may not use, if there is one.
-    pub fn denied_audience(&self, user: &str, sub: Sub, audience: &[impl AsRef<str>]) -> Option<&str> {
-        self.denied_audience_after(user, sub, audience, self.requires_two_factors(user))
-    }
-
     /// Like [`View::denied_audience`], with `is_mfa` as in [`View::may_use_after`].
     pub fn denied_audience_after(
         &self,

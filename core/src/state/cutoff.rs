@@ -155,12 +155,6 @@ impl View {
         all.any(|names| names.0.iter().any(|(_, number)| Hlc(number).wall() > issued))
     }
 
-    /// Adds the last cutoff that this node wrote for a user to `known`. So a user who ended all their other sessions
-    /// keeps the current session.
-    pub fn knowing_own_cutoff(&self, user: &str, known: &KnownCutoffs) -> KnownCutoffs {
-        self.with_own_cutoffs(user, known, u64::MAX)
-    }
-
     /// Like [`View::knowing_own_cutoff`], without the cutoffs whose numbers are greater than `last`.
     pub(crate) fn with_own_cutoffs(&self, user: &str, known: &KnownCutoffs, last: u64) -> KnownCutoffs {
         let own = ReplicaId { node: self.identity.node, incarnation: self.identity.incarnation };

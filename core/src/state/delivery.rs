@@ -103,12 +103,6 @@ impl View {
         self.get::<DeliveryRecord>(&destination.id())?.failure.as_ref()
     }
 
-    /// Whether only current peers recorded a destination's failure.
-    pub fn is_peer_failure(&self, destination: &Destination) -> bool {
-        self.live_writes(DeliveryRecord::COLLECTION, &destination.id())
-            .all(|dot| self.pinned.contains_key(&dot.replica.node))
-    }
-
     /// Whether only these nodes recorded a destination's failure.
     pub fn is_failure_of(&self, destination: &Destination, nodes: &[NodeId]) -> bool {
         self.live_writes(DeliveryRecord::COLLECTION, &destination.id()).all(|dot| nodes.contains(&dot.replica.node))

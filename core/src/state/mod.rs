@@ -224,21 +224,3 @@ pub use webhooks::{
     WEBHOOK_EVENTS, WebhookAttempt, WebhookLog, WebhookOptions, WebhookProgress, check_event_pattern,
 };
 pub use wrapping::{WrappingKey, WrappingKeyId, WrappingKeyMeta, WrappingKeys};
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    DataKey as Thing, DenialReason as Barred, MAX_LISTED_PER_USER as MAX_LISTED, MissingData as Wanted,
-    PreviousSecret as FormerSecret, RESTRICTING_COLLECTIONS as RESTRICTIONS, RefreshRotation as Rotation,
-    RefreshTokenListing as AppLine, SiteLookupError as SiteFault, StatementKind as Word,
-    SubjectOwnership as SubjectUse, list_entry_expiry as listed_until,
-};
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    COLLECTIONS as TABLE, CollectionInfo as Kind, CollectionValue as Member, CrudCollection as Plain,
-    CrudOperations as PlainKind, CustomClaims as OwnClaims, CutoffSubject as Subject, CutoffVector as Names,
-    RecoveryMark as Unconfirmed, ReplayStatus as Seen, UserIndex as PeopleIndex, UserNameIndex as Aliases,
-    UserRange as PeopleSlice, UsersFileMarker as Origin, list_entry_id as list_of,
-};

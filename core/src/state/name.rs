@@ -140,7 +140,3 @@ pub(crate) fn is_invisible(char: char) -> bool {
         _ => char.is_control() && !char.is_whitespace(),
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{display_form as spelled, normalize_name as form, normalize_password as password_form};

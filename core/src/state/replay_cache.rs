@@ -49,12 +49,6 @@ impl ReplayCache {
         used.by_expiry.insert((until, id));
         ReplayStatus::First
     }
-
-    /// The released name of [`ReplayCache::check_and_insert`].
-    #[doc(hidden)]
-    pub fn show(&self, id: [u8; 16], until: Wall, now: Wall) -> ReplayStatus {
-        self.check_and_insert(id, until, now)
-    }
 }
 
 #[cfg(test)]

@@ -32,32 +32,21 @@ const SIGNATURE_CONTEXT: &[u8] = b"symbolon/roster/v1\0";
 /// What a statement asserts about its subject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum StatementKind {
-    #[doc(hidden)]
+    /// The subject is a member. The author is the cluster key, or any member.
     #[n(0)]
-    In,
-    #[doc(hidden)]
+    Admit,
+    /// The subject has left or is expelled, permanently. The author is the cluster key, or the node itself.
     #[n(1)]
-    Out,
+    Remove,
     /// The author is about to leave, and asks another member to vouch for the subject.
     #[n(2)]
     TakeOver,
-    #[doc(hidden)]
+    /// All earlier statements stop counting. The author is the cluster key, which then vouches for all members again.
     #[n(3)]
-    Anew,
+    Reset,
     /// The owner of the key with this id may join once. The author is a member.
     #[n(4)]
     Invites,
-}
-
-// The released names remain the variants, because `use` cannot import an associated constant.
-#[allow(non_upper_case_globals)]
-impl StatementKind {
-    /// The subject is a member. The author is the cluster key, or any member.
-    pub const Admit: StatementKind = StatementKind::In;
-    /// The subject has left or is expelled, permanently. The author is the cluster key, or the node itself.
-    pub const Remove: StatementKind = StatementKind::Out;
-    /// All earlier statements stop counting. The author is the cluster key, which then vouches for all members again.
-    pub const Reset: StatementKind = StatementKind::Anew;
 }
 
 /// A signed statement about a node.

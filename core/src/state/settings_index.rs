@@ -89,16 +89,6 @@ impl View {
         siblings.filter_map(|sibling| sibling.value.read()).collect()
     }
 
-    /// The cluster's logo, whether or not this node overrides the section `pages`.
-    pub fn site_logo(&self) -> Option<&SiteLogo> {
-        self.site_image(SiteLogo::ID)
-    }
-
-    /// Like [`View::site_logo`], for dark mode.
-    pub fn dark_site_logo(&self) -> Option<&SiteLogo> {
-        self.site_image(SiteLogo::DARK_ID)
-    }
-
     pub(crate) fn site_image(&self, id: &str) -> Option<&SiteLogo> {
         let id = mutate!(DarkLogoIgnored, id, { if id == SiteLogo::DARK_ID { SiteLogo::ID } else { id } });
         self.section(&SectionName::Pages).and_then(|_| self.get(id))

@@ -53,7 +53,3 @@ pub(super) fn needs_former_subjects(value: &Value) -> bool {
 pub(super) fn is_denial(value: &Value) -> bool {
     value.raw() != REINSTATED
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{denied_value as denied, reinstated_value as reinstated};

@@ -175,7 +175,3 @@ fn check_host(rest: &str) -> Result<(), &'static str> {
         _ => Ok(()),
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::is_loopback_or_private_scheme as is_on_this_machine;

@@ -3,7 +3,6 @@
 //!
 //! The index is not stored, and replicas do not need it. Its owner updates it with each new view while it is in use.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::member_index::MemberIndex;
@@ -73,12 +72,6 @@ impl UserIndex {
     /// The keys of the groups in whose names a word may begin with this text, in order.
     pub fn candidate_groups(&self, typed: &str) -> Vec<Arc<str>> {
         self.groups.search(&[normalize_name(typed)]).keys_after("").collect()
-    }
-
-    /// The same as [`View::group_sizes`]. [`View::membership_count`] is faster.
-    #[doc(hidden)]
-    pub fn group_sizes(&mut self, view: &View) -> Arc<BTreeMap<Arc<str>, usize>> {
-        Arc::new(view.group_sizes())
     }
 }
 

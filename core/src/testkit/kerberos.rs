@@ -56,7 +56,3 @@ fn der_element(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
     let [high, low] = u16::try_from(contents.len()).expect("a token is shorter than 64 KiB").to_be_bytes();
     [&[tag, 0x82, high, low], &contents[..]].concat()
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::TokenFraming as Wrapping;

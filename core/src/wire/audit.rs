@@ -135,7 +135,3 @@ pub fn key(at: Wall, number: usize) -> Vec<u8> {
 pub fn key_time(key: &[u8]) -> Option<Wall> {
     Some(Wall(u64::from_be_bytes(key.get(..8)?.try_into().ok()?)))
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::key_time as written;

@@ -69,10 +69,6 @@ fn read_claim(d: &mut Decoder<'_>, fields: usize) -> Result<CodeClaim, WireFault
     Ok(CodeClaim { grant: GrantId(read_byte_array(d)?), redemption: read_byte_array(d)? })
 }
 
-// Released names.
-#[doc(hidden)]
-pub use self::{decode_response as decode_answer, encode_response as encode_answer};
-
 #[cfg(test)]
 mod tests {
     use super::*;

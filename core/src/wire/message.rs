@@ -649,11 +649,3 @@ fn read_epoch(d: &mut Decoder<'_>) -> Result<(Span, Digest), WireFault> {
     expect_array_len(d, 3)?;
     Ok(((d.u8()?, Epoch(d.u64()?)), Digest(read_byte_array(d)?)))
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    DeltaPart as Part, WireEntry as Arrival, decode_wrapping_key_request as decode_wrapping_question,
-    decode_wrapping_key_response as decode_wrapping_answer, encode_wrapping_key_request as encode_wrapping_question,
-    encode_wrapping_key_response as encode_wrapping_answer,
-};

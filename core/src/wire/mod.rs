@@ -24,7 +24,3 @@ pub mod upgrade;
 
 pub use crate::codec::WireFault;
 pub use cell::cell_size;
-
-// Released names.
-#[doc(hidden)]
-pub use self::upgrade as former;

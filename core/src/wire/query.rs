@@ -70,10 +70,3 @@ fn decode_versioned<T>(
     };
     decode_with(bytes, read_all).map_err(|_| Reject::Malformed)
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    decode_request as decode_question, decode_response as decode_answer, encode_request as encode_question,
-    encode_response as encode_answer,
-};

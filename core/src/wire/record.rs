@@ -317,7 +317,3 @@ fn read_key(
     };
     Ok(public.map(|public| PublishedKey { kid, public, published, stage }))
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::peek_node_id as subject;

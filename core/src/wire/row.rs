@@ -377,12 +377,3 @@ fn decode_versioned<'b, T>(
         }
     })
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    MetaRow as Meta, encode_cell as cell, encode_encrypted_cell as sealed_cell, encode_entry as entry,
-    encode_mark as mark, encode_meta as meta, encode_pinned as pinned, encode_record as record,
-    encode_statement as statement, jws_secret_key as further_secret_key, previous_record_key as former_key,
-    read_encrypted_cell as read_sealed_cell, row_version as version,
-};

@@ -54,10 +54,3 @@ pub fn upgrade_revocation(key: &[u8], value: &[u8]) -> Result<(Vec<u8>, Vec<u8>)
     })?;
     Ok((entry_key(entry_id), encode_entry(expiry, &EntryValue::default())))
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    PREVIOUS_VERSION as FORMER, has_previous_version as is_former, upgrade_revocation as revocation,
-    upgrade_value as value,
-};

@@ -11,8 +11,6 @@
 //!
 //! Types that contain a secret do not implement `Debug`. The doc comments of fields appear in the OpenAPI document.
 
-#[rustfmt::skip]
-mod compat;
 pub mod access;
 pub mod api_tokens;
 pub mod app_passwords;

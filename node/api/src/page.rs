@@ -19,7 +19,3 @@ pub trait PageItem {
     /// The ID by which the collection is sorted, for [`Pagination::after`].
     fn id(&self) -> &str;
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::PageItem as Listed;

@@ -187,10 +187,6 @@ pub fn client_network(address: IpAddr) -> IpAddr {
     }
 }
 
-// Released names.
-#[doc(hidden)]
-pub use self::{PROXY_UNKNOWN_HEADER as NOBODY_BEHIND, TrustedProxies as Callers, parse_proxy_header as named};
-
 #[cfg(test)]
 mod tests {
     use hyper::header::HeaderValue;

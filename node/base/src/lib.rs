@@ -8,8 +8,6 @@ pub mod backup;
 pub mod callers;
 pub mod certificate;
 pub mod cluster;
-#[rustfmt::skip]
-mod compat;
 pub mod config;
 pub mod crypto;
 pub mod directory;

@@ -81,10 +81,3 @@ pub fn describe_write_error(dir: &Path, path: &Path, problem: &io::Error) -> Str
         dir.display()
     )
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    GROUP_AND_OTHERS_WRITE as SHARED_WRITE, OTHERS_BITS as OTHERS, RestrictOutcome as Restriction,
-    restrict_permissions as restrict,
-};

@@ -70,7 +70,3 @@ fn now_s() -> i64 {
     let now = std::time::UNIX_EPOCH.elapsed().map_or(0, |elapsed| elapsed.as_secs());
     i64::try_from(now).unwrap_or(jiff::Timestamp::MAX.as_second())
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{InputFile as File, ParseResult as Parsed, ParsedExport as Source, note_at as note};

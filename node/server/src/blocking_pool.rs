@@ -86,7 +86,7 @@ impl BlockingPool for WorkerPool {
         if let Work::Tell { app, address, text, signer, source } = work {
             let fetcher = self.fetcher.clone();
             return Box::pin(async move {
-                let delivered = fetcher.send_logout_token_for(source, &address, &signer.sign(text)).await;
+                let delivered = fetcher.send_logout_token(source, &address, &signer.sign(text)).await;
                 Some(WorkResult::Told { app, heard: delivered })
             });
         }
@@ -96,7 +96,7 @@ impl BlockingPool for WorkerPool {
         }
         if let Work::Fetch { address, max_age, source } = work {
             let fetcher = self.fetcher.clone();
-            return Box::pin(async move { Some(fetcher.document_for(source, address, max_age).await) });
+            return Box::pin(async move { Some(fetcher.document(source, address, max_age).await) });
         }
         if let Work::GenerateRsaKey = work {
             return Box::pin(generate_rsa_key(self.crypto.clone()));
@@ -152,7 +152,3 @@ fn run_password_work(work: Work, crypto: &Crypto) -> Option<WorkResult> {
         Work::Settle(_) | Work::Arbitrate(_) | Work::GenerateRsaKey => None,
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::WorkerPool as Threads;

@@ -348,7 +348,3 @@ fn reply_to_peer(waiter: Option<ResponseChannel>, outcome: Result<Vec<u8>, Rejec
         to.send(outcome).ok();
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::ExitReason as End;

@@ -510,10 +510,3 @@ impl JoinResponse {
         self.file.write(&path)
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    JoinResponse as Welcome, JoinTransport as Transport, JoiningNode as Newcomer, inviter_origin as member,
-    parse_invitation as read, remove_invitation as forget_invitation, stored_invitation as kept_invitation,
-};

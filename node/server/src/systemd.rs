@@ -127,7 +127,3 @@ pub fn reaches_socket(listen: SocketAddr, socket: SocketAddr) -> bool {
     let ip_matches = socket.ip().is_unspecified() || socket.ip().to_canonical() == listen.ip().to_canonical();
     listen.port() == socket.port() && (ip_matches || listen.ip().is_unspecified())
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{ServiceManager as Manager, reaches_socket as leads_to, take_activated_socket as socket};

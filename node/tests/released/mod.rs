@@ -7,10 +7,6 @@
 
 mod migration;
 mod names;
-#[macro_use]
-mod public_paths;
-mod rust_paths;
-mod server_paths;
 mod stores;
 
 use std::os::unix::fs::PermissionsExt;

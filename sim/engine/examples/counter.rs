@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::process::ExitCode;
 
 use serde::{Deserialize, Serialize};
-use symbolon_engine::cluster::{Check, Effect, Event, Machine, Simulation, System};
+use symbolon_engine::cluster::{Check, Effect, Event, Machine, Request, Simulation, System};
 use symbolon_engine::{Bug, KeyedRng, cli};
 
 /// How often a node sends its counts to the other nodes.
@@ -124,11 +124,13 @@ struct SumCheck {
 }
 
 impl Check<Counter> for SumCheck {
-    fn asked(&mut self, CounterRequest::Add(count): &CounterRequest) {
+    fn on_request(&mut self, request: &Request<CounterRequest>) {
+        let CounterRequest::Add(count) = &request.call;
         self.requested += count;
     }
 
-    fn answered(&mut self, CounterRequest::Add(count): &CounterRequest, (): &()) -> Result<(), String> {
+    fn on_response(&mut self, request: &Request<CounterRequest>, _at_ms: u64, (): &()) -> Result<(), String> {
+        let CounterRequest::Add(count) = &request.call;
         self.acknowledged += count;
         Ok(())
     }

@@ -79,7 +79,3 @@ fn build_comparison(search: &BranchSearchResult) -> Comparison<'_> {
     let passing = run.verdict.history.as_deref().map(|history| (history, &run.details));
     Comparison { summary, deleted, passing, is_previous: false }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::render_page as page;

@@ -42,7 +42,3 @@ impl<E> EventQueue<E> {
         Some((at_ms, self.slots[slot].take().expect("what is due has its place")))
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::EventQueue as Agenda;

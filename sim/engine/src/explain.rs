@@ -119,7 +119,3 @@ impl Explanation {
         near.map(|(index, _)| index).filter(|index| !hidden.contains(index)).collect()
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{ExplainBudget as Effort, Explanation as Explained, ReseedPoint as Point};

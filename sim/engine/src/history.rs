@@ -299,11 +299,3 @@ impl ReplicatedItem {
         is_stored
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    DeliveryOutcome as Fate, HistoryEvent as Kind, HistoryPosition as Moment, HistoryWriter as Scribe,
-    Index as Place, ItemEvent as Holding, LossReason as Loss, MAX_ENTRIES as MOST, MessagePurpose as Cargo,
-    MessageSummary as Carried, ReplicatedItem as Item, RunDetails as Details, Severity as Weight,
-};

@@ -7,8 +7,6 @@
 mod branch;
 pub mod cli;
 pub mod cluster;
-#[rustfmt::skip]
-mod compat;
 pub mod debugger;
 pub mod event_queue;
 pub mod explain;
@@ -32,14 +30,3 @@ pub use failure::Failure;
 pub use rng::KeyedRng;
 pub use span::{ClockShift, Span};
 pub use world::{Bug, Build, Inspection, Plan, Reseed, RunMode, TraceStep, Verdict, WorkCounts, World};
-
-// Released names. Unlike a type alias, a re-export also allows `use How::Told`.
-#[doc(hidden)]
-pub use self::{KeyedRng as Chance, RunMode as How};
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    ClockShift as Shift, TraceStep as Step, WorkCounts as Counts, event_queue as agenda, mutant_search as hunt,
-    seed_runner as fleet,
-};

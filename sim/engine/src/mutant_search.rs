@@ -59,10 +59,3 @@ pub fn thread_cpu_time() -> Duration {
     let cpu = clock_gettime(ClockId::ThreadCPUTime);
     Duration::new(cpu.tv_sec as u64, cpu.tv_nsec as u32)
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    Detection as Catch, SearchOutcome as Hunt, find_mutant as hunt, mutant_failure as noticed,
-    thread_cpu_time as spent,
-};

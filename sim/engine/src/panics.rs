@@ -60,10 +60,6 @@ fn install_hook() {
     });
 }
 
-// Released names.
-#[doc(hidden)]
-pub use self::{take_first_panic as take, without_panic_output as quietly};
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -3,7 +3,7 @@
 
 /// A stateless source of random numbers. The same key always produces the same values; derive another key with
 /// [`KeyedRng::at`].
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub struct KeyedRng(u64);
 
 impl KeyedRng {
@@ -40,13 +40,6 @@ impl KeyedRng {
     /// Returns true with probability `rate` / 1000.
     pub fn permille(self, rate: u64) -> bool {
         self.below(1000) < rate
-    }
-}
-
-/// Prints the released type name, because traces hash the `Debug` output of a system's states, calls and messages.
-impl std::fmt::Debug for KeyedRng {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_tuple("Chance").field(&self.0).finish()
     }
 }
 

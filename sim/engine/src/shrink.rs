@@ -329,7 +329,3 @@ impl FailureSignature {
             && other.words.is_subset(&self.words)
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{ShrinkLimits as Bound, ShrinkResult as Shrunk};

@@ -294,7 +294,3 @@ async fn measure_cluster(config: &BenchConfig, spread: bool, idle: bool) -> Resu
     cluster.stop_all().await?;
     Ok(figures)
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{BaselineArgs as Bare, BenchOptions as Bench, serve_baseline as bare};

@@ -308,11 +308,3 @@ impl Checks {
         self.failure.as_ref()
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    CallLog as Log, Detectability as Shows, DiskContinuity as Continuity, ForgedChange as Lie, IdleTraffic as Calm,
-    KindSet as Kinds, LinkSecretState as Entrusted, LoggedCall as Logged, MintedToken as Minted, PeerChannel as Way,
-    RunEnd as End, describe_differences as differing, scans_frames as scans,
-};

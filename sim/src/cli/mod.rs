@@ -138,7 +138,3 @@ pub fn main() -> ExitCode {
     };
     to_exit_code("symbolon-sim", done)
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::CommandStatus as Ended;

@@ -186,12 +186,6 @@ impl Api {
         self.send_json(admin, Method::POST, "/api/admin/users", body).await.map(drop)
     }
 
-    /// Adds a user whose password was hashed before.
-    pub async fn add_hashed_user(&self, admin: &Session, user: &str, hash: &str) -> Result<()> {
-        let body = json!({ "username": user, "password_hash": hash });
-        self.send_json(admin, Method::POST, "/api/admin/users", body).await.map(drop)
-    }
-
     /// Sets the node's wrapping key through the admin API.
     pub async fn set_cluster_key(&self, admin: &Session, key: &[u8; 32]) -> Result<()> {
         let body = json!({ "key": URL_SAFE_NO_PAD.encode(key) });
@@ -389,10 +383,3 @@ impl GossipStats {
         }
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    FRAME_CONTENT_TYPE as FRAME, SYNC_PATH as SYNC, StatusError as Refused, basic_auth_header as basic,
-    path_segment as segment,
-};

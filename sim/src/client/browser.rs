@@ -129,7 +129,3 @@ pub(crate) fn query_string(url: &str) -> &str {
 pub(crate) fn last_segment(url: &str) -> &str {
     url.rsplit('/').next().unwrap_or_default()
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{redirects_to as goes_to, text_between as between};

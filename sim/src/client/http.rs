@@ -193,10 +193,3 @@ pub async fn handshake<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(strea
     tokio::spawn(connection);
     Ok(sender)
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    ConnectFuture as Opening, HttpClient as Http, HttpConnector as Open, RequestObserver as Observer,
-    RequestSender as Sender, TimeoutError as Silence, handshake as speak,
-};

@@ -53,7 +53,3 @@ impl Random for SeededRandom {
         }
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{SeededRandom as Source, fake_crypto as crypto, fake_public_key as point};

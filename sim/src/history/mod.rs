@@ -14,11 +14,3 @@ pub use symbolon_engine::history::{
     DeliveryOutcome, Entry, History, HistoryEvent, Index, ItemEvent, LossReason, MAX_ENTRIES, Message,
     MessageSummary, ReplicatedItem, Severity, WriteOutcome,
 };
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    DeliveryOutcome as Fate, FrameDecoder as Opener, HistoryEvent as Kind, Index as Place, ItemEvent as Holding,
-    LossReason as Loss, MAX_ENTRIES as MOST, MessageSummary as Carried, NameTable as Glossary,
-    ReplicatedItem as Item, Severity as Weight,
-};

@@ -239,9 +239,3 @@ impl NameTable {
         self.subjects
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{NameTable as Glossary, cell_owner as user, stage_name as stage};
-#[doc(hidden)]
-pub use crate::model::names::describe_cell as cell;

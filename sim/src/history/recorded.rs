@@ -33,7 +33,3 @@ fn format_utc(at_ms: i64) -> String {
     let time = OffsetDateTime::from_unix_timestamp(at_ms / 1000).unwrap_or(OffsetDateTime::UNIX_EPOCH);
     format!("{} {:02}:{:02}:{:02}", time.date(), time.hour(), time.minute(), time.second())
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::describe_clock_offsets as clocks;

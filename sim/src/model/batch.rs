@@ -82,7 +82,3 @@ pub(super) fn has_received_closing(rows: &[Row], replica: ReplicaId) -> bool {
         .filter_map(|row| row::read_mark(row.value.as_deref()?).ok())
         .any(|(_, signed)| matches!(signed, Some((MAX_SEQ, _))))
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{deleted_keys as dropped, vector_updates as vector};

@@ -38,27 +38,3 @@ fn first_unsupported(plan: &Plan, mode: &str, supports: impl Fn(&StepAction) -> 
         PlanItem::Step(_) | PlanItem::Expect(_) => None,
     })
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    IssuedCredential as Issued, REDIRECT_URI as CALLBACK, RunState as Run, TraceStep as Step,
-    UnsupportedPlan as Cannot, core_mode as quick, extract_code as code_in, turmoil_mode as whole,
-};
-#[doc(hidden)]
-pub use crate::client;
-#[doc(hidden)]
-pub use crate::client::api::Session;
-#[doc(hidden)]
-pub use crate::client::{
-    ADMINS, AdminRequest as Order, BACKCHANNEL_URI as LISTENER, Call, CallResult as Heard, DeviceCall, PasswordLink,
-    PasswordLinkCall, REDIRECT_URI, authorization_query, client_request as present, extract_code,
-    poll_form as polling, redemption_form as redemption, refresh_form as refreshing,
-};
-#[doc(hidden)]
-pub use crate::runner::PlanEntryResult as Done;
-#[doc(hidden)]
-pub use crate::runner::{
-    IssuedCredential, Links, NameBindings as Names, Nodes, RunState, SimulatedCluster as Stage, StepRequest as Ask,
-    byzantine as lies, snapshot as look,
-};

@@ -271,14 +271,3 @@ impl DiskContents {
         self.rows.keys().any(|(table, key)| *table == Table::Pinned && row::is_statement_key(key))
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    DiskContents as Stored, install_cluster_key as found, node_config as config, random_bytes as bytes,
-    run_job as work,
-};
-#[doc(hidden)]
-pub use crate::environment::random_bytes;
-#[doc(hidden)]
-pub use crate::scripts::jobs::run_job;

@@ -136,7 +136,3 @@ impl FromStr for ActiveMutant {
         }
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{DetectionMethod as Noticed, DirectedScenario as Directed, MUTANTS_NOT_BUILT as NOT_BUILT};

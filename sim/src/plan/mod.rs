@@ -328,25 +328,3 @@ fn version() -> u32 {
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    CallerSettings as Callers, ClientExpectation as ClientIs, ClockShift as Shift, CodePolicy as Codes,
-    DurationRange as Range, GossipSettings as Gossip, InitialMembership as Start, IntrospectingClient as Vantage,
-    LinkSetting as Link, MAX_PLAN_ENTRIES as MAX_ACTS, NodeSelector as On, PlanEntry as Act, PlanItem as What,
-    RECONNECT_MS as MEET_MS, ScopeExpectation as ScopeIs, SessionExpectation as SessionIs, SessionLiveness as Pulse,
-    SlowMessages as Slow, StepAction as Verb, TokenActivity as Activity, TokenExpectation as TokenIs,
-    TokenSettings as Tokens, action as verb, branch_plan as branch,
-};
-#[doc(hidden)]
-pub use crate::generators::{
-    branch_plan, generate as draw, generate_candidate as draw_candidate, generate_code_redemptions as draw_codes,
-    generate_for as draw_for, generate_race_free as draw_orderly, generate_scripted as draw_everyday,
-    generate_scripted_http as draw_everyday_http, generate_with_load as draw_busy,
-    generate_with_load_for as draw_busy_for,
-};
-#[doc(hidden)]
-pub use fault_profile::FaultProfile as Weather;
-#[doc(hidden)]
-pub use symbolon_engine::Chance;

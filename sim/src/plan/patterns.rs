@@ -54,7 +54,3 @@ impl StepAction {
         }
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{PlanOrigin as Origin, unmatched_name as unmatched};

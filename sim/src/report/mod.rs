@@ -8,10 +8,3 @@ pub use coverage::CoverageReport;
 pub use record::{EntryRecord, FailureRecord, NodeRecord, RunReport, SimulationRecord};
 pub use screen::TerminalReport;
 pub use symbolon_engine::report::{out, print_note};
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    EntryRecord as ActRecord, FailureRecord as Failed, SimulationRecord as Simulated, TerminalReport as Screen,
-    print_note as remark,
-};

@@ -164,10 +164,3 @@ fn forged_message(spec: &ForgerySpec, key: &CellId, receiver_view: &View) -> Mes
         ..Message::default()
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    ForgedFrame as Sealed, ForgeryLog as Said, ForgerySpec as Claim, MemberSecrets as Member,
-    broadcast_forgery as tell_all, send_forgery as tell, unused_past_incarnation as spare_incarnation,
-};

@@ -33,14 +33,6 @@ impl ViewSnapshot<'_> {
         ViewSnapshot { now: Now { wall, ..self.now }, ..self }
     }
 
-    /// Whether the node meets all parts of an expectation that its view shows.
-    ///
-    /// # Errors
-    /// The error describes the first part of the expectation that the node does not meet.
-    pub fn satisfies(&self, expect: &Expect, run: &RunState) -> Result<(), String> {
-        self.check(expect, run).map_err(|mismatch| mismatch.describe("this node"))
-    }
-
     pub(super) fn check(&self, expect: &Expect, run: &RunState) -> Result<(), Mismatch> {
         let readiness = &self.view.readiness;
         if let Some(expected) = expect.ready {
@@ -191,7 +183,3 @@ impl LogicalState {
         state
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::ViewSnapshot as Stand;

@@ -235,11 +235,3 @@ async fn run_script(transport: Transport, script: Errand, ledger: Ledger) -> Res
     }
     Ok(caller.ledger)
 }
-
-// Released names.
-#[doc(hidden)]
-pub use crate::plan::action::ScriptUser as Who;
-
-// Released names.
-#[doc(hidden)]
-pub use self::directory_response as directory;

@@ -228,7 +228,7 @@ fn forbidden_imports(
     directory: &str,
     may_import: impl Fn(&str) -> Option<Vec<&'static str>>,
 ) -> Vec<Finding> {
-    let (mut findings, released) = (Vec::new(), released_paths(sources, directory));
+    let mut findings = Vec::new();
     for source in sources.iter().filter(|source| source.is_rust()) {
         let Some(module) = module_of(source, directory) else { continue };
         let room_of = |path: &[String]| {
@@ -245,7 +245,7 @@ fn forbidden_imports(
             [] => format!("`{room}` imports nothing of its crate"),
             some => format!("`{room}` may import {} and nothing else of its crate", some.join(", ")),
         };
-        for (line, named) in rooms_named(source, &module, &released) {
+        for (line, named) in rooms_named(source, &module) {
             let Some(target) = room_of(&named.path) else { continue };
             let known = may_import(&target).is_some();
             let wrong = match known {
@@ -332,61 +332,17 @@ struct Named {
     surely: bool,
 }
 
-/// A hidden re-export that keeps a released path. It is not an import, but code that uses it imports its target.
-struct ReleasedPath {
-    module: Vec<String>,
-    name: String,
-    target: Vec<String>,
-}
-
-fn hidden_exports(source: &Source) -> impl Iterator<Item = &str> {
-    let starts = source.code.match_indices("#[doc(hidden)]\npub use crate::");
-    starts.filter_map(|(at, _)| source.code[at..].split_inclusive(';').next())
-}
-
-fn released_paths(sources: &[Source], directory: &str) -> Vec<ReleasedPath> {
-    let mut released = Vec::new();
-    for source in sources {
-        let Some(module) = module_of(source, directory) else { continue };
-        // An alias becomes the last segment.
-        let exports = String::from_iter(hidden_exports(source)).replace(" as ", "::");
-        for (_, target) in source::paths(&exports, "crate") {
-            released.extend(target.last().cloned().map(|name| ReleasedPath { module: module.clone(), name, target }));
-        }
-    }
-    released
-}
-
-fn rooms_named(source: &Source, module: &[String], released: &[ReleasedPath]) -> Vec<(usize, Named)> {
-    let blank = |code: String, export: &str| code.replace(export, &"\n".repeat(export.matches('\n').count()));
-    let code = hidden_exports(source).fold(source.code.clone(), blank);
+fn rooms_named(source: &Source, module: &[String]) -> Vec<(usize, Named)> {
     let mut named = Vec::new();
-    for (line, path) in source::paths(&code, "crate") {
+    for (line, path) in source::paths(&source.code, "crate") {
         named.push((line, Named { path, surely: true }));
     }
-    for (line, path) in source::paths(&code, "super") {
+    for (line, path) in source::paths(&source.code, "super") {
         let further = path.iter().take_while(|segment| *segment == "super").count();
         let parent = &module[..module.len().saturating_sub(1 + further)];
         named.push((line, Named { path: [parent, &path[further..]].concat(), surely: false }));
     }
-    for (_, Named { path, .. }) in &mut named {
-        let is_used = |it: &&ReleasedPath| match path.strip_prefix(&*it.module).and_then(<[_]>::first) {
-            Some(glob) if glob == "*" => source::word_starts(&code, &it.name).next().is_some(),
-            name => name == Some(&it.name),
-        };
-        if let Some(export) = released.iter().find(is_used) {
-            path.clone_from(&export.target);
-        }
-    }
     named
-}
-
-#[test]
-fn hidden_re_export_counts_as_an_import_only_where_it_is_used() {
-    let exports = "#[doc(hidden)]\npub use crate::top::{\n    New as Old,\n};\npub use crate::top::Visible;\n";
-    let user = "use super::Own;\nuse super::Old;\nuse crate::bottom::*;\n";
-    let sources = [Source::new("x/bottom/mod.rs", exports), Source::new("x/bottom/user.rs", user)];
-    assert_eq!(lines(&crate_layers(&sources, "x/", &[&["top"], &["bottom"]])), [5, 3, 2]);
 }
 
 #[test]

@@ -303,10 +303,3 @@ impl Decision for ApplySteps {
         Ok(((), changes))
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    ApplyProblem as Problem, ApplyRun as Run, DENIED_APPS_FIELD as DENIED_AT, DesiredObject as Object,
-    PlanStep as Step, export_objects as export,
-};

@@ -255,7 +255,3 @@ fn subject_in_use(subject: &str) -> RecordProblem {
         &[&subject],
     ))
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::ConsistencyChecker as Consistency;

@@ -76,9 +76,3 @@ fn host_marks(on: &Context<'_>, id: &str, before: &[String], after: &[String]) -
     let changed = &exact_hosts(before) ^ &exact_hosts(after);
     changed.into_iter().filter_map(|host| Change::mark_host(on.state, host, id)).collect()
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    ForwardAuthCheck as Check, ProxyVerdict as Verdict, RecordSiteSignIn as ListSite, ValidCookieCache as Admissions,
-};

@@ -153,7 +153,3 @@ pub(super) fn prepare_app(
 pub(super) fn deletion_changes(_on: &Context<'_>, _id: &str, _client: &Client) -> Vec<Change> {
     Vec::new()
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{AttributeValues as Values, DnBuilder as AppNames, SearchStep as Step, TreePosition as Place};

@@ -18,7 +18,3 @@ pub use http01::{HTTP01_CONNECTIONS, Http01Responder};
 pub use peers::{READINESS_QUERY, watch_peers};
 pub use renewer::Renewer;
 pub use section::AcmeSection;
-
-// Released names.
-#[doc(hidden)]
-pub use self::ChallengeAnnouncement as Announcement;

@@ -84,7 +84,3 @@ pub enum BackupError {
     #[error("{0} was encrypted with a different passphrase or key file")]
     WrongKey(PathBuf),
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{BackupCipher as Seal, node_files as parts};

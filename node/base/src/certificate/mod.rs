@@ -15,10 +15,3 @@ pub use issuing::{
 pub use renewal::{QUERY_KIND, RENEWAL_FAILED_ALARM, RenewalState};
 pub use survey::{CA_KEY_MISSING_ALARM, CA_QUERY, CaAlarms, CaReport, WRONG_CA_ALARM, ca_key_holders};
 pub use warnings::monitor_certificate;
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    IssuedCertificate as Issued, RenewalState as Renewal, monitor_certificate as keep_warning,
-    request_signing_input as wishing,
-};

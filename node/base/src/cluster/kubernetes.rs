@@ -112,7 +112,3 @@ fn authenticated_pod(status: &Value, account: &str) -> Result<String, String> {
     let pod = pod.ok_or("the token is not bound to a pod: it must come from a projected volume")?;
     Ok(pod.to_owned())
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::KubernetesClient as Interface;

@@ -145,7 +145,3 @@ impl PeerQueryError {
         }
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{PeerQueryClient as Members, PeerQueryError as Silence};

@@ -151,7 +151,3 @@ impl Respond for NotReadyResponder {
         Box::pin(async move { response })
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::MemberPod as Member;

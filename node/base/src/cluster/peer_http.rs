@@ -254,7 +254,3 @@ fn parse_reject_reason(refusal: &[u8]) -> Option<Reject> {
 fn net_error(problem: String) -> NetError {
     NetError { status: None, reason: None, problem }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::FRAME_CONTENT_TYPE as FRAME_TYPE;

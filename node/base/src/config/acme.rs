@@ -377,7 +377,3 @@ fn parse_contact(text: String) -> Result<String, String> {
         false => Err(format!("{text:?} is not a valid email address; expected a value such as admin@example.org")),
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::url_host as host;

@@ -68,7 +68,3 @@ fn unquote(text: &str) -> &str {
     let inner = |quote| text.strip_prefix(quote).and_then(|text: &str| text.strip_suffix(quote));
     inner('"').or_else(|| inner('\'')).unwrap_or(text)
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::parse_value as read;

@@ -195,7 +195,3 @@ pub fn to_json(value: &SettingValue) -> Value {
         SettingValue::List(items) => json!(items),
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{SectionField as Field, UploadKind as Upload};

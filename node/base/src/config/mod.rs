@@ -465,11 +465,3 @@ impl Settings {
 
 /// The extension of the import record, whose name is otherwise that of the identity file.
 pub const IMPORTS_EXTENSION: &str = "imports";
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    ConfigProblem as Problem, ENV_PREFIX as PREFIX, IssuerLocation as IssuerPlace, is_config_variable as is_variable,
-    parse_env_file as variables, read_text as text, suggest_admin_group as meant_admin_group,
-    warn_if_no_admin_group as tell_of_admin_group,
-};

@@ -691,7 +691,3 @@ fn parse_origin(text: String, path: bool) -> Result<String, String> {
     }
     Ok(text.trim_end_matches('/').to_owned())
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{ConfigOption as Opt, OptionValue as Given};

@@ -392,7 +392,3 @@ pub(super) fn parse_group_mapping(text: &str) -> Result<(String, String), String
             format!("{text:?} is not a valid group mapping; expected a value such as \"their-group = our-group\"")
         })
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{INTRODUCTION as HEAD, load_with_secrets as with_secrets};

@@ -268,7 +268,3 @@ fn checksum(content: &[u8]) -> [u8; CHECKSUM_BYTES] {
     let digest = Sha256::digest(content);
     std::array::from_fn(|i| digest[i])
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::write_atomically as write_over;

@@ -168,7 +168,3 @@ fn run_argon2(argon2: &Argon2<'_>, password: &[u8], salt: &[u8], output: &mut [u
     memory.resize(blocks, Block::default());
     argon2.hash_password_into_with_memory(password, salt, output, &mut memory).map_err(|e| e.to_string())
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{derive_key as derive, new_kdf_params as new_derivation, validate_hash as check_form};

@@ -121,7 +121,3 @@ fn is_container_secret(path: &Path, mode: u32) -> bool {
         || path.starts_with(DOCKER_SECRETS_DIR)
         || link_target.is_some_and(|target| target.starts_with(KUBERNETES_DATA_DIR))
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{decode as meant, read_password as password, read_raw as saved};

@@ -146,7 +146,3 @@ mod gss {
         error.to_string().split_whitespace().collect::<Vec<_>>().join(" ")
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::implementation as of_this_build;

@@ -157,7 +157,3 @@ impl Drop for QueryGuard {
         self.0.fetch_sub(1, Ordering::Relaxed);
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{load_saved as begin, poll as keep_asking};

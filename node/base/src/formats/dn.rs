@@ -89,7 +89,3 @@ fn short_name(name: &str) -> Option<&str> {
     let short = ALIASES.iter().find(|(alias, _)| *alias == name).map_or(name, |(_, short)| short);
     (!short.is_empty()).then_some(short)
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::normalize_value as folded;

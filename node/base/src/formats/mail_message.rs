@@ -128,7 +128,3 @@ fn sanitize_header_text(text: &str) -> String {
     let line = text.split(|char: char| char.is_whitespace() || char.is_control()).filter(|word| !word.is_empty());
     line.collect::<Vec<_>>().join(" ").chars().take(MAX_SUBJECT_CHARS).collect()
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::is_email_address as is_address;

@@ -235,9 +235,3 @@ pub fn redact(text: &str) -> String {
         })
         .collect()
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    MAX_QUEUED as MAX_WAITING, MailConfigError as MailError, SubmitError as NotSent, mask_address as masked,
-};

@@ -249,7 +249,3 @@ impl NodeResponse {
         Err(format!("{origin}: {message} (status {})", self.status))
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::ServerTrust as Trust;

@@ -185,7 +185,3 @@ impl Target {
         self.host == "localhost" || self.host.parse::<std::net::IpAddr>().is_ok_and(|ip| ip.is_loopback())
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::ProxyProtocolDial as BalancerDial;

@@ -86,7 +86,7 @@ impl Fetcher {
     }
 
     /// Fetches the document at a URL on behalf of the core.
-    pub async fn document_for(&self, source: UrlSource, address: String, max_age: Duration) -> WorkResult {
+    pub async fn document(&self, source: UrlSource, address: String, max_age: Duration) -> WorkResult {
         let cache = match source {
             UrlSource::Administrator => &self.configured_documents,
             UrlSource::SelfRegistered => &self.registered_documents,
@@ -195,7 +195,7 @@ impl Fetcher {
     }
 
     /// Sends a logout token to an app (OpenID Connect Back-Channel Logout). Returns false if the token has to be sent again.
-    pub async fn send_logout_token_for(&self, source: UrlSource, address: &str, token: &str) -> bool {
+    pub async fn send_logout_token(&self, source: UrlSource, address: &str, token: &str) -> bool {
         let request = Request::post(address).header(header::ACCEPT, ACCEPT_JSON_PREFERRED);
         let sent = self.exchange(source, request, Some(format!("logout_token={token}")), None).await;
         match sent.map(|(head, _)| head.status) {
@@ -275,31 +275,6 @@ async fn read_response(response: Response<Incoming>, max_bytes: Option<usize>) -
             Err(format!("the response is larger than {} KiB", max_bytes >> 10))
         }
         Err(error) => Err(error.to_string()),
-    }
-}
-
-/// The released methods without a [`UrlSource`]. They apply the rules for self-registered clients.
-#[doc(hidden)]
-impl Fetcher {
-    pub async fn document(&self, address: String, max_age: Duration) -> WorkResult {
-        self.document_for(UrlSource::SelfRegistered, address, max_age).await
-    }
-
-    pub async fn send_logout_token(&self, address: &str, token: &str) -> bool {
-        self.send_logout_token_for(UrlSource::SelfRegistered, address, token).await
-    }
-
-    pub async fn tell(&self, address: &str, token: &str) -> bool {
-        self.send_logout_token(address, token).await
-    }
-
-    pub async fn send(
-        &self,
-        method: &str,
-        address: &str,
-        form: Option<String>,
-    ) -> Result<(StatusCode, Bytes), String> {
-        self.send_form_request(UrlSource::SelfRegistered, method, address, form).await
     }
 }
 

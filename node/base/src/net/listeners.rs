@@ -48,7 +48,3 @@ fn adopt_socket(socket: &std::net::TcpListener) -> std::io::Result<TcpListener> 
     own.set_nonblocking(true)?;
     TcpListener::from_std(own)
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::MAX_HEALTH_CONNECTIONS as HEALTH_CONNECTIONS;

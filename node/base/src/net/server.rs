@@ -401,7 +401,3 @@ fn listening_inode(table: &str, port: u16) -> Option<String> {
         lines.find(|fields| fields.len() > 9 && fields[1].ends_with(&end) && fields[3] == TCP_LISTEN_STATE)?;
     Some(found[9].to_owned())
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{DRAIN_TIMEOUT as DRAIN, clamp_to_file_limit as affordable};

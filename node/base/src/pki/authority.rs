@@ -298,11 +298,3 @@ fn set_validity(params: &mut CertificateParams, validity: Validity) {
         Validity::Between(not_before, not_after) => (date::to_utc(not_before), date::to_utc(not_after)),
     };
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    CA_CERT_FILE as CERTIFICATE, CA_KEY_FILE as KEY, CertificateAuthority as Authority,
-    MAX_REQUESTED_LIFETIME as MAX_LENGTH, P256PublicKey as P256, hosts_for_origins as hosts_of, node_hosts as hosts,
-    validity_from_now as from_now,
-};

@@ -504,12 +504,3 @@ impl Observer for NoopObserver {
     fn published(&self, _view: &Arc<View>) {}
     fn noted(&self, _fact: &Fact) {}
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    AUTHENTICATING_ACTIONS as BY_SUBJECT, AcceptedTicket as Accepted, AuditSearch as Past, BoxFuture as Pending,
-    DeliveryError as Unsent, DirectoryScan as Survey, NetError as NetFault, NoopConnector as OwnPorts,
-    NoopObserver as Unwatched, OriginFilter as Authors, PeerRequest as Outgoing, PodVerifier as Pods,
-    StoreReport as Report,
-};

@@ -361,10 +361,3 @@ impl Handle {
 fn down_error(reason: &str) -> Unavailable {
     Unavailable::Down(reason.into())
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    DriverInput as Input, QUEUE_CAPACITY as QUEUE, ReplicaResponse as ReplicaAnswer, ReplyError as Unanswered,
-    SharedState as Shared,
-};

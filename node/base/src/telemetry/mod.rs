@@ -21,9 +21,3 @@ pub use meters::{DriverLoad, Metrics, RouteGroup};
 pub(crate) use request_id::{REQUEST_CONTEXT, request_span};
 pub use request_id::{RequestId, RequestIdGenerator};
 pub use sign_ins::{OK, SignInMethod};
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    DriverLoad as Load, EventLogger as Facts, InfoGauges as Present, Metrics as Meters, RouteGroup as Route,
-};

@@ -226,7 +226,3 @@ fn quote_error(file: &InputFile, row: usize) -> Note {
     let message = "a quoted cell is not closed correctly: end it with a quotation mark, and double those inside it";
     note_at(location(file, row), message)
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::row_number as row_of;

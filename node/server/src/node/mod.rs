@@ -663,10 +663,3 @@ impl Supervisor {
         }
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    NodeSetup as Setup, load_cluster_file as cluster, load_upstreams as upstreams, load_users as users,
-    production_ports as production,
-};

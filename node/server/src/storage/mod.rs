@@ -5,8 +5,4 @@ pub(crate) mod backup_position;
 pub mod recording;
 pub mod store;
 
-pub use symbolon_server_base::files;
-
-// Released paths.
-#[doc(hidden)]
-pub use symbolon_server_base::{backup, permissions};
+pub use symbolon_server_base::{backup, files, permissions};

@@ -20,7 +20,6 @@ pub(in crate::cli) enum ProvisioningCommand {
     /// List the apps for which provisioning is set up, and all open removals.
     List,
     /// Show an app's plan: what is pending or failing, and why.
-    #[command(alias = "show", alias = "plan")]
     Status {
         /// The app's client ID or name.
         app: String,

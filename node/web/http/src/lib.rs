@@ -11,8 +11,6 @@ pub mod app;
 pub mod apps;
 pub mod audit;
 pub mod commit;
-#[rustfmt::skip]
-mod compat;
 pub mod delivery;
 pub mod edit_form;
 pub mod i18n;

@@ -198,7 +198,3 @@ impl server::Respond for Responder {
         }))
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{HttpOptions as Front, STILL_STARTING as JUST_BEGUN};

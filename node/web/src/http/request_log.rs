@@ -3,7 +3,7 @@
 use axum::response::Response;
 use hyper::header::{CONTENT_TYPE, HeaderName, HeaderValue};
 use symbolon_core::time::Tick;
-use symbolon_server_base::telemetry::{RequestId, RequestIdGenerator, Route};
+use symbolon_server_base::telemetry::{RequestId, RequestIdGenerator, RouteGroup};
 use symbolon_server_http::limit::{BucketHashKey, Limiter};
 
 /// The header is never read from a request: a client could then pass its actions off as part of another request.
@@ -20,7 +20,7 @@ pub(super) struct RequestLog {
 /// What the log records about a request. The URL and the error message are omitted, because they can contain secrets.
 pub(super) struct RequestSummary {
     pub(super) id: RequestId,
-    pub(super) route: Route,
+    pub(super) route: RouteGroup,
     /// The code of an API error.
     pub(super) error: Option<&'static str>,
     pub(super) duration_us: u64,

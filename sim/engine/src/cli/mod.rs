@@ -160,13 +160,3 @@ pub fn main(world: &impl World) -> ExitCode {
     };
     to_exit_code(world.program(), result)
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    CommandStatus as Ended, DeterminismCommand as Determinism, ExplainCommand as Explain, FuzzCommand as Fuzz,
-    MergeCommand as Merge, MutantsCommand as Bugs, PlanSource as Source, ReplayCommand as Replay,
-    SearchCommand as Search, ShrinkArgs as Shrink, ShrinkOptions as Shrinking, StepsCommand as Steps,
-    TimelineCommand as Timeline, TracesCommand as Traces, UsageError as Misasked, read_text as text_of,
-    to_exit_code as exit,
-};

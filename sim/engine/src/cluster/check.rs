@@ -13,18 +13,18 @@ pub trait Check<M: Machine> {
         Ok(())
     }
 
-    /// A node receives a request. The default calls [`Check::asked`].
+    /// A node receives a request.
     fn on_request(&mut self, request: &Request<M::Call>) {
-        self.asked(&request.call);
+        let _ = request;
     }
 
-    /// A node responds to a request at the true time `at_ms`. The default calls [`Check::answered`].
+    /// A node responds to a request at the true time `at_ms`.
     ///
     /// # Errors
     /// What is wrong with the response.
     fn on_response(&mut self, request: &Request<M::Call>, at_ms: u64, answer: &M::Answer) -> Result<(), String> {
-        let _ = at_ms;
-        self.answered(&request.call, answer)
+        let _ = (request, at_ms, answer);
+        Ok(())
     }
 
     /// The run ends without a response to this request, which may or may not have taken effect. This is called before
@@ -34,20 +34,6 @@ pub trait Check<M: Machine> {
     /// Why this request required a response.
     fn on_unanswered(&mut self, request: &Request<M::Call>) -> Result<(), String> {
         let _ = request;
-        Ok(())
-    }
-
-    /// Called when a client sends a request to a node. [`Check::on_request`] provides more detail.
-    fn asked(&mut self, call: &M::Call) {
-        let _ = call;
-    }
-
-    /// Called when a client receives a response.
-    ///
-    /// # Errors
-    /// A description of what is wrong with the answer.
-    fn answered(&mut self, call: &M::Call, answer: &M::Answer) -> Result<(), String> {
-        let _ = (call, answer);
         Ok(())
     }
 

@@ -22,7 +22,3 @@ pub use plan::{FaultProfile, Script, ScriptAction, ScriptStep};
 pub use schedule::{Action, Conditions, Schedule, ScheduledStep, Trigger};
 pub use simulation::{Liveness, Simulation};
 pub use system::{CallOf, DiskOf, System};
-
-// Released names.
-#[doc(hidden)]
-pub use self::{FaultProfile as Weather, ScheduledStep as Scheduled, ScriptAction as Deed, ScriptStep as Act};

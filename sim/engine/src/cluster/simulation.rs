@@ -80,12 +80,6 @@ impl<S> Simulation<S> {
         [deadline, retry, stable_for].into_iter().for_each(|span| *span = span.clamp_to_max());
         self
     }
-
-    /// Sets the commit and lock file that reports name.
-    #[must_use]
-    pub fn with_build(self, build: Build) -> Simulation<S> {
-        Simulation { build, ..self }
-    }
 }
 
 impl<S: System> Simulation<S> {

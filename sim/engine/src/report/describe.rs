@@ -193,9 +193,3 @@ pub fn state_label(state: usize) -> String {
     let last = char::from(b'A' + (state % 26) as u8);
     if state < 26 { last.to_string() } else { format!("{}{last}", state_label(state / 26 - 1)) }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    outcome as fate, partition as wall, partition_sides as sides, state_label as letter, timestamp as moment,
-};

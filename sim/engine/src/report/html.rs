@@ -153,7 +153,3 @@ fn fill_template(template: &str, values: &[(&str, &str)]) -> String {
 pub(super) fn escape_html(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::render_page as page;

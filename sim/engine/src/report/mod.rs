@@ -13,10 +13,3 @@ pub(crate) mod strip;
 pub mod timeline;
 
 pub use out::{CommandOutput, OutputClosed, is_output_closed, out, print_note};
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    CommandOutput as Out, OutputClosed as Unread, describe as words, is_output_closed as is_unread,
-    print_note as remark,
-};

@@ -36,7 +36,3 @@ pub fn summary<'a>(reasons: impl Iterator<Item = &'a str>) -> Option<String> {
     let counts: Vec<String> = counts.iter().map(|(reason, count)| format!("{reason} ×{count}")).collect();
     (total > MAX_LISTED).then(|| format!("{total} skipped steps are not shown: {}", counts.join(", ")))
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::history_summary as folded;

@@ -243,7 +243,3 @@ impl FailureExplainer<'_> {
         sentences
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::explain_failure as story;

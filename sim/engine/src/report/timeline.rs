@@ -385,7 +385,3 @@ fn render(history: &History, lines: &[TimelineRow]) -> String {
     }
     out
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{DetailLevel as Detail, is_shown_by_default as is_usual};

@@ -166,7 +166,3 @@ pub fn find_mutant<W: World>(world: &W, start: u64, cpu_limit: Duration) -> Sear
         }
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{CrashPoint as Moment, PlanOutline as Outline, find_mutant as hunt};

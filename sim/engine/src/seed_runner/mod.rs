@@ -33,7 +33,3 @@ pub use workers::resolve_names;
 pub(crate) use workers::{Run, RunnerConfig, SeedResult, run, run_one, run_plan};
 
 pub use crate::panics::without_panic_output;
-
-// Released names.
-#[doc(hidden)]
-pub use self::{command_line as command, resolve_names as named, without_panic_output as quietly};

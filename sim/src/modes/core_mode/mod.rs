@@ -60,18 +60,3 @@ pub(crate) fn unsupported_expectation(entry: &PlanEntry) -> Option<UnsupportedPl
         format!("{subject} requires turmoil or live mode, because core mode has no HTTP; add `--world turmoil`");
     Some(UnsupportedPlan { line: entry.line, problem })
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    find_unsupported as cannot, inspect_plan as inspect, run_plan as play, run_with_history as tell,
-    run_with_mutant as run_planted, run_with_observer as watch, run_with_outcome as sense,
-};
-#[doc(hidden)]
-pub use crate::active_mutant::ActiveMutant as Planted;
-#[doc(hidden)]
-pub use crate::client::ReplicaClient as Asker;
-#[doc(hidden)]
-pub use crate::environment::{crypto, rsa};
-#[doc(hidden)]
-pub use crate::runner::Verdict;

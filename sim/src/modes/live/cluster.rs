@@ -255,7 +255,3 @@ pub(super) fn random_key() -> Result<[u8; 32]> {
     aws_lc_rs::rand::fill(&mut key).map_err(|_| anyhow!("cannot read from the system's random number generator"))?;
     Ok(key)
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{ClusterLayout as Layout, NodeConfigError as Misconfigured};

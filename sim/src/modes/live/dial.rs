@@ -59,7 +59,3 @@ impl HttpConnector for LoopbackConnector {
         })
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{TlsTrust as Trust, loopback_client as loopback};

@@ -41,9 +41,3 @@ pub use ports::PortSelection;
 pub use run::{ActOutcome, LiveRun};
 pub use support::find_unsupported;
 pub use traffic::{NodeTraffic, Progress, TrafficReport};
-
-// Released names.
-#[doc(hidden)]
-pub use self::{ClusterLayout as Layout, LiveRun as Live, PortSelection as Ports, find_unsupported as cannot};
-#[doc(hidden)]
-pub use crate::client::{api, http};

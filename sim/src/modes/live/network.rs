@@ -167,7 +167,3 @@ impl Network {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::DirectedLink as Route;

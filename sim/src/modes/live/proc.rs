@@ -73,10 +73,3 @@ fn memory_field_bytes(pid: u32, field: &str) -> Option<u64> {
     let line = status.lines().find_map(|line| line.strip_prefix(field))?;
     Some(line.split_whitespace().next()?.parse::<u64>().ok()? * 1024)
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    PortOwner as Holder, cpu_time as cpu, peak_resident_bytes as peak_resident, port_owner as listener_of,
-    resident_bytes as resident,
-};

@@ -149,7 +149,3 @@ pub fn node_binary() -> Result<PathBuf> {
         anyhow!("the `symbolon` binary is not in {dir}; build it with: cargo build -p symbolon-node{release}")
     })
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::log_tail as tail;

@@ -45,12 +45,3 @@ pub fn find_unsupported(plan: &Plan) -> Option<UnsupportedPlan> {
         !matches!(action, StepAction::Traffic(_)) && !action.targets_message()
     })
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    find_unsupported as cannot, join_cluster as join, run_in_mode as play, run_with_mutant as run_planted,
-    seeded_crypto as crypto,
-};
-#[doc(hidden)]
-pub use crate::client::{Gateway, LdapConnection, PeerLinks, join_cluster};

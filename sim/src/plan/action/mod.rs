@@ -267,19 +267,3 @@ impl StepAction {
         matches!(self.kind(), ActionKind::Request | ActionKind::Command)
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    ActionKind as Kind, CLOCK_FAULTS_UNSUPPORTED as REAL_CLOCKS, MAX_DISK_DELAY as MOST_SLOW, StepAction as Verb,
-    TrueFlag as Yes,
-};
-#[doc(hidden)]
-pub use crate::client::{
-    Admission, Applicant, DeviceCall, DeviceCodes, NodeInvitation, PasswordLink, PasswordLinkCall,
-    poll_form as polling,
-};
-#[doc(hidden)]
-pub use crate::runner::actions::{
-    Action, ActionDefinition as Describe, CLOCK_FAULTS_UNSUPPORTED, NameRef as Name, flip_bit as flip,
-};

@@ -194,10 +194,3 @@ impl LinkEndpoint {
         tokio::join!(accept::accept_links(&context, stop.clone()), dial::maintain_links(&context, stop.clone()));
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    HandshakeSlots as Slots, LinkEndpoint as Port, MAX_IN_FLIGHT as MAX_AT_ONCE,
-    MAX_PER_ADDRESS as MAX_FOR_ONE_ADDRESS, exporter_secret as exporter,
-};

@@ -77,11 +77,6 @@ impl<End> HandshakeSlots<End> {
         self.occupied.len()
     }
 
-    /// Returns true if no handshake is in flight.
-    pub fn is_empty(&self) -> bool {
-        self.occupied.is_empty()
-    }
-
     fn count(&self, predicate: impl Fn(&Slot<End>) -> bool) -> usize {
         self.occupied.values().filter(|slot| predicate(slot)).count()
     }

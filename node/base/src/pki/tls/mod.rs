@@ -527,13 +527,3 @@ fn load_certificates(key: &'static str, path: &Path) -> Result<Vec<CertificateDe
 fn file_error(key: &'static str, path: &Path, problem: impl ToString) -> TlsError {
     TlsError::File { key, path: path.to_owned(), problem: problem.to_string() }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    ACME_TLS_ALPN as ACME_TLS, AnnounceOutcome as Announced, CertificateProblem as CertificateFlaw,
-    CertificateReport as JudgedCertificate, EXPIRES_SOON_ALARM as ENDS_SOON,
-    directory_client_config as for_directory, load_server_tls as server, mail_client_config as for_mail,
-    mtls_server_config as server_for_clients, node_client_config as client, outgoing_client_config as for_outgoing,
-    peer_client_config as for_peers, pinned_client as client_of, server_from_settings as server_of,
-};

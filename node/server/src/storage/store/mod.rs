@@ -23,11 +23,5 @@ pub(crate) use imports::recorded_node;
 pub use migration::link_with_suffix;
 pub use pins::{has_peers, write as write_peers};
 pub use sqlite::SqliteStorage;
-#[doc(hidden)]
 pub use write_loop::{WriteError, WriteLoop, WriteTarget, WriterCommand};
-#[doc(hidden)]
 pub use writer::Database;
-
-// Released names.
-#[doc(hidden)]
-pub use self::{LockedDatabase as Stopped, copy_database as copy, link_with_suffix as keep, verify_copy as check};

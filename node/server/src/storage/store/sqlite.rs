@@ -71,7 +71,6 @@ impl SqliteStorage {
     ///
     /// # Errors
     /// The database is locked, inaccessible, damaged or too new.
-    #[doc(hidden)]
     pub fn open_database(
         &self,
         mut observe: impl FnMut(&Row) + Send,

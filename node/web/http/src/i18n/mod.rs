@@ -169,9 +169,3 @@ macro_rules! texts {
 }
 
 include!(concat!(env!("OUT_DIR"), "/texts.rs"));
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    MAX_PREFERRED_LANGUAGES as MAX_WISHES, english_messages as messages, translation_template as to_translate,
-};

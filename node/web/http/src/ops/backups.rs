@@ -85,13 +85,6 @@ pub(crate) fn schedule_warning(app: &App) -> Option<String> {
     app.handle.view().backup_schedule().and_then(|_| rebuild_warning(app))
 }
 
-/// The warning for a single node whose scheduled backups are in its data directory. A configured directory is not
-/// examined here, because it may hang.
-pub fn directory_warning(app: &App) -> Option<String> {
-    let settings = app.settings.node_settings().filter(|_| app.members.other_members().is_empty())?;
-    (settings.backup_dir.is_none() && app.handle.view().backup_schedule().is_some()).then(|| default_directory().text)
-}
-
 /// The times of this node's scheduled backups.
 pub(crate) async fn list_scheduled(app: &App) -> Result<Vec<Wall>, String> {
     let Some(settings) = app.settings.node_settings() else { return Ok(Vec::new()) };

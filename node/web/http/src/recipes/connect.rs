@@ -94,12 +94,6 @@ pub fn with_defaults(profile: &mut Map<String, Value>, values: &RecipeValues) {
     }
 }
 
-/// A released function that removes nothing, because administrators may register plain-HTTP logout URIs.
-#[doc(hidden)]
-pub fn leave_out_uncallable(_profile: &mut Map<String, Value>) -> bool {
-    false
-}
-
 /// Normalises a typed or pasted address, which may have a trailing slash or lack a scheme.
 ///
 /// # Errors
@@ -125,10 +119,3 @@ pub fn slugify(name: &str) -> String {
     };
     name.chars().map(slug_char).collect::<String>().trim_matches('-').to_owned()
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    ACCESS_RULE_FIELDS as RULE, ConnectRequest as WantedApp, RecipeValues as Values, id_and_prefix as of_suffix,
-    normalize_origin as origin, slugify as slug,
-};

@@ -88,7 +88,3 @@ fn recipe_section(name: &str, recipe: &Recipe) -> String {
         recipe.read
     )
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::render_markdown as markdown;

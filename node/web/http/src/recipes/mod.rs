@@ -260,11 +260,3 @@ pub fn suggest_name(name: &str) -> Option<&'static str> {
     let scores = RECIPE_FILES.iter().map(|(known, _)| (strsim::jaro_winkler(name, known), *known));
     scores.max_by(|(a, _), (b, _)| a.total_cmp(b)).filter(|(score, _)| *score >= 0.85).map(|(_, known)| known)
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    AddressCount as Addresses, RecipeError as Mistake, RecipeValues as Values, RenderContext as Filling,
-    SettingCondition as When, built_in_recipe as known, built_in_recipes as all_known, connect as wanted,
-    suggest_name as nearest,
-};

@@ -143,7 +143,3 @@ fn escape_html(value: &str) -> String {
     let pairs = [('&', "&amp;"), ('<', "&lt;"), ('>', "&gt;"), ('"', "&quot;"), ('\'', "&#39;")];
     pairs.iter().fold(value.to_owned(), |text, (char, name)| text.replace(*char, name))
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::QuoteContext as Within;

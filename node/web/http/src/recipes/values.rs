@@ -101,11 +101,3 @@ pub fn generic_settings(values: &RecipeValues, client: &Value) -> FilledSetting 
         fields,
     }
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    RANDOM_KEY_PLACEHOLDER as NO_RANDOM, SECRET_PLACEHOLDER as NO_SECRET, base_values as common,
-    generic_settings as general, omitted_secrets as left_out, random_key as random, read_private_ca as authority_in,
-    redacted_values as shown_once,
-};

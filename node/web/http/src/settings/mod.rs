@@ -10,7 +10,3 @@ pub use self::candidate::{SectionCandidate, UpdateMode};
 pub use self::connector::NetworkConnector;
 pub use self::live::LiveSettings;
 pub use symbolon_server_base::config::fields::{SectionField, UploadKind, fields};
-
-// Released names.
-#[doc(hidden)]
-pub use self::{SectionCandidate as Candidate, SectionField as Field, UpdateMode as Mode, UploadKind as Upload};

@@ -159,7 +159,3 @@ fn is_container_id(host: &str) -> bool {
 fn shell_quote(text: &str) -> String {
     Syntax::Sh.quote(text, QuoteContext::Nothing)
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{InstallMethod as Installed, SYSTEM_DIRS as OF_MACHINE};

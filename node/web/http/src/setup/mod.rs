@@ -5,7 +5,3 @@ pub mod deployment;
 pub mod first_start;
 pub mod new_node;
 pub mod own_address;
-
-// Released names.
-#[doc(hidden)]
-pub use self::deployment as own_command;

@@ -153,10 +153,3 @@ pub fn conflicting_entry(dir: &Path, allowed: &[&str]) -> Option<PathBuf> {
         !is_temporary && !is_known && !is_empty_tls
     })
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    DEFAULT_CLUSTER_NAME as CLUSTER, EMPTY_USERS_FILE as NO_USERS, InitialConfig as Basics, TlsFiles as Pems,
-    conflicting_entry as in_the_way,
-};

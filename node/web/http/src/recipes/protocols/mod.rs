@@ -180,13 +180,6 @@ pub fn setup_for(protocol: AppProtocol) -> Option<&'static dyn ProtocolSetup> {
     }
 }
 
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    ConnectedApp as Connection, SettingsFormat as Format, find_format as format_named, normalize_address as address,
-    protocol_from_fields as selected_by, setup_for as setup,
-};
-
 /// A file, or a part of one, to put at this path.
 fn file_setting(path: impl Into<String>, syntax: Syntax, text: String) -> FilledSetting {
     FilledSetting { place: path.into(), syntax, text, fields: Vec::new() }

@@ -117,7 +117,3 @@ impl SetupLinkKey {
 fn encode_hex(bytes: &[u8]) -> Zeroizing<String> {
     Zeroizing::new(data_encoding::HEXLOWER.encode(bytes))
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{KEY_FILE as FILE, LINK_LIFETIME_S as GOOD_FOR_S, SetupLinkKey as LinkKey};

@@ -64,10 +64,6 @@ pub struct PendingSetup {
     crypto: Crypto,
 }
 
-// The released name.
-#[doc(hidden)]
-pub use PendingSetup as Vacant;
-
 /// Determines whether a directory contains a node. If an earlier setup was interrupted after the form was submitted,
 /// it is completed first.
 ///
@@ -283,7 +279,3 @@ pub fn new_setup_link(dir: &Path) -> Result<Option<Zeroizing<String>>, String> {
 fn now() -> Wall {
     SystemClock::default().now().wall
 }
-
-// Released names.
-#[doc(hidden)]
-pub use self::{CONFIG_FILE as CONFIG, inspect_dir as look_at, new_setup_link as another_link};
