@@ -66,7 +66,7 @@ async fn a_changed_column_name_is_damage_unless_the_schema_is_newer() {
         open(&path).expect("a new store").0.close().await;
         execute(&path, &format!("ALTER TABLE {table} RENAME COLUMN {column} TO other"));
         assert!(open(&path).is_err_and(|error| error.is_corrupt()), "{table}");
-        execute(&path, "PRAGMA user_version = 2");
+        execute(&path, "PRAGMA user_version = 4");
         assert!(matches!(open(&path), Err(StoreError::Newer { .. })), "{table}");
     }
 }

@@ -192,7 +192,7 @@ async fn a_newer_schema_is_refused_untouched() {
     connection.pragma_update(None, "user_version", 7).expect("a newer version");
     drop(connection);
     let error = open(&path).err().expect("too new").to_string();
-    assert!(error.contains("has schema version 7, but this version of Symbolon supports only up to 1"), "{error}");
+    assert!(error.contains("has store version 7, but this version of Symbolon supports only up to 3"), "{error}");
 }
 
 #[tokio::test]

@@ -17,8 +17,8 @@ use crate::crypto::Signature;
 use crate::state::{CellId, Collection, EntryId, EntryKind, EntryValue, KeyWait, NodeRecord, PinnedPeer, Value};
 use crate::time::Wall;
 
-/// The version of all rows. Rows of the previous version are [upgraded](super::upgrade), and a store with any other
-/// version is rejected.
+/// The version of the rows' encoding, which store versions 2 and 3 share. Rows of version 1 are
+/// [upgraded](super::upgrade), and a store with any other version is rejected.
 pub const VERSION: u32 = 2;
 
 /// The first byte of the keys of statements.

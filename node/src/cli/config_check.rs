@@ -21,6 +21,7 @@ use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::node;
 use symbolon_server::runtime::ports::Clock as _;
 use symbolon_server::setup::branding::Branding;
+use symbolon_server::storage::store::{EarlierVersion, STORE_VERSION};
 
 /// The alarm about a certificate that lacks the node's or the issuer's host.
 const NAME_MISMATCH_ALARM: &str = "certificate_name";
@@ -32,7 +33,7 @@ pub(super) fn run(path: &Path) -> Result<(), Failure> {
         return Err(Failure::Usage(problems.join("\n")));
     }
     let notices: String = settings_warnings(&settings).iter().map(|notice| format!("note: {notice}\n")).collect();
-    let notices = notices + &language_warnings(&settings);
+    let notices = notices + &language_warnings(&settings) + &conversion_note(&settings).unwrap_or_default();
     let notices = settings.plaintext_warnings().fold(notices, |text, line| format!("{text}warning: {line}\n"));
     let (reissue_note, issues) = certificate_report(&settings);
     let warnings: String = issues.iter().map(|issue| format!("warning: tls.cert: {issue}\n")).collect();
@@ -79,6 +80,20 @@ fn find_problems(settings: &Settings) -> Vec<String> {
     // Two ports may use one file, and then the same problem is found twice.
     problems.dedup();
     problems
+}
+
+/// A note if the next start converts the database, which cannot be undone.
+fn conversion_note(settings: &Settings) -> Option<String> {
+    let path = settings.database_file();
+    let version = EarlierVersion::of_file(&path)?;
+    Some(format!(
+        "note: the next start converts {path} from store version {from} to {STORE_VERSION}, and keeps a copy as \
+         {path}.{suffix}. The previous release cannot open the converted database, so a downgrade needs the \
+         backups: back up every node first\n",
+        path = path.display(),
+        from = version as u32,
+        suffix = version.suffix(),
+    ))
 }
 
 /// A description of the keys for Kerberos sign-in, or the problem with them. `None` if no keytab is configured.

@@ -12,7 +12,7 @@ pub enum StoreError {
     Locked(PathBuf),
     /// A newer build has written the database.
     #[error(
-        "{path} has schema version {found}, but this version of Symbolon supports only up to {known}: run the newer \
+        "{path} has store version {found}, but this version of Symbolon supports only up to {known}: run the newer \
          version, or restore a backup"
     )]
     Newer {
@@ -23,7 +23,7 @@ pub enum StoreError {
         known: u32,
     },
     /// An earlier build has written the database, and it cannot be brought up to date.
-    #[error("{path} was written by an earlier version and cannot be migrated, so it was left unchanged: {problem}")]
+    #[error("{path} was written by an earlier version and cannot be converted, so it was left unchanged: {problem}")]
     Former {
         path: PathBuf,
         /// The reason why the migration failed, and how to fix it.

@@ -16,9 +16,9 @@ use symbolon_server_base::files::sync_parent_dir;
 use symbolon_server_base::ports::StoreError;
 
 use super::lock::{DatabaseLock, lock_database};
-use super::migration::{link_with_suffix, needs_migration, remove_database_files, remove_wal};
+use super::migration::{EarlierVersion, link_with_suffix, remove_database_files, remove_wal};
 use super::position::PositionFile;
-use super::sqlite::{classify_error, connect, create_private_file, for_each_row};
+use super::sqlite::{check_schema_version, classify_error, connect, create_private_file, for_each_row};
 use super::writer::upsert_sql;
 
 /// The suffix of a former database after a backup took its place.
@@ -32,10 +32,11 @@ const REPLACED_SUFFIX: &str = "before-restore";
 pub fn copy_database(database: &Path, to: &Path, verifier: &StoreVerifier) -> Result<usize, StoreError> {
     let sqlite = |source| classify_error(database, source);
     let connection = connect(database)?;
-    if needs_migration(&connection).map_err(sqlite)? {
+    // The copy keeps its store version, so that the release which wrote the database can restore it.
+    if EarlierVersion::of(&connection).map_err(sqlite)? == Some(EarlierVersion::One) {
         return Err(invalid_database(
             database,
-            "the database was written by an earlier version: start the node once to migrate it, then back it up",
+            "the database has store version 1: start the node once to convert it, then back it up",
         ));
     }
     let name = to.to_str().ok_or_else(|| invalid_database(to, "the path is not valid UTF-8"))?;
@@ -54,6 +55,7 @@ pub fn copy_database(database: &Path, to: &Path, verifier: &StoreVerifier) -> Re
 pub fn verify_copy(path: &Path, verifier: &StoreVerifier) -> Result<usize, StoreError> {
     let sqlite = |source| classify_error(path, source);
     let connection = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY).map_err(sqlite)?;
+    check_schema_version(path, &connection)?;
     let verdict: String = connection.query_row("PRAGMA quick_check(1)", [], |row| row.get(0)).map_err(sqlite)?;
     let (mut check, mut outcome, mut peers) = (verifier.clone().begin(), Ok(()), 0);
     let checksums = for_each_row(&connection, |row| {

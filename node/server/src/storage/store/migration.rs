@@ -1,61 +1,92 @@
-//! Migrates a database from the previous version to the current one.
+//! Converts a database of an earlier release to the current store version.
 //!
-//! The new database is built next to the old one and replaces it atomically. So the path always has a complete
-//! database, and an interrupted migration starts over. The old file is kept under another name, to allow a rollback
-//! to the previous build.
+//! | Version | Stored as | Conversion |
+//! |---|---|---|
+//! | 1 | `user_version` 1, rows of version 1 | The rows are rewritten |
+//! | 2 | `user_version` 1 | `user_version` is raised, so that earlier releases refuse the database |
+//!
+//! A copy is converted next to the database, and replaces it atomically. So the path always has a complete database,
+//! and an interrupted conversion starts over. The old file is kept under another name.
+//!
+//! Only local data can change here. Digests cover the bytes of replicated values, so a value that was rewritten in
+//! place would differ from the peers' value of the same version.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use rusqlite::{Connection, ErrorCode, OptionalExtension};
+use rusqlite::{Connection, ErrorCode, OpenFlags, OptionalExtension};
 use symbolon_core::replica::{Row, StoreCheck, Table};
 use symbolon_server_base::crypto::identity::write_atomically;
 use symbolon_server_base::files::sync_parent_dir;
 use symbolon_server_base::ports::StoreError;
 
-use super::sqlite::{connect, create_private_file, for_each_row, prepare_database};
+use super::sqlite::{STORE_VERSION, for_each_row, read_user_version};
 use super::writer::upsert_sql;
 
-/// The suffix of the former files, which are kept.
-const OLD_VERSION_SUFFIX: &str = "version-1";
 /// The suffix of the new database until it is complete.
 const UNFINISHED_SUFFIX: &str = "unfinished";
 /// The suffixes of a SQLite database's files.
 const FILE_SUFFIXES: [&str; 3] = ["", "-wal", "-shm"];
 
-/// Whether the rows in this database have the earlier version. Each write of that version left a row in `meta`; before the first write there are
-/// only pinned peers.
-pub(super) fn needs_migration(connection: &Connection) -> rusqlite::Result<bool> {
-    let has_tables = connection.table_exists(None, Table::Meta.name())?;
-    let first = |table: Table| {
-        let query = format!("SELECT key, value FROM {} LIMIT 1", table.name());
-        let row = connection.query_row(&query, [], |row| Ok(Row { table, key: row.get(0)?, value: row.get(1)? }));
-        row.optional()
-    };
-    Ok(has_tables
-        && match first(Table::Meta)? {
-            Some(meta) => meta.is_previous_version(),
-            None => first(Table::Pinned)?.is_some_and(|pinned| pinned.is_previous_version()),
-        })
+/// The store version of an earlier release.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum EarlierVersion {
+    One = 1,
+    Two = 2,
 }
 
-/// Migrates the open database at `path`, and keeps a copy of the file with the pinned peers.
-pub(super) fn migrate(path: &Path, peers: &Path, former: Connection) -> Result<(), StoreError> {
-    let kept = replace_database(path, peers, former)
+impl EarlierVersion {
+    /// The version of the database at `path`, which a node may have open. `None` if the database is missing, cannot be
+    /// read, or requires no conversion.
+    pub fn of_file(path: &Path) -> Option<EarlierVersion> {
+        let connection = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY).ok()?;
+        EarlierVersion::of(&connection).ok()?
+    }
+
+    /// The version of this database, or `None` if it requires no conversion.
+    pub(super) fn of(connection: &Connection) -> rusqlite::Result<Option<EarlierVersion>> {
+        if !(1..STORE_VERSION).contains(&read_user_version(connection)?) {
+            return Ok(None);
+        }
+
+        // Each write leaves a row in `meta`. Before the first write, there are only pinned peers.
+        let row = match first_row(connection, Table::Meta)? {
+            Some(meta) => Some(meta),
+            None => first_row(connection, Table::Pinned)?,
+        };
+        let has_version_1_rows = row.is_some_and(|row| row.is_previous_version());
+        Ok(Some(if has_version_1_rows { EarlierVersion::One } else { EarlierVersion::Two }))
+    }
+
+    /// The suffix under which the conversion keeps the old files.
+    pub fn suffix(self) -> String {
+        format!("version-{}", self as u32)
+    }
+}
+
+fn first_row(connection: &Connection, table: Table) -> rusqlite::Result<Option<Row>> {
+    let query = format!("SELECT key, value FROM {} LIMIT 1", table.name());
+    connection.query_row(&query, [], |row| Ok(Row { table, key: row.get(0)?, value: row.get(1)? })).optional()
+}
+
+/// Converts the open database at `path`. `peers` is the file with the pinned peers.
+pub(super) fn migrate(path: &Path, peers: &Path, former: Connection, from: EarlierVersion) -> Result<(), StoreError> {
+    let kept = replace_database(path, peers, former, from)
         .map_err(|problem| StoreError::Former { path: path.to_owned(), problem: problem.to_string() })?;
     tracing::info!(
         former = %kept.display(),
-        "migrated the database from format version 1; the old file was kept: restore it if you downgrade"
+        "converted the database from store version {} to {STORE_VERSION}; delete the old file after the upgrade",
+        from as u32
     );
     Ok(())
 }
 
-/// Why a database cannot be migrated.
+/// Why a database cannot be converted.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum MigrationError {
-    #[error("the disk is full: the new database requires as much space as the old one")]
+    #[error("the disk is full: the conversion requires as much free space as the database occupies")]
     Full,
     #[error("the database is open in another program: close that program")]
     Busy,
@@ -64,7 +95,16 @@ pub(super) enum MigrationError {
     )]
     Damaged(String),
     #[error(transparent)]
-    Io(#[from] io::Error),
+    Io(io::Error),
+}
+
+impl From<io::Error> for MigrationError {
+    fn from(problem: io::Error) -> MigrationError {
+        match problem.kind() {
+            ErrorKind::StorageFull | ErrorKind::QuotaExceeded => MigrationError::Full,
+            _ => MigrationError::Io(problem),
+        }
+    }
 }
 
 impl From<rusqlite::Error> for MigrationError {
@@ -80,49 +120,70 @@ impl From<rusqlite::Error> for MigrationError {
     }
 }
 
-impl From<StoreError> for MigrationError {
-    fn from(problem: StoreError) -> MigrationError {
-        match problem {
-            StoreError::Damaged { source, .. } | StoreError::Sqlite { source, .. } => source.into(),
-            other => MigrationError::Io(io::Error::other(other)),
-        }
-    }
-}
-
 /// Replaces the old database with the new one. Returns the new name of the old file.
-fn replace_database(path: &Path, peers: &Path, previous: Connection) -> Result<PathBuf, MigrationError> {
+fn replace_database(
+    path: &Path,
+    peers: &Path,
+    previous: Connection,
+    from: EarlierVersion,
+) -> Result<PathBuf, MigrationError> {
     // If the database path is a symlink, the old and the new file belong at its target.
     let path = fs::canonicalize(path)?;
     let new = with_suffix(&path, UNFINISHED_SUFFIX);
-    // An interrupted migration may have left a partial file.
+
+    // An interrupted conversion may have left a partial file.
     remove_database_files(&new)?;
-    if let Err(problem) = write_new_database(&previous, &new) {
+    if let Err(problem) = write_converted_copy(&previous, &path, &new, from) {
         remove_database_files(&new)?;
         return Err(problem);
     }
     drop(previous);
-    match fs::read(peers) {
-        Ok(text) => write_atomically(&with_suffix(peers, OLD_VERSION_SUFFIX), &text, 0o600)?,
-        Err(e) if e.kind() == ErrorKind::NotFound => {}
-        Err(e) => return Err(e.into()),
+
+    // The peers file contains rows too, and the node will rewrite them in the current version.
+    if from == EarlierVersion::One {
+        match fs::read(peers) {
+            Ok(text) => write_atomically(&with_suffix(peers, &from.suffix()), &text, 0o600)?,
+            Err(e) if e.kind() == ErrorKind::NotFound => {}
+            Err(e) => return Err(e.into()),
+        }
     }
+
     // A hard link keeps the old file without leaving the path empty at any moment.
-    let preserved = link_with_suffix(&path, OLD_VERSION_SUFFIX)?;
+    let preserved = link_with_suffix(&path, &from.suffix())?;
     fs::rename(&new, &path)?;
     sync_parent_dir(&path)?;
     Ok(preserved)
 }
 
-/// Writes the new database and reads it back. Afterwards the old and the new database are each a single file, without a
+/// Copies the database at `path` to `to`, and converts the copy. Afterwards each is a single file, without a
 /// write-ahead log.
-fn write_new_database(previous: &Connection, path: &Path) -> Result<(), MigrationError> {
+fn write_converted_copy(
+    previous: &Connection,
+    path: &Path,
+    to: &Path,
+    from: EarlierVersion,
+) -> Result<(), MigrationError> {
     remove_wal(previous)?;
-    create_private_file(path)?;
-    let new = connect(path)?;
-    // The new database is written without a write-ahead log, which would take as much space once more.
-    remove_wal(&new)?;
-    prepare_database(path, &new)?;
+    fs::copy(path, to)?;
+
+    // A failure discards the copy, so it requires no journal, which would take as much space again.
+    let new = Connection::open_with_flags(to, OpenFlags::SQLITE_OPEN_READ_WRITE)?;
+    new.pragma_update(None, "journal_mode", "OFF")?;
+    if from == EarlierVersion::One {
+        upgrade_rows(previous, &new)?;
+    }
+    new.pragma_update(None, "user_version", STORE_VERSION)?;
+    drop(new);
+
+    Ok(File::open(to)?.sync_all()?)
+}
+
+/// Replaces the rows of version 1 in `new` with their current form, and reads them back.
+fn upgrade_rows(previous: &Connection, new: &Connection) -> Result<(), MigrationError> {
     let transaction = new.unchecked_transaction()?;
+    for table in Table::ALL {
+        transaction.execute(&format!("DELETE FROM {}", table.name()), [])?;
+    }
     let mut outcome = Ok(());
     for_each_row(previous, |row| {
         if outcome.is_ok() {
@@ -131,8 +192,10 @@ fn write_new_database(previous: &Connection, path: &Path) -> Result<(), Migratio
     })?;
     outcome?;
     transaction.commit()?;
-    let (mut audit, mut outcome) = (StoreCheck::default(), Ok(()));
-    for_each_row(&new, |row| {
+
+    let mut audit = StoreCheck::default();
+    let mut outcome = Ok(());
+    for_each_row(new, |row| {
         if outcome.is_ok() {
             outcome = audit.check_row(row);
         }
@@ -141,8 +204,7 @@ fn write_new_database(previous: &Connection, path: &Path) -> Result<(), Migratio
     if !audit.is_consistent() {
         return Err(MigrationError::Damaged("the data does not match its stored digest".into()));
     }
-    drop(new);
-    Ok(File::open(path)?.sync_all()?)
+    Ok(())
 }
 
 fn insert_upgraded_row(new: &Connection, row: Row) -> Result<(), MigrationError> {

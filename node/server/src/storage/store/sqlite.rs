@@ -22,12 +22,13 @@ use tokio::sync::mpsc;
 use super::audit_replication::SqliteAuditLog;
 use super::checksum::Checksums;
 use super::lock::lock_database;
+use super::migration::EarlierVersion;
 use super::position::PositionFile;
 use super::writer::{Database, StoreWriter};
 use super::{audit_search, audit_table, imports, migration, pins};
 
-/// The version of the tables, stored in `user_version`.
-const SCHEMA_VERSION: u32 = 1;
+/// The store version, kept in SQLite's `user_version`. A database with a lower one is [converted](migration).
+pub const STORE_VERSION: u32 = 3;
 /// The page cache of each connection, in KiB.
 const CACHE_KIB: i32 = 1024;
 /// After a large transaction, such as a join, the write-ahead log shrinks to this size.
@@ -82,8 +83,8 @@ impl SqliteStorage {
         let mut connection = connect(&self.path)?;
         // This comes before any row is read, because the tables of a newer schema could look damaged.
         check_schema_version(&self.path, &connection)?;
-        if migration::needs_migration(&connection).map_err(|source| classify_error(&self.path, source))? {
-            migration::migrate(&self.path, &self.peers_file, connection)?;
+        if let Some(from) = EarlierVersion::of(&connection).map_err(|source| classify_error(&self.path, source))? {
+            migration::migrate(&self.path, &self.peers_file, connection, from)?;
             connection = connect(&self.path)?;
         }
         prepare_database(&self.path, &connection)?;
@@ -219,19 +220,22 @@ pub(super) fn connect(path: &Path) -> Result<Connection, StoreError> {
     Ok(connection)
 }
 
+pub(super) fn read_user_version(connection: &Connection) -> rusqlite::Result<u32> {
+    connection.pragma_query_value(None, "user_version", |row| row.get(0))
+}
+
 /// Returns the schema version, unless it is newer than this build supports.
-fn check_schema_version(path: &Path, connection: &Connection) -> Result<u32, StoreError> {
-    let sqlite = |source| classify_error(path, source);
-    let found: u32 = connection.pragma_query_value(None, "user_version", |row| row.get(0)).map_err(sqlite)?;
-    if found > SCHEMA_VERSION {
-        return Err(StoreError::Newer { path: path.to_owned(), found, known: SCHEMA_VERSION });
+pub(super) fn check_schema_version(path: &Path, connection: &Connection) -> Result<u32, StoreError> {
+    let found = read_user_version(connection).map_err(|source| classify_error(path, source))?;
+    if found > STORE_VERSION {
+        return Err(StoreError::Newer { path: path.to_owned(), found, known: STORE_VERSION });
     }
     Ok(found)
 }
 
-pub(super) fn prepare_database(path: &Path, connection: &Connection) -> Result<(), StoreError> {
+fn prepare_database(path: &Path, connection: &Connection) -> Result<(), StoreError> {
     let sqlite = |source| classify_error(path, source);
-    if check_schema_version(path, connection)? < SCHEMA_VERSION {
+    if check_schema_version(path, connection)? == 0 {
         if connection.table_exists(None, Table::Cells.name()).map_err(sqlite)? {
             return Err(sqlite(corruption_error("the database has tables, but no schema version")));
         }
@@ -241,7 +245,7 @@ pub(super) fn prepare_database(path: &Path, connection: &Connection) -> Result<(
             script +=
                 &format!("CREATE TABLE {name} (key BLOB PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID, STRICT;");
         }
-        script += &format!("PRAGMA user_version = {SCHEMA_VERSION}; COMMIT;");
+        script += &format!("PRAGMA user_version = {STORE_VERSION}; COMMIT;");
         connection.execute_batch(&script).map_err(sqlite)?;
     }
     connection.execute_batch(audit_table::CREATE_TABLE).map_err(sqlite)?;
