@@ -39,6 +39,7 @@ fn assert_refused(cluster: &mut Cluster, frame: Vec<u8>, reason: Reject, counts_
         Reject::ClockDrift | Reject::Stale | Reject::Superseded => {
             assert!(outcome.is_ok(), "{reason} is told with a signature: {outcome:?}");
         }
+        Reject::Version => assert_eq!(outcome.err(), Some(Reject::Unavailable)),
         _ => assert_eq!(outcome.err(), Some(reason)),
     }
     assert_eq!(cluster.fingerprint(0), before, "{reason}");

@@ -43,12 +43,14 @@ pub(super) struct Reachability {
     lost_since: Option<Tick>,
     /// True if the peer was able to answer the last round, even if the round failed.
     did_respond: bool,
-    /// The time since which the peer has rejected every round as `unavailable`.
+    /// The time since which the peer has rejected every round as `unavailable`, or for its version.
     unavailable_since: Option<Tick>,
     /// The time since which the peer has refused every round because it does not know this node or does not admit it.
     refused_since: Option<Tick>,
     /// True if the last round failed because one of the two nodes did not prove the replica link secret that the other one requires.
     has_link_secret_mismatch: bool,
+    /// True if the peer has another wire version. Only a readable message clears it, so an outage does not.
+    has_other_version: bool,
     /// Set while the clocks differ so much that one side refuses the other's frames.
     clock_vote: Option<ClockVote>,
     /// The time of the peer's last signed frame with an acceptable clock.
@@ -76,6 +78,7 @@ impl Reachability {
             unavailable_since: None,
             refused_since: None,
             has_link_secret_mismatch: false,
+            has_other_version: false,
             clock_vote: None,
             last_contact: None,
             fails_slowly: false,
@@ -92,6 +95,17 @@ impl Peer {
         let reach = &mut self.reachability;
         (reach.failures_since_contact, reach.contact_since_clock_doubt) = (0, true);
         (reach.last_contact, reach.clock_vote) = (Some(now), None);
+        reach.has_other_version = false;
+    }
+
+    /// Records that the peer sent a frame of another wire version, or rejected this node's version.
+    pub(crate) fn record_other_version(&mut self) {
+        self.reachability.has_other_version = true;
+    }
+
+    /// Returns true if the peer had another wire version when this node last reached it.
+    pub(crate) fn has_other_version(&self) -> bool {
+        self.reachability.has_other_version
     }
 
     /// Returns true if the peer was in contact within two heartbeats, so that a transfer from it may still complete.
@@ -206,10 +220,11 @@ impl Peer {
     /// that can still reach this node.
     pub fn record_failure(&mut self, reason: Option<Reject>, heartbeat: Duration, now: Tick) -> Option<Duration> {
         let reach = &mut self.reachability;
-        // A peer whose store has failed reports the failure, but it can take no part in a round.
-        reach.did_respond = reason.is_some_and(|reason| !matches!(reason, Reject::Unavailable | Reject::Busy));
+        // A peer with a failed store or another wire version reports that, but it can take no part in a round.
+        let is_unavailable = matches!(reason, Some(Reject::Unavailable | Reject::Version));
+        reach.did_respond = reason.is_some_and(|reason| !is_unavailable && reason != Reject::Busy);
         reach.was_replayed = reason == Some(Reject::Replayed);
-        let is_unavailable = reason == Some(Reject::Unavailable);
+        reach.has_other_version |= reason == Some(Reject::Version);
         reach.unavailable_since = is_unavailable.then(|| reach.unavailable_since.unwrap_or(now));
         let is_refusal = matches!(reason, Some(Reject::UnknownSender | Reject::NotAdmitted | Reject::LinkSecret));
         reach.has_link_secret_mismatch = reason == Some(Reject::LinkSecret);

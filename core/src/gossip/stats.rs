@@ -93,6 +93,8 @@ pub struct PeerStats {
     pub state: Option<Digest>,
     /// Rounds that failed since the last message from the peer.
     pub failures_unheard: u32,
+    /// True if the peer has another wire version, so that nothing replicates between it and this node.
+    pub has_other_version: bool,
 }
 
 impl PeerStats {

@@ -24,8 +24,9 @@ use crate::mutants::mutate;
 use crate::state::{CellId, EntryKind, EntryValue, MAX_ENTRY_BYTES, TimedAuditEntry, Value, WrappingKeyId};
 use crate::time::Wall;
 
-/// The version that this build writes, and the only one that it reads.
-pub const VERSION: u8 = 2;
+/// The wire version: the one that this build writes, and the only one that it reads. Raise it for any change that a
+/// member of the previous release would ignore unsafely. Claims and queries have versions of their own.
+pub const VERSION: u8 = 3;
 /// The maximum number of entries in a version vector, for current and previous incarnations.
 const MAX_VECTOR_ENTRIES: usize = 65_536;
 /// The most (node, version) pairs in a list of records, including those of former incarnations.

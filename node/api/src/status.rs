@@ -76,6 +76,9 @@ pub struct PeerStatus {
     /// The number of changes that the peer has not acknowledged, including revocations.
     #[schemars(with = "u64")]
     pub lag_changes: Option<u64>,
+    /// Whether the peer runs another wire version, so that nothing replicates between it and this node.
+    #[serde(default)]
+    pub version_mismatch: bool,
     /// Further counters.
     #[serde(flatten)]
     pub counters: Map<String, Value>,

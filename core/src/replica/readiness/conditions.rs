@@ -48,6 +48,7 @@ pub fn condition_message(name: &str) -> Option<Message> {
         "no_administrator" => Some(no_administrator_message()),
         "invitee_rejected" => Some(invitee_rejected_message()),
         "issuer_mismatch" => Some(issuer_mismatch_message()),
+        "version_mismatch" => Some(version_mismatch_message()),
         one_way_links::ALARM => Some(one_way_links::message()),
         _ => None,
     }
@@ -119,6 +120,15 @@ fn issuer_mismatch_message() -> Message {
     )
 }
 
+fn version_mismatch_message() -> Message {
+    Message::new(
+        "alarm_version_mismatch",
+        "these nodes run another version of Symbolon, so no change or revocation replicates between them and this \
+         node: install the same release on every node",
+        &[],
+    )
+}
+
 /// All possible obstacles to serving. Each field is true if that obstacle exists.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::replica) struct HealthFlags {
@@ -155,6 +165,8 @@ pub(in crate::replica) struct HealthFlags {
     awaited_peers: String,
     /// The names of the peers that became unreachable before they sent the changes that they had announced.
     peers_with_lost_changes: String,
+    /// The names of the peers that have another wire version.
+    peers_with_other_version: String,
     /// The description of the links that work in one direction only.
     one_way_links: Option<String>,
 }
@@ -269,6 +281,7 @@ impl HealthFlags {
         let (cloned, rolled_back) = (cloned_message().text, rolled_back_message().text);
         let (no_administrator, issuer_mismatch) = (no_administrator_message().text, issuer_mismatch_message().text);
         let store_stalled = store_stalled_message().text;
+        let version_mismatch = format!("({}) {}", self.peers_with_other_version, version_mismatch_message().text);
         let all = [
             (self.stall.is_some(), "store_stalled", store_stalled.as_str()),
             (self.cloned, "cloned", cloned.as_str()),
@@ -290,6 +303,7 @@ impl HealthFlags {
             (self.role_groups == Some(RoleGroupConflict::DeletedGroup), "role_groups", DELETED_ROLE_GROUP_ALARM),
             (self.no_administrator, "no_administrator", no_administrator.as_str()),
             (self.issuer_mismatch, "issuer_mismatch", issuer_mismatch.as_str()),
+            (!self.peers_with_other_version.is_empty(), "version_mismatch", version_mismatch.as_str()),
         ];
         all.into_iter().filter(|(applies, _, _)| *applies).map(|(_, name, text)| (name, text.to_owned())).collect()
     }
@@ -378,6 +392,7 @@ impl Replica {
             without_offboarding: data.without_offboarding,
             awaited_peers: self.peer_names(self.peers_pending_verification()),
             peers_with_lost_changes: self.peer_names(self.peers_with_lost_changes()),
+            peers_with_other_version: self.peer_names(self.peers_with_other_version()),
             one_way_links: self.describe_one_way_links(),
         }
     }

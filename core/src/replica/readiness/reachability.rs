@@ -44,6 +44,11 @@ impl Replica {
         self.gossip.peers.values().any(Peer::has_other_secret)
     }
 
+    /// The peers with which nothing replicates, because they have another wire version.
+    pub(in crate::replica) fn peers_with_other_version(&self) -> impl Iterator<Item = NodeId> {
+        self.gossip.peers.values().filter(|peer| peer.has_other_version()).map(|peer| peer.node)
+    }
+
     /// Returns true if some peer answers, but no message was ever accepted from any peer in this incarnation, which
     /// began at least a heartbeat ago.
     pub(in crate::replica) fn has_never_synced(&self) -> bool {

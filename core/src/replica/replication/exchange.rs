@@ -116,6 +116,10 @@ impl Replica {
         };
         if let Err(rejected) = self.process_reply(exchange, peer, nonce, sent, bytes) {
             self.count_rejected_frame(&rejected);
+            if rejected.reason == Reject::Version {
+                self.on_round_failed(peer, Some(Reject::Version), true);
+                return self.update_readiness();
+            }
             self.on_round_failed(peer, None, true);
             if let Some(peer) = self.gossip.peers.get_mut(&peer) {
                 peer.record_useless_reply();
@@ -233,6 +237,8 @@ impl Replica {
 
         let failure = match reason {
             Some(Reject::Busy | Reject::Replayed) => RoundFailure::Transient,
+            // A peer of another version will not reply before it restarts, so it counts as unreachable.
+            Some(Reject::Version) => RoundFailure::NoResponse,
             _ if has_response => RoundFailure::Rejected,
             _ => RoundFailure::NoResponse,
         };

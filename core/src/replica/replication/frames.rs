@@ -86,7 +86,11 @@ impl Replica {
             let refusal = FrameRefusal { reason: rejected.reason, answers, record, is_clock_unproven };
             self.seal_frame(from, Purpose::SyncReply, message::encode(&Body::Refusal(refusal)))
         });
-        let outcome = signed.map(|(frame, _)| frame).ok_or(rejected.reason);
+
+        // An upgrade must look like a partition. A node of wire version 2 does not become ready beside a peer that
+        // rejects its version, but it does beside one that is unavailable.
+        let reason = if rejected.reason == Reject::Version { Reject::Unavailable } else { rejected.reason };
+        let outcome = signed.map(|(frame, _)| frame).ok_or(reason);
         self.out.push(Effect::Reply { call, outcome });
     }
 
@@ -95,6 +99,9 @@ impl Replica {
         self.gossip.stats.unproven += u64::from(rejected.from.is_none());
         if let Some(peer) = rejected.from.and_then(|from| self.gossip.peers.get_mut(&from)) {
             *peer.stats.rejects.entry(rejected.reason).or_default() += 1;
+            if rejected.reason == Reject::Version {
+                peer.record_other_version();
+            }
         }
         self.note(Fact::Rejected { from: rejected.from, reason: rejected.reason });
         self.update_readiness();

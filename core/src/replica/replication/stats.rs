@@ -15,6 +15,7 @@ impl Replica {
             peer_stats.lag_ops = peer.lag(view);
             peer_stats.lag_entries = peer.entry_lag(view);
             peer_stats.failures_unheard = peer.failures_since_contact();
+            peer_stats.has_other_version = peer.has_other_version();
             // `is_equal` presumes that our last reply has arrived, which is not enough to report the peer as in sync.
             if peer.is_equal(view, self.journal.record_digest()) && peer.has_acknowledged_view(view) {
                 peer_stats.state = Some(stats.state);

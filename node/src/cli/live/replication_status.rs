@@ -67,7 +67,14 @@ mod tests {
             ("older queried node, and no response", 2, None, None, (2, true)),
         ] {
             let counters = serde_json::Map::new();
-            let peer = PeerStatus { last_exchange: None, clock_offset_ms: None, lag_ops, lag_changes, counters };
+            let peer = PeerStatus {
+                last_exchange: None,
+                clock_offset_ms: None,
+                lag_ops,
+                lag_changes,
+                version_mismatch: false,
+                counters,
+            };
             let status = ReplicationStatus::new(&peer, theirs.as_ref().map(|theirs| (&ours, theirs)));
             assert_eq!((status.lag, status.is_behind), expected, "{case}");
         }
@@ -79,7 +86,14 @@ mod tests {
             [(None, None, (false, true)), (Some(0), Some("x"), (true, false))]
         {
             let counters = from_value(json!({ "failures": 1 })).expect("an object");
-            let peer = PeerStatus { last_exchange: None, clock_offset_ms: None, lag_ops: 0, lag_changes, counters };
+            let peer = PeerStatus {
+                last_exchange: None,
+                clock_offset_ms: None,
+                lag_ops: 0,
+                lag_changes,
+                version_mismatch: false,
+                counters,
+            };
             let both = statistics("a", state_digest);
             let status = ReplicationStatus::new(&peer, Some((&both, &both)));
             assert_eq!((status.is_failing, status.is_partial), expected);

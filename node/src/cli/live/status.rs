@@ -147,6 +147,8 @@ struct StatusRow {
 struct ReadinessSummary {
     state: String,
     version: Option<String>,
+    /// Whether the node's wire version differs from that of the queried node.
+    version_mismatch: bool,
     #[serde(serialize_with = "health_name")]
     health: Health,
     /// The reasons and alarms that the table shows after the status.
@@ -165,11 +167,25 @@ impl ReadinessSummary {
         ReadinessSummary {
             state: state.to_owned(),
             version: None,
+            version_mismatch: false,
             health,
             problems: String::new(),
             store: None,
             details: BTreeSet::new(),
         }
+    }
+
+    /// Lists a problem before those that the node reports itself.
+    fn prepend_problem(&mut self, problem: &str) {
+        let separator = if self.problems.is_empty() { "" } else { ", " };
+        self.problems = format!("{problem}{separator}{}", self.problems);
+    }
+
+    /// Reports that the node has another wire version. The queried node's alarm explains the consequences.
+    fn add_version_mismatch(&mut self) {
+        self.health = self.health.with_failing_replication();
+        self.version_mismatch = true;
+        self.prepend_problem("runs another version");
     }
 
     /// Reports that rounds with the node fail, unless its status already explains that.
@@ -179,8 +195,7 @@ impl ReadinessSummary {
             return;
         }
 
-        let separator = if self.problems.is_empty() { "" } else { ", " };
-        self.problems = format!("replication failing{separator}{}", self.problems);
+        self.prepend_problem("replication failing");
         let detail = "the latest replication round with this node failed. If this persists, check the network \
                       between the nodes, and look for rejected messages in their logs";
         self.details.insert(detail.to_owned());
@@ -278,7 +293,9 @@ async fn fetch_status(
         if replication.as_ref().is_some_and(|replication| replication.is_partial) {
             report.details.insert("revocations are not compared until both nodes are upgraded".into());
         }
-        if replication.is_some_and(|replication| replication.is_failing) && !has_stalled_store(&status) {
+        if peer.is_some_and(|peer| peer.version_mismatch) {
+            report.add_version_mismatch();
+        } else if replication.is_some_and(|replication| replication.is_failing) && !has_stalled_store(&status) {
             report.add_replication_failure();
         }
         if one.is_self {
@@ -405,6 +422,7 @@ const EXPLAINED_CONDITIONS: &[&str] = &[
     "role_groups",
     "no_administrator",
     "issuer_mismatch",
+    "version_mismatch",
     "invitee_rejected",
 ];
 
@@ -424,6 +442,7 @@ fn summarize_readiness(ready: &Readiness, is_behind: bool) -> ReadinessSummary {
     ReadinessSummary {
         state,
         version: Some(ready.version.clone()),
+        version_mismatch: false,
         health,
         problems: format_problems(ready),
         store,

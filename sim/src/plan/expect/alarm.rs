@@ -16,6 +16,7 @@ const CORE_ALARMS: &[&str] = &[
     "invitation_used_twice",
     "invitee_rejected",
     "issuer_mismatch",
+    "version_mismatch",
     "long_absence",
     "no_administrator",
     "offboarding_unsupported",

@@ -248,6 +248,7 @@ pub(crate) fn peer_status(peer: &PeerStats) -> PeerStatus {
         clock_offset_ms: peer.clock_offset_ms,
         lag_ops: peer.lag_ops,
         lag_changes: Some(peer.lag_changes()),
+        version_mismatch: peer.has_other_version,
         counters: to_fields(counters),
     }
 }
