@@ -148,6 +148,7 @@ mod replica_recovery;
 mod replica_restored;
 mod replica_rollback;
 mod replica_store_upgrade;
+mod replica_versions;
 mod replica_wire;
 mod revocation;
 mod role_groups;

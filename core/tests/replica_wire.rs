@@ -177,7 +177,7 @@ fn assert_golden(name: &str, bytes: &[u8]) {
 #[test]
 fn messages_match_golden_files() {
     let bytes = message::encode(&Body::Message(Box::new(full_message())));
-    assert_golden("message-v2.hex", &bytes);
+    assert_golden("message-v3.hex", &bytes);
     assert_eq!(message::decode(&bytes), Ok(Body::Message(Box::new(full_message()))));
     let refusal = FrameRefusal {
         reason: Reject::Superseded,
@@ -186,17 +186,28 @@ fn messages_match_golden_files() {
         is_clock_unproven: false,
     };
     let bytes = message::encode(&Body::Refusal(refusal.clone()));
-    assert_golden("refusal-v2.hex", &bytes);
+    assert_golden("refusal-v3.hex", &bytes);
     assert_eq!(message::decode(&bytes), Ok(Body::Refusal(refusal)));
     let mut later = message::encode_wrapping_key_request(&[WrappingKeyId([1; 16]), WrappingKeyId([3; 16])]);
     later[1] = message::VERSION + 1;
     assert_eq!(message::decode_wrapping_key_request(&later), Err(Reject::Version));
     assert_eq!(message::decode(&later), Err(Reject::Version));
     assert_golden(
-        "wrapping-question-v2.hex",
+        "wrapping-question-v3.hex",
         &message::encode_wrapping_key_request(&[WrappingKeyId([1; 16]), WrappingKeyId([3; 16])]),
     );
-    assert_golden("wrapping-answer-v2.hex", &message::encode_wrapping_key_response(&[&Secret32::new([2; 32])]));
+    assert_golden("wrapping-answer-v3.hex", &message::encode_wrapping_key_response(&[&Secret32::new([2; 32])]));
+}
+
+#[test]
+fn messages_of_version_2_are_rejected_for_their_version() {
+    for body in [include_str!("golden/message-v2.hex"), include_str!("golden/refusal-v2.hex")] {
+        assert_eq!(message::decode(&unhex(body)), Err(Reject::Version));
+    }
+    let request = unhex(include_str!("golden/wrapping-question-v2.hex"));
+    assert_eq!(message::decode_wrapping_key_request(&request), Err(Reject::Version));
+    let response = unhex(include_str!("golden/wrapping-answer-v2.hex"));
+    assert_eq!(message::decode_wrapping_key_response(&response).err(), Some(Reject::Version));
 }
 
 #[test]
