@@ -1,4 +1,4 @@
-//! Decodes bytes into text. Every reader of files and secrets uses it, so that all accept the same encodings.
+//! Decodes bytes into text. Readers of files, secrets and responses use it, so that all accept the same encodings.
 
 use std::borrow::Cow;
 

@@ -361,32 +361,21 @@ fn plain_oauth2_never_proves_a_fresh_sign_in() {
 }
 
 #[test]
-fn plain_oauth2_accepts_form_encoded_tokens_and_byte_order_marks() {
+fn plain_oauth2_accepts_form_encoded_tokens() {
     let cases = [
         ("access_token=a%2Bt&token_type=bearer\n", true),
-        ("\u{feff}{\"access_token\":\"a+t\"}", true),
+        ("{\"access_token\":\"a+t\"}", true),
         ("error=bad_verification_code&access_token=a%2Bt", false),
         ("<html>Sign in</html>", false),
     ];
     for (response, is_accepted) in cases {
         let mut provider = Provider::new(oauth2());
         provider.responses.insert(format!("{PROVIDER_URL}/token"), response.to_owned());
-        provider.set_userinfo(format!("\u{feff}{}", json!({ "data": { "id": 1 } })));
+        provider.set_userinfo(json!({ "data": { "id": 1 } }).to_string());
         assert_eq!(provider.sign_in().is_ok(), is_accepted, "{response}");
         let bearer = provider.calls.get(1).and_then(|call| call.authorization.as_ref());
         assert_eq!(bearer.map(|header| header.as_str()), is_accepted.then_some("Bearer a+t"), "{response}");
     }
-}
-
-#[test]
-fn openid_metadata_and_keys_may_start_with_a_byte_order_mark() {
-    let mut provider = Provider::new(openid());
-    let documents =
-        [(".well-known/openid-configuration", provider.metadata.to_string()), ("jwks", provider.key.jwks())];
-    provider
-        .responses
-        .extend(documents.map(|(path, text)| (format!("{PROVIDER_URL}/{path}"), format!("\u{feff}{text}"))));
-    provider.sign_in().expect("a valid sign-in");
 }
 
 #[test]

@@ -115,6 +115,21 @@ async fn cached_documents_outlast_an_outage_unless_the_caller_needs_a_recent_cop
 }
 
 #[tokio::test]
+async fn responses_may_start_with_a_byte_order_mark() {
+    let address = canned_server("HTTP/1.1 200 OK\r\ncontent-length: 5\r\n\r\n\u{feff}{}".to_owned()).await;
+    let url = format!("http://{address}/keys");
+    let fetcher = fetcher(None, false, &[]);
+
+    let document = fetcher.document(Administrator, url.clone(), Duration::from_secs(600)).await;
+    assert!(matches!(document, WorkResult::Fetched { text: Some(text), .. } if &*text == "{}"));
+    for origin in ["provider", "cache"] {
+        let response = fetcher.call_upstream(UpstreamRequest::read(&url)).await;
+        assert!(matches!(response, WorkResult::Called { text: Some(text), .. } if &*text == "{}"), "{origin}");
+    }
+    assert_eq!(fetcher.probe_upstream(UpstreamRequest::read(&url)).await, Ok((200, "{}".to_owned())));
+}
+
+#[tokio::test]
 async fn private_addresses_are_reached_for_administrators_and_by_option() {
     let server = RecordingServer::start(200, None).await;
     let url = format!("http://{}/path", server.address);

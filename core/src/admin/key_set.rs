@@ -48,7 +48,7 @@ fn parse_key_set(keys: Value, depth: u8) -> Result<Value, Invalid> {
         Value::Object(set) if set.contains_key("keys") => Value::Object(set),
         Value::Object(key) => json!({ "keys": [key] }),
         Value::String(text) => {
-            // Text read from a file may start with a byte order mark, which is not valid in JSON.
+            // An API client may have copied a file into this string, with its byte order mark.
             let text = text.trim_start_matches('\u{feff}').trim();
             return match text.starts_with("-----BEGIN") {
                 true => Ok(json!({ "keys": [jwk_from_pem(text)?] })),

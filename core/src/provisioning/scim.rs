@@ -211,8 +211,7 @@ pub(super) fn email_list(address: &str) -> Json {
 /// If the failure is temporary, or concerns the whole app. The inner error is the app's rejection of this request.
 pub fn parse_response(target: &ProvisioningTarget, result: &SendResult, now: Wall) -> Result<ScimResult, Failure> {
     let (status, bytes) = result.as_ref().map_or((0, &[][..]), |response| (response.status, &response.body[..]));
-    let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
-    let body: Json = serde_json::from_slice(bytes).unwrap_or_default();
+    let body: Json = serde_json::from_str(&crate::text::decode(bytes).unwrap_or_default()).unwrap_or_default();
     // Not every app uses the standard error format.
     let detail = ["detail", "Errors.description", "message"].into_iter().find_map(|path| text(&body, path));
     let explain = |failure: &Failure| match detail {

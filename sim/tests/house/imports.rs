@@ -56,7 +56,7 @@ const CORE: &[(&str, &[&str])] = &[
             "mutants",
         ],
     ),
-    ("provisioning", &["apps", "delivery", "request", "state", "crdt", "fault", "time", "uri", "mutants"]),
+    ("provisioning", &["apps", "delivery", "request", "state", "crdt", "fault", "time", "uri", "text", "mutants"]),
     ("query", &["admission", "envelope", "wire", "state", "crdt", "config", "crypto", "fault", "time"]),
     (
         "admin",

@@ -86,8 +86,7 @@ impl UpstreamLogin {
 /// The provider's response to a call. If the call was not made yet, the decision stops and asks for it.
 fn fetch<'a>(on: &Context<'a>, call: UpstreamRequest) -> Result<&'a str, EarlyExit<UpstreamFault>> {
     match on.known.provider_response(&call.address) {
-        // A parser may ignore a byte order mark (RFC 8259, section 8.1).
-        Some((Some(text), _)) => Ok(text.strip_prefix('\u{feff}').unwrap_or(text)),
+        Some((Some(text), _)) => Ok(text),
         Some((None, _)) => Err(UpstreamFault::Unreachable.into()),
         None => Err(EarlyExit::Work(Work::Call(call))),
     }

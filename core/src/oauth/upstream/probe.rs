@@ -55,7 +55,7 @@ impl<'a> ProviderProbe<'a> {
         match self.responses.next() {
             // The core performs no I/O. The caller sends the request, and runs the test again with one more response.
             None => Err(ProbeStep::Send(call)),
-            Some(Ok((status, body))) => Ok((*status, body.trim_start_matches('\u{feff}'))),
+            Some(Ok((status, body))) => Ok((*status, body.as_str())),
             Some(Err(problem)) => {
                 Err(ProbeStep::Failed(format!("the request to {} failed: {problem}", call.address)))
             }

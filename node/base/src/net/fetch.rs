@@ -19,6 +19,7 @@ use hyper::http::request::Builder;
 use hyper::http::response::Parts;
 use hyper::{Request, Response, StatusCode, header};
 use symbolon_core::request::{FailedCall, UpstreamRequest, UrlSource, WorkResult};
+use symbolon_core::text;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
@@ -103,7 +104,7 @@ impl Fetcher {
             let is_stored = cache.record_response(&address, response.as_ref().ok(), Instant::now());
             match response {
                 Ok((head, body)) if head.status == StatusCode::OK => {
-                    text = str::from_utf8(&body).ok().map(Arc::from);
+                    text = text::decode(&body).ok().map(Arc::from);
                     if is_stored {
                         return WorkResult::Fetched { address, text, is_fresh: true };
                     }
@@ -157,7 +158,7 @@ impl Fetcher {
         let text = match response {
             // Some token endpoints report errors with status 200.
             Ok((head, body)) if head.status.is_success() && (!is_post || oauth_error_code(&body).is_empty()) => {
-                Ok(str::from_utf8(&body).ok().map(Arc::from))
+                Ok(text::decode(&body).ok().map(Arc::from))
             }
             Ok((head, body)) => {
                 let (status, error) = (head.status, oauth_error_code(&body));
@@ -191,7 +192,7 @@ impl Fetcher {
         }
         let form = call.form.map(|form| form.to_string());
         let (head, body) = self.exchange(UrlSource::Administrator, request, form, Some(MAX_PROVIDER_BYTES)).await?;
-        Ok((head.status.as_u16(), String::from_utf8_lossy(&body).into_owned()))
+        Ok((head.status.as_u16(), text::decode(&body).unwrap_or_default().into_owned()))
     }
 
     /// Sends a logout token to an app (OpenID Connect Back-Channel Logout). Returns false if the token has to be sent again.

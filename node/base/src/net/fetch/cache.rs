@@ -121,8 +121,8 @@ impl Document {
     /// Reads the body and `Cache-Control` (RFC 9111, section 5.2.2). `None` unless the body is JSON, because maintenance
     /// pages often have status 200.
     fn parse(headers: &HeaderMap, body: &[u8], fetched: Instant) -> Option<Document> {
-        let text = str::from_utf8(body).ok()?;
-        serde_json::from_str::<IgnoredAny>(text.trim_start_matches('\u{feff}')).ok()?;
+        let text = symbolon_core::text::decode(body).ok()?;
+        serde_json::from_str::<IgnoredAny>(&text).ok()?;
         let directives: Vec<_> = split_header(headers, CACHE_CONTROL, b',').map(str::to_ascii_lowercase).collect();
         let max_ages_s = directives.iter().filter_map(|directive| match directive.as_str() {
             "no-store" | "no-cache" => Some(0),

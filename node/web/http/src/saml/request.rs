@@ -5,6 +5,7 @@ use base64::engine::general_purpose::STANDARD_NO_PAD;
 use miniz_oxide::inflate::{TINFLStatus, decompress_to_vec_with_limit};
 use symbolon_core::apps::saml::{ASSERTION_NAMESPACE, AuthnRequest, PROTOCOL_NAMESPACE};
 use symbolon_core::config::MAX_SAML_REQUEST_BYTES;
+use symbolon_core::text;
 
 use super::ParseError;
 use super::document::{self, Element, parse_boolean};
@@ -29,9 +30,9 @@ pub fn parse_request(encoded: &str, binding: Binding) -> Result<AuthnRequest, Pa
     // Some encoders wrap lines, and a plus sign that was not percent-encoded arrives as a space.
     let encoded = encoded.replace(['\r', '\n'], "").replace(' ', "+");
     let bytes = STANDARD_NO_PAD.decode(encoded.trim_end_matches('=')).map_err(|_| ParseError::Encoding)?;
-    let is_xml = str::from_utf8(&bytes).is_ok_and(|text| text.trim_start_matches('\u{feff}').trim().starts_with('<'));
+    let is_xml = text::decode(&bytes).is_ok_and(|text| text.trim().starts_with('<'));
     let bytes = if binding == Binding::Post && is_xml { bytes } else { inflate(&bytes)? };
-    let root = document::parse(str::from_utf8(&bytes).map_err(|_| ParseError::Encoding)?, MAX_SAML_REQUEST_BYTES)?;
+    let root = document::parse(&text::decode(&bytes).map_err(|_| ParseError::Encoding)?, MAX_SAML_REQUEST_BYTES)?;
     request_from_element(&root).ok_or(ParseError::NotARequest)
 }
 
