@@ -236,7 +236,10 @@ async fn failed_handshakes_with_servers_and_proxies_name_the_remedy() {
     for (address, remedy) in [(plain, "http://"), (closing, "http://"), (world.node.address, "outgoing.ca")] {
         let url = format!("https://{address}");
         for variables in [&[][..], &[("HTTPS_PROXY", &*url)]] {
-            let problem = fetcher(Some(&ca), true, variables).send("GET", &url, None).await.expect_err(&url);
+            let problem = fetcher(Some(&ca), true, variables)
+                .probe_upstream(UpstreamRequest::read(&url))
+                .await
+                .expect_err(&url);
             assert!(problem.contains(remedy) && !problem.contains("other error"), "{problem}");
             assert_eq!(problem.contains("proxy"), !variables.is_empty(), "{problem}");
         }
@@ -245,7 +248,7 @@ async fn failed_handshakes_with_servers_and_proxies_name_the_remedy() {
 
 #[tokio::test]
 async fn unreadable_bodies_matter_only_for_successful_documents() {
-    const LENGTH: usize = 70_000;
+    const LENGTH: usize = (1 << 20) + 1;
     let fetcher = fetcher(None, true, &[]);
     for (status, is_logout_finished) in [(200, true), (400, true), (407, false), (503, false)] {
         for body in ["x".repeat(LENGTH), "truncated".to_owned()] {
@@ -253,7 +256,7 @@ async fn unreadable_bodies_matter_only_for_successful_documents() {
             let url = format!("http://{}/", canned_server(response).await);
             let is_finished = fetcher.send_logout_token(Administrator, &url, "token").await;
             assert_eq!(is_finished, is_logout_finished, "{status} {}", body.len());
-            let reported = fetcher.send("GET", &url, None).await.ok().map(|(status, _)| status.as_u16());
+            let reported = fetcher.probe_upstream(UpstreamRequest::read(&url)).await.ok().map(|(status, _)| status);
             assert_eq!(reported, (status != 200).then_some(status), "{status} {}", body.len());
         }
     }
