@@ -31,9 +31,7 @@ impl Check for AppAccessCheck {
                 .filter(|(user, _)| denied_user.is_none_or(|denied_user| denied_user == **user))
             {
                 let grants = grants_for_sessions(log, app, sessions);
-                // A node of an older build does not support access rules, and admits every user. Newer nodes set no
-                // rules while they know of such a member.
-                for one in end.nodes.iter().filter(|one| !end.plan.runs_older_build(one.node)) {
+                for one in end.nodes {
                     if let Some(what) = remaining_access(one, client, sessions, &grants) {
                         let (origin, node_name) = (end.name(logged.node), end.name(one.node));
                         bail!("{user} lost access to an app on {origin}, but {node_name} {what}");

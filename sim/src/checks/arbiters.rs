@@ -100,8 +100,7 @@ impl Check for ArbiterCheck {
         let plan = moment.plan;
         match (&last.call, &last.heard) {
             (Call::Authorize { client, how: step, .. }, CallResult::Code(value)) if client.without_pkce => {
-                let is_enabled = plan.tokens.codes != CodePolicy::Strict
-                    && (0..plan.nodes.len()).all(|node| plan.runs_current_build(node));
+                let is_enabled = plan.tokens.codes != CodePolicy::Strict;
                 let is_local = is_enabled && self.lacks_majority(moment, last.asked_ms);
                 let (name, issuer, asked_ms) = (step.code.clone(), moment.node, last.asked_ms);
                 self.codes.insert(value.clone(), IssuedCode { name, issuer, asked_ms, is_local, redeemed_on: None });

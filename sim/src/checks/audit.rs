@@ -59,7 +59,7 @@ impl Check for AuditCheck {
                 let Some((_, line)) = index.map(|index| self.lines.swap_remove(index)) else {
                     bail!("{} made a change without an audit log entry: {request}", moment.name());
                 };
-                if moment.plan.replicates_audit_log(moment.node) && is_wrongly_local(&line) {
+                if is_wrongly_local(&line) {
                     bail!("{} does not replicate the audit log entry of a change: {request}", moment.name());
                 }
             }

@@ -1,7 +1,7 @@
 //! Checks convergence: after faults have ended, the nodes that healed reach the same state within the time limit, and
 //! are ready to serve.
 
-use symbolon_core::state::{EntryId, EntryKind, View};
+use symbolon_core::state::View;
 
 use super::{CallLog, Check, Result, RunEnd, bail};
 use crate::history::names;
@@ -42,12 +42,9 @@ impl Check for ConvergenceCheck {
     }
 }
 
-/// Whether two nodes hold the same expiring entries, of those kinds that both builds support.
+/// Whether two nodes have the same expiring entries.
 pub fn same_entries(one: &View, other: &View) -> bool {
-    let common = EntryKind::known_kinds_mask(&one.config) & EntryKind::known_kinds_mask(&other.config);
-    let is_common = |id: &EntryId| id.kind.bit() & common != 0;
-    let (one, other) = (one.entries.iter(), other.entries.iter());
-    one.filter(|(_, id, _)| is_common(id)).eq(other.filter(|(_, id, _)| is_common(id)))
+    one.entries.iter().eq(other.entries.iter())
 }
 
 /// The parts in which two views differ, each with one of the differing objects.
@@ -59,9 +56,8 @@ pub fn describe_differences(one: &View, other: &View) -> String {
         (None, false) => parts.push("their version vectors".into()),
         (None, true) => parts.extend((one.cells.root() != other.cells.root()).then(|| "their digests".into())),
     }
-    let (views, common) =
-        ([one, other], EntryKind::known_kinds_mask(&one.config) & EntryKind::known_kinds_mask(&other.config));
-    let entries = views.map(|view| view.entries.iter().filter(|(_, id, _)| id.kind.bit() & common != 0).collect());
+    let views = [one, other];
+    let entries = views.map(|view| view.entries.iter().collect());
     parts.extend(first_difference(entries).map(|(_, id, _)| format!("the expiring entry for {id:?}")));
     let records = views.map(|view| view.nodes.values().map(|record| (record.node, record.version)).collect());
     parts.extend(first_difference(records).map(|(node, _)| format!("the record of {node}")));

@@ -6,8 +6,6 @@
 //! * The same applies after a rollback that the position file reveals. No other event is reported as a rollback.
 //! * A peer confirms a database only once that database has the peer's revocations.
 //! * Accepting a database revokes all keys that it contained, and keeps other nodes from importing its users again.
-//!
-//! Nodes of the previous release make none of these guarantees.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -74,7 +72,7 @@ impl RecoveryCheck {
         let sources = sources.map(|view| view.cells.vector().clone()).collect();
         let node = self.nodes.entry(moment.node).or_default();
         node.is_replaced |= disk == DiskContinuity::Broken;
-        if disk == DiskContinuity::Broken && moment.plan.runs_current_build(moment.node) {
+        if disk == DiskContinuity::Broken {
             let is_empty = view.nodes.is_empty();
             let is_detectable = if is_empty { node.published.is_some() } else { node.is_restored };
             // Restoring a lone node implies accepting its database.
@@ -117,9 +115,7 @@ impl RecoveryCheck {
         if std::mem::take(&mut node.is_replaced) {
             node.first_after_replacement = Some(record.incarnation);
         }
-        if moment.plan.runs_current_build(moment.node) {
-            node.check_imports(moment.plan, before, after)?;
-        }
+        node.check_imports(moment.plan, before, after)?;
         if let Some(loss) = &mut node.loss {
             // Expulsions survive a restore. The first write applies them, and may leave the node without peers.
             loss.is_accepted |= std::mem::take(&mut loss.is_restoring) && after.pinned.is_empty();
@@ -226,7 +222,7 @@ impl Check for RecoveryCheck {
             Observation::Noted(Fact::Confirmed { by }) => node.check_revocations(*by, self.purged)?,
             Observation::Noted(
                 Fact::Changed { request: "accept_database", .. } | Fact::PutBack { is_alone: true, .. },
-            ) if moment.plan.runs_current_build(moment.node) => {
+            ) => {
                 node.check_acceptance()?;
             }
             _ => {}

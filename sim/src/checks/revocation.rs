@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use symbolon_core::oauth::{SignatureCache, verify};
-use symbolon_core::state::{EntryId, EntryKind};
+use symbolon_core::state::EntryId;
 
 use super::{CallLog, Check, DiskContinuity, KindSet, Moment, Observation, Result, RunEnd, bail, ensure};
 use crate::client::Call;
@@ -48,12 +48,9 @@ impl Check for RevocationCheck {
             return Ok(());
         }
         // If the sets of revocations converged, all nodes hold each revocation that any node has seen and still keeps.
-        // Kinds that an older build does not support are left out, because it keeps them under another name.
-        let common =
-            end.nodes.iter().fold(u64::MAX, |kinds, state| kinds & EntryKind::known_kinds_mask(&state.view.config));
         for state in end.nodes {
             let known = self.known.get(&state.node).into_iter().flatten();
-            let known = known.filter(|id| id.kind.bit() & common != 0 && state.view.entries.contains(id));
+            let known = known.filter(|id| state.view.entries.contains(id));
             for id in known {
                 if let Some(other) = end.find_node(|other| !other.view.entries.contains(id)) {
                     let node_name = end.name(state.node);

@@ -1,5 +1,5 @@
 //! Checks that a node that has revoked a node invitation, or has received its revocation, admits no node with it. A
-//! revoked invitation is recognized as older builds recognize it: its entry is no longer a statement.
+//! revoked invitation is one whose entry is no longer a statement.
 
 use std::collections::BTreeMap;
 

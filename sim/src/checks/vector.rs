@@ -79,11 +79,9 @@ impl Check for MonotonicityCheck {
             );
         }
         if previous.revoked.len() != view.entries.len() {
-            // A build may drop entries of kinds that it does not support, so only supported kinds have to stay.
             // A device's user code revokes nothing, and is not restored after a fast clock has purged it.
-            let known = EntryKind::known_kinds_mask(&view.config) & !EntryKind::USER_CODE.bit();
-            let known = view.entries.iter().filter(|(_, id, _)| id.kind.bit() & known != 0);
-            previous.revoked = known.map(|(expiry, id, _)| (expiry, *id)).collect();
+            let revocations = view.entries.iter().filter(|(_, id, _)| id.kind != EntryKind::USER_CODE);
+            previous.revoked = revocations.map(|(expiry, id, _)| (expiry, *id)).collect();
         }
         Ok(())
     }

@@ -77,10 +77,8 @@ fn configure(plan: &mut Plan, rng: KeyedRng) {
     plan.weather.lost_replies = random_rate(rng.at(4), 200);
     plan.weather.twice = random_rate(rng.at(5), 200);
     plan.weather.silent = one_of(rng.at(6), &[0, 500, 1000]);
-    match rng.at(7).below(10) {
-        0 => plan.tokens.codes = CodePolicy::Strict,
-        1 | 2 => plan.previous_release = vec![default_node_name(rng.at(8).below(plan.nodes.len() as u64))],
-        _ => {}
+    if rng.at(7).below(10) == 0 {
+        plan.tokens.codes = CodePolicy::Strict;
     }
 }
 

@@ -115,9 +115,6 @@ fn base_plan(seed: u64, rng: KeyedRng, nodes: u64, is_turmoil: bool) -> Plan {
     }
     let clocks = (0..nodes).map(|node| (default_node_name(node), generate::random_clock_error(rng.at(5), node)));
     plan.clocks = clocks.filter(|(_, error)| *error != ClockError::default()).collect();
-    if nodes > 1 && rng.at(6).permille(130) {
-        plan.previous_release = vec![default_node_name(rng.at(7).below(nodes))];
-    }
     if is_turmoil {
         // Many waits last two heartbeats, and simulated time is expensive in this mode.
         plan.gossip.heartbeat = Some(Span::from_ms(2_000));
@@ -309,8 +306,6 @@ impl ScheduleBuilder {
         self.steps.push(step(SETUP_MS + rng.at(0).below(2_000), 0, Backup { backup: backup.clone() }.into()));
         let members = (0..self.nodes).filter(|node| self.plan.is_in_healed_set(*node as usize)).count() as u64;
         let (down, new_machine) = (rng.at(1).between(1, members)..members, rng.at(2).permille(500));
-        // An older build trusts the list of members in its backup.
-        let new_machine = new_machine && (self.plan.runs_current_build(0) || members == self.nodes);
         self.add_on_nodes(down.clone(), Kill { yes: TrueFlag, lasts: Some(Span::from_ms(4_000)) });
         self.add_step(0, Restore { backup, new_machine, lasts: Some(Span::from_ms(100)) });
         self.run_workload(2_500);

@@ -304,9 +304,8 @@ fn with_objects_of(mut step: Perform, other: &Perform) -> Perform {
     step
 }
 
-fn first_current_node(plan: &Plan) -> u64 {
-    let is_eligible = |node: &usize| plan.runs_current_build(*node) && plan.starts_first(*node);
-    (0..plan.nodes.len()).find(is_eligible).unwrap_or_default() as u64
+fn first_running_node(plan: &Plan) -> u64 {
+    (0..plan.nodes.len()).find(|node| plan.starts_first(*node)).unwrap_or_default() as u64
 }
 
 fn is_compatible(valid: &[&str], chosen: &[&str]) -> bool {
@@ -386,11 +385,11 @@ impl WorkloadMix {
 
     pub(super) fn population_steps(&self, plan: &Plan) -> Vec<Step> {
         let populate = Perform { name: "populate".into(), ..Perform::default() };
-        Vec::from(SETUP_MS.map(|at_ms| step(at_ms, first_current_node(plan), populate.clone().into())))
+        Vec::from(SETUP_MS.map(|at_ms| step(at_ms, first_running_node(plan), populate.clone().into())))
     }
 
     fn setup_steps(&self, plan: &Plan, rng: KeyedRng) -> Vec<Step> {
-        let (first, mut steps) = (first_current_node(plan), self.population_steps(plan));
+        let (first, mut steps) = (first_running_node(plan), self.population_steps(plan));
         if self.is_turmoil {
             // Nothing can excuse a refusal yet, so this procedure must complete.
             let all = Operation::procedures();

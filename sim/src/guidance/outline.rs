@@ -22,8 +22,7 @@ const LONG_WAIT_MS: u64 = 300_000;
 /// The features and the estimated cost of a plan.
 pub fn outline(plan: &Plan, is_turmoil: bool) -> PlanOutline {
     let mut outline = PlanOutline::new(estimated_cost_us(plan, is_turmoil));
-    let is_mixed = !plan.older.is_empty() || !plan.previous_release.is_empty();
-    let cluster = (plan.nodes.len().min(3), is_mixed, plan.tokens.codes as u8);
+    let cluster = (plan.nodes.len().min(3), plan.tokens.codes as u8);
     // The kinds of the earlier steps on each object.
     let mut earlier: BTreeMap<u64, Vec<u64>> = BTreeMap::new();
     // The kind and the time of the latest fault on each node.
@@ -53,7 +52,7 @@ pub fn outline(plan: &Plan, is_turmoil: bool) -> PlanOutline {
 }
 
 /// The settings in which a plan differs from most others.
-fn unusual_settings(plan: &Plan) -> [Option<&'static str>; 10] {
+fn unusual_settings(plan: &Plan) -> [Option<&'static str>; 8] {
     [
         (plan.link != LinkSetting::None).then_some("a replica link"),
         scans_frames(plan).then_some("frames are scanned"),
@@ -61,8 +60,6 @@ fn unusual_settings(plan: &Plan) -> [Option<&'static str>; 10] {
         (!plan.heals.is_empty()).then_some("a node never heals"),
         (!plan.absent.is_empty()).then_some("a node starts late"),
         (!plan.uninvited.is_empty()).then_some("a node is no member"),
-        (!plan.older.is_empty()).then_some("an older build"),
-        (!plan.previous_release.is_empty()).then_some("the previous release"),
         plan.gossip.part_cells.map(|_| "deltas in parts"),
         (plan.weather.truncated + plan.weather.bandwidth > 0).then_some("rare network faults"),
     ]

@@ -58,12 +58,11 @@ impl CoverageProbe {
 }
 
 impl ProbeState {
-    fn record_event(&mut self, Moment { at_ms, node, plan }: Moment<'_>, event: u64) {
+    fn record_event(&mut self, Moment { at_ms, node, .. }: Moment<'_>, event: u64) {
         let is_peer_down = self.nodes.iter().enumerate().any(|(peer, state)| peer != node && state.is_down);
         let state = &mut self.nodes[node];
         let has_restarted = state.restarted_ms.is_some_and(|since_ms| at_ms < since_ms + RESTARTED_MS);
-        let condition =
-            (state.is_ready, state.is_caught_up, has_restarted, is_peer_down, plan.runs_current_build(node));
+        let condition = (state.is_ready, state.is_caught_up, has_restarted, is_peer_down);
         self.exploration.record_point((0, event, condition), at_ms);
         self.exploration.record_point((1, event, std::mem::replace(&mut state.last_event, event)), at_ms);
     }

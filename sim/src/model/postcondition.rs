@@ -114,12 +114,9 @@ impl RequiredEntry {
     }
 
     fn is_stored(&self, disk: &Disk) -> bool {
-        // A release that does not know the kind stores each value in a row of its own.
-        let (first, last) = self.id.value_id_range().into_inner();
-        let mut rows = disk.range((Table::Expiring, row::entry_key(first))..=(Table::Expiring, row::entry_key(last)));
-
-        rows.any(|((_, key), bytes)| {
-            row::read_entry(key, bytes).ok().is_none_or(|(kind, _, _, stored)| includes(kind, &stored, &self.value))
+        let key = row::entry_key(self.id);
+        disk.get(&(Table::Expiring, key.clone())).is_some_and(|bytes| {
+            row::read_entry(&key, bytes).ok().is_none_or(|(kind, _, _, stored)| includes(kind, &stored, &self.value))
         }) || self.substitute.as_ref().is_some_and(|cutoff| cutoff.is_stored(disk))
     }
 }

@@ -5,13 +5,11 @@ use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
-use symbolon_core::config::{Config, StaticUser, Without};
+use symbolon_core::config::{Config, StaticUser};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::Crypto;
 use symbolon_core::replica::{RecoveredRows, Row, Table};
-use symbolon_core::state::{
-    COLLECTIONS, Capability, EntryKind, RESTRICTING_COLLECTIONS, Release, Statement, StatementKind,
-};
+use symbolon_core::state::{Statement, StatementKind};
 use symbolon_core::testkit::{self, Disk};
 use symbolon_core::time::{Now, Tick, Wall};
 use symbolon_core::wire::position::WritePosition;
@@ -29,7 +27,6 @@ pub fn node_config(plan: &Plan, index: usize, cluster: &str, scheme: &str) -> Co
         gossip: plan.gossip.config(),
         tokens: plan.tokens.config(),
         allowed_nodes: plan.allowed_nodes.iter().cloned().collect(),
-        without: missing_features(plan, index),
         ..testkit::config(cluster, &plan.nodes[index], scheme)
     };
     if plan.has_scripts() {
@@ -55,24 +52,6 @@ fn revokes_file_user(action: &StepAction) -> bool {
         StepAction::SetPassword(set) => set.user == FILE_USER,
         _ => false,
     }
-}
-
-/// The features that a node's build lacks.
-fn missing_features(plan: &Plan, index: usize) -> Without {
-    let mut without = Without::default();
-    without.capabilities.extend(&plan.without_capabilities);
-    if !plan.runs_current_build(index) {
-        without.capabilities.extend(Capability::ALL.iter().map(|capability| capability.0));
-        let newer = COLLECTIONS.iter().filter(|kind| kind.since > Release::Commit12eaf8d);
-        without.collections.extend(newer.map(|kind| kind.collection.0));
-        without.entries.insert(EntryKind::RETIRED_KEY.0);
-        without.entries.insert(EntryKind::APP_SESSIONS.0);
-    }
-    if plan.runs_older_build(index) {
-        without.collections.extend(RESTRICTING_COLLECTIONS.iter().map(|collection| collection.0));
-        without.entries.insert(EntryKind::LISTED.0);
-    }
-    without
 }
 
 /// If the plan needs a cluster key, configures all nodes with it and with a signed membership statement for each

@@ -102,15 +102,6 @@ pub struct Plan {
     /// The option `gossip.allowed_nodes` of every node. If empty, all nodes are allowed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub allowed_nodes: Vec<String>,
-    /// Nodes of an older build, which supports no rules about who may use an app, and no lists of sessions.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub older: Vec<String>,
-    /// Nodes that run the previous release, 12eaf8d. It enforces access rules but announces no capabilities.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub previous_release: Vec<String>,
-    /// The capabilities that all nodes lack. This preserves the timing of a plan that predates them.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub without_capabilities: Vec<u8>,
     /// Faults may last until this time. All faults end when it has come and all acts are done.
     #[serde(default, skip_serializing_if = "is_default")]
     pub until: Span,
@@ -191,9 +182,6 @@ impl Plan {
             newcomers: Vec::new(),
             uninvited: Vec::new(),
             allowed_nodes: Vec::new(),
-            older: Vec::new(),
-            previous_release: Vec::new(),
-            without_capabilities: Vec::new(),
             until: Span::default(),
             heals: Vec::new(),
             gossip: GossipSettings::default(),
@@ -249,20 +237,6 @@ impl Plan {
             _ => None,
         });
         removal.or(Some("it is lost, and never reconnects"))
-    }
-
-    pub fn runs_older_build(&self, index: usize) -> bool {
-        self.older.contains(&self.nodes[index])
-    }
-
-    /// Whether a node runs this build, and not an earlier one.
-    pub fn runs_current_build(&self, index: usize) -> bool {
-        !self.runs_older_build(index) && !self.previous_release.contains(&self.nodes[index])
-    }
-
-    pub(crate) fn replicates_audit_log(&self, index: usize) -> bool {
-        self.runs_current_build(index)
-            && !self.without_capabilities.contains(&symbolon_core::state::Capability::AUDIT_LOG.0)
     }
 
     pub fn is_newcomer(&self, index: usize) -> bool {

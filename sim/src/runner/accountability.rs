@@ -11,7 +11,7 @@ const BASE_TIMEOUT_MS: u64 = 20_000;
 const POLL_MS: u64 = 500;
 
 pub(super) fn await_audit_repair(cluster: &mut dyn SimulatedCluster) {
-    let nodes = Vec::from_iter(converging_members(cluster).filter(|node| cluster.plan().replicates_audit_log(*node)));
+    let nodes = Vec::from_iter(converging_members(cluster));
     let Some(view) = nodes.first().and_then(|node| cluster.view(*node)).filter(|_| cluster.run().is_passing()) else {
         return;
     };

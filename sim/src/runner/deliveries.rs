@@ -9,7 +9,7 @@ pub(super) const BASE_TIMEOUT_MS: u64 = 75_000;
 const POLL_MS: u64 = 500;
 
 pub(super) fn await_deliveries(cluster: &mut dyn SimulatedCluster) {
-    let Some(node) = converging_members(cluster).find(|node| cluster.plan().runs_current_build(*node)) else {
+    let Some(node) = converging_members(cluster).next() else {
         return;
     };
     let Some(view) = cluster.view(node).filter(|_| cluster.run().is_passing()) else { return };

@@ -33,7 +33,7 @@ fn perform(cluster: &mut dyn SimulatedCluster, nodes: &[usize], name: &str) -> b
 fn read_reports(cluster: &mut dyn SimulatedCluster) -> Option<Vec<usize>> {
     let is_eligible = |node: &usize| {
         let is_ready = cluster.view(*node).is_some_and(|view| view.readiness.is_ready());
-        is_ready && cluster.answers(*node) && cluster.plan().runs_current_build(*node)
+        is_ready && cluster.answers(*node)
     };
     let nodes = Vec::from_iter(converging_members(cluster).filter(is_eligible));
     cluster.run().names.workload.forget_reports();

@@ -140,8 +140,6 @@ pub trait SimulatedCluster: Nodes {
     fn blackhole_links(&mut self, _node: usize) -> bool {
         false
     }
-    /// Installs the current build on a stopped node.
-    fn upgrade(&mut self, _node: usize) {}
     /// Runs `symbolon node resume`, perhaps with the ID of a peer.
     fn resume_node(&mut self, _node: usize, _peer: Option<String>) {}
     /// Runs `symbolon node clear-clone`.

@@ -1,6 +1,5 @@
 //! Simulates an operator who runs recovery commands after all faults have ended. The operator acts only in the cases
-//! that `docs/reference/guarantees.md` lists under "Faults that require an operator", and for the `outdated_node`
-//! alarm.
+//! that `docs/reference/guarantees.md` lists under "Faults that require an operator".
 //!
 //! If no remaining member can confirm a database, the operator accepts one. The operator also accepts a node's clock
 //! if too few of its peers are running to confirm it, and introduces surviving members of which neither knows the
@@ -87,18 +86,6 @@ fn are_linked(one: &View, other: &View) -> bool {
 
 /// Runs one command, if the cluster cannot recover without it.
 pub(super) fn run_needed_command(cluster: &mut dyn SimulatedCluster) {
-    let is_outdated = |node: &usize| {
-        cluster.run().serving.excludes_older
-            && cluster.view(*node).is_some_and(|view| !view.config.without.capabilities.is_empty())
-    };
-    let outdated = phases::converging_members(cluster).find(is_outdated);
-    if let Some(node) = outdated {
-        return conditions::with_fault_tracking(cluster, |cluster| {
-            cluster.kill(node);
-            cluster.upgrade(node);
-            cluster.start(node);
-        });
-    }
     // The heal has stopped every clone, so the member is the only copy left.
     let isolated = phases::converging_members(cluster).find(|node| has_unready_reason(cluster, *node, "cloned"));
     if let Some(node) = isolated {

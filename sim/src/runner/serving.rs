@@ -50,8 +50,6 @@ const SHORT_STOP_MS: u64 = 8 * MINUTE_MS;
 pub(super) const CLOCK_SETTLING_MS: u64 = MINUTE_MS;
 /// The time that a node may take to notice a condition of which no message informs it.
 pub const DETECTION_DELAY_MS: u64 = 2_500;
-/// Plans enable no feature before this time.
-const STARTUP_MS: u64 = 300;
 /// A node has handled a delivered message after this time.
 const HANDLING_MS: u64 = 50;
 /// States are kept for longer than any caller waits for a response.
@@ -71,10 +69,6 @@ pub struct ServingCheck {
     decoder: Option<FrameDecoder>,
     attacks: Attacks,
     pub(crate) one_way_links: OneWayLinks,
-    /// A node has lacked the keys of an older member, so it may have enabled a feature that excludes that member.
-    may_overlook_older: bool,
-    /// Such a feature is in use.
-    pub excludes_older: bool,
 }
 
 #[derive(Clone, Default)]
@@ -141,8 +135,7 @@ impl ServingCheck {
     pub fn record_new_machine(&mut self, plan: &Plan, node: usize) {
         let peers =
             (0..plan.nodes.len()).filter(|peer| *peer != node && plan.is_member(*peer) && !plan.is_newcomer(*peer));
-        self.nodes[node].unanswered =
-            (plan.has_cluster_key() && plan.runs_current_build(node)).then(|| peers.collect());
+        self.nodes[node].unanswered = plan.has_cluster_key().then(|| peers.collect());
     }
 
     /// Records a command that may end the node's wait for its peers.
@@ -192,7 +185,6 @@ pub(super) fn check_serving(cluster: &mut dyn SimulatedCluster) {
     let walls_ms = nodes.clone().map(|node| cluster.now(node).wall.0).collect();
     let round_timeout_ms = plan.gossip.config().round_timeout.as_millis() as u64;
     let sample = ClusterSample { at_ms, plan, conditions, views, walls_ms, round_timeout_ms };
-    sample.record_exclusion(&mut serving);
     let runs = |node: &usize| conditions.faults(*node).process.is_some();
     nodes.clone().filter(runs).for_each(|node| sample.record_faults(&mut serving.nodes[node], node));
     sample.record_links(&mut serving);
@@ -257,22 +249,6 @@ impl ClusterSample<'_> {
         self.walls_ms[a].abs_diff(self.walls_ms[b]) < self.drift_ms() / 2
     }
 
-    fn record_exclusion(&self, serving: &mut ServingCheck) {
-        let views = || self.views.iter().flatten();
-        for older in
-            (0..self.views.len()).filter(|node| !self.plan.runs_current_build(*node) && self.at_ms >= STARTUP_MS)
-        {
-            let has_key = |view: &Arc<View>| {
-                let owners = view.token_keys.values().filter_map(|key| view.nodes.get(&key.owner));
-                let mut owners = owners.filter(|record| symbolon_core::admission::may_sign_tokens(view, record));
-                owners.any(|record| *record.name == *self.plan.nodes[older])
-            };
-            serving.may_overlook_older |= !views().all(has_key);
-        }
-        serving.excludes_older |=
-            serving.may_overlook_older && views().any(|view| view.outdated_peers().next().is_some());
-    }
-
     fn record_faults(&self, history: &mut NodeHistory, node: usize) {
         let (faults, wall_ms) = (self.conditions.faults(node), self.walls_ms[node]);
         let calendar_ms = self.conditions.calendar_ms(self.at_ms);
@@ -285,8 +261,7 @@ impl ClusterSample<'_> {
             history.overdue_since_ms = None;
         }
         if history.faults.process != faults.process {
-            let served_ms =
-                history.served_ms.filter(|_| !history.may_doubt_clock && self.plan.runs_current_build(node));
+            let served_ms = history.served_ms.filter(|_| !history.may_doubt_clock);
             history.is_absent |= served_ms.is_some() && calendar_ms - history.ran_ms > MAX_ABSENCE_MS + HOUR_MS;
             history.is_restarting_alone = history.ready_since_ms.is_some()
                 && served_ms.is_some_and(|served_ms| wall_ms < served_ms + SHORT_STOP_MS);
@@ -386,7 +361,7 @@ impl ClusterSample<'_> {
         let history = &serving.nodes[node];
         // Nodes that an operator introduces one by one, or never, may reject each other whatever their links allow.
         let may_be_stranger = self.plan.start == InitialMembership::Strangers || !self.plan.is_member(node);
-        if may_be_stranger || serving.attacks.is_cloned(node) || serving.excludes_older || history.faults.is_paused {
+        if may_be_stranger || serving.attacks.is_cloned(node) || history.faults.is_paused {
             return ExpectedReadiness::Either;
         }
         if let Some(cause) = self.known_stale_reason(serving, node, view) {

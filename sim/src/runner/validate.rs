@@ -61,8 +61,6 @@ fn check_settings(plan: &Plan) -> Result<(), (String, String)> {
         ("uninvited", &plan.uninvited),
         ("allowed-nodes", &plan.allowed_nodes),
         ("newcomers", &plan.newcomers),
-        ("older", &plan.older),
-        ("previous-release", &plan.previous_release),
     ];
     for (key, names) in lists {
         names.iter().try_for_each(|name| require_node(plan, name)).map_err(|problem| (key.to_owned(), problem))?;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use symbolon_core::admin::{
     AddUser, AuthenticateApiToken, CreateApiToken, DeleteUser, RevokeApiToken, SetDisabled, TransferApiToken,
 };
-use symbolon_core::request::{Actor, Refusal};
+use symbolon_core::request::Actor;
 use symbolon_core::state::{TokenGrant, TokenRole};
 use symbolon_core::testkit::USER;
 
@@ -49,12 +49,6 @@ impl ScriptRunner {
             owner: (owner != USER).then(|| owner.to_owned()),
             creator: Actor::User(USER.into()),
         }
-    }
-
-    /// Whether the cluster offers API tokens. It does not while a member runs an older version.
-    pub fn supports_api_tokens(&self) -> bool {
-        let answer = self.probe().evaluate(self.token_request(USER, TokenRole::ReadOnly, &[]));
-        !matches!(answer, Err(Refusal::Invalid(invalid)) if invalid.field == "nodes")
     }
 
     /// Adds an administrator without a password, under a name that no other script uses.
@@ -101,9 +95,6 @@ impl ScriptRunner {
 
     /// A revocation is final, even if the other side of a partition transfers the token afterwards.
     pub async fn revoke_api_token(&mut self) -> Result<()> {
-        if !self.supports_api_tokens() {
-            return self.skip(OLDER_MEMBER);
-        }
         let new_owner = self.add_token_owner("heir").await?;
         if self.replica.has_peer() {
             let tracked = self.replicated_token(USER).await?;
@@ -124,9 +115,6 @@ impl ScriptRunner {
 
     /// Disabling or deleting a user ends their tokens permanently, except those that were transferred first.
     pub async fn remove_token_owner(&mut self) -> Result<()> {
-        if !self.supports_api_tokens() {
-            return self.skip(OLDER_MEMBER);
-        }
         let (owner, new_owner) = (self.add_token_owner("owner").await?, self.add_token_owner("heir").await?);
         let (lost, kept) = (self.replicated_token(&owner).await?, self.replicated_token(&owner).await?);
         self.request(kept.transfer_request(&new_owner)).await?;

@@ -80,11 +80,6 @@ impl Probe {
 }
 
 impl ScriptRunner {
-    /// Whether the cluster offers app passwords. The modelled older release lacks them as it lacks API tokens.
-    pub fn supports_app_passwords(&self) -> bool {
-        self.supports_api_tokens()
-    }
-
     /// Creates an app password in a fresh session, and records it in the ledger.
     ///
     /// For the script's own user, the ledger tracks sign-outs and policies. The caller reports any other revocation,
@@ -149,9 +144,6 @@ impl ScriptRunner {
 
     /// The user creates a password that is valid for only one app. It stays in the ledger for later scripts.
     pub async fn add_app_password(&mut self) -> Result<()> {
-        if !self.supports_app_passwords() {
-            return self.skip(OLDER_MEMBER);
-        }
         let Some(browser) = self.sign_in().await? else { return self.blocked() };
         let [own, other] = ["inbox", "calendar"].map(|prefix| format!("{prefix}{}", self.ledger.script_count));
         for id in [&own, &other] {
@@ -178,9 +170,6 @@ impl ScriptRunner {
 
     /// Each ending is final, even after it is undone, and even for a password that another node creates meanwhile.
     pub async fn end_app_passwords(&mut self) -> Result<()> {
-        if !self.supports_app_passwords() {
-            return self.skip(OLDER_MEMBER);
-        }
         let [user, client] = ["mailer", "mailbox"].map(|prefix| format!("{prefix}{}", self.ledger.script_count));
         let mut owner = AppPasswordOwner { user, password: self.probe().unique_string(), client };
         self.request(new_user(&owner.user, &owner.password, json!({}))).await?;

@@ -7,7 +7,7 @@ use symbolon_core::admin::{
     CreateInvitation, DeleteGroup, DeleteUser, EditGroup, ReadInvitation, RevokeInvitation, SetDisabled,
     SetMembership, UseInvitation,
 };
-use symbolon_core::request::{Actor, Refusal};
+use symbolon_core::request::Actor;
 use symbolon_core::state::UserInvitation;
 use symbolon_core::testkit::USER;
 
@@ -54,14 +54,10 @@ fn create_request(creator: &str, max_uses: u32, groups: &[&str]) -> CreateInvita
 }
 
 impl ScriptRunner {
-    /// Creates an invitation. `None` while a member runs a release without invitations.
-    async fn create_invitation(&self, question: CreateInvitation) -> Result<Option<Invitation>> {
-        let created = match self.replica.request(question).await? {
-            Err(Refusal::Invalid(invalid)) if invalid.field == "nodes" => return Ok(None),
-            answer => answer.context("a valid invitation is rejected")?,
-        };
+    async fn create_invitation(&self, question: CreateInvitation) -> Result<Invitation> {
+        let created = self.replica.request(question).await?.context("a valid invitation is rejected")?;
         let secret = created.link.rsplit('/').next().unwrap_or_default().to_owned();
-        Ok(Some(Invitation { id: created.id, secret }))
+        Ok(Invitation { id: created.id, secret })
     }
 
     async fn is_accepted(&self, question: UseInvitation) -> Result<bool> {
@@ -94,9 +90,7 @@ impl ScriptRunner {
         let [group, first, second, third] =
             ["cohort", "first", "second", "third"].map(|name| format!("{name}{}", self.ledger.script_count));
         self.request(EditGroup { name: group.clone(), fields: json!({}) }).await?;
-        let Some(invitation) = self.create_invitation(create_request(USER, 2, &[&group])).await? else {
-            return self.skip(OLDER_MEMBER);
-        };
+        let invitation = self.create_invitation(create_request(USER, 2, &[&group])).await?;
         let flawed = [
             ("the name of another user", invitation.sign_up_request(&self.name().to_uppercase())),
             (
@@ -129,7 +123,7 @@ impl ScriptRunner {
         );
 
         let by_operator = CreateInvitation { creator: Actor::Operator, ..create_request(USER, 1, &[]) };
-        let Some(unused) = self.create_invitation(by_operator).await? else { return Ok(()) };
+        let unused = self.create_invitation(by_operator).await?;
         let credential = Credential::new("an invitation link".into(), move |probe, _| Ok(unused.is_open(probe)));
         self.track(credential.revoked_with([Dependency::Everything]).expires_at(self.now_s() + DAY_S)).map(drop)
     }
@@ -146,7 +140,7 @@ impl ScriptRunner {
         for cause in
             ["it was revoked", "its creator was demoted", "its creator was disabled", "its creator was deleted"]
         {
-            let Some(invitation) = self.create_invitation(create_request(&name, 5, &[])).await? else { break };
+            let invitation = self.create_invitation(create_request(&name, 5, &[])).await?;
             ensure!(invitation.is_open(&self.probe()), "a new invitation is rejected");
             for is_undone in [false, true] {
                 let (user, name) = (name.clone(), name.clone());
@@ -174,10 +168,8 @@ impl ScriptRunner {
         if !self.replica.has_peer() {
             return self.skip(SINGLE_NODE);
         }
-        let Some(shared) = self.create_invitation(create_request(USER, LIMIT as u32, &[])).await? else {
-            return self.skip(OLDER_MEMBER);
-        };
-        let Some(revoked) = self.create_invitation(create_request(USER, 5, &[])).await? else { return Ok(()) };
+        let shared = self.create_invitation(create_request(USER, LIMIT as u32, &[])).await?;
+        let revoked = self.create_invitation(create_request(USER, 5, &[])).await?;
         let name = |side: &str, number: usize| format!("{side}{}-{number}", self.ledger.script_count);
         self.request(shared.sign_up_request(&name("early", 0))).await?;
         self.replica.await_agreement().await;

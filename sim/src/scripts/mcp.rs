@@ -4,7 +4,6 @@ use symbolon_core::admin::{
     ClientOptions, CreateClientWithOptions, DeleteClient, EditClient, Register, SetDenial, new_client,
 };
 use symbolon_core::oauth::{Authorization, GrantConsent, Introspect, RevokeConsent};
-use symbolon_core::state::Capability;
 
 use super::authorization::{authorization_params, response_param};
 use super::keys::unverified_claims;
@@ -45,10 +44,6 @@ struct Server {
 
 impl ScriptRunner {
     pub async fn use_mcp(&mut self) -> Result<()> {
-        let view = self.replica.view().context("the node stopped during the operation")?;
-        if !view.supports(Capability::MCP) || !view.members_without(Capability::MCP).is_empty() {
-            return self.skip(OLDER_MEMBER);
-        }
         let Some(browser) = self.signed_in_browser().await? else { return self.blocked() };
         if self.ledger.unmet_reason(Precondition::MeetsPolicy(self.who, browser.factors)).is_some() {
             return self.skip("PERSON lacks the second factor that a policy requires");

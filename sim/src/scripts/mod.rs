@@ -7,7 +7,7 @@
 //! revoked ones rejected. Each new credential is also misused as an attacker would.
 //!
 //! Scripts import none of the product's limit constants, but they are not black-box tests. They read a node's
-//! published view to evaluate requests with the core, to look up IDs and capabilities, to check that a rejected
+//! published view to evaluate requests with the core, to look up IDs, to check that a rejected
 //! request changed nothing, and in core mode to read what the admin API would list.
 //!
 //! The invariant `promises` requires that:
@@ -81,7 +81,7 @@ pub use transport::Transport;
 use self::caller::{Probe, ScriptRunner};
 use self::ledger::{Credential, Dependency, Precondition};
 use self::shared_title::SharedTitle;
-use self::title::{NO_ACCESS, OLDER_MEMBER, SINGLE_NODE, TaskResult};
+use self::title::{NO_ACCESS, SINGLE_NODE, TaskResult};
 use crate::client::CallResult;
 pub use crate::environment::directory::{DirectoryState, directory_response};
 pub use crate::environment::kerberos::ticket_owner;

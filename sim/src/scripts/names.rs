@@ -3,7 +3,6 @@
 
 use symbolon_core::admin::{AddUser, DeleteUser, EditClient, EditGroup, RenameGroup, RenameUser, SetMembership};
 use symbolon_core::oauth::IssueToken;
-use symbolon_core::request::Refusal;
 
 use super::accounts::{new_password, new_user};
 use super::apps::GROUPS;
@@ -24,16 +23,7 @@ impl ScriptRunner {
         format!("id-{}", self.probe().unique_string())
     }
 
-    /// False while a member runs an older version.
-    fn can_rename(&self) -> bool {
-        let answer = self.probe().evaluate(rename_request(&self.name(), &self.fresh_name()));
-        !matches!(answer, Err(Refusal::Invalid(invalid)) if invalid.field == "nodes")
-    }
-
     pub async fn rename(&mut self) -> Result<()> {
-        if !self.can_rename() {
-            return self.skip(OLDER_MEMBER);
-        }
         self.select_app(App::Wiki).await?;
         let (who, name, group) = (self.who, self.fresh_name(), self.fresh_name());
         self.account().groups.insert(GROUPS[0]);
@@ -84,8 +74,8 @@ impl ScriptRunner {
 
     /// A peer renames a user while this node gives the name away, or deletes the user.
     pub async fn rename_conflict(&mut self) -> Result<()> {
-        if !self.replica.has_peer() || !self.can_rename() {
-            return self.skip(if self.replica.has_peer() { OLDER_MEMBER } else { SINGLE_NODE });
+        if !self.replica.has_peer() {
+            return self.skip(SINGLE_NODE);
         }
         let [first, second, contested, key, inherited] = std::array::from_fn(|_| self.fresh_name());
         // Each user's password is their original name.

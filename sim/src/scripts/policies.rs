@@ -63,11 +63,6 @@ impl Enrollee {
 }
 
 impl ScriptRunner {
-    /// Whether the cluster accepts policies, which it does not while a member runs an older release.
-    fn accepts_policies(&self) -> bool {
-        self.probe().evaluate(policies_request(json!({ "two_factor": "everyone" }))).is_ok()
-    }
-
     async fn restore_policies(&mut self) -> Result<()> {
         self.request(policies_request(json!({}))).await?;
         self.ledger.requires_two_factors = false;
@@ -78,9 +73,6 @@ impl ScriptRunner {
     /// Requires two factors of everyone, and presents all sessions, codes and tokens. With peers, another node saves a
     /// laxer policy concurrently, once before and once after the strict one.
     pub async fn require_two_factors(&mut self) -> Result<()> {
-        if !self.accepts_policies() {
-            return self.skip(OLDER_MEMBER);
-        }
         self.pick_grant().await?;
         for is_strict_here in [true, false] {
             self.replica.await_agreement().await;
@@ -116,9 +108,6 @@ impl ScriptRunner {
 
     /// A new member of a group that requires two factors enrols, loses the factor, and enrols again with a link.
     pub async fn enrol(&mut self) -> Result<()> {
-        if !self.accepts_policies() {
-            return self.skip(OLDER_MEMBER);
-        }
         let user = Enrollee {
             name: format!("enrollee{}", self.ledger.script_count),
             password: self.probe().unique_string(),

@@ -3,7 +3,6 @@
 use super::*;
 
 pub(super) const NO_ACCESS: &str = "PERSON may not use APP";
-pub(super) const OLDER_MEMBER: &str = "a member runs a version without this feature";
 pub(super) const SINGLE_NODE: &str = "it requires a second node";
 
 /// What the method of a task returns.

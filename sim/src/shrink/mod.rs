@@ -76,8 +76,6 @@ impl symbolon_engine::Plan for Plan {
             |plan| plan.clocks.clear(),
             |plan| plan.heals.clear(),
             |plan| plan.uninvited.clear(),
-            |plan| plan.older.clear(),
-            |plan| plan.previous_release.clear(),
             |plan| plan.gossip = GossipSettings::default(),
             |plan| plan.gossip.thresholds = Default::default(),
             |plan| plan.tokens = TokenSettings::default(),
@@ -93,9 +91,7 @@ impl symbolon_engine::Plan for Plan {
         self.clocks.remove(&name);
         self.newcomers.retain(|other| *other != name);
         self.allowed_nodes.retain(|other| *other != name);
-        for names in
-            [&mut self.heals, &mut self.absent, &mut self.uninvited, &mut self.older, &mut self.previous_release]
-        {
+        for names in [&mut self.heals, &mut self.absent, &mut self.uninvited] {
             names.retain(|other| *other != name);
         }
         for act in &mut self.acts {

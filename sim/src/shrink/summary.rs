@@ -12,8 +12,8 @@ pub fn describe_size(plan: &Plan) -> String {
     format!("{nodes} node{plural}{until}")
 }
 
-/// Describes the conditions of a plan, with one line each for network and disks, timers, wrong clocks, older releases,
-/// nodes that do not have to converge, and the replica link.
+/// Describes the conditions of a plan, with one line each for network and disks, timers, wrong clocks, nodes that do
+/// not have to converge, and the replica link.
 pub fn describe_conditions(plan: &Plan) -> Vec<String> {
     let mut lines = vec![plan.weather.describe()];
     lines.extend(plan.describe_timer_overrides());
@@ -22,11 +22,6 @@ pub fn describe_conditions(plan: &Plan) -> Vec<String> {
         plan.clocks.iter().map(|(node, clock)| format!("{node} {} {:+} ppm", clock.offset, clock.ppm)).collect();
     if !clocks.is_empty() {
         lines.push(format!("clocks: {}", clocks.join(", ")));
-    }
-    for (nodes, release) in [(&plan.previous_release, "the previous release"), (&plan.older, "an older release")] {
-        if !nodes.is_empty() {
-            lines.push(format!("running {release}, which lacks some features: {}", nodes.join(", ")));
-        }
     }
     let exclusion = |(node, name)| Some(format!("{name} is {EXCLUDED_PREFIX}{}", plan.exclusion_reason(node)?));
     lines.extend(plan.nodes.iter().enumerate().filter_map(exclusion));

@@ -209,10 +209,6 @@ impl Client {
         }
     }
 
-    pub fn has_older_member(&self) -> bool {
-        self.workload.model().has_older_member()
-    }
-
     pub fn is_http(&self) -> bool {
         matches!(self.connection, Connection::Http(_))
     }

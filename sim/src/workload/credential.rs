@@ -63,8 +63,6 @@ pub(super) struct Credential {
     pub condition: Condition,
     /// Whether it is a token without grants, or such a token or the help desk has seen or chosen it.
     pub is_limited: bool,
-    /// Whether an older release stored it, or stored a credential with which it was obtained.
-    pub is_from_older: bool,
     /// It is valid for at least the start of this range, and at most its end.
     pub lifetime_s: Range<u64>,
     /// A second lifetime, which begins with an earlier event, such as the sign-in of its session.
@@ -103,7 +101,6 @@ impl CredentialType {
             scopes: Vec::new(),
             condition: true.into(),
             is_limited: false,
-            is_from_older: false,
             lifetime_s: UNLIMITED_S..UNLIMITED_S,
             deadline: None,
             number: 0,

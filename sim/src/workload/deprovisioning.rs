@@ -239,7 +239,7 @@ impl Workload {
     }
 
     /// What a node's latest report wrongly shows or omits, given that all apps are healthy and up to date.
-    /// `senders` is the number of ready members whose release supports provisioning.
+    /// `senders` is the number of ready members.
     pub(crate) fn find_false_alarm(&self, node: usize, now: Now, senders: usize) -> Option<String> {
         let model = self.model();
         let (report, view) = (model.integrations.reports.get(&node)?, model.view(node));

@@ -26,8 +26,8 @@ impl Model {
                 |reset: &usize| self.is_certain(*reset, at) && knew(*event, *reset) == DeliveryStatus::No;
             *value == Some(true) && resets.iter().any(was_missed)
         };
-        // An older member's reset does not cover concurrent factors, and no reset covers another account of that name.
-        let are_resets_final = !self.has_older_member() && self.possible_writes(account.name(), at).count() == 1;
+        // No reset covers another account of that name.
+        let are_resets_final = self.possible_writes(account.name(), at).count() == 1;
         (are_resets_final && latest.iter().all(is_invalid)).then_some(true)
     }
 }

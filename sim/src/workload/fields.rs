@@ -73,10 +73,6 @@ impl Model {
         let all = writes.iter().chain(&edits).map(|(other, _)| *other);
         let concurrent = Vec::from_iter(all.filter(|other| self.may_be_concurrent(*event, *other)));
         let is_latest = concurrent.iter().all(|other| self.is_later(*event, *other));
-        // Without merging, the later edit of an object replaces a concurrent one, and any edit can undo a deletion.
-        if self.has_older_member() && !concurrent.is_empty() && (!is_latest || field.stricter == Some(false)) {
-            return false;
-        }
         // The edit is in a conflict, or saw only part of one.
         let is_contested = rivals.iter().any(|rival| {
             is_unseen(*rival) || writes.iter().any(|it| is_unseen(it.0) && self.may_be_concurrent(it.0, *rival))

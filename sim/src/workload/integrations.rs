@@ -6,9 +6,9 @@
 //! process requests without responding. The source sends some requests to two nodes at once.
 //!
 //! * `provisioning`: after the faults, the app's active accounts, their full names and their group match its access
-//!   rule, and its own accounts stay active. If a member never returns or runs an older release, or a database was
-//!   accepted, it checks only that no account has too much access. It does not apply if every node that recorded an
-//!   account may have lost its disk. If more than ten users lack access, the operator approves held removals once.
+//!   rule, and its own accounts stay active. If a member never returns, or a database was accepted, it checks only
+//!   that no account has too much access. It does not apply if every node that recorded an account may have lost its
+//!   disk. If more than ten users lack access, the operator approves held removals once.
 //! * `activation`: a node that cannot reach a majority creates and activates no account, unless an administrator has
 //!   approved that.
 //! * `webhooks`: after the faults, the receiver has an event for each audit entry that the cluster still has, and that
@@ -123,7 +123,7 @@ impl Model {
             *peer == node || other.process.is_some() && has_route
         };
         let (reachable, others): (Vec<_>, Vec<_>) = (0..plan.nodes.len()).partition(is_reachable);
-        let missed = others.into_iter().filter(|peer| plan.is_in_healed_set(*peer) && plan.runs_current_build(*peer));
+        let missed = others.into_iter().filter(|peer| plan.is_in_healed_set(*peer));
         reachable.len() <= missed.count()
     }
 
@@ -146,9 +146,8 @@ impl Model {
             let host = host_of(&target.url);
             let (app, access) = (receivers.apps.get(host)?, self.expected_access(&target, node, now)?);
             let excess = access.leftovers(&view, app).first().map(Leftover::describe);
-            // While a member is missing or runs an older release, granting access can require an approval.
-            let is_complete =
-                plan.heals.is_empty() && !self.has_older_member() && !self.integrations.has_accepted_database;
+            // While a member is missing, granting access can require an approval.
+            let is_complete = plan.heals.is_empty() && !self.integrations.has_accepted_database;
             let missing = find_missing_access(&view, app, &access).filter(|_| is_complete);
             excess.or_else(|| find_harmed_account(app)).or(missing).map(|problem| format!("at {host}, {problem}"))
         })

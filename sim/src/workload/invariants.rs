@@ -101,8 +101,7 @@ struct InvariantInput<'a> {
 /// No sequence of requests gives a caller more authority than it was granted.
 fn check_authority(case: &InvariantInput<'_>) -> Option<String> {
     let credential = case.rules.credential.as_ref()?;
-    let is_allowed = !case.rules.is_privileged.clone()?
-        | credential.may_administer(case.model.runs_older_release(case.knowledge.node));
+    let is_allowed = !case.rules.is_privileged.clone()? | credential.may_administer();
     let holder = if credential.is_limited { "a limited caller" } else { "its caller" };
     let may_succeed = case.model.evaluate(&is_allowed, case.knowledge)?;
     case.model.tally.add_verdicts("authority", u64::from(case.outcome.is_ok() || !may_succeed && case.is_decided()));
@@ -131,8 +130,7 @@ fn check_revocation(case: &InvariantInput<'_>) -> Option<String> {
 
     case.outcome.as_ref().ok().filter(|()| !case.rules.hides_refusal)?;
     let (Verdict::MustReject(reason), Some(credential)) = (case.verdict, &case.rules.credential) else {
-        let mut conditions =
-            case.rules.conditions.iter().filter(|_| case.plan.runs_current_build(case.knowledge.node));
+        let mut conditions = case.rules.conditions.iter();
         let (unmet, what) =
             conditions.find(|(condition, _)| case.model.evaluate(condition, case.knowledge) == Some(false))?;
         return Some(format!("{what}{}", case.explain_condition(unmet)));
@@ -204,10 +202,7 @@ impl InvariantInput<'_> {
 
     /// Whether the manual's table of unreachable peers may explain a 503.
     fn may_wait_for_peers(&self) -> bool {
-        if self.rules.needs_peers
-            || !self.plan.runs_current_build(self.knowledge.node)
-            || self.model.may_replace_keys(self.knowledge)
-        {
+        if self.rules.needs_peers || self.model.may_replace_keys(self.knowledge) {
             return true;
         }
         let (faults, profile, gossip) = (&self.model.conditions, &self.plan.weather, self.plan.gossip.config());

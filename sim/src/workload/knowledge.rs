@@ -29,7 +29,7 @@ pub(super) struct RequestEffects {
     lost_writers: Vec<ReplicaId>,
 }
 
-/// The entries that every build replicates promptly.
+/// The entries that nodes replicate promptly.
 fn replicated_entries(view: &View) -> impl Iterator<Item = (Wall, &EntryId, &EntryValue)> {
     let is_common =
         |kind: EntryKind| ![EntryKind::LISTED, EntryKind::RETIRED_KEY, EntryKind::APP_SESSIONS].contains(&kind);

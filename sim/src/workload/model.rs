@@ -91,7 +91,6 @@ pub(super) struct ModeledNode {
     pub epoch: u64,
     pub probes: ProbeProgress,
     command: Option<usize>,
-    is_older: bool,
     pub is_leaving: bool,
 }
 
@@ -152,8 +151,8 @@ pub(super) struct Model {
     /// How many operations have begun, apart from `populate`, and whether that one completed before them.
     pub operations: u64,
     pub is_populated: bool,
-    /// Whether all nodes are ready and run this release with an audit log, on a reliable network.
-    is_uniform: bool,
+    /// Whether all nodes are ready and have an audit log, on a reliable network.
+    is_healthy: bool,
     pub has_audit_log: bool,
     /// Whether there are several nodes, and all are members from the beginning to the end.
     pub has_fixed_peers: bool,
@@ -178,16 +177,11 @@ fn wrapping_key_id(view: &View) -> Option<WrappingKeyId> {
 
 impl Model {
     pub fn new(plan: &Plan, tally: NamedCounters) -> Model {
-        let node = |node| ModeledNode {
-            is_older: !plan.runs_current_build(node),
-            is_leaving: !plan.is_in_healed_set(node),
-            ..ModeledNode::default()
-        };
+        let node = |node| ModeledNode { is_leaving: !plan.is_in_healed_set(node), ..ModeledNode::default() };
         let (has_audit_log, has_slow_network) = (plan.sqlite, !plan.weather.is_healthy());
         let nodes = Vec::from_iter((0..plan.nodes.len()).map(node));
-        let is_uniform = has_audit_log && !has_slow_network && nodes.iter().all(|node| !node.is_older);
         Model {
-            is_uniform,
+            is_healthy: has_audit_log && !has_slow_network,
             has_audit_log,
             has_slow_network,
             has_fixed_peers: nodes.len() > 1 && plan.newcomers.is_empty() && nodes.iter().all(|it| !it.is_leaving),
@@ -206,14 +200,6 @@ impl Model {
         };
         self.was_separated |= !conditions.time_skips.is_empty()
             && (conditions.is_lossy() || self.nodes.iter().enumerate().any(is_apart));
-    }
-
-    pub fn has_older_member(&self) -> bool {
-        self.nodes.iter().any(|node| node.is_older)
-    }
-
-    pub fn runs_older_release(&self, node: usize) -> bool {
-        self.nodes[node].is_older
     }
 
     /// Records a command on a node's host that may revoke these scopes, now or at the node's next start.
@@ -405,26 +391,22 @@ impl Model {
 
     pub fn begin_operation(&mut self) {
         self.operations += 1;
-        self.is_uniform &=
+        self.is_healthy &=
             self.nodes.iter().all(|node| node.view.as_ref().is_some_and(|view| view.readiness.is_ready()));
     }
 
     /// Whether one operation has had a healthy, populated cluster to itself so far.
     pub fn is_undisturbed(&self) -> bool {
-        self.is_uniform && self.operations == 1 && self.is_populated && self.conditions.changed_ms() < STARTUP_MS
+        self.is_healthy && self.operations == 1 && self.is_populated && self.conditions.changed_ms() < STARTUP_MS
     }
 
     pub fn expected_verdict(&self, credential: &Credential, at: &NodeKnowledge) -> Verdict {
-        if self.nodes[at.node].is_older {
-            return Verdict::Either;
-        }
         let issuance = &self.events[credential.event];
         let mut is_certain = delivery_status(&at.received, credential.event) == DeliveryStatus::Yes
             && (credential.is_stored() || at.has_keys.get(credential.event) == Some(&true))
             && (!credential.of.needs_ticket || self.expired_until_ms(at) == at.wall_ms.end)
             && !self.may_be_lost_to_fast_clock(credential, at)
-            && !self.nodes[issuance.node].is_leaving
-            && !self.nodes[issuance.node].is_older;
+            && !self.nodes[issuance.node].is_leaving;
         let revocations = credential.scopes.iter().filter_map(|scope| self.revocations.get(scope)).flatten();
         // A renewal escapes a revocation that it knew of, or that may concern only another account with the same name.
         let may_be_renewed = |revocation: usize, revoked: RevocationExtent| {
@@ -478,10 +460,8 @@ impl Model {
             let is_cutoff = !matches!(extent, RevocationExtent::Accounts(_));
             return (!is_cutoff || !self.may_outlast_purge(revocation, issuance, at)).then_some(false);
         }
-        // Only running nodes renew a cutoff, or make it permanent in place of an older member.
-        let has_mark = credential.deadline.is_none()
-            && credential.lifetime_s.end * 1000 > CUTOFF_TTL_MS
-            && !self.nodes[revocation.node].is_older;
+        // Only running nodes renew a cutoff.
+        let has_mark = credential.deadline.is_none() && credential.lifetime_s.end * 1000 > CUTOFF_TTL_MS;
         let may_have_lapsed = !has_mark
             && self.conditions.calendar_ms(at.began_ms).max(at.wall_ms.end) + ROUNDING_MS
                 > revocation.calendar_ms + CUTOFF_TTL_MS

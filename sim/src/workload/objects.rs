@@ -57,9 +57,7 @@ impl ObjectCheck {
             versions: Vec::new(),
             is_complete: true,
         };
-        // An older release does not merge by field.
-        let merges = !workload.model().has_older_member();
-        ObjectCheck { workload, histories: EditedObject::all().filter(|_| merges).map(history).collect() }
+        ObjectCheck { workload, histories: EditedObject::all().map(history).collect() }
     }
 }
 

@@ -59,11 +59,8 @@ impl Client {
             // A token has the grants that an administrator gave it, whichever password that administrator used.
             credential.is_limited |= credential.of.kind != Some(CredentialKind::ApiToken)
                 && terms.credential.as_ref().is_some_and(|it| it.exposes_credentials(credential.user));
-            credential.is_from_older = terms.credential.as_ref().is_some_and(|it| it.is_limited && it.is_from_older);
         });
         let mut model = self.workload.model();
-        credential.is_from_older |= model.runs_older_release(self.node)
-            && !matches!(credential.of.kind, Some(CredentialKind::Session | CredentialKind::ApiToken));
         (credential.number, credential.event) = (model.credentials.len(), self.event.get());
         credential.rank = self.random_below(1 << 30) as u64;
         credential.scopes.push(credential.scope());

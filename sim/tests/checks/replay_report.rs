@@ -164,24 +164,21 @@ fn stale_messages_are_connected_to_clock_skew() {
 
 #[test]
 fn a_failing_procedure_names_its_file_request_and_statuses() {
-    // The procedure requires a capability, so it fails on nodes that have none.
-    let text = format!(
-        r#"story = "Fails."
+    // The procedure's password is shorter than this policy requires.
+    let text = r#"story = "Fails."
         lenient = true
         sqlite = true
         nodes = 2
         start = "acquainted"
         cluster-key = true
-        without-capabilities = {:?}
         step = [
-            {{ at = "2800ms", on = "n1", do = {{ perform = "populate" }} }},
-            {{ at = "4s", on = "n1", do = {{ perform = "use-realm" }} }},
-        ]"#,
-        Vec::from_iter(0..=40)
-    );
-    let plan = Plan::parse("plan.toml", &text).expect("the plan is valid");
+            { at = "2800ms", on = "n1", do = { perform = "populate" } },
+            { at = "3500ms", on = "n1", do = { edit = { "settings/policies" = { min_password_length = 30 } } } },
+            { at = "4s", on = "n1", do = { perform = "use-realm" } },
+        ]"#;
+    let plan = Plan::parse("plan.toml", text).expect("the plan is valid");
     let verdict = SimulationMode::Whole.with_mutant(None).run(&plan, symbolon_engine::RunMode::Plain);
     let failure = verdict.failure.expect("the procedure fails").what;
-    assert!(failure.contains("procedures/use-realm.txt:2: PATCH settings/keycloak"), "{failure}");
-    assert!(failure.ends_with(": expected success, got status 409"), "{failure}");
+    assert!(failure.contains("procedures/use-realm.txt:3: POST users"), "{failure}");
+    assert!(failure.ends_with(": expected success, got status 400"), "{failure}");
 }

@@ -318,10 +318,6 @@ impl SimulatedCluster for CoreWorld<'_> {
         }
     }
 
-    fn upgrade(&mut self, node: usize) {
-        Arc::make_mut(&mut self.nodes[node].config).without = Default::default();
-    }
-
     fn introduce(&mut self, node: usize, peer: usize) {
         self.pin_peer(node, peer);
     }

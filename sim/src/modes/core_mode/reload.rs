@@ -8,7 +8,7 @@ use anyhow::{Result, bail, ensure};
 use symbolon_core::config::MAX_CLOCK_CORRECTION;
 use symbolon_core::crdt::MAX_SEQ;
 use symbolon_core::replica::Table;
-use symbolon_core::state::{EntryId, Group, Profile, View};
+use symbolon_core::state::{Group, Profile, View};
 use symbolon_core::testkit::Disk;
 use symbolon_core::wire::row;
 
@@ -44,11 +44,9 @@ impl CoreWorld<'_> {
         let Some(running) = host.view.as_deref() else { return Ok(()) };
         let config = simulated::config_on_disk(&host.config, false);
         let node = StoppedNode { host, view: running, config, now: host.now(self.at_ms) };
-        let runs_trials =
-            plan.runs_current_build(index) && plan.without_capabilities.is_empty() && !running.is_cloned();
         let (is_slow, rng) = (checks::runs_slow_checks(plan), KeyedRng::new(plan.seed, TRIAL_RNG_KEY));
         // Few plans have invited members, whose admissions must survive.
-        if runs_trials && (is_slow || !plan.newcomers.is_empty()) {
+        if !running.is_cloned() && (is_slow || !plan.newcomers.is_empty()) {
             trials::lose_database(&node, rng.at(0))?;
         }
         if !is_slow {
@@ -61,7 +59,7 @@ impl CoreWorld<'_> {
         let loaded = booted.0.view();
         compare_stored(running, &loaded)?;
         compare_derived(running, &loaded)?;
-        if runs_trials {
+        if !running.is_cloned() {
             trials::run_random_trial(&node, ReplicaCopy::new(booted, node.now), rng.at(1))?;
         }
         Ok(())
@@ -91,17 +89,9 @@ fn compare_stored(running: &View, loaded: &View) -> Result<()> {
         loaded.cells.floor().covers(running.cells.floor()),
         "a restart would forget that tombstones were dropped"
     );
-    // An imitated older release can write an entry of a kind that it does not know, unlike a real one. A restart
-    // gives that entry the ID of a received value.
-    let unknown = running.entries.iter().filter(|(_, id, _)| running.config.without.entries.contains(&id.kind.0));
-    let imitated = Vec::from_iter(unknown.map(|(_, id, _)| *id).filter(|id| *id == EntryId::new(id.kind, id.id)));
-    compare("an expiring entry", views, |view| {
-        view.entries.iter().filter(|(_, id, _)| !imitated.contains(&EntryId::new(id.kind, id.id)))
-    })?;
+    compare("an expiring entry", views, |view| view.entries.iter())?;
     compare("the purge mark", views, |view| [view.entries.purge_mark()])?;
-    compare("the digest of an epoch", views, |view| {
-        view.entries.epoch_digests(|kind| imitated.iter().all(|id| id.kind.0 != kind))
-    })?;
+    compare("the digest of an epoch", views, |view| view.entries.epoch_digests(|_| true))?;
     compare("a record", views, |view| {
         view.nodes.values().chain(view.former.values()).map(|record| (&record.name, record.version))
     })?;

@@ -18,11 +18,6 @@ pub fn find_unsupported(plan: &Plan) -> Option<UnsupportedPlan> {
             "`link`: the proxies in live mode support only HTTP; use turmoil mode".into(),
         ),
         (plan.callers != Default::default(), "`callers`: use core or turmoil mode to check receipts".into()),
-        (!plan.older.is_empty(), "`older`: live nodes all run this version; use a simulated mode".into()),
-        (
-            !plan.previous_release.is_empty() || !plan.without_capabilities.is_empty(),
-            "`previous-release`: live nodes all run this version; use a simulated mode".into(),
-        ),
         (!plan.newcomers.is_empty(), "`newcomers`: live clusters have no cluster key; use a simulated mode".into()),
         (!plan.allowed_nodes.is_empty(), "`allowed-nodes`: use a simulated mode".into()),
         (plan.patterns, "`patterns`: live mode requires concrete names; use a simulated mode".into()),

@@ -465,12 +465,6 @@ impl SimulatedCluster for TurmoilWorld {
         self.blackhole_links_of(node)
     }
 
-    fn upgrade(&mut self, node: usize) {
-        let mut incarnation = self.hosts[node].incarnation();
-        let config = incarnation.changed_config.get_or_insert_with(|| self.hosts[node].config.clone());
-        Arc::make_mut(config).without = Default::default();
-    }
-
     fn introduce(&mut self, node: usize, peer: usize) {
         let (number, peer) = (self.run.next_call_number(), self.callers[peer].api.clone());
         scheduler::register_call(self, number);

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use symbolon_core::state::{EntryKind, View};
+use symbolon_core::state::View;
 
 use super::{ConvergenceOutcome, EndedFault, FaultConvergence, fault_ends};
 use crate::history::Index;
@@ -148,11 +148,9 @@ fn includes_wrapping_keys(view: &View, target: &View, latest: &View) -> bool {
 }
 
 fn includes_entries(view: &View, target: &View, latest: &View) -> bool {
-    let common_kinds = EntryKind::known_kinds_mask(&view.config) & EntryKind::known_kinds_mask(&target.config);
     target.entries.iter().all(|(expiry, id, value)| {
         let has_value = view.entries.get(id).is_some_and(|own| entries::includes(id.kind, own, value));
         (has_value && view.entries.expiry(id) >= Some(expiry))
-            || id.kind.bit() & common_kinds == 0
             || latest.entries.is_permanently_expired(expiry)
             || !latest.entries.contains(id)
     })

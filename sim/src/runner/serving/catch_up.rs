@@ -46,14 +46,14 @@ impl ClusterSample<'_> {
         let ClosedGap { gap, view, wall, .. } = closed;
         // A compromised member can claim that the node has all its changes.
         let may_be_misled = serving.peers_of(node, view).any(|peer| serving.attacks.may_forge(node, peer, gap.at_ms));
-        if serving.excludes_older || may_be_misled {
+        if may_be_misled {
             return Ok(());
         }
 
         let mut was_behind = false;
         for peer in serving.peers_of(node, view).filter(|peer| self.stayed_reachable(serving, node, *peer, closed)) {
             let (Some(before), Some(theirs)) = (&gap.stored[node], &gap.stored[peer]) else { continue };
-            if let Some(change) = self.missing_change(view, theirs, *wall) {
+            if let Some(change) = Self::missing_change(view, theirs, *wall) {
                 bail!(
                     "validates credentials without {change}, which its reachable peer {} had stored when {} {}, at {}",
                     self.plan.nodes[peer],
@@ -62,7 +62,7 @@ impl ClusterSample<'_> {
                     seconds(gap.at_ms),
                 );
             }
-            was_behind = was_behind || self.missing_change(before, theirs, *wall).is_some();
+            was_behind = was_behind || Self::missing_change(before, theirs, *wall).is_some();
         }
 
         let label = if was_behind { "required" } else { "optional" };
@@ -71,12 +71,9 @@ impl ClusterSample<'_> {
         Ok(())
     }
 
-    fn missing_change(&self, ours: &View, theirs: &View, wall: Wall) -> Option<ItemId> {
-        // Older releases replicate fewer kinds of entries.
-        let is_uniform = self.plan.without_capabilities.is_empty()
-            && (0..self.views.len()).all(|member| self.plan.runs_current_build(member));
+    fn missing_change(ours: &View, theirs: &View, wall: Wall) -> Option<ItemId> {
         missing_op(ours, theirs)
-            .or_else(|| missing_entry(ours, theirs, wall).filter(|_| is_uniform))
+            .or_else(|| missing_entry(ours, theirs, wall))
             .or_else(|| missing_record(ours, theirs))
     }
 

@@ -140,6 +140,5 @@ impl ClusterSample<'_> {
             && !serving.nodes[peer].may_doubt_clock
             && self.clocks_agree(node, peer)
             && self.round_ms() < self.round_timeout_ms
-            && !serving.excludes_older
     }
 }

@@ -130,8 +130,7 @@ impl ClusterSample<'_> {
             let Some(theirs) = self.views[peer].as_ref().filter(|_| self.answers_polls(serving, node, peer)) else {
                 continue;
             };
-            let has_same_kinds = self.plan.runs_current_build(node) && self.plan.runs_current_build(peer);
-            let lacks_entry = has_same_kinds && missing_entry(view, theirs, Wall(self.walls_ms[node])).is_some();
+            let lacks_entry = missing_entry(view, theirs, Wall(self.walls_ms[node])).is_some();
             if !lacks_entry && missing_op(view, theirs).is_none() {
                 continue;
             }

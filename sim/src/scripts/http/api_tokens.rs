@@ -99,9 +99,6 @@ impl ScriptRunner {
     /// A token has only the grants that it was created with, and never more rights than its owner has now.
     pub async fn use_api_token(&mut self) -> Result<()> {
         let node = self.http()?.clone();
-        if !self.supports_api_tokens() {
-            return self.skip(OLDER_MEMBER);
-        }
         let (owner, user) = (self.add_token_owner("owner").await?, node.unique_name("managed"));
         let plain = self.create_api_token(&owner, TokenRole::Admin, &[]).await?;
         node.call_with_token(&plain, Method::POST, "users", &json!({ "username": user })).await?.expect(201)?;

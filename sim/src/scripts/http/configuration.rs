@@ -139,27 +139,24 @@ fn object_fields<'a>(objects: &'a ExportedObjects, kind: &str, name: &str) -> &'
 }
 
 impl ScriptRunner {
-    /// `None` if a member runs an older release.
-    async fn create_pipeline(&mut self) -> Result<Option<Pipeline>> {
+    async fn create_pipeline(&mut self) -> Result<Pipeline> {
         let node = self.http()?.clone();
-        if !self.supports_api_tokens() {
-            return Ok(None);
-        }
         let owner = self.add_token_owner("pipeline").await?;
         let token = self.create_api_token(&owner, TokenRole::Admin, &[]).await?;
         node.await_agreement().await;
         let count = node.gateway.node_count();
         let nodes = (0..count).map(|offset| HttpNode { index: (node.index + offset) % count, ..node.clone() });
         let nodes = nodes.filter(|node| node.gateway.view(node.index).is_some()).collect();
-        Ok(Some(Pipeline { nodes, token, prefix: node.unique_name("git") }))
+        Ok(Pipeline { nodes, token, prefix: node.unique_name("git") })
     }
 
     /// Two configurations are applied on two sides of a partition. Each creates a user and an app of its own, and both
     /// create a user and a group with the same name.
     pub async fn apply_concurrently(&mut self) -> Result<()> {
-        let Some(pipeline) = self.create_pipeline().await?.filter(|it| it.nodes.len() > 1) else {
-            return self.skip(OLDER_MEMBER);
-        };
+        let pipeline = self.create_pipeline().await?;
+        if pipeline.nodes.len() < 2 {
+            return self.skip(SINGLE_NODE);
+        }
         let revision = |name: &str| {
             let own = [("user", name, json!({})), ("app", name, json!({ "for": "everyone" }))];
             let contested = [("user", "both", json!({ "name": name })), ("group", "both", json!({}))];
@@ -186,7 +183,7 @@ impl ScriptRunner {
     /// A configuration enables what it has disabled itself, but not what an administrator has disabled, even
     /// concurrently.
     pub async fn apply_after_disabling(&mut self) -> Result<()> {
-        let Some(pipeline) = self.create_pipeline().await? else { return Ok(()) };
+        let pipeline = self.create_pipeline().await?;
         let full =
             pipeline.revision("main", &[("user", "user", json!({})), ("app", "app", json!({ "for": "everyone" }))]);
         let empty = pipeline.revision("main", &[]);

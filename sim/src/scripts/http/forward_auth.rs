@@ -4,7 +4,6 @@
 
 use symbolon_core::admin::{ClientOptions, CreateClientWithOptions, new_client};
 use symbolon_core::apps::forward_auth::{Callback, CallbackResult, ForwardAuthCheck, Headers, ProxyVerdict};
-use symbolon_core::request::Refusal;
 
 use super::browser::SESSION_COOKIE;
 use super::*;
@@ -191,23 +190,17 @@ fn app_profile(id: &str, origin: &str) -> Value {
 }
 
 impl ScriptRunner {
-    /// Creates the permanent app unless it exists. Returns false while a member runs an older version.
-    async fn prepare_portal(&self) -> Result<bool> {
-        let refusal = |id: &str, origin: &str| -> Result<Option<Refusal>> {
-            let mut fields = app_profile(id, origin);
-            let given = ClientOptions::take(&mut fields)?;
-            Ok(self.probe().evaluate(CreateClientWithOptions(new_client(&fields)?, given)).err())
-        };
-        if refusal("unused", "https://unused.example")?.is_some() {
-            return Ok(false);
-        }
-        if refusal(PORTAL_APP, WILDCARD_ORIGIN)?.is_none() {
+    /// Creates the permanent app unless it exists.
+    async fn prepare_portal(&self) -> Result<()> {
+        let mut fields = app_profile(PORTAL_APP, WILDCARD_ORIGIN);
+        let given = ClientOptions::take(&mut fields)?;
+        if self.probe().evaluate(CreateClientWithOptions(new_client(&fields)?, given)).is_ok() {
             self.http()?
                 .admin_api(Method::POST, "clients", &app_profile(PORTAL_APP, WILDCARD_ORIGIN))
                 .await?
                 .json()?;
         }
-        Ok(true)
+        Ok(())
     }
 
     /// Signs in to the permanent app, and records the cookie in the ledger.
@@ -228,9 +221,7 @@ impl ScriptRunner {
 
     pub async fn open_protected_site(&mut self) -> Result<()> {
         let node = self.http()?.clone();
-        if !self.prepare_portal().await? {
-            return self.skip(OLDER_MEMBER);
-        }
+        self.prepare_portal().await?;
         let Some(browser) = self.signed_in_browser().await? else { return Ok(()) };
         let site = self.track_site_cookie(&browser).await?;
         node.expect_on_all_nodes(&site, 200, "after a sign-in").await?;

@@ -62,17 +62,7 @@ impl ScriptRunner {
             (0..node.gateway.node_count()).for_each(|index| node.gateway.external_services(index).set_keytab(is_on))
         };
         set_keytabs(true);
-        // API tokens are available exactly when no member runs an older version.
-        let outcome = match self.supports_api_tokens() {
-            true => self.use_tickets(&node).await,
-            false => {
-                node.expect_ticket_rejected(
-                    &node.negotiate_token(&format!("{USER}@{REALM}")),
-                    "a ticket beside an older node",
-                )
-                .await
-            }
-        };
+        let outcome = self.use_tickets(&node).await;
         set_keytabs(false);
         outcome
     }

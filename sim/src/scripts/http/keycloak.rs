@@ -2,7 +2,6 @@
 //! are enabled.
 
 use symbolon_core::oauth::pkce_challenge;
-use symbolon_core::state::Capability;
 use symbolon_core::testkit::ISSUER;
 
 use super::roles::TEST_USER_PASSWORD;
@@ -78,9 +77,8 @@ impl ScriptRunner {
     pub async fn use_keycloak_urls(&mut self) -> Result<()> {
         let node = &self.http()?.clone();
         node.rejoin().await;
-        let views = || (0..node.gateway.node_count()).map(|index| node.gateway.view(index));
-        if !views().all(|view| view.is_some_and(|view| view.supports(Capability::KEYCLOAK))) {
-            return self.skip(OLDER_MEMBER);
+        if (0..node.gateway.node_count()).any(|index| node.gateway.view(index).is_none()) {
+            return self.skip("a node is down");
         }
         let peer = &HttpNode { index: (node.index + 1) % node.gateway.node_count(), ..node.clone() };
         let id = node.unique_name("shop");

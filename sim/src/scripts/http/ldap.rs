@@ -161,10 +161,6 @@ impl LdapFixture {
 impl ScriptRunner {
     pub async fn use_ldap(&mut self) -> Result<()> {
         let node = self.http()?.clone();
-        // The modelled older release lacks LDAP as it lacks API tokens.
-        if !self.supports_api_tokens() {
-            return self.skip(OLDER_MEMBER);
-        }
         let [id, member, colleague, outsider] =
             ["postbox", "member", "colleague", "outsider"].map(|prefix| node.unique_name(prefix));
         self.request(EditGroup { name: id.clone(), fields: json!({}) }).await?;

@@ -407,7 +407,6 @@ impl ScriptRunner {
         let role = match node.choose_role() {
             role @ Role::StaleHelpDesk if node.stale_browser(role).is_none() => Role::HelpDesk,
             role @ Role::StaleAdministrator if node.stale_browser(role).is_none() => Role::OtherSite,
-            role if role.api_token().is_some() && !self.supports_api_tokens() => Role::Anonymous,
             role => role,
         };
         let (targets, mut browser, mut authorization) =

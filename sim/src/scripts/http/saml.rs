@@ -3,8 +3,7 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use symbolon_core::admin::SetDenial;
-use symbolon_core::apps::saml::{CreateSamlCertificate, DeleteSamlCertificate, SignOn, SignOnStep, Status};
-use symbolon_core::request::Refusal;
+use symbolon_core::apps::saml::{DeleteSamlCertificate, SignOn, SignOnStep, Status};
 
 use super::browser::SESSION_COOKIE;
 use super::sign_in::SIGN_IN;
@@ -110,13 +109,9 @@ impl ServiceProvider {
 }
 
 impl ScriptRunner {
-    /// Registers an app for this operation. `None` if the user cannot sign in, or a member runs an older version.
+    /// Registers an app for this operation. `None` if the user cannot sign in.
     async fn service_provider(&mut self, prefix: &str) -> Result<Option<ServiceProvider>> {
         let node = self.http()?.clone();
-        if matches!(self.probe().evaluate(CreateSamlCertificate), Err(Refusal::Invalid(it)) if it.field == "nodes") {
-            self.note_obstacle(format!("skipped, {OLDER_MEMBER}"));
-            return Ok(None);
-        }
         let Some(session) = self.signed_in_browser().await? else { return Ok(None) };
         let app = node.unique_name(prefix);
         let profile = json!({ "client_id": app, "client_name": XSS_PAYLOAD, "saml_entity_id": ENTITY_ID, "saml_acs_urls": [ACS_URL] });

@@ -1,7 +1,6 @@
 //! Scripts that change replicated settings through the admin API: saving, concurrent edits and removing a provider.
 
 use symbolon_core::login::{ExternalIdentity, LogInFromUpstream, OpenSession};
-use symbolon_core::state::Capability;
 
 use super::*;
 
@@ -36,23 +35,13 @@ struct Administrator {
 }
 
 impl Administrator {
-    /// `None` if a member runs an older release, on which no setting applies.
-    async fn sign_in_at(node: &HttpNode) -> Result<Option<Administrator>> {
+    async fn sign_in_at(node: &HttpNode) -> Result<Administrator> {
         let count = node.gateway.node_count();
         let nodes = (0..count).map(|offset| HttpNode { index: (node.index + offset) % count, ..node.clone() });
         let running = nodes.filter(|node| node.gateway.view(node.index).is_some());
         let admin = Administrator { nodes: running.collect(), browser: node.console_browser().await? };
         node.await_agreement().await;
-        let is_current =
-            |node: &HttpNode| node.gateway.view(node.index).is_some_and(|it| it.supports(Capability::SETTINGS));
-        if admin.nodes.iter().all(is_current) {
-            return Ok(Some(admin));
-        }
-        if is_current(node) {
-            let page = admin.write(0, Method::PUT, "upstream.refused", provider_settings("refused.example")).await?;
-            page.expect(409).context("saving a provider that an older member would ignore")?;
-        }
-        Ok(None)
+        Ok(admin)
     }
 
     async fn call(&self, node: usize, method: Method, path: &str, body: &Value) -> Result<Page> {
@@ -143,7 +132,7 @@ impl ScriptRunner {
     /// Saves a mail server, which must apply on every node until the next one is saved, also across restarts.
     pub async fn save_settings(&mut self) -> Result<()> {
         let node = self.http()?.clone();
-        let Some(admin) = Administrator::sign_in_at(&node).await? else { return Ok(()) };
+        let admin = Administrator::sign_in_at(&node).await?;
         if let Some(earlier) = &self.ledger.mail_host {
             admin.expect_mail_at(earlier).await.context("checking the settings of an earlier operation")?;
         }
@@ -174,9 +163,10 @@ impl ScriptRunner {
     /// provider settings are the laxer ones.
     pub async fn settings_conflict(&mut self) -> Result<()> {
         let node = self.http()?.clone();
-        let Some(admin) = Administrator::sign_in_at(&node).await?.filter(|admin| admin.nodes.len() > 1) else {
+        let admin = Administrator::sign_in_at(&node).await?;
+        if admin.nodes.len() < 2 {
             return self.skip("it requires an administrator's session on two nodes");
-        };
+        }
         let name = node.unique_name("idp");
         let (section, hosts) = (format!("upstream.{name}"), ["a", "b"].map(|side| format!("{side}.{name}.example")));
         admin.write(0, Method::PUT, &section, provider_settings(&format!("{name}.example"))).await?.json()?;
@@ -216,7 +206,7 @@ impl ScriptRunner {
     /// Removes a provider while the other side of a partition edits it and signs its user in.
     pub async fn remove_provider(&mut self) -> Result<()> {
         let node = self.http()?.clone();
-        let Some(admin) = Administrator::sign_in_at(&node).await? else { return Ok(()) };
+        let admin = Administrator::sign_in_at(&node).await?;
         let name = node.unique_name("idp");
         let section = format!("upstream.{name}");
         admin.write(0, Method::PUT, &section, provider_settings(&format!("{name}.example"))).await?.json()?;

@@ -23,7 +23,7 @@ pub(super) fn check(
 ) -> Result<(), (usize, Violation)> {
     let Exchange { event, terms, outcome, at, .. } = exchange;
     let elapsed_ms = at.wall_ms.end.saturating_sub(at.wall_ms.start);
-    let Some(credential) = terms.credential.as_ref().filter(|_| plan.runs_current_build(at.node)) else {
+    let Some(credential) = &terms.credential else {
         return Ok(());
     };
     let answered_ms = at.began_ms + elapsed_ms + 1;
@@ -36,7 +36,7 @@ pub(super) fn check(
         }
         _ => return Ok(()),
     };
-    let peers = log.connected_peers(at.node, at.began_ms).filter(|peer| plan.runs_current_build(*peer));
+    let peers = log.connected_peers(at.node, at.began_ms);
     for (peer, view) in peers.filter_map(|peer| Some((peer, log.view_at(peer, answered_ms)?))) {
         let is_stored = match &revoked {
             Some(grant) => is_revoked(view, grant),

@@ -195,9 +195,7 @@ impl Admin<'_> {
         let request = request(principal.actor());
         let (answer, has_effect) = cx.execute(ReportEffect(OnBehalfOf(principal, request))).await?;
         match answer {
-            Err(Refusal::Denied(UserDenial::Role))
-                if was_administrator && is_administrator() && !cx.has_older_member() =>
-            {
+            Err(Refusal::Denied(UserDenial::Role)) if was_administrator && is_administrator() => {
                 Err(OperationError::Malformed("an administrator is refused for lack of a role".into()))
             }
             Err(refusal) => Err(refusal.to_operation_error()),

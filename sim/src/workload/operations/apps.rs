@@ -4,7 +4,6 @@ use symbolon_core::admin::*;
 use symbolon_core::oauth::RevokeConsent;
 
 use super::admin::Admin;
-use super::general_settings::require_current_members;
 use super::*;
 use crate::scripts::apps::collection;
 
@@ -78,9 +77,6 @@ pub(super) async fn add(admin: &Admin<'_>, app: &'static str) -> Outcome {
     if ![PHONE, PORTAL, PAYROLL].contains(&app) {
         body["client_secret"] = json!(SECRET);
     }
-    if admin.cx.has_older_member() {
-        body.as_object_mut().map(|fields| fields.remove("keycloak_realm"));
-    }
     let route = api_route("POST clients", body.clone());
     let given = ClientOptions::take(&mut body)?;
     // The access rule and the denials of a deleted app with this ID still apply.
@@ -129,7 +125,6 @@ async fn limit_scopes(cx: &Client) -> Outcome {
 }
 
 async fn toggle_default_scopes(cx: &Client) -> Outcome {
-    require_current_members(cx)?;
     let titles = ["CALLER makes read the default scope of APP", "CALLER clears the default scopes of APP"];
     let (admin, is_set) = cx.begin_toggle(reads_by_default(cx.app), titles).await?;
     let profile = json!({ "default_scopes": is_set.then_some(["read"]) });
@@ -139,7 +134,6 @@ async fn toggle_default_scopes(cx: &Client) -> Outcome {
 }
 
 async fn omit_scope(cx: &Client) -> Outcome {
-    require_current_members(cx)?;
     let reply = cx.request().send(oauth::request_tokens(cx, cx.app, "grant_type=client_credentials")).await?;
     let scope = reply["scope"].as_str().unwrap_or_default();
     let has = |name| scope.split(' ').any(|it| it == name);

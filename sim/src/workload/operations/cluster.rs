@@ -95,11 +95,8 @@ async fn invite_node(cx: &Client) -> Outcome {
     let invitation = invitation.ok_or_else(|| OperationError::Malformed("the invitation cannot be read".into()))?;
     let credential =
         NODE_INVITATION.issued_to("", invitation.id(&cx.snapshot().crypto)).with_details((invitation, cx.node));
-    // An invitation from an older member does not depend on its creator.
-    if !cx.has_older_member() {
-        let credential = credential.revoked_with([database_scope()]).revoked_with(admin.user().map(delegations));
-        cx.record_issued(credential.revoked_with(admin.invitation_scopes()).with_lifetime(HOUR_S));
-    }
+    let credential = credential.revoked_with([database_scope()]).revoked_with(admin.user().map(delegations));
+    cx.record_issued(credential.revoked_with(admin.invitation_scopes()).with_lifetime(HOUR_S));
     Ok(())
 }
 

@@ -122,7 +122,6 @@ impl Dependencies {
         // Emails, logout tokens and some writes follow the response.
         let is_timed = symptom == Symptom::MissingText || self.text.contains("\nwait ");
         first_reason([
-            (model.has_older_member(), "a member runs an older release"),
             (!model.has_audit_log && has_word(self.text, "audit"), "the node has no audit log"),
             (!is_ready, "the node was not ready"),
             (faults.has_disk_fault(node), "the node's disk has a fault"),

@@ -188,8 +188,6 @@ impl EditedObject {
             App(app) => json!(view.get::<state::Client>(app)?),
             User(user) => json!(view.user(user)?.profile),
             Policies => json!(view.cluster_policies()),
-            // An older node ignores the settings.
-            Section(_) if !view.supports(state::Capability::SETTINGS) => return None,
             PAGES_SECTION => sections::read(view, self.name()).unwrap_or_default(),
             Section(name) => sections::read(view, name)?,
             Group => json!(view.get::<state::Group>(self.name())?),

@@ -65,11 +65,9 @@ impl Credential {
     }
 
     /// The condition that the caller with this credential was granted an administrator's authority.
-    pub(in crate::workload) fn may_administer(&self, is_older_node: bool) -> Condition {
+    pub(in crate::workload) fn may_administer(&self) -> Condition {
         let is_intended = match self.is_limited {
             true if self.is_limited_token() => false.into(),
-            // An older release neither records exposure nor withholds roles.
-            true if is_older_node || self.is_from_older => UNKNOWN,
             true if self.of.name != IN_FLIGHT_REQUEST.name => is_appointed(self.user),
             _ => true.into(),
         };

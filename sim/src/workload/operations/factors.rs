@@ -161,11 +161,7 @@ async fn reset_factors(cx: &Client) -> Outcome {
     let route = api_route(format!("DELETE users/{user}/factors"), Value::Null)
         .or_console_page(format!("people/{user}/factors"));
     let request = admin.request().revokes(sign_out_scopes(user)).sets(is_reset(user), true);
-    // An older member's reset does not cover concurrent changes of the factors.
-    let request = match cx.has_older_member() {
-        true => request.sets(has_factor(user), None).renews(factors(user)),
-        false => request.sets(has_factor(user), false).replaces([factors(user)]).revokes([factors_scope(cx)]),
-    };
+    let request = request.sets(has_factor(user), false).replaces([factors(user)]).revokes([factors_scope(cx)]);
     request.send(admin.send_change(ResetFactors { name: user.into() }, route)).await
 }
 

@@ -8,7 +8,6 @@ use symbolon_core::state::FailoverEvidence::{self, Confirmed, Observed};
 use symbolon_core::state::View;
 
 use super::admin::{Admin, api_route};
-use super::general_settings::require_current_members;
 use super::*;
 use crate::workload::fields::Field;
 
@@ -70,7 +69,6 @@ async fn submit(admin: &Admin<'_>, form: &str, change: impl Question<Answer = Re
 }
 
 async fn confirm(cx: &Client) -> Outcome {
-    require_current_members(cx)?;
     let admin = cx.admin().await?;
     let mut request = admin.request().needs(admin.token_role().is_none().into()).edits(confirmation(cx), true);
     let is_joining = has_admitted_unstarted_node(cx);
@@ -84,7 +82,6 @@ async fn confirm(cx: &Client) -> Outcome {
 }
 
 async fn withdraw(cx: &Client) -> Outcome {
-    require_current_members(cx)?;
     let admin = cx.admin().await?;
     let request = admin.request().needs(Condition::from(admin.token_role().is_none()) | !has_evidence(Confirmed));
     request.edits(confirmation(cx), false).send(submit(&admin, "/withdraw", WithdrawFailoverConfirmation)).await
@@ -92,7 +89,6 @@ async fn withdraw(cx: &Client) -> Outcome {
 
 /// The simulated issuer URL has no address, so no node answers the console's test.
 async fn run_test(cx: &Client) -> Outcome {
-    require_current_members(cx)?;
     let admin = cx.admin().await?;
     let (mut request, mut nodes) = (admin.request().needs(admin.token_role().is_none().into()), Vec::new());
     for (node, id) in node_ids(cx).into_iter().enumerate() {
@@ -106,7 +102,6 @@ async fn run_test(cx: &Client) -> Outcome {
 
 /// Reports a drill on this node's machine, which tests every other machine, and stops at the first failure.
 async fn record_drill(cx: &Client) -> Outcome {
-    require_current_members(cx)?;
     let admin = cx.admin().await?;
     let view = cx.snapshot().view;
     let ids = node_ids(cx);
@@ -150,7 +145,6 @@ fn expect_verified(cx: &Client) {
 }
 
 async fn view_status(cx: &Client) -> Outcome {
-    require_current_members(cx)?;
     let (admin, is_fixed) = (cx.admin().await?, cx.workload.model().has_fixed_peers);
     if let Some(session) = admin.console_session() {
         let page = admin.request().send(cx.browse(session, get(PAGE))).await?;

@@ -53,13 +53,7 @@ pub(super) fn session_lifetime_s(cx: &Client) -> Range<u64> {
     lifetimes_s.first().map_or(HOUR_S, |it| *it)..lifetimes_s.last().map_or(29 * DAY_S, |it| *it)
 }
 
-/// A node that has not met an older member yet would accept a restriction, and then exclude that member.
-pub(super) fn require_current_members(cx: &Client) -> Outcome {
-    if cx.has_older_member() { Err(OperationError::Skipped("a member runs an older release".into())) } else { Ok(()) }
-}
-
 async fn toggle_email_changes(cx: &Client) -> Outcome {
-    require_current_members(cx)?;
     let titles = ["CALLER forbids changes of email addresses", "CALLER allows changes of email addresses"];
     let (admin, forbids) = cx.begin_toggle(forbids_address_changes(), titles).await?;
     let save = sections::patch_section(&admin, "accounts", json!({ "allow_email_change": forbids.then_some(false) }));
@@ -68,7 +62,6 @@ async fn toggle_email_changes(cx: &Client) -> Outcome {
 
 /// The shortest and the longest lifetime alternate, so that revocations meet sessions from another setting.
 async fn set_lifetime(cx: &Client) -> Outcome {
-    require_current_members(cx)?;
     let (admin, lifetime_s) = (cx.admin().await?, cx.choose(&[HOUR_S, 29 * DAY_S]));
     cx.retitle(format!("CALLER sets the lifetime of sessions to {} h", lifetime_s / HOUR_S));
     let save = sections::patch_section(&admin, "lifetimes", json!({ "session_minutes": lifetime_s / MINUTE_S }));

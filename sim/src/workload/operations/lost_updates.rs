@@ -5,7 +5,6 @@
 //! `If-Match`. A 409 requires a change to that field, and a 412 a change to the object.
 
 use hyper::Method;
-use symbolon_core::state::Capability;
 
 use super::edits::EditedObject::{self, App, Policies, User};
 use super::edits::{FieldEdit, PAGES_SECTION};
@@ -113,9 +112,7 @@ async fn submit_stale_form(cx: &Client, target: EditedObject) -> Outcome {
     let button = if target == Policies { "save" } else { "" };
     let request = form.submit(&path, &[(input, &typed), ("action", button)]);
     let outcome = reading.write(key, difference, &shown, request).await;
-    let mut facts = Vec::from_iter(target.fields_for_key(key).map(|field| field.fact));
-    // Without merging, an edit of any field can replace the object.
-    facts.extend(cx.has_older_member().then(|| is_edited(target.name())));
+    let facts = Vec::from_iter(target.fields_for_key(key).map(|field| field.fact));
     reading.check_conflict(outcome, 409, &facts)
 }
 
@@ -133,10 +130,6 @@ async fn write_stale_object(cx: &Client, target: EditedObject) -> Outcome {
         User(user) => (format!("/api/admin/users/{user}"), false),
         _ => (format!("/api/admin/settings/{}", target.name()), true),
     };
-    // A simulated older node has today's routes, but the release that it stands for has none for settings.
-    if target == PAGES_SECTION && !cx.snapshot().view.supports(Capability::SETTINGS) {
-        return Err(OperationError::Skipped("the node's release has no settings API".into()));
-    }
 
     let (key, difference) = cx.choose(&target.possible_edits());
     let reading = StaleRead::new(cx, target, &path).await?;

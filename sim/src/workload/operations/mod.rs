@@ -25,6 +25,7 @@ mod oauth;
 mod procedures;
 mod providers;
 mod provisioning;
+mod quota;
 mod saml;
 mod sections;
 mod services;
@@ -139,6 +140,7 @@ impl Operation {
             .chain(integrations::OPERATIONS)
             .chain(deprovisioning::OPERATIONS)
             .chain(procedures::INTEGRATIONS)
+            .chain(quota::OPERATIONS)
     }
 
     /// The operations from which mixed plans and races choose. The others have plans of their own.
@@ -212,7 +214,7 @@ async fn create_population(cx: &Client) -> Outcome {
         }
         created.extend(["the scopes", STAFF, HELPERS]);
     }
-    if cx.expected_value(suspends_app_passwords()) != Some(true) && !cx.has_older_member() {
+    if cx.expected_value(suspends_app_passwords()) != Some(true) {
         let outcome = factors::save_policies(&admin, false, false).await;
         if outcome.is_ok() { &mut created } else { &mut rejected }.push("the initial policies");
         ignore_refusal(outcome)?;
@@ -224,7 +226,6 @@ async fn create_population(cx: &Client) -> Outcome {
             false => apps::add(&admin, name).await,
         };
         if outcome.is_ok() { &mut created } else { &mut rejected }.push(*name);
-        // Some apps are refused while a member runs an older release.
         ignore_refusal(outcome)?;
     }
     if !created.is_empty() {

@@ -229,10 +229,7 @@ pub(super) async fn sign_in(cx: &Client, user: &'static str) -> Outcome<Arc<Cred
             second_factor(cx, user, &ticket).await?
         }
     };
-    // The cutoff of an older member expires before this cookie.
-    let has_marks = !cx.has_older_member();
-    if has_marks
-        && cx.one_in(4)
+    if cx.one_in(4)
         && let Some(cookie) = cx.request().send(cx.execute(RememberBrowser { user: user.into() })).await?
     {
         let known = KNOWN_BROWSER.issued_to(user, cookie).revoked_with([cluster_scope(), sessions(user)]);

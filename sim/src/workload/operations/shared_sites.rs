@@ -11,7 +11,6 @@ use symbolon_core::apps::forward_auth::{CheckScope, ProxyCheck, ProxyDecision, P
 use symbolon_core::state::{self, View};
 
 use super::admin::Admin;
-use super::general_settings::require_current_members;
 use super::*;
 use crate::environment::crypto::{SeededRandom, fake_crypto};
 use crate::scripts::caller::Probe;
@@ -88,7 +87,6 @@ async fn edit_app(admin: &Admin<'_>, id: &str, profile: Value) -> Outcome {
 }
 
 async fn toggle_host(cx: &Client) -> Outcome {
-    require_current_members(cx)?;
     let admin = cx.admin().await?;
     let view = cx.snapshot().view;
     let lists_host = |app: &str| {
@@ -122,7 +120,6 @@ async fn toggle_host(cx: &Client) -> Outcome {
 }
 
 async fn release_host(cx: &Client) -> Outcome {
-    require_current_members(cx)?;
     let admin = cx.admin().await?;
     let route = api_route(format!("DELETE retired-hosts/{HOST}"), Value::Null)
         .or_console_button(format!("retired-hosts/{HOST}/release"), String::new());
@@ -160,7 +157,6 @@ async fn open_host(cx: &Client) -> Outcome<String> {
 }
 
 async fn check_host(cx: &Client) -> Outcome {
-    require_current_members(cx)?;
     let outcome = cx.request().send(open_host(cx)).await?;
 
     let has_no_app = !has_host(NAS) & !has_host(FILES);
@@ -208,7 +204,6 @@ impl Bypass {
 }
 
 async fn toggle_bypass(cx: &Client) -> Outcome {
-    require_current_members(cx)?;
     let admin = cx.admin().await?;
     let Some(mut entries) = cx.snapshot().view.get::<state::Client>(LAB).map(|app| app.bypass.clone()) else {
         cx.retitle(format!("CALLER gives *.lab.example to {LAB}"));

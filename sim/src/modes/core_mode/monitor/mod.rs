@@ -266,10 +266,7 @@ impl GossipMonitor {
         }
         let is_accepted = !is_rejected && (round_peer.is_some() || matches!(input, Input::Request { .. }));
         let link = &mut process.links[frame.from];
-        // An older release replies with data to a question about the members, and the data is ignored.
-        let is_ignored =
-            link.round.as_ref().is_some_and(|round| round_peer.is_some() && round.request.data().is_none());
-        link.counts.record_arrival(scene, &frame, is_accepted && !is_ignored);
+        link.counts.record_arrival(scene, &frame, is_accepted);
         link.backlog.record_arrival(scene, &frame);
         if !is_accepted || (round_peer.is_some() && frame.message.is_none()) {
             self.record_disturbance(scene.node, frame.from);

@@ -120,12 +120,10 @@ impl Item {
     /// Describes the item if the receiver lacks it.
     fn find_missing(&self, scene: &Scene<'_>, (from, to): (usize, usize)) -> Option<String> {
         let (sender, receiver) = (scene.nodes[from].view.as_ref()?, scene.nodes[to].view.as_ref()?);
-        let is_current = scene.plan.runs_current_build(from) && scene.plan.runs_current_build(to);
         // Nodes compare only the epochs above both purge marks, and refuse what a very fast clock has written.
         let purged = sender.entries.purge_mark().max(receiver.entries.purge_mark());
         let lacks_entry = |id: &EntryId, expiry: Wall| {
             expiry.0 > purged.0 + EPOCH_MS
-                && is_current
                 && !scene.conditions.has_clock_fault_since(0)
                 && !receiver.entries.contains(id)
         };
@@ -141,7 +139,7 @@ impl Item {
             }
             Item::AuditEntry(row) => {
                 let is_stored = scene.nodes[to].disk.stored.rows.contains_key(&(Table::Audit, row.0.clone()));
-                (!is_stored && scene.plan.replicates_audit_log(to)).then(|| "an audit entry".into())
+                (!is_stored).then(|| "an audit entry".into())
             }
             Item::Record(version) => {
                 let known = receiver.nodes.get(&sender.identity.node);

@@ -72,7 +72,6 @@ impl ClusterFaults {
 /// Brings the faults of the cluster and of each node up to date.
 pub(super) fn sample_faults(world: &mut TurmoilWorld) {
     world.liveness.faults.read_steps(&world.run.plan, world.run.script.next);
-    world.liveness.faults.membership |= world.run.serving.excludes_older;
     let mut is_disturbed = world.run.conditions.is_lossy() || (!world.run.healed && world.run.plan.weather.twice > 0);
     for node in 0..world.hosts.len() {
         sample_process(world, node);

@@ -39,8 +39,6 @@ const DEFAULT_WAIT_MS: u64 = 200;
 const REVOCATIONS: [(&str, &str); 3] = [("DELETE", "/sessions"), ("DELETE", "/factors"), ("PUT", "/disabled")];
 /// A node that has been ready for this many message delays has contacted all of its peers.
 const CONTACT_DELAYS: u64 = 12;
-/// The length of the kind and the ID with which the row key of an expiring entry begins.
-const ENTRY_ID_BYTES: usize = 17;
 
 /// The query with a write concern that a step sends now, if it sends one.
 pub(in super::super) fn with_write_concern(
@@ -95,7 +93,6 @@ impl DurableChange {
     /// Whether the disk of `peer` contains this change of `author`.
     fn is_stored_on_peer(&self, world: &TurmoilWorld, author: usize, peer: usize) -> bool {
         let (faults, place) = (&world.liveness.faults, &world.hosts[peer]);
-        let are_current = [author, peer].into_iter().all(|node| world.run.plan.replicates_audit_log(node));
         let (author, disk) = (world.hosts[author].keys().node(), place.disk());
         let sequence = |value: &[u8]| row::read_mark(value).ok().map(|(sequence, _)| sequence);
         self.rows.iter().all(|written| match written.table {
@@ -107,12 +104,9 @@ impl DurableChange {
             }
             // Wrong clocks make entries expire, and later statements about members replace earlier ones.
             Table::Expiring if !self.has_cells && !faults.clock && !faults.membership => {
-                let id = &written.key[..ENTRY_ID_BYTES];
-                let next = disk.stored.rows.range((Table::Expiring, id.to_vec())..).next();
-                next.is_some_and(|((table, key), _)| *table == Table::Expiring && key.starts_with(id))
-                    || place.config.without.entries.contains(&id[0])
+                disk.stored.rows.contains_key(&(Table::Expiring, written.key.clone()))
             }
-            Table::Audit if are_current => disk.stored.rows.contains_key(&(Table::Audit, written.key.clone())),
+            Table::Audit => disk.stored.rows.contains_key(&(Table::Audit, written.key.clone())),
             _ => true,
         })
     }
@@ -181,8 +175,7 @@ fn has_returned(world: &TurmoilWorld, node: usize, peer: usize, asked_ms: u64) -
     let is_connected = |from: usize, to: usize| {
         let (timeline, to) = (&world.liveness.nodes[from], world.hosts[to].keys().node());
         let interruptions = [timeline.startup, timeline.peers_changed, timeline.superseded];
-        plan.runs_current_build(from)
-            && conditions.hosts[from] == Default::default()
+        conditions.hosts[from] == Default::default()
             && !interruptions.iter().any(|period| period.maybe_active_since(ready_ms))
             && timeline.view.as_ref().is_some_and(|view| view.pinned.contains_key(&to))
             && timeline.failed_rounds_ms.get(&to).is_none_or(|failed_ms| *failed_ms < started_ms)
