@@ -56,7 +56,7 @@ impl CatalogueEntry {
     /// A simulation with this mutant enabled, in the mode that can detect it.
     pub fn simulation(&self) -> Simulation {
         let is_turmoil = matches!(self.shown, DetectionMethod::InWhole(_) | DetectionMethod::ByTurmoilSeeds(_));
-        if is_turmoil { SimulationMode::Whole } else { SimulationMode::Quick }.with_mutant(Some(self.planted))
+        if is_turmoil { SimulationMode::Turmoil } else { SimulationMode::Core }.with_mutant(Some(self.planted))
     }
 }
 

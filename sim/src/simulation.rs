@@ -34,11 +34,9 @@ const SHORT_HASH_LEN: usize = 12;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum SimulationMode {
     /// The state machine alone, with simulated network, disks and clocks.
-    #[value(name = "core", alias = "quick")]
-    Quick,
+    Core,
     /// The production node on a simulated network.
-    #[value(name = "turmoil", alias = "whole")]
-    Whole,
+    Turmoil,
 }
 
 /// A simulated mode with an optional mutant.
@@ -55,27 +53,11 @@ impl SimulationMode {
         Simulation { world: self, planted: mutant }
     }
 
-    /// The name on the command line.
-    pub fn cli_name(self) -> &'static str {
-        match self {
-            SimulationMode::Quick => "core",
-            SimulationMode::Whole => "turmoil",
-        }
-    }
-
-    /// Converts a name in JSON output to the name on the command line. An unknown name is returned unchanged.
-    pub fn cli_name_for(name: &str) -> &str {
-        match [SimulationMode::Quick, SimulationMode::Whole].into_iter().find(|world| world.name() == name) {
-            Some(world) => world.cli_name(),
-            None => name,
-        }
-    }
-
-    /// The name in JSON output, which the command line also accepts.
+    /// The name on the command line and in JSON output.
     pub fn name(self) -> &'static str {
         match self {
-            SimulationMode::Quick => "quick",
-            SimulationMode::Whole => "whole",
+            SimulationMode::Core => "core",
+            SimulationMode::Turmoil => "turmoil",
         }
     }
 }
@@ -91,10 +73,6 @@ impl symbolon_engine::World for Simulation {
         self.world.name()
     }
 
-    fn mode_name(&self) -> &str {
-        self.world.cli_name()
-    }
-
     fn bugs(&self) -> Vec<Bug> {
         CATALOGUE.iter().map(|member| Bug { name: member.name, does: member.does }).collect()
     }
@@ -108,7 +86,7 @@ impl symbolon_engine::World for Simulation {
     }
 
     fn arguments(&self) -> Vec<String> {
-        let world = ["--world", self.world.cli_name()];
+        let world = ["--world", self.world.name()];
         let bug = self.planted.map(|mutant| ["--bug", mutant.name()]);
         world.into_iter().chain(bug.into_iter().flatten()).map(str::to_owned).collect()
     }
@@ -123,8 +101,8 @@ impl symbolon_engine::World for Simulation {
 
     fn bound(&self) -> ShrinkLimits {
         match self.world {
-            SimulationMode::Quick => ShrinkLimits::QUICK,
-            SimulationMode::Whole => ShrinkLimits::SLOW,
+            SimulationMode::Core => ShrinkLimits::QUICK,
+            SimulationMode::Turmoil => ShrinkLimits::SLOW,
         }
     }
 
@@ -133,7 +111,7 @@ impl symbolon_engine::World for Simulation {
     }
 
     fn checked_invariants(&self, plan: &Plan, verdict: &symbolon_engine::Verdict) -> Vec<&'static str> {
-        let (is_turmoil, has_workload) = (self.world == SimulationMode::Whole, plan.has_workload());
+        let (is_turmoil, has_workload) = (self.world == SimulationMode::Turmoil, plan.has_workload());
         let checks = [
             ("expectation", plan.acts.iter().any(|act| matches!(act.what, PlanItem::Expect(_)))),
             ("convergence", verdict.converged_ms.is_some()),
@@ -181,25 +159,25 @@ impl symbolon_engine::World for Simulation {
     }
 
     fn draw(&self, seed: u64) -> Plan {
-        let plan = self.family(seed).1(seed, self.world == SimulationMode::Whole);
-        let plan = with_variations(plan, self.world == SimulationMode::Whole);
-        let plan = crate::generators::with_caller_habits(plan, self.world == SimulationMode::Whole);
+        let plan = self.family(seed).1(seed, self.world == SimulationMode::Turmoil);
+        let plan = with_variations(plan, self.world == SimulationMode::Turmoil);
+        let plan = crate::generators::with_caller_habits(plan, self.world == SimulationMode::Turmoil);
         Plan {
             origin: self.origin(),
-            sqlite: self.world == SimulationMode::Whole && (plan.has_workload() || seed.count_ones() % 2 == 1),
+            sqlite: self.world == SimulationMode::Turmoil && (plan.has_workload() || seed.count_ones() % 2 == 1),
             ..plan
         }
     }
 
     fn refusal(&self, file: &str, plan: &Plan) -> Option<String> {
         let UnsupportedPlan { line, problem } = plan.acts.iter().find_map(core_mode::unsupported_expectation)?;
-        (self.world == SimulationMode::Quick).then(|| format!("{file}:{line}: {problem}"))
+        (self.world == SimulationMode::Core).then(|| format!("{file}:{line}: {problem}"))
     }
 
     fn unsupported(&self, file: &str, plan: &Plan) -> Option<String> {
         let UnsupportedPlan { line, problem } = match self.world {
-            SimulationMode::Quick => core_mode::find_unsupported(plan),
-            SimulationMode::Whole => turmoil_mode::find_unsupported(plan),
+            SimulationMode::Core => core_mode::find_unsupported(plan),
+            SimulationMode::Turmoil => turmoil_mode::find_unsupported(plan),
         }?;
         Some(format!("{file}:{line}: {problem}"))
     }
@@ -210,8 +188,8 @@ impl symbolon_engine::World for Simulation {
 
     fn run(&self, plan: &Plan, run_mode: RunMode) -> symbolon_engine::Verdict {
         let (verdict, steps) = match self.world {
-            SimulationMode::Quick => core_mode::run_plan(plan, self.planted, run_mode),
-            SimulationMode::Whole => {
+            SimulationMode::Core => core_mode::run_plan(plan, self.planted, run_mode),
+            SimulationMode::Turmoil => {
                 let outcome = turmoil_mode::run_in_mode(plan, self.planted, run_mode);
                 (outcome.verdict, outcome.steps)
             }
@@ -221,8 +199,8 @@ impl symbolon_engine::World for Simulation {
 
     fn inspect(&self, plan: &Plan, reseed: Option<Reseed>) -> Inspection {
         let mut verdict = match self.world {
-            SimulationMode::Quick => core_mode::inspect_plan(plan, self.planted, reseed),
-            SimulationMode::Whole => turmoil_mode::inspect(plan, self.planted, reseed),
+            SimulationMode::Core => core_mode::inspect_plan(plan, self.planted, reseed),
+            SimulationMode::Turmoil => turmoil_mode::inspect(plan, self.planted, reseed),
         };
         let details = std::mem::take(&mut verdict.details);
         let warnings = step_warnings(&verdict);
@@ -242,25 +220,22 @@ impl symbolon_engine::World for Simulation {
 
     fn explore(&self, plan: &Plan) -> Exploration {
         let probe = CoverageProbe::new(plan);
-        let run = if self.world == SimulationMode::Quick {
-            core_mode::run_with_check
-        } else {
-            turmoil_mode::run_with_check
-        };
+        let run =
+            if self.world == SimulationMode::Core { core_mode::run_with_check } else { turmoil_mode::run_with_check };
         let verdict = run(plan, self.planted, "coverage", Box::new(probe.clone()));
         probe.finish(engine_verdict(verdict, Vec::new()))
     }
 
     fn branch(&self, from: &Branch<'_, Plan>) -> Option<Plan> {
-        Some(Plan { origin: self.origin(), ..branch_plan(from, self.world == SimulationMode::Whole) })
+        Some(Plan { origin: self.origin(), ..branch_plan(from, self.world == SimulationMode::Turmoil) })
     }
 
     fn outline(&self, plan: &Plan) -> PlanOutline {
-        outline(plan, self.world == SimulationMode::Whole)
+        outline(plan, self.world == SimulationMode::Turmoil)
     }
 
     fn candidate(&self, seed: u64, rng: KeyedRng) -> Plan {
-        Plan { origin: self.origin(), ..generate_candidate(seed, rng, self.world == SimulationMode::Whole) }
+        Plan { origin: self.origin(), ..generate_candidate(seed, rng, self.world == SimulationMode::Turmoil) }
     }
 }
 
@@ -276,11 +251,11 @@ impl Simulation {
             _ if runs_promise(seed) => ("a promise after a mixed workload", generate_promise),
             _ if seed % 10 == 9 => ("a few operations race across a partition", generate_race),
             _ if matches!(seed % 10, 1 | 4) => ("mixed workload under faults", generate_mixed),
-            SimulationMode::Quick if seed % 10 == 5 => ("scripted operations", |seed, _| generate_scripted(seed)),
-            SimulationMode::Quick if seed % 40 == 18 => {
+            SimulationMode::Core if seed % 10 == 5 => ("scripted operations", |seed, _| generate_scripted(seed)),
+            SimulationMode::Core if seed % 40 == 18 => {
                 ("a long partition of an idle cluster", |seed, _| generate_idle_partition(seed))
             }
-            SimulationMode::Quick if seed % 100 == 28 => {
+            SimulationMode::Core if seed % 100 == 28 => {
                 ("scheduled key rotation", |seed, _| generate_key_rotation(seed))
             }
             _ if seed % 20 == 13 => ("codes without PKCE", |seed, _| generate_code_redemptions(seed)),
@@ -288,21 +263,21 @@ impl Simulation {
             _ if matches!(seed % 100, 20 | 40 | 43 | 60 | 80) => {
                 ("replaced machines", |seed, _| generate_replacements(seed))
             }
-            SimulationMode::Quick => ("random requests and faults", |seed, is_turmoil| {
+            SimulationMode::Core => ("random requests and faults", |seed, is_turmoil| {
                 with_timers_of_seed(with_stalled_disk(generate(seed)), is_turmoil)
             }),
-            SimulationMode::Whole if seed % 10 == 5 => {
+            SimulationMode::Turmoil if seed % 10 == 5 => {
                 ("scripted operations", |seed, _| generate_scripted_http(seed))
             }
-            SimulationMode::Whole if seed % 10 == 8 => ("SCIM and webhooks", |seed, _| generate_integrations(seed)),
-            SimulationMode::Whole => ("random faults under client load", |seed, is_turmoil| {
+            SimulationMode::Turmoil if seed % 10 == 8 => ("SCIM and webhooks", |seed, _| generate_integrations(seed)),
+            SimulationMode::Turmoil => ("random faults under client load", |seed, is_turmoil| {
                 with_timers_of_seed(with_stalled_disk(generate_with_load(seed)), is_turmoil)
             }),
         }
     }
 
     fn origin(&self) -> PlanOrigin {
-        PlanOrigin { is_turmoil: self.world == SimulationMode::Whole, planted: self.planted }
+        PlanOrigin { is_turmoil: self.world == SimulationMode::Turmoil, planted: self.planted }
     }
 }
 

@@ -50,7 +50,7 @@ fn another_process_gives_the_same_trace() {
         let output = String::from_utf8(output.expect("the command runs").stdout).expect("the output is text");
         output.lines().find(|line| line.starts_with("trace ")).expect("the output contains the trace").to_owned()
     };
-    let plan = SimulationMode::Quick.with_mutant(None).draw(3);
+    let plan = SimulationMode::Core.with_mutant(None).draw(3);
     let here = data_encoding::HEXLOWER.encode(&run(&plan).trace[..8]);
     assert_eq!(tell(), tell());
     assert_eq!(tell(), format!("trace {here}"));
@@ -79,7 +79,7 @@ fn plan_round_trips_through_toml() {
 
 #[test]
 fn passing_plan_is_not_shrunk() {
-    assert!(shrink(&SimulationMode::Quick.with_mutant(None), &generate(3), ShrinkLimits::QUICK).is_none());
+    assert!(shrink(&SimulationMode::Core.with_mutant(None), &generate(3), ShrinkLimits::QUICK).is_none());
 }
 
 /// A step fails because its node is down. A lenient plan would skip it and pass.
@@ -101,7 +101,7 @@ do = { define-scope = "read" }
 #[test]
 fn a_plan_that_fails_at_a_step_is_shrunk_to_one_that_does() {
     let plan = Plan::parse("down.toml", NODE_DOWN_PLAN).expect("it is a plan");
-    let shrunk = shrink(&SimulationMode::Quick.with_mutant(None), &plan, ShrinkLimits::QUICK).expect("it fails");
+    let shrunk = shrink(&SimulationMode::Core.with_mutant(None), &plan, ShrinkLimits::QUICK).expect("it fails");
     assert_eq!(shrunk.plan.acts.len(), 2, "{}", shrunk.plan.to_toml());
     let written = Plan::parse("least.toml", &shrunk.plan.to_toml()).expect("it is a plan");
     assert_eq!(run(&written).failure.map(|failure| failure.check), Some("step"));

@@ -127,7 +127,7 @@ fn plan(name: &str) -> Plan {
 
 /// Runs a plan, which must pass, and returns its coverage.
 fn coverage(name: &str, plan: &Plan, world: SimulationMode) -> Coverage {
-    let verdict = if world == SimulationMode::Quick { core_mode::run(plan) } else { turmoil_mode::run(plan).verdict };
+    let verdict = if world == SimulationMode::Core { core_mode::run(plan) } else { turmoil_mode::run(plan).verdict };
     assert_eq!(verdict.failure, None, "{name}");
     verdict.coverage
 }
@@ -136,7 +136,7 @@ fn coverage(name: &str, plan: &Plan, world: SimulationMode) -> Coverage {
 #[ignore = "slow; SLOW=1 runs it"]
 fn random_seeds_reach_all_situations_without_a_plan_of_their_own() {
     let all: Vec<Coverage> =
-        (0..SEEDS).map(|seed| coverage(&format!("seed {seed}"), &generate(seed), SimulationMode::Quick)).collect();
+        (0..SEEDS).map(|seed| coverage(&format!("seed {seed}"), &generate(seed), SimulationMode::Core)).collect();
     let hits = |mark: Situation| all.iter().filter(|coverage| coverage.hit_count(mark) > 0).count();
     let is_directed = |mark: &Situation| {
         TARGETED_PLANS.iter().chain(&crate::variations::THRESHOLD_SITUATIONS).any(|(other, _)| other == mark)
@@ -149,11 +149,11 @@ fn random_seeds_reach_all_situations_without_a_plan_of_their_own() {
 #[test]
 fn plans_reach_the_situations_that_seeds_rarely_reach() {
     let mut missed = Vec::new();
-    for world in [SimulationMode::Quick, SimulationMode::Whole].into_iter().take(sample_or_full(1, 2)) {
+    for world in [SimulationMode::Core, SimulationMode::Turmoil].into_iter().take(sample_or_full(1, 2)) {
         let unreached =
             TARGETED_PLANS.iter().filter(|(point, name)| coverage(name, &plan(name), world).hit_count(*point) == 0);
         missed.extend(
-            unreached.map(|(point, name)| format!("{name} misses {} in {} mode", point.name(), world.cli_name())),
+            unreached.map(|(point, name)| format!("{name} misses {} in {} mode", point.name(), world.name())),
         );
     }
     assert!(missed.is_empty(), "{}", missed.join("\n"));
@@ -206,7 +206,7 @@ fn scripts() -> impl Iterator<Item = (String, String)> {
 fn fixed_seeds_exercise_every_route_collection_and_credential_kind() {
     let mut report = CoverageReport::new(true);
     (0..GATE_CORE_SEEDS)
-        .for_each(|seed| report.add(&core_mode::run(&SimulationMode::Quick.with_mutant(None).draw(seed))));
+        .for_each(|seed| report.add(&core_mode::run(&SimulationMode::Core.with_mutant(None).draw(seed))));
     assert!(report.failed_seeds.is_empty(), "core seeds {:?} fail", report.failed_seeds);
     let verdicts = report.verdicts.clone();
     for (name, steps) in operations().into_iter().chain(scripts()) {

@@ -23,7 +23,7 @@ nodes = 4
 [gossip]
 interval = "200ms"
 heartbeat = "1s"
-[weather]
+[faults]
 latency = { min = "1ms", max = "20ms" }
 commit = { min = "2ms", max = "4ms" }
 [[step]]
@@ -54,7 +54,7 @@ nodes = 2
 [gossip]
 interval = "200ms"
 heartbeat = "1s"
-[weather]
+[faults]
 latency = { min = "1ms", max = "20ms" }
 lost-requests = 500
 [[step]]
@@ -102,7 +102,7 @@ fn timeline_shows_convergence() {
 /// Node records and wrapping keys are part of the state, although no step of a plan names them.
 #[test]
 fn state_letters_are_equal_exactly_when_the_nodes_have_converged() {
-    for step in ["rotate-key = true", "set-cluster-key = \"k\"", "define-scope = \"read\""] {
+    for step in ["rotate-key = true", "set-wrapping-key = \"k\"", "define-scope = \"read\""] {
         let converged = "[[expect]]\nwithin = \"20s\"\nconverged = true\n";
         let plan = format!(
             "story = \"s\"\nnodes = 2\n[[step]]\nat = \"2s\"\ndo = {{ partition = [[\"n1\"], [\"n2\"]], for = \"1s\" }}\n\
@@ -245,12 +245,12 @@ fn the_page_needs_no_other_files() {
 #[test]
 fn explain_finds_when_a_failure_became_certain() {
     let plan = Plan::parse("split.toml", PARTITION_PLAN).expect("the plan is sound");
-    let explained = explain(&SimulationMode::Quick.with_mutant(None), &plan, ExplainBudget { points: 4, salts: 2 })
+    let explained = explain(&SimulationMode::Core.with_mutant(None), &plan, ExplainBudget { points: 4, salts: 2 })
         .expect("the plan fails");
     assert_eq!(explained.open_ms, None, "the plan alone brings it about");
     let lucky = |seed: u64| {
         let plan = Plan { seed, ..Plan::parse("luck.toml", LOSSY_PLAN).expect("the plan is sound") };
-        explain(&SimulationMode::Quick.with_mutant(None), &plan, ExplainBudget { points: 4, salts: 6 })
+        explain(&SimulationMode::Core.with_mutant(None), &plan, ExplainBudget { points: 4, salts: 6 })
     };
     let explained = (0..40).find_map(lucky).expect("some seed has bad luck");
     let open_ms = explained.open_ms.expect("other draws help at the beginning");

@@ -11,7 +11,7 @@ use symbolon_sim::history::MAX_TEXT_CHARS;
 use symbolon_sim::plan::Plan;
 use symbolon_sim::simulation::SimulationMode;
 
-const MODES: [SimulationMode; 2] = [SimulationMode::Quick, SimulationMode::Whole];
+const MODES: [SimulationMode; 2] = [SimulationMode::Core, SimulationMode::Turmoil];
 
 /// Two clients are created at the same time, a token is revoked, and a user is added and disabled.
 const REQUESTS: &str = r#"
@@ -56,7 +56,7 @@ nodes = 2
 [gossip]
 interval = "200ms"
 heartbeat = "1s"
-[weather]
+[faults]
 latency = {{ min = "1ms", max = "5ms" }}
 commit = {{ min = "40ms", max = "60ms" }}
 {steps}
@@ -183,7 +183,7 @@ fn failed_write_appears_in_the_explanation() {
 
 #[test]
 fn torn_write_is_explained_only_on_an_affected_node() {
-    for (mode, node) in [(SimulationMode::Quick, "n1"), (SimulationMode::Whole, "n1"), (SimulationMode::Quick, "n2")]
+    for (mode, node) in [(SimulationMode::Core, "n1"), (SimulationMode::Turmoil, "n1"), (SimulationMode::Core, "n2")]
     {
         let tear = format!("[[step]]\nat = \"900ms\"\non = \"{node}\"\ndo = {{ tear-disk = true, for = \"10ms\" }}");
         let create = "[[step]]\nat = \"2s\"\non = \"n1\"\ndo = { create-client = \"shop\" }";
@@ -199,7 +199,7 @@ fn torn_write_is_explained_only_on_an_affected_node() {
 
 #[test]
 fn explanation_of_the_lose_writes_mutant_names_the_lost_write() {
-    let world = SimulationMode::Quick.with_mutant(Some(ActiveMutant::LoseWrites));
+    let world = SimulationMode::Core.with_mutant(Some(ActiveMutant::LoseWrites));
     let mut runs = (0..20).map(|seed| world.inspect(&world.draw(seed), None));
     let failed = runs.find(|inspection| inspection.verdict.failure.is_some()).expect("the mutant is caught");
     sentence_index(&failed, &["silently loses"]);
@@ -211,7 +211,7 @@ fn long_lists_are_bounded_and_begin_with_the_latest_change() {
     let shop = "[[step]]\nat = \"2s\"\non = \"n1\"\ndo = { create-client = \"shop\" }";
     let wait = "[[step]]\ndo = { wait = \"200ms\" }";
     let details =
-        SimulationMode::Quick.with_mutant(None).inspect(&plan(&format!("{many}\n{shop}\n{wait}")), None).details;
+        SimulationMode::Core.with_mutant(None).inspect(&plan(&format!("{many}\n{shop}\n{wait}")), None).details;
     let clients = final_state(&details, 0)["clients"];
     assert!(clients.starts_with("shop:") && clients.ends_with(" more"), "{clients}");
     let values = details.states.iter().flat_map(|state| &state.changed).filter_map(|(_, value)| value.as_ref());

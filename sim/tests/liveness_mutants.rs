@@ -8,7 +8,7 @@ const PLAN_HEADER: &str = r#"
 story = "Callers check what nodes report about themselves."
 nodes = 2
 start = "acquainted"
-forgiving = true
+lenient = true
 gossip = { interval = "500ms", heartbeat = "1s", round-timeout = "500ms" }
 callers = { wait-permille = 1000, poll-readiness = "1s" }
 "#;

@@ -173,7 +173,7 @@ fn a_shrunk_plan_shows_the_same_bug_and_nothing_else() {
 fn unanswered_request_is_detected_in_turmoil_mode() {
     let entry = CATALOGUE.iter().find(|entry| entry.name == "caller-forgotten").expect("the bug is in the catalogue");
     let failure =
-        turmoil_mode::run_with_mutant(&SimulationMode::Whole.with_mutant(None).draw(0), Some(entry.planted))
+        turmoil_mode::run_with_mutant(&SimulationMode::Turmoil.with_mutant(None).draw(0), Some(entry.planted))
             .verdict
             .failure;
     assert_eq!(failure.map(|failure| failure.check), Some("answers"));

@@ -178,45 +178,6 @@ fn every_action_round_trips_through_toml() {
     assert_eq!(again, plan);
 }
 
-/// A plan that uses every key that has an alias.
-const WITH_CURRENT_KEYS: &str = r#"start = "unpinned"
-lenient = true
-[faults]
-twice = 5
-[[step]]
-do = { create-client = "c" }
-[[step]]
-do = { login = "alice", password = "p", as = "s" }
-[[step]]
-do = { set-wrapping-key = "k" }
-[[step]]
-do = { revoke-consent = "c", session = "s" }
-[[step]]
-on = "n1"
-do = { operation = "revoke-consent" }
-"#;
-
-#[test]
-fn an_alias_parses_to_the_same_plan_and_is_written_with_the_current_key() {
-    let current = plan(WITH_CURRENT_KEYS).unwrap();
-    let written = current.to_toml();
-    let aliases = [
-        ("\"unpinned\"", "\"strangers\""),
-        ("lenient =", "forgiving ="),
-        ("[faults]", "[weather]"),
-        ("set-wrapping-key =", "set-cluster-key ="),
-        ("revoke-consent =", "take-back ="),
-        ("operation =", "errand ="),
-        ("\"revoke-consent\"", "\"take-back\""),
-    ];
-    for (key, alias) in aliases {
-        assert!(WITH_CURRENT_KEYS.contains(key), "the plan does not use {key}");
-        assert_eq!(plan(&WITH_CURRENT_KEYS.replace(key, alias)).as_ref(), Ok(&current), "{alias}");
-        assert!(written.contains(key) && !written.contains(alias), "{key}: {written}");
-    }
-    assert!(plan("lenient = true\nforgiving = false\n").is_err(), "a key and its alias exclude each other");
-}
-
 #[test]
 fn create_clients_appends_numbers_to_the_prefix() {
     let text = "[[step]]\ndo = { create-clients = \"c\", count = 2, scope = \"a\" }\n";
@@ -258,8 +219,8 @@ fn impossible_plans_are_refused() {
     assert_rejected("[[step]]\ndo = { partition = [] }\n", "p.toml:3: `partition` requires non-empty groups");
     assert_rejected("[[step]]\ndo = { restore-backup = \"b\" }\n", "no earlier step creates the backup `b`");
     assert_rejected("[[step]]\ndo = { step-clock = \"1h\" }\n", "`1h` is not a valid clock offset");
-    assert_rejected("[weather]\ntwice = 1001\n", "`twice` is a rate in thousandths");
-    assert_rejected("[weather]\nlatency = { min = \"2s\", max = \"1s\" }\n", "min 2s is greater than max 1s");
+    assert_rejected("[faults]\ntwice = 1001\n", "`twice` is a rate in thousandths");
+    assert_rejected("[faults]\nlatency = { min = \"2s\", max = \"1s\" }\n", "min 2s is greater than max 1s");
     assert_rejected(
         "[[step]]\ndo = { equivocate = \"x\", to = [\"n1\"] }\n",
         "p.toml:3: `to` must name between 2 and 16 peers",
@@ -305,7 +266,7 @@ fn a_misspelled_name_gets_a_suggestion() {
     assert_rejected("[[step]]\ndo = { crash = true }\n", "did you mean `kill`?");
     assert_rejected("[[step]]\ndo = { Create_Client = \"c\" }\n", "did you mean `create-client`?");
     assert_rejected("[[step]]\ndo = {}\n", "`do` is empty");
-    assert_rejected("[weather]\nlost_requests = 1\n", "did you mean `lost-requests`?");
+    assert_rejected("[faults]\nlost_requests = 1\n", "did you mean `lost-requests`?");
     assert_rejected("[[expect]]\nscope = { id = \"s\", is = \"visable\" }\n", "did you mean `visible`?");
     assert!(!plan("[[step]]\ndo = { zzz = true }\n").unwrap_err().contains("did you mean"));
 }
@@ -318,11 +279,8 @@ fn a_value_of_the_wrong_type_is_reported_with_its_key_and_the_expected_form() {
     );
     assert_rejected("[[step]]\ndo = { cut = [\"n2\", \"n3\"] }\n", "p.toml:4: `cut` must be the name of one node");
     assert_rejected("[[step]]\ndo = { partition = [\"n1\", \"n2\"] }\n", "`partition` must be a list of groups");
-    assert_rejected(
-        "[weather]\nlost-requests = 0.1\n",
-        "p.toml:4: `lost-requests` must be an integer from 0 to 1000",
-    );
-    assert_rejected("[weather]\nlatency = \"5ms\"\n", "`latency` must be a range of durations");
+    assert_rejected("[faults]\nlost-requests = 0.1\n", "p.toml:4: `lost-requests` must be an integer from 0 to 1000");
+    assert_rejected("[faults]\nlatency = \"5ms\"\n", "`latency` must be a range of durations");
     assert_rejected("[[expect]]\nready = \"true\"\n", "`ready` must be true or false");
     assert_rejected("seed = -1\n", "p.toml:3: `seed` must be a non-negative integer");
 }
@@ -332,7 +290,7 @@ fn a_mistake_outside_the_acts_is_reported_at_its_line() {
     assert_rejected("heals = [\"n7\"]\n", "p.toml:3: unknown node `n7`");
     assert_rejected("[clocks.n1]\nppm = 1\n[clocks.n7]\nppm = 1\n", "p.toml:5: unknown node `n7`");
     assert_rejected("[faults]\nsilent = 1\ntwice = 1001\n", "p.toml:5: `twice`");
-    assert_rejected("[weather]\nsilent = 1\ntwice = 1001\n", "p.toml:5: `twice`");
+    assert_rejected("[faults]\nsilent = 1\ntwice = 1001\n", "p.toml:5: `twice`");
 }
 
 #[test]

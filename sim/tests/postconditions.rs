@@ -216,7 +216,7 @@ fn repeat_without_an_earlier_request_is_invalid() {
 
 #[test]
 fn seeds_draw_write_concerns_and_repeats_with_and_without_a_crash() {
-    let plans = Vec::from_iter((0..20).map(|seed| SimulationMode::Quick.with_mutant(None).draw(seed)));
+    let plans = Vec::from_iter((0..20).map(|seed| SimulationMode::Core.with_mutant(None).draw(seed)));
     assert!(plans.iter().all(|plan| plan.callers.wait_permille > 0));
 
     for crashes in [false, true] {

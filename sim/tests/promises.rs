@@ -12,7 +12,7 @@ use symbolon_sim::simulation::SimulationMode;
 /// The pages in which every table row and every bold statement needs a promise.
 const PAGES: [&str; 2] = ["reference/guarantees.md", "concepts/consistency.md"];
 /// The ends of the ranges that `.ci/run` requires to pass.
-const FIXED_SEEDS: [(SimulationMode, u64); 2] = [(SimulationMode::Quick, 208), (SimulationMode::Whole, 17)];
+const FIXED_SEEDS: [(SimulationMode, u64); 2] = [(SimulationMode::Core, 208), (SimulationMode::Turmoil, 17)];
 
 const BROKEN: &str = r#"story = "A partition delays nothing."
 nodes = 2
@@ -99,7 +99,7 @@ fn a_broken_promise_cites_the_manual_and_shrinks_to_its_own_entries() {
     assert!(plan.steps().count() > 50, "the mixed workload precedes the promise");
     let failure = core_mode::run(&Plan::parse("saved.toml", &plan.to_toml()).unwrap()).failure.unwrap();
     assert!(failure.what.ends_with("docs/concepts/consistency.md#during-a-partition: A partition delays nothing."));
-    let shrunk = shrink(&SimulationMode::Quick.with_mutant(None), &plan, ShrinkLimits::QUICK).unwrap();
+    let shrunk = shrink(&SimulationMode::Core.with_mutant(None), &plan, ShrinkLimits::QUICK).unwrap();
     assert_eq!(
         Vec::from_iter(shrunk.plan.steps().map(|step| step.verb.key())),
         ["wait", "partition", "create-client"]

@@ -43,7 +43,7 @@ fn assert_usage_error(output: &Output, with: &str) {
     assert!(output.stdout.is_empty(), "{}", stdout_of(output));
 }
 
-const CORE_MODE: [&str; 2] = ["--world", "quick"];
+const CORE_MODE: [&str; 2] = ["--world", "core"];
 const PASSING_PLAN: &str = r#"[[step]]
 at = "1s"
 on = "n1"
@@ -85,9 +85,9 @@ fn failing_plan_exits_with_1_and_reports_the_line() {
 
 #[test]
 fn json_report_matches_text_output() {
-    let output = Workspace::new().run(PASSING_PLAN, &["--world", "quick", "--json"]);
+    let output = Workspace::new().run(PASSING_PLAN, &["--world", "core", "--json"]);
     let record: Value = serde_json::from_slice(&output.stdout).unwrap();
-    assert_eq!((&record["world"], &record["pass"]), (&"quick".into(), &true.into()));
+    assert_eq!((&record["world"], &record["pass"]), (&"core".into(), &true.into()));
     let steps = record["acts"].as_array().unwrap();
     assert_eq!(steps.len(), 2);
     assert_eq!((&steps[0]["line"], &steps[0]["at_ms"], &steps[0]["pass"]), (&3.into(), &1000.into(), &true.into()));
@@ -98,7 +98,7 @@ fn json_report_matches_text_output() {
 fn the_same_plan_gives_the_same_run() {
     let workspace = Workspace::new();
     let trace = || {
-        let output = workspace.run(PASSING_PLAN, &["--world", "quick", "--json"]);
+        let output = workspace.run(PASSING_PLAN, &["--world", "core", "--json"]);
         serde_json::from_slice::<Value>(&output.stdout).unwrap()["simulated"]["trace"].clone()
     };
     let first = trace();
@@ -130,8 +130,8 @@ fn invalid_input_reports_its_line_and_exits_with_2() {
     );
     assert_usage_error(&workspace.run("story = ", &CORE_MODE), "p.toml:3: ");
     assert_usage_error(&workspace.run(PASSING_PLAN, &["--world", "slow"]), "invalid value 'slow'");
-    assert_usage_error(&workspace.run(PASSING_PLAN, &["--world", "quick", "--interactive"]), "--world live");
-    assert_usage_error(&workspace.run(PASSING_PLAN, &["--wordl", "quick"]), "unexpected argument '--wordl'");
+    assert_usage_error(&workspace.run(PASSING_PLAN, &["--world", "core", "--interactive"]), "--world live");
+    assert_usage_error(&workspace.run(PASSING_PLAN, &["--wordl", "core"]), "unexpected argument '--wordl'");
     std::fs::write(workspace.0.path().join("b.toml"), b"# a\n# \xe4\n").unwrap();
     assert_usage_error(
         &run(&workspace.0.path().join("b.toml").display().to_string(), &CORE_MODE),
@@ -212,7 +212,7 @@ const WRONG_PASSWORD: &str = "on = \"n1\"\ndo = { login = \"alice\", password = 
 fn a_step_that_fails_after_a_while_gets_a_cross_and_no_tick() {
     let steps = format!("[[step]]\ndo = {{ wait = \"1s\" }}\n[[step]]\n{WRONG_PASSWORD}");
     for steps in [steps, format!("[[step]]\n{WRONG_PASSWORD}")] {
-        let text = stdout_of(&Workspace::new().run(&steps, &["--world", "quick"]));
+        let text = stdout_of(&Workspace::new().run(&steps, &["--world", "core"]));
         let lines: Vec<&str> = text.lines().filter(|line| line.contains("  sign in alice")).collect();
         assert!(matches!(lines[..], [only] if only.contains('✗')), "{text}");
     }
@@ -221,7 +221,7 @@ fn a_step_that_fails_after_a_while_gets_a_cross_and_no_tick() {
 #[test]
 fn the_refusal_of_a_timed_step_is_shown() {
     let text =
-        stdout_of(&Workspace::new().run(&format!("[[step]]\nat = \"1s\"\n{WRONG_PASSWORD}"), &["--world", "quick"]));
+        stdout_of(&Workspace::new().run(&format!("[[step]]\nat = \"1s\"\n{WRONG_PASSWORD}"), &["--world", "core"]));
     assert!(text.contains("rejected (the run did not wait for this step): incorrect username or password"), "{text}");
 }
 

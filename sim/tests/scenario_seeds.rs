@@ -9,7 +9,7 @@ use serde_json::Value;
 /// Half of all requests are lost, so the seed decides whether the client arrives in time.
 const LOSSY_PLAN: &str = r#"story = "A client is expected soon, on a lossy network."
 nodes = 2
-[weather]
+[faults]
 latency = { min = "1ms", max = "20ms" }
 lost-requests = 500
 [[step]]
@@ -67,7 +67,7 @@ fn every_command_reproduces_a_failing_seed_of_a_scenario() {
 
     let passing = (1..9).find(|seed| failed.iter().all(|failed| failed["seed"] != *seed)).expect("a seed passes");
     for command in
-        ["run --world quick", "replay", "timeline", "shrink --shrink-runs 2", "explain --points 1 --salts 1"]
+        ["run --world core", "replay", "timeline", "shrink --shrink-runs 2", "explain --points 1 --salts 1"]
     {
         shell(&dir, &format!("symbolon-sim {command} {file} --seed {seed}"), 1);
         shell(&dir, &format!("symbolon-sim {command} {file} --seed {passing}"), 0);
@@ -77,7 +77,7 @@ fn every_command_reproduces_a_failing_seed_of_a_scenario() {
 #[test]
 fn run_prints_the_cause_first_and_a_command_with_its_mode_seed_and_bug() {
     let dir = directory("p.toml", &LOSSY_PLAN.replace("150ms", "0ms").replace("= 500", "= 0"));
-    let run = shell(&dir, "symbolon-sim run p.toml --world whole --seed 7 --bug pin-strangers", 1);
+    let run = shell(&dir, "symbolon-sim run p.toml --world turmoil --seed 7 --bug pin-strangers", 1);
     let lines: Vec<&str> = run.trim().lines().map(str::trim).collect();
     assert_eq!(lines[0], "FAILED: 1 of 2 expectations not met, 1 not reached");
     assert!(
@@ -120,7 +120,7 @@ fn a_few_skipped_steps_are_listed_and_many_are_counted() {
         directory("p.toml", &format!("story = \"s\"\nnodes = 1\nforgiving = true\n{}", step.repeat(steps)))
     };
     let (few, many) = (plan(1), plan(4));
-    for command in ["symbolon-sim timeline p.toml", "symbolon-sim run p.toml --world quick"] {
+    for command in ["symbolon-sim timeline p.toml", "symbolon-sim run p.toml --world core"] {
         assert!(shell(&few, command, 0).contains("skipped, no such token"), "{command}");
         let folded = shell(&many, command, 0);
         assert!(folded.contains("4 skipped steps are not shown") && !folded.contains("revoke"), "{folded}");

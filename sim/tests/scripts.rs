@@ -28,7 +28,7 @@ fn generated_plans_skip_no_script_and_round_trip() {
 
 #[test]
 fn single_node_passes_every_task() {
-    let step = |(task, _): &(Task, usize)| format!("[[step]]\ndo = {{ errand = \"{}\" }}\n", name(*task));
+    let step = |(task, _): &(Task, usize)| format!("[[step]]\ndo = {{ operation = \"{}\" }}\n", name(*task));
     assert_eq!(
         core_mode::run(&plan(
             1,
@@ -55,7 +55,7 @@ fn role_table_lists_every_route_of_the_node() {
 
 #[test]
 fn session_revoked_outside_the_ledger_fails_the_run() {
-    let steps = ["errand = \"sign-in\"", "end-sessions = \"jan\"", "errand = \"look\""];
+    let steps = ["operation = \"sign-in\"", "end-sessions = \"jan\"", "operation = \"look\""];
     let steps = steps.map(|action| format!("[[step]]\non = \"n1\"\ndo = {{ {action} }}\n")).concat();
     let failure = core_mode::run(&plan(2, &steps)).failure.expect("the session is gone");
     assert_eq!(failure.what, "jan's session is rejected, although it is still valid");
@@ -63,9 +63,9 @@ fn session_revoked_outside_the_ledger_fails_the_run() {
 
 #[test]
 fn modes_reject_unsupported_scripts() {
-    let routes = plan(2, "[[step]]\non = \"n1\"\ndo = { errand = \"try-routes\" }\n");
+    let routes = plan(2, "[[step]]\non = \"n1\"\ndo = { operation = \"try-routes\" }\n");
     assert!(turmoil_mode::find_unsupported(&routes).is_none() && core_mode::find_unsupported(&routes).is_some());
-    let plan = plan(2, "[[step]]\non = \"n1\"\ndo = { errand = \"sign-in\" }\n");
+    let plan = plan(2, "[[step]]\non = \"n1\"\ndo = { operation = \"sign-in\" }\n");
     assert!(
         turmoil_mode::find_unsupported(&plan).is_none()
             && live::find_unsupported(&plan).is_some()

@@ -59,7 +59,7 @@ fn a_failure_replays_from_its_file_in_a_fresh_process() {
 
 #[test]
 fn candidates_and_their_branches_are_valid_in_their_mode() {
-    for world in [SimulationMode::Quick, SimulationMode::Whole].map(|world| world.with_mutant(None)) {
+    for world in [SimulationMode::Core, SimulationMode::Turmoil].map(|world| world.with_mutant(None)) {
         for turn in 0..13 {
             let rng = KeyedRng::new(turn, 0);
             let plan = world.candidate(turn, rng);
@@ -74,7 +74,7 @@ fn candidates_and_their_branches_are_valid_in_their_mode() {
 
 #[test]
 fn a_branch_repeats_its_run_up_to_the_branch_and_passes() {
-    let world = SimulationMode::Quick.with_mutant(None);
+    let world = SimulationMode::Core.with_mutant(None);
     let plan = world.candidate(0, KeyedRng::new(1, 0));
     let exploration = world.explore(&plan);
     assert_eq!(exploration.verdict.trace, world.run(&plan, RunMode::Plain).trace);
@@ -96,7 +96,7 @@ fn a_branch_repeats_its_run_up_to_the_branch_and_passes() {
 #[test]
 fn branches_of_a_scenario_keep_its_steps_and_drop_its_expectations() {
     let (world, scenario) =
-        (SimulationMode::Quick.with_mutant(None), Plan::parse("plan.toml", SCENARIO).expect("a valid scenario"));
+        (SimulationMode::Core.with_mutant(None), Plan::parse("plan.toml", SCENARIO).expect("a valid scenario"));
     let mut explorer = Explorer::from_scenario(&world, 0, scenario.clone());
     let mut with_faults = 0;
     for _ in 0..8 {

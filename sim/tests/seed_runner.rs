@@ -186,7 +186,7 @@ fn merge_refuses_results_that_do_not_belong_together() {
         (changed("overlap", "0..2", "1..3"), "overlapping seeds"),
         (changed("commit", &stamp.commit, "0123456789ab"), "commit"),
         (changed("lock", &stamp.lock, "0123456789ab"), "lock file"),
-        (changed("world", "quick", "whole"), "has mode core"),
+        (changed("world", "core", "turmoil"), "has mode core"),
         (changed("form", "\"form\":1", "\"form\":2"), "this version reads format 1"),
         (changed("kind", "\"head\"", "\"foot\""), "foot"),
         (changed("headless", &head, ""), "not preceded by a `head` line"),

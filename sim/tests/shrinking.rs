@@ -29,8 +29,7 @@ const ISOLATE_N3: &str = r#"partition = [["n1", "n2"], ["n3"]]"#;
 fn actions_after_shrink(steps: &[&str], last: &str) -> Vec<&'static str> {
     let steps: String = steps.iter().map(|step| format!("[[step]]\non = \"n1\"\ndo = {{ {step} }}\n")).collect();
     let plan = Plan::parse("p.toml", &format!("{SETUP}{steps}{last}")).expect("the plan is valid");
-    let shrunk =
-        shrink(&SimulationMode::Quick.with_mutant(None), &plan, ShrinkLimits::QUICK).expect("the plan fails");
+    let shrunk = shrink(&SimulationMode::Core.with_mutant(None), &plan, ShrinkLimits::QUICK).expect("the plan fails");
     assert!(!shrunk.plan.forgiving, "a lenient plan could skip the steps that it keeps");
     let actions = shrunk.plan.steps().map(|step| step.verb.key());
     actions.filter(|action| !["create-client", "token"].contains(action)).collect()

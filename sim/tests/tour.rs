@@ -94,7 +94,7 @@ fn a_shrunk_plan_fails_at_the_expectation_that_failed_first() {
     // The result must not depend on the speed of the machine.
     let limits = ShrinkLimits { time: Duration::from_secs(600), ..ShrinkLimits::QUICK };
     let shrunk =
-        shrink(&SimulationMode::Quick.with_mutant(None), &plan, limits).expect("the scenario fails on purpose");
+        shrink(&SimulationMode::Core.with_mutant(None), &plan, limits).expect("the scenario fails on purpose");
     assert!(
         shrunk.failure.what.contains("expected client shop to be gone, but on n3 it is still present"),
         "{}",

@@ -12,7 +12,7 @@ nodes = 3
 [gossip]
 interval = "200ms"
 heartbeat = "1s"
-[weather]
+[faults]
 latency = { min = "1ms", max = "5ms" }
 [[step]]
 at = "1500ms"

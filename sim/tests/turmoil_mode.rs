@@ -24,7 +24,7 @@ interval = "200ms"
 heartbeat = "1s"
 round-timeout = "1s"
 
-[weather]
+[faults]
 latency = { min = "1ms", max = "20ms" }
 commit = { min = "1ms", max = "5ms" }
 
@@ -175,7 +175,7 @@ fn crashes_and_shutdowns_give_one_trace_whatever_ran_before() {
 fn generated_plans_pass() {
     for seed in 0..sample_or_full(1, 3) {
         let verdict = run(&generate_with_load(seed)).verdict;
-        assert_eq!(verdict.failure, None, "symbolon-sim replay {seed} --world whole");
+        assert_eq!(verdict.failure, None, "symbolon-sim replay {seed} --world turmoil");
         assert!(verdict.converged_ms.is_some(), "seed {seed}");
     }
 }
@@ -248,12 +248,12 @@ fn core_and_turmoil_modes_reach_the_same_state() {
     let mut judged = 0;
     for seed in 0..4 {
         let plan = generate_race_free(seed);
-        let (verdict, quick) = core_mode::run_with_outcome(&plan);
-        assert_eq!(verdict.failure, None, "seed {seed} in quick");
-        let whole = run(&plan);
-        assert_eq!(whole.verdict.failure, None, "seed {seed} in whole");
-        assert_eq!(quick.difference(&whole.sense), None, "symbolon-sim compare --seeds {seed}..{}", seed + 1);
-        judged += quick.judgements.len();
+        let (verdict, core) = core_mode::run_with_outcome(&plan);
+        assert_eq!(verdict.failure, None, "seed {seed} in core mode");
+        let turmoil = run(&plan);
+        assert_eq!(turmoil.verdict.failure, None, "seed {seed} in turmoil mode");
+        assert_eq!(core.difference(&turmoil.sense), None, "symbolon-sim compare --seeds {seed}..{}", seed + 1);
+        judged += core.judgements.len();
     }
     assert!(judged > 20, "{judged} tokens were judged");
 }

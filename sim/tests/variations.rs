@@ -93,13 +93,13 @@ fn cleanup_pairs_only_with_an_operation_that_its_node_lacks() {
 fn fixed_seeds_draw_configuration_changes_and_dead_links() {
     let has_action = |plan: &Plan, key: &str| plan.steps().any(|step| step.verb.key() == key);
 
-    let core = Vec::from_iter((0..200).map(|seed| SimulationMode::Quick.with_mutant(None).draw(seed)));
+    let core = Vec::from_iter((0..200).map(|seed| SimulationMode::Core.with_mutant(None).draw(seed)));
     assert!(core.iter().any(|plan| has_action(plan, "change-address")));
     assert!(core.iter().any(|plan| has_action(plan, "share-address")));
     assert!(core.iter().any(|plan| has_action(plan, "reconfigure")));
     assert!(core.iter().any(|plan| plan.gossip.thresholds.incarnations.is_some()));
     assert!(core.iter().all(|plan| plan.link == LinkSetting::None));
 
-    let mut with_sockets = (0..17).map(|seed| SimulationMode::Whole.with_mutant(None).draw(seed));
+    let mut with_sockets = (0..17).map(|seed| SimulationMode::Turmoil.with_mutant(None).draw(seed));
     assert!(with_sockets.any(|plan| has_action(&plan, "blackhole-links")));
 }

@@ -33,10 +33,10 @@ fn at_most_15_percent_of_generated_steps_lack_a_target() {
 #[test]
 fn resolved_plan_has_no_patterns_and_the_same_trace() {
     for (world, seed) in [
-        (SimulationMode::Quick, 0),
-        (SimulationMode::Quick, 3),
-        (SimulationMode::Quick, 8),
-        (SimulationMode::Whole, 3),
+        (SimulationMode::Core, 0),
+        (SimulationMode::Core, 3),
+        (SimulationMode::Core, 8),
+        (SimulationMode::Turmoil, 3),
     ]
     .into_iter()
     .take(sample_or_full(2, 4))
@@ -54,7 +54,7 @@ fn resolved_plan_has_no_patterns_and_the_same_trace() {
 
 #[test]
 fn shrunk_plan_has_concrete_names() {
-    let simulation = SimulationMode::Quick.with_mutant(Some(ActiveMutant::LoseWrites));
+    let simulation = SimulationMode::Core.with_mutant(Some(ActiveMutant::LoseWrites));
     let bound = ShrinkLimits { runs: 2, ..ShrinkLimits::QUICK };
     let shrunk = (0..20).find_map(|seed| shrink(&simulation, &simulation.draw(seed), bound));
     let text = shrunk.expect("a seed detects lost writes").plan.to_toml();

@@ -28,11 +28,6 @@ pub trait World: Clone + Send + Sync {
     /// The name of the world in reports.
     fn name(&self) -> &str;
 
-    /// The name of the mode in human-readable output. JSON output always uses [`World::name`].
-    fn mode_name(&self) -> &str {
-        self.name()
-    }
-
     /// The mutants (deliberate bugs) that can be enabled.
     fn bugs(&self) -> Vec<Bug>;
 

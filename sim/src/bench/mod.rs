@@ -96,7 +96,7 @@ enum BenchSuite {
     /// Seeds per CPU-second in core and turmoil mode.
     Worlds,
     /// Seeds per CPU-second in turmoil mode only.
-    Whole,
+    Turmoil,
     /// Results of an earlier Criterion benchmark run.
     Criterion,
 }
@@ -218,7 +218,7 @@ pub fn bench(arguments: &BenchOptions) -> Result<CommandStatus> {
         print_note("running seeds in core mode …");
         figures.extend(modes::measure_core(3 * config.slice)?);
     }
-    if is_selected(BenchSuite::Worlds) || is_selected(BenchSuite::Whole) {
+    if is_selected(BenchSuite::Worlds) || is_selected(BenchSuite::Turmoil) {
         print_note("running seeds in turmoil mode …");
         figures.extend(modes::measure_turmoil(6 * config.slice)?);
     }

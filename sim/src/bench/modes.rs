@@ -24,7 +24,7 @@ pub(super) fn measure_core(slice: Duration) -> Result<Vec<Figure>> {
             ensure!(verdict.failure.is_none(), "seed {seed} failed with {nodes} nodes: {:?}", verdict.failure);
             Ok(SeedWork { delivered: verdict.counts.delivered, ..SeedWork::default() })
         })?;
-        let name = |what: &str| format!("quick_{nodes}_nodes_{what}");
+        let name = |what: &str| format!("core_{nodes}_nodes_{what}");
         let is_goal = nodes == CORE_GOAL_NODES;
         figures.push(with_minimum(Figure::new(name("seeds_per_cpu_s"), run.per_cpu_s(), "1/s"), is_goal, 300.0));
         figures.push(with_minimum(
@@ -49,7 +49,7 @@ pub(super) fn measure_turmoil(slice: Duration) -> Result<Vec<Figure>> {
             let delivered = outcome.verdict.counts.delivered;
             Ok(SeedWork { delivered, answered: outcome.answered, lasted_ms: outcome.lasted_ms })
         })?;
-        let name = |what: &str| format!("whole_{nodes}_nodes_{what}");
+        let name = |what: &str| format!("turmoil_{nodes}_nodes_{what}");
         let is_goal = nodes == TURMOIL_GOAL_NODES;
         figures.push(with_minimum(Figure::new(name("seeds_per_cpu_s"), run.per_cpu_s(), "1/s"), is_goal, 2.0));
         figures.push(with_minimum(

@@ -67,14 +67,14 @@ fn diff_modes(seed: u64) -> Option<String> {
     if let Some(failure) = verdict.failure {
         return Some(format!(
             "core mode: {}",
-            resolve_names(&SimulationMode::Quick.with_mutant(None), &plan, failure).describe(&plan.nodes)
+            resolve_names(&SimulationMode::Core.with_mutant(None), &plan, failure).describe(&plan.nodes)
         ));
     }
     let turmoil_mode::Outcome { verdict, sense: in_turmoil, .. } = turmoil_mode::run(&plan);
     if let Some(failure) = verdict.failure {
         return Some(format!(
             "turmoil mode: {}",
-            resolve_names(&SimulationMode::Whole.with_mutant(None), &plan, failure).describe(&plan.nodes)
+            resolve_names(&SimulationMode::Turmoil.with_mutant(None), &plan, failure).describe(&plan.nodes)
         ));
     }
     in_core

@@ -23,16 +23,16 @@ pub struct CoverageOptions {
 }
 
 pub(super) fn coverage(options: &CoverageOptions, simulation: &Simulation) -> Result<CommandStatus> {
-    let mut report = CoverageReport::new(simulation.world == SimulationMode::Whole);
+    let mut report = CoverageReport::new(simulation.world == SimulationMode::Turmoil);
     for plan in (options.seeds.first..options.seeds.end).map(|seed| simulation.draw(seed)) {
         report.add(&match simulation.world {
-            SimulationMode::Quick => core_mode::run_with_mutant(&plan, simulation.planted),
-            SimulationMode::Whole => turmoil_mode::run_with_mutant(&plan, simulation.planted).verdict,
+            SimulationMode::Core => core_mode::run_with_mutant(&plan, simulation.planted),
+            SimulationMode::Turmoil => turmoil_mode::run_with_mutant(&plan, simulation.planted).verdict,
         });
     }
     match options.json {
         true => writeln!(out(), "{}", serde_json::to_string(&report)?)?,
-        false => write!(out(), "{} mode: {report}", simulation.world.cli_name())?,
+        false => write!(out(), "{} mode: {report}", simulation.world.name())?,
     }
     Ok(if report.failed_seeds.is_empty() { CommandStatus::Well } else { CommandStatus::Badly })
 }

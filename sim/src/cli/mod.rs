@@ -98,7 +98,7 @@ struct WithMode<A: Args> {
     #[arg(long, value_enum, default_value = "core")]
     world: SimulationMode,
     /// Enables this mutant (a deliberate bug); `mutants --list` lists the names.
-    #[arg(long = "bug", alias = "planted", value_name = "NAME")]
+    #[arg(long = "bug", value_name = "NAME")]
     planted: Option<ActiveMutant>,
 }
 
@@ -118,7 +118,7 @@ pub fn main() -> ExitCode {
         SimCommand::Search(search) => search.run(SearchCommand::run_and_confirm),
         SimCommand::Explore(explore) => explore.run(ExploreCommand::run::<Simulation, PlanScope>),
         SimCommand::Coverage(options) => options.run(coverage::coverage),
-        SimCommand::Merge(merge) => merge.run_with_mode_names(SimulationMode::cli_name_for),
+        SimCommand::Merge(merge) => merge.run(),
         SimCommand::Replay(replay) => replay.run(ReplayCommand::run),
         SimCommand::Lab(options) => lab::run(&options),
         SimCommand::Timeline(timeline) => timeline.run(TimelineCommand::run),

@@ -114,7 +114,7 @@ fn write_scenario(
     std::fs::write(file, &scenario.text).with_context(|| name.clone())?;
     scenario.notes.iter().for_each(|note| print_note(note));
     let names: Vec<String> = scenario.names.iter().map(|(name, real)| format!("{name} is {real}")).collect();
-    let replay = replay_file(&SimulationMode::Quick.with_mutant(None), file, None);
+    let replay = replay_file(&SimulationMode::Core.with_mutant(None), file, None);
     let command = |action: &str| replay.replacen(" replay ", &format!(" {action} "), 1);
     let (mut out, steps) = (out(), plan.acts.len());
     writeln!(

@@ -53,11 +53,9 @@ pub struct RunOptions {
 #[derive(Clone, Copy, ValueEnum)]
 enum ModeChoice {
     /// The state machine alone, with simulated network, disks and clocks. A run takes milliseconds.
-    #[value(name = "core", alias = "quick")]
-    Quick,
+    Core,
     /// The production node on a simulated network. A run takes about a second.
-    #[value(name = "turmoil", alias = "whole")]
-    Whole,
+    Turmoil,
     /// Real processes on this machine, connected over loopback.
     Live,
 }
@@ -69,19 +67,19 @@ pub(super) fn run(arguments: &RunOptions) -> Result<CommandStatus> {
     plan.warnings(&file).iter().for_each(|warning| print_note(warning));
     plan.seed = arguments.seed.unwrap_or(plan.seed);
     let cannot = match arguments.world {
-        ModeChoice::Quick => core_mode::find_unsupported(&plan),
-        ModeChoice::Whole => turmoil_mode::find_unsupported(&plan),
+        ModeChoice::Core => core_mode::find_unsupported(&plan),
+        ModeChoice::Turmoil => turmoil_mode::find_unsupported(&plan),
         ModeChoice::Live => crate::modes::live::find_unsupported(&plan),
     };
     if let Some(UnsupportedPlan { line, problem }) = cannot {
         bail!(UsageError(format!("{file}:{line}: {problem}")));
     }
     match arguments.world {
-        ModeChoice::Quick | ModeChoice::Whole if arguments.interactive => {
+        ModeChoice::Core | ModeChoice::Turmoil if arguments.interactive => {
             bail!(UsageError("--interactive requires live mode; use --world live".into()))
         }
-        ModeChoice::Quick => run_simulated(arguments, &file, &plan, simulation::SimulationMode::Quick),
-        ModeChoice::Whole => run_simulated(arguments, &file, &plan, simulation::SimulationMode::Whole),
+        ModeChoice::Core => run_simulated(arguments, &file, &plan, simulation::SimulationMode::Core),
+        ModeChoice::Turmoil => run_simulated(arguments, &file, &plan, simulation::SimulationMode::Turmoil),
         ModeChoice::Live if arguments.planted.is_some() => {
             bail!(UsageError("--bug works only in simulation; select a simulated mode with --world".into()))
         }
@@ -99,8 +97,8 @@ fn run_simulated(
     let screen = TerminalReport::new(arguments.json);
     let (begin, simulation) = (Instant::now(), world.with_mutant(arguments.planted));
     let mut verdict = match world {
-        simulation::SimulationMode::Quick => core_mode::run_with_mutant(plan, arguments.planted),
-        simulation::SimulationMode::Whole => turmoil_mode::run_with_mutant(plan, arguments.planted).verdict,
+        simulation::SimulationMode::Core => core_mode::run_with_mutant(plan, arguments.planted),
+        simulation::SimulationMode::Turmoil => turmoil_mode::run_with_mutant(plan, arguments.planted).verdict,
     };
     verdict.failure = verdict.failure.map(|failure| resolve_names(&simulation, plan, failure));
     let record = RunReport {
@@ -113,7 +111,7 @@ fn run_simulated(
     if !record.pass {
         screen.print_failure(&record);
     }
-    screen.print_header(file, plan.nodes.len(), world.cli_name(), &plan.story);
+    screen.print_header(file, plan.nodes.len(), world.name(), &plan.story);
     screen.print_timers(plan);
     screen.print_line("");
     let folded = skipped::summary(record.acts.iter().filter_map(EntryRecord::skip_reason));

@@ -25,7 +25,7 @@ use crate::plan::{NodeSelector, Plan};
 use crate::runner::{self, PlanEntryResult};
 use crate::simulation::{Simulation, SimulationMode};
 
-pub(crate) const SIMULATION: Simulation = Simulation { world: SimulationMode::Quick, planted: None };
+pub(crate) const SIMULATION: Simulation = Simulation { world: SimulationMode::Core, planted: None };
 
 /// Each intervention keeps a whole run in memory, for Undo.
 const MAX_INTERVENTIONS: usize = 64;

@@ -64,7 +64,7 @@ pub struct Plan {
     #[serde(default)]
     pub seed: u64,
     /// Whether a step that cannot run is skipped, as in generated and shrunk plans. Otherwise it fails the run.
-    #[serde(default, rename = "lenient", alias = "forgiving", skip_serializing_if = "is_default")]
+    #[serde(default, rename = "lenient", skip_serializing_if = "is_default")]
     pub forgiving: bool,
     /// Whether names such as `t*` are [`patterns`], which a step resolves to an existing object when it begins.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -117,7 +117,7 @@ pub struct Plan {
     pub link: LinkSetting,
     #[serde(default, skip_serializing_if = "is_default")]
     pub callers: CallerSettings,
-    #[serde(default, rename = "faults", alias = "weather", skip_serializing_if = "is_default")]
+    #[serde(default, rename = "faults", skip_serializing_if = "is_default")]
     pub weather: FaultProfile,
     /// The error of each inaccurate clock, by node name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -140,7 +140,7 @@ pub enum InitialMembership {
     /// Every node has the pins of all others on its disk before it starts for the first time.
     Acquainted,
     /// No node knows another one; steps make them a cluster.
-    #[serde(rename = "unpinned", alias = "strangers")]
+    #[serde(rename = "unpinned")]
     Strangers,
     /// Like `Cluster`, but the plan's first entry waits until the running members are ready and have the same state.
     Converged,

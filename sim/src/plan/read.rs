@@ -71,8 +71,7 @@ pub(crate) fn line_of_key(text: &str, path: &str) -> usize {
     let Ok(document) = DeTable::parse(text) else { return 1 };
     let (mut table, mut offset) = (Some(document.get_ref()), 0);
     for part in path.split('.') {
-        let alias = if part == "faults" { "weather" } else { part };
-        let found = table.and_then(|table| table.get_key_value(part).or_else(|| table.get_key_value(alias)));
+        let found = table.and_then(|table| table.get_key_value(part));
         let Some((key, value)) = found else { break };
         (table, offset) = (value.get_ref().as_table(), key.span().start);
     }
@@ -214,7 +213,8 @@ fn read_step(step: Spanned<DeTable<'_>>) -> Result<(Option<String>, Step), Parse
     let DeValue::Table(action) = action.into_inner() else {
         return Err(error_at(span, "`do` must be a table, such as do = { create-client = \"shop\" }".into()));
     };
-    let mut keys = action.keys().filter_map(|key| StepAction::canonical_key(key.get_ref()));
+    let mut keys =
+        action.keys().filter_map(|key| StepAction::KEYS.iter().copied().find(|known| known == key.get_ref()));
     let Some(key) = keys.next() else {
         let first = action.keys().min_by_key(|key| key.span().start);
         return Err(error_at(span, hints::unknown_action_message(first.map(|key| key.get_ref().as_ref()))));

@@ -13,7 +13,7 @@ use crate::runner::PlanEntryResult;
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct RunReport {
     pub plan: String,
-    /// The mode in which the plan ran: `quick` (core), `whole` (turmoil) or `live`.
+    /// The mode in which the plan ran: `core`, `turmoil` or `live`.
     pub world: &'static str,
     /// Whether all steps, expectations and invariants passed.
     pub pass: bool,

@@ -99,8 +99,8 @@ impl Scope<Simulation> for PlanScope {
 
     fn run(&self, world: &Simulation, plan: &Plan) -> (Verdict, Vec<String>) {
         let verdict = match world.world {
-            SimulationMode::Quick => core_mode::run_with_mutant(plan, world.planted),
-            SimulationMode::Whole => turmoil_mode::run_in_mode(plan, world.planted, RunMode::Plain).verdict,
+            SimulationMode::Core => core_mode::run_with_mutant(plan, world.planted),
+            SimulationMode::Turmoil => turmoil_mode::run_in_mode(plan, world.planted, RunMode::Plain).verdict,
         };
         let exercised = exercised(plan, &verdict);
         (engine_verdict(verdict, Vec::new()), exercised)

@@ -94,7 +94,7 @@ impl Source<'_> {
     /// Checks each operation like a scenario, with all faults at once, so that every entry is checked in its place.
     pub(super) fn check_plans(self, world: &Simulation, scope: &PlanScope) -> Result<(), String> {
         let ScopeFile { operations, limits, .. } = &scope.file;
-        if world.world != SimulationMode::Quick && !scope.messages.is_empty() {
+        if world.world != SimulationMode::Core && !scope.messages.is_empty() {
             let problem = "message faults require core mode; set `max-message-faults = 0`, or omit --world";
             return Err(self.error_at_key("scope.max-message-faults", problem));
         }

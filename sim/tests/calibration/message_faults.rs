@@ -5,7 +5,7 @@ use symbolon_sim::history::{DeliveryOutcome, Message};
 use symbolon_sim::plan::Plan;
 use symbolon_sim::simulation::SimulationMode;
 
-const MODES: [SimulationMode; 2] = [SimulationMode::Quick, SimulationMode::Whole];
+const MODES: [SimulationMode; 2] = [SimulationMode::Core, SimulationMode::Turmoil];
 /// Turmoil mode delivers messages in steps of this length.
 const STEP_MS: f64 = 4.0;
 

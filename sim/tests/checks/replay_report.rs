@@ -21,7 +21,7 @@ fn replay(arguments: &[&str]) -> String {
 /// The events that led to the failure of a plan with two nodes.
 fn story(plan: &str) -> String {
     let plan = Plan::parse("plan.toml", &format!("story = 'Fails.'\nnodes = 2\n{plan}")).expect("the plan is valid");
-    let run = SimulationMode::Quick.with_mutant(None).inspect(&plan, None);
+    let run = SimulationMode::Core.with_mutant(None).inspect(&plan, None);
     assert!(run.story.last().is_some_and(|sentence| sentence.text.contains("FAILS")), "{:#?}", run.story);
     run.story.iter().map(|sentence| sentence.text.clone() + "\n").collect()
 }
@@ -58,7 +58,7 @@ fn every_check_name_has_a_statement() {
         collect_check_names(&Path::new(ROOT).join("sim/src").join(module), &mut names);
     }
     assert!(names.len() >= 64, "the search no longer finds all checks: {names:?}");
-    let world = SimulationMode::Quick.with_mutant(None);
+    let world = SimulationMode::Core.with_mutant(None);
     names.retain(|name| !world.invariant(name).is_some_and(|statement| statement.ends_with('.')));
     assert!(names.is_empty(), "add {names:?} to sim/src/checks/statements.rs");
     assert_eq!(world.invariant("no-such-check"), None);
@@ -177,7 +177,7 @@ fn a_failing_procedure_names_its_file_request_and_statuses() {
             { at = "4s", on = "n1", do = { perform = "use-realm" } },
         ]"#;
     let plan = Plan::parse("plan.toml", text).expect("the plan is valid");
-    let verdict = SimulationMode::Whole.with_mutant(None).run(&plan, symbolon_engine::RunMode::Plain);
+    let verdict = SimulationMode::Turmoil.with_mutant(None).run(&plan, symbolon_engine::RunMode::Plain);
     let failure = verdict.failure.expect("the procedure fails").what;
     assert!(failure.contains("procedures/use-realm.txt:3: POST users"), "{failure}");
     assert!(failure.ends_with(": expected success, got status 400"), "{failure}");

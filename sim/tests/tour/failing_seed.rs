@@ -23,7 +23,7 @@ fn exit_code(arguments: &[&str]) -> Option<i32> {
 #[test]
 fn readme_seed_has_default_timers_and_fails_only_with_its_bug() {
     let (seed, bug) = readme_seed_and_bug();
-    let plan = SimulationMode::Quick.with_mutant(None).draw(seed.parse().expect("the seed is a number"));
+    let plan = SimulationMode::Core.with_mutant(None).draw(seed.parse().expect("the seed is a number"));
     assert_eq!(GossipSettings { part_cells: None, ..plan.gossip }, GossipSettings::default());
     assert_eq!(plan.weather.silent, 1000);
 

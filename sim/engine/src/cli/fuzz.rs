@@ -125,7 +125,6 @@ impl FuzzCommand {
         } else {
             // Threads finish in any order, so sorting keeps the summary reproducible.
             all_failed.sort();
-            let header = Header { world: config.world.mode_name().to_owned(), ..header };
             write!(out(), "{}", format_summary(&header, &all_failed, &totals, self.counters))?;
         }
         require_all_reproduced(&all_failed)?;

@@ -29,16 +29,11 @@ pub struct MergeCommand {
 impl MergeCommand {
     /// Adds up the results.
     pub fn run(&self) -> Result<CommandStatus> {
-        self.run_with_mode_names(|name| name)
-    }
-
-    /// Like [`MergeCommand::run`]. `mode_name` converts a world's name in JSON to its name in human-readable output.
-    pub fn run_with_mode_names(&self, mode_name: fn(&str) -> &str) -> Result<CommandStatus> {
         let mut parts = Vec::new();
         for file in &self.files {
             parts.extend(read(&file.display().to_string(), &read_text(file)?).map_err(UsageError)?);
         }
-        let MergedResults { head, failed, sum } = add_up(&parts, mode_name).map_err(UsageError)?;
+        let MergedResults { head, failed, sum } = add_up(&parts).map_err(UsageError)?;
         let missing = (!head.missing.is_empty())
             .then(|| format!("the results are incomplete; missing:\n{}", head.missing.join("\n")));
         if self.json {
@@ -46,7 +41,6 @@ impl MergeCommand {
             failed.iter().try_for_each(|failed| print_json_line(&OutputLine::Failed(failed.clone())))?;
             print_json_line(&OutputLine::Sum(sum))?;
         } else {
-            let head = Header { world: mode_name(&head.world).to_owned(), ..head };
             write!(out(), "{}", format_summary(&head, &failed, &sum, self.counters))?;
         }
         match missing {

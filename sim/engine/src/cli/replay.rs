@@ -164,7 +164,7 @@ fn print_invariants(
     verdicts: Option<&BTreeMap<String, u64>>,
 ) -> Result<()> {
     let Some(width) = checks.iter().map(|check| check.len()).max() else { return Ok(()) };
-    writeln!(out, "\nMain invariants checked in {} mode", world.mode_name())?;
+    writeln!(out, "\nMain invariants checked in {} mode", world.name())?;
     for check in checks {
         let count = verdicts.map(|verdicts| match verdicts.get(*check) {
             None | Some(0) => "not exercised".to_owned(),

@@ -329,7 +329,7 @@ impl<W: World> SearchState<'_, W> {
             Some(file) => (format!(" for {}", file.display()), "variation"),
             None => (String::new(), "generated plan"),
         };
-        let (mode, stop_note) = (self.world.mode_name(), if interrupted { "; interrupted" } else { "" });
+        let (mode, stop_note) = (self.world.name(), if interrupted { "; interrupted" } else { "" });
         let checks = self.failed_checks.lock().unwrap_or_else(PoisonError::into_inner);
         let mut text = format!("{runs} of guided search{scenario}, {mode} mode: ");
         text += &format!("{passed} passed, {failed} failed{stop_note}\n");

@@ -65,10 +65,10 @@ fn check_version(text: &str) -> Result<(), String> {
 }
 
 /// Merges the outputs of several machines. An error says which of them do not belong together, and why.
-pub fn merge(outputs: &[ShardOutput], mode_name: fn(&str) -> &str) -> Result<MergedResults, String> {
+pub fn merge(outputs: &[ShardOutput]) -> Result<MergedResults, String> {
     let first = outputs.first().ok_or("there is nothing to merge")?;
     for output in outputs {
-        check_compatible(first, output, mode_name)?;
+        check_compatible(first, output)?;
         if !output.header.missing.is_empty() {
             let missing = output.header.missing.join(", ");
             return Err(format!(
@@ -92,14 +92,14 @@ pub fn merge(outputs: &[ShardOutput], mode_name: fn(&str) -> &str) -> Result<Mer
     Ok(MergedResults { head: header, failed: failed.into_iter().collect(), sum: totals })
 }
 
-fn check_compatible(one: &ShardOutput, other: &ShardOutput, mode_name: fn(&str) -> &str) -> Result<(), String> {
+fn check_compatible(one: &ShardOutput, other: &ShardOutput) -> Result<(), String> {
     let (a, b) = (&one.header, &other.header);
     let mutant = |header: &Header| header.planted.clone().unwrap_or_else(|| "none".into());
     let scenario = |header: &Header| header.scenario.as_ref().map_or("none".into(), |scenario| scenario.hash.clone());
     for (kind, a, b) in [
         ("commit", a.build.commit.clone(), b.build.commit.clone()),
         ("lock file", a.build.lock.clone(), b.build.lock.clone()),
-        ("mode", mode_name(&a.world).to_owned(), mode_name(&b.world).to_owned()),
+        ("mode", a.world.clone(), b.world.clone()),
         ("mutant", mutant(a), mutant(b)),
         ("scenario", scenario(a), scenario(b)),
     ] {

@@ -8,7 +8,7 @@ use super::TrueFlag;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SetClusterKey {
-    #[serde(rename = "set-wrapping-key", alias = "set-cluster-key")]
+    #[serde(rename = "set-wrapping-key")]
     pub key: String,
 }
 

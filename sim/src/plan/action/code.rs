@@ -44,7 +44,7 @@ pub struct Refresh {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TakeBack {
-    #[serde(rename = "revoke-consent", alias = "take-back")]
+    #[serde(rename = "revoke-consent")]
     pub client: String,
     pub session: String,
 }

@@ -242,17 +242,7 @@ pub(crate) use with_actions;
 
 with_actions!(declare_actions);
 
-/// Alternative spellings of actions, each with its name in [`StepAction::KEYS`]. Each is also a serde alias.
-const ALIASES: [(&str, &str); 3] =
-    [("set-cluster-key", "set-wrapping-key"), ("take-back", "revoke-consent"), ("errand", "operation")];
-
 impl StepAction {
-    /// The entry of [`StepAction::KEYS`] that a key in a scenario names, directly or by an alias.
-    pub(super) fn canonical_key(written: &str) -> Option<&'static str> {
-        let name = ALIASES.iter().find(|(alias, _)| *alias == written).map_or(written, |(_, name)| *name);
-        StepAction::KEYS.iter().copied().find(|key| *key == name)
-    }
-
     pub fn is_fault(&self) -> bool {
         matches!(self.kind(), ActionKind::Fault | ActionKind::Lie)
     }

@@ -10,7 +10,7 @@ use super::Task;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Errand {
-    #[serde(rename = "operation", alias = "errand")]
+    #[serde(rename = "operation")]
     pub task: Task,
     #[serde(default)]
     pub person: ScriptUser,

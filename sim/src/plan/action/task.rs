@@ -61,7 +61,7 @@ tasks! {
     DeleteGroup 1 "an administrator deletes and re-creates a group",
     Restrict 2 "an administrator sets the access rule of APP",
     Deny 2 "an administrator changes PERSON's access to APP",
-    #[serde(rename = "revoke-consent", alias = "take-back")]
+    #[serde(rename = "revoke-consent")]
     TakeBack 1 "PERSON revokes consent for APP",
     Authorize 3 "APP gets a code for PERSON",
     SignRequest 1 "an app sends a signed request for PERSON",
