@@ -6,7 +6,7 @@ mod output;
 use std::time::Duration;
 
 use symbolon_engine::cli::{CommandStatus, FuzzCommand};
-use symbolon_engine::cluster::{Cluster, ScriptAction};
+use symbolon_engine::cluster::{Action, Simulation};
 use symbolon_engine::explain::{ExplainBudget, explain};
 use symbolon_engine::mutant_search::{Detection, find_mutant};
 use symbolon_engine::report::html::{Page, render_page};
@@ -21,13 +21,13 @@ mod counter;
 
 use counter::CounterSystem;
 
-fn with_bug(name: &str) -> Cluster<CounterSystem> {
-    Cluster::new(CounterSystem).with_bug(Some(name)).expect("the bug has this name")
+fn with_bug(name: &str) -> Simulation<CounterSystem> {
+    Simulation::new(CounterSystem).with_bug(Some(name)).expect("the bug has this name")
 }
 
 #[test]
 fn seeds_pass_and_replay_identically() {
-    let world = Cluster::new(CounterSystem);
+    let world = Simulation::new(CounterSystem);
     for seed in 0..200 {
         let plan = world.draw(seed);
         let (once, explanation) = (world.run(&plan, RunMode::Plain), world.run(&plan, RunMode::WithHistory));
@@ -40,7 +40,7 @@ fn seeds_pass_and_replay_identically() {
 
 #[test]
 fn every_mutant_is_detected_and_its_plan_shrinks() {
-    for bug in Cluster::new(CounterSystem).bugs() {
+    for bug in Simulation::new(CounterSystem).bugs() {
         let world = with_bug(bug.name);
         let Detection { plan, failure, .. } = find_mutant(&world, 0, Duration::from_secs(60))
             .catch
@@ -48,7 +48,7 @@ fn every_mutant_is_detected_and_its_plan_shrinks() {
         let shrunk = shrink(&world, &plan, ShrinkLimits::QUICK).expect("it fails again");
         assert_eq!(shrunk.failure.check, failure.check, "{}", bug.name);
         assert!(shrunk.plan.acts() <= 4, "{}: {}", bug.name, shrunk.plan.text());
-        let read = <Cluster<CounterSystem> as World>::Plan::read("least.toml", &shrunk.plan.text());
+        let read = <Simulation<CounterSystem> as World>::Plan::read("least.toml", &shrunk.plan.text());
         assert_eq!(read.as_ref(), Ok(&shrunk.plan), "{}", bug.name);
     }
 }
@@ -58,8 +58,11 @@ fn failure_is_explained_with_the_time_it_became_inevitable() {
     let world = with_bug("answer-too-early");
     let catch = find_mutant(&world, 0, Duration::from_secs(60)).catch.expect("it is noticed");
     let plan = shrink(&world, &catch.plan, ShrinkLimits::QUICK).expect("it fails again").plan;
-    let crash =
-        plan.acts.iter().find(|act| matches!(act.deed, ScriptAction::Crash(_))).expect("only a crash loses a write");
+    let crash = plan
+        .steps
+        .iter()
+        .find(|step| matches!(step.action, Action::Crash(_) | Action::CrashAfter { .. }))
+        .expect("only a crash loses a write");
     let history = world.run(&plan, RunMode::WithHistory).history.expect("it was asked for");
     let text = timeline(&history, DetailLevel::Usual);
     let positions = ["Add(", "crash for", "heal", "FAILS end: the counter is"].map(|needle| text.find(needle));
@@ -83,12 +86,11 @@ fn failure_is_explained_with_the_time_it_became_inevitable() {
     );
 }
 
-/// Programs written against the released engine match these phrases.
 #[test]
 fn invalid_plan_is_rejected_with_its_location() {
-    type Plan = <Cluster<CounterSystem> as World>::Plan;
+    type Plan = <Simulation<CounterSystem> as World>::Plan;
     let plan =
-        "nodes = [\"n1\"]\nuntil = \"1s\"\n[[act]]\nat = \"100ms\"\non = \"n1\"\ndo = { call = { add = 1 } }\n";
+        "nodes = [\"n1\"]\nuntil = \"1s\"\n[[step]]\nat = \"100ms\"\non = \"n1\"\ndo = { call = { add = 1 } }\n";
     assert!(Plan::read("plan.toml", plan).is_ok());
     for (from, to, why) in [
         ("on = \"n1\"", "on = \"n9\"", "there is no node \"n9\"; there are n1"),

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use symbolon_engine::cluster::Script;
+use symbolon_engine::cluster::Schedule;
 use symbolon_engine::history::{HistoryEvent, HistoryWriter, RunDetails, WriteOutcome};
 use symbolon_engine::shrink::ShrinkLimits;
 use symbolon_engine::{Bug, Failure, Inspection, Plan, Reseed, RunMode, Verdict, World, debugger};
@@ -17,17 +17,17 @@ const PLAN: &str = r#"
 nodes = ["n1"]
 until = "2s"
 
-[[act]]
+[[step]]
 at = "100ms"
 on = "n1"
 do = { call = 1 }
 
-[[act]]
+[[step]]
 at = "700ms"
 on = "n1"
 do = { crash = "10ms" }
 
-[[act]]
+[[step]]
 at = "800ms"
 on = "n1"
 do = { call = 2 }
@@ -61,8 +61,8 @@ impl OneWriteWorld {
         }
     }
 
-    fn run_plan(&self, plan: &Script<u64>, reseed: Option<Reseed>) -> Inspection {
-        let crashes = plan.acts.iter().any(|act| act.at.ms() == CRASH_MS);
+    fn run_plan(&self, plan: &Schedule<u64>, reseed: Option<Reseed>) -> Inspection {
+        let crashes = plan.steps.iter().any(|step| step.at.ms() == CRASH_MS);
         let passes = match self.passes {
             PassCondition::WithLuck => !crashes || reseed.is_some_and(|one| one.at_ms <= CRASH_MS && one.salt == 2),
             PassCondition::WithoutTheCrash => !crashes,
@@ -88,7 +88,7 @@ impl OneWriteWorld {
 }
 
 impl World for OneWriteWorld {
-    type Plan = Script<u64>;
+    type Plan = Schedule<u64>;
 
     fn program(&self) -> &str {
         "one-write"
@@ -114,16 +114,16 @@ impl World for OneWriteWorld {
         self.shrink_limits
     }
 
-    fn draw(&self, _: u64) -> Script<u64> {
-        Script::read("plan.toml", &format!("story = {HOSTILE_HTML:?}{PLAN}")).expect("the plan is valid")
+    fn draw(&self, _: u64) -> Schedule<u64> {
+        Schedule::read("plan.toml", &format!("story = {HOSTILE_HTML:?}{PLAN}")).expect("the plan is valid")
     }
 
-    fn run(&self, plan: &Script<u64>, mode: RunMode) -> Verdict {
+    fn run(&self, plan: &Schedule<u64>, mode: RunMode) -> Verdict {
         self.runs.fetch_add(1, Ordering::Relaxed);
         self.run_plan(plan, if let RunMode::Reseeded(reseed) = mode { Some(reseed) } else { None }).verdict
     }
 
-    fn inspect(&self, plan: &Script<u64>, reseed: Option<Reseed>) -> Inspection {
+    fn inspect(&self, plan: &Schedule<u64>, reseed: Option<Reseed>) -> Inspection {
         self.run_plan(plan, reseed)
     }
 }

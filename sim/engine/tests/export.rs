@@ -8,7 +8,7 @@ use std::path::Path;
 use clap::Parser;
 use serde_json::{Value, json};
 use symbolon_engine::cli::{CommandStatus, ExportHistory, UsageError};
-use symbolon_engine::cluster::Script;
+use symbolon_engine::cluster::Schedule;
 use symbolon_engine::history::{Format, HistoryPosition, ReturnBeforeCall, RunDetails, export};
 use symbolon_engine::{Bug, Failure, Inspection, KeyedRng, Plan as _, Reseed, RunMode, Verdict, World};
 
@@ -155,7 +155,7 @@ fn a_response_before_its_request_is_an_error() {
 struct Recorder;
 
 impl World for Recorder {
-    type Plan = Script<u8>;
+    type Plan = Schedule<u8>;
 
     fn program(&self) -> &str {
         "recorder"
@@ -177,11 +177,11 @@ impl World for Recorder {
         Some(Recorder)
     }
 
-    fn draw(&self, seed: u64) -> Script<u8> {
-        Script::read("", &format!("seed = {seed}\nnodes = [\"n1\"]\nuntil = \"1s\"")).expect("the plan is valid")
+    fn draw(&self, seed: u64) -> Schedule<u8> {
+        Schedule::read("", &format!("seed = {seed}\nnodes = [\"n1\"]\nuntil = \"1s\"")).expect("the plan is valid")
     }
 
-    fn run(&self, plan: &Script<u8>, _: RunMode) -> Verdict {
+    fn run(&self, plan: &Schedule<u8>, _: RunMode) -> Verdict {
         assert_ne!(plan.seed, 4);
         let failure = [2, 99_999].contains(&plan.seed).then(|| Failure {
             check: "check",
@@ -192,7 +192,7 @@ impl World for Recorder {
         Verdict { failure, ..Verdict::default() }
     }
 
-    fn inspect(&self, plan: &Script<u8>, _: Option<Reseed>) -> Inspection {
+    fn inspect(&self, plan: &Schedule<u8>, _: Option<Reseed>) -> Inspection {
         let mut details = RunDetails::default();
         if plan.seed < 100 {
             record(&mut details, json!({ "write": plan.seed }), position(0, 0, 0), None);

@@ -5,7 +5,7 @@ use std::process::{Command, ExitCode, Output};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde_json::Value;
-use symbolon_engine::cluster::Script;
+use symbolon_engine::cluster::Schedule;
 use symbolon_engine::{Bug, Failure, Plan as _, RunMode, Verdict, World, cli};
 
 const TEST: &str = "failures_that_depend_on_earlier_runs_are_simulator_bugs";
@@ -20,7 +20,7 @@ static LEAKED: AtomicBool = AtomicBool::new(false);
 struct LeakyWorld;
 
 impl World for LeakyWorld {
-    type Plan = Script<u8>;
+    type Plan = Schedule<u8>;
 
     fn program(&self) -> &str {
         "leaky"
@@ -42,11 +42,11 @@ impl World for LeakyWorld {
         Some(LeakyWorld)
     }
 
-    fn draw(&self, seed: u64) -> Script<u8> {
-        Script::read("", &format!("seed = {seed}\nnodes = [\"n1\"]\nuntil = \"1s\"")).expect("the plan is valid")
+    fn draw(&self, seed: u64) -> Schedule<u8> {
+        Schedule::read("", &format!("seed = {seed}\nnodes = [\"n1\"]\nuntil = \"1s\"")).expect("the plan is valid")
     }
 
-    fn run(&self, plan: &Script<u8>, _: RunMode) -> Verdict {
+    fn run(&self, plan: &Schedule<u8>, _: RunMode) -> Verdict {
         let leaked = LEAKED.fetch_or(plan.seed == 0, Ordering::Relaxed);
         let (check, at_ms, trace) = match (plan.seed, leaked) {
             (0, _) | (2, false) => return Verdict::default(),

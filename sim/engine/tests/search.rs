@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use clap::Parser;
 use symbolon_engine::cli::{CommandStatus, SearchCommand};
-use symbolon_engine::cluster::Script;
+use symbolon_engine::cluster::Schedule;
 use symbolon_engine::search::{self, Branch, Exploration, Explorer};
 use symbolon_engine::{Bug, Failure, Plan as _, RunMode, Verdict, World};
 
@@ -23,12 +23,12 @@ struct CombinationLock {
 
 const LOCK: CombinationLock = CombinationLock { has_bug: true, has_coverage: true };
 
-fn right_digits(plan: &Script<u8>) -> u64 {
+fn right_digits(plan: &Schedule<u8>) -> u64 {
     u64::from((plan.seed ^ COMBINATION).trailing_zeros() / 4).min(DIGITS)
 }
 
 impl World for CombinationLock {
-    type Plan = Script<u8>;
+    type Plan = Schedule<u8>;
 
     fn program(&self) -> &str {
         "lock"
@@ -50,16 +50,16 @@ impl World for CombinationLock {
         Some(CombinationLock { has_bug: name.is_some(), ..*self })
     }
 
-    fn draw(&self, seed: u64) -> Script<u8> {
-        Script::read("", &format!("seed = {seed}\nnodes = [\"n1\"]\nuntil = \"1s\"")).expect("the plan is valid")
+    fn draw(&self, seed: u64) -> Schedule<u8> {
+        Schedule::read("", &format!("seed = {seed}\nnodes = [\"n1\"]\nuntil = \"1s\"")).expect("the plan is valid")
     }
 
-    fn run(&self, plan: &Script<u8>, _: RunMode) -> Verdict {
+    fn run(&self, plan: &Schedule<u8>, _: RunMode) -> Verdict {
         let failure = Failure { check: "locked", at_ms: DIGITS, node: None, what: "the lock opened".into() };
         Verdict { failure: (self.has_bug && right_digits(plan) == DIGITS).then_some(failure), ..Verdict::default() }
     }
 
-    fn explore(&self, plan: &Script<u8>) -> Exploration {
+    fn explore(&self, plan: &Schedule<u8>) -> Exploration {
         let mut exploration = Exploration::from_verdict(self.run(plan, RunMode::Plain));
         if self.has_coverage {
             (0..=right_digits(plan)).for_each(|digits| exploration.record_point(digits, digits));
@@ -67,7 +67,7 @@ impl World for CombinationLock {
         exploration
     }
 
-    fn branch(&self, from: &Branch<'_, Script<u8>>) -> Option<Script<u8>> {
+    fn branch(&self, from: &Branch<'_, Schedule<u8>>) -> Option<Schedule<u8>> {
         let mut plan = from.plan.clone();
         plan.seed ^= from.rng.below(16) << (4 * from.at_ms);
         Some(plan)
@@ -130,6 +130,6 @@ fn the_command_saves_one_plan_per_failed_check_and_none_without_a_failure() {
         );
         let (ended, files) = search(&LOCK, "20000");
         assert!(matches!(ended, CommandStatus::Badly) && files.len() == 1);
-        assert_eq!(Script::read("", &files[0]).map(|plan| right_digits(&plan)), Ok(DIGITS));
+        assert_eq!(Schedule::read("", &files[0]).map(|plan| right_digits(&plan)), Ok(DIGITS));
     });
 }

@@ -6,11 +6,11 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use symbolon_engine::cluster::{
-    Action, Check, Cluster, Effect, Event, Machine, Nodes, Request, Schedule, ScheduledStep, Simulation, System,
+    Action, Check, Effect, Event, Machine, Nodes, Request, Schedule, ScheduledStep, Simulation, System,
 };
 use symbolon_engine::history::{DeliveryOutcome, History, LossReason, WriteOutcome};
 use symbolon_engine::testing::{assert_mutants_caught, assert_seeds_pass};
-use symbolon_engine::{Bug, Inspection, KeyedRng, Plan, Reseed, RunMode, Span, World};
+use symbolon_engine::{Bug, Inspection, KeyedRng, Plan, RunMode, Span, World};
 
 #[path = "../examples/counter.rs"]
 #[allow(dead_code)]
@@ -281,12 +281,9 @@ fn each_phase_of_a_run_reports_its_own_failure() {
 }
 
 #[test]
-fn agreement_before_recovery_is_not_a_failure_in_either_world() {
+fn agreement_before_recovery_is_not_a_failure() {
     let crashes = ["n1", "n2", "n3"].map(|node| (1000, node, r#"{ crash = "5s" }"#));
     assert_eq!(inspect(Some("slow-recovery"), &plan("", &crashes)).verdict.failure, None);
-    let basic = Cluster::new(Loggers::default()).with_bug(Some("slow-recovery")).unwrap();
-    let script = Plan::read("plan.toml", &plan_text("", &crashes).replace("[[step]]", "[[act]]")).unwrap();
-    assert_eq!(basic.run(&script, RunMode::Plain).failure, None);
 }
 
 #[test]
@@ -376,21 +373,6 @@ fn the_assertions_pass_for_a_correct_system_and_panic_with_a_shrunk_plan_otherwi
     let mutant = world.with_bug(Some("answer-too-early")).unwrap();
     let panic = std::panic::catch_unwind(|| assert_seeds_pass(&mutant, 0..5000)).unwrap_err();
     assert!(panic.downcast_ref::<String>().unwrap().contains("[[step]]"));
-}
-
-/// Saved seeds and plans of `Cluster` keep their results. The hash is that of the released engine.
-#[test]
-fn the_basic_world_keeps_its_released_traces() {
-    let world = Cluster::new(counter::CounterSystem);
-    let traces: Vec<u8> = (0..50).flat_map(|seed| world.run(&world.draw(seed), RunMode::Plain).trace).collect();
-    assert_eq!(&blake3::hash(&traces).to_hex()[..16], "83f47a722a6951f6");
-    let plan = world.draw(19);
-    let verdict = world.run(&plan, RunMode::Reseeded(Reseed { at_ms: plan.until.ms(), salt: 19 }));
-    assert_eq!(&blake3::hash(&verdict.trace).to_hex()[..12], "5d2747c12915");
-    let mutant = world.with_bug(Some("answer-too-early")).unwrap();
-    let verdict = mutant.run(&mutant.draw(29), RunMode::Plain);
-    assert_eq!(verdict.failure.map(|failure| failure.check), Some("end"));
-    assert_eq!(&blake3::hash(&verdict.trace).to_hex()[..12], "c72ce82cfd44");
 }
 
 /// A machine without clients, timers or disk, whose nodes never agree.

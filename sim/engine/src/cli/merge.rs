@@ -10,7 +10,7 @@ use super::fuzz::print_json_line;
 use super::source::read_text;
 use super::{CommandStatus, UsageError, require_all_reproduced};
 use crate::report::{out, print_note};
-use crate::seed_runner::{Header, MergedResults, OutputLine, format_summary, merge as add_up, read};
+use crate::seed_runner::{MergedResults, OutputLine, format_summary, merge as add_up, read};
 
 /// The results to add up.
 #[derive(Args)]

@@ -16,18 +16,9 @@ use crate::world::{Bug, Build, Inspection, Reseed, RunMode, Verdict, World};
 pub struct Simulation<S> {
     pub(super) system: S,
     pub(super) mutant: Option<&'static str>,
-    pub(super) kind: SimulationKind,
     pub(super) mix: FaultMix,
     pub(super) liveness: Liveness,
     pub(super) build: Build,
-}
-
-/// Which world a run belongs to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum SimulationKind {
-    /// [`Cluster`](super::Cluster): fixed random draws, no probes, and the first correct agreement ends the run.
-    Basic,
-    Full,
 }
 
 /// How the cluster must recover after all faults have ended. There are three phases: the nodes converge without
@@ -61,7 +52,7 @@ impl<S> Simulation<S> {
     /// Creates the simulation of a system, with the default settings and without a mutant.
     pub fn new(system: S) -> Simulation<S> {
         let (mix, liveness, build) = Default::default();
-        Simulation { system, mutant: None, kind: SimulationKind::Full, mix, liveness, build }
+        Simulation { system, mutant: None, mix, liveness, build }
     }
 
     /// Configures the plans that seeds generate. Times are limited to 400 days.

@@ -1,9 +1,6 @@
 //! A node's disk: writes take time, may fail, and are lost or torn in a crash.
 
-use std::collections::VecDeque;
-
 use super::{CRASH_RNG_KEY, DISK_RNG_KEY, InputOrigin, MachineInput, Run, ScheduledEvent};
-use crate::cluster::simulation::SimulationKind;
 use crate::cluster::{DiskOf, Event, Machine, System};
 use crate::faults::{CommitOutcome, Store, WriteQueue};
 use crate::history::{Index, WriteOutcome};
@@ -11,8 +8,6 @@ use crate::history::{Index, WriteOutcome};
 pub(super) struct Disk<D> {
     pub store: Store<Option<D>>,
     pub queue: WriteQueue<PendingWrite<D>>,
-    /// In place of `queue` under [`SimulationKind::Basic`]: the pending writes, and the time at which the last one is durable.
-    pub sequence: (VecDeque<PendingWrite<D>>, u64),
     /// The index of the latest step that makes writes fail, and the true time until which they do.
     pub failing: (usize, u64),
     /// The longest delay of each active slow-disk fault.
@@ -33,14 +28,14 @@ pub(super) struct PendingWrite<D> {
 
 impl<D> Default for Disk<D> {
     fn default() -> Disk<D> {
-        let (store, queue, sequence) = Default::default();
-        Disk { store, queue, sequence, failing: (0, 0), delays_ms: Vec::new(), latest_commit: 0, is_replaced: false }
+        let (store, queue) = Default::default();
+        Disk { store, queue, failing: (0, 0), delays_ms: Vec::new(), latest_commit: 0, is_replaced: false }
     }
 }
 
 impl<D> Disk<D> {
     pub(super) fn is_idle(&self) -> bool {
-        self.queue.is_idle() && self.sequence.0.is_empty()
+        self.queue.is_idle()
     }
 
     /// Accepts writes again after the machine has handled an error.
@@ -59,9 +54,6 @@ impl<S: System> Run<'_, S> {
         let origin =
             InputOrigin { cause: self.recorder.as_ref().and_then(|log| log.current), ..InputOrigin::default() };
         let write = PendingWrite { data, origin, log_index: recorded };
-        if self.world.kind == SimulationKind::Basic {
-            return self.basic_write(node, write);
-        }
         if self.nodes[node].disk.queue.push(write) {
             return self.begin_commit(node);
         }
@@ -99,10 +91,7 @@ impl<S: System> Run<'_, S> {
     pub(super) fn finish_commit(&mut self, node: usize, number: u64) {
         let disk = &mut self.nodes[node].disk;
         disk.queue.fails = self.at_ms < disk.failing.1;
-        let outcome = match self.world.kind {
-            SimulationKind::Basic => disk.sequence.0.pop_front().map(|write| CommitOutcome::Durable(vec![write])),
-            SimulationKind::Full => disk.queue.finish_commit(number),
-        };
+        let outcome = disk.queue.finish_commit(number);
         let mut inputs = Vec::new();
         match outcome {
             Some(CommitOutcome::Durable(writes)) => {
@@ -141,10 +130,7 @@ impl<S: System> Run<'_, S> {
 
     /// Applies a crash to the pending writes: a prefix of them is durable, and the next one may be torn.
     pub(super) fn crash_disk(&mut self, node: usize) {
-        let rng = match self.world.kind {
-            SimulationKind::Basic => self.prepare_basic_crash(node),
-            SimulationKind::Full => self.rng_at(CRASH_RNG_KEY, node),
-        };
+        let rng = self.rng_at(CRASH_RNG_KEY, node);
         let crash = self.nodes[node].disk.queue.crash(rng, self.plan.conditions.torn);
         crash.kept.into_iter().for_each(|write| self.persist_write(node, write));
         if let Some(write) = crash.torn {

@@ -1,6 +1,5 @@
 //! One run of a simulated cluster: its state and its event loop. A run is a pure function of the plan.
 
-mod basic;
 mod convergence;
 mod coverage;
 mod disk;
@@ -16,7 +15,6 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 pub(super) use log::{HandledEvent, Outage, RunRecorder, truncate_text};
 
-use super::simulation::SimulationKind;
 use super::{CallOf, Check, Event, Machine, Request, Schedule, Simulation, System, Trigger};
 use crate::event_queue::EventQueue;
 use crate::failure::Failure;
@@ -127,7 +125,6 @@ struct Run<'a, S: System> {
     nodes: Vec<Node<S::Machine>>,
     event_queue: EventQueue<ScheduledEvent<S::Machine>>,
     cut_links: LinkFaults,
-    sent: u64,
     /// The number of messages on each link in the present millisecond.
     messages_this_ms: BTreeMap<Link, u64>,
     pending_calls: BTreeMap<u64, PendingCall<CallOf<S>>>,
@@ -213,7 +210,6 @@ impl<'a, S: System> Run<'a, S> {
             nodes: plan.nodes.iter().map(node).collect(),
             event_queue: EventQueue::default(),
             cut_links: LinkFaults::default(),
-            sent: 0,
             messages_this_ms: BTreeMap::new(),
             pending_calls: BTreeMap::new(),
             has_successful_probe: false,
@@ -254,10 +250,7 @@ impl<'a, S: System> Run<'a, S> {
             return None;
         }
         self.advance_time(end_ms);
-        // The basic world reseeds only before a queued event, which the heal is not.
-        if self.world.kind == SimulationKind::Full {
-            self.apply_reseed();
-        }
+        self.apply_reseed();
         Some(())
     }
 

@@ -1,16 +1,15 @@
 //! The network: messages are delayed, lost, duplicated, and dropped at cut links.
 
 use super::{InputOrigin, LINK_RNG_KEY, MachineInput, Run, RunRecorder, ScheduledEvent};
-use crate::cluster::simulation::SimulationKind;
 use crate::cluster::{Event, Machine, System};
 use crate::faults::{Link, MessageRates};
 use crate::history::LossReason;
 
 /// The delays of a message and of its duplicate.
-pub(super) struct Delays {
+struct Delays {
     /// `None` if the message is lost.
-    pub first_ms: Option<u64>,
-    pub duplicate_ms: Option<u64>,
+    first_ms: Option<u64>,
+    duplicate_ms: Option<u64>,
 }
 
 impl<S: System> Run<'_, S> {
@@ -19,7 +18,6 @@ impl<S: System> Run<'_, S> {
             let last = self.nodes.len() - 1;
             return self.fail("world", Some(from), format!("a message is sent to index {to}; nodes are 0 to {last}"));
         }
-        self.sent += 1;
         let text = S::Machine::describe_message(&message);
         self.add_to_trace(from, format_args!("sends n{} {text}", to + 1));
         let mut origin = InputOrigin { kind: self.cover_send(from, &text), ..InputOrigin::default() };
@@ -27,10 +25,7 @@ impl<S: System> Run<'_, S> {
             origin.cause = log.current;
             origin.message = Some(log.record_send((from, to), text, S::Machine::is_heartbeat(&message)));
         }
-        let delays = match self.world.kind {
-            SimulationKind::Basic => self.basic_delays((from, to)),
-            SimulationKind::Full => self.generate_delays((from, to)),
-        };
+        let delays = self.generate_delays((from, to));
         let Some(first_ms) = delays.first_ms else { return self.record_loss(origin, LossReason::Weather) };
         if let Some(duplicate_ms) = delays.duplicate_ms {
             let copy =

@@ -3,7 +3,6 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use super::{BOOT_RNG_KEY, InputOrigin, MachineInput, PendingCall, Run, ScheduledEvent, panic_message};
-use crate::cluster::simulation::SimulationKind;
 use crate::cluster::{CallOf, Effect, Event, Machine, Nodes, Request, System, Trigger};
 use crate::history::{HistoryEvent, Index};
 
@@ -52,9 +51,7 @@ impl<S: System> Run<'_, S> {
             state.inbox.clear();
         }
         let (state, end_ms) = (&mut self.nodes[node], self.at_ms + downtime_ms);
-        if self.world.kind == SimulationKind::Full {
-            state.down_until_ms = state.down_until_ms.max(end_ms);
-        }
+        state.down_until_ms = state.down_until_ms.max(end_ms);
         self.event_queue.insert(end_ms, ScheduledEvent::Start(node));
     }
 
@@ -138,7 +135,7 @@ impl<S: System> Run<'_, S> {
     }
 
     fn report_panic(&mut self, node: usize, panic: &(dyn std::any::Any + Send)) {
-        self.fail("panic", (self.world.kind == SimulationKind::Full).then_some(node), panic_message(panic));
+        self.fail("panic", Some(node), panic_message(panic));
     }
 
     fn check_invariants(&mut self, node: usize) {
@@ -171,9 +168,6 @@ impl<S: System> Run<'_, S> {
     /// The true time of a timer that is set for this reading of the node's clock. Later jumps do not move a timer.
     fn timer_ms(&self, node: usize, reading_ms: u64) -> u64 {
         let state = &self.nodes[node];
-        if self.world.kind == SimulationKind::Basic {
-            return self.basic_timer_ms(node, reading_ms);
-        }
         match state.frozen_clock {
             Some((now_ms, _)) => self.at_ms.saturating_add(reading_ms.saturating_sub(now_ms)),
             None => state.clock.time_of_reading(reading_ms, self.at_ms).unwrap_or(u64::MAX),

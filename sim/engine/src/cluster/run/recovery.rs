@@ -1,7 +1,6 @@
 //! The liveness phase after all faults have ended: convergence, probes, and the final check.
 
 use super::{PROBE_RNG_KEY, Run};
-use crate::cluster::simulation::SimulationKind;
 use crate::cluster::{Machine, System};
 use crate::history::{HistoryEvent, Severity};
 
@@ -18,9 +17,6 @@ type StateOf<S> = <<S as System>::Machine as Machine>::State;
 impl<S: System> Run<'_, S> {
     /// Requires the cluster to recover. Returns the time that the nodes took to converge, if they did.
     pub(super) fn check_recovery(&mut self) -> Option<u64> {
-        if self.world.kind == SimulationKind::Basic {
-            return self.await_final_state(0, None);
-        }
         let liveness = self.world.liveness;
         let idle_ms = if liveness.converges_when_idle { Some(self.await_agreement()?) } else { None };
         if let Some(after_ms) = idle_ms {
@@ -101,8 +97,6 @@ impl<S: System> Run<'_, S> {
         let (mut since_ms, mut has_agreed) = (None, false);
         // The last state that failed the check, the reason, and the result of this function at that time.
         let mut rejected: Option<(StateOf<S>, String, u64)> = None;
-        // The trace and the number of its lines at the first rejection.
-        let mut first_trace = None;
         while self.at_ms < deadline_ms {
             self.run_until(self.at_ms + POLL_MS)?;
             let Some(state) = self.agreed_state() else {
@@ -124,7 +118,6 @@ impl<S: System> Run<'_, S> {
             });
             if rejected.is_none() {
                 self.report_unanswered()?;
-                first_trace = Some((self.trace.clone(), self.steps.as_ref().map_or(0, Vec::len)));
                 deadline_ms = self.at_ms + GRACE_MS.max(timeout_ms / GRACE_DIVISOR) + stable_ms;
             }
             match self.check.end(&state) {
@@ -133,11 +126,6 @@ impl<S: System> Run<'_, S> {
             }
         }
         if let Some((_, message, after_ms)) = rejected {
-            // The released trace of such a run ends at the first rejection.
-            if let Some((trace, lines)) = first_trace.filter(|_| self.world.kind == SimulationKind::Basic) {
-                self.trace = trace;
-                self.steps.iter_mut().for_each(|steps| steps.truncate(lines));
-            }
             self.fail("end", None, message);
             return Some(after_ms);
         }
@@ -157,7 +145,7 @@ impl<S: System> Run<'_, S> {
     fn has_settled(&self, at_ms: u64) -> bool {
         let durable_ms = at_ms + 2 * self.plan.conditions.commit.ms().max(1);
         let is_idle = || self.nodes.iter().all(|node| node.disk.is_idle());
-        self.at_ms >= at_ms && is_idle() || self.world.kind == SimulationKind::Full && self.at_ms >= durable_ms
+        self.at_ms >= at_ms && is_idle() || self.at_ms >= durable_ms
     }
 
     fn report_unanswered(&mut self) -> Option<()> {

@@ -4,7 +4,6 @@
 use std::collections::BTreeSet;
 
 use super::{Run, ScheduledEvent};
-use crate::cluster::simulation::SimulationKind;
 use crate::cluster::{Action, CallOf, System};
 use crate::faults::{self, Clock, Link};
 use crate::history::{HistoryEvent, Index, Severity};
@@ -69,15 +68,10 @@ impl<S: System> Run<'_, S> {
                     self.record_event(Some(node), || HistoryEvent::Paused);
                 }
             }
-            Action::Isolate(duration) => {
-                let mut links = faults::isolate(node, self.nodes.len());
-                links.extend((self.world.kind == SimulationKind::Basic).then_some((node, node)));
-                self.cut_links(links, *duration);
-            }
+            Action::Isolate(duration) => self.cut_links(faults::isolate(node, self.nodes.len()), *duration),
             Action::Clock(by) => {
                 // A clock that is set to a negative time would stand still at 0, and so would its timers.
-                let offset_ms =
-                    if self.world.kind == SimulationKind::Full { by.0.max(-(at_ms as i64)) } else { by.0 };
+                let offset_ms = by.0.max(-(at_ms as i64));
                 let ppm = state.drift_ppm;
                 self.set_clock(node, offset_ms, ppm);
                 self.record_event(Some(node), || HistoryEvent::Clock { offset_ms, jumped: true });
@@ -134,11 +128,7 @@ impl<S: System> Run<'_, S> {
     fn set_clock(&mut self, node: usize, offset_ms: i64, drift_ppm: i64) {
         let state = &mut self.nodes[node];
         let drifted_ms = Clock::new(0, 0, drift_ppm).read(self.at_ms) as i64 - self.at_ms as i64;
-        state.clock = match self.world.kind {
-            SimulationKind::Basic => Clock::default(),
-            SimulationKind::Full => Clock::new(0, offset_ms - drifted_ms, drift_ppm),
-        };
-        state.clock.step(if self.world.kind == SimulationKind::Basic { offset_ms } else { 0 });
+        state.clock = Clock::new(0, offset_ms - drifted_ms, drift_ppm);
         state.drift_ppm = drift_ppm;
     }
 

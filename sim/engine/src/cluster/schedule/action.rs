@@ -25,7 +25,6 @@ pub enum Action<C> {
     /// The process handles no event for this time. Events queue up, and its clock keeps running.
     Pause(Span),
     /// All links from and to the node are cut for this time.
-    #[serde(alias = "cut")]
     Isolate(Span),
     /// The links between different groups are cut. A node that is in no group still reaches all others.
     Partition {

@@ -11,7 +11,6 @@ use serde::{Deserialize, Serialize};
 pub use action::{Action, Trigger};
 pub(super) use validate::{MAX_DRIFT_PPM, MAX_NODES};
 
-use super::plan::{FaultProfile, Script, ScriptAction};
 use crate::span::Span;
 use crate::world::Plan;
 
@@ -31,10 +30,10 @@ pub struct Schedule<C> {
     /// The time at which all faults end. No step may be later.
     pub until: Span,
     /// The speed and the fault rates of network and disks.
-    #[serde(default, rename = "faults", alias = "weather")]
+    #[serde(default, rename = "faults")]
     pub conditions: Conditions,
     /// The requests and faults.
-    #[serde(default = "Vec::new", rename = "step", alias = "act", skip_serializing_if = "Vec::is_empty")]
+    #[serde(default = "Vec::new", rename = "step", skip_serializing_if = "Vec::is_empty")]
     pub steps: Vec<ScheduledStep<C>>,
 }
 
@@ -87,13 +86,15 @@ impl<C> ScheduledStep<C> {
 
 impl Default for Conditions {
     fn default() -> Conditions {
-        FaultProfile::default().into()
-    }
-}
-
-impl From<FaultProfile> for Conditions {
-    fn from(FaultProfile { latency, commit, lost, twice }: FaultProfile) -> Conditions {
-        Conditions { latency, commit, lost, twice, slow: 0, slow_by: Span::from_ms(1000), torn: 0 }
+        Conditions {
+            latency: Span::from_ms(10),
+            commit: Span::from_ms(2),
+            lost: 0,
+            twice: 0,
+            slow: 0,
+            slow_by: Span::from_ms(1000),
+            torn: 0,
+        }
     }
 }
 
@@ -112,28 +113,6 @@ impl Conditions {
             }
         }
         text
-    }
-}
-
-impl<C: Clone> From<&Script<C>> for Schedule<C> {
-    fn from(script: &Script<C>) -> Schedule<C> {
-        let steps = script.acts.iter().map(|act| {
-            let action = match &act.deed {
-                ScriptAction::Call(call) => Action::Call(call.clone()),
-                ScriptAction::Crash(lasts) => Action::Crash(*lasts),
-                ScriptAction::Cut(lasts) => Action::Isolate(*lasts),
-                ScriptAction::Clock(by) => Action::Clock(*by),
-            };
-            ScheduledStep::new(act.at, Some(&act.on), action)
-        });
-        Schedule {
-            story: script.story.clone(),
-            seed: script.seed,
-            nodes: script.nodes.clone(),
-            until: script.until,
-            conditions: script.weather.into(),
-            steps: steps.collect(),
-        }
     }
 }
 
