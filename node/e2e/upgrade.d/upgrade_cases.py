@@ -48,6 +48,7 @@ def mixed(cluster: Cluster) -> None:
     ada = apps.add_user(hosts[0], "ada")
     # In each mixed state, each side revokes one user's credentials.
     revoked = {(count, side): apps.add_user(hosts[0], f"{side}-{count}") for count in range(1, len(hosts)) for side in ("new", "old")}
+    tokens: list[str] = []
     cluster.prepare()
 
     with token_traffic(cluster, apps):
@@ -61,10 +62,10 @@ def mixed(cluster: Cluster) -> None:
                 apps.revoke(side[-1], revoked[count, name])
                 side[-1].command("user", "invite", f"added-{name}-{count}")
                 side[-1].command("app", "set", "notes", f"redirect_uris+={BACK}/{name}-{count}")
-            expect_code_flows(cluster, apps)
+            tokens += code_flows(cluster, apps, new, old)
 
             hold(cluster)
-            expect_code_flows(cluster, apps)
+            tokens += code_flows(cluster, apps, new, old)
             for name, side, others in (("new", new, old), ("old", old, new)):
                 restart(cluster, side[0])
                 for host in side:
@@ -79,6 +80,7 @@ def mixed(cluster: Cluster) -> None:
 
     for host in hosts:
         apps.expect(host, ada, is_valid=True)
+        assert all(apps.is_active(host, token) for token in tokens), f"{host.name} counts a retry after a 503 as the reuse of a code"
         users = user_names(host)
         redirect_uris = host.command("app", "show", "notes")["redirect_uris"]
         for (count, name), credentials in revoked.items():
@@ -121,10 +123,17 @@ def expect_named(cluster: Cluster, new: list[Host], old: list[Host]) -> None:
     cluster.check(f"`status` and the alarm name {', '.join(sorted(left_behind))} after {time.monotonic() - started:.0f} s")
 
 
-def expect_code_flows(cluster: Cluster, apps: Apps) -> None:
+def code_flows(cluster: Cluster, apps: Apps, new: list[Host], old: list[Host]) -> list[str]:
+    """Redeems each node's codes without PKCE on every other node. Returns the access tokens that must outlast the upgrade."""
+    tokens = []
     for issuer, redeemer in itertools.permutations(cluster.hosts, 2):
-        apps.expect_code_flow(issuer, redeemer, "ada")
-    cluster.check("each node's codes without PKCE work once on every other node")
+        # Old nodes that are a majority choose a quorum as the arbiter, which a node of another version cannot reach.
+        if len(old) > len(new) and issuer in old and redeemer in new:
+            tokens.append(apps.retried_code_flow(issuer, redeemer, "ada"))
+        else:
+            apps.expect_code_flow(issuer, redeemer, "ada")
+    cluster.check("each node's codes without PKCE work on the other nodes" + (", or after a 503 on the old majority" if tokens else ""))
+    return tokens
 
 
 def canceled_upgrade(cluster: Cluster, apps: Apps) -> None:

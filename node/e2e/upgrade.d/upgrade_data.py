@@ -85,10 +85,14 @@ class Apps:
         expected = [True, True, 200, 200, 200, 200] if is_valid else [False, False, 400, 303, 401, 401]
         assert list(found.values()) == expected, f"{credentials.user}'s credentials should be {'valid' if is_valid else 'revoked'} on {node.name}: {found}"
 
-    def expect_code_flow(self, issuer: Node, redeemer: Node, user: str) -> None:
-        """A code without PKCE from one node works on another, and only once."""
+    def code_request(self, issuer: Node, user: str) -> dict[str, str]:
+        """Signs a user in without PKCE, and returns the form that redeems the code."""
         code = authorize(issuer, Caller(), user, {"client_id": "notes", "redirect_uri": BACK, "response_type": "code", "scope": "openid"})
-        form = {"grant_type": "authorization_code", "code": code, "redirect_uri": BACK}
+        return {"grant_type": "authorization_code", "code": code, "redirect_uri": BACK}
+
+    def expect_code_flow(self, issuer: Node, redeemer: Node, user: str) -> None:
+        """A code from one node works on another, and only once."""
+        form = self.code_request(issuer, user)
         status, tokens = post(redeemer, "/token", form, self.web)
         assert status == 200, f"{redeemer.name} did not redeem a code of {issuer.name}: {status} {tokens}"
 
@@ -99,6 +103,15 @@ class Apps:
 
         status, refusal = post(issuer, "/token", form, self.web)
         assert (status, refusal.get("error")) == (400, "invalid_grant"), f"{issuer.name} answered a code that {redeemer.name} had redeemed: {status}"
+
+    def retried_code_flow(self, issuer: Node, redeemer: Node, user: str) -> str:
+        """Redeems a code on another node, or after a 503 on its issuer. Returns the access token."""
+        form = self.code_request(issuer, user)
+        status, tokens = post(redeemer, "/token", form, self.web)
+        if status == 503:
+            status, tokens = post(issuer, "/token", form, self.web)
+        assert status == 200, f"neither {redeemer.name} nor {issuer.name} redeemed a code of {issuer.name}: {status} {tokens}"
+        return str(tokens["access_token"])
 
 
 class Integrations:
