@@ -9,6 +9,7 @@ use core::net::{Ipv4Addr, Ipv6Addr};
 use minicbor::{Decode, Encode};
 use unicode_normalization::UnicodeNormalization;
 
+use super::text::exceeds_limit;
 use super::{AppProtocol, Client, Collection, CollectionValue, View};
 use crate::config::MAX_APP_ORIGINS;
 use crate::fault::Invalid;
@@ -244,7 +245,7 @@ impl View {
         known: &[String],
     ) -> Result<Vec<String>, Invalid> {
         let refuse = |problem: String| Err(Invalid::new("origins", problem));
-        if !(1..=MAX_APP_ORIGINS).contains(&typed.len()) {
+        if typed.is_empty() || exceeds_limit(typed.len(), MAX_APP_ORIGINS, known.len()) {
             return refuse(format!("must list 1 to {MAX_APP_ORIGINS} origins, such as https://wiki.example.org"));
         }
         let mut origins = Vec::new();

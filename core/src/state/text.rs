@@ -33,6 +33,24 @@ pub(crate) fn check_text_list<'a>(
     texts.into_iter().try_for_each(|text| check_text(field, text, max_bytes))
 }
 
+/// Whether an edit is refused for its `size`. A merge of concurrent additions can exceed the limit, so an edit may keep
+/// or reduce the `stored` size.
+pub(crate) fn exceeds_limit(size: usize, limit: usize, stored: usize) -> bool {
+    size > limit.max(stored)
+}
+
+/// Like [`check_text_list`], for a list whose merge may exceed `max_entries`. See [`exceeds_limit`].
+pub(crate) fn check_edited_list(
+    field: &'static str,
+    texts: &[String],
+    stored: &[String],
+    max_entries: usize,
+    max_bytes: usize,
+) -> Result<(), Invalid> {
+    let allowed = if exceeds_limit(texts.len(), max_entries, stored.len()) { max_entries } else { texts.len() };
+    check_text_list(field, texts.iter(), allowed, max_bytes)
+}
+
 /// Checks a user or group name. Leading and trailing spaces are rejected, because they would make different names
 /// look alike.
 pub fn check_name(field: &'static str, name: &str) -> Result<(), Invalid> {

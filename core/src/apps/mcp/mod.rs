@@ -8,7 +8,7 @@
 use crate::config::{MAX_MCP_CLIENT_ENTRIES, MAX_MCP_RESOURCE_BYTES, MAX_MCP_SCOPE_BYTES, MAX_MCP_SERVERS};
 use crate::oauth::is_reserved_scope;
 use crate::request::{Change, Context, Refusal, Revocation};
-use crate::state::text::{check_https_url, check_redirect_uri};
+use crate::state::text::{check_https_url, check_redirect_uri, exceeds_limit};
 use crate::state::{Client, McpServerMark, View, canonical_mcp_resource};
 
 /// The JSON names of this protocol's profile fields, including any OAuth fields that it also uses.
@@ -34,15 +34,19 @@ pub(super) fn prepare_app(
     if let Some((other, _)) = view.mcp_servers_at(&resource).first().filter(|_| is_new_url) {
         return Err(Refusal::invalid("mcp_resource", format!("the MCP server {other} already has this URL")));
     }
-    check_scopes(&client)?;
+    check_scopes(&client, stored)?;
     let mut client = Client {
         mcp_resource: Some(resource),
         mcp_clients: client
             .mcp_clients
             .as_deref()
-            .map(|list| normalize_client_list("mcp_clients", list))
+            .map(|list| normalize_client_list("mcp_clients", list, stored.and_then(|app| app.mcp_clients.as_deref())))
             .transpose()?,
-        mcp_blocked_clients: normalize_client_list("mcp_blocked_clients", &client.mcp_blocked_clients)?,
+        mcp_blocked_clients: normalize_client_list(
+            "mcp_blocked_clients",
+            &client.mcp_blocked_clients,
+            stored.map(|app| &app.mcp_blocked_clients[..]),
+        )?,
         ..client
     };
     let Some(stored) = stored else {
@@ -83,13 +87,14 @@ fn validate_resource_url(view: &View, url: &str) -> Result<String, Refusal> {
     Ok(url)
 }
 
-fn check_scopes(client: &Client) -> Result<(), Refusal> {
+fn check_scopes(client: &Client, stored: Option<&Client>) -> Result<(), Refusal> {
     if let Some(name) = client.scopes.iter().find(|name| is_reserved_scope(name)) {
         let problem = format!("the scope {name} is reserved: list only the MCP server's own scopes");
         return Err(Refusal::invalid("scope", problem));
     }
     // Each name is counted with a separating space, which the last one lacks.
-    if client.scopes.iter().map(|name| name.len() + 1).sum::<usize>() > MAX_MCP_SCOPE_BYTES + 1 {
+    let bytes = |app: &Client| app.scopes.iter().map(|name| name.len() + 1).sum::<usize>();
+    if exceeds_limit(bytes(client), MAX_MCP_SCOPE_BYTES + 1, stored.map_or(0, bytes)) {
         let problem = format!("an MCP server's scopes must not exceed {MAX_MCP_SCOPE_BYTES} bytes in total");
         return Err(Refusal::invalid("scope", problem));
     }
@@ -97,8 +102,12 @@ fn check_scopes(client: &Client) -> Result<(), Refusal> {
 }
 
 /// Validates the entries of a client list, and converts hosts to lower case.
-fn normalize_client_list(field: &'static str, entries: &[String]) -> Result<Vec<String>, Refusal> {
-    if entries.len() > MAX_MCP_CLIENT_ENTRIES {
+fn normalize_client_list(
+    field: &'static str,
+    entries: &[String],
+    stored: Option<&[String]>,
+) -> Result<Vec<String>, Refusal> {
+    if exceeds_limit(entries.len(), MAX_MCP_CLIENT_ENTRIES, stored.map_or(0, <[String]>::len)) {
         return Err(Refusal::invalid(field, format!("must contain at most {MAX_MCP_CLIENT_ENTRIES} entries")));
     }
     let normalize = |entry: &String| {

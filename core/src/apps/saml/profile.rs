@@ -9,7 +9,7 @@ use crate::compact::CollectTree;
 use crate::config::{MAX_SAML_ACS_URLS, MAX_SAML_ATTRIBUTES, MAX_SAML_REQUESTED_ATTRIBUTES};
 use crate::fault::Invalid;
 use crate::request::{Change, Context, Refusal};
-use crate::state::text::{MAX_URI_BYTES, check_redirect_uri, check_text, check_text_list};
+use crate::state::text::{MAX_URI_BYTES, check_edited_list, check_redirect_uri, check_text};
 use crate::state::{AppCertificates, Capability, Client, CollectionValue, TOKEN_CLAIMS, View};
 
 /// The JSON names of this protocol's profile fields, including any OAuth fields that it also uses.
@@ -36,24 +36,27 @@ pub(in crate::apps) fn prepare_app(
         let problem = "must be the service provider's entity ID, without leading or trailing spaces";
         return Err(Refusal::invalid("saml_entity_id", problem));
     }
-    check_acs_urls(&client.saml_acs_urls)?;
+    let none = Client::default();
+    let stored = known.unwrap_or(&none);
+    check_acs_urls(&client.saml_acs_urls, &stored.saml_acs_urls)?;
     if let Some(known) = known.filter(|known| known.saml_acs_indexes == client.saml_acs_indexes) {
         client.saml_acs_indexes = carried_over_indexes(known, &client.saml_acs_urls);
     }
     check_indexes(&client)?;
     check_name_id(on.state, &client, known)?;
-    for (field, names) in [
-        ("saml_required_attributes", &client.saml_required_attributes),
-        ("saml_optional_attributes", &client.saml_optional_attributes),
+    for (field, names, stored) in [
+        ("saml_required_attributes", &client.saml_required_attributes, &stored.saml_required_attributes),
+        ("saml_optional_attributes", &client.saml_optional_attributes, &stored.saml_optional_attributes),
     ] {
-        check_text_list(field, names.iter(), MAX_SAML_REQUESTED_ATTRIBUTES, MAX_URI_BYTES)?;
+        check_edited_list(field, names, stored, MAX_SAML_REQUESTED_ATTRIBUTES, MAX_URI_BYTES)?;
     }
     // The result is stored, so that administrators can edit it, and older builds send the same attributes.
     if client.saml_attributes.is_none() {
         client.saml_attributes = derived_attributes(&client);
     }
     if let Some(attributes) = &client.saml_attributes {
-        check_text_list("saml_attributes", attributes.iter(), MAX_SAML_ATTRIBUTES, MAX_URI_BYTES)?;
+        let stored = stored.saml_attributes.as_deref().unwrap_or_default();
+        check_edited_list("saml_attributes", attributes, stored, MAX_SAML_ATTRIBUTES, MAX_URI_BYTES)?;
         claims::check_mapping(attributes)?;
     }
     Ok((client, Vec::new()))
@@ -95,9 +98,9 @@ fn check_name_id(view: &View, client: &Client, known: Option<&Client>) -> Result
     }
 }
 
-fn check_acs_urls(urls: &[String]) -> Result<(), Invalid> {
+fn check_acs_urls(urls: &[String], stored: &[String]) -> Result<(), Invalid> {
     let field = "saml_acs_urls";
-    check_text_list(field, urls.iter(), MAX_SAML_ACS_URLS, MAX_URI_BYTES)?;
+    check_edited_list(field, urls, stored, MAX_SAML_ACS_URLS, MAX_URI_BYTES)?;
     if urls.is_empty() || !urls.iter().all(|url| url.starts_with("https://") || url.starts_with("http://")) {
         return Err(Invalid::new(field, "must list the app's assertion consumer service URLs, with https or http"));
     }

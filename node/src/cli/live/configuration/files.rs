@@ -50,10 +50,16 @@ const KEY_SYNONYMS: [(&str, &str); 5] = [
     ("deny", "denied"),
 ];
 /// Keys that commands or other formats have and the files do not, each with the kind of object and the remedy.
-const UNSUPPORTED_KEYS: [(&str, &str, &str); 6] = [
+const UNSUPPORTED_KEYS: [(&str, &str, &str); 7] = [
     ("app", "client_id", "the client ID is the table's name, as in [apps.CLIENT_ID]"),
     ("app", "disabled", "to admit no users, set for = []"),
     ("app", "enabled", "to admit no users, set for = []"),
+    (
+        "app",
+        "suspended",
+        "the app was exported while conflicting edits had suspended it, so its fields are incomplete: choose a \
+         version in the console, and export it again",
+    ),
     ("user", "enabled", "to block sign-in, set disabled = true"),
     ("user", "username", "the username is the table's name, as in [users.NAME]"),
     ("group", "members", "list the group in the key groups of each member"),
