@@ -32,8 +32,10 @@ pub const MAX_PART_CELLS: usize = 4096;
 pub const MAX_PART_BYTES: usize = 256 << 10;
 /// Encoded bytes of one value.
 pub const MAX_VALUE_BYTES: usize = 64 << 10;
-/// Bytes of one cell id.
+/// Bytes of a name that identifies an object, such as a scope or a node.
 pub const MAX_ID_BYTES: usize = 256;
+/// Bytes of one cell's ID, which may consist of several names.
+pub const MAX_CELL_ID_BYTES: usize = 2048;
 /// The most public paths of a forward auth app.
 pub const MAX_PUBLIC_PATHS: usize = 24;
 /// Bytes of one public path.
@@ -44,8 +46,6 @@ pub const MAX_BYPASS_ENTRIES: usize = 32;
 pub const MAX_BYPASS_ENTRY_BYTES: usize = 1024;
 /// Bytes of a node's address.
 pub const MAX_ADDRESS_BYTES: usize = 1024;
-/// Cells of one delta in all parts together, as a receiver stages them.
-pub const MAX_STAGED_CELLS: usize = 4 << 20;
 /// Expiring entries in one frame.
 pub const MAX_ARRIVALS_PER_FRAME: usize = 2048;
 /// The most peers that a node gossips with.
@@ -92,8 +92,11 @@ pub const MAX_FORMER_INCARNATIONS: usize = 8;
 pub const RECORD_LEASE: Duration = Duration::from_secs(6 * 3600);
 /// A node signs its record again when the record reaches this age.
 pub const RECORD_RENEWAL: Duration = Duration::from_secs(3600);
-/// The most wrapping keys that a cluster uses at one time.
-pub const MAX_WRAPPING_KEYS: usize = 16;
+/// The number of wrapping keys at which a rotation is refused. An old key lasts 30 days, so this allows two rotations a
+/// day. Concurrent rotations can exceed it, and nodes then use all keys.
+pub const MAX_WRAPPING_KEYS: usize = 64;
+/// The most apps that a session's own entry lists. Further apps are found through the user's records in each app.
+pub const MAX_SESSION_CLIENTS: usize = 64;
 /// The most callers that may wait in the ledger for the disk; further callers are answered "busy".
 pub const MAX_WAITING: usize = 16_384;
 /// Cutoffs are remembered this long. No session or token that a cutoff ends lives longer.

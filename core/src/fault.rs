@@ -48,7 +48,7 @@ impl Invalid {
 pub enum Reject {
     /// The frame does not parse: it is truncated, not DER, not in our CMS profile, or its content does not decode.
     Malformed,
-    /// The frame is larger than [`crate::config::MAX_FRAME_BYTES`], or its delta has too many cells.
+    /// The frame is larger than [`crate::config::MAX_FRAME_BYTES`].
     Oversized,
     /// No pinned peer has the signer's key.
     UnknownSender,

@@ -2,8 +2,7 @@
 //! deltas, and deltas that must be refused.
 
 use symbolon_core::crdt::{
-    Cell, Delta, DeltaFault, Hlc, HybridClock, MAX_SEQ, MAX_SIBLINGS, NodeId, Op, StoreLoader, VersionVector,
-    earliest, latest,
+    Cell, Delta, DeltaFault, Hlc, HybridClock, MAX_SEQ, NodeId, Op, StoreLoader, VersionVector, earliest, latest,
 };
 use symbolon_core::time::Wall;
 
@@ -161,12 +160,6 @@ fn invalid_delta_is_rejected_atomically() {
     assert_eq!(Cell::from_ops(vec![op(1, 0, None)]), Err(SequenceOutOfRange));
     assert_eq!(Cell::from_ops(vec![op(1, MAX_SEQ + 1, None)]), Err(SequenceOutOfRange));
     assert_eq!(Cell::from_ops(vec![op(1, 1, None), op(1, 2, Some(1))]), Err(RepeatedReplica));
-    let crowd = |count: usize| {
-        let author = |at: usize| symbolon_core::crdt::ReplicaId { node: NodeId([9; 16]), ..replica(9, at as u64) };
-        Cell::from_ops((0..count).map(|at| Op { dot: author(at).dot(1), ..op(1, 1, Some(1)) }).collect())
-    };
-    assert!(crowd(MAX_SIBLINGS).is_ok());
-    assert_eq!(crowd(MAX_SIBLINGS + 1), Err(TooManySiblings));
 
     let vector: VersionVector = [(replica(1, 1), 3)].into_iter().collect();
     let beyond: VersionVector = [(replica(1, 1), 4)].into_iter().collect();

@@ -50,6 +50,8 @@ mod invitations;
 mod issuer_mismatch;
 mod keys_signing;
 mod ldap;
+mod limits_merges;
+mod limits_replication;
 mod link_handshake;
 mod login_app_passwords;
 mod login_browser;

@@ -1,12 +1,17 @@
 //! An app receives a logout token for each recorded session when its user loses access, however old the session is.
 
+use std::collections::BTreeSet;
+
 use serde_json::Value;
 use symbolon_core::admin::{DeleteUser, EndSessions, OffboardUser, SetDenial, SetDisabled, SetMembership};
+use symbolon_core::config::MAX_SESSION_CLIENTS;
 use symbolon_core::crdt::Entry;
 use symbolon_core::oauth::{AppLogoutSchedule, Authorize, RevokeConsent, SendAppLogout, SendLogoutTokens};
 use symbolon_core::request::{Change, Question, Work, WorkResult};
 use symbolon_core::state::LogoutState::{Confirmed, Failed, Open, Retrying};
-use symbolon_core::state::{AppRule, AppSessions, EntryId, Group, LogoutState, MAX_APP_SESSIONS, MAX_ENTRY_BYTES};
+use symbolon_core::state::{
+    AppRule, AppSessions, Client, EntryId, Group, LogoutState, MAX_APP_SESSIONS, MAX_ENTRY_BYTES,
+};
 
 use crate::oauth_fixture::claims;
 use crate::oauth_fixture::flow::Flow;
@@ -49,7 +54,12 @@ impl Node {
     }
 
     fn authorization(&self) -> Vec<Change> {
-        let request = Authorize::new(&self.flow.query(""), Some(self.flow.cookie.clone().into()));
+        self.authorization_for("web")
+    }
+
+    fn authorization_for(&self, app: &str) -> Vec<Change> {
+        let query = self.flow.query("").replace("client_id=web", &format!("client_id={app}"));
+        let request = Authorize::new(&query, Some(self.flow.cookie.clone().into()));
         self.flow.world.run(&request, |work| panic!("{work:?}")).1
     }
 
@@ -248,4 +258,48 @@ fn record_keeps_the_latest_sessions_in_any_order_of_merges_and_expires() {
 
     node.wait_s(373 * DAY_S);
     assert!(node.states().is_empty());
+}
+
+#[test]
+fn sign_out_reaches_every_app_of_a_session_with_more_than_its_entry_lists() {
+    for is_concurrent in [false, true] {
+        let mut node = Node::new();
+        let template = node.flow.world.view.get::<Client>("web").expect("registered").clone();
+        let apps = Vec::from_iter((0..MAX_SESSION_CLIENTS + 3).map(|number| format!("{number:0120}")));
+        apps.iter().for_each(|app| node.flow.world.register(app, template.clone()));
+        // Another session uses an app that must get no token.
+        node.open_app();
+        node.flow.cookie = Flow::sign_in(&node.flow.world);
+        let session = node.flow.session();
+
+        let mut on_other_nodes = Vec::new();
+        for app in &apps {
+            let changes = node.authorization_for(app);
+            if is_concurrent { on_other_nodes.extend(changes) } else { node.flow.apply(changes) }
+        }
+        node.flow.apply(on_other_nodes);
+        // Later sessions displace this one from the record of the last app.
+        for _ in 0..MAX_APP_SESSIONS {
+            node.flow.cookie = Flow::sign_in(&node.flow.world);
+            node.flow.apply(node.authorization_for(apps.last().expect("an app")));
+        }
+        assert!(node.flow.world.view.pending_logouts().is_empty());
+
+        node.flow.world.view.entries.insert(session.expires, EntryId::session(session.sid), Default::default());
+        let failing = &apps[MAX_SESSION_CLIENTS];
+        let mut send = |confirms: &dyn Fn(&String) -> bool| {
+            let mut sent = BTreeSet::new();
+            let (is_done, changes) = node.flow.world.run(&SendLogoutTokens { sid: session.sid }, |work| {
+                let Work::Tell { app, .. } = work else { panic!("only tokens are sent") };
+                sent.insert(app.clone());
+                WorkResult::Told { heard: confirms(&app), app }
+            });
+            node.flow.apply(changes);
+            assert_eq!(node.flow.world.view.pending_logouts().is_empty(), is_done);
+            Vec::from_iter(sent)
+        };
+        assert_eq!(send(&|app| app != failing), apps);
+        assert_eq!(send(&|_| true), [failing.clone()]);
+        assert!(send(&|_| true).is_empty());
+    }
 }

@@ -7,7 +7,6 @@ use std::time::Duration;
 use symbolon_core::admin::SetWrappingKey;
 use symbolon_core::config::{
     FRAME_WINDOW, MAX_ARRIVALS_PER_FRAME, MAX_FRAME_BYTES, MAX_FRAMES_OF_PEER, MAX_RECORDS_PER_FRAME,
-    MAX_STAGED_CELLS,
 };
 use symbolon_core::crdt::{Cell, Dot, Hlc, Incarnation, Op};
 use symbolon_core::envelope::{Packet, Purpose};
@@ -326,20 +325,6 @@ fn parts_of_one_delta_must_agree() {
     let mut more = Message { number: 1 << 42, ..message_claiming_seq(&cluster, stored + 2) };
     more.part = Some(part(1, true, Vec::new()));
     assert_message_refused(&mut cluster, more, Reject::Forged);
-}
-
-#[test]
-fn staged_delta_size_is_limited() {
-    const { assert!(MAX_STAGED_CELLS >= 1_000_000, "a store of a million cells fits into one delta") };
-    let mut staging = symbolon_core::gossip::IncomingDelta::with_max_cells(3);
-    let vector = symbolon_core::crdt::VersionVector::new();
-    let cluster = Cluster::unpinned(2);
-    let two = |index| {
-        let cells = (1..=2).map(|seq| cell(&cluster, seq, Hlc(1))).collect();
-        message::DeltaPart { cells, ..part(index, false, Vec::new()) }
-    };
-    assert!(staging.stage_part(&vector, two(0), Default::default()).is_ok());
-    assert_eq!(staging.stage_part(&vector, two(1), Default::default()), Err(Reject::Oversized));
 }
 
 #[test]

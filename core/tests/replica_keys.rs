@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use symbolon_core::admin::{PinPeer, RotateSigningKey, SetWrappingKey, WithdrawSigningKey};
-use symbolon_core::config::{MAX_PEERS, MAX_TOKEN_KEYS, MAX_WRAPPING_KEYS};
+use symbolon_core::config::{MAX_PEERS, MAX_TOKEN_KEYS};
 use symbolon_core::crypto::Secret32;
 use symbolon_core::gossip::PUSH_PEERS;
 use symbolon_core::state::KeyStage;
@@ -87,16 +87,14 @@ fn a_record_never_names_more_keys_than_peers_read() {
 }
 
 #[test]
-fn wrapping_keys_are_shared_and_limited() {
+fn nodes_encrypt_with_the_newest_wrapping_key() {
     let mut cluster = Cluster::with_nodes(2);
-    for n in 0..MAX_WRAPPING_KEYS + 3 {
-        cluster.ask(0, SetWrappingKey { key: Secret32::new([n as u8 + 1; 32]) }).expect("it can");
+    for n in 0..3 {
+        cluster.ask(0, SetWrappingKey { key: Secret32::new([n + 1; 32]) }).expect("it can");
         cluster.run_ms(3_000);
     }
     cluster.run_ms(5_000);
-    let sealing: Vec<_> = cluster.nodes.iter().map(|node| node.view.wrapping.sealing().expect("held").id).collect();
-    assert_eq!(sealing[0], sealing[1], "both seal under the newest key");
-    assert!(cluster.nodes.iter().all(|node| node.view.wrapping.keys.len() == MAX_WRAPPING_KEYS));
+    assert!(cluster.nodes.iter().all(|node| *node.view.wrapping.sealing().expect("held").secret == [3; 32]));
     cluster.assert_converged();
 }
 

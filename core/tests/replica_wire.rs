@@ -149,6 +149,7 @@ fn full_message() -> Message {
         kinds: 0b1110,
         expiring: Digest([7; 16]),
         purge_mark: Wall(10),
+        epoch_range: None,
         epochs: Some(vec![((2, Epoch(11)), Digest([8; 16]))]),
         answers: Some([9; 16]),
         ..Message::default()

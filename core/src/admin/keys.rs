@@ -2,7 +2,7 @@
 
 use crate::crypto::Secret32;
 use crate::request::{Change, Context, Decision, DecisionResult, Refusal};
-use crate::state::{WriteKind, status};
+use crate::state::{WrappingKeyId, WriteKind, status};
 
 /// Publishes a new signing key of this node. The key starts to sign once peers and JWKS caches have it; then the
 /// current one retires.
@@ -63,7 +63,16 @@ impl Decision for SetWrappingKey {
 
     const NAME: &'static str = "set_wrapping_key";
 
-    fn judge(&self, _: &Context<'_>) -> DecisionResult {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+        let max = on.state.config.gossip.thresholds.wrapping_keys;
+        let ids = Vec::from_iter(on.state.wrapping_keys().map(|(id, _)| id));
+        if ids.len() >= max && !ids.contains(&WrappingKeyId::of(&self.key)) {
+            let problem = format!(
+                "at most {max} wrapping keys can be in use: wait until the oldest is dropped, 30 days after it was \
+                 replaced"
+            );
+            return Err(Refusal::invalid("key", problem).into());
+        }
         Ok(((), vec![Change::AddWrappingKey(self.key.clone())]))
     }
 }

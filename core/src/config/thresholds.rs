@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
-use super::{MAX_FRAMES_OF_PEER, MAX_INCARNATIONS, OPEN_INCARNATIONS};
+use super::{
+    MAX_FRAMES_OF_PEER, MAX_INCARNATIONS, MAX_PART_BYTES, MAX_SESSION_CLIENTS, MAX_WRAPPING_KEYS, OPEN_INCARNATIONS,
+};
 
-/// Thresholds that have no option in a node's configuration file. Each is a local decision, so members need not agree
-/// on them. Simulations lower them to reach the same code with little data and time.
+/// Thresholds that have no option in a node's configuration file. Members need not agree on them, unless a
+/// field says so. Simulations lower them to reach the same code with little data and time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Thresholds {
@@ -25,6 +27,18 @@ pub struct Thresholds {
     pub tombstone_batch: usize,
     /// A deletion marker stays at least this long, for a member that has just joined through another node.
     pub deletion_marker_ttl: Duration,
+    /// A cell with more bytes than this is sent in several parts, so that no number of siblings exceeds a frame.
+    pub cell_bytes: usize,
+    /// The most signed marks in one part of a delta. At least 1.
+    pub part_marks: usize,
+    /// The most digests of epochs in one message. At least 1.
+    pub epoch_digests: usize,
+    /// The number of wrapping keys at which a rotation is refused, and the most that a node's record names. From 1 to
+    /// [`MAX_WRAPPING_KEYS`], and the same on all members.
+    pub wrapping_keys: usize,
+    /// The number of apps at which a session's entry is full. From 1 to [`MAX_SESSION_CLIENTS`], and the same on all
+    /// members.
+    pub session_apps: usize,
 }
 
 impl Thresholds {
@@ -37,6 +51,11 @@ impl Thresholds {
         incarnations: MAX_INCARNATIONS,
         tombstone_batch: 2000,
         deletion_marker_ttl: Duration::from_secs(3600),
+        cell_bytes: MAX_PART_BYTES / 2,
+        part_marks: 1024,
+        epoch_digests: 8192,
+        wrapping_keys: MAX_WRAPPING_KEYS,
+        session_apps: MAX_SESSION_CLIENTS,
     };
 
     /// The number of incarnations that stay open when a node closes its older ones.

@@ -14,10 +14,6 @@ use super::vector::VersionVector;
 use crate::mutants::mutate;
 use crate::time::Wall;
 
-/// The most live siblings that a received cell may hold. An honest cell has one for each replica that wrote the key
-/// without seeing the others' writes.
-pub const MAX_SIBLINGS: usize = 1024;
-
 /// The latest op of one replica on one key.
 ///
 /// Each write of a replica replaces its own earlier value. So a sibling is always the latest op of its author, and
@@ -105,9 +101,6 @@ impl<V: Clone> Cell<V> {
         }
         if ops.iter().any(|op| op.dot.seq == 0 || op.dot.seq > MAX_SEQ) {
             return Err(DeltaFault::SequenceOutOfRange);
-        }
-        if ops.iter().filter(|op| op.value.is_some()).count() > MAX_SIBLINGS {
-            return Err(DeltaFault::TooManySiblings);
         }
         ops.sort_by_key(|op| op.dot.replica);
         if ops.windows(2).any(|pair| pair[0].dot.replica == pair[1].dot.replica) {

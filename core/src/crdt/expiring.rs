@@ -35,6 +35,22 @@ pub trait Entry: Ord + Clone + Fingerprint {
 
     /// The approximate size of the entry in a message, in bytes.
     fn size(&self, value: &Self::Value) -> usize;
+
+    /// How a value relates to the size that peers accept.
+    fn fit(&self, _value: &Self::Value) -> EntryFit {
+        EntryFit::WithinLimit
+    }
+}
+
+/// How an entry's value relates to the size that peers accept.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum EntryFit {
+    /// The normal case.
+    WithinLimit,
+    /// A join exceeded the limit, and was replaced by a stricter value, which replicates.
+    Saturated,
+    /// Peers would refuse the value. It applies on this replica, but is part of no message and no digest.
+    Withheld,
 }
 
 /// All expiries within one [`EPOCH_MS`].
@@ -56,6 +72,8 @@ pub struct ExpiringMap<T: Entry> {
     entries: OrdMap<T, (Wall, T::Value)>,
     epochs: OrdMap<Span, ExpiryBucket<T>>,
     arrivals: OrdMap<u64, T>,
+    /// The entries that are saturated or withheld.
+    over_limit: OrdSet<T>,
     next_arrival: u64,
     purge_mark: Wall,
 }
@@ -102,6 +120,7 @@ impl<T: Entry> ExpiringMap<T> {
             entries: OrdMap::new(),
             epochs: OrdMap::new(),
             arrivals: OrdMap::new(),
+            over_limit: OrdSet::new(),
             next_arrival: 0,
             purge_mark: mark,
         }
@@ -126,6 +145,15 @@ impl<T: Entry> ExpiringMap<T> {
             }
             None => (expiry, value),
         };
+        let fit = key.fit(&value);
+        if fit != EntryFit::WithinLimit {
+            self.over_limit.insert(key.clone());
+        }
+        if fit == EntryFit::Withheld {
+            self.entries.insert(key, (expiry, value));
+            return true;
+        }
+
         let bucket = self.epochs.entry((key.kind(), Epoch::containing(expiry))).or_default();
         bucket.sum.add(HashSum::hash_item(&KeyValue(&key, &value), expiry.0));
         bucket.items.insert((expiry, key.clone()));
@@ -210,7 +238,17 @@ impl<T: Entry> ExpiringMap<T> {
         self.entries.is_empty()
     }
 
-    /// All entries, by kind and then by expiry.
+    /// The entries that are saturated or withheld.
+    pub fn over_limit(&self) -> impl Iterator<Item = (&T, EntryFit)> + '_ {
+        self.over_limit.iter().filter_map(|key| Some((key, key.fit(self.get(key)?))))
+    }
+
+    /// The entry's expiry and value, if it is present and not withheld.
+    pub fn replicated(&self, key: &T) -> Option<&(Wall, T::Value)> {
+        self.entries.get(key).filter(|(_, value)| key.fit(value) != EntryFit::Withheld)
+    }
+
+    /// All entries that replicate, by kind and then by expiry.
     pub fn iter(&self) -> impl Iterator<Item = (Wall, &T, &T::Value)> + '_ {
         self.epochs.values().flat_map(|bucket| self.bucket_items(bucket))
     }
@@ -222,7 +260,9 @@ impl<T: Entry> ExpiringMap<T> {
             mutate!(RevocationPurgedEarly, self.purge_mark, { Wall(self.purge_mark.0.saturating_add(EPOCH_MS)) });
         let due =
             self.epochs.iter().filter(|((_, epoch), _)| epoch.start() <= last).flat_map(|(_, bucket)| &bucket.items);
-        let expired: Vec<T> = due.filter(|(expiry, _)| *expiry <= last).map(|(_, key)| key.clone()).collect();
+        let mut expired: Vec<T> = due.filter(|(expiry, _)| *expiry <= last).map(|(_, key)| key.clone()).collect();
+        let withheld = self.over_limit().filter(|(_, fit)| *fit == EntryFit::Withheld).map(|(key, _)| key);
+        expired.extend(withheld.filter(|key| self.expiry(key).is_some_and(|expiry| expiry <= last)).cloned());
         expired.iter().for_each(|key| self.remove_existing(key));
         expired
     }
@@ -230,6 +270,10 @@ impl<T: Entry> ExpiringMap<T> {
     /// Removes an existing entry from everything except the log of arrivals.
     fn remove_existing(&mut self, key: &T) {
         let (expiry, value) = self.entries.remove(key).expect("callers looked whether it is held");
+        if self.over_limit.remove(key).is_some() && key.fit(&value) == EntryFit::Withheld {
+            return;
+        }
+
         let span = (key.kind(), Epoch::containing(expiry));
         let bucket = self.epochs.get_mut(&span).expect("every held entry is in the bucket of its expiry");
         bucket.sum.subtract(HashSum::hash_item(&KeyValue(key, &value), expiry.0));
@@ -260,7 +304,7 @@ impl<T: Entry> ExpiringMap<T> {
             }
             next = ArrivalCursor(at + 1);
             // The log still lists entries that were removed or purged.
-            if let Some((expiry, value)) = self.entries.get(key) {
+            if let Some((expiry, value)) = self.replicated(key) {
                 bytes += key.size(value);
                 items.push((*expiry, key.clone(), value.clone()));
             }

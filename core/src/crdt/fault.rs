@@ -11,8 +11,6 @@ pub enum DeltaFault {
     RepeatedReplica,
     /// A sequence number is 0 or greater than [`MAX_SEQ`](super::MAX_SEQ).
     SequenceOutOfRange,
-    /// A cell has more than [`MAX_SIBLINGS`](super::MAX_SIBLINGS) live siblings.
-    TooManySiblings,
     /// The context of a cell names ops that the delta's vector does not cover.
     ContextBeyondVector,
     /// The GC floor names ops that the delta's vector does not cover.
@@ -30,7 +28,6 @@ impl DeltaFault {
             DeltaFault::EmptyContext => "empty_context",
             DeltaFault::RepeatedReplica => "repeated_replica",
             DeltaFault::SequenceOutOfRange => "sequence_out_of_range",
-            DeltaFault::TooManySiblings => "too_many_siblings",
             DeltaFault::ContextBeyondVector => "context_beyond_vector",
             DeltaFault::GcFloorBeyondVector => "gc_floor_beyond_vector",
             DeltaFault::RepeatedKey => "repeated_key",

@@ -17,14 +17,15 @@ mod load;
 mod store;
 mod vector;
 
-pub use cell::{Cell, MAX_SIBLINGS, Op, Sibling, earliest, latest};
+pub use cell::{Cell, Op, Sibling, earliest, latest};
 pub use clock::{Hlc, HybridClock};
 pub(crate) use compact_map::CompactMap;
 pub use delta::{Changes, CutPart, Delta, DeltaCut};
 pub use digest::{BUCKETS, Digest, Fingerprint};
 pub use dot::{Dot, Incarnation, MAX_SEQ, NodeId, NodeIdError, ReplicaId};
 pub use expiring::{
-    ArrivalCursor, EPOCH_MS, Entry, Epoch, ExpiringMap, MAX_ARRIVAL_BYTES, MAX_ARRIVALS, MAX_ARRIVALS_AT_ONCE, Span,
+    ArrivalCursor, EPOCH_MS, Entry, EntryFit, Epoch, ExpiringMap, MAX_ARRIVAL_BYTES, MAX_ARRIVALS,
+    MAX_ARRIVALS_AT_ONCE, Span,
 };
 pub use fault::DeltaFault;
 pub use load::{DigestBuilder, StoreLoader};

@@ -7,20 +7,21 @@
 use imbl::OrdMap;
 
 use super::delta::OutgoingDelta;
+use super::epochs::ALL_SPANS;
 use super::peer::{Peer, REMEMBERED_VECTORS};
-use crate::config::{
-    MAX_ARRIVALS_PER_FRAME, MAX_FORMER_INCARNATIONS, MAX_PART_CELLS, MAX_PEERS, MAX_RECORDS_PER_FRAME,
-};
+use crate::config::{MAX_ARRIVALS_PER_FRAME, MAX_FORMER_INCARNATIONS, MAX_PART_CELLS, MAX_RECORDS_PER_FRAME};
 use crate::crdt::{ArrivalCursor, Digest, Entry, MAX_ARRIVAL_BYTES, NodeId, ReplicaId, VersionVector};
 use crate::mutants::{Mutant, mutate, trigger};
 use crate::state::{EntryId, EntryKind, EntryValue, NodeRecord, View};
 use crate::time::{Tick, Wall};
 use crate::wire::mark::Mark;
-use crate::wire::message::{DeltaPart, Message, RawRecord, WireEntry};
+use crate::wire::message::{DeltaPart, MAX_RECORD_VERSIONS, Message, RawRecord, WireEntry};
 
 /// The most records in a frame that also carries the list of record versions, so that the records, the list and a part of a delta
 /// always fit into one frame.
 const MAX_RECORDS_WITH_LIST: usize = MAX_RECORDS_PER_FRAME / 2;
+/// The most bytes of records in a frame.
+const MAX_RECORD_BYTES_PER_FRAME: usize = 192 << 10;
 
 /// This replica's durable state, as the input to a gossip round.
 pub struct LocalState<'a> {
@@ -140,6 +141,7 @@ impl Peer {
         let listed = !record_versions.is_empty();
         let cells_out = part.as_ref().map_or(0, |part| part.cells.len() as u64);
         self.stats.cells_out += cells_out;
+        let epochs = self.compose_epochs(local);
         let message = Message {
             number,
             base,
@@ -161,14 +163,13 @@ impl Peer {
             kinds: local.kinds,
             expiring: local.expiring,
             purge_mark: local.view.entries.purge_mark(),
-            epochs: std::mem::take(&mut self.known.compare_epochs)
-                .then(|| local.view.entries.epoch_digests(|kind| local.kinds & EntryKind(kind).bit() != 0)),
+            epoch_range: epochs.as_ref().map(|page| page.range.clone()).filter(|range| *range != ALL_SPANS),
+            epochs: epochs.map(|page| page.digests),
             has_more_arrivals,
             audit_entries: self.compose_audit_entries(local),
             audit_stored: self.known.audit_stored,
             ..Message::default()
         };
-        self.known.epochs_sent |= message.epochs.is_some();
         let audit = message.audit_entries.last().map_or(0, |(number, _)| *number);
         (message, SentSummary { arrivals, since, records: sent, listed, audit, is_bulk: false })
     }
@@ -186,6 +187,11 @@ impl Peer {
         self.assume_records_delivered(sent.records);
     }
 
+    /// Makes the next messages smaller, because the last one could not be put into a frame.
+    pub(crate) fn record_unsendable_message(&mut self) {
+        self.known.window.shrink();
+    }
+
     /// Includes this node's record, which has its address, in every request until the peer sends a message.
     pub(crate) fn repeat_address(&mut self) {
         self.known.may_lack_address = true;
@@ -201,7 +207,7 @@ impl Peer {
                 self.known.records.retain(|known| known.0 != node || known.1 >= version);
             }
         }
-        if self.known.records.len() > MAX_PEERS * (1 + MAX_FORMER_INCARNATIONS) {
+        if self.known.records.len() > MAX_RECORD_VERSIONS {
             self.known.records.clear(); // The peer named more nodes than can exist, so ask for its list again.
         }
     }
@@ -353,6 +359,8 @@ impl Peer {
         let (own, others): (Vec<&NodeRecord>, Vec<_>) =
             current.chain(former).map(|record| &**record).partition(|record| record.node == self.node);
         let mut unsent: Vec<_> = own.into_iter().chain(others).collect();
+        let largest = unsent.iter().map(|record| record.raw.len()).max().unwrap_or_default();
+        let limit = limit.min(MAX_RECORD_BYTES_PER_FRAME / largest.max(1));
         if unsent.len() > limit {
             // The peer may reject some records permanently. Rotating the list keeps them from starving the others.
             let offset = self.next_record_offset % unsent.len();

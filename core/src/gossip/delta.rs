@@ -18,13 +18,13 @@ use std::time::Duration;
 
 use imbl::OrdMap;
 
-use crate::config::{MAX_PART_CELLS, MAX_STAGED_CELLS, Thresholds};
+use super::parts::DeltaParts;
+use crate::config::{MAX_PART_CELLS, Thresholds};
 use crate::crdt::{Cell, Delta, DeltaCut, Digest, ReplicaId, VersionVector};
 use crate::fault::Reject;
 use crate::mutants::mutate;
 use crate::state::{CellId, Value};
 use crate::time::Tick;
-use crate::wire::cell_size;
 use crate::wire::mark::Mark;
 use crate::wire::message;
 
@@ -62,13 +62,11 @@ pub struct OutgoingDelta {
     stall_timeout: Duration,
     /// Until this time, the peer is expected to request the next part itself.
     pulled_until: Option<Tick>,
-    /// The number of cells that no part has included yet.
-    unsent_cells: usize,
     /// The time of the last progress.
     last_progress: Tick,
     /// The peer's vector when the delta was cut. Ops beyond it need a signed mark.
     base: VersionVector,
-    cut: DeltaCut<CellId, Value>,
+    parts: DeltaParts,
 }
 
 impl OutgoingDelta {
@@ -91,28 +89,28 @@ impl OutgoingDelta {
                 > Thresholds::DEFAULT.large_delta_cells.min(part_cells.saturating_mul(LARGE_DELTA_PARTS)),
             stall_timeout: Thresholds::DEFAULT.delta_stall_timeout,
             pulled_until: None,
-            unsent_cells: cut.cell_count(),
             last_progress: now,
             base,
-            cut,
+            parts: DeltaParts::new(cut, &Thresholds::DEFAULT),
         }
     }
 
     /// Applies thresholds that may be lower than the defaults.
     pub(super) fn with_thresholds(mut self, thresholds: &Thresholds) -> OutgoingDelta {
-        self.is_large |= self.cut.cell_count() > thresholds.large_delta_cells;
+        self.is_large |= self.parts.cut.cell_count() > thresholds.large_delta_cells;
         self.stall_timeout = thresholds.delta_stall_timeout;
+        self.parts = DeltaParts::new(self.parts.cut, thresholds);
         self
     }
 
     /// The version vector of the view.
     pub fn vector(&self) -> &VersionVector {
-        self.cut.vector()
+        self.parts.cut.vector()
     }
 
     /// Returns true if every part was sent at least once.
     pub fn is_sent(&self) -> bool {
-        self.cut.is_finished() && self.next >= self.cut.parts_produced()
+        self.parts.ends_before(self.next)
     }
 
     pub(super) fn is_large(&self) -> bool {
@@ -122,7 +120,9 @@ impl OutgoingDelta {
     /// Whether this is a full sync or a large delta of which the peer has received some parts, the last one within
     /// `max_pause`.
     pub(super) fn is_bulk_transfer_under_way(&self, max_pause: Duration, now: Tick) -> bool {
-        (self.cut.is_full() || self.is_large) && self.acked_parts > 0 && now.since(self.last_progress) < max_pause
+        (self.parts.cut.is_full() || self.is_large)
+            && self.acked_parts > 0
+            && now.since(self.last_progress) < max_pause
     }
 
     /// Whether the parts travel only in replies. Both nodes open rounds, and each part would otherwise be sent in both.
@@ -156,8 +156,8 @@ impl OutgoingDelta {
     pub(super) fn is_mostly_redundant(&self, theirs: &VersionVector) -> bool {
         self.is_large()
             && !self.base.covers(theirs)
-            && theirs.covers(self.cut.floor())
-            && self.vector().count_ops_beyond(theirs) < self.unsent_cells as u64 / 2
+            && theirs.covers(self.parts.cut.floor())
+            && self.vector().count_ops_beyond(theirs) < self.parts.unsent_cells as u64 / 2
     }
 
     /// Whether a restart would repeat many cells, only to acknowledge a few operations of the peer's vector `theirs`.
@@ -165,7 +165,7 @@ impl OutgoingDelta {
     pub(super) fn outweighs_repeating(&self, theirs: &VersionVector, now: Tick) -> bool {
         let few = Thresholds::DEFAULT.large_delta_cells;
         self.is_pulled(now)
-            && self.cut.cell_count() - self.unsent_cells > few
+            && self.parts.cut.cell_count() - self.parts.unsent_cells > few
             && theirs.count_ops_beyond(self.vector()) <= few as u64
     }
 
@@ -176,31 +176,31 @@ impl OutgoingDelta {
         cells: usize,
         bytes: usize,
     ) -> Option<message::DeltaPart> {
-        let cells = cells.clamp(1, MAX_PART_CELLS);
-        let mut fresh = None;
-        while self.cut.parts_produced() <= self.next {
-            let part = self.cut.next_part(cells, cell_size, bytes)?;
-            self.unsent_cells = self.unsent_cells.saturating_sub(part.cells.len());
-            fresh = Some(part);
-        }
-        let part = fresh.or_else(|| self.cut.part(self.next))?;
-        // The floor and the signed marks apply to the whole delta, so only its first part carries them.
-        let first = self.next == 0;
-        let floor = if first && self.cut.is_full() { self.cut.floor().iter().collect() } else { Vec::new() };
-        let advanced = if first { self.cut.vector().changes_since(&self.base) } else { Vec::new() };
-        let marks = advanced.into_iter().map(|(replica, seq)| {
+        let index = self.next;
+        let mut cells = match self.parts.cells(index) {
+            Some(cells) => cells,
+            None => self.parts.extend(cells.clamp(1, MAX_PART_CELLS), bytes)?,
+        };
+        // Such a cell was emptied at startup, and no peer has ever accepted it.
+        cells.retain(|(key, _)| key.is_within_limit());
+        self.next += 1;
+
+        // The floor and the signed marks apply to the whole delta, so only its first parts carry them.
+        let cut = &self.parts.cut;
+        let floor = if index == 0 && cut.is_full() { cut.floor().iter().collect() } else { Vec::new() };
+        let range = self.parts.mark_range(index);
+        let advanced = cut.vector().changes_since(&self.base).into_iter().skip(range.start).take(range.len());
+        let marks = advanced.map(|(replica, seq)| {
             let mark = marks.get(&replica).filter(|mark| mark.seq >= seq);
             mark.cloned().expect("every vector entry has a mark that reaches as far")
         });
-        let index = self.next as u32;
-        self.next += 1;
         Some(message::DeltaPart {
-            index,
-            last: part.last,
-            full: self.cut.is_full(),
+            index: index as u32,
+            last: self.is_sent(),
+            full: cut.is_full(),
             floor,
             marks: marks.collect(),
-            cells: part.cells,
+            cells,
         })
     }
 
@@ -208,7 +208,7 @@ impl OutgoingDelta {
     pub fn resume(&mut self, next: u32, now: Tick) -> bool {
         let next = next as usize;
         // The index comes from the peer, which cannot have received a part that was never produced.
-        if next > self.cut.parts_produced() {
+        if next > self.parts.count() {
             return false;
         }
         let progress = next > self.acked_parts;
@@ -230,7 +230,7 @@ impl OutgoingDelta {
 
     /// The number of cells in a part that was lost, and may be too large for the link.
     pub fn too_large(&self) -> Option<usize> {
-        let cells = || self.cut.part(self.next).map(|part| part.cells.len());
+        let cells = || self.parts.cells(self.next).map(|cells| cells.len());
         if self.is_next_part_lost { cells().filter(|cells| *cells > SMALL_PART_CELLS) } else { None }
     }
 
@@ -261,7 +261,6 @@ pub struct IncomingDelta {
     full: bool,
     marks: Vec<Mark>,
     cells: Vec<(CellId, Cell<Value>)>,
-    max_cells: usize,
     thresholds: Thresholds,
 }
 
@@ -296,7 +295,6 @@ impl IncomingDelta {
             full: false,
             marks: Vec::new(),
             cells: Vec::new(),
-            max_cells: MAX_STAGED_CELLS,
             thresholds: Thresholds::DEFAULT,
         }
     }
@@ -305,16 +303,10 @@ impl IncomingDelta {
         IncomingDelta { thresholds: *thresholds, ..self }
     }
 
-    /// A staging area with a smaller limit on cells, for tests of that limit.
-    pub fn with_max_cells(max_cells: usize) -> IncomingDelta {
-        IncomingDelta { max_cells, ..IncomingDelta::new(0, VersionVector::new(), Tick::default()) }
-    }
-
     /// Stages a part, if it is the expected one.
     ///
     /// # Errors
-    /// [`Reject::Oversized`] if the delta grows beyond [`MAX_STAGED_CELLS`]; [`Reject::Forged`] if its parts
-    /// contradict each other.
+    /// [`Reject::Forged`] if the parts contradict each other.
     pub fn stage_part(
         &mut self,
         vector: &VersionVector,
@@ -333,12 +325,17 @@ impl IncomingDelta {
         if part.index == 0 {
             self.full = part.full;
             self.floor = part.floor.into_iter().collect();
-            self.marks = part.marks;
         } else if part.full != self.full {
             return Err(Reject::Forged);
         }
-        if self.cells.len() + part.cells.len() > self.max_cells {
-            return Err(Reject::Oversized);
+        self.marks.append(&mut part.marks);
+
+        // A cell that is too large for one part continues alone in the next.
+        if let ([(key, fragment)], Some((staged_key, staged))) = (&part.cells[..], self.cells.last_mut())
+            && key == staged_key
+        {
+            *staged = Cell::from_ops([staged.ops(), fragment.ops()].concat()).map_err(|_| Reject::Forged)?;
+            part.cells.clear();
         }
         if self.cells.len() + part.cells.len() > self.thresholds.large_delta_cells {
             self.large_since.get_or_insert(now);

@@ -66,6 +66,10 @@ pub(super) struct PeerKnowledge {
     pub compare_epochs: bool,
     /// True if our digests by epoch were sent and the peer's are not here yet.
     pub epochs_sent: bool,
+    /// The start of the next page of our digests by epoch, if some pages were sent.
+    pub next_epoch_page: Option<Span>,
+    /// The span up to which the peer's pages have matched, with the peer's and our digest of all entries at that time.
+    pub matched_epochs: Option<((Digest, Digest), Span)>,
     /// The last pair of digests, the peer's and ours, that differed only by entries that one side has purged. Such a
     /// pair needs no further comparison.
     pub reconciled_digests: Option<(Digest, Digest)>,

@@ -3,10 +3,11 @@
 use super::announcement::{Announcement, VectorAge};
 use super::compose::{LocalState, SentSummary, expiring_digest};
 use super::delta::{IncomingDelta, PartOutcome, ReceivedDelta};
+use super::epochs::{ALL_SPANS, EpochPage};
 use super::joint;
 use super::peer::{OpenRound, Peer, REMEMBERED_VECTORS};
 use crate::config::Thresholds;
-use crate::crdt::{Digest, Incarnation, MAX_ARRIVALS_AT_ONCE, Span, VersionVector};
+use crate::crdt::{Digest, Incarnation, MAX_ARRIVALS_AT_ONCE, VersionVector};
 use crate::fault::Reject;
 use crate::mutants::{Mutant, enforce, trigger};
 use crate::state::{Capability, EntryId, EntryKind, TimedAuditEntry, View};
@@ -70,7 +71,7 @@ pub struct PeerDigests {
     /// Its purge mark.
     purge_mark: Wall,
     /// The sender's digests by epoch, if it sent them.
-    epochs: Option<Vec<(Span, Digest)>>,
+    epochs: Option<EpochPage>,
     /// The redemptions of codes in a request. The reply counts toward their quorum.
     redemptions: Vec<WireEntry>,
     /// The number of the message's last audit entry, to acknowledge once it is durable.
@@ -93,7 +94,7 @@ impl Peer {
     /// Updates the peer's state from a message, and returns the data to merge.
     ///
     /// # Errors
-    /// [`Reject::Forged`] or [`Reject::Oversized`] if the message contradicts itself. What the message reported about
+    /// [`Reject::Forged`] if the message contradicts itself. What the message reported about
     /// the sender's own state is kept.
     pub fn receive(&mut self, incoming: IncomingMessage) -> Result<ReceivedData, Reject> {
         self.receive_with(incoming, &Thresholds::DEFAULT)
@@ -166,7 +167,9 @@ impl Peer {
             requests_resync: (message.resync || is_new_incarnation) && message.answers.is_none(),
             is_absent: message.is_absent,
             purge_mark: message.purge_mark,
-            epochs: message.epochs,
+            epochs: message
+                .epochs
+                .map(|digests| EpochPage { digests, range: message.epoch_range.unwrap_or(ALL_SPANS) }),
         };
         Ok(ReceivedData { complete, records: message.records, arrivals: message.arrivals, audit_entries, after })
     }
@@ -318,20 +321,18 @@ impl Peer {
             self.known.arrivals = entries.arrivals_end();
             self.known.arrivals_acked = self.known.arrivals;
             self.known.compare_epochs = false;
+            self.known.next_epoch_page = None;
             self.known.pending_epochs.clear();
         } else if let Some(theirs) = &comparison.epochs {
-            let differing = entries.differing_epochs(theirs, comparison.purge_mark, is_common);
-            self.known.reconciled_digests = differing.is_empty().then_some(pair);
-            let held = differing.into_iter().filter(|span| entries.epoch_items(*span).next().is_some());
-            self.known.pending_epochs = held.map(|span| (span, None)).collect();
-            // The peer needs our per-epoch digests to find what we lack, unless it is already replying to them.
-            self.known.compare_epochs = !std::mem::take(&mut self.known.epochs_sent);
+            let differing = entries.differing_epochs(&theirs.digests, comparison.purge_mark, is_common);
+            self.record_differing_epochs(local, &theirs.range, differing, pair);
         } else {
             // Entries that we have yet to send may explain the difference, so compare by epoch only after they are
             // sent.
             self.known.compare_epochs =
                 self.known.arrivals >= entries.arrivals_end() && self.known.reconciled_digests != Some(pair);
         }
+        self.known.compare_epochs |= self.known.next_epoch_page.is_some();
         pair.0 == pair.1 || self.known.reconciled_digests == Some(pair)
     }
 

@@ -154,20 +154,14 @@ impl CredentialEdit {
     }
 
     fn mark_exposed(self, record: &mut Exposure) {
-        let add = |list: &mut BTreeSet<String>, entry: String| {
-            list.insert(entry);
-            // Dropping an entry would mark it as safe, so a full list is replaced by one that matches everything.
-            if list.len() > Exposure::MAX_LISTED {
-                *list = [Exposure::WILDCARD.to_owned()].into();
-            }
-        };
         match self {
             CredentialEdit::Password => record.password = true,
             CredentialEdit::Factor => record.factors = true,
-            CredentialEdit::UpstreamLink(id) => add(&mut record.accounts, id),
+            CredentialEdit::UpstreamLink(id) => _ = record.accounts.insert(id),
             // Former addresses stay on record, because a merge or a configuration can bring them back.
-            CredentialEdit::EmailAddress(address) => add(&mut record.addresses, Exposure::address_hash(&address)),
+            CredentialEdit::EmailAddress(address) => _ = record.addresses.insert(Exposure::address_hash(&address)),
         }
+        *record = std::mem::take(record).bounded();
     }
 }
 

@@ -77,7 +77,7 @@ fn ended_sessions(view: &View, record: &AppSessions, now: Wall) -> Vec<[u8; 16]>
 /// Whether this node's data is current, and the end of the Symbolon session does not already send the token.
 fn may_send(view: &View, record: &AppSessions, sid: [u8; 16], now: Wall) -> bool {
     let is_duplicate = view.session_clients(sid).is_some_and(|clients| {
-        clients.apps.get(&record.app) == Some(&false) && view.has_pending_logout(sid, &clients)
+        view.has_pending_logout(sid, &clients) && view.unnotified_apps(sid, &clients).contains(&record.app)
     });
     view.may(Activity::Validate) && record.has_basis(view, now) && !is_duplicate
 }

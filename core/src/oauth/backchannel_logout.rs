@@ -11,7 +11,7 @@ use super::{app_logout, client_signing_alg, pairwise, signer_for};
 use crate::login::Session;
 use crate::mutants::{Mutant, enforce, mutate};
 use crate::request::{Change, Context, Outcome, Question, UrlSource, Work};
-use crate::state::{Client, CutoffSubject, SessionClients, Sub, View, status};
+use crate::state::{AppSessions, Client, CutoffSubject, EntryValue, SessionClients, Sub, View, status};
 use crate::time::Wall;
 
 /// A logout token expires after this time.
@@ -38,8 +38,9 @@ impl Question for SendLogoutTokens {
         else {
             return Outcome::answer(true);
         };
-        let (mut all_notified, mut changed) = (true, false);
-        for (app, is_notified) in clients.apps.iter_mut().filter(|(_, is_notified)| !**is_notified) {
+        let apps = on.state.unnotified_apps(self.sid, &clients);
+        let mut notified = Vec::new();
+        for app in &apps {
             let client = on.state.get::<Client>(app);
             let address = client.and_then(|client| client.backchannel_logout_uri.clone());
             let address = mutate!(VisitedAppUntold, address, { None });
@@ -56,14 +57,24 @@ impl Question for SendLogoutTokens {
                     },
                 },
             };
-            *is_notified = confirmed;
-            changed |= confirmed;
-            all_notified &= confirmed;
+            notified.extend(confirmed.then_some(app));
         }
+
         let expiry = on.state.entries.expiry(&SessionClients::entry_id(self.sid)).unwrap_or(on.now.wall);
-        let mut changes = Vec::from_iter(changed.then(|| store_session_clients(self.sid, &clients, expiry)));
-        changes.extend(clients.apps.keys().filter_map(|app| app_logout::record_logout(on, self.sid, &clients, app)));
-        Outcome::Done { answer: all_notified, changes }
+        let mut deliveries = Vec::new();
+        for app in &notified {
+            match clients.apps.get_mut(*app) {
+                Some(is_notified) => *is_notified = true,
+                None => {
+                    let entry = SessionClients::delivery_id(self.sid, app);
+                    deliveries.push(Change::Enter { entry, value: EntryValue::default(), expiry, owner: None });
+                }
+            }
+        }
+        let update = (!notified.is_empty()).then(|| store_session_clients(self.sid, &clients, expiry));
+        let records = apps.iter().filter_map(|app| app_logout::record_logout(on, self.sid, &clients, app));
+        let changes = update.into_iter().chain(deliveries).chain(records).collect();
+        Outcome::Done { answer: notified.len() == apps.len(), changes }
     }
 }
 
@@ -104,17 +115,23 @@ pub(super) fn track_for_logout(on: &Context<'_>, session: &Session, id: &str, cl
 }
 
 fn add_session_client(view: &View, session: &Session, id: &str) -> Option<Change> {
-    if view
-        .session_clients(session.sid)
-        .is_some_and(|clients| enforce(Mutant::SecondAppUntold, clients.apps.contains_key(id)))
-    {
+    let stored = view.session_clients(session.sid);
+    let is_full = stored.as_ref().is_some_and(|clients| view.is_session_entry_full(clients));
+    let is_in_app_record = || {
+        let record = view.app_sessions(AppSessions::entry_id(&session.user, session.sub, id));
+        record.is_some_and(|record| record.has_session(session.sid))
+    };
+    let is_known = |clients: &SessionClients| clients.apps.contains_key(id) || (is_full && is_in_app_record());
+    if stored.is_some_and(|clients| enforce(Mutant::SecondAppUntold, is_known(&clients))) {
         return None;
     }
+
+    // A full entry is written without the app, because the change also makes the audit log record this first use.
     let clients = SessionClients {
         user: session.user.clone(),
         sub: session.sub.0,
         known: session.known.to_text(),
-        apps: [(id.to_owned(), false)].into(),
+        apps: if is_full { [].into() } else { [(id.to_owned(), false)].into() },
     };
     Some(store_session_clients(session.sid, &clients, session.expires))
 }

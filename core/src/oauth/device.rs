@@ -21,7 +21,7 @@ use crate::login::Session;
 use crate::mutants::{Mutant, enforce};
 use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit};
 use crate::state::{
-    Client, CutoffSubject, DataKey, DeviceRequest, EntryId, EntryKind, MAX_ENTRY_BYTES, Scope, UserCode,
+    Client, CutoffSubject, DataKey, DeviceRequest, EntryId, EntryKind, MAX_DEVICE_ENTRY_BYTES, Scope, UserCode,
 };
 use crate::time::Wall;
 
@@ -30,7 +30,7 @@ const DEVICE_CODE_TTL_S: u64 = 600;
 /// The minimum interval between two polls of a device, in seconds.
 pub const POLL_INTERVAL_S: u64 = 5;
 /// The maximum size of a device's request. The other half of the entry is reserved for the user's approval.
-const MAX_REQUEST_BYTES: usize = MAX_ENTRY_BYTES / 2;
+const MAX_REQUEST_BYTES: usize = MAX_DEVICE_ENTRY_BYTES / 2;
 /// The maximum number of attempts to generate an unused user code. Collisions are rare among 25 billion codes.
 const MAX_CODE_ATTEMPTS: usize = 8;
 

@@ -9,7 +9,8 @@ use crate::fault::Invalid;
 use crate::mutants::mutate;
 use crate::state::{
     AppHost, AppSessions, CellId, Collection, CollectionValue, EntryId, EntryKind, EntryValue, GrantId, Membership,
-    Namespace, ObjectKind, Ownership, PinnedPeer, Profile, ScimMark, Statement, StatementKind, Value, View, status,
+    Namespace, ObjectKind, Ownership, PinnedPeer, Profile, ScimMark, Statement, StatementKind, Value, View,
+    check_cell_limits, check_entry_limit, status,
 };
 use crate::time::Wall;
 
@@ -98,6 +99,16 @@ impl Change {
         }
     }
 
+    /// Checks that peers would accept what this change stores.
+    pub(crate) fn check_limits(&self) -> Result<(), Invalid> {
+        match self {
+            Change::Put(cell, value) => check_cell_limits(cell, value),
+            Change::Enter { value, .. } => check_entry_limit(value),
+            // The other changes store values of a fixed size, or none.
+            _ => Ok(()),
+        }
+    }
+
     /// Applies a change of a cell to a copy of the state, on which the next step of a request is decided.
     pub(crate) fn preview(&self, state: &mut View) {
         let replica = ReplicaId { node: state.identity.node, incarnation: state.identity.incarnation };
@@ -129,9 +140,10 @@ impl Change {
     /// Writes an item to its collection.
     ///
     /// # Errors
-    /// Fails if the value exceeds its limits.
+    /// Fails if the ID or the value exceeds its limits.
     pub fn put<T: CollectionValue>(id: impl Into<Arc<str>>, value: &T) -> Result<Change, Invalid> {
-        Ok(Change::Put(CellId::of::<T>(id), Value::of(value)?))
+        let change = Change::Put(CellId::of::<T>(id), Value::of(value)?);
+        change.check_limits().map(|()| change)
     }
 
     /// Updates an item, preserving fields written by a newer build. Returns `None` if nothing changes.

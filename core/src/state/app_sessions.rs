@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use minicbor::{Decode, Encode};
 
-use super::entry::{EntryId, EntryKind, EntryValue};
+use super::entry::{EntryId, EntryKind, EntryValue, MAX_ENTRY_BYTES};
 use super::{
     AppDenial, AppRule, Client, Collection, CollectionValue, CutoffVector, Group, KnownWrites, Membership,
     RevocationMark, Sub, View, status,
@@ -23,6 +23,8 @@ use crate::time::Wall;
 pub const MAX_APP_SESSIONS: usize = 32;
 /// The maximum number of nodes in a record's basis, which keeps the record within the size limit of an entry.
 const MAX_BASIS_WRITES: usize = 32;
+/// The maximum size of a record's fields other than its sessions, which leaves room for those in any join.
+const MAX_HEADER_BYTES: usize = MAX_ENTRY_BYTES / 2;
 
 const DAY_MS: u64 = 24 * 3600 * 1000;
 /// How long a record is kept after its latest sign-in. Peers refuse entries that last more than 400 days.
@@ -111,7 +113,13 @@ impl AppSessions {
 
     /// The record in an entry's value.
     pub fn read(value: &EntryValue) -> Option<AppSessions> {
-        codec::from_cbor(value.bytes()).ok()
+        let record: AppSessions = codec::from_cbor(value.bytes()).ok()?;
+        (record.basis.len() + record.user.len() + record.app.len() <= MAX_HEADER_BYTES).then_some(record)
+    }
+
+    /// Whether the record lists this session.
+    pub(crate) fn has_session(&self, sid: [u8; 16]) -> bool {
+        self.sessions.iter().any(|session| session.sid == sid)
     }
 
     pub(crate) fn write(&self) -> EntryValue {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use equivalent::{Comparable, Equivalent};
 
 use super::{Collection, CollectionValue};
+use crate::config::MAX_CELL_ID_BYTES;
 use crate::crdt::Fingerprint;
 
 /// The name of one cell.
@@ -27,6 +28,11 @@ impl CellId {
     /// The cell of a member of this type.
     pub fn of<T: CollectionValue>(id: impl Into<Arc<str>>) -> CellId {
         CellId::new(T::COLLECTION, id)
+    }
+
+    /// Whether peers accept this ID.
+    pub(crate) fn is_within_limit(&self) -> bool {
+        self.id.len() <= MAX_CELL_ID_BYTES
     }
 }
 

@@ -7,13 +7,13 @@ use std::sync::Arc;
 
 use super::{app_sessions, grant, roster, rotation, session_clients, session_list, user_code};
 use crate::config::Config;
-use crate::crdt::{Entry, Fingerprint, Incarnation, NodeId, ReplicaId, VersionVector};
+use crate::crdt::{Entry, EntryFit, Fingerprint, Incarnation, NodeId, ReplicaId, VersionVector};
 use crate::hex;
 
 /// The most values that are kept for an entry of an unknown kind. Those that expire last stay.
 pub const MAX_UNKNOWN_VALUES: usize = 8;
-/// The maximum size of an entry's value.
-pub const MAX_ENTRY_BYTES: usize = 4096;
+/// The maximum size of an entry's value. The join of two values within this limit must also be within it.
+pub const MAX_ENTRY_BYTES: usize = 32 << 10;
 
 /// A kind of entry, by its number on the wire and on disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -50,6 +50,8 @@ impl EntryKind {
     pub const RETIRED_KEY: EntryKind = EntryKind(15);
     /// The sessions that a user may have in an app with back-channel logout. The ID consists of hashes of both.
     pub const APP_SESSIONS: EntryKind = EntryKind(16);
+    /// The delivery of a logout token to an app that its session's full entry does not list. The ID is a hash of both.
+    pub const DELIVERED_LOGOUT: EntryKind = EntryKind(17);
     /// All kinds that this build knows.
     pub const ALL: &[EntryKind] = &[
         EntryKind::TOKEN,
@@ -66,6 +68,7 @@ impl EntryKind {
         EntryKind::LISTED,
         EntryKind::RETIRED_KEY,
         EntryKind::APP_SESSIONS,
+        EntryKind::DELIVERED_LOGOUT,
     ];
 }
 
@@ -160,6 +163,7 @@ impl fmt::Debug for EntryId {
             EntryKind::LISTED => f.write_str("listed/")?,
             EntryKind::RETIRED_KEY => f.write_str("retired/")?,
             EntryKind::APP_SESSIONS => f.write_str("app sessions/")?,
+            EntryKind::DELIVERED_LOGOUT => f.write_str("delivered logout/")?,
             EntryKind(kind) => write!(f, "kind {kind}/")?,
         }
         hex::write_id(&self.id, f)
@@ -176,6 +180,19 @@ impl EntryValue {
     pub fn bytes(&self) -> &[u8] {
         self.0.as_deref().unwrap_or_default()
     }
+
+    /// Whether peers accept a value of this size.
+    pub(crate) fn is_within_limit(&self) -> bool {
+        self.bytes().len() <= MAX_ENTRY_BYTES
+    }
+
+    /// The value that a stored row stands for. Stored cutoffs may have more names than a join keeps.
+    pub(crate) fn from_stored(kind: EntryKind, bytes: &[u8]) -> EntryValue {
+        match kind == EntryKind::CUTOFF && bytes.len() > MAX_ENTRY_BYTES {
+            true => CutoffVector::decode(bytes).unwrap_or_default().bounded().write(),
+            false => EntryValue::new(bytes),
+        }
+    }
 }
 
 impl Entry for EntryId {
@@ -187,10 +204,14 @@ impl Entry for EntryId {
 
     fn join(&self, one: &EntryValue, other: &EntryValue) -> EntryValue {
         match self.kind {
+            // A withheld value gives way to one that replicates, or the digests would differ until it expires.
+            _ if one.is_within_limit() != other.is_within_limit() => {
+                if one.is_within_limit() { one } else { other }.clone()
+            }
             EntryKind::CUTOFF => {
                 let mut names = CutoffVector::read(one).unwrap_or_default();
                 names.0.join(&CutoffVector::read(other).unwrap_or_default().0);
-                names.write()
+                names.bounded().write()
             }
             EntryKind::REDEMPTION => grant::merge_redemptions(one, other),
             EntryKind::USER_CODE => user_code::merge_entries(one, other),
@@ -207,6 +228,16 @@ impl Entry for EntryId {
 
     fn size(&self, value: &EntryValue) -> usize {
         32 + value.bytes().len()
+    }
+
+    fn fit(&self, value: &EntryValue) -> EntryFit {
+        if !value.is_within_limit() {
+            EntryFit::Withheld
+        } else if self.kind == EntryKind::CUTOFF && value.bytes().starts_with(&SATURATED_AUTHOR.node.0) {
+            EntryFit::Saturated
+        } else {
+            EntryFit::WithinLimit
+        }
     }
 }
 
@@ -230,6 +261,10 @@ pub struct CutoffVector(pub VersionVector);
 
 /// The length of a cutoff's name, which consists of the node id, the incarnation and a number.
 const CUTOFF_ID_BYTES: usize = 32;
+/// The most names in the cutoffs of one subject.
+const MAX_CUTOFF_NAMES: usize = MAX_ENTRY_BYTES / CUTOFF_ID_BYTES;
+/// The author of the one name that replaces too many. No credential can record it, so it revokes all of them.
+const SATURATED_AUTHOR: ReplicaId = ReplicaId { node: NodeId(*b"too many cutoffs"), incarnation: Incarnation(0) };
 
 impl CutoffVector {
     /// The name of a new cutoff of this replica.
@@ -241,11 +276,29 @@ impl CutoffVector {
 
     /// The names in a value.
     pub fn read(value: &EntryValue) -> Option<CutoffVector> {
-        CutoffVector::from_bytes(value.bytes())
+        CutoffVector::decode(value.bytes())
     }
 
-    /// The names in these bytes.
+    /// The names that a credential records in these bytes.
     pub fn from_bytes(bytes: &[u8]) -> Option<CutoffVector> {
+        let mut names = CutoffVector::decode(bytes)?;
+        if names.0.get(SATURATED_AUTHOR) > 0 {
+            names.0 = names.0.iter().filter(|(author, _)| *author != SATURATED_AUTHOR).collect();
+        }
+        Some(names)
+    }
+
+    /// Replaces too many names by one that revokes everything. Dropping any name would make a credential valid again.
+    fn bounded(self) -> CutoffVector {
+        if self.0.len() <= MAX_CUTOFF_NAMES && self.0.get(SATURATED_AUTHOR) == 0 {
+            return self;
+        }
+        // The number remains the time of the latest cutoff, on which the entry's renewal depends.
+        let latest = self.0.iter().map(|(_, number)| number).max().unwrap_or_default();
+        CutoffVector::singleton(SATURATED_AUTHOR, latest)
+    }
+
+    fn decode(bytes: &[u8]) -> Option<CutoffVector> {
         let (names, rest) = bytes.as_chunks::<CUTOFF_ID_BYTES>();
         let mut vector = VersionVector::new();
         for name in names {

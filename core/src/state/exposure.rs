@@ -81,6 +81,16 @@ impl Exposure {
         self.password || self.factors || !self.accounts.is_empty()
     }
 
+    /// Replaces each list that is too long by one that matches everything. Dropping an entry would mark it as safe.
+    pub(crate) fn bounded(mut self) -> Exposure {
+        for list in [&mut self.accounts, &mut self.addresses] {
+            if list.len() > Exposure::MAX_LISTED {
+                *list = [Exposure::WILDCARD.to_owned()].into();
+            }
+        }
+        self
+    }
+
     /// Combines concurrent records. The stricter value of each field wins.
     fn merge(self, other: Exposure) -> Exposure {
         Exposure {
@@ -122,7 +132,10 @@ impl View {
 
     pub(crate) fn exposure_record(&self, id: &str) -> Option<Exposure> {
         let cell = self.cell(Exposure::COLLECTION, id).filter(|_| self.knows(Exposure::COLLECTION))?;
-        cell.siblings().filter_map(|sibling| sibling.value.read().cloned()).reduce(Exposure::merge)
+        cell.siblings()
+            .filter_map(|sibling| sibling.value.read().cloned())
+            .reduce(Exposure::merge)
+            .map(Exposure::bounded)
     }
 
     pub(crate) fn has_exposed_credential(&self, user: &str) -> bool {

@@ -62,6 +62,7 @@ mod node;
 mod node_invitation;
 mod offboarding;
 mod open_removals;
+mod oversized;
 mod ownership;
 mod peek;
 mod policy;
@@ -178,6 +179,8 @@ pub use node::{KeyStage, NodeRecord, PinnedPeer, PublishedKey};
 pub(crate) use node_invitation::{NodeInvitation, NodeInviter};
 pub use offboarding::{AppSessionEnd, CleanupApp, OffboardingRecord, OffboardingSchedule};
 pub use open_removals::{OpenRemoval, UnmanagedAccount};
+pub use oversized::OversizedValue;
+pub(crate) use oversized::{check_cell_limits, check_entry_limit};
 pub use ownership::{AppliedMark, ObjectKind, Ownership};
 pub use policy::{ClusterPolicies, Enrolment, FilePolicyStart, PolicyAuthor};
 pub use provisioning::{ProvisionedGroup, ProvisionedUser, ProvisioningMark};
@@ -196,7 +199,7 @@ pub use scim_records::{MAX_SCIM_ATTRIBUTE_BYTES, ScimAttributes, ScimLookup, Sci
 pub use scope::Scope;
 pub use search::UserRange;
 pub use sent_invitation::{InvitationDelivery, SentInvitation};
-pub use session_clients::{MAX_SESSION_CLIENTS, SessionClients};
+pub use session_clients::SessionClients;
 pub use session_list::{
     ListedApp, ListedSession, MAX_LISTED_PER_USER, RefreshTokenListing, list_entry_expiry, list_entry_id,
 };
@@ -212,6 +215,7 @@ pub use subject_salt::SubjectSalt;
 pub use token_access::{Permission, TokenAccess, TokenDenial, TokenGrant, TokenRole};
 pub use upstream_identity::UpstreamIdentity;
 pub use user::{Address, Credential, Profile, Sub, UsersFileMarker};
+pub(crate) use user_code::MAX_DEVICE_ENTRY_BYTES;
 pub use user_code::{DeviceRequest, UserCode};
 pub use user_index::UserIndex;
 pub use user_lookup::UserNameIndex;

@@ -4,11 +4,13 @@
 use std::fmt;
 
 use super::View;
-use super::entry::{EntryId, EntryKind, EntryValue, MAX_ENTRY_BYTES};
+use super::entry::{EntryId, EntryKind, EntryValue};
 
 /// Consonants, which spell no words and are hard to confuse (RFC 8628, section 6.1).
 const CODE_ALPHABET: &[u8; 20] = b"BCDFGHJKLMNPQRSTVWXZ";
 const CODE_LENGTH: usize = 8;
+/// The maximum size of a request with its answer. Anonymous callers create these entries, so they stay small.
+pub(crate) const MAX_DEVICE_ENTRY_BYTES: usize = 4096;
 /// Length of the field in front of the request, which holds its length.
 const LENGTH_PREFIX_BYTES: usize = 2;
 
@@ -92,7 +94,7 @@ impl<'a> DeviceRequest<'a> {
         };
         let head = u16::try_from(request.len()).ok()?.to_be_bytes();
         let value = [&head, request, answer].concat();
-        (value.len() <= MAX_ENTRY_BYTES).then(|| EntryValue::new(&value))
+        (value.len() <= MAX_DEVICE_ENTRY_BYTES).then(|| EntryValue::new(&value))
     }
 }
 

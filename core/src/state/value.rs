@@ -4,6 +4,7 @@
 use std::fmt;
 use std::sync::OnceLock;
 
+use super::oversized::check_size;
 use super::value_storage::{ValueStorage, pack_into_blocks};
 use super::{CellId, CollectionValue};
 use crate::codec;
@@ -44,13 +45,7 @@ impl Value {
     }
 
     fn bounded(name: &'static str, raw: Vec<u8>) -> Result<Value, Invalid> {
-        match raw.len() <= MAX_VALUE_BYTES {
-            true => Ok(Value::from_bytes(&raw)),
-            false => Err(Invalid::new(
-                name,
-                format!("the total size of all fields must not exceed {MAX_VALUE_BYTES} bytes"),
-            )),
-        }
+        check_size(name, &raw, MAX_VALUE_BYTES).map(|()| Value::from_bytes(&raw))
     }
 
     /// A value as its author wrote it.

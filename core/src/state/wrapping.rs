@@ -5,6 +5,7 @@ use std::fmt;
 use std::sync::{Arc, OnceLock};
 
 use minicbor::{Decode, Encode};
+use sha2::{Digest as _, Sha256};
 
 use super::{Collection, CollectionValue};
 use crate::crypto::{Secret32, hkdf32};
@@ -68,6 +69,12 @@ impl WrappingKey {
 }
 
 impl WrappingKeyId {
+    /// The ID of this key.
+    pub(crate) fn of(secret: &Secret32) -> WrappingKeyId {
+        let hash = Sha256::new().chain_update(b"symbolon wrapping key v1").chain_update(&secret[..]).finalize();
+        WrappingKeyId(std::array::from_fn(|at| hash[at]))
+    }
+
     /// Reads 32 hexadecimal digits.
     pub fn parse(text: &str) -> Option<WrappingKeyId> {
         hex::decode(text).map(WrappingKeyId)

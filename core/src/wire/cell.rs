@@ -6,13 +6,9 @@ use minicbor::Decoder;
 use crate::codec::{
     EncodeResult, VecEncoder, WireFault, expect_array_len, read_array_len, read_byte_array, read_list, read_text,
 };
-use crate::config::{MAX_ID_BYTES, MAX_VALUE_BYTES};
+use crate::config::{MAX_CELL_ID_BYTES, MAX_VALUE_BYTES};
 use crate::crdt::{Cell, Dot, Hlc, Incarnation, MAX_SEQ, NodeId, Op, ReplicaId};
 use crate::state::{CellId, Collection, Value};
-
-/// The maximum number of operations in one cell, and of replica IDs in one table. Even a node that never closed its
-/// old incarnations would stay far below it.
-const MAX_OPS: usize = 65_536;
 
 /// The table of replica ids, as it grows while cells are written.
 #[derive(Default)]
@@ -57,7 +53,7 @@ impl ReplicaTable {
     }
 
     pub(super) fn read(d: &mut Decoder<'_>) -> Result<Vec<ReplicaId>, WireFault> {
-        read_list(d, MAX_OPS, read_replica)
+        read_list(d, usize::MAX, read_replica)
     }
 }
 
@@ -90,7 +86,7 @@ pub(super) fn write_key(e: &mut VecEncoder<'_>, key: &CellId) -> EncodeResult {
 }
 
 pub(super) fn read_key(d: &mut Decoder<'_>) -> Result<CellId, WireFault> {
-    Ok(CellId::new(Collection(d.u8()?), read_text(d, MAX_ID_BYTES)?))
+    Ok(CellId::new(Collection(d.u8()?), read_text(d, MAX_CELL_ID_BYTES)?))
 }
 
 /// Writes a cell as an array of operations, each `[replica index, seq, hlc]`, followed by its value if it has one.
@@ -107,7 +103,8 @@ pub(super) fn write_cell(e: &mut VecEncoder<'_>, cell: &Cell<Value>, replicas: &
 }
 
 pub(super) fn read_cell(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<Cell<Value>, WireFault> {
-    let ops = read_list(d, MAX_OPS, |d| {
+    // Merges add operations and cannot be refused, so only the length of the input limits their number.
+    let ops = read_list(d, usize::MAX, |d| {
         let len = read_array_len(d, 4)?;
         if len < 3 {
             return Err(WireFault("an operation must have three or four elements"));
@@ -130,6 +127,10 @@ fn read_value(d: &mut Decoder<'_>) -> Result<Value, WireFault> {
 
 /// The approximate encoded size of a cell, which is used to split deltas into parts.
 pub fn cell_size(key: &CellId, cell: &Cell<Value>) -> usize {
-    let values: usize = cell.ops().iter().map(|op| op.value.as_ref().map_or(0, |value| value.raw().len() + 3)).sum();
-    key.id.len() + 8 + cell.ops().len() * 20 + values
+    key.id.len() + 8 + cell.ops().iter().map(op_size).sum::<usize>()
+}
+
+/// The approximate encoded size of one operation of a cell.
+pub(crate) fn op_size(op: &Op<Value>) -> usize {
+    20 + op.value.as_ref().map_or(0, |value| value.raw().len() + 3)
 }

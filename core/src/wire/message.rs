@@ -1,5 +1,6 @@
 //! Encodes gossip messages, the bodies of packets between peers. A round's request and reply have the same format.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use minicbor::Decoder;
@@ -14,7 +15,7 @@ use crate::codec::{
     read_byte_array, read_fields, read_list,
 };
 use crate::config::{
-    MAX_ARRIVALS_PER_FRAME, MAX_FORMER_INCARNATIONS, MAX_PART_CELLS, MAX_PEERS, MAX_RECORDS_PER_FRAME,
+    MAX_ARRIVALS_PER_FRAME, MAX_FORMER_INCARNATIONS, MAX_OUT, MAX_PART_CELLS, MAX_PEERS, MAX_RECORDS_PER_FRAME,
     MAX_WRAPPING_KEYS,
 };
 use crate::crdt::{BUCKETS, Cell, Digest, Epoch, Incarnation, NodeId, ReplicaId, Span};
@@ -29,8 +30,9 @@ use crate::time::Wall;
 pub const VERSION: u8 = 3;
 /// The maximum number of entries in a version vector, for current and previous incarnations.
 const MAX_VECTOR_ENTRIES: usize = 65_536;
-/// The most (node, version) pairs in a list of records, including those of former incarnations.
-const MAX_RECORD_VERSIONS: usize = MAX_PEERS * (1 + MAX_FORMER_INCARNATIONS);
+/// The most (node, version) pairs in a list of records, including those of former incarnations. A node stores
+/// its own records, and those of its peers and of removed nodes.
+pub(crate) const MAX_RECORD_VERSIONS: usize = (1 + MAX_PEERS + MAX_OUT) * (1 + MAX_FORMER_INCARNATIONS);
 /// The maximum number of epoch digests in a message.
 const MAX_EPOCHS: usize = 65_536;
 
@@ -84,6 +86,8 @@ pub struct Message {
     pub purge_mark: Wall,
     /// The digests of the expiring entries by epoch. Sent when the digest of all entries differs.
     pub epochs: Option<Vec<(Span, Digest)>>,
+    /// The spans that `epochs` covers, unless it covers all.
+    pub epoch_range: Option<Range<Span>>,
     /// In a reply: the nonce of the request. It ties the reply to this request.
     pub answers: Option<Nonce>,
     /// True if further expiring entries did not fit into this message.
@@ -133,9 +137,9 @@ pub struct DeltaPart {
     pub full: bool,
     /// In the first part of a full sync: the sender's GC floor.
     pub floor: Vec<(ReplicaId, u64)>,
-    /// In the first part: the signed marks of the vector entries that the receiver may not know.
+    /// In the first parts: the signed marks of the vector entries that the receiver may not know.
     pub marks: Vec<Mark>,
-    /// The cells.
+    /// The cells. A large cell is divided among consecutive parts that have no other cell.
     pub cells: Vec<(CellId, Cell<Value>)>,
 }
 
@@ -339,6 +343,7 @@ fn write_message(
         expiring,
         purge_mark,
         epochs,
+        epoch_range,
         answers,
         has_more_arrivals,
         is_absent,
@@ -358,6 +363,7 @@ fn write_message(
         !record_versions.is_empty(),
         !arrivals.is_empty(),
         epochs.is_some(),
+        epoch_range.is_some(),
         answers.is_some(),
         *has_more_arrivals,
         *is_absent,
@@ -427,6 +433,9 @@ fn write_optional(
         epochs
             .iter()
             .try_for_each(|((kind, epoch), digest)| e.array(3)?.u8(*kind)?.u64(epoch.0)?.bytes(&digest.0)?.ok())?;
+    }
+    if let Some(Range { start, end }) = &message.epoch_range {
+        e.u8(28)?.array(4)?.u8(start.0)?.u64(start.1.0)?.u8(end.0)?.u64(end.1.0)?;
     }
     if let Some(nonce) = answers {
         e.u8(18)?.bytes(nonce)?;
@@ -572,6 +581,10 @@ fn read_message(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<Message, Wir
             25 => message.wants_pause = d.bool()?,
             26 => message.part = Some(read_compressed_part(d, table)?),
             27 => message.link_status = LinkStatus::from_code(d.u8()?),
+            28 => {
+                expect_array_len(d, 4)?;
+                message.epoch_range = Some((d.u8()?, Epoch(d.u64()?))..(d.u8()?, Epoch(d.u64()?)));
+            }
             // Unknown keys are skipped, so that newer builds can add fields.
             _ => return Ok(false),
         }

@@ -24,3 +24,4 @@ pub mod upgrade;
 
 pub use crate::codec::WireFault;
 pub use cell::cell_size;
+pub(crate) use cell::op_size;

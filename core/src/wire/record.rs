@@ -22,8 +22,8 @@ use crate::time::Wall;
 const SIGNATURE_CONTEXT: &[u8] = b"symbolon/record/v1\0";
 /// The initial size of the buffer. Most records fit into it.
 const INITIAL_CAPACITY: usize = 2048;
-/// The largest record that is read.
-pub const MAX_RECORD_BYTES: usize = 10 << 10;
+/// The largest record that is read. It exceeds the size of a record whose fields are all at their limits.
+pub const MAX_RECORD_BYTES: usize = 24 << 10;
 /// The most signing keys of algorithms other than ES256 that are accepted. It leaves room for algorithms of newer builds.
 const MAX_READ_KEYS: usize = 64;
 /// The most collections of restrictions in a record: one for each possible number.

@@ -197,7 +197,8 @@ pub fn read_entry(key: &[u8], value: &[u8]) -> Result<(EntryKind, [u8; 16], Wall
     if slot.len() != 8 {
         return Err(fault);
     }
-    decode_versioned(value, 3, |d| Ok((EntryKind(*kind), *id, Wall(d.u64()?), EntryValue::new(d.bytes()?))))
+    let kind = EntryKind(*kind);
+    decode_versioned(value, 3, |d| Ok((kind, *id, Wall(d.u64()?), EntryValue::from_stored(kind, d.bytes()?))))
 }
 
 /// The key of a membership statement. Statements are stored with the pinned peers, which survive the loss of the

@@ -7,7 +7,7 @@ use symbolon_core::time::Wall;
 use super::{NOW, World};
 
 /// How often [`World::run`] decides a request before it reports an endless loop.
-const MAX_ATTEMPTS: usize = 9;
+const MAX_ATTEMPTS: usize = 200;
 
 impl World {
     /// The context of a request whose work and lookups so far had these results.

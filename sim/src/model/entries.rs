@@ -1,9 +1,10 @@
 //! Specifies when one value of an expiring entry includes another. Checks use this order instead of the product's
 //! merge, whose errors they would otherwise share.
 
+use symbolon_core::config::MAX_SESSION_CLIENTS;
 use symbolon_core::state::{
     AppSessions, CutoffVector, DeviceRequest, EntryKind, EntryValue, GrantId, MAX_APP_SESSIONS, MAX_LISTED_PER_USER,
-    MAX_SESSION_CLIENTS, SessionClients, TAG_BYTES,
+    SessionClients, TAG_BYTES,
 };
 
 /// The length of a rotation's index, and of a time in a session list. Both are big-endian, so they compare as bytes.

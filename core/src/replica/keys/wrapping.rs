@@ -2,26 +2,17 @@
 //! fetches it from a peer. A wrapping key is only ever sent encrypted to one node's KEM key, and is never part of the
 //! gossiped state.
 
-use sha2::{Digest as _, Sha256};
-
 use crate::config::MAX_WRAPPING_KEYS;
 use crate::crdt::NodeId;
 use crate::crypto::Secret32;
 use crate::envelope::{Packet, Purpose};
 use crate::fault::Reject;
+use crate::gossip::Peer;
 use crate::mutants::{Mutant, perform, trigger};
 use crate::replica::parts::{Freshness, KeyFetch, RejectedFrame, encryption_key_index, is_confirmed_by_majority};
 use crate::replica::{CallId, Effect, Endpoint, ExchangeId, Fact, Replica};
 use crate::state::{CellId, Value, WrappingKeyId, WrappingKeyMeta};
 use crate::wire::{message, row};
-
-/// The public id of a wrapping key.
-fn wrapping_key_id(secret: &Secret32) -> WrappingKeyId {
-    let hash = Sha256::new().chain_update(b"symbolon wrapping key v1").chain_update(&secret[..]).finalize();
-    let mut id = [0; 16];
-    id.copy_from_slice(&hash[..16]);
-    WrappingKeyId(id)
-}
 
 impl Replica {
     /// Creates a wrapping key if this node has none, and no peer that may have one.
@@ -35,7 +26,7 @@ impl Replica {
     /// Adds a wrapping key to the cluster. Its id is replicated, but the key stays here until a peer asks for it. Returns
     /// whether the id was new to the cluster, and whether the key was new to this node.
     pub(in crate::replica) fn add_wrapping_key(&mut self, secret: Secret32, origin: &'static str) -> (bool, bool) {
-        let id = wrapping_key_id(&secret);
+        let id = WrappingKeyId::of(&secret);
         let known = self.journal.head().wrapping_keys().any(|(known, _)| known == id);
         if !known {
             let meta = WrappingKeyMeta { created: self.clock.wall() };
@@ -111,19 +102,28 @@ impl Replica {
         self.wrapping.is_in_flight(id)
     }
 
-    /// Requests keys from peers. Each key is requested from one peer whose record names it.
+    /// Requests keys from peers. Each key is requested from one peer whose record names it or, if there is none, whose
+    /// record is full. After concurrent rotations, a record names only the newest keys.
     fn fetch_wrapping_keys(&mut self, mut ids: Vec<WrappingKeyId>) {
         if ids.is_empty() {
             return;
         }
-        for node in self.gossip.select_peers_to_query(usize::MAX) {
-            let Some(record) = self.journal.head().nodes.get(&node) else { continue };
+        let peers = self.gossip.select_peers_to_query(usize::MAX);
+        let records = Vec::from_iter(peers.iter().filter_map(|node| self.journal.head().nodes.get(node).cloned()));
+        let max_named = self.journal.head().config.gossip.thresholds.wrapping_keys;
+        // A node whose record names a key may be gone for good, so only those that respond count.
+        let is_serving = |node: &NodeId| self.gossip.peers.get(node).is_some_and(Peer::may_be_serving);
+        let serving = Vec::from_iter(records.iter().filter(|record| is_serving(&record.node)));
+        let is_named = |id: &WrappingKeyId| serving.iter().any(|record| record.wrapping.contains(id));
+
+        for record in &records {
+            let is_full = record.wrapping.len() >= max_named;
             let (mut available, others): (Vec<_>, Vec<_>) =
-                ids.into_iter().partition(|id| record.wrapping.contains(id));
+                ids.into_iter().partition(|id| record.wrapping.contains(id) || (is_full && !is_named(id)));
             ids = others;
             ids.extend(available.split_off(available.len().min(MAX_WRAPPING_KEYS)));
             if !available.is_empty() {
-                self.request_wrapping_keys(node, available);
+                self.request_wrapping_keys(record.node, available);
             }
         }
     }
@@ -180,7 +180,7 @@ impl Replica {
         };
         for secret in message::decode_wrapping_key_response(&opened.packet.body).unwrap_or_default() {
             // The ID is a hash of the key, so a peer cannot substitute another key for the requested one.
-            let id = wrapping_key_id(&secret);
+            let id = WrappingKeyId::of(&secret);
             if let Some(requested) = ids.iter().position(|requested| *requested == id) {
                 ids.swap_remove(requested);
                 self.store_wrapping_key(id, secret, "fetched");

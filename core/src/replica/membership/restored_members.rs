@@ -19,8 +19,9 @@ impl Replica {
     /// and replies with the statements whose digests differ.
     pub(in crate::replica) fn membership_message(&self, answers: Option<Nonce>) -> Message {
         let entries = &self.journal.durable().entries;
-        let arrivals = entries.range(statement_id_range()).filter_map(|(id, expiry)| {
-            Some(WireEntry { kind: id.kind, id: id.id, expiry, value: entries.get(id)?.clone() })
+        let arrivals = entries.range(statement_id_range()).filter_map(|(id, _)| {
+            let (expiry, value) = entries.replicated(id)?.clone();
+            Some(WireEntry { kind: id.kind, id: id.id, expiry, value })
         });
         Message {
             // No receiver knows this base, so the message states nothing about this node's cells.

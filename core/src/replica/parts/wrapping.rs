@@ -100,7 +100,7 @@ impl WrappingState {
             let known = view.wrapping.get(*id).filter(|known| known.created == *created);
             Some(known.cloned().unwrap_or_else(|| WrappingKey::new(*id, *created, secret.clone())))
         });
-        available.take(MAX_WRAPPING_KEYS).collect()
+        available.collect()
     }
 
     /// Returns true once if, a while ago, this node fetched keys that its record does not name yet. Every new version of the record

@@ -385,8 +385,9 @@ impl Replica {
         }
         let frame = reply.and_then(|message| self.encrypt_message(node, Purpose::SyncReply, &message));
         let frame = frame.map(|(frame, _)| frame);
-        if let Some(frame) = &frame {
-            self.count_sent_frame(node, frame.len());
+        match &frame {
+            Some(frame) => self.count_sent_frame(node, frame.len()),
+            None => _ = self.gossip.peers.entry(node).and_modify(Peer::record_unsendable_message),
         }
         self.out.push(Effect::Reply { call, outcome: frame.ok_or(Reject::NotAdmitted) });
     }
@@ -466,6 +467,7 @@ impl Replica {
         let durable = self.journal.durable().clone();
         let sealed = self.seal_request(node, message);
         let Some(((frame, nonce), to)) = sealed.zip(self.destination(node)) else {
+            self.gossip.peers.entry(node).and_modify(Peer::record_unsendable_message);
             return self.on_round_failed(node, None, false);
         };
         sent_summary.is_bulk |= frame.len() > BULK_REQUEST_BYTES;

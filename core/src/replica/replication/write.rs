@@ -40,6 +40,9 @@ impl Replica {
 
     /// Removes a cell in this replica's name; false if nothing was written.
     pub(in crate::replica) fn remove(&mut self, key: CellId) -> bool {
+        if !key.is_within_limit() {
+            return false; // No node has such a cell.
+        }
         if let Some((counter, value)) = self.journal.head().deletion_counter_update(&key) {
             self.write(counter, value);
         }
@@ -53,6 +56,13 @@ impl Replica {
                 true
             }
             None => self.journal.remove(key, stamp),
+        }
+    }
+
+    /// Empties the stored cells whose IDs peers refuse, so that the digests can agree. No object has so long a name.
+    pub(in crate::replica) fn discard_oversized_cells(&mut self) {
+        for key in self.journal.head().oversized_cells() {
+            self.journal.remove(key, self.clock.stamp());
         }
     }
 

@@ -17,7 +17,7 @@ use crate::request::{
     Actor, AnyQuestion, AnyResponse, Change, Context, Outcome, Question, RequiredAcks, Unavailable, Work, WorkResult,
     WorkResults, WriteConcern, overrides_wildcard,
 };
-use crate::state::{Activity, FIRST_FACTOR_AUTHOR, LookupQuorum, MAX_SESSION_CLIENTS, MissingData, View, WriteKind};
+use crate::state::{Activity, FIRST_FACTOR_AUTHOR, LookupQuorum, MissingData, View, WriteKind};
 
 /// How often one request may be deferred, counting both peer lookups and slow work.
 const MAX_DEFERRALS: usize = 8;
@@ -77,6 +77,9 @@ impl Replica {
 
     /// Checks that this node may make these changes now.
     fn check_writable(&self, pending: &UndecidedRequest, changes: &[Change]) -> Result<(), Unavailable> {
+        if let Some(invalid) = changes.iter().find_map(|change| change.check_limits().err()) {
+            return Err(Unavailable::Down(invalid.to_string().into()));
+        }
         // A change on an isolated clone would reach no peer.
         if self.recovery.is_cloned() && !changes.iter().all(|change| matches!(change, Change::ClearClone)) {
             return Err(self.unavailable_error());
@@ -136,7 +139,8 @@ impl Replica {
         pending.work_results.record_arrival_time(self.clock.wall());
         let max_delays = match outcome {
             Outcome::Work(Work::Call(_)) => MAX_UPSTREAM_CALLS,
-            Outcome::Work(Work::Tell { .. }) => MAX_SESSION_CLIENTS,
+            // A request sends one token to each app, and a session may have any number of apps.
+            Outcome::Work(Work::Tell { .. }) => usize::MAX,
             _ => MAX_DEFERRALS,
         };
         match outcome {

@@ -32,8 +32,9 @@ const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(2);
 /// The maintenance interval while keys are being distributed or the node does not serve.
 const FAST_MAINTENANCE_INTERVAL: Duration = Duration::from_secs(1);
 /// With this multiple of the usual number of incarnations, a node closes the old ones without waiting for absent peers.
-/// The vectors of the largest cluster then still fit into a message.
 const FORCED_CLOSING_FACTOR: usize = 8;
+/// The most open incarnations of all members together, so that a version vector takes at most half of a frame.
+const MAX_OPEN_INCARNATIONS: usize = 8192;
 /// The clock readings in the published view are renewed at least this often. Otherwise a wall clock that is corrected
 /// gradually would in time look like one that has jumped.
 const CLOCK_REFRESH_INTERVAL: Duration = Duration::from_secs(60);
@@ -140,6 +141,7 @@ impl Replica {
         self.journal
             .defer(DeferredEffect::LogEvent(Fact::Booted { incarnation, cells: self.journal.head().cells.len() }));
         self.journal.mark_meta_dirty();
+        self.discard_oversized_cells();
         self.mint_first_wrapping_key();
         self.load_statements();
         self.begin_recovery(restored);
@@ -173,7 +175,7 @@ impl Replica {
             gossip_key: self.keys.gossip_key(),
             kem_key: Box::new(*self.keys.kem_key()),
             token_keys,
-            wrapping: wrapping.keys.iter().map(|key| key.id).collect(),
+            wrapping: wrapping.keys.iter().take(config.gossip.thresholds.wrapping_keys).map(|key| key.id).collect(),
             obeys: self.journal.head().enforced_restrictions(),
             capabilities: self.journal.head().capabilities(),
             local_sections: config.local_sections.clone().into_iter().take(MAX_LOCAL_SECTIONS).collect_tree(),
@@ -343,7 +345,8 @@ impl Replica {
             return;
         }
 
-        let limit = FORCED_CLOSING_FACTOR * thresholds.incarnations;
+        let share = MAX_OPEN_INCARNATIONS / (self.gossip.peers.len() + 1);
+        let limit = share.clamp(thresholds.incarnations, FORCED_CLOSING_FACTOR * thresholds.incarnations);
         if self.has_all_own_changes() {
             self.journal.close_incarnations(own[own.len() - 1 - thresholds.open_incarnations()]);
         } else if own.len() > limit {

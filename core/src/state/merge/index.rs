@@ -41,6 +41,8 @@ pub struct MergeIndex {
     markers: OrdSet<CellId>,
     /// The apps of which some version has a field for mapping claims.
     pub(in crate::state) mapping_apps: OrdSet<Arc<str>>,
+    /// The cells that were found or written since the start, although peers would refuse them.
+    pub(in crate::state) oversized: OrdSet<CellId>,
     /// The forward auth apps by host name.
     pub(in crate::state) hosts: HostIndex,
     /// The SCIM resources that have had several keys, by the common start of their index entries.
@@ -93,6 +95,7 @@ impl View {
             self.index_scim_copies(id);
             self.update_host_index(id);
         });
+        self.merges.oversized.extend(cells.iter().map(|(id, _)| id).filter(|id| !id.is_within_limit()).cloned());
         let special =
             cells.iter().filter(|(id, cell)| needs_merge(id.collection, cell) || is_deleted(id.collection, cell));
         special.for_each(|(id, _)| self.update_merge_index(id));

@@ -268,6 +268,7 @@ pub(super) fn describe_entry_kind(kind: EntryKind) -> &'static str {
         EntryKind::USER_CODE => "a device code",
         EntryKind::SESSION_CLIENTS => "the apps of a session",
         EntryKind::APP_SESSIONS => "a user's sessions in an app",
+        EntryKind::DELIVERED_LOGOUT => "a delivered logout",
         EntryKind::RETIRED_KEY => "a retired signing key",
         EntryKind::PUSHED => "a pushed request",
         EntryKind::USED_FACTOR => "a used factor",

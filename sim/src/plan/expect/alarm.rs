@@ -54,6 +54,7 @@ const SERVER_ALARMS: &[&str] = &[
     "mail_failing",
     "name_conflict",
     "notification_failing",
+    "oversized_value",
     "provider_failing",
     "provisioning_incomplete",
     "removal_unconfirmed",

@@ -11,7 +11,7 @@ use crate::mutants::{Mutant, mutate, perform, trigger};
 use crate::replica::{Row, Table};
 use crate::state::{
     Capability, CellId, CollectionValue, EntryId, EntryKind, EntryValue, MAX_UNKNOWN_VALUES, NodeRecord, PinnedPeer,
-    Value, WrappingKeyMeta, status,
+    Value, WrappingKeyMeta, check_cell_limits, status,
 };
 use crate::time::Wall;
 use crate::wire::audit::{self, AuditEntry};
@@ -23,8 +23,12 @@ use crate::wire::row;
 pub const MAX_ENTRY_AHEAD: Duration = Duration::from_secs(400 * 24 * 3600);
 
 impl Journal {
-    /// Writes a cell in this replica's name.
+    /// Writes a cell in this replica's name. One that peers would refuse is reported instead.
     pub fn write(&mut self, key: CellId, value: Value, stamp: Hlc) {
+        if check_cell_limits(&key, &value).is_err() {
+            self.head.record_oversized_cell(key);
+            return self.mark_meta_dirty();
+        }
         let id = self.replica_id();
         self.head.cells.write(id, key.clone(), value, stamp);
         self.mark_cell_dirty(key, id);
@@ -253,7 +257,9 @@ impl Journal {
     pub fn append_audit(&mut self, line: &AuditEntry, now: Wall) {
         let bytes = line.to_bytes();
         let replicated = line.entry_id.as_ref().and_then(|_| AuditKey::from_encoded(now.0 as i64, &bytes));
-        if replicated.is_some() && trigger(Mutant::AuditEntryNotSent, self.head.supports(Capability::AUDIT_LOG)) {
+        // Peers would ignore a larger entry, and it could fill a frame.
+        let is_sent = replicated.is_some() && bytes.len() <= audit::MAX_ENTRY_BYTES;
+        if is_sent && trigger(Mutant::AuditEntryNotSent, self.head.supports(Capability::AUDIT_LOG)) {
             self.head.recent_audit.push(now, &bytes);
             self.pending.triggers.local = true;
         }

@@ -14,6 +14,7 @@ const SOURCES: &[CauseSource] = &[
     // One line for each source.
     crate::delivery::logout::causes,
     super::dependencies::causes,
+    super::oversized::causes,
     crate::delivery::refused_changes::causes,
 ];
 

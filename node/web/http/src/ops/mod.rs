@@ -7,6 +7,7 @@ mod causes;
 pub(crate) mod conflicts;
 pub mod dependencies;
 pub(crate) mod names;
+mod oversized;
 pub(crate) mod peers;
 mod protocol_alarms;
 pub mod readiness_query;
