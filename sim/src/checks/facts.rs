@@ -85,6 +85,10 @@ impl Check for LogEventCheck {
                 let impersonates = |step: &Step| step.verb.is_hostile() && step.on.names_node(moment.name());
                 planned(|action| matches!(action, StepAction::ForgeDots(_))) || moment.plan.steps().any(impersonates)
             }
+            // The sender is known only if its signature is valid, so the network cannot cause this.
+            Fact::Rejected { from: Some(_), reason: Reject::Malformed } => {
+                planned(|action| action.is_hostile() || matches!(action, StepAction::Forge(_)))
+            }
             Fact::Rejected { reason: Reject::Version, .. } => false,
             _ => true,
         };

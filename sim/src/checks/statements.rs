@@ -79,7 +79,7 @@ const STATEMENTS: &[(&str, &str)] = &[
     ("void-links", "A password link stays invalid once its user or its creator has been disabled or deleted."),
     ("webhooks", "A webhook receiver gets a correctly signed event for each selected audit entry."),
     ("world", "The simulator can carry out the plan. This failure may be a fault of the simulator, not of a node."),
-    ("wrapping", "A node's record lists every wrapping key that the node has."),
+    ("wrapping", "A node's record lists every wrapping key that the node has, or the newest if it is full."),
 ];
 
 /// What the named check requires.

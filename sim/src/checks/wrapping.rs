@@ -1,5 +1,5 @@
-//! Checks that a node's record lists every wrapping key that the node has. Peers use the records to find where to
-//! fetch a key, and which key all nodes have and can therefore be used for encryption.
+//! Checks that a node's record lists every wrapping key that the node has, or as many of the newest as it can. Peers
+//! use the records to find where to fetch a key, and which key all nodes have and can therefore be used for encryption.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -39,8 +39,8 @@ impl Check for WrappingKeyCheck {
             }
             let view = state.latest;
             let listed = view.nodes.get(&view.identity.node).map(|own| &own.wrapping);
-            let unlisted =
-                view.wrapping.keys.iter().find(|key| listed.is_none_or(|listed| !listed.contains(&key.id)));
+            let mut newest = view.wrapping.keys.iter().take(view.config.gossip.thresholds.wrapping_keys);
+            let unlisted = newest.find(|key| listed.is_none_or(|listed| !listed.contains(&key.id)));
             if let Some(key) = unlisted {
                 let age_ms = key.created.distance(state.wall).as_millis();
                 bail!(

@@ -60,6 +60,10 @@ pub(crate) fn with_variations(mut plan: Plan, is_turmoil: bool) -> Plan {
     if plan.steps().any(|step| matches!(step.verb, StepAction::LieAboutTime(_))) {
         plan.gossip.thresholds.incarnations = None;
     }
+    // Such a step may have to succeed. Random operations rotate the key too, and accept a refusal.
+    if plan.steps().any(|step| matches!(step.verb, StepAction::SetClusterKey(_))) {
+        plan.gossip.thresholds.wrapping_keys = None;
+    }
     if let Some(incarnations) = plan.gossip.thresholds.incarnations.filter(|_| plan.heals.is_empty()) {
         steps.extend(repeat_on_one_node(&plan, rng.at(11), incarnations as u64, brief_restart));
     }

@@ -19,6 +19,11 @@ pub struct ThresholdSettings {
     pub incarnations: Option<usize>,
     pub tombstone_batch: Option<NonZeroUsize>,
     pub deletion_marker_ttl: Option<Span>,
+    pub cell_bytes: Option<NonZeroUsize>,
+    pub part_marks: Option<NonZeroUsize>,
+    pub epoch_digests: Option<NonZeroUsize>,
+    pub wrapping_keys: Option<NonZeroUsize>,
+    pub session_apps: Option<NonZeroUsize>,
 }
 
 impl ThresholdSettings {
@@ -31,6 +36,11 @@ impl ThresholdSettings {
         config.incarnations = self.incarnations.unwrap_or(config.incarnations);
         config.tombstone_batch = self.tombstone_batch.map_or(config.tombstone_batch, NonZeroUsize::get);
         config.deletion_marker_ttl = self.deletion_marker_ttl.map_or(config.deletion_marker_ttl, |span| span.0);
+        config.cell_bytes = self.cell_bytes.map_or(config.cell_bytes, NonZeroUsize::get);
+        config.part_marks = self.part_marks.map_or(config.part_marks, NonZeroUsize::get);
+        config.epoch_digests = self.epoch_digests.map_or(config.epoch_digests, NonZeroUsize::get);
+        config.wrapping_keys = self.wrapping_keys.map_or(config.wrapping_keys, NonZeroUsize::get);
+        config.session_apps = self.session_apps.map_or(config.session_apps, NonZeroUsize::get);
         config
     }
 
@@ -40,6 +50,11 @@ impl ThresholdSettings {
         let ranges = [
             ("large-delta-cells", config.large_delta_cells, 1, Thresholds::DEFAULT.large_delta_cells),
             ("incarnations", config.incarnations, 2, Thresholds::DEFAULT.incarnations),
+            ("cell-bytes", config.cell_bytes, 1, Thresholds::DEFAULT.cell_bytes),
+            ("part-marks", config.part_marks, 1, Thresholds::DEFAULT.part_marks),
+            ("epoch-digests", config.epoch_digests, 1, Thresholds::DEFAULT.epoch_digests),
+            ("wrapping-keys", config.wrapping_keys, 1, Thresholds::DEFAULT.wrapping_keys),
+            ("session-apps", config.session_apps, 1, Thresholds::DEFAULT.session_apps),
         ];
 
         for (key, value, min, max) in ranges {
