@@ -397,6 +397,8 @@ fn bad_files_get_an_error_with_the_line_and_without_the_value() {
             ", line 4",
             "preceding line contains U+00A0",
         ),
+        ("users:\n  ada:\n    password: hunter2\n\u{a0}   disabled: true", ", line 4", "U+00A0"),
+        ("users:\n  ada:\n    groups:\n      -\u{a0}staff", ", line 4", "U+00A0"),
         ("users: {}\n---\nusers: {}", ", line 3", "documents"),
         ("users: &a [*a]", ", line 1", "alias"),
         ("users: {}\0", ", line 1", "save the file as UTF-8"),

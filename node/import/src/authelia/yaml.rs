@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use saphyr_parser::{Event, Parser, ScalarStyle, ScanError};
 use symbolon_api::import::Note;
-use symbolon_core::characters::explain_yaml_syntax;
+use symbolon_core::characters::{SuspiciousChar, explain_yaml_syntax};
 
 use crate::representable::quote_name;
 use crate::sniff::split_lines;
@@ -77,6 +77,14 @@ fn syntax_error(text: &str, error: &ScanError) -> YamlError {
     (number, explain_yaml_syntax(split_lines(text).take(index), line, &message))
 }
 
+/// A hidden character before a key or after a list item's dash. YAML takes it for text, so the file stays valid, but
+/// the key or item loses its meaning.
+fn hidden_indentation(scalar: &str, is_key: bool) -> Option<SuspiciousChar> {
+    let rest = scalar.strip_prefix('-').or(is_key.then_some(scalar))?;
+    let first = &rest[..rest.chars().next()?.len_utf8()];
+    SuspiciousChar::find_invisible(first, first)
+}
+
 fn build_tree(text: &str) -> Result<Node<'_>, YamlError> {
     let mut open: Vec<OpenCollection<'_>> = Vec::new();
     let mut anchors: BTreeMap<usize, SizedNode<'_>> = BTreeMap::new();
@@ -107,7 +115,14 @@ fn build_tree(text: &str) -> Result<Node<'_>, YamlError> {
                 Some(collection) => (collection.anchor, collection.close()?),
                 None => continue,
             },
-            Event::Scalar(text, style, anchor, tag) => (anchor, scalar_node(line, text, style, tag.is_some())),
+            Event::Scalar(text, style, anchor, tag) => {
+                let is_key =
+                    open.last().is_some_and(|parent| parent.is_map && parent.children.len().is_multiple_of(2));
+                if let Some(suspect) = hidden_indentation(&text, is_key).filter(|_| style == ScalarStyle::Plain) {
+                    return Err((line, format!("the line contains {suspect}")));
+                }
+                (anchor, scalar_node(line, text, style, tag.is_some()))
+            }
             Event::Alias(anchor) => {
                 let target = anchors.get(&anchor).ok_or((line, "an alias refers to its own value".to_owned()))?;
                 let too_large = || (line, "the aliases expand to too much data: replace them with values".to_owned());
