@@ -252,6 +252,8 @@ pub struct IncomingDelta {
     pub number: u64,
     /// The index of the expected part.
     pub next: u32,
+    /// Whether a part has overtaken an earlier one since this node last decided on another round.
+    pub(super) has_gap: bool,
     started: Tick,
     /// When the staged cells first exceeded [`Thresholds::large_delta_cells`].
     large_since: Option<Tick>,
@@ -287,6 +289,7 @@ impl IncomingDelta {
         IncomingDelta {
             number,
             next: 0,
+            has_gap: false,
             started: now,
             large_since: None,
             last_progress: now,
@@ -320,6 +323,7 @@ impl IncomingDelta {
         // A duplicate or a gap is not an error: our next message names the expected part, and the sender resumes
         // there.
         if part.index != self.next {
+            self.has_gap |= part.index > self.next && part.index != message::DeltaPart::placeholder().index;
             return Ok(PartOutcome::Nothing);
         }
         if part.index == 0 {

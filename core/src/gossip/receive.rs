@@ -359,6 +359,12 @@ impl Peer {
         if !has_updates && self.is_pulling_the_rest(view, round.sent) && !self.has_changes_after_last_part(view) {
             return false;
         }
+        // A sender that has replied with a part waits for the next request, even if that part arrived too early to be
+        // staged. The earlier rounds may have made no progress only because the transfer was paused.
+        let needed = self.known.incoming.as_mut().filter(|staging| !staging.is_covered_by(view.cells.vector()));
+        if needed.is_some_and(|staging| std::mem::take(&mut staging.has_gap)) {
+            self.record_progress();
+        }
         self.rounds_without_progress = self.rounds_without_progress.saturating_add(1);
         has_updates || self.rounds_without_progress <= 3
     }

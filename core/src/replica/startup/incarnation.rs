@@ -31,6 +31,8 @@ use crate::wire::record;
 const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(2);
 /// The maintenance interval while keys are being distributed or the node does not serve.
 const FAST_MAINTENANCE_INTERVAL: Duration = Duration::from_secs(1);
+/// The pause after a full batch of tombstones, in which other writes get their turn.
+const TOMBSTONE_BATCH_PAUSE: Duration = Duration::from_millis(200);
 /// With this multiple of the usual number of incarnations, a node closes the old ones without waiting for absent peers.
 const FORCED_CLOSING_FACTOR: usize = 8;
 /// The most open incarnations of all members together, so that a version vector takes at most half of a frame.
@@ -383,7 +385,9 @@ impl Replica {
         let batch = self.journal.head().config.gossip.thresholds.tombstone_batch;
         let cells = self.journal.drop_tombstones(Hlc::at(horizon), vector.as_ref(), batch);
         if cells == batch {
-            self.upkeep.record_removal(); // The next round continues, even if the vector stays the same.
+            // More may be due. The next round continues soon, even if the vector stays the same.
+            self.upkeep.record_removal();
+            self.upkeep.schedule(now.after(TOMBSTONE_BATCH_PAUSE));
         }
         if cells > 0 {
             self.journal.defer(DeferredEffect::LogEvent(Fact::Dropped { cells }));
