@@ -112,10 +112,6 @@ tests:
         values: '120x15'
       - series: 'symbolon_peer_consecutive_failures{job="symbolon", instance="n1", peer="backlog"}'
         values: '0x15'
-      - series: 'symbolon_peer_info{job="symbolon", instance="n1", peer="older", name="older"}'
-        values: '1x15'
-      - series: 'symbolon_peer_lag_ops{job="symbolon", instance="n1", peer="older"}'
-        values: '120x15'
       - series: 'symbolon_peer_info{job="symbolon", instance="n1", peer="busy", name="busy"}'
         values: '1x15'
       - series: 'symbolon_peer_lag_ops{job="symbolon", instance="n1", peer="busy"}'
@@ -137,11 +133,6 @@ tests:
             exp_annotations:
               summary: "backlog is 120 changes behind n1"
               description: "Until backlog catches up, it may accept revoked tokens, or reject users that n1 accepts. If the nodes can reach each other, check the log of backlog to see why it rejects the changes."
-              runbook: docs/operate/alerts.md#peer-unreachable-or-behind
-          - exp_labels: {job: symbolon, instance: n1, peer: older, name: older, severity: warning}
-            exp_annotations:
-              summary: "older is 120 changes behind n1"
-              description: "Until older catches up, it may accept revoked tokens, or reject users that n1 accepts. If the nodes can reach each other, check the log of older to see why it rejects the changes."
               runbook: docs/operate/alerts.md#peer-unreachable-or-behind
 
   - name: failing ACME orders alert after an hour, but not if a retry succeeds

@@ -125,10 +125,9 @@ groups:
           runbook: docs/operate/alerts.md#peer-unreachable-or-behind
 
       - alert: SymbolonPeerBehind
-        # Older nodes export only symbolon_peer_lag_ops, which excludes token revocations.
         expr: >-
           (
-            (symbolon_peer_lag_changes or symbolon_peer_lag_ops) > 100
+            symbolon_peer_lag_changes > 100
             or (symbolon_peer_lag_changes > 0 and symbolon_peer_consecutive_failures > 0)
           ) * on (job, instance, peer) group_left (name) symbolon_peer_info
         for: 10m

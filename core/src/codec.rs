@@ -64,6 +64,13 @@ pub(crate) fn with_field(map: &[u8], key: u32, value: &[u8]) -> Option<Vec<u8>> 
     Some(encode_map(fields))
 }
 
+/// A copy of a map without one field. `None` if it is not a map with that field.
+pub(crate) fn without_field(map: &[u8], key: u32) -> Option<Vec<u8>> {
+    let mut fields = split_map(map)?;
+    fields.remove(&key)?;
+    Some(encode_map(fields))
+}
+
 fn encode_map(fields: BTreeMap<u32, &[u8]>) -> Vec<u8> {
     let mut out = Vec::with_capacity(INITIAL_CAPACITY);
     let head = Encoder::new(&mut out).map(fields.len() as u64).map(drop);

@@ -256,9 +256,6 @@ pub struct Config {
     /// The sections of the replicated settings that this node's own configuration overrides, each with its
     /// [fingerprint](crate::state::SectionSettings::fingerprint).
     pub local_sections: BTreeMap<String, u32>,
-    /// Parts of the state that this build pretends not to know. Tests use this field to imitate an older build; nothing
-    /// else sets it.
-    pub without: Without,
 }
 
 impl Config {
@@ -401,17 +398,6 @@ pub enum UpstreamAuthMethod {
     SecretBasic,
     /// `client_secret_post`: in the form.
     SecretPost,
-}
-
-/// Numbers of parts of the state that a build does not know: it keeps them, passes them on, and never reads them.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Without {
-    /// Collections.
-    pub collections: BTreeSet<u8>,
-    /// Kinds of expiring entries.
-    pub entries: BTreeSet<u8>,
-    /// Capabilities.
-    pub capabilities: BTreeSet<u8>,
 }
 
 /// Settings of gossip.

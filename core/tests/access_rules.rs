@@ -4,12 +4,11 @@ use serde_json::{Value as Json, json};
 use symbolon_core::admin::{
     AccessExplanation, DeleteGroup, DeleteUser, EditClient, ExplainAccess, SetDenial, SetMembership,
 };
-use symbolon_core::config::Without;
 use symbolon_core::oauth::{
     Authorization, Authorize, ClientRequest, Form, GrantedTokens, IssueToken, TokenReply, pkce_challenge,
 };
 use symbolon_core::request::{Change, Refusal};
-use symbolon_core::state::{AppRule, CellId, DenialReason, RESTRICTING_COLLECTIONS, Value};
+use symbolon_core::state::{AppRule, CellId, DenialReason, Value};
 
 use crate::common::cluster::{Cluster, Write};
 use crate::common::requests::{login, new_user, plain};
@@ -193,26 +192,6 @@ fn denial_does_not_apply_to_later_user_with_same_name() {
     assert_eq!(world.denial(), Some(DenialReason::Unknown));
     world.add_eva(&[]);
     assert_eq!(world.denial(), None);
-}
-
-#[test]
-fn restriction_is_rejected_while_a_member_would_ignore_it() {
-    let mut world = Fixture::new();
-    let becomes = |cluster: &mut Cluster, without: Without| {
-        cluster.restart_with_build(1, without);
-        cluster.run_ms(5_000);
-    };
-    let collections = RESTRICTING_COLLECTIONS.map(|collection| collection.0).into();
-    becomes(&mut world.cluster, Without { collections, ..Without::default() });
-    let name = world.cluster.nodes[1].config.name.clone();
-    for refused in [world.edit_app(0, json!({ "for": ["staff"] })), world.deny(0, true)] {
-        let refused = refused.expect_err("one member is older").to_string();
-        assert!(refused.contains(&format!("this access rule: {name}. Upgrade them")), "{refused}");
-    }
-    world.edit_app(0, json!({ "for": null, "client_name": "Renamed" })).expect("this keeps out nobody");
-    becomes(&mut world.cluster, Without::default());
-    world.edit_app(0, json!({ "for": ["family"] })).expect("all nodes obey by now");
-    assert_eq!(world.denial(), in_no_group(&["family"]));
 }
 
 #[test]

@@ -10,7 +10,7 @@ use symbolon_core::crdt::ExpiringMap;
 use symbolon_core::login::{LinkPurpose, MakeLink, ReadLink};
 use symbolon_core::replica::{Row, Table};
 use symbolon_core::request::{Actor, Question, Refusal, try_from_view};
-use symbolon_core::state::{ApiToken, Capability, Permission, TokenAccess, TokenDenial, TokenGrant, TokenRole, View};
+use symbolon_core::state::{ApiToken, Permission, TokenAccess, TokenDenial, TokenGrant, TokenRole, View};
 use symbolon_core::testkit::{self, ADMINS, USER};
 use symbolon_core::time::Now;
 
@@ -204,16 +204,6 @@ fn invalid_requests_name_their_field() {
     let never = Some(Refusal::Forbidden(TokenDenial::Never));
     assert_eq!(cluster.ask(0, CreateApiToken { creator: actor.clone(), ..creation_request("b") }).err(), never);
     assert_eq!(cluster.ask(0, TransferApiToken { by: actor, ..transfer(&token, "ben") }).err(), never);
-}
-
-#[test]
-fn older_member_prevents_creation() {
-    let mut cluster = cluster(2);
-    cluster.restart_without(1, &[Capability::API_TOKENS]);
-    cluster.run_ms(10_000);
-    assert!(
-        matches!(cluster.ask(0, creation_request("a")), Err(Refusal::Invalid(invalid)) if invalid.field == "nodes")
-    );
 }
 
 #[test]

@@ -4,7 +4,7 @@
 use serde_json::{Value as Json, json};
 use symbolon_core::admin::*;
 use symbolon_core::apps::{AppIdentity, has_field};
-use symbolon_core::config::{Config, Registration, Without};
+use symbolon_core::config::{Config, Registration};
 use symbolon_core::oauth::{Authorization, ClientRequest, Form, OAuthError, PushRequest};
 use symbolon_core::request::Refusal;
 use symbolon_core::state::{AppProtocol, Client, schema_of};
@@ -137,23 +137,6 @@ fn edit_keeps_the_protocol_and_its_fields() {
         assert_eq!(invalid_field(edited), refused, "{id}: {profile}");
         assert_eq!(cluster.nodes[0].view.get::<Client>(id).expect("it exists").protocol().name(), id);
     }
-}
-
-#[test]
-fn older_member_prevents_creation_and_is_named() {
-    let mut cluster = cluster(2);
-    let capabilities =
-        NON_OIDC_PROTOCOLS.into_iter().filter_map(AppProtocol::capability).map(|capability| capability.0).collect();
-    let without = Without { capabilities, ..Without::default() };
-    cluster.restart_with_build(1, without);
-    cluster.run_ms(10_000);
-    let name = format!(": {}.", cluster.nodes[1].config.name);
-    for protocol in NON_OIDC_PROTOCOLS {
-        let refused = create(&mut cluster, profile(protocol, &json!({})));
-        let Err(Refusal::Invalid(invalid)) = refused else { panic!("{protocol:?}: {refused:?}") };
-        assert!(invalid.field == "nodes" && invalid.problem.contains(&name), "{invalid}");
-    }
-    create(&mut cluster, profile(AppProtocol::OpenId, &json!({}))).expect("every build supports it");
 }
 
 fn error<T>(verdict: Verdict<T>) -> Option<&'static str> {

@@ -1,15 +1,14 @@
-//! Bypass entries and calls between an app's origins: their syntax, the check's decisions, merges and older members.
+//! Bypass entries and calls between an app's origins: their syntax, the check's decisions, and merges.
 
 use serde_json::{Value, json};
 use symbolon_core::admin::EditClient;
 use symbolon_core::apps::forward_auth::{CheckScope, ProxyCheck, ProxyDecision};
 use symbolon_core::config::{MAX_BYPASS_ENTRIES, MAX_BYPASS_ENTRY_BYTES};
 use symbolon_core::request::Refusal;
-use symbolon_core::state::{Capability, Client, parse_bypass_entries};
+use symbolon_core::state::{Client, parse_bypass_entries};
 
 use crate::common::cluster::Cluster;
 use crate::oauth_fixture::basic;
-use crate::settings_general::restart_without;
 
 const OWN_PAGE: (&str, &str) = ("origin", "https://page.example");
 const PREFLIGHT: (&str, &str) = ("access-control-request-method", "POST");
@@ -186,16 +185,4 @@ fn too_many_entries_are_refused_and_their_merge_admits_nothing() {
     cluster.set_partitioned(0, 1, false);
     cluster.run_ms(120_000);
     assert_eq!(["GET /0", "GET /1"].map(|request| decide(cluster, request, &[])), ["unauthenticated"; 2]);
-}
-
-#[test]
-fn older_member_requires_a_sign_in_and_blocks_additions_but_not_removals() {
-    let cluster = &mut start(2, json!({ "bypass": ["/a", "/b"] }));
-    restart_without(cluster, &[Capability::BYPASS]);
-    assert_eq!(decide(cluster, "GET /a", &[]), "unauthenticated");
-
-    for addition in [json!({ "bypass": ["/c"] }), json!({ "trust_own_origins": true })] {
-        assert_eq!(edit(cluster, 0, addition).unwrap_err().message().id, Some("bypass_unsupported"));
-    }
-    assert_eq!(edit(cluster, 0, json!({ "bypass": ["/b$", "/b"] })).unwrap().bypass, ["/b"]);
 }

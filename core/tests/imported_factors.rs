@@ -12,7 +12,7 @@ use zeroize::Zeroizing;
 
 use crate::common::cluster::Cluster;
 use crate::common::requests::login;
-use crate::imported_subjects::{ImportUser, UUID, as_older_build, user};
+use crate::imported_subjects::{ImportUser, UUID, user};
 use crate::oauth_fixture::World;
 use crate::software_key::{SoftwareKey, cose};
 
@@ -57,7 +57,7 @@ fn codes_match_rfc_6238_for_all_hash_functions() {
 }
 
 #[test]
-fn imported_codes_work_once_and_older_builds_still_demand_a_factor() {
+fn imported_codes_work_once() {
     use TotpAlgorithm::*;
     let mut cluster = Cluster::with_nodes(1);
     let cases = [
@@ -71,7 +71,6 @@ fn imported_codes_work_once_and_older_builds_still_demand_a_factor() {
         let name = format!("user{number}");
         cluster.ask(0, with_totp(&name, key)).expect("a new user");
         assert_eq!(cluster.nodes[0].view.totp_key_cell(&name).is_some(), *is_stored, "{name}");
-        assert!(as_older_build(&cluster.nodes[0].view).has_second_factor(&name));
         assert!(sign_in_with_code(&mut cluster, &name, key, 3).is_none(), "{name}");
         let code = totp::code_for(key, cluster.now(0).wall);
         for is_accepted in [true, false] {
@@ -186,7 +185,6 @@ fn imported_passkeys_work_with_their_handle_and_relying_party_until_removed() {
     let mut second = source_key(2, PARENT);
     (second.verifies, second.handle) = (false, None);
     cluster.ask(0, with_passkey("ben", &second, true)).expect("a new user");
-    assert!(as_older_build(&cluster.nodes[0].view).has_second_factor("ben"));
     let half = ticket(&mut cluster, "ben").expect("the password alone is not enough");
     assert_eq!(rp_ids(&mut cluster, "any"), json!([PARENT, [PARENT, HOST]]));
     assert_eq!(rp_ids(&mut cluster, &half), json!([PARENT, null]));
@@ -237,9 +235,8 @@ fn unusable_factors_are_reported_and_store_nothing() {
         assert!(result.lost_second_factor && result.changes.is_empty() && result.skipped.len() == 1, "{source:?}");
     }
     let twice = imported::import_passkeys(&on, "eva", sub, &[key, key]);
-    assert!(
-        twice.skipped.len() == 1 && !twice.lost_second_factor && !imported::needs_import_capability(&twice.changes)
-    );
+    assert!(twice.skipped.len() == 1 && !twice.lost_second_factor);
+    assert_eq!(twice.changes.len(), 1, "the user's own handle is not stored");
     let ids: Vec<String> = (0..=MAX_PASSKEYS).map(|number| base64url(&number.to_be_bytes())).collect();
     let many: Vec<SourcePasskey<'_>> = ids.iter().map(|id| SourcePasskey { credential_id: id, ..key }).collect();
     assert_eq!(imported::import_passkeys(&on, "eva", sub, &many).credentials.len(), MAX_PASSKEYS);

@@ -135,7 +135,7 @@ fn upgrade_ends_no_session_and_loses_to_concurrent_changes() {
         cluster.ask(0, ImportUser(name, IMPORTED_HASH.into())).expect("a new user");
     }
     let credential = cluster.nodes[0].view.credential("kept").expect("a password").clone();
-    assert!(parse(&credential.password).is_err(), "an older build finds no hash");
+    assert!(parse(&credential.password).is_err(), "the credential contains only a reference");
     assert!(cluster.ask(0, login("kept", &credential.password)).is_err());
     set_password(&mut cluster, "kept", plain(IMPORTED_HASH));
     set_password(&mut cluster, "kept", Some(Password::Hash(IMPORTED_HASH.into())));

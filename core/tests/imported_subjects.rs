@@ -4,19 +4,20 @@ use std::collections::BTreeMap;
 
 use symbolon_core::admin::{DeleteUser, RenameUser, SetDisabled};
 use symbolon_core::apps::AppIdentity;
-use symbolon_core::config::Config;
 use symbolon_core::login::imported::{self, SourceSubjects};
 use symbolon_core::oauth::{Authorize, SendLogoutTokens};
 use symbolon_core::request::{Change, Context, Decision, DecisionResult, Outcome, Refusal, Work};
 use symbolon_core::state::{
-    Capability, Client, CollectionValue, Credential, FormerSubjects, MAX_SUBJECT_BYTES, Profile, Sub,
-    SubjectOwnership, UserRange, View,
+    Client, CollectionValue, Credential, FormerSubjects, MAX_SUBJECT_BYTES, Profile, Sub, SubjectOwnership,
+    UserRange, View,
 };
 
 use crate::common::cluster::Cluster;
+use crate::common::cluster::Write;
 use crate::common::requests::{invalid_field, new_user};
 use crate::oauth_fixture::claims;
 use crate::oauth_fixture::flow::{EVA, Flow};
+use symbolon_core::state::{CellId, Value, status};
 
 pub const UUID: &str = "0b7e7f5c-3c1a-4d0e-9a51-6f2d8c4b1e77";
 const FEDERATED: &str = "f:0b7e7f5c:eva \"e\"";
@@ -55,21 +56,8 @@ impl Decision for ImportUser {
         changes.push(Change::put(name, &sub)?);
         changes.push(Change::put(name, &Credential::new("secret".into(), on.now.wall, sub))?);
         changes.extend((self.factors)(on, name, sub));
-        imported::check_cluster_support(on.state, &changes)?;
         Ok((sub, changes))
     }
-}
-
-/// The view of a build from before imports.
-pub fn as_older_build(view: &View) -> View {
-    View { config: older_build_config(&view.config).into(), ..view.clone() }
-}
-
-fn older_build_config(config: &Config) -> Config {
-    let mut config = config.clone();
-    config.without.capabilities.insert(Capability::IMPORTED_IDENTITIES.0);
-    config.without.collections.extend(61..=64);
-    config
 }
 
 fn add(cluster: &mut Cluster, name: &str) -> Sub {
@@ -85,7 +73,7 @@ fn is_disabled(view: &View, name: &str) -> bool {
 }
 
 #[test]
-fn any_valid_subject_is_kept_and_only_lowercase_uuids_need_no_capability() {
+fn any_valid_subject_is_kept_and_only_lowercase_uuids_become_the_users_own() {
     let mut cluster = Cluster::with_nodes(1);
     let longest = "x".repeat(MAX_SUBJECT_BYTES);
     let cases = [
@@ -102,7 +90,7 @@ fn any_valid_subject_is_kept_and_only_lowercase_uuids_need_no_capability() {
         let view = &cluster.nodes[0].view;
         assert_eq!(view.public_subject(&name, sub), subject);
         assert_eq!(view.former_subjects(&name, sub).is_some(), is_stored, "{subject}");
-        assert_eq!((is_disabled(view, &name), is_disabled(&as_older_build(view), &name)), (false, is_stored));
+        assert!(!is_disabled(view, &name));
         assert_eq!(view.subject_ownership(subject), Some(SubjectOwnership::User(name)));
     }
     for subject in ["", " a", "a\n", "é", &"y".repeat(MAX_SUBJECT_BYTES + 1), &UUID.to_uppercase(), FEDERATED] {
@@ -130,7 +118,7 @@ fn subjects_survive_renames_and_are_never_inherited_or_reused() {
     for disabled in [true, false] {
         cluster.ask(0, SetDisabled { name: "eva".into(), disabled }).expect("she exists");
         let view = &cluster.nodes[0].view;
-        assert_eq!((is_disabled(view, "eva"), is_disabled(&as_older_build(view), "eva")), (disabled, true));
+        assert_eq!(is_disabled(view, "eva"), disabled);
     }
     let view = &cluster.nodes[0].view;
     let identity = AppIdentity::for_user(view, &Client::default(), "eva").expect("she exists");
@@ -140,7 +128,7 @@ fn subjects_survive_renames_and_are_never_inherited_or_reused() {
     let namesake = add(&mut cluster, "eva");
     let view = &cluster.nodes[0].view;
     assert_eq!(view.public_subject("eva", namesake), namesake.to_string());
-    assert!(view.ids(FormerSubjects::COLLECTION, "").next().is_none() && !is_disabled(&as_older_build(view), "eva"));
+    assert!(view.ids(FormerSubjects::COLLECTION, "").next().is_none() && !is_disabled(view, "eva"));
     for subject in [FEDERATED, "sector-1", &sub.to_string()] {
         assert_eq!(invalid_field(cluster.ask(0, user("other", Some(subject)))).as_deref(), Some("sub"), "{subject}");
     }
@@ -181,16 +169,15 @@ fn concurrent_imports_give_one_user_or_disable_both() {
 }
 
 #[test]
-fn older_member_blocks_only_former_subjects_and_is_outdated_while_they_exist() {
-    let mut cluster = Cluster::with_nodes(2);
-    cluster.ask(0, user("eva", Some(FEDERATED))).expect("all members are current");
-    cluster.restart_with(1, |config| *config = older_build_config(config));
-    cluster.run_ms(120_000);
-    assert_eq!(cluster.nodes[0].view.outdated_peers().count(), 1);
-    assert_eq!(invalid_field(cluster.ask(0, user("ben", Some("ben-1")))).as_deref(), Some("nodes"));
-    cluster.ask(0, user("ben", Some(UUID))).expect("older builds read a UUID");
-    delete(&mut cluster, "eva");
-    assert_eq!(cluster.nodes[0].view.outdated_peers().count(), 0);
+fn stored_status_of_an_enabled_user_with_former_subjects_is_not_a_denial() {
+    let mut cluster = Cluster::with_nodes(1);
+    cluster.ask(0, user("eva", Some(FEDERATED))).expect("a valid subject");
+
+    for (stored, expected) in [(2, false), (3, true)] {
+        let status = Change::Put(CellId::new(status::USERS, "eva"), Value::from_bytes(&[stored]));
+        cluster.ask(0, Write(vec![status]));
+        assert_eq!(is_disabled(&cluster.nodes[0].view, "eva"), expected, "{stored}");
+    }
 }
 
 /// Deletes eva, without the cutoff: her absence ends her sessions as well.

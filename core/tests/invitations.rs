@@ -12,7 +12,7 @@ use symbolon_core::request::{
     Actor, Change, Context, Decision, DecisionResult, DirectoryResponse, EarlyExit, Refusal, WorkResult, WorkResults,
 };
 use symbolon_core::state::InvitationStatus::{self, *};
-use symbolon_core::state::{Capability, EntryId, EntryKind, Membership, Statement, UserInvitation};
+use symbolon_core::state::{EntryId, EntryKind, Membership, Statement, UserInvitation};
 use symbolon_core::testkit::{ADMINS, USER};
 
 use crate::common::cluster::{Cluster, Write, config};
@@ -149,17 +149,6 @@ fn creation_is_refused_beyond_each_limit_and_for_roles() {
 }
 
 #[test]
-fn creation_is_refused_while_a_member_lacks_the_capability() {
-    let mut cluster = Cluster::with_nodes(2);
-    cluster.restart_without(1, &[Capability::USER_INVITATIONS]);
-    cluster.run_ms(10_000);
-    let refusal = cluster.ask(0, creation_request(1, &[])).expect_err("n2 is older");
-    assert!(
-        matches!(&refusal, Refusal::Invalid(invalid) if invalid.field == "nodes" && invalid.problem.contains("n2"))
-    );
-}
-
-#[test]
 fn new_user_gets_no_role_no_recreated_group_and_no_leftover_membership() {
     let mut cluster = Cluster::with_nodes(1);
     let groups = ["desk", "edited", "owners", "recreated"];
@@ -284,7 +273,7 @@ fn list_node_invitations(world: &World, index: usize) -> Vec<ListedInvitation> {
 }
 
 #[test]
-fn revoked_node_invitation_is_refused_on_every_member_and_is_no_statement_for_older_builds() {
+fn revoked_node_invitation_is_refused_on_every_member_and_is_not_a_statement() {
     let mut world = World::of(2);
     let (invitation, newcomer) = (world.invite(0).expect("a member invites"), world.add_unjoined());
     let id = invitation.id(&world.cluster.nodes[0].crypto);

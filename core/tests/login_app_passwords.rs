@@ -10,7 +10,7 @@ use symbolon_core::crdt::ExpiringMap;
 use symbolon_core::login::*;
 use symbolon_core::replica::Table;
 use symbolon_core::request::{Change, Refusal};
-use symbolon_core::state::{AppPassword, Capability, CutoffSubject, DenialReason, MAX_APP_PASSWORD_NAME_BYTES, View};
+use symbolon_core::state::{AppPassword, CutoffSubject, DenialReason, MAX_APP_PASSWORD_NAME_BYTES, View};
 use symbolon_core::testkit;
 
 use crate::common::cluster::{Cluster, Write};
@@ -317,10 +317,6 @@ fn invalid_requests_name_their_field() {
     cluster.ask(0, named(&"電".repeat(40))).expect("the longest name that the form allows");
     let apps: Vec<String> = cluster.nodes[0].view.apps_for_passwords(&session).map(|(id, _)| id.into()).collect();
     assert_eq!(apps, ["mail"]);
-
-    cluster.restart_without(1, &[Capability::APP_PASSWORDS]);
-    cluster.run_ms(10_000);
-    assert_eq!(refused_field(&mut cluster, named("a")), "nodes");
 }
 
 #[test]

@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use symbolon_core::admin::{EndSession, EndSessions};
-use symbolon_core::config::{TokenConfig, Without};
+use symbolon_core::config::TokenConfig;
 use symbolon_core::login::{IssueBrowserSession, IssuedSession};
-use symbolon_core::state::RESTRICTING_COLLECTIONS;
 use symbolon_core::testkit::{PASSWORD, USER};
 
 use crate::common::cluster::Cluster;
@@ -56,17 +55,4 @@ fn a_mutant_that_forgets_an_ended_session_too_soon_is_caught() {
         symbolon_core::mutants::Mutant::EndedSessionReturns,
         a_session_that_was_ended_by_its_id_alone_stays_ended,
     );
-}
-
-#[test]
-fn stay_signed_in_is_unavailable_with_an_older_member() {
-    let mut cluster = cluster();
-    let without =
-        Without { collections: RESTRICTING_COLLECTIONS.map(|collection| collection.0).into(), ..Without::default() };
-    cluster.restart_with_build(1, without);
-    cluster.run_ms(5_000);
-    let asked = sign_in(&mut cluster, true);
-    assert!(cluster.is_session_valid(1, &asked.cookie));
-    cluster.run_ms(2 * MINUTE_MS);
-    assert!(!cluster.is_session_valid(1, &asked.cookie));
 }

@@ -3,14 +3,15 @@
 
 use serde_json::{Value, json};
 use symbolon_core::admin::{AddUser, EditUser, EndSessions, Password, ResetFactors};
-use symbolon_core::config::{CUTOFF_TTL, Without};
+use symbolon_core::config::CUTOFF_TTL;
 use symbolon_core::crdt::ExpiringMap;
 use symbolon_core::login::*;
 use symbolon_core::oauth::{IsKnownBrowser, RememberBrowser};
+use symbolon_core::request::Change;
 use symbolon_core::request::{Actor, Context, Outcome, Question, WorkResults};
-use symbolon_core::state::{CollectionValue, DenialReason, Enrolment, FactorResets, View};
+use symbolon_core::state::{Authenticator, DenialReason, Enrolment, View};
 
-use crate::common::cluster::Cluster;
+use crate::common::cluster::{Cluster, Write};
 use crate::common::requests::{login, plain};
 use crate::software_key::SoftwareKey;
 
@@ -231,13 +232,17 @@ fn neither_of_two_concurrent_authenticator_apps_works() {
 }
 
 #[test]
-fn factor_enrolled_on_an_older_build_after_a_reset_is_required_everywhere() {
+fn stored_factor_without_known_resets_is_required_after_a_reset() {
     let mut cluster = cluster();
-    let without = Without { collections: [FactorResets::COLLECTION.0].into(), ..Without::default() };
-    cluster.restart_with_build(1, without);
     reset_factors(&mut cluster);
     cluster.run_ms(5_000);
     let (secret, _) = enrol(&mut cluster, 1, "");
+    let stored = cluster.nodes[1].view.get::<Authenticator>("eva").expect("an authenticator").clone();
+
+    cluster
+        .ask(1, Write(vec![Change::put("eva", &Authenticator { resets: None, ..stored }).expect("a valid value")]));
+    cluster.run_ms(5_000);
+
     assert!(sign_in(&mut cluster, 0, "").is_none() && accepts_totp_secret(&mut cluster, 0, &secret));
 }
 

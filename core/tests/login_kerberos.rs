@@ -7,7 +7,7 @@ use symbolon_core::admin::{EditClient, RecheckOnBehalfOf, SaveSettings, SectionU
 use symbolon_core::config::{KERBEROS_REPLAY_TTL, MAX_KERBEROS_TOKEN_BYTES, MAX_PRINCIPAL_BYTES, Upstream};
 use symbolon_core::login::*;
 use symbolon_core::request::{Actor, DirectoryResponse, Refusal};
-use symbolon_core::state::{Capability, SectionName, SectionSettings, SettingValue};
+use symbolon_core::state::{SectionName, SectionSettings, SettingValue};
 use symbolon_core::testkit::{self, kerberos::TokenFraming};
 
 use crate::common::cluster::Cluster;
@@ -165,24 +165,6 @@ fn concurrent_settings_that_disagree_turn_kerberos_off() {
         assert!(node.view.kerberos_directory().is_none());
         assert_eq!(node.view.directory().and_then(Upstream::hbac_group), Some("web"));
     }
-}
-
-#[test]
-fn older_member_prevents_the_settings_and_is_outdated_once_they_are_in_use() {
-    let downgrade = |cluster: &mut Cluster| {
-        cluster.restart_without(1, &[Capability::KERBEROS]);
-        cluster.run_ms(120_000);
-    };
-    let mut unused = Cluster::with_nodes(2);
-    downgrade(&mut unused);
-    for value in KERBEROS_SETTINGS {
-        assert_eq!(save_directory(&mut unused, 0, &[value]), Err(SaveSettings::UNSUPPORTED.to_owned()));
-    }
-    assert_eq!((save_directory(&mut unused, 0, &[]), unused.nodes[0].view.outdated_peers().count()), (Ok(()), 0));
-    let mut used = kerberos_cluster(2);
-    downgrade(&mut used);
-    assert_eq!(used.nodes[0].view.outdated_peers().count(), 1);
-    assert!(used.nodes[0].view.kerberos_directory().is_none());
 }
 
 #[test]

@@ -1,19 +1,14 @@
 //! Signing in again: when the former session continues, and that a sign-out outlives all its cookies.
 
-use std::time::Duration;
-
 use symbolon_core::admin::{EndListedSession, EndSession};
 use symbolon_core::config::{MAX_EARLIER_SIGN_INS, MAX_SESSION_AGE, MAX_STAY_TTL};
 use symbolon_core::login::{
-    AddToSessionList, IssueBrowserSession, IssuedSession, OpenSession, RenewSession, RenewedSession, Session,
+    AddToSessionList, IssueBrowserSession, OpenSession, RenewSession, RenewedSession, Session,
 };
 use symbolon_core::oauth::{Authorization, Authorize, ConfirmSignIn, LogoutOutcome, SignOut};
-use symbolon_core::request::{Change, Outcome, Question, try_from_view};
-use symbolon_core::state::{Capability, EntryId, Profile, SessionClients, Sub};
-use symbolon_core::testkit::{PASSWORD, USER};
+use symbolon_core::request::{Change, Outcome, Question};
+use symbolon_core::state::{EntryId, Profile, SessionClients, Sub};
 
-use crate::common::cluster::Cluster;
-use crate::common::requests::login;
 use crate::oauth_fixture::flow::{EVA, Flow, now_plus_s};
 use crate::oauth_fixture::{NOW, claims};
 
@@ -191,29 +186,6 @@ fn an_id_token_without_sid_is_a_hint_for_the_continued_session_only() {
     assert!(matches!(leave(&mut flow), LogoutOutcome::AtOnce(Some(_), None)));
     flow.cookie = Flow::sign_in(&flow.world);
     assert!(matches!(leave(&mut flow), LogoutOutcome::Ask(_)));
-}
-
-#[test]
-fn all_cookies_expire_together_while_a_member_runs_an_older_build() {
-    let mut cluster = Cluster::with_nodes(2);
-    cluster.restart_without(1, &[Capability::SESSION_RENEWAL]);
-    cluster.run_ms(5_000);
-    let mut log_in = |stays| {
-        let passed = cluster.ask(0, login(USER, PASSWORD));
-        let session = passed.expect("the password is right").signed_in().expect("no second factor").session;
-        cluster.ask(0, IssueBrowserSession { session, stays }).expect("the node is ready")
-    };
-    let (first, second) = (log_in(false), log_in(true));
-    assert!(second.session.expires > first.session.expires.after(Duration::from_secs(DAY_S)));
-    let question = RenewSession { session: second.session, former: first.cookie };
-    let IssuedSession { cookie, session } = cluster.ask(0, question).expect("the node is ready").logged_in;
-    assert_eq!((session.sid, session.expires), (first.session.sid, first.session.expires));
-
-    cluster.ask(1, EndSession { sid: session.sid, expires: Some(first.session.expires) }).expect("it can be ended");
-    cluster.run_ms(1_000);
-    let node = &cluster.nodes[0];
-    assert!(node.view.entries.expiry(&EntryId::session(session.sid)) >= Some(session.expires));
-    assert!(matches!(try_from_view(&OpenSession { cookie }, &node.view, cluster.now(0), &node.crypto), Some(Err(_))));
 }
 
 #[cfg(feature = "mutants")]

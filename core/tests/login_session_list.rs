@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 use symbolon_core::admin::{EndListedSession, EndSessions, UserStatus};
-use symbolon_core::config::{Config, TokenConfig, Without};
+use symbolon_core::config::{Config, TokenConfig};
 use symbolon_core::crdt::Entry;
 use symbolon_core::login::{AddToSessionList, IssuedSession};
 use symbolon_core::request::Refusal;
 use symbolon_core::state::{
-    EntryKind, EntryValue, KnownCutoffs, ListedSession, MAX_LISTED_PER_USER, RefreshTokenListing, Sub, list_entry_id,
+    EntryValue, KnownCutoffs, ListedSession, MAX_LISTED_PER_USER, RefreshTokenListing, Sub, list_entry_id,
 };
 use symbolon_core::time::Wall;
 
@@ -169,33 +169,6 @@ fn unlisted_session_is_valid() {
     cluster.ask(1, EndSessions { user: "alice".into() }).expect("a user");
     cluster.run_ms(5_000);
     assert!(!cluster.is_session_valid(0, &session.cookie));
-}
-
-#[test]
-fn older_node_relays_session_lists_and_signs_users_in() {
-    let mut cluster = Cluster::with_nodes(3);
-    cluster.set_partitioned(0, 2, true);
-    let becomes = |cluster: &mut Cluster, without: Without| {
-        cluster.restart_with_build(1, without);
-        cluster.run_ms(5_000);
-    };
-    becomes(&mut cluster, Without { entries: [EntryKind::LISTED.0].into(), ..Without::default() });
-    let (first, old) = (sign_in(&mut cluster, 0), cluster.sign_in(1, "alice", "alice123"));
-    cluster.run_ms(10_000);
-    let last = sign_in(&mut cluster, 2);
-    cluster.run_ms(10_000);
-    assert!(
-        cluster.is_session_valid(0, &old.cookie)
-            && cluster.is_session_valid(1, &first.cookie)
-            && cluster.is_session_valid(1, &last.cookie)
-    );
-    assert_eq!(session_ids(&cluster, 0), [last.session.sid, first.session.sid]);
-    assert_eq!(session_ids(&cluster, 2), session_ids(&cluster, 0));
-    cluster.ask(2, EndListedSession { user: "alice".into(), sid: first.session.sid }).expect("it is listed");
-    cluster.run_ms(10_000);
-    assert!((0..3).all(|index| !cluster.is_session_valid(index, &first.cookie)), "also where nobody knows the list");
-    becomes(&mut cluster, Without::default());
-    assert_eq!(session_ids(&cluster, 1), [last.session.sid], "what it kept can be read after its update");
 }
 
 /// A session list with one entry: a browser or an app, with its start and its duration.

@@ -142,7 +142,6 @@ mod replica_large_clusters;
 mod replica_members;
 #[cfg(feature = "mutants")]
 mod replica_mutants;
-mod replica_older;
 mod replica_overdue_commit;
 mod replica_presentation;
 mod replica_reachability;
@@ -150,6 +149,7 @@ mod replica_recovery;
 mod replica_restored;
 mod replica_rollback;
 mod replica_store_upgrade;
+mod replica_unknown_data;
 mod replica_versions;
 mod replica_wire;
 mod revocation;

@@ -6,7 +6,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use symbolon_core::admin::{DeleteGroup, EditClient, EditGroup, ResolveConflict, SetMembership};
-use symbolon_core::config::{Config, Policies};
+use symbolon_core::config::Policies;
 use symbolon_core::crdt::{Dot, VersionVector};
 use symbolon_core::request::Change;
 use symbolon_core::state::*;
@@ -487,16 +487,10 @@ fn correction_of_a_conflict_survives_an_edit_of_another_field() {
 }
 
 #[test]
-fn removal_survives_a_full_history_and_an_object_from_an_older_build() {
+fn removal_survives_a_full_history() {
     let mut cluster = Cluster::with_nodes(3);
-    let current = Config::clone(&cluster.view(0).config);
-    let mut older = current.clone();
-    older.without.capabilities.insert(Capability::FIELD_MERGE.0);
-    cluster.reconfigure(0, older);
     let id = cluster.create_client(0);
     edit_client(&mut cluster, 0, &id, json!({ "audience": ["a", "b"] }));
-    cluster.reconfigure(0, current);
-    cluster.reboot(0);
     isolate(&mut cluster, true);
     for number in 0..80 {
         edit_client(&mut cluster, 0, &id, json!({ "audience": ["b", number.to_string()] }));

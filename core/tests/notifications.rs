@@ -76,7 +76,6 @@ impl Members {
         let observe = |(at, peer): (usize, &Identity)| PeerObservation {
             node: peer.node,
             name: peer.name.to_string(),
-            can_notify: true,
             causes: self.causes[at].iter().map(|cause| cause.key).collect(),
             alarms: self.monitors[at].as_ref().map(|_| self.alarms[at].iter().map(|it| it.0.clone()).collect()),
         };

@@ -151,7 +151,7 @@ fn unrelated_changes_send_nothing_and_an_idle_node_reads_no_records() {
     node.set_denial("phone", true);
     node.restrict(&["staff", "guests"]);
     let app_passwords = Change::end_app_passwords("eva", None, &node.flow.world.view);
-    node.flow.world.apply_puts(Vec::from_iter(app_passwords));
+    node.flow.world.apply_puts(vec![app_passwords]);
     assert!(node.scan(true).is_empty());
 
     node.schedule.begin_scan(&node.flow.world.view);

@@ -1,4 +1,4 @@
-//! Claim mappings: their values, their effect on default claims and audiences, their limits, and older members.
+//! Claim mappings: their values, their effect on default claims and audiences, and their limits.
 
 use serde_json::{Value as Json, json};
 use symbolon_core::admin::scim::{CreateScimResource, ScimEdit, ScimInput, ScimResource, UpdateScimResource};
@@ -9,9 +9,9 @@ use symbolon_core::admin::{
 use symbolon_core::oauth::{LogoutOutcome, MAX_MAPPED_TOKEN_BYTES, SignOut};
 use symbolon_core::request::{Actor, Change, Outcome, Refusal};
 use symbolon_core::state::{
-    AppRule, Capability, Client, CollectionInfo, CollectionValue, ExchangeRule, Group, MAX_ATTRIBUTES,
-    MAX_CLAIM_MAPPINGS, McpServerMark, Membership, Namespace, ObjectKind, Ownership, Permission, Profile,
-    SectionName, Sub, TokenGrant, TokenRole, Value,
+    AppRule, Client, CollectionInfo, CollectionValue, ExchangeRule, Group, MAX_ATTRIBUTES, MAX_CLAIM_MAPPINGS,
+    McpServerMark, Membership, Namespace, ObjectKind, Ownership, Permission, Profile, SectionName, Sub, TokenGrant,
+    TokenRole, Value,
 };
 use symbolon_core::testkit::USER;
 
@@ -220,7 +220,6 @@ fn invalid_mappings_are_refused_with_their_field() {
     let many =
         Json::from_iter((0..=MAX_CLAIM_MAPPINGS).map(|it| (it.to_string(), json!({ "source": "role_audience" }))));
     assert_eq!(edit_client(&mut flow, json!({ "claim_mappings": many })).unwrap_err(), "claim_mappings");
-    // An older member could not read such an app.
     let roles = json!({ "keycloak_realm": "acme", "keycloak_roles": vec!["a"; 129] });
     assert_eq!(edit_client(&mut flow, roles).unwrap_err(), "keycloak_roles");
 }
@@ -305,25 +304,6 @@ fn suspended_app_and_its_identity_attributes_stay_guarded() {
     assert!(needs_grant::<Client>(&cluster, &id, None));
     cluster.ask(0, DeleteClient { id }).unwrap();
     assert!(!needs_grant(&cluster, "eva", Some(&profile)));
-}
-
-#[test]
-fn older_member_prevents_mappings_and_is_outdated_while_they_exist() {
-    let mut cluster = Cluster::with_nodes(2);
-    let [first, second] = [0, 0].map(|node| cluster.create_client(node));
-    let map = |id: &String| EditClient {
-        id: id.clone(),
-        profile: json!({ "claim_mappings": { "a": { "source": "role_audience" } } }),
-    };
-    cluster.ask(0, map(&first)).expect("all members are current");
-    cluster.restart_without(1, &[Capability::CLAIM_MAPPINGS]);
-    cluster.run_ms(120_000);
-    cluster.reboot(0);
-    cluster.run_ms(120_000);
-    assert_eq!(cluster.nodes[0].view.outdated_peers().count(), 1);
-    assert!(matches!(cluster.ask(0, map(&second)), Err(Refusal::Invalid(_))));
-    cluster.ask(0, DeleteClient { id: first }).expect("the app exists");
-    assert_eq!(cluster.nodes[0].view.outdated_peers().count(), 0);
 }
 
 #[test]

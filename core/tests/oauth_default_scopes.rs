@@ -1,15 +1,14 @@
 //! Tests `default_scopes`: the scopes of a request that names none (RFC 6749, section 3.3).
 
 use serde_json::{Value as Json, json};
-use symbolon_core::admin::{CreateClient, EditClient};
+use symbolon_core::admin::EditClient;
 use symbolon_core::oauth::{Authorization, Authorize, AuthorizeDevice, FindDeviceRequest, PushRequest};
 use symbolon_core::request::{Outcome, Refusal};
-use symbolon_core::state::{Capability, Client, Scope};
+use symbolon_core::state::{Client, Scope};
 
-use crate::common::cluster::{Cluster, shop_client};
+use crate::common::cluster::Cluster;
 use crate::oauth_fixture::flow::{Flow, client_request};
 use crate::oauth_fixture::{SECRET, basic};
-use crate::settings_general::restart_without;
 
 const DEVICE_GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";
 
@@ -108,7 +107,7 @@ fn defaults_never_exceed_the_allowed_scopes() {
     for names in [json!(["admin"]), json!(["groups"]), json!([""]), json!(["read write"]), json!(vec!["read"; 129])] {
         assert_eq!(edit(flow, json!({ "default_scopes": names })), Err("default_scopes".into()), "{names}");
     }
-    // An older node can narrow `scope` without changing the defaults.
+    // A concurrent edit can narrow `scope` without changing the defaults.
     let default_scopes = Some(["groups", "read", "write"].map(str::to_owned).into());
     flow.world.put("web", &Client { default_scopes, scopes: ["read".to_owned()].into(), ..web(flow) });
     assert_eq!(granted(flow, ""), "read");
@@ -145,18 +144,6 @@ fn self_registered_apps_have_no_defaults() {
     let flow = &mut start();
     flow.world.put("web", &Client { is_self_registered: Some(true), ..web(flow) });
     assert_eq!(edit(flow, json!({ "default_scopes": ["read"] })), Err("default_scopes".into()));
-}
-
-#[test]
-fn defaults_are_refused_while_a_member_would_ignore_them() {
-    let mut cluster = Cluster::with_nodes(2);
-    let with_defaults = || CreateClient(Client { default_scopes: Some(vec![]), ..shop_client() });
-    let id = cluster.ask(0, with_defaults()).unwrap().id;
-    restart_without(&mut cluster, &[Capability::DEFAULT_SCOPES]);
-    assert_eq!(cluster.ask(0, with_defaults()).unwrap_err().message().id, Some("default_scopes_unsupported"));
-    for profile in [json!({ "client_name": "Renamed" }), json!({ "default_scopes": null })] {
-        cluster.ask(0, EditClient { id: id.clone(), profile }).unwrap();
-    }
 }
 
 #[test]

@@ -8,7 +8,7 @@ use symbolon_core::admin::{ClientOptions, CreateClientWithOptions, DeleteClient,
 use symbolon_core::config::*;
 use symbolon_core::oauth::*;
 use symbolon_core::request::{Change, Outcome, Question, Refusal, UrlSource, Work, WorkResult, WorkResults};
-use symbolon_core::state::{AppRule, Capability, Client, ClientAuthMethod, McpServerMark, mcp_client_key};
+use symbolon_core::state::{AppRule, Client, ClientAuthMethod, McpServerMark, mcp_client_key};
 
 use crate::oauth_fixture::flow::{APP_REDIRECT_URI, Flow, VERIFIER, client_request};
 use crate::oauth_fixture::foreign::ForeignSigner;
@@ -438,15 +438,12 @@ fn refresh_tokens_are_reusable_only_while_the_server_allows_it() {
 #[test]
 fn each_restriction_applies_at_every_step() {
     type RestrictionFn = fn(&mut McpFixture);
-    let restrictions: [(&str, RestrictionFn); 7] = [
+    let restrictions: [(&str, RestrictionFn); 6] = [
         ("rule", |mcp| mcp.edit_server(json!({ "for": [] }))),
         ("blocked host", |mcp| mcp.edit_server(json!({ "mcp_blocked_clients": ["*.Example"] }))),
         ("allowed clients", |mcp| mcp.edit_server(json!({ "mcp_clients": ["dynamic", REDIRECT_URI] }))),
         ("new URL", |mcp| mcp.edit_server(json!({ "mcp_resource": "https://moved.example" }))),
         ("deletion", |mcp| mcp.ask(DeleteClient { id: "tools".into() }).expect("deleted")),
-        ("older build", |mcp| {
-            Arc::make_mut(&mut mcp.flow.world.view.config).without.capabilities.insert(Capability::MCP.0);
-        }),
         ("concurrent duplicate", |mcp| {
             let copy = mcp.flow.world.view.get::<Client>("tools").expect("the server").clone();
             mcp.flow.world.put("twin", &copy);
@@ -536,7 +533,7 @@ fn deleting_an_app_whose_id_is_a_url_revokes_only_earlier_grants_for_that_audien
     let resource = format!("&resource={SERVER_URL}");
     let earlier = mcp.code(&query("shop", REDIRECT_URI, &resource)).expect("a code");
 
-    // The fixture drops the cutoff, which older builds do not write either.
+    // The fixture drops the cutoff, which earlier releases did not write either.
     mcp.ask(DeleteClient { id: SERVER_URL.into() }).expect("the app exists");
     assert_eq!(mcp.redeem("shop", REDIRECT_URI, &earlier).err(), Some("invalid_grant"));
     let tokens = mcp.connect("shop", REDIRECT_URI, &resource);

@@ -1,16 +1,15 @@
-//! The claim mappings of scopes: which apps receive their claims, what they cannot set, `apply`, and older members.
+//! The claim mappings of scopes: which apps receive their claims, what they cannot set, and `apply`.
 
 use serde_json::{Value as Json, json};
 use symbolon_core::admin::{DeleteClient, EditClient, EditGroup, EditUser, PutItem};
 use symbolon_core::oauth::TokenReply;
 use symbolon_core::request::{Outcome, Refusal};
-use symbolon_core::state::{Capability, ExchangeRule, Group, Scope};
+use symbolon_core::state::{ExchangeRule, Group, Scope};
 
 use crate::apply::{apply, apply_request, export};
 use crate::common::cluster::{Cluster, scope};
 use crate::oauth_fixture::flow::Flow;
 use crate::oauth_fixture::{SECRET, World, basic, claims};
-use crate::settings_general::restart_without;
 
 fn set_mappings(name: &str, mappings: Json) -> PutItem {
     PutItem { fields: json!({ "claim_mappings": mappings }), ..scope(name) }
@@ -206,19 +205,6 @@ fn deleting_an_app_keeps_the_role_attributes_that_a_scope_maps() {
 
     cluster.ask(0, DeleteClient { id }).unwrap();
     assert_eq!(json!(cluster.view(0).get::<Group>("staff").unwrap().attributes), json!({ "app_role-a": ["x"] }));
-}
-
-#[test]
-fn older_member_prevents_only_new_mappings() {
-    let mut cluster = Cluster::with_nodes(2);
-    cluster.ask(0, set_mappings("read", json!({ "a": constant("a", "x") }))).unwrap();
-    restart_without(&mut cluster, &[Capability::SCOPE_CLAIMS]);
-    assert_eq!(cluster.view(0).outdated_peers().count(), 0);
-
-    let refusal = cluster.ask(0, set_mappings("read", json!({ "b": constant("b", "x") }))).unwrap_err();
-    assert_eq!(refusal.message().id, Some("scope_mapping_unsupported"));
-    cluster.ask(0, scope("read")).unwrap();
-    cluster.ask(0, set_mappings("read", Json::Null)).unwrap();
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Scheduled offboardings under partitions, outages, wrong clocks and older members.
+//! Scheduled offboardings under partitions, outages and wrong clocks.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use symbolon_core::admin::*;
 use symbolon_core::login::session;
 use symbolon_core::replica::Table;
 use symbolon_core::request::{Actor, Change, Context, Decision, Refusal, WorkResults};
-use symbolon_core::state::{Capability, OffboardingSchedule, Sub, TokenRole};
+use symbolon_core::state::{OffboardingSchedule, Sub, TokenRole};
 use symbolon_core::testkit::{ADMINS, USER};
 use symbolon_core::time::Wall;
 use symbolon_core::wire::audit::AuditEntry;
@@ -139,17 +139,6 @@ fn token_without_a_grant_can_only_shorten_an_administrators_access() {
     cluster.ask(0, OnBehalfOf(token.clone(), offboard_in_s(&cluster, 30))).unwrap();
     cluster.ask(0, OnBehalfOf(token.clone(), OffboardUser { name: "eva".into(), by: token.to_string() })).unwrap();
     assert!(cluster.nodes[0].view.offboarding_schedule("eva").is_none());
-}
-
-#[test]
-fn older_member_prevents_scheduling_and_receives_the_result() {
-    let mut cluster = cluster_with_schedule(2);
-    cluster.restart_without(1, &[Capability::OFFBOARDING]);
-    cluster.run_ms(20_000);
-    assert_eq!(cluster.alarms(0), ["offboarding_unsupported"]);
-    assert!(cluster.ask(0, offboard_in_s(&cluster, 600)).is_err());
-    cluster.run_ms(60_000);
-    assert_eq!((disabled_per_node(&cluster), cluster.alarms(0)), (vec![true; 2], vec![]));
 }
 
 #[test]

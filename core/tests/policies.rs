@@ -1,14 +1,14 @@
-//! Policies on a cluster: how concurrent values and files combine, who must enrol and how, and older nodes.
+//! Policies on a cluster: how concurrent values and files combine, and who must enrol and how.
 
 use std::time::Duration;
 
 use data_encoding::BASE32_NOPAD;
 use serde_json::{Value, json};
 use symbolon_core::admin::{EditClient, ExplainAccess, ResetFactors, SetMembership, SetPolicies};
-use symbolon_core::config::{Config, Policies, TwoFactorScope, Without};
+use symbolon_core::config::{Config, Policies, TwoFactorScope};
 use symbolon_core::login::*;
 use symbolon_core::request::{Actor, Refusal};
-use symbolon_core::state::{Capability, ClusterPolicies, CollectionValue, DenialReason, Enrolment};
+use symbolon_core::state::{DenialReason, Enrolment};
 
 use crate::common::cluster::Cluster;
 use crate::common::requests::{link_token, login, new_user, plain};
@@ -282,39 +282,4 @@ fn concurrent_first_enrolments_invalidate_each_other() {
     enrol_app(&mut cluster, 1, permitted).expect("the link permits it");
     let view = &cluster.nodes[0].view;
     assert!(view.totp_secret("eva").is_some() && view.passkeys("eva").is_empty());
-}
-
-/// Restarts the second node with or without support for policies.
-fn restart_with_build(cluster: &mut Cluster, is_older: bool) {
-    let (capabilities, collections) = ([Capability::POLICIES.0].into(), [ClusterPolicies::COLLECTION.0].into());
-    let without =
-        if is_older { Without { capabilities, collections, ..Without::default() } } else { Without::default() };
-    cluster.restart_with_build(1, without);
-    cluster.run_ms(120_000);
-}
-
-#[test]
-fn older_node_blocks_a_policy_and_is_refused_once_one_is_in_use() {
-    let is_refused = |cluster: &Cluster| {
-        let (view, older) = (&cluster.nodes[0].view, cluster.nodes[1].view.identity.node);
-        let has_alarm = view.readiness.alarms.iter().any(|(name, _)| *name == "outdated_node");
-        assert_eq!(view.token_keys.values().all(|key| key.owner != older), has_alarm);
-        has_alarm
-    };
-    let mut cluster = cluster();
-    restart_with_build(&mut cluster, true);
-    let refusal =
-        try_set_policies(&mut cluster, 0, json!({ "two_factor": "everyone" })).expect_err("a member would ignore it");
-    assert!(refusal.to_string().contains(&cluster.nodes[1].config.name) && !is_refused(&cluster));
-    restart_with_build(&mut cluster, false);
-    set_policies(&mut cluster, 0, json!({ "two_factor": "everyone", "check_passwords": true }));
-
-    restart_with_build(&mut cluster, true);
-    assert!(is_refused(&cluster));
-    assert_eq!(cluster.nodes[1].view.readiness.apart.as_ref().map(|(name, _)| *name), Some("not_admitted"));
-    assert!(try_set_policies(&mut cluster, 0, json!({ "min_password_length": 20 })).is_err());
-    set_policies(&mut cluster, 0, json!({ "two_factor": "off" }));
-    restart_with_build(&mut cluster, false);
-    assert!(!is_refused(&cluster));
-    cluster.assert_converged();
 }

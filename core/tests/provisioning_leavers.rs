@@ -233,7 +233,7 @@ fn echoed_deactivation_stays_open_once_a_comparison_has_contradicted_it() {
 }
 
 #[test]
-fn unverified_flag_of_an_older_member_opens_a_removal_only_for_a_leaver() {
+fn stored_unverified_flag_without_parts_opens_a_removal_only_for_a_leaver() {
     for (is_disabled, expected) in [(false, None), (true, Some("unverified"))] {
         let mut sender = Sender::started(1);
         if is_disabled {
@@ -241,7 +241,7 @@ fn unverified_flag_of_an_older_member_opens_a_removal_only_for_a_leaver() {
         }
         assert!(sender.sync().is_empty());
 
-        // An older member sets field 9 of the CBOR map to true, without recording what is unverified.
+        // Earlier releases set field 9 of the CBOR map to true, without recording what is unverified.
         let (id, record) = sender.it.view().all::<ProvisionedUser>("").find(|(id, _)| id.contains("u0")).unwrap();
         let mut encoded = minicbor::to_vec(record).unwrap();
         encoded[0] += 1;

@@ -117,8 +117,8 @@ impl Fixture {
         let mut scan = StatusScan::new(view, target);
         while scan.advance() {}
         assert_eq!(format!("{:?}", self.tracker.status(view)), format!("{:?}", scan.finish()));
-        let progress = self.tracker.progress(view, now.wall);
-        self.commit(progress);
+        let obsolete_mark = self.tracker.obsolete_mark(view);
+        self.commit(obsolete_mark);
         steps
     }
 

@@ -7,8 +7,8 @@ use symbolon_core::admin::*;
 use symbolon_core::config::Upstream;
 use symbolon_core::request::{DirectoryQuery, DirectoryResponse, Outcome, Question, Refusal, Work, WorkResult};
 use symbolon_core::state::{
-    Capability, Client, Group, MAX_ALIASES, Membership, NameCollision, Namespace, Profile, ProfileSource, UserIndex,
-    UserRange, View,
+    Client, Group, MAX_ALIASES, Membership, NameCollision, Namespace, Profile, ProfileSource, UserIndex, UserRange,
+    View,
 };
 
 use crate::common::cluster::Cluster;
@@ -165,24 +165,6 @@ fn password_must_not_be_based_on_a_new_name() {
     let (renamed, profile) = (view(&cluster), Profile::default());
     assert!(renamed.check_new_password("eva", &profile, "kjartansdottir").is_err());
     assert!(renamed.check_new_password("tom", &profile, "kjartansdottir").is_ok());
-}
-
-#[test]
-fn renames_are_refused_while_a_member_lacks_the_capability() {
-    let mut cluster = cluster();
-    let id = cluster.create_client(0);
-    cluster.restart_without(1, &[Capability::RENAMES]);
-    cluster.run_ms(5_000);
-    let switch = EditClient { id, profile: json!({ "current_names": true }) };
-    let answers = [
-        cluster.ask(0, rename_user("eva", "anna")),
-        cluster.ask(0, rename_group("staff", "crew")),
-        cluster.ask(0, switch).map(drop),
-    ];
-    for answer in answers {
-        let Err(Refusal::Invalid(invalid)) = answer else { panic!("{answer:?}") };
-        assert!(invalid.field == "nodes" && invalid.problem.contains(&cluster.nodes[1].config.name), "{invalid}");
-    }
 }
 
 fn apply(flow: &mut Flow, question: &impl Question) {

@@ -6,7 +6,7 @@ use symbolon_core::config::{CLAIM_TIMEOUT, Config, MAX_FORWARDED_CLAIMS};
 use symbolon_core::oauth::{Authorization, Authorize, ClientRequest, Form, IssueToken, UserInfo};
 use symbolon_core::replica::CallId;
 use symbolon_core::request::{Unavailable, downcast_answer, try_from_view};
-use symbolon_core::state::{Capability, Client};
+use symbolon_core::state::Client;
 
 use crate::common::cluster::{Cluster, shop_client};
 use crate::common::requests::{new_user, plain};
@@ -89,10 +89,6 @@ impl Fixture {
         self.cluster.restart_with(node, change);
         self.cluster.run_ms(5_000);
     }
-}
-
-fn downgrade(config: &mut Config) {
-    config.without.capabilities.insert(Capability::ISSUER_ARBITER.0);
 }
 
 #[test]
@@ -226,24 +222,6 @@ fn strict_codes_need_both_of_two_nodes() {
     forge.cluster.set_partitioned(0, 1, true);
     assert_eq!(forge.sign_in(0), UNAVAILABLE);
     assert_eq!(forge.redeem(1, &earlier), Ok(()), "a code keeps the arbiter that was sealed into it");
-}
-
-#[test]
-fn older_member_cannot_open_issuer_codes_and_none_are_issued_until_it_is_upgraded() {
-    let mut forge = Fixture::with_nodes(2);
-    let earlier = forge.code(0);
-    forge.restart(1, downgrade);
-    assert_eq!(forge.redeem(1, &earlier), INVALID);
-    for (issuer, redeemer) in [(0, 1), (1, 0)] {
-        let code = forge.code(issuer);
-        assert_eq!(forge.redeem(redeemer, &code), Ok(()));
-    }
-    forge.cluster.set_partitioned(0, 1, true);
-    assert_eq!(forge.sign_in(0), UNAVAILABLE);
-    forge.cluster.set_partitioned(0, 1, false);
-    forge.restart(1, |config| config.without.capabilities.clear());
-    forge.cluster.kill(1);
-    assert_eq!(forge.sign_in(0), Ok(()));
 }
 
 #[test]

@@ -93,8 +93,6 @@ fn signed_record() -> NodeRecord {
         kem_key: Box::new([6; 1184]),
         token_keys: vec![published(KeyStage::Active), published(KeyStage::Retiring(Wall(9)))],
         wrapping: vec![WrappingKeyId([7; 16])],
-        obeys: Default::default(),
-        capabilities: Default::default(),
         local_sections: Default::default(),
         role_groups: None,
         issuer_fingerprint: None,
@@ -230,6 +228,23 @@ fn records_marks_and_values_match_golden_files() {
     assert_eq!(Value::from_bytes(values()[0].1.raw()).read::<Client>(), Some(&client()));
     let former = unhex(include_str!("golden/value-1-v1.hex"));
     assert_eq!(Value::from_bytes(&former).read::<Client>(), Some(&client()), "written before auditors were known");
+}
+
+#[test]
+fn stored_record_with_the_retired_keys_12_and_13_decodes_and_verifies() {
+    let crypto = soft::crypto(Arc::new(SeededRandom::new([1; 32])));
+    let (_, key) = crypto.generate_signing_key();
+    let mut raw = signed_record().raw.to_vec();
+    raw[0] += 2; // The map has two more fields, each an array of numbers.
+    raw.extend([12, 0x82, 20, 21, 13, 0x82, 0, 0x18, 64]);
+    let signature = key.sign(&[&b"symbolon/record/v1\0"[..], &CLUSTER, &raw].concat());
+
+    let stored = record::decode(&raw.into(), signature).expect("a valid record");
+
+    let public = crypto.ecdsa.verifying_key(&key.public()).expect("a valid point");
+    assert!(record::verify(&stored, &*public, &CLUSTER));
+    assert_eq!(stored, NodeRecord { raw: stored.raw.clone(), signature, ..signed_record() });
+    assert_eq!(row::read_record(&row::encode_record(&stored)), Ok(stored));
 }
 
 #[test]

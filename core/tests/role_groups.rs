@@ -1,10 +1,12 @@
 //! Tests that all nodes agree on the administrator and help desk groups, including after a node joins and after
 //! concurrent changes.
 
+use std::sync::Arc;
+
 use serde_json::json;
 use symbolon_core::admin::{AddUser, DeleteGroup, SetMembership, SetRoleGroups};
 use symbolon_core::config::Config;
-use symbolon_core::state::{Capability, RoleGroups};
+use symbolon_core::state::{NodeRecord, RoleGroups, View};
 use symbolon_core::testkit::USER;
 
 use crate::common::cluster::Cluster;
@@ -73,22 +75,16 @@ fn concurrent_changes_disable_the_help_desk_until_the_next_change() {
 }
 
 #[test]
-fn change_requires_an_administrator_and_current_builds() {
+fn change_requires_an_administrator() {
     let mut cluster = two_node_cluster();
     let change = || SetRoleGroups { admin_group: Some("owners".into()), helper_group: None };
-    let downgrade = |config: &mut Config| config.without.capabilities = [Capability::ROLE_GROUPS.0].into();
     cluster.add_group(0, "owners");
     assert!(cluster.ask(0, change()).is_err() && !set_help_desk_group(&mut cluster, 0, "admins"));
     cluster.ask(0, SetMembership { user: USER.into(), group: "owners".into(), belongs: true }).expect("a user");
-    configure(&mut cluster, 1, downgrade);
-    assert!(cluster.ask(0, change()).is_err() && cluster.alarms(0).is_empty());
-    configure(&mut cluster, 1, |config| config.without.capabilities.clear());
-    cluster.ask(0, change()).expect("all members apply it");
+    cluster.ask(0, change()).expect("the group has a member");
     cluster.run_ms(2_000);
     assert_eq!(cluster.nodes[1].view.admin_group(), "owners");
     assert!(cluster.ask(1, DeleteGroup { name: "owners".into() }).is_err());
-    configure(&mut cluster, 1, downgrade);
-    assert!(cluster.alarms(0).contains(&"outdated_node"));
 }
 
 #[test]
@@ -190,5 +186,19 @@ fn missing_administrator_is_reported_only_after_the_group_has_existed() {
         assert!(!is_raised(&cluster));
         cluster.ask(0, DeleteGroup { name: "owners".into() }).expect("an unprotected group");
         assert!(is_raised(&cluster));
+    }
+}
+
+#[test]
+fn node_whose_stored_record_announces_no_groups_keeps_its_own_options() {
+    let cluster = two_node_cluster();
+    let mut view = View::clone(&cluster.nodes[0].view);
+    Arc::make_mut(&mut view.config).helper_group = "staff".into();
+    let own = NodeRecord { role_groups: None, ..NodeRecord::clone(&view.nodes[&view.identity.node]) };
+
+    // Only the records of earlier releases lack the issuer. A new node copies the groups of its peers.
+    for (issuer_fingerprint, expected) in [(None, "staff"), (own.issuer_fingerprint, "helpdesk")] {
+        view.nodes.insert(own.node, Arc::new(NodeRecord { issuer_fingerprint, ..own.clone() }));
+        assert_eq!(view.helper_group(), expected);
     }
 }

@@ -5,11 +5,11 @@ use symbolon_core::admin::{AcceptDatabase, AddUser, DeleteClient, EditClient, Ed
 use symbolon_core::apps::saml::CertificateStep::{Activate, Publish, Unpublish};
 use symbolon_core::apps::saml::*;
 use symbolon_core::config::{
-    MAX_SAML_ACS_URLS, MAX_SAML_ATTRIBUTES, MAX_SAML_CERTIFICATES, MAX_SAML_REQUESTED_ATTRIBUTES, Without,
+    MAX_SAML_ACS_URLS, MAX_SAML_ATTRIBUTES, MAX_SAML_CERTIFICATES, MAX_SAML_REQUESTED_ATTRIBUTES,
 };
 use symbolon_core::replica::Table;
 use symbolon_core::request::Refusal;
-use symbolon_core::state::{Capability, SAML_EXPIRY_WARNING, SamlCertificate};
+use symbolon_core::state::{SAML_EXPIRY_WARNING, SamlCertificate};
 use symbolon_core::testkit;
 
 use crate::common::cluster::Cluster;
@@ -156,15 +156,11 @@ fn concurrent_changes_leave_each_app_with_its_certificate() {
 }
 
 #[test]
-fn key_is_encrypted_on_older_nodes_and_survives_accepting_a_backup() {
+fn key_is_encrypted_on_disk_and_survives_accepting_a_backup() {
     let mut cluster = cluster(2);
     add_saml_app(&mut cluster, 0, "crm");
     let before = certificate_ids(&cluster, 0, "crm");
-    let without =
-        Without { capabilities: [Capability::SAML.0].into(), collections: [56, 57, 58].into(), ..Without::default() };
-    cluster.restart_with_build(1, without);
     cluster.run_ms(40_000);
-    assert_eq!(invalid_field(cluster.ask(0, CreateSamlCertificate)).as_deref(), Some("nodes"));
     let key = cluster.nodes[0].view.get::<SamlCertificate>(&before[0]).expect("it is stored").private_key.clone();
     let mut values = cluster.nodes.iter().flat_map(|node| testkit::disk_rows(&node.disk)).filter_map(|row| row.value);
     assert!(!values.any(|value| value.windows(key.len()).any(|bytes| bytes == key)));
@@ -209,18 +205,4 @@ fn claim_is_a_name_id_only_if_it_is_single_and_unique() {
         cluster.ask(0, edit).expect("a valid edit");
         assert_eq!(name_id(&cluster.nodes[0].view, "crm", "eva"), expected);
     }
-}
-
-#[test]
-fn claim_as_name_id_excludes_older_members_while_it_is_in_use() {
-    let mut cluster = cluster(2);
-    add_saml_app(&mut cluster, 0, "crm");
-    cluster.ask(0, set_name_id("claim:id")).expect("all members support it");
-    cluster.restart_without(1, &[Capability::SAML_CLAIM_NAME_ID]);
-    cluster.run_ms(40_000);
-    assert!(cluster.alarms(0).contains(&"outdated_node"));
-    cluster.ask(0, set_name_id("sub")).expect("a valid edit");
-    cluster.run_ms(120_000);
-    cluster.assert_converged();
-    assert_eq!(invalid_field(cluster.ask(0, set_name_id("claim:id"))).as_deref(), Some("saml_name_id"));
 }

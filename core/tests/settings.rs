@@ -2,10 +2,10 @@
 
 use serde_json::{Value, json};
 use symbolon_core::admin::{RemoveSettings, SaveSettings, SetMembership};
-use symbolon_core::config::{Config, MAX_LOCAL_SECTIONS, Upstream, Without};
+use symbolon_core::config::{Config, MAX_LOCAL_SECTIONS, Upstream};
 use symbolon_core::login::{IssuedSession, LogInFromUpstream, UpstreamFault};
 use symbolon_core::request::Refusal;
-use symbolon_core::state::{Capability, MAX_PROVIDERS, SectionName, SectionSettings, SettingValue};
+use symbolon_core::state::{MAX_PROVIDERS, SectionName, SectionSettings, SettingValue};
 use symbolon_core::testkit;
 
 use crate::common::cluster::Cluster;
@@ -262,43 +262,6 @@ fn secret_is_kept_only_for_its_server_and_account() {
             );
         }
     }
-}
-
-#[test]
-fn sources_of_users_are_refused_while_an_older_node_is_a_member() {
-    let mut cluster = with_provider();
-    let without =
-        Without { collections: [30, 31].into(), capabilities: [Capability::SETTINGS.0].into(), ..Without::default() };
-    cluster.restart_with_build(1, without);
-    cluster.run_ms(5_000);
-    assert_eq!(offered_providers(&cluster, 1), []);
-
-    let edit = request(&cluster, 0, work_section(), provider(json!({ "title": "Work" })));
-    assert_eq!(refused_field(&mut cluster, edit), SaveSettings::UNSUPPORTED);
-    let pages = request(&cluster, 0, SectionName::Pages, settings(json!({ "name": "Example" })));
-    cluster.ask(0, pages).expect("an older node can ignore the branding safely");
-    remove(&mut cluster, 0, work_section());
-}
-
-#[test]
-fn keycloak_realms_are_refused_with_an_older_member_and_exclude_it_once_in_use() {
-    let mut cluster = with_provider();
-    let restart = |cluster: &mut Cluster, without: Without| {
-        cluster.restart_with_build(1, without);
-        cluster.run_ms(120_000);
-    };
-    let older = || Without { capabilities: [Capability::KEYCLOAK.0].into(), ..Without::default() };
-    let realms =
-        |cluster: &Cluster| request(cluster, 0, SectionName::Keycloak, settings(json!({ "realms": ["acme"] })));
-    restart(&mut cluster, older());
-    let early = realms(&cluster);
-    assert_eq!(refused_field(&mut cluster, early), SaveSettings::UNSUPPORTED);
-    restart(&mut cluster, Without::default());
-    cluster.ask(0, realms(&cluster)).expect("all members support realms");
-    restart(&mut cluster, older());
-    assert_eq!(cluster.nodes[0].view.outdated_peers().count(), 1);
-    remove(&mut cluster, 0, SectionName::Keycloak);
-    assert_eq!(cluster.nodes[0].view.outdated_peers().count(), 0);
 }
 
 #[test]

@@ -7,9 +7,7 @@ use symbolon_core::admin::*;
 use symbolon_core::login::*;
 use symbolon_core::replica::Fact;
 use symbolon_core::request::{Actor, Refusal};
-use symbolon_core::state::{
-    BackupSchedule, Capability, EntryId, SectionName, SettingValue, TokenDenial, TokenGrant, TokenRole,
-};
+use symbolon_core::state::{BackupSchedule, EntryId, SectionName, SettingValue, TokenDenial, TokenGrant, TokenRole};
 use symbolon_core::testkit::USER;
 use symbolon_core::time::Wall;
 
@@ -57,36 +55,25 @@ pub fn start() -> Cluster {
     cluster
 }
 
-pub fn restart_without(cluster: &mut Cluster, capabilities: &[Capability]) {
-    cluster.restart_without(1, capabilities);
-    cluster.run_ms(120_000);
-}
-
 #[test]
-fn stricter_values_win_over_later_edits_and_removals_with_and_without_histories() {
-    for missing in [&[][..], &[Capability::FIELD_MERGE]] {
-        let cluster = &mut start();
-        restart_without(cluster, missing);
-        save_section(cluster, 0, "audit", json!({ "retention_days": 400 }));
-        cluster.set_partitioned(0, 1, true);
-        save_section(cluster, 0, "audit", json!({ "retention_days": 730 }));
-        save_section(cluster, 0, "lifetimes", json!({ "access_token_minutes": 2 }));
-        save_section(cluster, 0, "backups", json!({ "interval_hours": 24, "keep": 10 }));
-        save_section(cluster, 0, "accounts", json!({ "allow_name_change": false }));
-        cluster.ask(1, removal("audit")).unwrap();
-        save_section(cluster, 1, "lifetimes", json!({ "access_token_minutes": 60, "offline_access_days": 1 }));
-        save_section(cluster, 1, "backups", json!({ "interval_hours": 48, "keep": 30 }));
-        save_section(cluster, 1, "accounts", json!({ "allow_email_change": false }));
-        cluster.set_partitioned(0, 1, false);
-        cluster.run_ms(60_000);
-        for view in cluster.nodes.iter().map(|node| &node.view) {
-            assert_eq!(
-                (view.audit_retention(), view.access_ttl().as_secs(), view.offline_ttl()),
-                (DAY * 730, 120, DAY)
-            );
-            assert_eq!(view.backup_schedule(), Some(BackupSchedule { interval: DAY, keep: 30 }));
-            assert!(!view.allows_name_change() && !view.allows_email_change());
-        }
+fn stricter_values_win_over_later_edits_and_removals() {
+    let cluster = &mut start();
+    save_section(cluster, 0, "audit", json!({ "retention_days": 400 }));
+    cluster.set_partitioned(0, 1, true);
+    save_section(cluster, 0, "audit", json!({ "retention_days": 730 }));
+    save_section(cluster, 0, "lifetimes", json!({ "access_token_minutes": 2 }));
+    save_section(cluster, 0, "backups", json!({ "interval_hours": 24, "keep": 10 }));
+    save_section(cluster, 0, "accounts", json!({ "allow_name_change": false }));
+    cluster.ask(1, removal("audit")).unwrap();
+    save_section(cluster, 1, "lifetimes", json!({ "access_token_minutes": 60, "offline_access_days": 1 }));
+    save_section(cluster, 1, "backups", json!({ "interval_hours": 48, "keep": 30 }));
+    save_section(cluster, 1, "accounts", json!({ "allow_email_change": false }));
+    cluster.set_partitioned(0, 1, false);
+    cluster.run_ms(60_000);
+    for view in cluster.nodes.iter().map(|node| &node.view) {
+        assert_eq!((view.audit_retention(), view.access_ttl().as_secs(), view.offline_ttl()), (DAY * 730, 120, DAY));
+        assert_eq!(view.backup_schedule(), Some(BackupSchedule { interval: DAY, keep: 30 }));
+        assert!(!view.allows_name_change() && !view.allows_email_change());
     }
 }
 
@@ -119,21 +106,6 @@ fn restricted_user_can_only_verify_the_current_address() {
     assert!(cluster.ask(0, SetDisplayName { session: session.clone(), name: "Boss".into() }).is_err());
     let own = cluster.ask(0, request("eva@example.org")).unwrap();
     cluster.ask(0, confirm(own)).unwrap();
-}
-
-#[test]
-fn only_restrictions_are_refused_with_an_older_member_and_exclude_it() {
-    let (cluster, older) = (&mut start(), [Capability::GENERAL_SETTINGS]);
-    restart_without(cluster, &older);
-    assert!(cluster.ask(0, patch(cluster, 0, "lifetimes", json!({ "session_minutes": 60 }))).is_err());
-    save_section(cluster, 0, "backups", json!({ "interval_hours": 24 }));
-    save_section(cluster, 0, "audit", json!({ "retention_days": 730 }));
-    restart_without(cluster, &[]);
-    save_section(cluster, 0, "accounts", json!({ "allow_name_change": false }));
-    restart_without(cluster, &older);
-    assert_eq!(cluster.nodes[0].view.outdated_peers().count(), 1);
-    cluster.ask(0, removal("accounts")).unwrap();
-    assert_eq!(cluster.nodes[0].view.outdated_peers().count(), 0);
 }
 
 #[test]

@@ -5,10 +5,10 @@ use std::time::Duration;
 use serde_json::json;
 use symbolon_core::admin::{CreateApiToken, DeleteClient, OnBehalfOf};
 use symbolon_core::request::{Actor, Refusal};
-use symbolon_core::state::{Capability, MAX_INTEGRATIONS, TokenDenial, TokenGrant, TokenRole, Webhook};
+use symbolon_core::state::{MAX_INTEGRATIONS, TokenDenial, TokenGrant, TokenRole, Webhook};
 use symbolon_core::testkit::USER;
 
-use crate::settings_general::{patch, removal, restart_without, save_section, start};
+use crate::settings_general::{patch, removal, save_section, start};
 
 const DAY: Duration = Duration::from_secs(86_400);
 
@@ -57,20 +57,6 @@ fn rotation_survives_a_concurrent_edit_and_the_previous_secret_expires() {
         assert_eq!(after.signing_keys(before.created.after(DAY)), keys);
         assert_eq!(after.signing_keys(before.created.after(DAY + Duration::from_secs(60))), keys[..1]);
     }
-}
-
-#[test]
-fn only_a_source_is_refused_with_an_older_member_and_excludes_it() {
-    let (cluster, older) = (&mut start(), [Capability::PROVISIONING]);
-    restart_without(cluster, &older);
-    assert!(cluster.ask(0, patch(cluster, 0, "scim.hr", json!({}))).is_err());
-    save_section(cluster, 0, "webhook.hr", json!({ "url": "https://a.example" }));
-    restart_without(cluster, &[]);
-    save_section(cluster, 0, "scim.hr", json!({}));
-    restart_without(cluster, &older);
-    assert_eq!(cluster.nodes[0].view.outdated_peers().count(), 1);
-    cluster.ask(0, removal("scim.hr")).unwrap();
-    assert_eq!(cluster.nodes[0].view.outdated_peers().count(), 0);
 }
 
 #[test]

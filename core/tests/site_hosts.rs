@@ -3,12 +3,11 @@
 
 use serde_json::{Value, json};
 use symbolon_core::admin::{DeleteClient, EditClient, ReleaseHost, shared_host_warnings};
-use symbolon_core::config::Without;
-use symbolon_core::request::Refusal;
+use symbolon_core::request::{Change, Refusal};
 use symbolon_core::state::HostLookupError::{self, Retired, Shared, Unknown, WrongOrigin};
 use symbolon_core::state::{AppHost, CollectionValue, RetiredHost, SiteOrigin};
 
-use crate::common::cluster::Cluster;
+use crate::common::cluster::{Cluster, Write};
 
 const NAS: &str = "https://nas.home.example";
 
@@ -96,12 +95,15 @@ fn host_passes_to_the_wildcard_only_after_each_removal_is_released() {
 }
 
 #[test]
-fn hosts_that_an_older_member_adds_and_removes_are_retired() {
+fn stored_hosts_without_a_mark_are_marked_and_then_retired() {
     let mut cluster = with_wildcard(2);
-    cluster.restart_with_build(1, Without { collections: [AppHost::COLLECTION.0].into(), ..Without::default() });
-    cluster.run_ms(5_000);
     add(&mut cluster, 1, "nas", &[NAS, "files.home.example"]);
-    cluster.run_ms(200);
+    let marks = Vec::from_iter(cluster.view(1).ids(AppHost::COLLECTION, "").map(|id| Change::remove::<AppHost>(id)));
+    assert_eq!(marks.len(), 2);
+
+    cluster.ask(1, Write(marks));
+    cluster.run_ms(120_000);
+    assert_eq!(cluster.view(0).ids(AppHost::COLLECTION, "").count(), 2);
 
     cluster.ask(1, edit_nas(json!({ "origins": [NAS] }))).unwrap();
     cluster.ask(1, DeleteClient { id: "nas".into() }).unwrap();

@@ -7,7 +7,7 @@ use symbolon_core::admin::{AddUser, DeleteUser, RemoveSettings, RenameUser, Save
 use symbolon_core::delivery::webhook::*;
 use symbolon_core::delivery::{CommitProgress, OutboundResponse};
 use symbolon_core::replica::Table;
-use symbolon_core::state::{Capability, SectionName, SectionSettings, SettingValue, View, Webhook, WebhookLog};
+use symbolon_core::state::{SectionName, SectionSettings, SettingValue, View, Webhook, WebhookLog};
 use symbolon_core::time::Wall;
 use symbolon_core::wire::audit_copy::AuditKey;
 
@@ -89,16 +89,6 @@ fn entries_whose_progress_has_expired_are_never_sent_again() {
     assert!(cluster.ask(0, CommitProgress(Box::new(move |view: &View| obsolete_records(view, expiry, 9)))));
     assert_eq!(first_deliverable(&cluster.nodes[0].view, &webhook), Wall(at.0 + 1));
     assert!(obsolete_records(&cluster.nodes[0].view, expiry, 9).is_empty());
-}
-
-#[test]
-fn options_are_refused_while_a_member_would_ignore_them() {
-    let (mut cluster, _) = cluster_with_webhook(2);
-    crate::settings_general::restart_without(&mut cluster, &[Capability::NOTIFICATIONS]);
-    let mut settings = cluster.nodes[0].view.section(&section()).unwrap().settings.clone();
-    settings.values.insert("send".into(), SettingValue::Text("alarms".into()));
-    let save = SaveSettings::section(&cluster.nodes[0].view, section(), settings);
-    assert_eq!(cluster.ask(0, save).unwrap_err().message().id, Some("webhook_options_unsupported"));
 }
 
 #[test]

@@ -91,7 +91,8 @@ async fn member_with_the_ca_renews_the_certificates_of_its_peers() {
 
     let other = first.node.handle.view().identity.node;
     assert_eq!(second.node.members.other_members(), [other]);
-    assert_eq!(second.node.members.send_query(other, "weather", b"").await, Err(PeerQueryError::Older));
+    let unknown_kind = second.node.members.send_query(other, "weather", b"").await;
+    assert!(matches!(unknown_kind, Err(PeerQueryError::Refused(_))), "{unknown_kind:?}");
 
     // A member without the authority invites a third one, which asks the others.
     let third = serve(init_invited_node("n3", &second).await, &clock).await;

@@ -347,14 +347,12 @@ fn reload_applies_some_options_and_reports_the_rest() {
 }
 
 #[test]
-fn relative_token_file_is_beside_the_configuration_or_else_in_the_working_directory() {
+fn relative_token_file_is_beside_the_configuration() {
     let dir = tempfile::tempdir().expect("a directory");
     let (file, beside) = (dir.path().join("symbolon.toml"), dir.path().join("Cargo.toml"));
     std::fs::write(&file, "[kubernetes]\ntoken_file = \"Cargo.toml\"").expect("a writable directory");
-    let resolve = || symbolon_server::config::read(&file, []).expect("a valid file").kubernetes_token_file;
-    assert_eq!(resolve(), Path::new("Cargo.toml"));
-    std::fs::write(&beside, "").expect("a writable directory");
-    assert_eq!(resolve(), beside);
+    // The working directory has a file of this name.
+    assert_eq!(symbolon_server::config::read(&file, []).expect("a valid file").kubernetes_token_file, beside);
 }
 
 #[test]

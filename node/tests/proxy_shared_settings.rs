@@ -4,9 +4,7 @@ use serde_json::json;
 use symbolon_api::clients::AppConnection;
 use symbolon_core::state::Client;
 use symbolon_server::i18n::recognize;
-use symbolon_server::recipes::protocols::{
-    ConnectedApp, ForwardAuthSetup, OUTDATED_NODES_FACT, ProtocolSetup, SHARED_PROXY_FORMATS,
-};
+use symbolon_server::recipes::protocols::{ConnectedApp, ForwardAuthSetup, ProtocolSetup, SHARED_PROXY_FORMATS};
 
 use crate::common::TestNode;
 use crate::common::browser::html;
@@ -20,13 +18,13 @@ const SINGLE_TUNNEL: ForwardAuthSetup = ForwardAuthSetup { is_shared: false, is_
 const ORIGIN: &str = "https://books.example";
 
 /// The text of all files. Also asserts that the notes and any error have translations.
-fn render(setup: ForwardAuthSetup, format: &str, origin: &str, outdated_nodes: &str) -> Result<String, String> {
+fn render(setup: ForwardAuthSetup, format: &str, origin: &str) -> Result<String, String> {
     let client = Client { protect: Some(true), origins: vec![origin.into()], ..Client::default() };
     let cluster = AppConnection {
         issuer: "https://id.example.org".into(),
         nodes: vec!["https://n1.example:8443".into(), "https://n2.example".into()],
         ca: Some("THE CA\n".into()),
-        facts: [(OUTDATED_NODES_FACT.to_owned(), outdated_nodes.to_owned())].into(),
+        facts: Default::default(),
     };
     let app = ConnectedApp { recipe: Some("calibre-web"), ..ConnectedApp::new(("books", &client), &cluster, None) };
 
@@ -40,7 +38,7 @@ fn render(setup: ForwardAuthSetup, format: &str, origin: &str, outdated_nodes: &
 #[test]
 fn shared_formats_list_every_node_and_no_app() {
     for format in SHARED_PROXY_FORMATS.iter().map(|format| format.name) {
-        let [direct, tunnel] = [SHARED, SHARED_TUNNEL].map(|setup| render(setup, format, ORIGIN, "").unwrap());
+        let [direct, tunnel] = [SHARED, SHARED_TUNNEL].map(|setup| render(setup, format, ORIGIN).unwrap());
         assert_ne!(direct, tunnel, "{format}");
 
         for text in [direct, tunnel] {
@@ -53,30 +51,21 @@ fn shared_formats_list_every_node_and_no_app() {
 }
 
 #[test]
-fn outdated_member_prevents_only_the_formats_that_it_cannot_serve() {
-    for (setup, format) in [(SHARED, "nginx"), (SINGLE_TUNNEL, "caddy"), (SINGLE, "envoy-gateway")] {
-        let error = render(setup, format, ORIGIN, "pi3").unwrap_err();
-        assert!(error.contains("pi3") && error.contains("symbolon app settings"), "{format}: {error}");
-    }
-    assert!(render(SINGLE, "caddy", ORIGIN, "pi3").is_ok());
-}
-
-#[test]
 fn formats_for_one_app_apply_bypass_entries_and_fix_the_scheme_only_behind_a_tunnel() {
     for format in ["traefik", "traefik-middleware", "caddy", "caddy-middleware"] {
-        let [direct, tunnel] = [SINGLE, SINGLE_TUNNEL].map(|setup| render(setup, format, ORIGIN, "").unwrap());
+        let [direct, tunnel] = [SINGLE, SINGLE_TUNNEL].map(|setup| render(setup, format, ORIGIN).unwrap());
         assert!(direct.contains("/forward-auth/books/check-all?") && !direct.contains("relay"), "{direct}");
         assert!(tunnel.contains("/forward-auth/books/relay-https?") && !tunnel.contains("<<"), "{tunnel}");
         assert!(!tunnel.contains("tls: {}") && !tunnel.contains(ORIGIN), "{tunnel}");
     }
 
-    assert!(render(SINGLE_TUNNEL, "caddy", "http://books.lan", "").unwrap_err().contains("http://books.lan"));
+    assert!(render(SINGLE_TUNNEL, "caddy", "http://books.lan").unwrap_err().contains("http://books.lan"));
 }
 
 #[test]
 fn traefik_trusts_forwarded_headers_only_after_removing_those_that_describe_the_request() {
     for setup in [SHARED, SHARED_TUNNEL, SINGLE, SINGLE_TUNNEL] {
-        let text = render(setup, "traefik", ORIGIN, "").unwrap();
+        let text = render(setup, "traefik", ORIGIN).unwrap();
         for part in ["trustForwardHeader: true", "-Host: \"\"", "-Method: \"\"", "-Uri: \"\""] {
             assert_eq!(text.contains(part), setup.is_behind_tunnel, "{setup:?}: {part}");
         }

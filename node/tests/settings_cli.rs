@@ -103,7 +103,7 @@ async fn mock_provider() -> String {
     issuer
 }
 
-/// Writes a CA bundle of more than 16 KiB, which older nodes would not accept in a query. Returns the argument for it.
+/// Writes a CA bundle of more than 16 KiB. Returns the argument for it.
 fn large_ca(dir: &Path) -> String {
     let ca = std::fs::read_to_string(dir.join("node/tls/ca.pem")).expect("init wrote it");
     std::fs::write(dir.join("bundle.pem"), ca.repeat((20 << 10) / ca.len() + 1)).expect("our directory");

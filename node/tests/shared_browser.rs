@@ -48,8 +48,7 @@ async fn each_tab_uses_its_own_link() {
     let bob = open_link(&mut browser, &create_link(&world, "bob", "reset").await).await;
     open_link(&mut browser, &invite(&world, "cleo").await).await;
 
-    // Pages of older builds do not name their link.
-    browser.post("/ui/link", &[("username", "ann"), ("new", NEW_PASSWORD)]).await.expect(409);
+    // A form that names no link is ambiguous.
     browser.post("/ui/link", &[("new", NEW_PASSWORD)]).await.expect(400);
     browser.json("/ui/link/passkey", json!({})).await.expect_error(410, "link_void");
 

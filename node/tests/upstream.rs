@@ -104,7 +104,7 @@ async fn user_signs_in_at_an_upstream_provider() {
     // The provider's Alice is not the local Alice, and a returning person gets the same user again.
     let session = browser.get("/api/auth/session").await.expect(200).json();
     assert_eq!((&session["user"], &session["admin"]), (&json!("alice-2"), &json!(false)));
-    assert!(!browser.cookies.contains_key("symbolon_journey"));
+    assert!(!browser.cookies.keys().any(|name| name.starts_with("symbolon_journey")));
     let again = browser.get(&way).await.expect(400);
     assert!(String::from_utf8_lossy(&again.body).contains("started in another browser"));
     browser.clear_cookies(&here);

@@ -59,10 +59,7 @@ pub(super) fn change_rule(state: &View, client: &str, patch: &Json) -> Result<Op
         [Some(one)] if **one == rule && !must_rewrite => Ok(None),
         // An app without a rule admits all users, so an open rule need not be stored.
         _ if rule.is_open() => Ok(Some(Change::remove::<AppRule>(client))),
-        _ => {
-            check_cluster_support(state)?;
-            Ok(Some(Change::put(client, &rule)?))
-        }
+        _ => Ok(Some(Change::put(client, &rule)?)),
     }
 }
 
@@ -94,20 +91,6 @@ pub(super) fn audit_details(before: &View, client: &str, patch: &Json) -> AuditD
     details
 }
 
-/// Refuses a restriction while a member of the cluster runs a build that would ignore it.
-pub(super) fn check_cluster_support(state: &View) -> Result<(), Refusal> {
-    let older = state.members_ignoring_restrictions();
-    if older.is_empty() {
-        return Ok(());
-    }
-    let problem = format!(
-        "these nodes run a version that does not enforce this access rule: {}. Upgrade them first, or expel those \
-         that no longer exist",
-        older.into_iter().collect::<Vec<_>>().join(", ")
-    );
-    Err(Refusal::invalid("for", problem))
-}
-
 impl Decision for SetDenial {
     type Value = ();
     type Fault = Refusal;
@@ -134,7 +117,6 @@ impl Decision for SetDenial {
             (true, true) if !must_rewrite_denial(on.state, AppDenial::COLLECTION, &id) => Vec::new(),
             // A denial is written even if there is one already: another node may have lifted it a moment ago.
             (_, true) => {
-                check_cluster_support(on.state)?;
                 let denial = AppDenial { user: user.clone(), by: by.clone() };
                 // The app's existing tokens for this user remain revoked after the denial is lifted.
                 let mut changes = vec![Change::put(id, &denial)?];

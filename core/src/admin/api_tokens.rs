@@ -17,8 +17,8 @@ use crate::request::{
     Actor, AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation,
 };
 use crate::state::{
-    Activity, ApiToken, Capability, CellId, CredentialRejection, CutoffSubject, DataKey, MAX_TOKEN_OWNERS,
-    StoredToken, TokenAccess, TokenDenial, TokenGrant, TokenOwner, TokenRole, TokenStatus, View, WriteKind, status,
+    Activity, ApiToken, CellId, CredentialRejection, CutoffSubject, DataKey, MAX_TOKEN_OWNERS, StoredToken,
+    TokenAccess, TokenDenial, TokenGrant, TokenOwner, TokenRole, TokenStatus, View, WriteKind, status,
 };
 use crate::time::Wall;
 
@@ -196,15 +196,6 @@ impl CreateApiToken {
     }
 
     fn validate_request(&self, state: &View, now: Wall) -> Result<(), Refusal> {
-        let older = state.members_without(Capability::API_TOKENS);
-        if !older.is_empty() {
-            let problem = format!(
-                "these nodes run a version without API tokens: {}. Upgrade them first, or expel those that no longer \
-                 exist",
-                older.into_iter().collect::<Vec<_>>().join(", ")
-            );
-            return Err(Refusal::invalid("nodes", problem));
-        }
         if !(MIN_LIFETIME..=MAX_LIFETIME).contains(&self.lifetime) {
             return Err(Refusal::invalid("expires_in", "an API token's lifetime must be from 1 minute to 366 days"));
         }

@@ -9,7 +9,7 @@ use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
 use super::key_set::with_key_set;
-use super::rename::{check_rename_support, group_name_to_store};
+use super::rename::group_name_to_store;
 use super::{access, apply_patch, default_scopes};
 use crate::apps;
 use crate::compact::CollectTree;
@@ -145,13 +145,10 @@ fn with_lowercase_hosts(mut client: Client, stored: &Client) -> Client {
     client
 }
 
-/// Resolves `token_groups` to group keys. If `current_names` is being enabled, checks that every member supports it.
-fn with_group_keys(state: &View, client: Client, stored: &Client) -> Result<Client, Refusal> {
-    if client.current_names == Some(true) && stored.current_names != Some(true) {
-        check_rename_support(state)?;
-    }
+/// Resolves `token_groups` to group keys.
+fn with_group_keys(state: &View, client: Client, stored: &Client) -> Client {
     let key = |typed: &String| group_name_to_store(state, typed, stored.token_groups.iter().flatten());
-    Ok(Client { token_groups: client.token_groups.as_ref().map(|groups| groups.iter().map(key).collect()), ..client })
+    Client { token_groups: client.token_groups.as_ref().map(|groups| groups.iter().map(key).collect()), ..client }
 }
 
 impl Decision for CreateClient {
@@ -197,8 +194,8 @@ pub(super) fn create_client(
         has_given_secret: supplied.secret.as_ref().map(|_| true),
         ..client.clone()
     };
-    let client = with_group_keys(on.state, apps::check_profile(on.state, client, None)?, &Client::default())?;
-    let client = default_scopes::prepare(on.state, client, &Client::default())?;
+    let client = with_group_keys(on.state, apps::check_profile(on.state, client, None)?, &Client::default());
+    let client = default_scopes::prepare(client, &Client::default())?;
     validate_profile(&client, &Client::default())?;
     check_scim_attributes(on.state, &client, &Client::default())?;
     check_node_support(on, &client, &Client::default())?;
@@ -311,8 +308,8 @@ impl Decision for EditClient {
             has_given_secret: stored.has_given_secret,
             ..with_lowercase_hosts(client, stored)
         };
-        let client = with_group_keys(on.state, apps::check_profile(on.state, client, Some(stored))?, stored)?;
-        let client = default_scopes::prepare(on.state, client, stored)?;
+        let client = with_group_keys(on.state, apps::check_profile(on.state, client, Some(stored))?, stored);
+        let client = default_scopes::prepare(client, stored)?;
         validate_profile(&client, stored)?;
         check_scim_attributes(on.state, &client, stored)?;
         check_node_support(on, &client, stored)?;

@@ -1,13 +1,13 @@
 //! Validates changes to an app's `default_scopes`, and keeps them within its allowed scopes.
 
 use crate::fault::{Invalid, Message};
-use crate::state::{Capability, Client, View};
+use crate::state::Client;
 
 const FIELD: &str = "default_scopes";
 
 /// Validates the default scopes of a new or edited app. Stored ones that the app may no longer request are removed, so
 /// that they neither block a restriction of `scope` nor return when it is extended again.
-pub(super) fn prepare(state: &View, mut client: Client, stored: &Client) -> Result<Client, Invalid> {
+pub(super) fn prepare(mut client: Client, stored: &Client) -> Result<Client, Invalid> {
     let Some(defaults) = &mut client.default_scopes else { return Ok(client) };
     // Such an app can replace its own profile, which would drop the restriction.
     if client.is_self_registered == Some(true) {
@@ -16,9 +16,6 @@ pub(super) fn prepare(state: &View, mut client: Client, stored: &Client) -> Resu
     let was_stored = |name: &String| stored.default_scopes.iter().flatten().any(|it| it == name);
     defaults.retain(|name| client.scopes.contains(name) || !was_stored(name));
     check_allowed(&client)?;
-    if stored.default_scopes.is_none() {
-        check_support(state)?;
-    }
     Ok(client)
 }
 
@@ -31,21 +28,6 @@ pub(super) fn check_allowed(client: &Client) -> Result<(), Invalid> {
         "default_scope_not_allowed",
         "{name:?} is not one of the app's scopes: add it to them, or remove it from the default scopes",
         &[name],
-    );
-    Err(Invalid::with_message(FIELD, problem))
-}
-
-/// An older member would grant all allowed scopes instead. The app could request those anyway, so a member that is
-/// downgraded later is not refused.
-fn check_support(state: &View) -> Result<(), Invalid> {
-    let outdated_nodes = Vec::from_iter(state.members_without(Capability::DEFAULT_SCOPES)).join(", ");
-    if outdated_nodes.is_empty() {
-        return Ok(());
-    }
-    let problem = Message::new(
-        "default_scopes_unsupported",
-        "these nodes run a version without default scopes: {nodes}. Upgrade them first",
-        &[&outdated_nodes],
     );
     Err(Invalid::with_message(FIELD, problem))
 }

@@ -38,8 +38,8 @@ pub struct DeleteGroup {
 /// Removes one batch of members from a large group, so that [`DeleteGroup`] is a short write. It is refused if that
 /// request would be.
 ///
-/// The group is deleted last because memberships that outlived it would grant access again if a concurrent edit on an
-/// older build restored the group.
+/// The group is deleted last because memberships that outlived it would grant access again if a concurrent edit
+/// restored the group.
 #[derive(Clone, Debug)]
 pub struct PrepareGroupDeletion {
     name: String,

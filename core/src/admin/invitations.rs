@@ -18,9 +18,9 @@ use crate::request::{
     Refusal, Revocation, Work,
 };
 use crate::state::{
-    Activity, Capability, CellId, CollectionValue, CredentialRejection, CutoffSubject, DataKey, Group,
-    InvitationCreator, InvitationStatus, InvitationUse, Membership, NameClaimant, Profile, UserInvitation, View,
-    WriteKind, name, status,
+    Activity, CellId, CollectionValue, CredentialRejection, CutoffSubject, DataKey, Group, InvitationCreator,
+    InvitationStatus, InvitationUse, Membership, NameClaimant, Profile, UserInvitation, View, WriteKind, name,
+    status,
 };
 use crate::time::Wall;
 
@@ -122,16 +122,6 @@ impl CreateInvitation {
                 return Err(Refusal::invalid("groups", problem));
             }
             state.get::<Group>(group).ok_or_else(|| Refusal::not_found("group", group.as_str()))?;
-        }
-        // Such a node cannot serve the link, and does not record that a preset group was deleted.
-        let outdated_nodes = Vec::from_iter(state.members_without(Capability::USER_INVITATIONS));
-        if !outdated_nodes.is_empty() {
-            let problem = format!(
-                "these nodes run a version without reusable invitations: {}. Upgrade them first, or expel those that \
-                 no longer exist",
-                outdated_nodes.join(", ")
-            );
-            return Err(Refusal::invalid("nodes", problem));
         }
         let all = state.all::<UserInvitation>("");
         let open =

@@ -25,8 +25,7 @@ pub struct PeerInfo {
     pub terms: SharedClusterSettings,
 }
 
-/// One node's values of the settings that must match across the cluster. Older nodes do not send them, and a missing
-/// value is not compared.
+/// One node's values of the settings that must match across the cluster. A missing value is not compared.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SharedClusterSettings {
     /// The name of the cluster.

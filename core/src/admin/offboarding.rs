@@ -9,7 +9,7 @@ use crate::compact::CollectTree;
 use crate::fault::Invalid;
 use crate::mutants::perform;
 use crate::request::{Actor, AuditDetails, Change, Context, Decision, DecisionResult, Refusal};
-use crate::state::{Capability, CollectionValue, OffboardingRecord, OffboardingSchedule, View, WriteKind};
+use crate::state::{CollectionValue, OffboardingRecord, OffboardingSchedule, View, WriteKind};
 use crate::time::Wall;
 
 /// The maximum number of pending offboardings. Every round of maintenance reads them.
@@ -67,7 +67,7 @@ impl Decision for OffboardUser {
         perform!(OffboardingKeepsSchedule, {
             changes.extend(Change::remove_if_present::<OffboardingSchedule>(state, name));
         });
-        if state.offboarding_record(name).is_none() && state.knows(OffboardingRecord::COLLECTION) {
+        if state.offboarding_record(name).is_none() {
             let apps = state.apps_to_clean_up(name).into_iter().take(MAX_RECORDED_APPS);
             let record = OffboardingRecord {
                 sub: user.sub,
@@ -110,14 +110,6 @@ impl Decision for ScheduleOffboarding {
         check_not_offboarded(on, name)?;
         if self.at <= on.now.wall || self.at > on.now.wall.after(MAX_SCHEDULE_AHEAD) {
             return Err(Invalid::new("at", "choose a time in the next ten years, or offboard the user now").into());
-        }
-        let nodes = Vec::from_iter(state.members_without(Capability::OFFBOARDING)).join(", ");
-        if !nodes.is_empty() {
-            let problem = format!(
-                "these nodes run a version without scheduled offboarding: {nodes}. Upgrade them first, or offboard \
-                 the user now"
-            );
-            return Err(Invalid::new("at", problem).into());
         }
         if pending.is_none() && state.ids(OffboardingSchedule::COLLECTION, "").count() >= MAX_OFFBOARDINGS {
             let problem = "too many offboardings are scheduled: cancel one, or offboard the user now";

@@ -8,7 +8,7 @@ use super::apply_patch;
 use crate::compact::CollectTree;
 use crate::config::Policies;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal};
-use crate::state::{Capability, ClusterPolicies, CollectionValue, PolicyAuthor, View};
+use crate::state::{ClusterPolicies, CollectionValue, PolicyAuthor, View};
 
 /// An administrator who requires two-factor authentication of themselves can enrol for at least this long.
 const AUTHOR_ENROLMENT_GRACE: Duration = Duration::from_secs(24 * 3600);
@@ -45,7 +45,7 @@ impl SetPolicies {
         Some(PolicyAuthor {
             sub,
             until: on.now.wall.after(AUTHOR_ENROLMENT_GRACE),
-            resets: state.known_resets(user, sub),
+            resets: Some(state.known_resets(user, sub)),
         })
     }
 }
@@ -79,16 +79,6 @@ impl Decision for SetPolicies {
         if policies == state.default_policies() {
             return Ok(((), vec![Change::remove::<ClusterPolicies>(id)]));
         }
-        // Relaxing the policies in use always works, because it is the way out of a lock-out.
-        if stored.is_empty() || policies.tightens(&former) {
-            check_cluster_support(state, Capability::POLICIES)?;
-        }
-        if policies.suspend_app_passwords > former.suspend_app_passwords {
-            check_cluster_support(state, Capability::APP_PASSWORD_SUSPENSION)?;
-        }
-        if policies.require_recent_sign_in > former.require_recent_sign_in {
-            check_cluster_support(state, Capability::RECENT_SIGN_IN)?;
-        }
         let since = |audience: String| {
             // An audience that is already covered keeps its start time, so that saving again does not restart its
             // grace period.
@@ -100,18 +90,4 @@ impl Decision for SetPolicies {
         let value = ClusterPolicies { since: policies.audiences().map(since).collect_tree(), policies, author };
         Ok(((), vec![Change::put(id, &value)?]))
     }
-}
-
-/// Refuses a policy while a member runs a build that would ignore it.
-fn check_cluster_support(state: &View, capability: Capability) -> Result<(), Refusal> {
-    let outdated_nodes = state.members_without(capability);
-    if outdated_nodes.is_empty() {
-        return Ok(());
-    }
-    let nodes = outdated_nodes.into_iter().collect::<Vec<_>>().join(", ");
-    let problem = format!(
-        "these nodes run a version that does not enforce policies: {nodes}. Upgrade them first, or expel those that \
-         no longer exist"
-    );
-    Err(Refusal::invalid("policies", problem))
 }

@@ -6,9 +6,7 @@ use serde_json::json;
 use crate::compact::CollectTree;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal};
 use crate::state::name::normalize_name;
-use crate::state::{
-    Alias, AliasOwner, Capability, Group, MAX_ALIASES, NameClaimError, NameClaimant, Namespace, Sub, View,
-};
+use crate::state::{Alias, AliasOwner, Group, MAX_ALIASES, NameClaimError, NameClaimant, Namespace, Sub, View};
 
 /// Changes the name under which a user is shown and signs in. Former names keep working.
 #[derive(Debug)]
@@ -88,7 +86,6 @@ fn rename(on: &Context<'_>, namespace: Namespace, key: &str, sub: Option<Sub>, r
     if on.state.current_name(namespace, key) == name {
         return Ok(((), changes));
     }
-    check_rename_support(on.state)?;
     let others =
         kept.iter().filter(|alias| alias.name != key && normalize_name(&alias.name) != normalize_name(&name));
     if name != key && others.count() >= MAX_ALIASES {
@@ -101,21 +98,6 @@ fn rename(on: &Context<'_>, namespace: Namespace, key: &str, sub: Option<Sub>, r
     changes.push(Change::put(alias_cell.id, &Alias { name, sub, number, renamed: on.now.wall })?);
     changes.push(Change::put(owner_cell.id, &AliasOwner {})?);
     Ok(((), changes))
-}
-
-/// Refuses a change while a member runs a build without renames. Such a node could assign an alias to another user or
-/// group, and would send apps different names.
-pub(super) fn check_rename_support(state: &View) -> Result<(), Refusal> {
-    let outdated_nodes: Vec<&str> = state.members_without(Capability::RENAMES).into_iter().collect();
-    if outdated_nodes.is_empty() {
-        return Ok(());
-    }
-    let problem = format!(
-        "these nodes run a version that does not support renaming: {}. Upgrade them first, or expel those that no \
-         longer exist",
-        outdated_nodes.join(", ")
-    );
-    Err(Refusal::invalid("nodes", problem))
 }
 
 /// Replaces a group's alias by its key. A name that is stored already stays, so that saving a list

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use crate::compact::CollectTree;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal};
-use crate::state::{Capability, Group, RoleGroups, View};
+use crate::state::{Group, RoleGroups, View};
 
 /// Sets the groups that confer roles on all nodes. An omitted group keeps the value that this node applies.
 #[derive(Debug)]
@@ -43,14 +43,6 @@ impl Decision for SetRoleGroups {
         };
         if state.role_revision(0).is_some() && !differs(0) && !differs(1) {
             return Ok(((), Vec::new()));
-        }
-        let nodes = Vec::from_iter(state.members_without(Capability::ROLE_GROUPS)).join(", ");
-        if !nodes.is_empty() && state.role_revision(0).is_none() {
-            let problem = format!(
-                "these nodes run a version without cluster-wide role groups: {nodes}. Upgrade them first, or expel \
-                 those that no longer exist"
-            );
-            return Err(Refusal::invalid("nodes", problem).into());
         }
         check_role_groups(state, admin, helper)?;
         let next = |role| state.role_revision(role).unwrap_or_default().saturating_add(u32::from(differs(role)));

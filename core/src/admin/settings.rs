@@ -15,8 +15,8 @@ use crate::login::provisioned::derive_mapped_changes;
 use crate::mutants::{Mutant, trigger};
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation};
 use crate::state::{
-    Capability, Client, CollectionValue, MAX_INTEGRATIONS, MAX_PROVIDERS, PreviousSigningSecret, SectionName,
-    SectionSettings, SettingValue, SiteLogo, StoredSection, View, Webhook, WebhookOptions,
+    Client, CollectionValue, MAX_INTEGRATIONS, MAX_PROVIDERS, PreviousSigningSecret, SectionName, SectionSettings,
+    SettingValue, SiteLogo, StoredSection, View, Webhook,
 };
 
 /// Saves sections, either all of them or none.
@@ -53,8 +53,6 @@ pub struct RemoveSettings {
 impl SaveSettings {
     /// The field of the refusal for a change that requires [`SaveSettings::same_users`].
     pub const UNCONFIRMED: &str = "same_users";
-    /// The field of the refusal while a member cannot apply the section.
-    pub const UNSUPPORTED: &str = "nodes";
     /// The field of the refusal for an update whose basis is outdated.
     pub const OUTDATED: &str = "values";
 
@@ -168,22 +166,8 @@ impl SectionUpdate {
         if is_unchanged {
             return Ok(None);
         }
-        let outdated_nodes = state.members_without(Capability::SETTINGS);
-        if self.section.is_user_source() && !outdated_nodes.is_empty() {
-            let problem = format!(
-                "these nodes run a version that does not apply cluster-wide settings: {}. Upgrade them first, or \
-                 expel those that no longer exist",
-                outdated_nodes.into_iter().collect::<Vec<_>>().join(", ")
-            );
-            return Err(Refusal::invalid(SaveSettings::UNSUPPORTED, problem));
-        }
         self.check_integration(state)?;
-        self.check_webhook_options(state)?;
-        self.check_kerberos(state)?;
-        self.check_restrictions(state)?;
-        if self.section == SectionName::Keycloak && !self.settings.list("realms").is_empty() {
-            state.check_keycloak_support(SaveSettings::UNSUPPORTED)?;
-        }
+        self.check_hbac_group(state)?;
         if !same_users && (self.may_change_users(state) || self.changes_subject_source(state)) {
             let problem = "this change could give existing accounts to other people: confirm that the new server \
                            has the same users with the same IDs";
@@ -245,66 +229,16 @@ impl SectionUpdate {
             );
             return Err(Invalid::with_message("section", problem).into());
         }
-        let outdated_nodes = Vec::from_iter(state.members_without(Capability::PROVISIONING)).join(", ");
         match &self.section {
             SectionName::Provisioning(app) if state.get::<Client>(app).is_none() => {
                 Err(Refusal::not_found("client", app.as_str()))
-            }
-            SectionName::ScimSource(_) if !outdated_nodes.is_empty() => {
-                let problem = Message::new(
-                    "scim_sources_unsupported",
-                    "these nodes run a version without SCIM: {nodes}. Upgrade them first, or expel those that no longer exist",
-                    &[&outdated_nodes],
-                );
-                Err(Invalid::with_message(SaveSettings::UNSUPPORTED, problem).into())
             }
             _ => Ok(()),
         }
     }
 
-    /// Refuses to start using a webhook's options while a member would send it audit entries without them.
-    fn check_webhook_options(&self, state: &View) -> Result<(), Refusal> {
-        let uses = |settings: &SectionSettings| WebhookOptions::are_used(&self.section, settings);
-        let outdated_nodes = Vec::from_iter(state.members_without(Capability::NOTIFICATIONS)).join(", ");
-        if !uses(&self.settings) || self.based_on.as_ref().is_some_and(uses) || outdated_nodes.is_empty() {
-            return Ok(());
-        }
-        let problem = Message::new(
-            "webhook_options_unsupported",
-            "these nodes run a version without alarms, formats and headers for webhooks: {nodes}. Upgrade them first",
-            &[&outdated_nodes],
-        );
-        Err(Invalid::with_message(SaveSettings::UNSUPPORTED, problem).into())
-    }
-
-    /// Refuses a new lifetime or profile restriction while a member would ignore it. Removing one always works.
-    fn check_restrictions(&self, state: &View) -> Result<(), Refusal> {
-        let SectionName::General(section) = self.section else { return Ok(()) };
-        let is_new = section.keys().any(|key| {
-            key.restrictive_value(Some(&self.settings))
-                .is_some_and(|new| Some(new) != key.restrictive_value(self.based_on.as_ref()))
-        });
-        let outdated_nodes = Vec::from_iter(state.members_without(Capability::GENERAL_SETTINGS)).join(", ");
-        if !is_new || outdated_nodes.is_empty() {
-            return Ok(());
-        }
-        let problem = format!(
-            "these nodes run a version that does not enforce this setting: {outdated_nodes}. Upgrade them first, or expel those \
-             that no longer exist"
-        );
-        Err(Refusal::invalid(SaveSettings::UNSUPPORTED, problem))
-    }
-
-    /// Refuses Kerberos and HBAC while a member would ignore them, and an HBAC group that grants a role.
-    fn check_kerberos(&self, state: &View) -> Result<(), Refusal> {
-        let outdated_nodes = Vec::from_iter(state.members_without(Capability::KERBEROS)).join(", ");
-        if self.settings.uses_kerberos() && !outdated_nodes.is_empty() {
-            let problem = format!(
-                "these nodes run a version without Kerberos sign-in and HBAC rules: {outdated_nodes}. Upgrade them first, or \
-                 expel those that no longer exist"
-            );
-            return Err(Refusal::invalid(SaveSettings::UNSUPPORTED, problem));
-        }
+    /// Refuses an HBAC group that grants a role.
+    fn check_hbac_group(&self, state: &View) -> Result<(), Refusal> {
         let group = state.group_key(self.settings.text("hbac_group"));
         if !group.is_empty() && (group == state.admin_group() || group == state.helper_group()) {
             return Err(Refusal::invalid("hbac_group", "must not be the administrator or help desk group"));

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::login::PendingInvitation;
 use crate::request::Refusal;
-use crate::state::{Capability, CollectionValue, Sub, View};
+use crate::state::{CollectionValue, Sub, View};
 use crate::time::Wall;
 
 /// A filter for users. All but [`UserStatus::Disabled`] match only enabled users.
@@ -29,16 +29,10 @@ fn days_before(now: Wall, days: u64) -> Wall {
 }
 
 fn unknown_inactivity_error(view: &View, days: u64, now: Wall) -> Refusal {
-    let problem = if view.members_without(Capability::SIGN_IN_TIMES).is_empty() {
-        let recorded_s = now.seconds().saturating_sub(view.sign_ins_recorded_since().unwrap_or(now).seconds());
-        let count = days.saturating_sub(recorded_s / (24 * 3600));
-        format!("sign-ins have not been recorded for {days} days yet (days remaining: {count}): use the audit log")
-    } else {
-        format!(
-            "inactive users are known only after all nodes have recorded sign-ins for {days} days: upgrade any older \
-             nodes, and use the audit log until then"
-        )
-    };
+    let recorded_s = now.seconds().saturating_sub(view.sign_ins_recorded_since().unwrap_or(now).seconds());
+    let count = days.saturating_sub(recorded_s / (24 * 3600));
+    let problem =
+        format!("sign-ins have not been recorded for {days} days yet (days remaining: {count}): use the audit log");
     Refusal::invalid("status", problem)
 }
 

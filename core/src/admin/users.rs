@@ -14,7 +14,7 @@ use crate::mutants::{Mutant, mutate, trigger};
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation, Work};
 use crate::state::text::check_name;
 use crate::state::{
-    AppPassword, CellId, CollectionValue, Credential, EmailChange, Enrolments, FactorResets, FormerSubjects, Group,
+    AppPassword, CollectionValue, Credential, EmailChange, Enrolments, FactorResets, FormerSubjects, Group,
     ImportedPassword, Membership, NameClaimError, NameClaimant, Namespace, OffboardingRecord, OffboardingSchedule,
     Profile, ScimMark, SentInvitation, Sub, UpstreamIdentity, UsersFileMarker, View, WriteKind, name, status,
 };
@@ -226,9 +226,6 @@ impl Decision for SetDisabled {
                 changes.extend(Change::revoke(Revocation::Delegations(&self.name, on.now.wall), on.state));
                 changes
             }
-            (true, false) if on.state.former_subjects(&self.name, user.sub).is_some() => {
-                vec![Change::Put(CellId::new(status::USERS, &*self.name), status::enabled_with_former_subjects())]
-            }
             (true, false) => vec![Change::reinstate(status::USERS, &self.name)],
         };
         if !changes.is_empty()
@@ -239,7 +236,7 @@ impl Decision for SetDisabled {
                 false => Change::remove_if_present::<ScimMark>(on.state, &mark),
             });
         }
-        // An older build leaves the record behind when it enables a user.
+        // An earlier release left the record behind when it enabled a user.
         if is_disabled != self.disabled {
             changes.extend(Change::remove_if_present::<OffboardingRecord>(on.state, &self.name));
         }

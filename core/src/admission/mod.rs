@@ -70,8 +70,8 @@ pub fn is_listed(view: &View, node: NodeId, now: Wall) -> bool {
 /// or to the sender itself. The transport must then report the peer as unreachable, because a rejection by any other
 /// node reveals nothing about the sender's membership.
 ///
-/// A response without an ID, as from an older release, is attributed to the peer. The ID needs no authentication: an
-/// attacker who can alter it can also drop the response.
+/// A response without an ID, as from a proxy, is attributed to the peer. The ID needs no authentication: an attacker
+/// who can alter it can also drop the response.
 pub fn is_wrong_responder(intended: NodeId, responder: Option<NodeId>) -> bool {
     responder.is_some_and(|responder| responder != intended)
 }
@@ -124,8 +124,7 @@ pub fn is_allowed(config: &Config, node: NodeId, name: &str, address: &str) -> b
 /// nodes must be on the allowlist, if there is one. They need not be pinned here: a pinned peer that relays a record
 /// vouches for it.
 ///
-/// Where there is a cluster key, other nodes must be members, or pinned here. Their builds must have all capabilities
-/// that are in use.
+/// Where there is a cluster key, other nodes must be members, or pinned here.
 ///
 /// An allowlist entry by name matches pinned nodes only, because the author of a record chooses the name in it.
 pub fn may_sign_tokens(view: &View, record: &NodeRecord) -> bool {
@@ -133,8 +132,7 @@ pub fn may_sign_tokens(view: &View, record: &NodeRecord) -> bool {
     let (name, address) = if is_pinned { (&*record.name, &*record.address) } else { ("", "") };
     let belongs = !roster.is_removed(record.node)
         && (roster.key().is_none() || is_pinned || roster.is_member(record.node))
-        && is_allowed(&view.config, record.node, name, address)
-        && !view.nodes.get(&record.node).is_some_and(|current| view.is_outdated(current));
+        && is_allowed(&view.config, record.node, name, address);
     record.node == view.identity.node || belongs
 }
 
@@ -145,9 +143,7 @@ pub(crate) fn departed_keys(view: &View, record: &NodeRecord) -> Vec<PublishedKe
     let Some((left_at, expiry)) = view.roster.departure_time(node).zip(view.departed_tokens_expiry(node)) else {
         return Vec::new();
     };
-    let is_trusted = |current: &Arc<NodeRecord>| {
-        is_allowed(&view.config, node, &current.name, &current.address) && !view.is_outdated(current)
-    };
+    let is_trusted = |current: &Arc<NodeRecord>| is_allowed(&view.config, node, &current.name, &current.address);
     if node == view.identity.node || !view.nodes.get(&node).is_some_and(is_trusted) {
         return Vec::new();
     }

@@ -101,12 +101,6 @@ pub(crate) fn check_profile(view: &View, client: Client, stored: Option<&Client>
             return Err(foreign_field_error(field, protocol).into());
         }
     }
-    if stored.is_none() {
-        check_protocol_supported(view, protocol)?;
-    }
-    if client.is_from_keycloak() && !stored.is_some_and(Client::is_from_keycloak) {
-        view.check_keycloak_support("keycloak_realm")?;
-    }
     view.check_mappings_of(&client, stored)?;
     Ok(client)
 }
@@ -148,18 +142,4 @@ pub(crate) fn foreign_field_error(field: &str, protocol: AppProtocol) -> Invalid
         field.to_owned(),
         format!("this setting does not apply to apps with the protocol {protocol}: omit it"),
     )
-}
-
-/// Refuses a protocol while a member runs a build that lacks it.
-fn check_protocol_supported(view: &View, protocol: AppProtocol) -> Result<(), Invalid> {
-    let older = protocol.capability().map(|capability| view.members_without(capability)).unwrap_or_default();
-    if older.is_empty() {
-        return Ok(());
-    }
-    let (protocol, nodes) = (protocol.name(), Vec::from_iter(older).join(", "));
-    let problem = format!(
-        "these nodes run a version that does not support the protocol {protocol}: {nodes}. Upgrade them first, or \
-         expel those that no longer exist"
-    );
-    Err(Invalid::new("nodes", problem))
 }

@@ -122,9 +122,4 @@ impl Policies {
             hide_webhook_urls: self.hide_webhook_urls.max(other.hide_webhook_urls),
         }
     }
-
-    /// Whether any key is stricter than in `other`.
-    pub fn tightens(&self, other: &Policies) -> bool {
-        self.stricter(other) != *other
-    }
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::{Backoff, ObservedCause, RetryState};
 use crate::crdt::NodeId;
 use crate::fault::Message;
-use crate::state::{Capability, SectionName, SettingValue, View};
+use crate::state::{SectionName, SettingValue, View};
 use crate::time::{Now, Tick, Wall};
 
 /// An alarm has cleared once it has been absent this long, or for the configured delay if that is shorter.
@@ -56,7 +56,7 @@ impl NotificationSettings {
             Some(SettingValue::Number(seconds)) => (*seconds).max(1),
             _ => 120,
         };
-        let recipients = emails.chain(webhooks).filter(|_| view.supports(Capability::NOTIFICATIONS)).collect();
+        let recipients = emails.chain(webhooks).collect();
         NotificationSettings { recipients, delay: Duration::from_secs(delay_s) }
     }
 
@@ -73,18 +73,16 @@ pub struct PeerObservation {
     pub node: NodeId,
     /// Its name.
     pub name: String,
-    /// Whether its build sends notifications.
-    pub can_notify: bool,
     /// The names of its alarms; `None` if it is unreachable.
     pub alarms: Option<Vec<String>>,
-    /// The keys of their causes. An older build reports none.
+    /// The keys of their causes. Empty if the member reported only the names.
     pub causes: Vec<u64>,
 }
 
 impl PeerObservation {
     /// Whether other members can leave shared alarms to it. It may be the only one that cannot reach a recipient.
     fn delivers_notifications(&self) -> bool {
-        self.can_notify && self.alarms.as_ref().is_some_and(|names| names.iter().all(|it| it != NOTIFICATION_FAILING))
+        self.alarms.as_ref().is_some_and(|names| names.iter().all(|it| it != NOTIFICATION_FAILING))
     }
 
     fn has_cause(&self, cause: &ObservedCause) -> bool {

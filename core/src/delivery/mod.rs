@@ -4,8 +4,8 @@
 //! There is no leader and no stored queue. Every node derives the pending work from replicated data: what a receiver
 //! should have, minus the recorded progress. A node that dies loses only the changes that it had not replicated.
 //!
-//! Logout shares only the schedule, because it keeps the timing and records that older members use. The rest applies to
-//! SCIM apps and webhooks, which are called destinations.
+//! Logout shares only the schedule, because it has its own timing and records. The rest applies to SCIM apps and
+//! webhooks, which are called destinations.
 
 mod alarms;
 mod causes;

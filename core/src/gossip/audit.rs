@@ -2,11 +2,11 @@
 //! them.
 //!
 //! The peer normally commits a change and its entry in one transaction. A write concern counts the peer only after it
-//! has acknowledged both, unless it lacks the capability or needs entries that are no longer in memory.
+//! has acknowledged both, unless it needs entries that are no longer in memory.
 
 use super::compose::LocalState;
 use super::peer::Peer;
-use crate::state::{Capability, TimedAuditEntry, View};
+use crate::state::{TimedAuditEntry, View};
 use crate::wire::message::{MAX_AUDIT_ENTRIES, Message};
 
 /// Leaves most of a frame for cells and revocations.
@@ -18,14 +18,12 @@ pub(super) struct AuditProgress {
     acknowledged: u64,
     /// The last entry in a reply that is presumed to have arrived.
     pub presumed_delivered: u64,
-    /// Whether either side lacks the capability.
-    is_unsupported: bool,
 }
 
 impl Peer {
-    /// Whether the peer has stored the entries up to this number, or cannot store any.
+    /// Whether the peer has stored the entries up to this number.
     pub(crate) fn has_audit_entries(&self, number: u64) -> bool {
-        self.audit.is_unsupported || self.audit.acknowledged >= number
+        self.audit.acknowledged >= number
     }
 
     pub(super) fn lacks_audit_entries(&self, view: &View) -> bool {
@@ -35,8 +33,6 @@ impl Peer {
 
     pub(super) fn compose_audit_entries(&mut self, local: &LocalState<'_>) -> Vec<(u64, TimedAuditEntry)> {
         let (view, max_bytes) = (local.view, (self.known.window.bytes() / 2).min(MAX_AUDIT_BYTES));
-        self.audit.is_unsupported = !view.supports(Capability::AUDIT_LOG)
-            || view.nodes.get(&self.node).is_some_and(|record| !record.capabilities.contains(&Capability::AUDIT_LOG));
         let (mut entries, mut bytes) = (Vec::new(), 0);
         if self.has_audit_entries(view.recent_audit.last_number()) {
             return entries;

@@ -4,7 +4,7 @@
 //! Repair delivers what gossip did not: entries from before a restart, from a third node, or for a new or restored
 //! database. A node compares all entries after either node has started, and once a day. Once per heartbeat, it compares
 //! from the oldest entry that it has added since, so an idle cluster sends nothing. It compares digests of ranges,
-//! because version vectors could not describe the holes that a downgrade or a different retention leaves.
+//! because version vectors could not describe the holes that a restore or a different retention leaves.
 //!
 //! Once an hour, a ready node deletes the entries that are more than a day past their retention by its *expiry clock*.
 //! That clock starts at the oldest entry, and follows the purge mark by at most four hours per hour of running time. A
@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use crate::config::MAX_CLOCK_CORRECTION;
 use crate::crdt::{Digest, Incarnation, NodeId};
 use crate::mutants::{Mutant, trigger};
-use crate::state::{Activity, Capability, View};
+use crate::state::{Activity, View};
 use crate::time::{Tick, Wall};
 use crate::wire::audit_copy::AuditKey;
 
@@ -68,11 +68,6 @@ pub fn deletable_before(view: &View, clock: Wall) -> Wall {
     expired_before(view).min(clock.before(view.audit_retention() + MAX_CLOCK_CORRECTION))
 }
 
-/// Whether both this node and the peer replicate audit entries.
-pub fn replicates_audit_with(view: &View, peer: NodeId) -> bool {
-    view.shares_capability(peer, Capability::AUDIT_LOG)
-}
-
 /// The state of the repair of one peer.
 #[derive(Debug, Default)]
 pub struct AuditRepair {
@@ -89,7 +84,7 @@ pub struct AuditRepair {
 impl AuditRepair {
     /// Whether to look for added rows, and to compare from `position`.
     pub fn poll_comparison_due(&mut self, view: &View, peer: NodeId, now: Tick) -> bool {
-        if !view.may(Activity::Validate) || !replicates_audit_with(view, peer) {
+        if !view.may(Activity::Validate) || !view.nodes.contains_key(&peer) {
             return false;
         }
         // A new incarnation may run on another database.

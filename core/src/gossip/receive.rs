@@ -10,7 +10,7 @@ use crate::config::Thresholds;
 use crate::crdt::{Digest, Incarnation, MAX_ARRIVALS_AT_ONCE, VersionVector};
 use crate::fault::Reject;
 use crate::mutants::{Mutant, enforce, trigger};
-use crate::state::{Capability, EntryId, EntryKind, TimedAuditEntry, View};
+use crate::state::{EntryId, EntryKind, TimedAuditEntry, View};
 use crate::time::{Tick, Wall};
 use crate::wire::message::{DeltaPart, Message, RawRecord, WireEntry};
 
@@ -245,7 +245,6 @@ impl Peer {
         self.known.conflicting_redemptions = contested.map(|(id, _)| id).collect();
         if let Some(number) = comparison.audit
             && !self.has_restarted_since(comparison)
-            && view.supports(Capability::AUDIT_LOG)
         {
             self.known.audit_stored = self.known.audit_stored.max(number);
         }

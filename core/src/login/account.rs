@@ -358,7 +358,7 @@ pub(super) fn confirm_totp_setup(
     let code: String = code.chars().filter(char::is_ascii_digit).collect();
     // Consume the code, so that it cannot be replayed to sign in.
     let used = consume_totp_code(on, user, sub, &TotpKey::native(&secret), &code).ok_or(LoginFault::WrongCode)?;
-    Ok((Authenticator { sub, secret, added: on.now.wall, resets: on.state.known_resets(user, sub) }, used))
+    Ok((Authenticator { sub, secret, added: on.now.wall, resets: Some(on.state.known_resets(user, sub)) }, used))
 }
 
 impl Decision for ConfirmAuthenticator {
@@ -401,7 +401,7 @@ fn replace_recovery_codes(
     changes: &mut Vec<Change>,
 ) -> Result<PlainRecoveryCodes, Invalid> {
     let Session { user, sub, .. } = session;
-    store_recovery_codes(on, user, *sub, on.state.known_resets(user, *sub), changes)
+    store_recovery_codes(on, user, *sub, Some(on.state.known_resets(user, *sub)), changes)
 }
 
 /// Creates recovery codes that record these resets, and adds the change that stores them.
@@ -565,7 +565,7 @@ pub(super) fn verify_passkey(
         name: name.to_owned(),
         added: on.now.wall,
         is_synced: registration.is_synced,
-        resets: on.state.known_resets(user, sub),
+        resets: Some(on.state.known_resets(user, sub)),
         rp_id: Some(party.id),
         transports,
     };

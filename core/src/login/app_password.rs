@@ -15,9 +15,7 @@ use zeroize::Zeroizing;
 pub use self::manage::{CreateAppPassword, CreatedAppPassword, MAX_APP_PASSWORD_LIFETIME, RevokeAppPasswords};
 use super::directory::check_cached_directory_status;
 use crate::mutants::{Mutant, enforce, mutate};
-use crate::state::{
-    Activity, AppPassword, AppProtocol, Capability, Client, CredentialRejection, DenialReason, Sub, View,
-};
+use crate::state::{Activity, AppPassword, AppProtocol, Client, CredentialRejection, DenialReason, Sub, View};
 use crate::time::Wall;
 
 const PREFIX: &[u8] = b"symb";
@@ -207,7 +205,6 @@ impl View {
 
     /// The app with this ID, if it accepts app passwords.
     pub fn app_for_passwords(&self, id: &str) -> Option<&Client> {
-        let client = self.get::<Client>(id).filter(|client| client.accepts_app_passwords())?;
-        self.app_using(client.protocol(), id).filter(|_| self.supports(Capability::APP_PASSWORDS))
+        self.get::<Client>(id).filter(|client| client.accepts_app_passwords())
     }
 }

@@ -47,9 +47,8 @@ impl Session {
 }
 
 impl View {
-    /// Whether users may stay signed in beyond the normal session lifetime. This is disabled while any member runs an
-    /// older build, because such a build keeps a session's revocation only for the normal lifetime.
+    /// Whether users may stay signed in beyond the normal session lifetime.
     pub fn allows_stay_signed_in(&self) -> bool {
-        self.stay_signed_in_ttl() > self.session_ttl() && self.members_ignoring_restrictions().is_empty()
+        self.stay_signed_in_ttl() > self.session_ttl()
     }
 }

@@ -164,8 +164,8 @@ pub(super) fn record_enrolment(
     sub: Sub,
     changes: &mut Vec<Change>,
 ) -> Result<Option<ResetCounts>, Invalid> {
-    let enrolments = mutate!(ConcurrentEnrolmentsValid, on.state.incremented_enrolments(user, sub), { None });
-    let Some(enrolments) = enrolments else { return Ok(on.state.known_resets(user, sub)) };
+    mutate!(ConcurrentEnrolmentsValid, { return Ok(Some(on.state.known_resets(user, sub))) });
+    let enrolments = on.state.incremented_enrolments(user, sub);
     let removed = [Passkey::COLLECTION, PasskeyHandle::COLLECTION, TotpKey::COLLECTION];
     let former = on.state.factor_cells(user).into_iter().filter(|cell| removed.contains(&cell.collection));
     changes.extend(former.map(Change::Remove));

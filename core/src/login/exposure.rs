@@ -59,9 +59,6 @@ impl CredentialChannel {
     /// Adds the records for the credentials that `changes` set through this channel. A record is written even if it is
     /// unchanged, so that a concurrent reset does not clear a credential that it has not replaced.
     pub fn record_exposure(self, state: &View, changes: &mut Vec<Change>) {
-        if !state.knows(Exposure::COLLECTION) {
-            return;
-        }
         if self == CredentialChannel::LessPrivileged {
             // A reset of the factors by a less privileged role must not clear their exposure.
             changes.retain(|change| change.cell().is_none_or(|cell| cell.collection != Exposure::COLLECTION));
@@ -242,8 +239,8 @@ pub(crate) fn record_accepted_group(state: &View, user: &str, group: &str, chang
     }
 }
 
-/// Removes the acceptance of each membership that `changes` end. A membership can also end in a merge or on an older
-/// build, so a new one discards the acceptance that its predecessor has left.
+/// Removes the acceptance of each membership that `changes` end. A membership can also end in a merge, so a new one
+/// discards the acceptance that its predecessor has left.
 pub(crate) fn prune_accepted_groups(state: &View, changes: &mut Vec<Change>) {
     let affected = |change: &Change| {
         let cell = change.cell().filter(|cell| cell.collection == Membership::COLLECTION)?;
@@ -261,9 +258,7 @@ pub(crate) fn prune_accepted_groups(state: &View, changes: &mut Vec<Change>) {
 /// Adds the changes that remove a user's second factors and passkeys.
 pub(crate) fn remove_factors(state: &View, user: &str, sub: Sub, changes: &mut Vec<Change>) -> Result<(), Invalid> {
     changes.extend(state.factor_cells(user).into_iter().map(Change::Remove));
-    if let Some(resets) = state.incremented_resets(user, sub) {
-        changes.push(Change::put(user, &resets)?);
-    }
+    changes.push(Change::put(user, &state.incremented_resets(user, sub))?);
     clear_exposure(state, user, changes, |record| record.factors = false);
     Ok(())
 }

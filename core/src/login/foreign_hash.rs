@@ -99,7 +99,7 @@ pub fn parse(text: &str) -> Result<ForeignHash, Invalid> {
     Ok(ForeignHash { text: text.to_owned(), scheme, salt, output })
 }
 
-/// The changes that give a new user an imported password. Every member needs `Capability::IMPORTED_HASHES`.
+/// The changes that give a new user an imported password.
 ///
 /// # Errors
 /// If a value is beyond its bounds.
@@ -110,7 +110,7 @@ pub fn password_changes(on: &Context<'_>, user: &str, sub: Sub, hash: &ForeignHa
 }
 
 /// The changes that give a new client an imported secret, instead of any other [`ClientSecret`]. `client` is the value
-/// that is stored with them. Every member needs `Capability::IMPORTED_HASHES`.
+/// that is stored with them.
 ///
 /// # Errors
 /// If the client does not send its secret to the token endpoint, so that a hash cannot verify it.

@@ -1,9 +1,9 @@
 //! Imports a user's subject identifiers, authenticator app and passkeys from another server. The caller writes the
-//! resulting changes together with the user, after [`check_cluster_support`].
+//! resulting changes together with the user.
 //!
-//! A `sub` that is a lowercase UUID becomes the user's own, and needs no capability. Any other value is stored
-//! separately, and the user's 16 bytes are derived from it. Without a `sub`, they are derived from the source's name,
-//! the username and the email address, so namesakes from two sources stay different users.
+//! A `sub` that is a lowercase UUID becomes the user's own. Any other value is stored separately, and the user's 16
+//! bytes are derived from it. Without a `sub`, they are derived from the source's name, the username and the email
+//! address, so namesakes from two sources stay different users.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,8 +17,8 @@ use crate::fault::Invalid;
 use crate::mutants::{Mutant, enforce, mutate, perform, trigger};
 use crate::request::{Change, Context};
 use crate::state::{
-    Authenticator, Capability, CellId, Client, CollectionValue, FormerSubjects, MAX_PASSKEYS, Passkey, PasskeyHandle,
-    RecoveryCodes, Sub, SubjectOwner, SubjectOwnership, TotpAlgorithm, TotpKey, View, parent_domains, status,
+    Authenticator, Client, CollectionValue, FormerSubjects, MAX_PASSKEYS, Passkey, PasskeyHandle, RecoveryCodes, Sub,
+    SubjectOwner, SubjectOwnership, TotpAlgorithm, TotpKey, View, parent_domains, status,
 };
 
 /// The maximum length of a passkey's name. Longer names are shortened.
@@ -117,14 +117,11 @@ pub fn derive_subjects(state: &View, user: &str, source: SourceSubjects<'_>) -> 
     let reserved: BTreeSet<String> = former.all().map(SubjectOwner::id).chain([own]).collect_tree();
     let owner = SubjectOwner { sub, user: Some(user.to_owned()), former: None };
     let mut changes = reserved.iter().map(|id| Change::put(id.as_str(), &owner)).collect::<Result<Vec<_>, _>>()?;
-    let has_former = former.all().next().is_some();
-    if has_former {
+    if former.all().next().is_some() {
         changes.push(Change::put(user, &former)?);
     }
     if trigger(Mutant::ImportEnablesUser, source.is_disabled) {
         changes.push(Change::deny(status::USERS, user));
-    } else if has_former && !state.is_denied(status::USERS, user) {
-        changes.push(Change::Put(CellId::new(status::USERS, user), status::enabled_with_former_subjects()));
     }
     Ok(ImportedSubjects { sub, reserved, changes })
 }
@@ -187,7 +184,7 @@ pub fn import_authenticator(
     let key = TotpKey { secret, algorithm, digits: source.digits, period_s: source.period_s };
     key.check()?;
     let native = key.native_secret();
-    let (secret, resets) = (native.unwrap_or_else(|| key.digest()), on.state.known_resets(user, sub));
+    let (secret, resets) = (native.unwrap_or_else(|| key.digest()), Some(on.state.known_resets(user, sub)));
     let mut changes = Vec::new();
     perform!(ImportedAuthenticatorSkipped, {
         changes.push(Change::put(user, &Authenticator { sub, secret, added: on.now.wall, resets })?);
@@ -209,7 +206,7 @@ pub fn import_passkeys(on: &Context<'_>, user: &str, sub: Sub, sources: &[Source
     if sources.iter().any(|source| source.is_second_factor) {
         result.lost_second_factor = result.credentials.is_empty();
         // Two-factor authentication with a passkey is on while there is a list of recovery codes, even an empty one.
-        let codes = RecoveryCodes { sub, hashes: Vec::new(), resets: on.state.known_resets(user, sub) };
+        let codes = RecoveryCodes { sub, hashes: Vec::new(), resets: Some(on.state.known_resets(user, sub)) };
         let is_on = trigger(Mutant::ImportedPasskeyOptional, !result.lost_second_factor);
         result.changes.extend(Change::put(user, &codes).ok().filter(|_| is_on));
     }
@@ -257,7 +254,7 @@ fn add_passkey(
         name: name[..name.floor_char_boundary(MAX_PASSKEY_NAME_BYTES)].to_owned(),
         added: on.now.wall,
         is_synced: source.is_synced,
-        resets: on.state.known_resets(user, sub),
+        resets: Some(on.state.known_resets(user, sub)),
         rp_id,
         transports: None,
     };
@@ -271,27 +268,6 @@ fn add_passkey(
     result.changes.extend(changes);
     result.credentials.insert(passkey.credential);
     Ok(())
-}
-
-/// Whether the changes store data that only builds with [`Capability::IMPORTED_IDENTITIES`] read.
-pub fn needs_import_capability(changes: &[Change]) -> bool {
-    let collections = [FormerSubjects::COLLECTION, TotpKey::COLLECTION, PasskeyHandle::COLLECTION];
-    changes.iter().any(|change| matches!(change, Change::Put(cell, _) if collections.contains(&cell.collection)))
-}
-
-/// Checks that every member's build reads what the changes store.
-///
-/// # Errors
-/// With the names of the nodes that must be upgraded first.
-pub fn check_cluster_support(state: &View, changes: &[Change]) -> Result<(), Invalid> {
-    let older = needs_import_capability(changes).then(|| state.members_without(Capability::IMPORTED_IDENTITIES));
-    let older = Vec::from_iter(older.unwrap_or_default()).join(", ");
-    if older.is_empty() {
-        return Ok(());
-    }
-    let problem =
-        format!("these nodes cannot use the imported subjects or second factors: {older}. Upgrade them first");
-    Err(Invalid::new("nodes", problem))
 }
 
 impl std::fmt::Debug for SourceTotp<'_> {

@@ -18,7 +18,7 @@ use crate::mutants::{Mutant, enforce, mutate, trigger};
 use crate::request::{
     Change, Context, Decision, DecisionResult, DirectoryQuery, DirectoryResponse, EarlyExit, Outcome, Question, Work,
 };
-use crate::state::{Activity, Capability, View};
+use crate::state::{Activity, View};
 
 /// Signs in the directory user whose ticket the acceptor has verified.
 #[derive(Debug)]
@@ -32,7 +32,7 @@ pub struct LogInWithKerberos {
 /// Why a valid ticket opens no session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum KerberosFault {
-    /// No realm is configured, or a member runs an older version.
+    /// No realm is configured.
     #[error("Kerberos sign-in is not enabled")]
     Off,
     /// The principal belongs to another realm.
@@ -59,12 +59,9 @@ pub enum KerberosFault {
 }
 
 impl View {
-    /// The directory, if its users may sign in with Kerberos. They may not while a member runs an older version, which
-    /// would treat their sessions as fresh.
+    /// The directory, if its users may sign in with Kerberos.
     pub fn kerberos_directory(&self) -> Option<&Upstream> {
-        let directory = self.directory().filter(|directory| !directory.kerberos_realm.is_empty())?;
-        let capability = Capability::KERBEROS;
-        (self.supports(capability) && self.members_without(capability).is_empty()).then_some(directory)
+        self.directory().filter(|directory| !directory.kerberos_realm.is_empty())
     }
 }
 

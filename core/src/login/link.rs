@@ -275,7 +275,7 @@ impl LinkPayload {
     /// A session id that is derived from the link, so it is the same in each step. The challenge for a passkey is bound
     /// to it.
     fn session_id(&self) -> [u8; 16] {
-        // Nodes of older builds do not read these fields, and have to find the same id.
+        // These fields are not part of the ID, so that a link keeps the ID that earlier releases derived for it.
         let compatible = LinkPayload { mailed_to: None, dependencies: None, app: None, ..self.clone() };
         let hash = Sha256::digest(codec::to_cbor(&compatible));
         std::array::from_fn(|at| hash[at])

@@ -2,8 +2,8 @@
 //!
 //! A *grantor* is a SCIM source, an upstream provider or the directory, and is named after its settings section. Each
 //! has its own marks, so concurrent grants never conflict. A source's grants are [`ScimFact::Granted`], and those of a
-//! directory subtree [`UpstreamIdentity::groups`]. The explicit mappings of providers and the directory cannot share
-//! the latter cell, because older builds drop such groups from it.
+//! directory subtree [`UpstreamIdentity::groups`]. The explicit mappings of providers and the directory do not use
+//! the latter cell.
 
 use std::collections::BTreeSet;
 
@@ -116,8 +116,8 @@ impl<'a> Origins<'a> {
         format!("{}{grantor}{SEPARATOR}{tag}{SEPARATOR}{group}", self.prefix)
     }
 
-    pub fn add(&self, mark: &OriginMark) -> Option<Change> {
-        self.state.knows(ScimMark::COLLECTION).then(|| Change::scim_mark(self.id(mark)))
+    pub fn add(&self, mark: &OriginMark) -> Change {
+        Change::scim_mark(self.id(mark))
     }
 
     pub fn remove(&self, mark: &OriginMark) -> Change {
@@ -193,7 +193,7 @@ pub(crate) fn record_manual_change(state: &View, user: &str, sub: Sub, group: &s
         return removals.map(|mark| origins.remove(mark)).collect();
     }
     let grantors = origins.possible_grantors(group, sub);
-    grantors.iter().filter_map(|grantor| origins.add(&OriginMark::removal(grantor, group))).collect()
+    grantors.iter().map(|grantor| origins.add(&OriginMark::removal(grantor, group))).collect()
 }
 
 impl View {

@@ -12,7 +12,7 @@ use super::session::{self, Session};
 use crate::config::{MAX_EARLIER_SIGN_INS, MAX_SESSION_AGE};
 use crate::mutants::{Mutant, enforce, mutate};
 use crate::request::{Change, Context, Decision, DecisionResult};
-use crate::state::{Capability, Client, CutoffSubject, SessionClients, View};
+use crate::state::{Client, CutoffSubject, SessionClients, View};
 
 /// Decides whether a sign-in that just succeeded continues the caller's former session. It does not validate the new
 /// session, so it is for this purpose only.
@@ -69,10 +69,7 @@ impl RenewSession {
         if !is_same_user || session::has_ended(view, previous, on.now.wall) {
             return None;
         }
-        // An older build keeps a sign-out only until the cookie that it saw expires, so all cookies must expire together.
-        let capability = Capability::SESSION_RENEWAL;
-        let may_differ = view.supports(capability) && view.members_without(capability).is_empty();
-        let expires = if may_differ { fresh.expires } else { previous.expires };
+        let expires = fresh.expires;
         // A sign-out is remembered only for the maximum age of a session, so no cookie may outlive that.
         if expires > previous.began.after(MAX_SESSION_AGE) {
             return None;

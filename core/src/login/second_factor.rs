@@ -299,7 +299,7 @@ impl PendingLogin {
         let is_valid = remaining.remove(&RecoveryCodes::hash(self.sub, &typed.to_ascii_lowercase()));
         let hashes = remaining.into_iter().map(Into::into).collect();
         // Recovery codes are single-use, so the list is stored again without this one.
-        let rest = RecoveryCodes { sub: self.sub, hashes, resets: on.state.known_resets(&self.user, self.sub) };
+        let rest = RecoveryCodes { sub: self.sub, hashes, resets: Some(on.state.known_resets(&self.user, self.sub)) };
         is_valid.then(|| Change::put(self.user.as_str(), &rest).ok()).flatten()
     }
 }

@@ -4,9 +4,9 @@
 //! `MAX_SESSION_AGE` lets the record outlive every such cookie, however long a partition lasts.
 
 use crate::config::{CUTOFF_TTL, MAX_SESSION_AGE};
-use crate::mutants::{Mutant, mutate, trigger};
+use crate::mutants::mutate;
 use crate::request::{Change, Context};
-use crate::state::{Capability, EntryId};
+use crate::state::EntryId;
 use crate::time::Wall;
 
 const DAY_MS: u64 = 24 * 3600 * 1000;
@@ -26,10 +26,7 @@ pub(crate) fn sign_out_expiry(on: &Context<'_>, known_expiry: Option<Wall>) -> W
             return now.after(config.tokens.session_ttl);
         }
     });
-    // Without renewal a session has only one cookie, so the record can expire with it.
-    if !trigger(Mutant::SignOutExpiresWithCookie, on.state.supports(Capability::SESSION_RENEWAL)) {
-        return known_expiry.unwrap_or(now.after(CUTOFF_TTL));
-    }
+    mutate!(SignOutExpiresWithCookie, { return known_expiry.unwrap_or(now.after(CUTOFF_TTL)) });
     // The session may have begun just now, on a node whose clock is ahead.
     let latest =
         now.after(config.gossip.max_clock_drift * 2).after(MAX_SESSION_AGE).max(known_expiry.unwrap_or_default());

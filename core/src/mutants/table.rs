@@ -29,6 +29,8 @@ mutant_table! {
         DirectoryTakesAll,
         FormerMembersReturn,
         EndedSessionReturns,
+        /// A cutoff without a mark is not made permanent for tokens and consents.
+        OnlyAppPasswordsSwept,
     }
 
     // The dotted store.
@@ -120,8 +122,6 @@ mutant_table! {
     ConsentRevocationExpires "consent-revocation-expires" BySeeds(8106), REVOCATION_RULE;
     /// Revoking an app's access misses an app password on an isolated node.
     AccessRevocationExpires "access-revocation-expires" BySeeds(1_359), REVOCATION_RULE;
-    /// An older node's cutoff is not made permanent for tokens and consents.
-    OnlyAppPasswordsSwept "only-app-passwords-swept" BySeeds(36_069), REVOCATION_RULE;
     /// App passwords work without a recent sign-in at the provider.
     AppPasswordOutlivesProvider "app-password-outlives-provider" BySeeds(541), REVOCATION_RULE;
     /// An app's tokens survive the revocation of their MCP server.
@@ -435,9 +435,6 @@ mutant_table! {
     /// A node that has lost most peers still issues codes that need a majority.
     MinorityUsesMajority "minority-uses-majority" BySeeds(53),
         "guarantee: a node without a majority redeems the codes that it issues";
-    /// A node makes itself the arbiter of its codes, although a member on an older version cannot decrypt such codes.
-    ArbiterCapabilityIgnored "arbiter-capability-ignored" BySeeds(433),
-        "guarantee: a valid code is not rejected as invalid";
     /// A device gets tokens although the user denied the request.
     RefusedDeviceServed "refused-device-served" BySeeds(135), "RFC 8628, section 3.5";
     /// An app that requires consent gets a code before the user has consented.

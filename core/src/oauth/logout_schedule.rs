@@ -7,8 +7,8 @@ use crate::mutants::mutate;
 use crate::state::View;
 use crate::time::Tick;
 
-/// A node waits this long for each other node with a lower id, so that they do not all notify the same apps. Older
-/// builds use the same order, which includes unreachable members.
+/// A node waits this long for each other node with a lower id, so that they do not all notify the same apps. The
+/// order includes unreachable members.
 const NODE_STAGGER: Duration = Duration::from_secs(30);
 
 /// How long this node leaves a logout to the nodes that rank before it.

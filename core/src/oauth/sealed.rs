@@ -24,13 +24,11 @@ use crate::state::{DataKey, Signer, TokenKey};
 pub(super) enum PayloadKind {
     /// An authorization code.
     Code,
-    /// An authorization code that its issuing node arbitrates. Older builds would ask a majority instead, so they must
-    /// not be able to open it.
+    /// An authorization code that its issuing node arbitrates.
     IssuerCode,
     /// A refresh token.
     Refresh,
-    /// An authorization code for an MCP server. Older builds would ignore the server's restrictions, so they must not
-    /// be able to open it, nor the two kinds that follow.
+    /// An authorization code for an MCP server.
     McpCode,
     /// A refresh token for an MCP server.
     McpRefresh,

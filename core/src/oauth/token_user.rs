@@ -11,8 +11,8 @@ use super::{AccessTokenClaims, Audience, jwt};
 use crate::codec;
 use crate::request::{Context, EarlyExit};
 use crate::state::{
-    Activity, Capability, CredentialKind, CredentialRejection, CutoffSubject, DataKey, GrantId, KnownCutoffs,
-    MissingData, Requirements, Revocable, Sub, Validity, View,
+    Activity, CredentialKind, CredentialRejection, CutoffSubject, DataKey, GrantId, KnownCutoffs, MissingData,
+    Requirements, Revocable, Sub, Validity, View,
 };
 use crate::time::Wall;
 
@@ -159,9 +159,7 @@ pub(super) fn decrypt_user(on: &Context<'_>, claims: &AccessTokenClaims) -> Resu
     let view = on.state;
     let plaintext = match sealed::decrypt(on, PayloadKind::User, encrypted) {
         // The claim does not reveal its kind, and each kind has its own key, so both are tried.
-        Err(DecryptError::Invalid) if view.supports(Capability::MCP) => {
-            sealed::decrypt(on, PayloadKind::McpUser, encrypted)
-        }
+        Err(DecryptError::Invalid) => sealed::decrypt(on, PayloadKind::McpUser, encrypted),
         result => result,
     };
     let plaintext = plaintext.map_err(|error| match error {

@@ -39,7 +39,8 @@ pub enum TargetMark {
     SeriesApproved,
     /// Since when the removal guard holds a series.
     SeriesHeld,
-    /// A user lost access before the first comparison, and may have an account that the ledger lacks.
+    /// A user lost access before the first comparison, and may have an account that the ledger lacks. Only earlier
+    /// releases set this mark.
     RemovalUnchecked,
     /// The end of a comparison that server errors left incomplete. A complete one removes it.
     ComparisonFailed,
@@ -97,7 +98,7 @@ impl TargetMark {
 pub(crate) fn hold_activations(view: &View, at: Wall) -> Vec<Change> {
     let value = ProvisioningMark { at, node: view.identity.node.to_string(), removals: 0 };
     let mut changes = Vec::new();
-    for id in view.ids(ProvisioningMark::COLLECTION, "").filter(|_| view.knows(ProvisioningMark::COLLECTION)) {
+    for id in view.ids(ProvisioningMark::COLLECTION, "") {
         let Some(prefix) = id.strip_suffix(TargetMark::Started.name()) else { continue };
         for mark in [TargetMark::ActivationsHeld, TargetMark::SyncRequested] {
             changes.extend(Change::put(format!("{prefix}{}", mark.name()), &value).ok());
@@ -212,7 +213,7 @@ pub fn obsolete_records(view: &View, limit: usize) -> Vec<Change> {
         ProvisionedUser::COLLECTION,
     ] {
         let mut ids = view.ids(collection, "");
-        while let Some(id) = ids.next().filter(|_| changes.len() < limit && view.knows(collection)) {
+        while let Some(id) = ids.next().filter(|_| changes.len() < limit) {
             match current.iter().find(|prefix| id.starts_with(prefix.as_str())) {
                 // A space follows the separator in ASCII, so this skips the whole ledger.
                 Some(prefix) => ids = view.ids(collection, &prefix.replace(char::is_control, " ")),

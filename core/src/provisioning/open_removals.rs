@@ -100,7 +100,7 @@ impl Cause {
             }
         }
 
-        // The memberships of a deactivated account give no access. An older member's flag counts as the account's
+        // The memberships of a deactivated account give no access. A flag without parts counts as the account's
         // status, which is no removal while the account should be active.
         let gives_access = |group: &String| (group == ACCOUNT_STATUS) == account.desired.is_none();
         let unverified = record.unverified_removals().into_iter().filter(gives_access);

@@ -16,7 +16,7 @@ use super::unmanaged::{matched_users, user_names};
 use crate::fault::Message;
 use crate::request::Change;
 use crate::state::provisioning::ledger_id;
-use crate::state::{CollectionValue, OpenRemoval, ProvisionedUser, ProvisioningTarget, Sub, View};
+use crate::state::{OpenRemoval, ProvisionedUser, ProvisioningTarget, Sub, View};
 use crate::time::{Tick, Wall};
 
 /// The guarantee allows five minutes, which leaves one for examining the users after a change.
@@ -83,7 +83,7 @@ impl RemovalUpdate {
     /// The change, unless the record has changed meanwhile, as by a dismissal.
     pub fn change(&self, view: &View) -> Option<Change> {
         match &self.record {
-            _ if !view.knows(OpenRemoval::COLLECTION) || view.open_removal(&self.id) != self.base => None,
+            _ if view.open_removal(&self.id) != self.base => None,
             Some(record) => Change::put(self.id.as_str(), record).ok(),
             None => Some(Change::remove::<OpenRemoval>(&self.id)),
         }
@@ -105,7 +105,7 @@ pub(super) struct Removals {
     candidates: BTreeMap<Arc<str>, Vec<u64>>,
     /// Whether a candidate lost access in a way that a scan cannot find later, such as a deletion.
     has_seen_departure: bool,
-    /// Since when this node knows of such a departure only from [`TargetMark::RemovalUnchecked`].
+    /// Since when this node knows of such a departure only from an earlier release's [`TargetMark::RemovalUnchecked`].
     unnamed_since: Option<Tick>,
 }
 
@@ -220,14 +220,9 @@ impl Removals {
         is_candidate
     }
 
-    /// Reports an unchecked removal to members that do not read open removals, until the first comparison.
-    pub fn mark(&self, view: &View, target: &ProvisioningTarget, now: Wall) -> Option<Change> {
-        let mark = TargetMark::RemovalUnchecked;
-        if self.is_compared {
-            return mark.clear(view, target);
-        }
-        let is_needed = self.has_seen_departure || self.unnamed_since.is_some();
-        mark.set(view, target, now, 0).filter(|_| is_needed && mark.get(view, target).is_none())
+    /// Clears an earlier release's mark of an unchecked removal after the first comparison.
+    pub fn clear_unchecked_mark(&self, view: &View, target: &ProvisioningTarget) -> Option<Change> {
+        TargetMark::RemovalUnchecked.clear(view, target).filter(|_| self.is_compared)
     }
 
     pub fn updates(&self) -> Vec<RemovalUpdate> {

@@ -14,7 +14,7 @@ use super::{MAX_STATUS_ITEMS, PendingItem, Planner, ProvisioningStatus, RecordUp
 use crate::request::Change;
 use crate::state::provisioning::Presence;
 use crate::state::{ProvisionedUser, ProvisioningTarget, UserNameSource, View};
-use crate::time::{Tick, Wall};
+use crate::time::Tick;
 
 /// What one user contributes to a status. The default describes an account that needs no attention.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -169,8 +169,8 @@ impl StatusTracker {
         self.departures.updates(view)
     }
 
-    /// The progress record to commit after an update, so that older members raise the alarm too.
-    pub fn progress(&self, view: &View, now: Wall) -> Option<Change> {
-        self.removals.mark(view, self.planner.target(), now)
+    /// The removal of a mark that an earlier release stored, once an update has made it obsolete.
+    pub fn obsolete_mark(&self, view: &View) -> Option<Change> {
+        self.removals.clear_unchecked_mark(view, self.planner.target())
     }
 }

@@ -5,7 +5,7 @@
 //! or the issuing node alone. Only the replica knows which peers are reachable and which codes are unredeemed.
 //!
 //! If a redemption could fall back from one arbiter to the other, both could accept the same code. Codes that their
-//! issuing node arbitrates have their own encryption label, so an older build cannot redeem one through a quorum.
+//! issuing node arbitrates have their own encryption label, so no node redeems one through a quorum.
 
 use std::time::Duration;
 

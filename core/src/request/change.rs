@@ -130,11 +130,11 @@ impl Change {
         Change::Put(CellId::of::<ScimMark>(id), ScimMark::value())
     }
 
-    /// Marks a forward auth host, which is then retired whenever no app lists it. `None` if this build has no marks.
-    pub(crate) fn mark_host(state: &View, host: &str, app: &str) -> Option<Change> {
+    /// Marks a forward auth host, which is then retired whenever no app lists it. `None` if the host cannot be stored.
+    pub(crate) fn mark_host(host: &str, app: &str) -> Option<Change> {
         // The app's ID is only informative, so one that cannot be stored must not prevent the mark.
         let mark = Change::put(host, &AppHost { app: app.to_owned() });
-        mark.or_else(|_| Change::put(host, &AppHost::default())).ok().filter(|_| state.knows(AppHost::COLLECTION))
+        mark.or_else(|_| Change::put(host, &AppHost::default())).ok()
     }
 
     /// Writes an item to its collection.
@@ -175,9 +175,9 @@ impl Change {
         Change::Remove(CellId::of::<T>(id))
     }
 
-    /// Removes an item if this node stores it and this build supports its collection.
+    /// Removes an item if this node stores it.
     pub(crate) fn remove_if_present<T: CollectionValue>(state: &View, id: &str) -> Option<Change> {
-        state.value(T::COLLECTION, id).filter(|_| state.knows(T::COLLECTION)).map(|_| Change::remove::<T>(id))
+        state.value(T::COLLECTION, id).map(|_| Change::remove::<T>(id))
     }
 
     /// Removes the ownership records for a name, so that no configuration owns a new object with that name.

@@ -2,7 +2,7 @@
 //! (expiring markers that invalidate everything issued earlier) and permanent marks an event writes.
 //!
 //! A cutoff expires, so it is written together with a mark for the credentials that outlive it. The stored credentials
-//! that this node has are also removed or revoked individually, because older builds do not read every mark.
+//! that this node has are also removed or revoked individually, because an exceeded quota writes no mark.
 
 use std::collections::BTreeSet;
 
@@ -10,8 +10,8 @@ use super::Change;
 use crate::compact::CollectTree;
 use crate::mutants::{Mutant, mutate, perform, trigger};
 use crate::state::{
-    ApiToken, AppPassword, Capability, CellId, Client, CollectionValue, Consent, CutoffSubject, Namespace,
-    NodeInvitation, NodeInviter, RevocationMark, View, is_mcp_client_key, name, status,
+    ApiToken, AppPassword, CellId, Client, CollectionValue, Consent, CutoffSubject, Namespace, NodeInvitation,
+    NodeInviter, RevocationMark, View, is_mcp_client_key, name, status,
 };
 use crate::time::Wall;
 
@@ -50,7 +50,7 @@ pub(crate) enum Revocation<'a> {
     UserInvitation(&'a str),
     /// One node invitation.
     NodeInvitation([u8; 16]),
-    /// The stored credentials that only a cutoff revokes so far. Older builds and exceeded quotas write no marks.
+    /// The stored credentials that only a cutoff revokes so far. Earlier releases and exceeded quotas write no marks.
     /// Consents are too numerous for one write, so this covers only their first batch, with these IDs.
     CutOffCredentials { consents: &'a [String] },
     /// A further batch of the consents that a cutoff revokes.
@@ -70,7 +70,7 @@ impl Change {
             Revocation::User(user) => revoke_user(Change::cut_off(CutoffSubject::User(user)), user, state),
             Revocation::Delegations(user, now) => revoke_delegations(user, state, now),
             Revocation::UserNames(user) => revoke_names(user, state),
-            Revocation::AppPasswords(user) => Vec::from_iter(Change::end_app_passwords(user, None, state)),
+            Revocation::AppPasswords(user) => vec![Change::end_app_passwords(user, None, state)],
             Revocation::UserAppAccess { user, client } => revoke_access(user, client, state),
             Revocation::App(id) => {
                 vec![Change::cut_off(CutoffSubject::Client(id)), Change::reinstate(status::CLIENTS, id)]
@@ -98,24 +98,22 @@ impl Change {
         Change::CutOff(subject.entry())
     }
 
-    /// Revokes a user's app passwords for one app or for all, including those that this node has not received. `None`
-    /// if this build has no app passwords.
-    pub fn end_app_passwords(user: &str, client: Option<&str>, state: &View) -> Option<Change> {
+    /// Revokes a user's app passwords for one app or for all, including those that this node has not received.
+    pub fn end_app_passwords(user: &str, client: Option<&str>, state: &View) -> Change {
         let value = if client.is_some() { status::denied_value() } else { state.app_passwords_mark(user) };
-        state.supports(Capability::APP_PASSWORDS).then(|| Change::Put(AppPassword::mark_cell(user, client), value))
+        Change::Put(AppPassword::mark_cell(user, client), value)
     }
 
-    /// Writes the cluster's mark, which revokes all API tokens, including those that this node has not received. `None`
-    /// if this build has no API tokens.
-    pub fn end_all_api_tokens(state: &View) -> Option<Change> {
-        state.supports(Capability::API_TOKENS).then(|| Change::Put(ApiToken::reset_cell(), status::denied_value()))
+    /// Writes the cluster's mark, which revokes all API tokens, including those that this node has not received.
+    pub fn end_all_api_tokens() -> Change {
+        Change::Put(ApiToken::reset_cell(), status::denied_value())
     }
 }
 
 fn revoke_everything(subjects: &[CutoffSubject<'_>], state: &View) -> Vec<Change> {
     let mut changes: Vec<Change> = subjects.iter().copied().map(Change::cut_off).collect();
     mutate!(ClusterRevocationExpires, { return changes });
-    changes.extend(Change::end_all_api_tokens(state));
+    changes.push(Change::end_all_api_tokens());
     perform!(ConsentRevocationExpires, {
         changes.extend(state.ids(Consent::COLLECTION, "").map(|id| Change::remove::<Consent>(id)));
     });
@@ -126,19 +124,14 @@ fn revoke_everything(subjects: &[CutoffSubject<'_>], state: &View) -> Vec<Change
 fn revoke_user(cutoff: Change, user: &str, state: &View) -> Vec<Change> {
     let mut changes = vec![cutoff];
     changes.extend(state.consents(user).map(|(client, _)| Change::remove::<Consent>(&Consent::id(user, client))));
-    if state.supports(Capability::APP_PASSWORDS) {
-        changes.push(Change::Put(AppPassword::mark_cell(user, None), status::denied_value()));
-    }
+    changes.push(Change::Put(AppPassword::mark_cell(user, None), status::denied_value()));
     changes
 }
 
 fn revoke_names(user: &str, state: &View) -> Vec<Change> {
     let aliases = state.aliases_of(Namespace::Users, user).into_iter().map(|alias| name::normalize_name(&alias.name));
     let names: BTreeSet<String> = aliases.chain([name::normalize_name(user)]).collect_tree();
-    let marks = names
-        .iter()
-        .filter(|_| state.supports(Capability::APP_PASSWORDS))
-        .map(|it| RevocationMark::FormerName(it).cell());
+    let marks = names.iter().map(|it| RevocationMark::FormerName(it).cell());
     marks.map(|(collection, id)| Change::Put(CellId::new(collection, &*id), status::denied_value())).collect()
 }
 
@@ -153,7 +146,7 @@ fn revoke_access(user: &str, client: &str, state: &View) -> Vec<Change> {
     // Any user can invent MCP clients without a stored profile, so their marks would accumulate without limit.
     let is_unstored = is_mcp_client_key(client) && state.app_for_passwords(client).is_none();
     if trigger(Mutant::AccessRevocationExpires, !is_unstored) {
-        changes.extend(Change::end_app_passwords(user, Some(client), state));
+        changes.push(Change::end_app_passwords(user, Some(client), state));
     }
     changes
 }

@@ -8,22 +8,17 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::text::{check_name, check_text};
-use super::{Client, Collection, CollectionValue, NodeRecord, Sub, View};
+use super::{Client, Collection, CollectionValue, Sub, View};
 use crate::codec;
-use crate::compact::CollectTree;
 use crate::crdt::Cell;
 use crate::fault::Invalid;
-use crate::mutants::{Mutant, enforce, trigger};
+use crate::mutants::{Mutant, enforce, mutate};
 use crate::time::Wall;
 
 /// The maximum number of groups in one rule.
 const MAX_GROUPS: usize = 128;
 /// Separates the subject identifier and the client ID in a denial's cell ID.
 const SEPARATOR: char = '\u{1f}';
-
-/// The collections that restrict access. A build that does not know one of them admits every user, so each node's
-/// record lists those that it enforces.
-pub const RESTRICTING_COLLECTIONS: [Collection; 2] = [AppRule::COLLECTION, AppDenial::COLLECTION];
 
 /// An app's access rule, stored under its client ID. Without a rule, all users may use the app.
 ///
@@ -337,8 +332,7 @@ impl View {
 
     /// All rules of an app: more than one if they were set at the same time. `None` stands for one that this build cannot read.
     pub fn app_rules(&self, client: &str) -> Vec<Option<&AppRule>> {
-        let is_read = trigger(Mutant::AppRuleUnread, self.knows(AppRule::COLLECTION));
-        let cell = self.cell(AppRule::COLLECTION, client).filter(|_| is_read);
+        let cell = mutate!(AppRuleUnread, self.cell(AppRule::COLLECTION, client), { None });
         let siblings = cell.into_iter().flat_map(Cell::siblings);
         // The bytes are compared because the decoder skips unknown fields, and such a field may be a restriction.
         let round_trips = |rule: &&AppRule, raw: &[u8]| codec::to_cbor(*rule) == raw;
@@ -354,24 +348,10 @@ impl View {
         denied.filter(|(id, user)| is_same_user(id, user)).map(|(_, user)| user).collect()
     }
 
-    /// The collections of restrictions that this build enforces.
-    pub fn enforced_restrictions(&self) -> BTreeSet<Collection> {
-        RESTRICTING_COLLECTIONS.into_iter().filter(|collection| self.knows(*collection)).collect_tree()
-    }
-
-    /// The names of the members whose builds do not enforce all restrictions.
-    pub fn members_ignoring_restrictions(&self) -> BTreeSet<&str> {
-        let obeys =
-            |record: &NodeRecord| RESTRICTING_COLLECTIONS.iter().all(|collection| record.obeys.contains(collection));
-        // Only nodes with a published signing key can grant access. A peer whose record is unknown has none.
-        let serving = self.issuing_nodes();
-        serving.filter(|record| !obeys(record)).map(|record| &*record.name).collect_tree()
-    }
-
     fn app_denial(&self, sub: Sub, client: &str) -> Option<DenialReason> {
         let id = AppDenial::id(sub, client);
-        let is_read = trigger(Mutant::AppDenialUnread, self.knows(AppDenial::COLLECTION));
-        let cell = self.cell(AppDenial::COLLECTION, &id).filter(|_| is_read)?;
+        mutate!(AppDenialUnread, { return None });
+        let cell = self.cell(AppDenial::COLLECTION, &id)?;
         let by = self.get::<AppDenial>(&id).map(|denial| denial.by.clone()).unwrap_or_default();
         // A denial applies even if this build cannot decode its value.
         cell.is_live()

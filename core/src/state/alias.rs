@@ -173,7 +173,7 @@ impl View {
 
     /// Whether the cluster stores any alias.
     pub fn has_aliases(&self) -> bool {
-        self.knows(Alias::COLLECTION) && self.ids(Alias::COLLECTION, "").next().is_some()
+        self.ids(Alias::COLLECTION, "").next().is_some()
     }
 
     /// The cells of all aliases under a key, including those of its former owners.
@@ -202,8 +202,7 @@ impl View {
             Namespace::Users => Some(self.user(key)?.sub),
             Namespace::Groups => self.get::<Group>(key).map(|_| None)?,
         };
-        let cell =
-            self.cell(Alias::COLLECTION, &namespace.compound_id(key, name)).filter(|_| self.knows(Alias::COLLECTION));
+        let cell = self.cell(Alias::COLLECTION, &namespace.compound_id(key, name));
         let all = cell.into_iter().flat_map(Cell::siblings).filter_map(|sibling| sibling.value.read::<Alias>());
         // A later user with the same key must not inherit a deleted user's aliases.
         let own = all.filter(|alias| enforce(Mutant::AliasInherited, alias.sub == sub));

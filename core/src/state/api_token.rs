@@ -70,7 +70,7 @@ pub struct ApiToken {
     #[n(87)]
     pub source: Option<(String, u64)>,
     /// Whether the token is independent of the status and role of its owners and creator. A source's token must keep
-    /// deactivating users after the administrator who connected it has left. Older builds ignore this field.
+    /// deactivating users after the administrator who connected it has left.
     #[n(88)]
     pub outlives_owner: Option<bool>,
 }

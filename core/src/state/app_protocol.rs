@@ -1,7 +1,7 @@
 //! The protocols by which apps sign users in. Every app is a [`Client`], so all protocols share access rules, denials,
-//! logos and the audit log. An app of another protocol has no OAuth grant types, so an older build issues it nothing.
+//! logos and the audit log. An app of another protocol has no OAuth grant types.
 
-use super::{Capability, Client, View};
+use super::{Client, View};
 use crate::uri;
 
 /// How an app signs users in. It is fixed when the app is created.
@@ -56,17 +56,6 @@ impl AppProtocol {
     pub fn has_secret(self) -> bool {
         matches!(self, AppProtocol::OpenId | AppProtocol::Ldap | AppProtocol::Mcp)
     }
-
-    /// The capability that every member needs before an app of this protocol is created.
-    pub fn capability(self) -> Option<Capability> {
-        match self {
-            AppProtocol::OpenId => None,
-            AppProtocol::ForwardAuth => Some(Capability::FORWARD_AUTH),
-            AppProtocol::Ldap => Some(Capability::LDAP),
-            AppProtocol::Saml => Some(Capability::SAML),
-            AppProtocol::Mcp => Some(Capability::MCP),
-        }
-    }
 }
 
 impl Client {
@@ -106,9 +95,8 @@ impl Client {
 }
 
 impl View {
-    /// The app with this ID, if it uses the protocol and this node's build implements it.
+    /// The app with this ID, if it uses the protocol.
     pub fn app_using(&self, protocol: AppProtocol, id: &str) -> Option<&Client> {
-        let is_implemented = protocol.capability().is_none_or(|capability| self.supports(capability));
-        self.get::<Client>(id).filter(|client| is_implemented && client.protocol() == protocol)
+        self.get::<Client>(id).filter(|client| client.protocol() == protocol)
     }
 }

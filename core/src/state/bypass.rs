@@ -9,7 +9,7 @@ use core::net::IpAddr;
 use std::collections::BTreeSet;
 
 use super::text::check_text;
-use super::{Capability, Client, IpNetwork, View, is_public_path};
+use super::{Client, IpNetwork, View, is_public_path};
 use crate::config::{MAX_BYPASS_ENTRY_BYTES, MAX_PUBLIC_PATH_BYTES};
 use crate::fault::{Invalid, Message};
 
@@ -240,28 +240,6 @@ impl View {
         let mut seen = BTreeSet::new();
         bypass.retain(|entry| seen.insert(entry.clone()));
 
-        if !bypass.iter().all(is_stored) {
-            self.check_bypass_support(FIELD)?;
-        }
-        if client.trust_own_origins == Some(true) && stored.is_none_or(|it| it.trust_own_origins != Some(true)) {
-            self.check_bypass_support("trust_own_origins")?;
-        }
         Ok(Client { bypass, ..client })
-    }
-
-    /// An older member requires a sign-in instead, which is safe. But it cannot merge these fields: after concurrent
-    /// edits it copies those of the latest version, so its own edit could discard a new entry.
-    fn check_bypass_support(&self, field: &'static str) -> Result<(), Invalid> {
-        let outdated_nodes = Vec::from_iter(self.members_without(Capability::BYPASS)).join(", ");
-        if outdated_nodes.is_empty() {
-            return Ok(());
-        }
-
-        let problem = Message::new(
-            "bypass_unsupported",
-            "these nodes run a version without bypass entries and calls between origins: {nodes}. Upgrade them first",
-            &[&outdated_nodes],
-        );
-        Err(Invalid::with_message(field, problem))
     }
 }

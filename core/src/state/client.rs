@@ -409,8 +409,8 @@ impl Client {
             && !(is_given && self.redirect_uris.iter().any(|uri| is_loopback_or_private_scheme(uri)))
     }
 
-    /// The allowed scopes that a request without a `scope` parameter asks for. A concurrent edit or an older node can
-    /// leave a scope in `default_scopes` that is no longer allowed, so the two lists are intersected.
+    /// The allowed scopes that a request without a `scope` parameter asks for. A concurrent edit can leave a scope in
+    /// `default_scopes` that is no longer allowed, so the two lists are intersected.
     pub(crate) fn scopes_by_default(&self) -> impl Iterator<Item = &str> {
         let is_default = |name: &&String| self.default_scopes.as_ref().is_none_or(|defaults| defaults.contains(name));
         self.scopes.iter().filter(is_default).map(String::as_str)

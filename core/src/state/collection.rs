@@ -10,7 +10,6 @@ use schemars::generate::SchemaSettings;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use self::Release::*;
 use super::access::{AppDenial, AppRule};
 use super::alias::{Alias, AliasOwner};
 use super::api_token::ApiToken;
@@ -45,84 +44,79 @@ use crate::fault::Invalid;
 ///
 /// An index or a mark that is only written together with a guarded member is `Ordinary`.
 pub const COLLECTIONS: &[CollectionInfo] = &[
-    typed_collection::<Client>(Commit12eaf8d, By(guard::guard_client)),
-    typed_collection::<ClientSecret>(Commit12eaf8d, Ordinary),
-    typed_collection::<ImportedSecret>(CommitE7f74b7, Ordinary),
-    typed_collection::<AppLogo>(CommitE7f74b7, Ordinary),
-    denial_collection(status::CLIENTS, "client_statuses", Commit12eaf8d, Ordinary),
-    crud_collection::<Scope>(Commit12eaf8d, Ordinary),
-    typed_collection::<WrappingKeyMeta>(Commit12eaf8d, Administrators),
-    denial_collection(status::KEYS, "key_statuses", Commit12eaf8d, Ordinary),
-    typed_collection::<Profile>(Commit12eaf8d, By(guard::guard_profile)),
-    typed_collection::<Sub>(Commit12eaf8d, Account),
-    typed_collection::<Credential>(Commit12eaf8d, Account),
-    typed_collection::<ImportedPassword>(CommitE7f74b7, Account),
-    denial_collection(status::USERS, "user_statuses", Commit12eaf8d, By(guard::guard_user_status)),
-    typed_collection::<super::OffboardingSchedule>(Release::Current, By(guard::guard_offboarding)),
-    typed_collection::<super::OffboardingRecord>(Release::Current, Ordinary),
+    typed_collection::<Client>(By(guard::guard_client)),
+    typed_collection::<ClientSecret>(Ordinary),
+    typed_collection::<ImportedSecret>(Ordinary),
+    typed_collection::<AppLogo>(Ordinary),
+    denial_collection(status::CLIENTS, "client_statuses", Ordinary),
+    crud_collection::<Scope>(Ordinary),
+    typed_collection::<WrappingKeyMeta>(Administrators),
+    denial_collection(status::KEYS, "key_statuses", Ordinary),
+    typed_collection::<Profile>(By(guard::guard_profile)),
+    typed_collection::<Sub>(Account),
+    typed_collection::<Credential>(Account),
+    typed_collection::<ImportedPassword>(Account),
+    denial_collection(status::USERS, "user_statuses", By(guard::guard_user_status)),
+    typed_collection::<super::OffboardingSchedule>(By(guard::guard_offboarding)),
+    typed_collection::<super::OffboardingRecord>(Ordinary),
     progress_collection::<super::ProvisionedUser>(),
     progress_collection::<super::ProvisionedGroup>(),
     CollectionInfo { guard: Settings, ..progress_collection::<super::ProvisioningMark>() },
     CollectionInfo { guard: Settings, ..progress_collection::<super::OpenRemoval>() },
     progress_collection::<super::UnmanagedAccount>(),
-    typed_collection::<Authenticator>(Commit12eaf8d, Account),
-    typed_collection::<Passkey>(Commit12eaf8d, By(guard::guard_passkey)),
-    typed_collection::<RecoveryCodes>(Commit12eaf8d, Account),
-    typed_collection::<super::TotpKey>(CommitE7f74b7, Account),
-    typed_collection::<super::PasskeyHandle>(CommitE7f74b7, Ordinary),
-    typed_collection::<super::FormerSubjects>(CommitE7f74b7, Account),
-    typed_collection::<super::SubjectOwner>(CommitE7f74b7, Ordinary),
-    typed_collection::<FactorResets>(CommitE7f74b7, Account),
-    typed_collection::<Enrolments>(CommitE7f74b7, Account),
-    typed_collection::<ClusterPolicies>(CommitE7f74b7, By(guard::guard_policies)),
-    typed_collection::<FilePolicyStart>(CommitE7f74b7, NoToken),
-    typed_collection::<Membership>(Commit12eaf8d, By(guard::guard_membership)),
-    typed_collection::<Group>(Commit12eaf8d, By(guard::guard_group)),
-    typed_collection::<UsersFileMarker>(Commit12eaf8d, NoToken),
-    typed_collection::<super::ImportMarker>(CommitE7f74b7, Ordinary),
-    typed_collection::<ApiToken>(CommitE7f74b7, By(guard::guard_api_token)),
-    denial_collection(status::API_TOKENS, "api_token_statuses", CommitE7f74b7, Ordinary),
-    typed_collection::<AppPassword>(CommitE7f74b7, By(guard::guard_app_password)),
-    denial_collection(
-        status::APP_PASSWORDS,
-        "app_password_statuses",
-        CommitE7f74b7,
-        By(guard::guard_app_password_status),
-    ),
-    typed_collection::<Alias>(CommitE7f74b7, By(guard::guard_alias)),
-    typed_collection::<AliasOwner>(CommitE7f74b7, Ordinary),
-    typed_collection::<EmailChange>(CommitE7f74b7, Account),
-    typed_collection::<UserInvitation>(CommitE7f74b7, Ordinary),
-    typed_collection::<InvitationUse>(CommitE7f74b7, Ordinary),
-    typed_collection::<super::SentInvitation>(Release::Current, By(guard::guard_sent_invitation)),
-    denial_collection(status::INVITATIONS, "invitation_statuses", CommitE7f74b7, Ordinary),
-    typed_collection::<Consent>(Commit12eaf8d, Ordinary),
-    typed_collection::<McpServerMark>(CommitE7f74b7, Ordinary),
-    crud_collection::<ExchangeRule>(Commit12eaf8d, Ordinary),
-    typed_collection::<SubjectSalt>(Commit12eaf8d, Ordinary),
-    typed_collection::<SamlCertificate>(CommitE7f74b7, Ordinary),
-    typed_collection::<AppCertificates>(CommitE7f74b7, Ordinary),
-    denial_collection(status::SAML_CERTIFICATES, "saml_certificate_statuses", CommitE7f74b7, Ordinary),
-    typed_collection::<StoredSection>(CommitE7f74b7, By(guard::guard_section)),
+    typed_collection::<Authenticator>(Account),
+    typed_collection::<Passkey>(By(guard::guard_passkey)),
+    typed_collection::<RecoveryCodes>(Account),
+    typed_collection::<super::TotpKey>(Account),
+    typed_collection::<super::PasskeyHandle>(Ordinary),
+    typed_collection::<super::FormerSubjects>(Account),
+    typed_collection::<super::SubjectOwner>(Ordinary),
+    typed_collection::<FactorResets>(Account),
+    typed_collection::<Enrolments>(Account),
+    typed_collection::<ClusterPolicies>(By(guard::guard_policies)),
+    typed_collection::<FilePolicyStart>(NoToken),
+    typed_collection::<Membership>(By(guard::guard_membership)),
+    typed_collection::<Group>(By(guard::guard_group)),
+    typed_collection::<UsersFileMarker>(NoToken),
+    typed_collection::<super::ImportMarker>(Ordinary),
+    typed_collection::<ApiToken>(By(guard::guard_api_token)),
+    denial_collection(status::API_TOKENS, "api_token_statuses", Ordinary),
+    typed_collection::<AppPassword>(By(guard::guard_app_password)),
+    denial_collection(status::APP_PASSWORDS, "app_password_statuses", By(guard::guard_app_password_status)),
+    typed_collection::<Alias>(By(guard::guard_alias)),
+    typed_collection::<AliasOwner>(Ordinary),
+    typed_collection::<EmailChange>(Account),
+    typed_collection::<UserInvitation>(Ordinary),
+    typed_collection::<InvitationUse>(Ordinary),
+    typed_collection::<super::SentInvitation>(By(guard::guard_sent_invitation)),
+    denial_collection(status::INVITATIONS, "invitation_statuses", Ordinary),
+    typed_collection::<Consent>(Ordinary),
+    typed_collection::<McpServerMark>(Ordinary),
+    crud_collection::<ExchangeRule>(Ordinary),
+    typed_collection::<SubjectSalt>(Ordinary),
+    typed_collection::<SamlCertificate>(Ordinary),
+    typed_collection::<AppCertificates>(Ordinary),
+    denial_collection(status::SAML_CERTIFICATES, "saml_certificate_statuses", Ordinary),
+    typed_collection::<StoredSection>(By(guard::guard_section)),
     progress_collection::<super::DeliveryRecord>(),
-    typed_collection::<SiteLogo>(CommitE7f74b7, Settings),
+    typed_collection::<SiteLogo>(Settings),
     progress_collection::<super::WebhookProgress>(),
     progress_collection::<super::WebhookLog>(),
-    typed_collection::<super::Ownership>(CommitE7f74b7, By(guard::guard_ownership)),
-    typed_collection::<super::AppliedMark>(CommitE7f74b7, Ordinary),
-    typed_collection::<super::AppOrigin>(CommitE7f74b7, Ordinary),
-    typed_collection::<super::AppHost>(Release::Current, Ordinary),
-    typed_collection::<UpstreamIdentity>(Commit12eaf8d, By(guard::guard_upstream_identity)),
-    typed_collection::<super::ScimRecord>(Release::Current, Ordinary),
-    typed_collection::<super::ScimMark>(Release::Current, Ordinary),
+    typed_collection::<super::Ownership>(By(guard::guard_ownership)),
+    typed_collection::<super::AppliedMark>(Ordinary),
+    typed_collection::<super::AppOrigin>(Ordinary),
+    typed_collection::<super::AppHost>(Ordinary),
+    typed_collection::<UpstreamIdentity>(By(guard::guard_upstream_identity)),
+    typed_collection::<super::ScimRecord>(Ordinary),
+    typed_collection::<super::ScimMark>(Ordinary),
     // A trusted issuer asserts identities, as an upstream provider does.
-    crud_collection::<TrustedIssuer>(Commit12eaf8d, Administrators),
-    typed_collection::<SharedSecrets>(Commit12eaf8d, Ordinary),
-    typed_collection::<AppRule>(Commit12eaf8d, Ordinary),
-    typed_collection::<AppDenial>(Commit12eaf8d, Ordinary),
-    typed_collection::<super::Exposure>(Release::Current, By(guard::guard_exposure)),
-    typed_collection::<super::FailoverRecord>(Release::Current, By(super::FailoverRecord::guard)),
-    typed_collection::<super::RoleGroups>(Release::Current, Administrators),
+    crud_collection::<TrustedIssuer>(Administrators),
+    typed_collection::<SharedSecrets>(Ordinary),
+    typed_collection::<AppRule>(Ordinary),
+    typed_collection::<AppDenial>(Ordinary),
+    typed_collection::<super::Exposure>(By(guard::guard_exposure)),
+    typed_collection::<super::FailoverRecord>(By(super::FailoverRecord::guard)),
+    typed_collection::<super::RoleGroups>(Administrators),
     CollectionInfo { guard: NoToken, ..progress_collection::<super::PendingReview>() },
 ];
 
@@ -197,23 +191,10 @@ pub struct CollectionInfo {
     pub is_secret: bool,
     /// The operations of a [`CrudCollection`], for code that does not know its type. `None` for other collections.
     pub plain: Option<CrudOperations>,
-    /// The first release that knows the collection.
-    pub since: Release,
     /// Who may change its members.
     pub guard: Guard,
     /// Whether it records the progress of deliveries, which nodes write without audit entries.
     pub is_progress: bool,
-}
-
-/// The releases that can be members of one cluster, oldest first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Release {
-    /// Commit 12eaf8d or earlier.
-    Commit12eaf8d,
-    /// Commit e7f74b7.
-    CommitE7f74b7,
-    /// This build.
-    Current,
 }
 
 /// The type-erased operations of a [`CrudCollection`], which represent its values as JSON objects.
@@ -271,32 +252,26 @@ impl fmt::Debug for CollectionInfo {
     }
 }
 
-const fn typed_collection<T: CollectionValue>(since: Release, guard: Guard) -> CollectionInfo {
+const fn typed_collection<T: CollectionValue>(guard: Guard) -> CollectionInfo {
     CollectionInfo {
         collection: T::COLLECTION,
         name: T::NAME,
         is_secret: T::IS_SECRET,
         plain: None,
-        since,
         guard,
         is_progress: false,
     }
 }
 
 const fn progress_collection<T: CollectionValue>() -> CollectionInfo {
-    CollectionInfo { is_progress: true, ..typed_collection::<T>(Release::Current, Ordinary) }
+    CollectionInfo { is_progress: true, ..typed_collection::<T>(Ordinary) }
 }
 
-const fn denial_collection(
-    collection: Collection,
-    name: &'static str,
-    since: Release,
-    guard: Guard,
-) -> CollectionInfo {
-    CollectionInfo { collection, name, is_secret: false, plain: None, since, guard, is_progress: false }
+const fn denial_collection(collection: Collection, name: &'static str, guard: Guard) -> CollectionInfo {
+    CollectionInfo { collection, name, is_secret: false, plain: None, guard, is_progress: false }
 }
 
-const fn crud_collection<T: CrudCollection>(since: Release, guard: Guard) -> CollectionInfo {
+const fn crud_collection<T: CrudCollection>(guard: Guard) -> CollectionInfo {
     let plain = CrudOperations {
         noun: T::NOUN,
         check_id: T::check_id,
@@ -315,7 +290,6 @@ const fn crud_collection<T: CrudCollection>(since: Release, guard: Guard) -> Col
         name: T::NAME,
         is_secret: T::IS_SECRET,
         plain: Some(plain),
-        since,
         guard,
         is_progress: false,
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use minicbor::{Decode, Encode};
 
 use super::text::check_text;
-use super::{Activity, Capability, Collection, CollectionValue, SectionName, StoredSection, View, WriteKind};
+use super::{Activity, Collection, CollectionValue, SectionName, StoredSection, View, WriteKind};
 use crate::crdt::{Cell, NodeId, VersionVector};
 use crate::fault::Invalid;
 use crate::time::Wall;
@@ -83,9 +83,7 @@ impl CollectionValue for DeliveryRecord {
 impl View {
     /// Whether this node may deliver: it must not know that it lacks changes, and must be able to record progress.
     pub fn may_deliver(&self) -> bool {
-        self.supports(Capability::PROVISIONING)
-            && self.may(Activity::Validate)
-            && self.may(Activity::Write(WriteKind::Ordinary))
+        self.may(Activity::Validate) && self.may(Activity::Write(WriteKind::Ordinary))
     }
 
     /// A value that changes with the cells and the replicated audit entries, which are what deliveries report.

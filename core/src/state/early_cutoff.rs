@@ -4,7 +4,7 @@
 //! Cutoffs replicate ahead of other data. In between, a node may still accept the old password, and the new session
 //! lists the cutoff as known. The session therefore also records that the cutoff's permanent mark, which replicates
 //! with the change, was missing. Any node that has the mark rejects the session. The record is an extra entry in the
-//! cutoff vector, which older builds ignore.
+//! cutoff vector.
 
 use std::cmp::Reverse;
 

@@ -88,10 +88,9 @@ pub struct EntryId {
 pub struct EntryValue(Option<Arc<[u8]>>);
 
 impl EntryKind {
-    /// The kinds that a build with this configuration reads, a bit each.
-    pub fn known_kinds_mask(config: &Config) -> u64 {
-        let known = EntryKind::ALL.iter().filter(|kind| !config.without.entries.contains(&kind.0));
-        known.fold(0, |kinds, kind| kinds | kind.bit())
+    /// The kinds that this build reads, a bit each.
+    pub fn known_kinds_mask() -> u64 {
+        EntryKind::ALL.iter().fold(0, |kinds, kind| kinds | kind.bit())
     }
 
     /// Returns true if entries of this kind may be lost. No caller waits for their replication, and the audit log

@@ -2,10 +2,8 @@
 //! chosen: the help desk, or an API token without the `administrators` grant. Membership in a role group has no
 //! effect while the user has such an exposed credential.
 //!
-//! The record has its own cell, so that it survives when an older build rewrites a credential. It also survives the
-//! user's deletion, because a merge or an import can restore the user with their linked accounts.
-//!
-//! A reset link that an older build serves clears no exposure, and a membership that it ends keeps its acceptance.
+//! The record has its own cell, so that it survives the user's deletion: a merge or an import can restore the user with
+//! their linked accounts.
 
 use std::collections::BTreeSet;
 
@@ -107,8 +105,7 @@ impl View {
     /// Whether a lesser role may receive the email that this node sends. Any key can have that effect: even the sender
     /// address receives bounces.
     pub fn lesser_role_may_read_mail(&self) -> bool {
-        self.knows(Exposure::COLLECTION)
-            && self.applied_section(&SectionName::Mail).is_some()
+        self.applied_section(&SectionName::Mail).is_some()
             && self.value(Exposure::COLLECTION, Exposure::MAIL_SETTINGS).is_some()
     }
 
@@ -131,7 +128,7 @@ impl View {
     }
 
     pub(crate) fn exposure_record(&self, id: &str) -> Option<Exposure> {
-        let cell = self.cell(Exposure::COLLECTION, id).filter(|_| self.knows(Exposure::COLLECTION))?;
+        let cell = self.cell(Exposure::COLLECTION, id)?;
         cell.siblings()
             .filter_map(|sibling| sibling.value.read().cloned())
             .reduce(Exposure::merge)
@@ -145,7 +142,7 @@ impl View {
     /// Whether a sign-in was exposed, but the user's record has not reached this node or was cleared since. The node
     /// would then neither withhold a role nor record a new credential.
     pub(crate) fn lacks_exposure_record(&self, user: &str, was_exposed: bool) -> bool {
-        was_exposed && self.knows(Exposure::COLLECTION) && !self.has_exposed_credential(user)
+        was_exposed && !self.has_exposed_credential(user)
     }
 
     /// Whether the user's credentials keep membership in this role group from taking effect.

@@ -222,7 +222,7 @@ impl View {
     }
 
     fn valid_authenticators<'a>(&'a self, user: &str) -> impl Iterator<Item = Sibling<&'a Value>> {
-        let sub = self.user(user).map(|user| user.sub).filter(|_| self.knows(Authenticator::COLLECTION));
+        let sub = self.user(user).map(|user| user.sub);
         let is_valid = move |app: &Authenticator| {
             Some(app.sub) == sub && self.postdates_all_resets(user, app.sub, app.resets.as_ref())
         };

@@ -7,7 +7,7 @@ use minicbor::{Decode, Encode};
 use super::{Collection, CollectionValue, CutoffVector, RecoveryCodes, Sub, View};
 use crate::crdt::ReplicaId;
 use crate::fault::Invalid;
-use crate::mutants::{Mutant, trigger};
+use crate::mutants::mutate;
 
 /// All resets of one user's factors. The id of the cell is the login name. Concurrent values are joined.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -69,29 +69,29 @@ impl CollectionValue for Enrolments {
 }
 
 impl View {
-    /// The resets that a factor records if it is written now. `None` if this build does not track resets.
-    pub fn known_resets(&self, user: &str, sub: Sub) -> Option<ResetCounts> {
-        self.knows(FactorResets::COLLECTION).then(|| ResetCounts::from_vector(&self.reset_vector(user, sub)))
+    /// The resets that a factor records if it is written now.
+    pub fn known_resets(&self, user: &str, sub: Sub) -> ResetCounts {
+        ResetCounts::from_vector(&self.reset_vector(user, sub))
     }
 
-    /// The user's resets after one more on this node. `None` if this build does not track resets.
-    pub fn incremented_resets(&self, user: &str, sub: Sub) -> Option<FactorResets> {
+    /// The user's resets after one more on this node.
+    pub fn incremented_resets(&self, user: &str, sub: Sub) -> FactorResets {
         let own = ReplicaId { node: self.identity.node, incarnation: self.identity.incarnation };
-        let mut vector = self.known_resets(user, sub)?.to_vector();
+        let mut vector = self.known_resets(user, sub).to_vector();
         vector.0.raise(own, vector.0.get(own).saturating_add(1));
-        Some(FactorResets { sub, resets: ResetCounts::from_vector(&vector) })
+        FactorResets { sub, resets: ResetCounts::from_vector(&vector) }
     }
 
     /// The user's enrolments after one more on this node. `None` if this build does not track resets.
-    pub fn incremented_enrolments(&self, user: &str, sub: Sub) -> Option<Enrolments> {
-        self.incremented_resets(user, sub).map(Enrolments)
+    pub fn incremented_enrolments(&self, user: &str, sub: Sub) -> Enrolments {
+        Enrolments(self.incremented_resets(user, sub))
     }
 
     /// Whether a factor was written with knowledge of all resets. A factor from an older build records none, and stays
     /// valid until it is removed: ignoring it would let the password alone sign the user in.
     pub(super) fn postdates_all_resets(&self, user: &str, sub: Sub, known: Option<&ResetCounts>) -> bool {
-        let is_checked = trigger(Mutant::FactorOutlivesReset, self.knows(FactorResets::COLLECTION));
-        known.filter(|_| is_checked).is_none_or(|known| known.to_vector().0.covers(&self.reset_vector(user, sub).0))
+        mutate!(FactorOutlivesReset, { return true });
+        known.is_none_or(|known| known.to_vector().0.covers(&self.reset_vector(user, sub).0))
     }
 
     /// Whether the user's factors were ever reset, or lost in an import. An enrolment under a policy counts as a reset.

@@ -169,9 +169,6 @@ impl View {
     /// The former subjects of the user who has or had this login name and [`Sub`].
     pub fn former_subjects(&self, user: &str, sub: Sub) -> Option<&FormerSubjects> {
         mutate!(FormerSubjectIgnored, { return None });
-        if !self.knows(FormerSubjects::COLLECTION) {
-            return None;
-        }
         mutate!(FormerSubjectInherited, { return self.get(user) });
         latest(self.all_of_person::<FormerSubjects>(sub, user), self.latest_stamp())?.value.read()
     }
@@ -219,7 +216,7 @@ impl View {
     /// both count as disabled until one is deleted.
     pub fn contested_subject(&self, user: &str, sub: Sub) -> Option<&str> {
         let contested = &self.aliases.subject_index().contested;
-        if contested.is_empty() || !self.knows(SubjectOwner::COLLECTION) {
+        if contested.is_empty() {
             return None;
         }
         let first: (Arc<str>, Arc<str>) = (user.into(), "".into());
@@ -243,7 +240,7 @@ impl View {
     /// and stays contested if there are several.
     pub(crate) fn owners_after_deletion(&self, user: &str) -> BTreeMap<String, SubjectOwner> {
         let mut cells = BTreeMap::new();
-        for sub in self.stored_subs(user).into_iter().filter(|_| self.knows(SubjectOwner::COLLECTION)) {
+        for sub in self.stored_subs(user) {
             let (own, former) = (sub.to_string(), self.former_subjects(user, sub));
             // The copy needs room for the other fields. A deletion must succeed even without it.
             let copy = former.filter(|former| codec::to_cbor(*former).len() + 64 <= MAX_VALUE_BYTES);

@@ -1,14 +1,11 @@
 //! Defines the cluster-wide settings for accounts, lifetimes, backups and the audit log. Each is an independent flag
 //! or number that no configuration file sets. One table gives each key its range, its default, and the rule for
 //! merging concurrent edits.
-//!
-//! They are sections instead of policies, because an older build drops unknown keys when it saves the policies, but
-//! never writes an unknown section.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use super::{Capability, MAX_ACCESS_TTL_S, SectionName, SectionSettings, SettingValue, View};
+use super::{MAX_ACCESS_TTL_S, SectionName, SectionSettings, SettingValue, View};
 use crate::compact::CompactSort;
 use crate::config::MAX_STAY_TTL;
 use crate::mutants::mutate;
@@ -210,11 +207,6 @@ impl GeneralSettingKey {
         };
         (rank, self.stored_value(settings).is_some())
     }
-
-    /// The stored value, if a member that ignored it would be unsafe.
-    pub(crate) fn restrictive_value(&self, settings: Option<&SectionSettings>) -> Option<u64> {
-        self.stored_value(settings?).filter(|_| self.stricter == StricterValue::Less)
-    }
 }
 
 impl SectionSettings {
@@ -249,8 +241,7 @@ impl BackupSchedule {
 
 impl View {
     fn general_settings(&self, key: &GeneralSettingKey) -> Option<&SectionSettings> {
-        let section = self.section(&SectionName::General(key.section))?;
-        self.supports(Capability::GENERAL_SETTINGS).then_some(&section.settings)
+        Some(&self.section(&SectionName::General(key.section))?.settings)
     }
 
     pub(super) fn setting_value(&self, key: &GeneralSettingKey) -> u64 {
@@ -262,11 +253,6 @@ impl View {
         settings
             .and_then(|settings| key.stored_value(settings))
             .map_or(own, |count| Duration::from_secs(count * unit_s))
-    }
-
-    /// Whether a key is set that every member must enforce.
-    pub(super) fn has_general_restrictions(&self) -> bool {
-        GeneralSettingKey::ALL.iter().any(|key| key.restrictive_value(self.general_settings(key)).is_some())
     }
 
     /// Whether users may change their own display name.

@@ -52,7 +52,7 @@ impl View {
     /// The write that counts the removal of a cell, if a marker may refer to its object. The markers themselves cannot
     /// be updated, because they are not indexed by key.
     pub(crate) fn deletion_counter_update(&self, CellId { collection, id }: &CellId) -> Option<(CellId, Value)> {
-        if ![Group::COLLECTION, Client::COLLECTION].contains(collection) || !self.knows(ImportMarker::COLLECTION) {
+        if ![Group::COLLECTION, Client::COLLECTION].contains(collection) {
             return None;
         }
         // Nothing is counted before the first import, because no marker can refer to the object.

@@ -135,7 +135,7 @@ impl View {
     /// The key against which a user's TOTP codes are checked. `None` whenever [`View::totp_secret`] is.
     pub fn totp_key(&self, user: &str) -> Option<TotpKey> {
         let secret = self.totp_secret(user)?;
-        let cell = self.cell(TotpKey::COLLECTION, user).filter(|_| self.knows(TotpKey::COLLECTION));
+        let cell = self.cell(TotpKey::COLLECTION, user);
         let mut keys = cell.into_iter().flat_map(Cell::siblings).filter_map(|one| one.value.read::<TotpKey>());
         Some(keys.find(|key| key.digest() == *secret).cloned().unwrap_or_else(|| TotpKey::native(secret)))
     }
@@ -147,7 +147,7 @@ impl View {
 
     /// The stored user handle of an imported passkey.
     pub fn passkey_handle(&self, passkey: &Passkey) -> Option<&[u8]> {
-        let id = self.knows(PasskeyHandle::COLLECTION).then(|| PasskeyHandle::id(passkey))?;
+        let id = PasskeyHandle::id(passkey);
         let stored = self.all_of_person::<PasskeyHandle>(passkey.sub, &id).next()?.value;
         Some(&stored.read::<PasskeyHandle>()?.handle)
     }

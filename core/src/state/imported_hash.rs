@@ -116,12 +116,12 @@ impl View {
         let belongs = |imported: &ImportedPassword| {
             enforce(Mutant::RehashOutlivesPassword, imported.reference == credential.password)
         };
-        self.latest_matching(user, belongs).filter(|_| self.knows(ImportedPassword::COLLECTION))
+        self.latest_matching(user, belongs)
     }
 
     /// The imported hash of a client's current or former secret.
     pub fn imported_secret(&self, id: &str) -> Option<&ImportedSecret> {
-        self.cell(ImportedSecret::COLLECTION, id).filter(|_| self.knows(ImportedSecret::COLLECTION))?;
+        self.cell(ImportedSecret::COLLECTION, id)?;
         let ClientSecret { current, former, .. } = self.client_secret(id)?;
         self.latest_matching(id, |imported: &ImportedSecret| {
             imported.reference == *current || former.as_ref().is_some_and(|former| former.hash == imported.reference)

@@ -12,7 +12,7 @@ use base64::engine::general_purpose::STANDARD;
 use minicbor::{Decode, Encode};
 use zeroize::Zeroizing;
 
-use super::{Capability, Client, MergedSection, SectionName, SectionSettings, View};
+use super::{Client, MergedSection, SectionName, SectionSettings, View};
 use crate::codec;
 use crate::crypto::Crypto;
 use crate::time::Wall;
@@ -220,7 +220,7 @@ fn generation(section: &MergedSection, identity: &[u8]) -> u64 {
 
 impl View {
     fn integration(&self, name: &SectionName) -> Option<&MergedSection> {
-        self.section(name).filter(|_| self.supports(Capability::PROVISIONING)).map(|section| &**section)
+        self.section(name).map(|section| &**section)
     }
 
     /// All provisioned apps, including paused ones.

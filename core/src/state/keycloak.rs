@@ -7,7 +7,7 @@
 use std::borrow::Cow;
 
 use super::text::{check_https_url, check_redirect_uri, check_text_list};
-use super::{Capability, Client, MAX_ATTRIBUTE_VALUES, SectionName, SectionSettings, View};
+use super::{Client, MAX_ATTRIBUTE_VALUES, SectionName, SectionSettings, View};
 use crate::fault::Invalid;
 use crate::mutants::mutate;
 use crate::uri::{self, UriComponents};
@@ -63,8 +63,7 @@ impl RealmEndpoint {
 
 impl View {
     fn keycloak_settings(&self) -> Option<&SectionSettings> {
-        let section = self.section(&SectionName::Keycloak).filter(|_| self.supports(Capability::KEYCLOAK))?;
-        Some(&section.settings)
+        Some(&self.section(&SectionName::Keycloak)?.settings)
     }
 
     /// The names of the realms whose URLs the cluster serves.
@@ -100,19 +99,6 @@ impl View {
     /// The issuer in an app's access tokens.
     pub(crate) fn access_token_issuer(&self, client: &Client) -> String {
         mutate!(RealmIssuerIgnored, self.issuer_for(client).into_owned(), { self.config.issuer.clone() })
-    }
-
-    /// Checks that every member can serve Keycloak's apps.
-    pub(crate) fn check_keycloak_support(&self, field: &'static str) -> Result<(), Invalid> {
-        let older = Vec::from_iter(self.members_without(Capability::KEYCLOAK)).join(", ");
-        if older.is_empty() {
-            return Ok(());
-        }
-        let problem = format!(
-            "these nodes run a version without Keycloak compatibility: {older}. Upgrade them first, or expel those \
-             that no longer exist"
-        );
-        Err(Invalid::new(field, problem))
     }
 }
 

@@ -102,8 +102,8 @@ impl View {
         replaced.iter().rev().take(MAX_REPLACED_WRITES).map(|op| op.dot).collect()
     }
 
-    /// The value that revokes only a user's app passwords. Older builds read one cell for [`RevocationMark::AppPasswords`] and
-    /// [`RevocationMark::User`], so the value preserves the writes of the latter, which it replaces.
+    /// The value that revokes only a user's app passwords. [`RevocationMark::AppPasswords`] and [`RevocationMark::User`]
+    /// share one cell, so the value preserves the writes of the latter, which it replaces.
     pub(crate) fn app_passwords_mark(&self, user: &str) -> Value {
         Value::from_bytes(&codec::to_cbor(&self.current_mark_writes(RevocationMark::User(user)))[..])
     }

@@ -15,7 +15,6 @@ mod app_sessions;
 pub(crate) mod attributes;
 mod availability;
 mod bypass;
-mod capability;
 mod cell_id;
 mod chunked_set;
 pub(crate) mod claim_mapping;
@@ -73,7 +72,6 @@ mod read;
 mod recent_audit;
 mod recovery;
 mod replay_cache;
-mod required;
 mod retired_key;
 mod roles;
 mod roster;
@@ -107,7 +105,7 @@ mod view;
 mod webhooks;
 mod wrapping;
 
-pub use access::{AppDenial, AppRule, DenialReason, RESTRICTING_COLLECTIONS, SecondFactor};
+pub use access::{AppDenial, AppRule, DenialReason, SecondFactor};
 pub use access_review::{AppAccess, RoleStatus};
 pub use alias::{Alias, AliasOwner, MAX_ALIASES, Namespace};
 pub(crate) use api_token::StoredToken;
@@ -122,15 +120,13 @@ pub use attributes::{MAX_ATTRIBUTE_VALUES, MAX_ATTRIBUTES};
 pub use availability::{Activity, WriteKind};
 pub(crate) use bypass::{BypassPart, BypassRequest, covers_path};
 pub use bypass::{normalized_bypass_entry, normalized_bypass_network, parse_bypass_entries};
-pub use capability::Capability;
 pub use cell_id::CellId;
 pub use claim_mapping::{ClaimMapping, ClaimSource, ClaimTarget, ClaimType, MAX_CLAIM_MAPPINGS};
 pub use claims::{ClaimTypes, Claims, CustomClaims, TOKEN_CLAIMS};
 pub use client::{Client, MAX_ACCESS_TTL_S};
 pub use client_auth::{ClientAuthMethod, ClientSecret, PreviousSecret, SharedSecrets};
 pub use collection::{
-    COLLECTIONS, Collection, CollectionInfo, CollectionValue, ConflictRule, CrudCollection, CrudOperations, Release,
-    schema_of,
+    COLLECTIONS, Collection, CollectionInfo, CollectionValue, ConflictRule, CrudCollection, CrudOperations, schema_of,
 };
 pub use consent::Consent;
 pub(crate) use cutoff::FIRST_FACTOR_AUTHOR;

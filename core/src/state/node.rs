@@ -1,12 +1,12 @@
 //! Node records. A record describes one node and is signed by it, so no other node can change it. The highest valid
 //! version wins.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::crdt::{Incarnation, NodeId};
 use crate::crypto::{JwsAlgorithm, JwsPublicKey, KemPublicKey, KeyId, PublicPoint, Signature, subject_key_id};
-use crate::state::{Capability, Collection, RecoveryMark, RoleGroups, View, WrappingKeyId};
+use crate::state::{RecoveryMark, RoleGroups, View, WrappingKeyId};
 use crate::time::Wall;
 
 /// A node's own record, as its author signed it.
@@ -36,15 +36,11 @@ pub struct NodeRecord {
     pub token_keys: Vec<PublishedKey>,
     /// The wrapping keys that the node holds.
     pub wrapping: Vec<WrappingKeyId>,
-    /// The collections of access restrictions that the node's build enforces.
-    pub obeys: BTreeSet<Collection>,
-    /// The capabilities of the node's build.
-    pub capabilities: BTreeSet<Capability>,
     /// The sections of the replicated settings that the node overrides, each with its fingerprint.
     pub local_sections: BTreeMap<String, u32>,
-    /// The role groups that the node applies. Older builds announce none.
+    /// The role groups that the node applies. `None` if the node is new, or an earlier release signed the record.
     pub role_groups: Option<RoleGroups>,
-    /// The fingerprint of the node's issuer URL. Older builds announce none.
+    /// The fingerprint of the node's issuer URL. `None` if an earlier release signed the record.
     pub issuer_fingerprint: Option<u32>,
     /// Set while the node's database is unconfirmed.
     pub unconfirmed: Option<RecoveryMark>,

@@ -1,9 +1,8 @@
 //! Stores the invitations with which new nodes join the cluster. An unused invitation becomes invalid when the
 //! administrator who created it is disabled or deleted.
 //!
-//! A revocation replaces the invitation's entry with the same bytes behind a marker. Every build keeps the greater of two
-//! values and ignores one that is not a statement, so older members enforce and relay the revocation too. For the same
-//! reason they relay the creator's record, which is a second entry of the same kind.
+//! A revocation replaces the invitation's entry with the same bytes behind a marker. It wins every merge, because the
+//! greater of two values is kept. The creator's record is a second entry of the same kind.
 
 use minicbor::{Decode, Encode};
 

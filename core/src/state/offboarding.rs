@@ -7,7 +7,7 @@ use minicbor::{Decode, Encode};
 
 use super::session_list::{app_lines, hash_client_id, list_entry_id};
 use super::text::check_text;
-use super::{AppProtocol, AppSessions, Capability, CellId, Client, Collection, CollectionValue, Sub, View, status};
+use super::{AppProtocol, AppSessions, CellId, Client, Collection, CollectionValue, Sub, View, status};
 use crate::compact::CollectTree;
 use crate::fault::Invalid;
 use crate::time::Wall;
@@ -143,8 +143,7 @@ impl View {
 
     /// The earliest offboarding of this person that is stored under a login name, even if the user was deleted.
     pub(crate) fn offboarding_schedule_of(&self, sub: Sub, user: &str) -> Option<&OffboardingSchedule> {
-        let cell =
-            self.cell(OffboardingSchedule::COLLECTION, user).filter(|_| self.supports(Capability::OFFBOARDING))?;
+        let cell = self.cell(OffboardingSchedule::COLLECTION, user)?;
         let all = cell.siblings().filter_map(|sibling| sibling.value.read::<OffboardingSchedule>());
         all.filter(|schedule| schedule.sub == sub).min_by_key(|schedule| schedule.at)
     }
@@ -170,13 +169,6 @@ impl View {
         let sub = self.user(user).filter(|known| known.is_disabled)?.sub;
         let all = self.all_of_person::<OffboardingRecord>(sub, user);
         all.filter_map(|sibling| sibling.value.read::<OffboardingRecord>()).min_by_key(|record| record.at)
-    }
-
-    /// The names of the members that would ignore a pending offboarding. They are not refused, because they must
-    /// receive its result.
-    pub(crate) fn members_ignoring_offboardings(&self) -> Vec<&str> {
-        let pending = self.offboarding_schedules("").take(1);
-        pending.flat_map(|_| self.members_without(Capability::OFFBOARDING)).collect()
     }
 
     /// The apps that a user has used, followed by those whose rules admit the user or did so at the offboarding.

@@ -64,7 +64,7 @@ impl CollectionValue for UnmanagedAccount {
 impl View {
     /// The merged record with this ID. Every node records a removal, so concurrent values are common.
     pub(crate) fn open_removal(&self, id: &str) -> Option<OpenRemoval> {
-        let cell = self.cell(OpenRemoval::COLLECTION, id).filter(|_| self.knows(OpenRemoval::COLLECTION))?;
+        let cell = self.cell(OpenRemoval::COLLECTION, id)?;
         let records = cell.siblings().filter_map(|sibling| sibling.value.read::<OpenRemoval>()).cloned();
         records.reduce(|one, other| OpenRemoval {
             app: one.app,

@@ -193,7 +193,7 @@ impl View {
     /// Whether a cell has a restriction, and each write of it was directly followed by one of `mark`.
     pub(super) fn is_restricted_with_mark(&self, collection: Collection, id: &str, mark: &CellId) -> bool {
         let mut values = self.marked_values(collection, id, mark);
-        values.retain(|(value, _)| status::is_denial(value) && !status::needs_former_subjects(value));
+        values.retain(|(value, _)| status::is_denial(value) && !status::is_enabled_with_former_subjects(value));
         !values.is_empty() && values.iter().all(|(_, is_applied)| *is_applied)
     }
 }

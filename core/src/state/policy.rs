@@ -111,15 +111,6 @@ impl Policies {
         ]
     }
 
-    /// These policies without the keys that were added after a version of the defaults.
-    #[must_use]
-    pub fn known_in_version(mut self, version: u32) -> Policies {
-        for (_, flag) in self.versioned_flags().into_iter().filter(|(since, _)| *since > version) {
-            *flag = None;
-        }
-        self
-    }
-
     /// Checks the bounds of all keys.
     ///
     /// # Errors
@@ -195,7 +186,7 @@ impl View {
     }
 
     /// The policies that apply unless an administrator sets others. A cluster keeps the defaults of the version that
-    /// created it. They are not stored as policies, because that would exclude older builds.
+    /// created it.
     pub fn default_policies(&self) -> Policies {
         self.with_defaults(Policies::default())
     }
@@ -226,8 +217,7 @@ impl View {
     /// The stored values: none by default, and several after concurrent changes without a history.
     pub fn stored_policies(&self) -> impl Iterator<Item = &ClusterPolicies> {
         let (collection, id) = (ClusterPolicies::COLLECTION, ClusterPolicies::ID);
-        let siblings =
-            self.cell(collection, id).filter(|_| self.knows(collection)).into_iter().flat_map(Cell::siblings);
+        let siblings = self.cell(collection, id).into_iter().flat_map(Cell::siblings);
         let merged = self.merged_value(collection, id);
         let only = mutate!(LaterPolicyWins, merged, {
             self.cell(collection, id).and_then(|cell| latest(cell.siblings(), self.latest_stamp())).map(|it| it.value)

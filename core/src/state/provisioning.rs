@@ -204,7 +204,7 @@ impl ProvisionedUser {
         }
     }
 
-    /// The removals that the app has accepted, but not shown. Older members do not record which they are.
+    /// The removals that the app has accepted, but not shown. Earlier releases did not record which they are.
     pub(crate) fn unverified_removals(&self) -> BTreeSet<String> {
         match self.unverified {
             Some(true) => self.unverified_parts.clone().unwrap_or_else(|| [ACCOUNT_STATUS.to_owned()].collect_tree()),

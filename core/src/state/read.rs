@@ -6,8 +6,8 @@ use std::sync::{Arc, LazyLock};
 use super::cell_id::CellName;
 use super::merge::{COLLECTIONS_WITH_COPIED_GRANTS, is_deleted};
 use super::{
-    CellId, Claims, Collection, CollectionValue, ConflictRule, Credential, CustomClaims, FormerSubjects, Group,
-    Membership, Profile, PublishedKey, Sub, Value, View, WrappingKeyId, WrappingKeyMeta, status,
+    CellId, Claims, Collection, CollectionValue, ConflictRule, Credential, CustomClaims, Group, Membership, Profile,
+    PublishedKey, Sub, Value, View, WrappingKeyId, WrappingKeyMeta, status,
 };
 use crate::crdt::{Cell, Dot, Hlc, NodeId, Sibling, earliest, latest};
 use crate::crypto::{JwsAlgorithm, JwsVerifier};
@@ -84,7 +84,7 @@ impl View {
 
     /// A member of a collection, unless it is denied. A member that this build cannot read is none.
     pub fn get<T: CollectionValue>(&self, id: &str) -> Option<&T> {
-        if !self.knows(T::COLLECTION) || T::HIDDEN_BY.is_some_and(|denials| self.is_denied(denials, id)) {
+        if T::HIDDEN_BY.is_some_and(|denials| self.is_denied(denials, id)) {
             return None;
         }
         let chosen = match T::CHOICE {
@@ -158,16 +158,9 @@ impl View {
             .map(|(cell, _)| &cell.id)
     }
 
-    /// Whether this build reads a collection.
-    pub fn knows(&self, collection: Collection) -> bool {
-        !self.config.without.collections.contains(&collection.0)
-    }
-
     /// Whether a subject is denied: one denial among concurrent statements is enough.
     pub fn is_denied(&self, denials: Collection, id: &str) -> bool {
-        let is_understood = |value| {
-            status::needs_former_subjects(value) && denials == status::USERS && self.knows(FormerSubjects::COLLECTION)
-        };
+        let is_understood = |value| status::is_enabled_with_former_subjects(value) && denials == status::USERS;
         let denies = |value| status::is_denial(value) && !is_understood(value);
         self.cell(denials, id).is_some_and(|cell| cell.siblings().any(|sibling| denies(sibling.value)))
     }
@@ -195,7 +188,7 @@ impl View {
     /// The profile of a user. If concurrent profiles without a history disagree about the email address, the
     /// address is unverified: the latest profile may only repeat an address that another node has replaced.
     fn profile(&self, name: &str, sub: Sub) -> Option<&Profile> {
-        let cell = self.cell(Profile::COLLECTION, name).filter(|_| self.knows(Profile::COLLECTION))?;
+        let cell = self.cell(Profile::COLLECTION, name)?;
         if let Some(merged) = self.merged_value(Profile::COLLECTION, name).and_then(Value::read::<Profile>)
             && trigger(Mutant::LaterAddressWins, merged.sub.is_none_or(|owner| owner == sub))
         {

@@ -1,7 +1,7 @@
 //! Retired signing keys. An app presents its ID token as a hint when the user signs out, which may be weeks after the
 //! key has left the JWK Set. So the public half is kept in an expiring entry, which verifies hints and nothing else.
 //!
-//! Node records cannot keep these keys: they have a size limit, and older builds would publish any key in them.
+//! Node records cannot keep these keys: they have a size limit, and every key in them is published.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,14 +9,14 @@ use std::time::Duration;
 use minicbor::{Decode, Encode};
 
 use super::entry::{EntryId, EntryKind, EntryValue};
-use super::{KeyStage, MAX_ACCESS_TTL_S, NodeRecord, TokenKey, View};
+use super::{KeyStage, MAX_ACCESS_TTL_S, TokenKey, View};
 use crate::codec;
 use crate::config::MAX_SESSION_AGE;
 use crate::crdt::NodeId;
 use crate::crypto::{JwsAlgorithm, JwsPublicKey};
 use crate::time::Wall;
 
-/// Nodes record a key this long before its owner drops it. Every node does so, since the owner may run an older build.
+/// Nodes record a key this long before its owner drops it. Every node does so, since the owner may be down by then.
 const LEAD_TIME: Duration = Duration::from_secs(3600);
 
 /// The value of the entry. All nodes derive the same bytes from the owner's record.
@@ -110,12 +110,6 @@ impl View {
     /// key set does not depend on the clock.
     pub fn listed_token_keys(&self, now: Wall) -> impl Iterator<Item = &Arc<TokenKey>> {
         self.token_keys.values().filter(move |key| !self.has_departure_ended(key.owner, now))
-    }
-
-    /// The record of each node that may issue tokens, once for each of its keys.
-    pub(super) fn issuing_nodes(&self) -> impl Iterator<Item = &Arc<NodeRecord>> {
-        let is_issuing = move |node: &NodeId| *node == self.identity.node || !self.roster.is_removed(*node);
-        self.token_keys.values().map(|key| key.owner).filter(is_issuing).filter_map(|node| self.nodes.get(&node))
     }
 
     fn has_departure_ended(&self, node: NodeId, now: Wall) -> bool {

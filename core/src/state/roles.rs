@@ -7,7 +7,7 @@
 use minicbor::{Decode, Encode};
 
 use super::text::check_name;
-use super::{Capability, Collection, CollectionValue, CutoffSubject, Group, NodeRecord, Sub, View};
+use super::{Collection, CollectionValue, CutoffSubject, Group, NodeRecord, Sub, View};
 use crate::crdt::Cell;
 use crate::fault::Invalid;
 
@@ -39,8 +39,6 @@ pub struct RoleGroups {
 pub(crate) enum RoleGroupConflict {
     /// Members apply different groups, or different groups were stored concurrently.
     Disagreement,
-    /// A member's build applies its own options instead of the stored groups.
-    OlderMember,
     /// This node's options name other groups than the cluster's.
     IgnoredOption,
     /// This node's option no longer names a help desk group, but the cluster still has one.
@@ -74,8 +72,7 @@ fn announced_role_keys(record: &NodeRecord) -> Option<[&str; 2]> {
 
 /// Whether a node's groups count toward an agreement. Those of a new or unconfirmed node do not: it copies its peers'.
 fn is_established(record: &NodeRecord) -> bool {
-    let is_new = record.role_groups.is_none() && record.capabilities.contains(&Capability::ROLE_GROUPS);
-    record.unconfirmed.is_none() && !is_new
+    record.unconfirmed.is_none() && record.role_groups.is_some()
 }
 
 impl View {
@@ -116,13 +113,21 @@ impl View {
 
     /// The groups that all established members announce, if these include a peer.
     fn agreed_role_keys(&self) -> Option<[&str; 2]> {
-        let own = self.nodes.get(&self.identity.node).filter(|own| is_established(own));
+        let own = self.established_own_record();
         let mut peers = self.established_peers().map(announced_role_keys);
         let keys = peers.next()??;
         // The usual case needs no further lookups, because the result is the same with or without agreement.
         let is_agreed = keys == self.configured_role_keys()
-            || peers.chain(own.map(|own| announced_role_keys(own))).all(|other| other == Some(keys));
-        (is_agreed && self.supports(Capability::ROLE_GROUPS)).then_some(keys)
+            || peers.chain(own.map(announced_role_keys)).all(|other| other == Some(keys));
+        is_agreed.then_some(keys)
+    }
+
+    /// This node's record, unless the node is new or unconfirmed. The stored record of an earlier release may announce
+    /// neither groups nor an issuer: the node then applied its own options, which an upgrade must not replace.
+    fn established_own_record(&self) -> Option<&NodeRecord> {
+        let own = self.nodes.get(&self.identity.node)?;
+        let is_from_earlier_release = own.unconfirmed.is_none() && own.issuer_fingerprint.is_none();
+        (is_established(own) || is_from_earlier_release).then_some(own)
     }
 
     fn established_peers(&self) -> impl Iterator<Item = &NodeRecord> {
@@ -132,8 +137,7 @@ impl View {
 
     /// The values that administrators have stored, or else those of nodes. There are several after concurrent writes.
     pub(crate) fn stored_role_groups(&self) -> impl Iterator<Item = &RoleGroups> {
-        let cell =
-            self.cell(RoleGroups::COLLECTION, RoleGroups::ID).filter(|_| self.supports(Capability::ROLE_GROUPS));
+        let cell = self.cell(RoleGroups::COLLECTION, RoleGroups::ID);
         let all = move || cell.into_iter().flat_map(Cell::siblings).filter_map(|it| it.value.read::<RoleGroups>());
         let is_chosen = all().any(|groups| groups.revisions.is_some());
         all().filter(move |groups| groups.revisions.is_some() == is_chosen)
@@ -144,12 +148,12 @@ impl View {
         // An invited node starts without users, and must not announce its own options before it knows the cluster's.
         let awaits_record = !self.pinned.is_empty() && !self.pinned.keys().any(|peer| self.nodes.contains_key(peer));
         let is_new = self.config.users.is_empty()
-            && !self.nodes.get(&self.identity.node).is_some_and(|own| is_established(own))
+            && self.established_own_record().is_none()
             && (awaits_record || self.ids(Sub::COLLECTION, "").next().is_none());
         let [admin_group, helper_group] = self.role_group_keys().map(str::to_owned);
         let is_helper_from_option = self.has_configured_helper_group(&helper_group);
         let groups = RoleGroups { admin_group, helper_group, revisions: None, is_helper_from_option };
-        (self.supports(Capability::ROLE_GROUPS) && !is_new && groups.check().is_ok()).then_some(groups)
+        (!is_new && groups.check().is_ok()).then_some(groups)
     }
 
     /// Whether this node's option names this help desk group, or did so before.
@@ -200,11 +204,8 @@ impl View {
             true => self.stored_role_groups().any(|other| other.group_keys() != keys),
             false => self.established_peers().filter_map(announced_role_keys).any(|other| other != keys),
         };
-        if disagrees && self.supports(Capability::ROLE_GROUPS) {
+        if disagrees {
             return Some(RoleGroupConflict::Disagreement);
-        }
-        if is_stored && self.established_peers().any(|peer| !peer.capabilities.contains(&Capability::ROLE_GROUPS)) {
-            return Some(RoleGroupConflict::OlderMember);
         }
         if !is_chosen && helper.is_empty() && self.has_configured_helper_group(keys[1]) {
             return Some(RoleGroupConflict::EmptiedOption);

@@ -8,9 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::claim_mapping::{IDENTITY_CLAIMS, check_mappings, mapping_warnings};
 use super::text::{check_scope_token, check_text};
-use super::{
-    Capability, ClaimMapping, ClaimSource, Collection, CollectionValue, CrudCollection, MAX_CLAIM_MAPPINGS, View,
-};
+use super::{ClaimMapping, ClaimSource, Collection, CollectionValue, CrudCollection, MAX_CLAIM_MAPPINGS, View};
 use crate::fault::{Invalid, Message};
 
 /// A scope that clients may be granted.
@@ -107,18 +105,7 @@ impl View {
             );
             return Err(Invalid::with_message("claim_mappings", problem));
         }
-
-        // An older member would omit the claims. That discloses nothing, so a later downgrade is not refused.
-        let outdated_nodes = Vec::from_iter(self.members_without(Capability::SCOPE_CLAIMS)).join(", ");
-        if outdated_nodes.is_empty() {
-            return Ok(());
-        }
-        let problem = Message::new(
-            "scope_mapping_unsupported",
-            "these nodes run a version without claim mappings for scopes: {nodes}. Upgrade them first",
-            &[&outdated_nodes],
-        );
-        Err(Invalid::with_message("claim_mappings", problem))
+        Ok(())
     }
 }
 

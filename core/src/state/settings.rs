@@ -9,7 +9,7 @@ use std::fmt;
 use minicbor::{Decode, Encode};
 
 use super::text::check_scope_token;
-use super::{Capability, Collection, CollectionValue, GeneralSection, PreviousSigningSecret, WebhookOptions};
+use super::{Collection, CollectionValue, GeneralSection, PreviousSigningSecret, WebhookOptions};
 use crate::compact::CollectTree;
 use crate::fault::Invalid;
 use crate::mutants::mutate;
@@ -191,16 +191,6 @@ impl SectionName {
         }
     }
 
-    /// The capability of the builds that apply this section.
-    pub fn capability(&self) -> Capability {
-        match self {
-            SectionName::General(_) => Capability::GENERAL_SETTINGS,
-            SectionName::Notifications => Capability::NOTIFICATIONS,
-            _ if self.is_integration() => Capability::PROVISIONING,
-            _ => Capability::SETTINGS,
-        }
-    }
-
     /// Whether users sign in through this section's server.
     pub fn is_user_source(&self) -> bool {
         !self.identity_keys().is_empty()
@@ -247,11 +237,6 @@ impl SectionSettings {
             Some(SettingValue::List(items)) => items,
             _ => &[],
         }
-    }
-
-    /// Whether these settings of the directory enable Kerberos sign-in or HBAC rules.
-    pub fn uses_kerberos(&self) -> bool {
-        ["kerberos_realm", "hbac_group"].iter().any(|key| self.values.contains_key(*key))
     }
 
     /// The first of `keys` whose value differs from that in `other`.
@@ -350,7 +335,6 @@ impl SiteLogo {
     /// The ID of the main logo's cell.
     pub const ID: &str = "pages";
     /// The ID of the cell with the logo for dark mode.
-    /// Older builds neither show nor remove it.
     pub const DARK_ID: &str = "pages.dark";
     /// The key of each image, and the ID of its cell. Builds that do not know an ID replicate its cell, but neither
     /// show nor remove it.

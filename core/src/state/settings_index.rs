@@ -6,8 +6,7 @@ use std::sync::Arc;
 use imbl::OrdMap;
 
 use super::{
-    Capability, CellId, CollectionValue, MergedSection, SectionName, SiteLogo, StoredSection, UpstreamIdentity,
-    Value, View,
+    CellId, CollectionValue, MergedSection, SectionName, SiteLogo, StoredSection, UpstreamIdentity, Value, View,
 };
 use crate::compact::CollectTree;
 use crate::config::Upstream;
@@ -70,12 +69,12 @@ impl View {
 
     /// The cluster's value of a section, whether or not this node overrides it.
     pub fn section(&self, name: &SectionName) -> Option<&Arc<MergedSection>> {
-        self.settings.sections.get(name).filter(|_| self.knows(StoredSection::COLLECTION))
+        self.settings.sections.get(name)
     }
 
     /// All sections that the cluster has, whether or not this node overrides them.
     pub fn sections(&self) -> impl Iterator<Item = (&SectionName, &Arc<MergedSection>)> {
-        self.settings.sections.iter().filter(|_| self.knows(StoredSection::COLLECTION))
+        self.settings.sections.iter()
     }
 
     /// The cluster's value of a section, if it applies on this node.
@@ -131,11 +130,9 @@ impl View {
     }
 
     /// The sections that are not the same on all members, each with the names of the members that override it.
-    /// Members of an older release announce nothing, and are not compared.
     pub fn differing_sections(&self) -> BTreeMap<&str, BTreeSet<&str>> {
         let is_member = |node| node == self.identity.node || self.pinned.contains_key(&node);
-        let members = self.nodes.values().filter(|record| is_member(record.node));
-        let members: Vec<_> = members.filter(|record| record.capabilities.contains(&Capability::SETTINGS)).collect();
+        let members: Vec<_> = self.nodes.values().filter(|record| is_member(record.node)).collect();
         let mut overriding: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
         for record in &members {
             for section in record.local_sections.keys() {
@@ -168,9 +165,6 @@ impl View {
     ) -> BTreeSet<&str> {
         let mut users = BTreeSet::new();
         mutate!(RemovedProviderKeepsSessions, { return users });
-        if !self.knows(StoredSection::COLLECTION) {
-            return users;
-        }
         for removal in self.settings.removals.values() {
             // The removal is new here: its sender could not have acted on the links that it lacks.
             if removal.dots.iter().any(|dot| !before.knows(*dot)) {

@@ -1,9 +1,9 @@
 //! Records when each user last signed in, beyond the end of their sessions.
 //!
 //! A record is encoded as an empty session list with an ID of its own. Such lists merge to the greater timestamp,
-//! even on older builds, and writing one neither delays the sign-in nor adds an audit entry.
+//! and writing one neither delays the sign-in nor adds an audit entry.
 
-use super::{Capability, EntryId, EntryKind, EntryValue, Sub, View};
+use super::{EntryId, EntryKind, EntryValue, Sub, View};
 use crate::time::Wall;
 
 const DAY_S: u64 = 24 * 3600;
@@ -30,14 +30,10 @@ impl View {
     /// The entries that record a sign-in, with their expiries.
     pub(crate) fn sign_in_records(&self, sub: Sub, now: Wall) -> Vec<(EntryId, EntryValue, Wall)> {
         let (id, seconds) = (sign_in_record_id(sub), u32::try_from(now.seconds()).unwrap_or(u32::MAX));
-        if !self.supports(Capability::SIGN_IN_TIMES) {
-            return Vec::new();
-        }
         let expiry = Wall::from_seconds((now.seconds() + RETENTION_S).next_multiple_of(EXPIRY_STEP_S));
         let is_due =
             self.recorded_seconds(id).is_none_or(|last| seconds.saturating_sub(last) >= MIN_UPDATE_INTERVAL_S);
-        let extends_start = self.entries.expiry(&RECORDING_START_ID).is_none_or(|known| known < expiry)
-            && self.members_without(Capability::SIGN_IN_TIMES).is_empty();
+        let extends_start = self.entries.expiry(&RECORDING_START_ID).is_none_or(|known| known < expiry);
         let records = is_due
             .then_some((id, seconds))
             .into_iter()
@@ -51,9 +47,9 @@ impl View {
         recorded.map(|seconds| Wall::from_seconds(seconds.into())).max(self.last_sign_in(user))
     }
 
-    /// Since when all members have recorded sign-ins. `None` if one of them does not.
+    /// Since when sign-ins have been recorded. `None` before the first one.
     pub fn sign_ins_recorded_since(&self) -> Option<Wall> {
         let start = !self.recorded_seconds(RECORDING_START_ID)?;
-        self.members_without(Capability::SIGN_IN_TIMES).is_empty().then(|| Wall::from_seconds(start.into()))
+        Some(Wall::from_seconds(start.into()))
     }
 }

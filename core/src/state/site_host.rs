@@ -2,7 +2,7 @@
 //!
 //! A proxy's route can outlive its app, and the host must not pass to a wildcard with a laxer rule then. So each exact
 //! host gets a replicated [`AppHost`] mark as soon as an app lists it. A marked host without an app is *retired*,
-//! whether a request, a merge or an older member removed it. Only an administrator's release removes the mark.
+//! whether a request or a merge removed it. Only an administrator's release removes the mark.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -171,9 +171,9 @@ impl View {
             .filter(|(_, apps)| apps.len() > 1)
     }
 
-    /// The hosts that still need a mark, because an older build added them, each with the ID of its app.
+    /// The hosts that still need a mark, because an earlier release added them, each with the ID of its app.
     pub(crate) fn unmarked_hosts(&self) -> impl Iterator<Item = (&str, &str)> {
-        let unmarked = self.merges.hosts.unmarked.iter().filter(|_| self.knows(AppHost::COLLECTION));
+        let unmarked = self.merges.hosts.unmarked.iter();
         unmarked.filter_map(|host| Some((&**host, self.apps_with_host(host).next()?.0)))
     }
 

@@ -25,7 +25,7 @@ pub const INVITATIONS: Collection = Collection(46);
 const DENIED: &[u8] = &[0];
 /// The CBOR number 1.
 const REINSTATED: &[u8] = &[1];
-/// The CBOR number 2.
+/// The CBOR number 2. It is only read.
 const ENABLED_WITH_FORMER_SUBJECTS: &[u8] = &[2];
 
 /// The value that denies.
@@ -38,14 +38,8 @@ pub fn reinstated_value() -> Value {
     Value::from_bytes(REINSTATED)
 }
 
-/// The status of an enabled user who has former subjects. A build that would give apps another `sub` does not know this
-/// value, so it treats the user as disabled, even after a downgrade.
-pub fn enabled_with_former_subjects() -> Value {
-    Value::from_bytes(ENABLED_WITH_FORMER_SUBJECTS)
-}
-
-/// Whether a value is [`enabled_with_former_subjects`].
-pub(super) fn needs_former_subjects(value: &Value) -> bool {
+/// Whether a value is the status that earlier releases stored for an enabled user with former subjects.
+pub(super) fn is_enabled_with_former_subjects(value: &Value) -> bool {
     value.raw() == ENABLED_WITH_FORMER_SUBJECTS
 }
 

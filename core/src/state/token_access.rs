@@ -22,7 +22,7 @@ pub enum TokenRole {
     /// Reads what an administrator can read.
     #[n(2)]
     ReadOnly,
-    /// Provisions the users and groups of one SCIM source. Older builds cannot read such a token, and reject it.
+    /// Provisions the users and groups of one SCIM source.
     #[n(3)]
     Scim,
 }

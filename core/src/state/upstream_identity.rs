@@ -140,9 +140,6 @@ impl View {
     /// Returns the current or last owner of an upstream account. If several users linked it concurrently, the owner
     /// is the earliest who has not unlinked it on any node.
     pub fn last_upstream_identity(&self, account: &str) -> Option<&UpstreamIdentity> {
-        if !self.knows(UpstreamIdentity::COLLECTION) {
-            return None;
-        }
         let cell = self.cell(UpstreamIdentity::COLLECTION, account)?;
         let read =
             |Sibling { dot, hlc, value }| Some(Sibling { dot, hlc, value: Value::read::<UpstreamIdentity>(value)? });

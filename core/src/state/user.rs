@@ -160,7 +160,7 @@ pub struct Credential {
     #[n(2)]
     pub sub: Option<Sub>,
     /// Whether the password was set for an existing user, by a link or in any other way. If another password was set concurrently, neither
-    /// of them is enough to sign in. Older builds enforce this too, but set the flag only for links.
+    /// of them is enough to sign in. Earlier releases set the flag only for links.
     #[n(3)]
     pub by_link: Option<bool>,
 }

@@ -192,7 +192,7 @@ impl View {
 
     /// The kinds of expiring entries that this build reads, a bit each.
     pub fn entry_kinds(&self) -> u64 {
-        EntryKind::known_kinds_mask(&self.config)
+        EntryKind::known_kinds_mask()
     }
 
     /// Whether something with this expiry counts as expired: by the clock, or because the purge mark has passed it for ever.

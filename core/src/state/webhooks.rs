@@ -62,7 +62,7 @@ pub(crate) enum WebhookFormat {
     Ntfy,
 }
 
-/// The keys of a webhook that require [`Capability::NOTIFICATIONS`](super::Capability::NOTIFICATIONS).
+/// The keys of a webhook that select what it receives, and in which form.
 #[derive(Clone, PartialEq, Eq)]
 pub struct WebhookOptions {
     pub(crate) format: WebhookFormat,
@@ -94,13 +94,6 @@ impl WebhookOptions {
             sends_alarms: matches!(settings.text("send"), "alarms" | "both"),
             headers: headers.unwrap_or_default(),
         }
-    }
-
-    /// Whether a section sets one of these keys.
-    pub fn are_used(section: &SectionName, settings: &SectionSettings) -> bool {
-        matches!(section, SectionName::Webhook(_))
-            && (settings.secrets.contains_key(Self::HEADERS_KEY)
-                || ["format", "send"].iter().any(|key| settings.values.contains_key(*key)))
     }
 
     /// Parses `Name: value; Name: value`. `None` if a header is malformed or reserved, or there are too many.

@@ -66,7 +66,7 @@ pub(crate) fn audit_stream(node: NodeId, incarnation: Incarnation) -> u64 {
 pub fn stored_form(at_ms: i64, encoded: &[u8], own: NodeId) -> Option<(AuditKey, Vec<u8>)> {
     let header = serde_json::from_slice::<AuditEntryHeader<'_>>(encoded).ok()?;
     let (key, origin) = (AuditKey::from_encoded(at_ms, encoded)?, header.origin?);
-    // Older releases recognize a peer's change by these fields.
+    // Searches recognize a peer's change by these fields.
     let (node, is_copy) = (format!(r#","node":"{origin}"}}"#), header.node.is_some());
     // The entry for a restore already has `written_ms`: the time of the backup.
     let is_dated = if is_copy { encoded.ends_with(node.as_bytes()) } else { header.written_ms.is_some() };

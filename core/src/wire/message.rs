@@ -200,7 +200,7 @@ pub fn encode_message(message: &Message) -> Vec<u8> {
     encode_message_with(message, false)
 }
 
-/// Like [`encode_message`], for a peer that announces [`COMPRESSION`](crate::state::Capability::COMPRESSION).
+/// Like [`encode_message`], but compresses a delta part with many cells.
 pub fn encode_compressed_message(message: &Message) -> Vec<u8> {
     let cells = message.part.iter().flat_map(|part| &part.cells);
     encode_message_with(message, cells.filter(|(key, _)| is_compressible(key)).count() >= MIN_COMPRESSED_CELLS)

@@ -1,5 +1,5 @@
 //! The request with which a member presents itself to a node that does not know it: the member's signed record, which
-//! contains the key that verifies the frame, and a frame with membership statements. Older builds reject it as malformed.
+//! contains the key that verifies the frame, and a frame with membership statements.
 
 use std::sync::Arc;
 

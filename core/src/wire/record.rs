@@ -14,9 +14,7 @@ use crate::compact::CollectTree;
 use crate::config::{MAX_ADDRESS_BYTES, MAX_ID_BYTES, MAX_LOCAL_SECTIONS, MAX_TOKEN_KEYS, MAX_WRAPPING_KEYS};
 use crate::crdt::{Incarnation, NodeId};
 use crate::crypto::{JwsAlgorithm, JwsPublicKey, Signature, SigningKey, VerifyingKey};
-use crate::state::{
-    Capability, Collection, KeyStage, NodeRecord, PublishedKey, RecoveryMark, RoleGroups, WrappingKeyId,
-};
+use crate::state::{KeyStage, NodeRecord, PublishedKey, RecoveryMark, RoleGroups, WrappingKeyId};
 use crate::time::Wall;
 
 const SIGNATURE_CONTEXT: &[u8] = b"symbolon/record/v1\0";
@@ -26,10 +24,6 @@ const INITIAL_CAPACITY: usize = 2048;
 pub const MAX_RECORD_BYTES: usize = 24 << 10;
 /// The most signing keys of algorithms other than ES256 that are accepted. It leaves room for algorithms of newer builds.
 const MAX_READ_KEYS: usize = 64;
-/// The most collections of restrictions in a record: one for each possible number.
-const MAX_RESTRICTIONS: usize = 256;
-/// The most capabilities in a record: one for each possible number.
-const MAX_CAPABILITIES: usize = 256;
 
 /// Signs a record: fills in its bytes and its signature.
 pub fn sign(mut record: NodeRecord, key: &dyn SigningKey, cluster: &[u8; 16]) -> NodeRecord {
@@ -83,8 +77,6 @@ fn write(e: &mut VecEncoder<'_>, record: &NodeRecord) -> EncodeResult {
         kem_key,
         token_keys,
         wrapping,
-        obeys,
-        capabilities,
         local_sections,
         role_groups,
         issuer_fingerprint,
@@ -100,8 +92,6 @@ fn write(e: &mut VecEncoder<'_>, record: &NodeRecord) -> EncodeResult {
         has_timestamp,
         !other_keys.is_empty(),
         !link.is_empty(),
-        !obeys.is_empty(),
-        !capabilities.is_empty(),
         unconfirmed.is_some(),
         supersedes.is_some(),
         !local_sections.is_empty(),
@@ -129,8 +119,6 @@ fn write(e: &mut VecEncoder<'_>, record: &NodeRecord) -> EncodeResult {
         other_keys.into_iter().try_for_each(|key| write_tagged_key(e, key))?;
     }
     write_text(e, 11, link)?;
-    write_numbers(e, 12, obeys.iter().map(|collection| collection.0))?;
-    write_numbers(e, 13, capabilities.iter().map(|capability| capability.0))?;
     unconfirmed.iter().try_for_each(|mark| e.u8(14)?.u8(recovery_mark_code(*mark))?.ok())?;
     supersedes.iter().try_for_each(|other| e.u8(15)?.u64(other.0)?.ok())?;
     write_local_sections(e, local_sections)?;
@@ -141,13 +129,6 @@ fn write(e: &mut VecEncoder<'_>, record: &NodeRecord) -> EncodeResult {
 
 fn write_text(e: &mut VecEncoder<'_>, key: u8, text: &str) -> EncodeResult {
     if text.is_empty() { Ok(()) } else { e.u8(key)?.str(text)?.ok() }
-}
-
-fn write_numbers(e: &mut VecEncoder<'_>, key: u8, mut numbers: impl ExactSizeIterator<Item = u8>) -> EncodeResult {
-    if numbers.len() > 0 {
-        e.u8(key)?.array(numbers.len() as u64)?;
-    }
-    numbers.try_for_each(|number| e.u8(number)?.ok())
 }
 
 fn write_role_groups(e: &mut VecEncoder<'_>, groups: &RoleGroups) -> EncodeResult {
@@ -225,7 +206,7 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
     let (mut node, mut version, mut incarnation, mut gossip_key, mut kem_key) = (None, None, None, None, None);
     let [mut name, mut address, mut link, mut ldap_url] = [(); 4].map(|()| Arc::<str>::from(""));
     let (mut token_keys, mut other_keys, mut wrapping, mut signed) = (Vec::new(), Vec::new(), Vec::new(), Wall(0));
-    let (mut obeys, mut capabilities, mut unconfirmed) = (Vec::new(), Vec::new(), None);
+    let mut unconfirmed = None;
     let (mut local_sections, mut role_groups, mut supersedes, mut issuer_fingerprint) =
         (Vec::new(), None, None, None);
     read_fields(d, |key, d| {
@@ -242,8 +223,7 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
             9 => signed = Wall(d.u64()?),
             10 => other_keys = read_list(d, MAX_READ_KEYS, read_tagged_key)?,
             11 => link = read_text(d, MAX_ADDRESS_BYTES)?.into(),
-            12 => obeys = read_list(d, MAX_RESTRICTIONS, |d| Ok(Collection(d.u8()?)))?,
-            13 => capabilities = read_list(d, MAX_CAPABILITIES, |d| Ok(Capability(d.u8()?)))?,
+            // Keys 12 and 13 are retired. Stored records may contain them, so they must not be reused.
             14 => unconfirmed = Some(read_recovery_mark(d)?),
             15 => supersedes = Some(Incarnation(d.u64()?)),
             60 => local_sections = read_list(d, MAX_LOCAL_SECTIONS, read_local_section)?,
@@ -269,8 +249,6 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
         kem_key: kem_key.ok_or(missing)?,
         token_keys: token_keys.into_iter().flatten().collect(),
         wrapping,
-        obeys: obeys.into_iter().collect_tree(),
-        capabilities: capabilities.into_iter().collect_tree(),
         local_sections: local_sections.into_iter().collect_tree(),
         role_groups,
         issuer_fingerprint,

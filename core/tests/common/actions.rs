@@ -8,12 +8,12 @@ use serde_json::{Value, json};
 use symbolon_core::admin::{
     ClientOptions, CreateApiToken, CreateClientWithOptions, DEFAULT_TOKEN_LIFETIME, EditGroup, PinPeer, new_client,
 };
-use symbolon_core::config::{Config, Without};
+use symbolon_core::config::Config;
 use symbolon_core::login::{
     ConfirmAuthenticator, IssuedSession, OpenSession, PlainRecoveryCodes, Session, SetUpAuthenticator, totp,
 };
 use symbolon_core::request::{Actor, Context, Question, Refusal, WorkResults, try_from_view};
-use symbolon_core::state::{Capability, TokenGrant, TokenRole, View};
+use symbolon_core::state::{TokenGrant, TokenRole, View};
 use symbolon_core::testkit::USER;
 
 use super::cluster::Cluster;
@@ -32,17 +32,6 @@ impl Cluster {
         self.kill(index);
         edit(Arc::make_mut(&mut self.nodes[index].config));
         self.boot(index).expect("the disk is intact");
-    }
-
-    /// Restarts a node as a build that lacks these features. `Without::default()` is the current build.
-    pub fn restart_with_build(&mut self, index: usize, without: Without) {
-        self.restart_with(index, |config| config.without = without);
-    }
-
-    /// Restarts a node as a build that lacks only these capabilities.
-    pub fn restart_without(&mut self, index: usize, capabilities: &[Capability]) {
-        let capabilities = capabilities.iter().map(|capability| capability.0).collect();
-        self.restart_with_build(index, Without { capabilities, ..Without::default() });
     }
 
     /// Restarts all nodes with fake implementations of the optional JWS algorithms.

@@ -7,7 +7,7 @@ use symbolon_core::config::{Config, Registration, Upstream};
 use symbolon_core::login::{AppPasswordDenial, CreateAppPassword, ExternalIdentity, LogInFromUpstream, Session};
 use symbolon_core::oauth::{LogOutByRefreshToken, Revoke, RevokeConsent, verify};
 use symbolon_core::request::{Actor, Change};
-use symbolon_core::state::{ApiToken, Capability, Client, Consent, CutoffSubject, UsersFileMarker, View};
+use symbolon_core::state::{ApiToken, Client, Consent, CutoffSubject, UsersFileMarker, View};
 use symbolon_core::testkit::USER;
 
 use super::credentials::Response::*;
@@ -34,7 +34,7 @@ impl Fixture {
 }
 
 #[test]
-fn cutoff_from_an_older_build_becomes_permanent() {
+fn cutoff_without_a_mark_becomes_permanent() {
     let f = &mut Fixture::new(1);
     let revoked = [api_token(f, "eva"), consent(f), app_password(f)];
     f.ask(Write(vec![Change::cut_off(CutoffSubject::Everybody)]));
@@ -342,29 +342,23 @@ fn app_password_is_suspended_after_30_days_without_a_provider_sign_in() {
     assert_eq!(denial(f.probe(0)), None);
     f.expect_ok(set_suspension(Value::Null));
     assert!(denial(f.probe(0)).is_some());
-    assert_eq!(f.probe(0).view.stored_policies().count(), 0, "a default excludes no older build");
+    assert_eq!(f.probe(0).view.stored_policies().count(), 0, "a default is not stored");
 }
 
 #[test]
-fn upgraded_cluster_suspends_app_passwords_only_on_request_and_without_older_members() {
+fn upgraded_cluster_suspends_app_passwords_only_on_request() {
     let f = &mut Fixture::new(2);
     f.put(USER, &UsersFileMarker { policy_defaults: None });
-    f.configure(1, |config| config.without.capabilities = [Capability::APP_PASSWORD_SUSPENSION.0].into());
-    assert!(f.ask(set_suspension(json!(true))).is_err());
-    f.configure(1, |config| config.without.capabilities.clear());
     assert_eq!(f.probe(0).view.policies().suspend_app_passwords, Some(false));
     f.expect_ok(set_suspension(json!(true)));
     assert_eq!(f.probe(0).view.policies().suspend_app_passwords, Some(true));
 }
 
 #[test]
-fn upgraded_cluster_requires_recent_sign_ins_only_on_request_and_without_older_members() {
+fn upgraded_cluster_requires_recent_sign_ins_only_on_request() {
     let f = &mut Fixture::new(2);
     let require = || SetPolicies { values: json!({ "require_recent_sign_in": true }), replaces: false, author: None };
     f.put(USER, &UsersFileMarker { policy_defaults: None });
-    f.configure(1, |config| config.without.capabilities = [Capability::RECENT_SIGN_IN.0].into());
-    assert!(f.ask(require()).is_err());
-    f.configure(1, |config| config.without.capabilities.clear());
     assert_eq!(f.probe(0).view.policies().require_recent_sign_in, Some(false));
     f.expect_ok(require());
     assert_eq!(f.probe(0).view.policies().require_recent_sign_in, Some(true));
@@ -377,7 +371,7 @@ fn each_mutant_fails_its_test() {
 
     use crate::common::mutant_checks::assert_catches;
 
-    assert_catches(OnlyAppPasswordsSwept, cutoff_from_an_older_build_becomes_permanent);
+    assert_catches(OnlyAppPasswordsSwept, cutoff_without_a_mark_becomes_permanent);
     assert_catches(CutoffExpiresDuringPartition, cutoff_outlasts_the_credentials_that_a_partitioned_node_issued);
     assert_catches(PrunedTokenEndsLinks, links_of_an_expired_token_survive_a_full_list);
     assert_catches(RegistrationIgnoresUser, deleted_user_registers_no_app);

@@ -38,7 +38,7 @@ pub struct AuditLog<L = AuditLine> {
     /// The nodes that did not respond. Present if the request has the `nodes` parameter.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub silent: Option<Vec<SilentNode>>,
-    /// The entries that may be missing from the requested time range. Older versions omit this field.
+    /// The entries that may be missing from the requested time range.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub gaps: Option<Vec<AuditGap>>,
     /// The URL of the next page, relative to the request's URL. Absent on the last page.
@@ -148,8 +148,8 @@ pub struct SilentNode {
 /// Entries that a search may lack.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct AuditGap {
-    /// The cause: `unreachable`, `former_member`, `lost_database`, `restored_database`, `older_version`, `evicted` or
-    /// `retention`. Later versions may add others.
+    /// The cause: `unreachable`, `former_member`, `lost_database`, `restored_database`, `evicted` or `retention`.
+    /// Later versions may add others.
     #[schemars(with = "String")]
     pub kind: GapKind,
     /// The ID of the affected node.
@@ -178,8 +178,6 @@ pub enum GapKind {
     LostDatabase,
     /// The node's database was replaced by an older copy.
     RestoredDatabase,
-    /// The node's version does not replicate its log.
-    OlderVersion,
     /// The node deleted its oldest unreplicated entries.
     Evicted,
     /// The entries are past the retention period.

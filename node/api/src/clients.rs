@@ -16,7 +16,7 @@ pub struct ClientResponse {
     pub client_id: String,
     /// When the client was created, in Unix seconds.
     pub client_id_issued_at: u64,
-    /// The app's protocol, which follows from its fields and cannot be changed. Older nodes omit it.
+    /// The app's protocol, which follows from its fields and cannot be changed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(extend("type" = "string", "enum" = ["openid", "forward_auth", "ldap", "saml", "mcp"]))]
     pub protocol: Option<String>,

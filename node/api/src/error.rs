@@ -12,7 +12,7 @@ pub struct ErrorBody {
     pub error: String,
     /// A description for users. Its wording may change between versions.
     pub message: String,
-    /// The message in a form for programs. Absent from some errors, and from the responses of older versions.
+    /// The message in a form for programs. Absent from some errors.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<ErrorReason>,
 }

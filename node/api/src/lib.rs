@@ -1,10 +1,10 @@
 //! The requests and responses of the admin API, shared by the server's handlers, the CLI and the OpenAPI document.
 //!
-//! The CLI must work with older and newer nodes, so responses follow these rules:
+//! A response may gain fields and values in a later release, so responses follow these rules:
 //!
 //! * Unknown fields are ignored, and values from an open set are strings. Only the schema lists the known values.
-//! * A field that older nodes omit is an `Option`. If current nodes always send it, `#[schemars(with = "…")]` names
-//!   the inner type, so that the schema requires it.
+//! * An `Option` field that nodes always send has `#[schemars(with = "…")]` with the inner type, so that the schema
+//!   requires it.
 //! * A field that is always present but may be `null` has `#[serde(deserialize_with = "Option::deserialize")]`, so
 //!   that its absence is an error.
 //! * Profiles are flattened maps. The core's types for them reject unknown fields, and cannot express a partial update.

@@ -44,10 +44,10 @@ pub struct Peer<C = Value> {
     pub gossip_signing_pub_key_der: String,
     /// The peer's URL.
     pub address: String,
-    /// The peer's cluster name. Older nodes do not send it.
+    /// The peer's cluster name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cluster: Option<String>,
-    /// The peer's issuer URL. Older nodes do not send it.
+    /// The peer's issuer URL.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub issuer: Option<String>,
     /// The fingerprint in a joining node's invitation.

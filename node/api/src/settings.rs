@@ -126,7 +126,7 @@ impl PendingDeletion {
 pub struct NodeTestResult {
     /// The node's name.
     pub node: String,
-    /// `passed`, `failed`, `unreachable`, or `unsupported` for a node that runs an older release.
+    /// `passed`, `failed` or `unreachable`.
     pub status: String,
     /// What the node checked, or why the test failed.
     pub detail: String,

@@ -25,8 +25,7 @@ pub struct Statistics {
     /// token revocations.
     pub digest: String,
     /// A digest of all replicated data, including revocations. Converged nodes have equal digests.
-    #[schemars(with = "String")]
-    pub state_digest: Option<String>,
+    pub state_digest: String,
     /// Whether the node is waiting for a peer to confirm its database.
     #[schemars(with = "bool")]
     pub unconfirmed: Option<bool>,
@@ -36,18 +35,6 @@ pub struct Statistics {
     /// Further details for administrators.
     #[serde(flatten)]
     pub details: Map<String, Value>,
-}
-
-impl Statistics {
-    /// Whether two nodes have the same data. Returns `None` if their collections are equal, but one of them runs a
-    /// release that reports no `state_digest`.
-    pub fn has_same_state(&self, other: &Statistics) -> Option<bool> {
-        match (&self.state_digest, &other.state_digest) {
-            (Some(ours), Some(theirs)) => Some(ours == theirs),
-            _ if self.digest != other.digest => Some(false),
-            _ => None,
-        }
-    }
 }
 
 /// The number of a node's peers.

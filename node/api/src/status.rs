@@ -20,10 +20,10 @@ pub struct ClusterStatus {
     pub last_backup: Option<u64>,
     /// The nodes.
     pub nodes: Vec<NodeStatus>,
-    /// Problems with the cluster-wide settings: `settings_differ`, `settings_conflict`, `settings_unsupported`,
-    /// `mail_missing` or `policy_recommended`. Up to 20 objects with conflicting edits are listed as `edit_conflict`,
-    /// and groups whose names differ only in case as `similar_groups`. `backup_incomplete` means that the scheduled
-    /// backups cannot rebuild the cluster, and `ca_key_on_one_node` that only one member has the CA key.
+    /// Problems with the cluster-wide settings: `settings_differ`, `settings_conflict`, `mail_missing` or
+    /// `policy_recommended`. Up to 20 objects with conflicting edits are listed as `edit_conflict`, and groups whose
+    /// names differ only in case as `similar_groups`. `backup_incomplete` means that the scheduled backups cannot
+    /// rebuild the cluster, and `ca_key_on_one_node` that only one member has the CA key.
     /// `duplicate_users`, `scim_users_unmanaged` and `users_file_collision` name users who need a decision.
     /// `shared_role_claim` means that a role in one app applies to another.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -74,8 +74,7 @@ pub struct PeerStatus {
     /// The part of `lag_changes` that excludes expiring entries, such as token revocations.
     pub lag_ops: u64,
     /// The number of changes that the peer has not acknowledged, including revocations.
-    #[schemars(with = "u64")]
-    pub lag_changes: Option<u64>,
+    pub lag_changes: u64,
     /// Whether the peer runs another wire version, so that nothing replicates between it and this node.
     #[serde(default)]
     pub version_mismatch: bool,

@@ -457,7 +457,7 @@ impl JoinResponse {
             Some(PinnedPeer::new(node, gossip_key, kem_key, peer["address"].as_str()?))
         };
         let peers = answer["peers"].as_array()?.iter().map(peer).collect::<Option<_>>()?;
-        // Nodes of older versions send no certificate.
+        // An inviter without the CA key sends no certificate.
         let certificate = serde_json::from_value(answer["certificate"].clone()).ok();
         let acme = serde_json::from_value(answer["acme"].clone()).ok();
         let key_cache_warnings = serde_json::from_value(answer["key_cache_warnings"].clone()).unwrap_or_default();

@@ -216,7 +216,7 @@ impl BootstrapArgs {
             }
 
             let unconfirmed = statistics.iter().filter(|stats| stats.unconfirmed == Some(true)).count();
-            let are_equal = statistics.windows(2).all(|pair| pair[0].has_same_state(&pair[1]) != Some(false));
+            let are_equal = statistics.windows(2).all(|pair| pair[0].state_digest == pair[1].state_digest);
             if are_equal && unconfirmed == 0 {
                 return Ok(started.elapsed());
             }

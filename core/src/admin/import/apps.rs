@@ -236,7 +236,7 @@ impl<'a> ImportPass<'a> {
         } else {
             let hash = foreign_hash::parse(hash);
             match hash.and_then(|hash| foreign_hash::secret_changes(self.on, id, &client, &hash)) {
-                Ok(stored) => self.check_hashes_supported().map(|()| stored)?,
+                Ok(stored) => stored,
                 Err(reason) => return Ok(Some(reason)),
             }
         };

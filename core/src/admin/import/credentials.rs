@@ -9,7 +9,7 @@ use crate::login::foreign_hash;
 use crate::login::imported::{self, ImportedPasskeys, SourcePasskey, SourceTotp};
 use crate::mutants::mutate;
 use crate::request::Change;
-use crate::state::{Capability, Credential, FactorResets, Profile, Sub};
+use crate::state::{Credential, FactorResets, Profile, Sub};
 
 /// The longest plain password, in bytes, which is the most that a node hashes.
 const MAX_PASSWORD_BYTES: usize = 1024;
@@ -84,9 +84,7 @@ impl ImportPass<'_> {
             });
             // Enrolment then needs an administrator's link. The record counts no reset, so the same import on another
             // node invalidates no factor.
-            if let Some(resets) = self.on.state.known_resets(name, sub) {
-                changes.push(Change::put(name, &FactorResets { sub, resets })?);
-            }
+            changes.push(Change::put(name, &FactorResets { sub, resets: self.on.state.known_resets(name, sub) })?);
             return Ok(Credentials { changes, needs_link: true });
         }
         match self.import_password(position, user, name, (sub, profile))? {
@@ -136,7 +134,6 @@ impl ImportPass<'_> {
                 Ok(hash) => hash,
                 Err(why) => return Ok(Err(why)),
             };
-            self.check_hashes_supported()?;
             return Ok(Ok(foreign_hash::password_changes(self.on, name, sub, &hash)?));
         }
         let Some(password) = &user.password else { return Ok(Ok(Vec::new())) };
@@ -152,18 +149,5 @@ impl ImportPass<'_> {
             return Ok(Ok(Vec::new()));
         };
         Ok(Ok(vec![Change::put(name, &Credential::new(hash.clone(), self.on.now.wall, sub))?]))
-    }
-
-    /// Refuses foreign hashes while a member runs a build that cannot verify them.
-    pub(super) fn check_hashes_supported(&self) -> Result<(), RecordProblem> {
-        let nodes = Vec::from_iter(self.on.state.members_without(Capability::IMPORTED_HASHES)).join(", ");
-        match nodes.is_empty() {
-            true => Ok(()),
-            false => Err(RecordProblem(Message::new(
-                "import_nodes_lack_hashes",
-                "upgrade these nodes first, which cannot verify imported hashes: {nodes}",
-                &[&nodes],
-            ))),
-        }
     }
 }

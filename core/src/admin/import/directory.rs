@@ -13,7 +13,7 @@ use crate::login::{ExternalIdentity, imported};
 use crate::request::{Change, DirectoryResponse, Revocation};
 use crate::state::name::{is_same_name, normalize_name};
 use crate::state::{
-    CellId, CollectionValue, Credential, FormerSubjects, Group, Profile, Sub, SubjectOwner, SubjectOwnership,
+    CollectionValue, Credential, FormerSubjects, Group, Profile, Sub, SubjectOwner, SubjectOwnership,
     UpstreamIdentity, View, status,
 };
 
@@ -111,7 +111,6 @@ impl ImportPass<'_> {
             return Ok(());
         };
 
-        let first_change = self.changes.len();
         let mut consequences = Vec::new();
         let account = UpstreamIdentity::id(directory.account_issuer(), &identity.subject);
         let owner = state.upstream_identity(&account);
@@ -128,7 +127,7 @@ impl ImportPass<'_> {
             consequences.push(other_name_notice(&user.name));
         }
 
-        let has_former_subjects = self.add_former_subjects(user, &name, sub)?;
+        self.add_former_subjects(user, &name, sub)?;
         let has_lost_factor = self.add_factors(user, &name, sub, &mut consequences)?;
         for app in &user.denied_apps {
             self.deny_app_access(&name, sub, app)?;
@@ -140,14 +139,10 @@ impl ImportPass<'_> {
         if has_lost_factor || user.disabled || owner.is_none() && is_locked_out {
             self.changes.push(Change::deny(status::USERS, &name));
             self.changes.extend(Change::revoke(Revocation::Delegations(&name, self.on.now.wall), state));
-        } else if has_former_subjects && !state.is_denied(status::USERS, &name) {
-            let cell = CellId::new(status::USERS, name.as_str());
-            self.changes.push(Change::Put(cell, status::enabled_with_former_subjects()));
         }
 
         // Even a user who is new here may have signed in on another node, without the factor or the denials.
         self.changes.extend(Change::revoke(Revocation::User(&name), state));
-        imported::check_cluster_support(state, &self.changes[first_change..])?;
         self.mark_user_imported(user, &name, sub)?;
 
         self.report.users.existing += usize::from(owner.is_some());
@@ -201,13 +196,13 @@ impl ImportPass<'_> {
         Ok((name, sub))
     }
 
-    /// Stores the `sub` values that apps received from the source, and returns whether there are any.
-    fn add_former_subjects(&mut self, user: &UserRecord, name: &str, sub: Sub) -> Result<bool, RecordProblem> {
+    /// Stores the `sub` values that apps received from the source.
+    fn add_former_subjects(&mut self, user: &UserRecord, name: &str, sub: Sub) -> Result<(), RecordProblem> {
         let state = self.on.state;
         let by_app = self.app_subjects(user, |app| self.is_app_of_source(app));
         let mut former = FormerSubjects { sub, public: user.sub.clone(), by_app };
         if former.all().next().is_none() {
-            return Ok(false);
+            return Ok(());
         }
 
         let owner = SubjectOwner { sub, user: Some(name.to_owned()), former: None };
@@ -231,7 +226,7 @@ impl ImportPass<'_> {
             }
         }
         self.changes.push(Change::put(name, &former)?);
-        Ok(true)
+        Ok(())
     }
 
     /// Stores the source's factors. Returns true if the directory password alone would sign the user in, although the

@@ -6,7 +6,6 @@ use serde_json::json;
 
 use super::groups::GroupTarget;
 use super::{Consequence, ImportPass, Options, RecordProblem, UserRecord, apps, check_mapping_unchanged};
-use crate::admin::access::check_cluster_support;
 use crate::admin::apply_json_patch;
 use crate::compact::CollectTree;
 use crate::fault::Message;
@@ -72,7 +71,7 @@ impl<'a> ImportPass<'a> {
     }
 
     fn create_user(&mut self, position: usize, user: &'a UserRecord, raw_name: &str) -> Result<(), RecordProblem> {
-        let (state, first_change) = (self.on.state, self.changes.len());
+        let state = self.on.state;
         let name = state.claim_name(Namespace::Users, raw_name, NameClaimant::Automation)?;
         // The state does not contain this batch's users yet, so `claim_name` has not seen their addresses.
         if self.verified_addresses.contains(&name) {
@@ -100,7 +99,6 @@ impl<'a> ImportPass<'a> {
         self.add_name_ids(&profile, &mut consequences);
         self.changes.extend([Change::put(name.as_str(), &profile)?, Change::put(name.as_str(), &sub)?]);
         self.changes.extend(subjects.into_iter().chain(credentials.changes));
-        imported::check_cluster_support(state, &self.changes[first_change..])?;
         consequences.extend(is_disabled.then_some(Consequence::Disabled));
         for group in self.resolve_user_groups(user, &mut consequences)? {
             self.changes.push(Change::put(Membership::id(&name, &group), &Membership { sub: Some(sub) })?);
@@ -227,7 +225,6 @@ impl<'a> ImportPass<'a> {
         check_name("denied_apps", client)?;
         let id = AppDenial::id(sub, client);
         if self.on.state.value(AppDenial::COLLECTION, &id).is_none() {
-            check_cluster_support(self.on.state)?;
             self.changes.push(Change::put(id, &AppDenial { user: user.to_owned(), by: "import".to_owned() })?);
         }
         Ok(())
@@ -270,7 +267,6 @@ impl<'a> ImportPass<'a> {
             }
         }
         self.add_app_subjects(user, name, *sub)?;
-        imported::check_cluster_support(self.on.state, &self.changes[first_change..])?;
         if self.changes.len() > first_change {
             self.add_notices(&user.location, name, vec![Consequence::NewAppsAdded]);
         }

@@ -14,9 +14,7 @@ use super::request::{Headers, ProxyRequest, SitePath};
 use crate::login::{AppPasswordDenial, SiteBinding, SiteSession, SiteSessionFault, audit_user_name};
 use crate::mutants::{self, Mutant, mutate, trigger};
 use crate::request::{Context, EarlyExit, Outcome, Question};
-use crate::state::{
-    Activity, AppProtocol, Capability, Client, DataKey, HostLookupError, SiteLookupError, SiteOrigin,
-};
+use crate::state::{Activity, AppProtocol, Client, DataKey, HostLookupError, SiteLookupError, SiteOrigin};
 
 /// The inputs of a check besides its headers.
 #[derive(Clone, Copy, Debug)]
@@ -304,10 +302,6 @@ fn select_by_host<'a>(
     request: &ProxyRequest<'_>,
 ) -> Result<(SiteOrigin, &'a str, &'a Client), CheckResult> {
     let site = site_if_up_to_date(on, request)?;
-    if !on.state.supports(Capability::SHARED_FORWARD_AUTH) {
-        return Err(CheckResult::UnknownHost);
-    }
-
     let (app, client) = on.state.app_at_host(&site)?;
     Ok((site, app, client))
 }

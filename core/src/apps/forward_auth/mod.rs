@@ -58,21 +58,17 @@ pub(super) fn prepare_app(
     let entries = origins.iter().map(|origin| AppOrigin::id(origin, id));
     let entries = entries.filter(|entry| on.state.get::<AppOrigin>(entry).is_none());
     let mut changes = entries.map(|entry| Change::put(entry, &AppOrigin {})).collect::<Result<Vec<_>, _>>()?;
-    changes.extend(host_marks(on, id, stored, &origins));
+    changes.extend(host_marks(id, stored, &origins));
     Ok((Client { origins, ..client }, changes))
 }
 
 /// The further changes when an app is deleted.
 pub(super) fn deletion_changes(on: &Context<'_>, id: &str, client: &Client) -> Vec<Change> {
-    on.state
-        .origin_entries(id)
-        .map(Change::remove::<AppOrigin>)
-        .chain(host_marks(on, id, &client.origins, &[]))
-        .collect()
+    on.state.origin_entries(id).map(Change::remove::<AppOrigin>).chain(host_marks(id, &client.origins, &[])).collect()
 }
 
 /// Marks the hosts that an app gains or loses. An existing mark is written again, to outlast a concurrent release.
-fn host_marks(on: &Context<'_>, id: &str, before: &[String], after: &[String]) -> Vec<Change> {
+fn host_marks(id: &str, before: &[String], after: &[String]) -> Vec<Change> {
     let changed = &exact_hosts(before) ^ &exact_hosts(after);
-    changed.into_iter().filter_map(|host| Change::mark_host(on.state, host, id)).collect()
+    changed.into_iter().filter_map(|host| Change::mark_host(host, id)).collect()
 }

@@ -2,7 +2,7 @@
 
 use super::request::ProxyRequest;
 use crate::request::Context;
-use crate::state::{Capability, Client, SiteOrigin};
+use crate::state::{Client, SiteOrigin};
 
 /// Whether a page of an origin that the app does not trust writes, or opens a WebSocket.
 pub(super) fn is_refused_write(
@@ -35,7 +35,7 @@ fn is_from_trusted_origin(
     site: &SiteOrigin,
     request: &ProxyRequest<'_>,
 ) -> bool {
-    if client.trust_own_origins != Some(true) || !on.state.supports(Capability::BYPASS) {
+    if client.trust_own_origins != Some(true) {
         return false;
     }
     let Some(page) = request.origin.and_then(|origin| SiteOrigin::parse(str::from_utf8(origin).ok()?)) else {

@@ -8,7 +8,7 @@ use super::own_origins::{is_own_preflight, is_refused_write};
 use super::request::ProxyRequest;
 use crate::mutants::{Mutant, enforce};
 use crate::request::Context;
-use crate::state::{AppRule, BypassRequest, Capability, Client, SiteOrigin, View, covers_path};
+use crate::state::{AppRule, BypassRequest, Client, SiteOrigin, View, covers_path};
 
 /// An app may resolve a path that contains one of these, in any case, to another path than the proxy sees. Such a path
 /// is never public, and neither is one with a control character.
@@ -65,8 +65,7 @@ pub(super) fn exemption(
         return None;
     };
 
-    let applies = on.state.supports(Capability::BYPASS)
-        && request.method.is_some()
+    let applies = request.method.is_some()
         && !is_disabled(on.state, app)
         // Any page that a browser in a listed network opens could otherwise write to the app.
         && !is_refused_write(on, (app, client), site, request)

@@ -14,8 +14,7 @@ use crate::crypto::JwsAlgorithm;
 use crate::mutants::perform;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Work};
 use crate::state::{
-    AppCertificates, AppProtocol, Capability, CellId, Client, CollectionValue, SamlCertificate, View, WriteKind,
-    status,
+    AppCertificates, AppProtocol, CellId, Client, CollectionValue, SamlCertificate, View, WriteKind, status,
 };
 
 const LIFETIME: Duration = Duration::from_secs(3653 * 24 * 3600);
@@ -85,12 +84,6 @@ impl Decision for CreateSamlCertificate {
     const NAME: &'static str = "create_saml_certificate";
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<String> {
-        let older: Vec<&str> = on.state.members_without(Capability::SAML).into_iter().collect();
-        if !older.is_empty() {
-            let nodes = older.join(", ");
-            let problem = format!("upgrade or expel the nodes that cannot use SAML certificates: {nodes}");
-            return Err(Refusal::invalid("nodes", problem).into());
-        }
         generate_certificate(on)
     }
 }

@@ -10,7 +10,7 @@ use crate::config::{MAX_SAML_ACS_URLS, MAX_SAML_ATTRIBUTES, MAX_SAML_REQUESTED_A
 use crate::fault::Invalid;
 use crate::request::{Change, Context, Refusal};
 use crate::state::text::{MAX_URI_BYTES, check_edited_list, check_redirect_uri, check_text};
-use crate::state::{AppCertificates, Capability, Client, CollectionValue, TOKEN_CLAIMS, View};
+use crate::state::{AppCertificates, Client, CollectionValue, TOKEN_CLAIMS};
 
 /// The JSON names of this protocol's profile fields, including any OAuth fields that it also uses.
 pub(in crate::apps) const PROFILE_FIELDS: &[&str] = &[
@@ -25,7 +25,7 @@ pub(in crate::apps) const PROFILE_FIELDS: &[&str] = &[
 
 /// Normalizes and validates a new or edited app. See [`crate::apps::prepare_app`].
 pub(in crate::apps) fn prepare_app(
-    on: &Context<'_>,
+    _on: &Context<'_>,
     _id: &str,
     mut client: Client,
     known: Option<&Client>,
@@ -43,14 +43,14 @@ pub(in crate::apps) fn prepare_app(
         client.saml_acs_indexes = carried_over_indexes(known, &client.saml_acs_urls);
     }
     check_indexes(&client)?;
-    check_name_id(on.state, &client, known)?;
+    check_name_id(&client, known)?;
     for (field, names, stored) in [
         ("saml_required_attributes", &client.saml_required_attributes, &stored.saml_required_attributes),
         ("saml_optional_attributes", &client.saml_optional_attributes, &stored.saml_optional_attributes),
     ] {
         check_edited_list(field, names, stored, MAX_SAML_REQUESTED_ATTRIBUTES, MAX_URI_BYTES)?;
     }
-    // The result is stored, so that administrators can edit it, and older builds send the same attributes.
+    // The result is stored, so that administrators can edit it.
     if client.saml_attributes.is_none() {
         client.saml_attributes = derived_attributes(&client);
     }
@@ -80,22 +80,14 @@ pub(super) fn acs_url_at(client: &Client, index: u16) -> Option<&str> {
     client.saml_acs_urls.get(position).map(String::as_str)
 }
 
-fn check_name_id(view: &View, client: &Client, known: Option<&Client>) -> Result<(), Invalid> {
+fn check_name_id(client: &Client, known: Option<&Client>) -> Result<(), Invalid> {
     let (field, claim) = ("saml_name_id", client.name_id_claim());
     let is_invalid = |claim: &str| claim.is_empty() || claim.trim() != claim || TOKEN_CLAIMS.contains(&claim);
     if NameIdSource::for_client(client).is_none() || claim.is_some_and(is_invalid) {
         return Err(Invalid::new(field, "must be sub, username, email, or claim:NAME for a custom claim"));
     }
     let Some(claim) = claim.filter(|_| claim != known.and_then(Client::name_id_claim)) else { return Ok(()) };
-    check_text(field, claim, MAX_URI_BYTES)?;
-    let nodes = Vec::from_iter(view.members_without(Capability::SAML_CLAIM_NAME_ID)).join(", ");
-    match nodes.is_empty() {
-        true => Ok(()),
-        false => Err(Invalid::new(
-            field,
-            format!("upgrade or expel the nodes that cannot use a claim as the NameID: {nodes}"),
-        )),
-    }
+    check_text(field, claim, MAX_URI_BYTES)
 }
 
 fn check_acs_urls(urls: &[String], stored: &[String]) -> Result<(), Invalid> {

@@ -46,8 +46,7 @@ pub fn is_unsent(view: &View, webhook: &Webhook, key: AuditKey) -> bool {
     entry_state(view, webhook, key) == EntryState::Unsent
 }
 
-/// The ID of the record that says up to when a webhook's progress was removed. It is apart from the log, which older
-/// builds rewrite.
+/// The ID of the record that says up to when a webhook's progress was removed.
 fn expiry_id(webhook: &Webhook) -> String {
     format!("{}expired", webhook.record_prefix())
 }

@@ -11,9 +11,7 @@ use crate::config::MAX_APP_PASSWORDS;
 use crate::fault::Invalid;
 use crate::login::{AccountFault, LoginFault, Session};
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation};
-use crate::state::{
-    Activity, AppPassword, Capability, Client, DataKey, MAX_APP_PASSWORD_NAME_BYTES, View, WriteKind,
-};
+use crate::state::{Activity, AppPassword, Client, DataKey, MAX_APP_PASSWORD_NAME_BYTES, View, WriteKind};
 use crate::time::Wall;
 
 /// The longest lifetime of an app password that expires.
@@ -79,14 +77,6 @@ impl CreateAppPassword {
     }
 
     fn validate_request(&self, state: &View, now: Wall) -> Result<(), Invalid> {
-        let older = state.members_without(Capability::APP_PASSWORDS);
-        if !older.is_empty() {
-            let problem = format!(
-                "these nodes run a version without app passwords: {}. An administrator must upgrade them first",
-                older.into_iter().collect::<Vec<_>>().join(", ")
-            );
-            return Err(Invalid::new("nodes", problem));
-        }
         let (user, name) = (&self.session.user, self.name.trim());
         if !is_valid_name(name) {
             return Err(Invalid::new("name", "enter a short name, such as the device that will use the password"));

@@ -1,5 +1,5 @@
 //! Tracks invitations, so that administrators can list them, and a repeated bulk invitation sends no second email.
-//! Older builds record no invitations, so theirs are not listed.
+//! Earlier releases recorded no invitations, so theirs are not listed.
 
 use serde_json::json;
 
@@ -8,7 +8,7 @@ use crate::codec;
 use crate::compact::CollectTree;
 use crate::mutants::{Mutant, trigger};
 use crate::request::{Actor, AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal};
-use crate::state::{CollectionValue, InvitationDelivery, SentInvitation, View};
+use crate::state::{InvitationDelivery, SentInvitation, View};
 use crate::time::Wall;
 
 /// The latest invitation of a user who has no sign-in method.
@@ -38,19 +38,14 @@ impl<'a> PendingInvitation<'a> {
 }
 
 fn stored_invitation<'a>(view: &'a View, user: &str) -> Option<(&'a SentInvitation, LinkPayload)> {
-    let record = view.of_user::<SentInvitation>(user, user).filter(|_| view.knows(SentInvitation::COLLECTION))?;
+    let record = view.of_user::<SentInvitation>(user, user)?;
     Some((record, codec::from_cbor(&record.content).ok()?))
 }
 
-fn invitation_changes(
-    view: &View,
-    payload: &LinkPayload,
-    delivery: InvitationDelivery,
-) -> Result<Vec<Change>, Refusal> {
+fn invitation_changes(payload: &LinkPayload, delivery: InvitationDelivery) -> Result<Vec<Change>, Refusal> {
     let content = codec::to_cbor(payload).into();
     let record = SentInvitation { sub: payload.sub, content, delivery, problem: String::new() };
-    let change = Change::put(payload.user.as_str(), &record)?;
-    Ok(Vec::from_iter(view.knows(SentInvitation::COLLECTION).then_some(change)))
+    Ok(vec![Change::put(payload.user.as_str(), &record)?])
 }
 
 fn audit_details(user: &str, delivery: InvitationDelivery) -> AuditDetails {
@@ -83,7 +78,7 @@ impl Decision for RecordInvitation {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
-        Ok(((), invitation_changes(on.state, &self.like.build_payload(on, self.address.as_deref())?, self.delivery)?))
+        Ok(((), invitation_changes(&self.like.build_payload(on, self.address.as_deref())?, self.delivery)?))
     }
 }
 
@@ -152,7 +147,7 @@ impl Decision for InviteIfNeeded {
         let link = payload.encrypt(on).ok_or(Refusal::Unavailable)?;
         let delivery =
             if self.address.is_some() { InvitationDelivery::Unconfirmed } else { InvitationDelivery::Link };
-        Ok((InvitationOutcome::Created(link, payload.created), invitation_changes(on.state, &payload, delivery)?))
+        Ok((InvitationOutcome::Created(link, payload.created), invitation_changes(&payload, delivery)?))
     }
 }
 

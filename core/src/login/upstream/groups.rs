@@ -98,7 +98,7 @@ impl ExternalIdentity {
             }
         }
         let removed = old.difference(&new).map(|mark| origins.remove(mark));
-        removed.chain(new.difference(&old).filter_map(|mark| origins.add(mark))).collect()
+        removed.chain(new.difference(&old).map(|mark| origins.add(mark))).collect()
     }
 
     /// The groups that this user would receive at their first sign-in.

@@ -40,9 +40,8 @@ use super::{Form, sealed};
 use super::{backchannel_logout, pairwise};
 use crate::fault::Message;
 use crate::login::{OpenSession, Session, SessionFault};
-use crate::mutants::{Mutant, enforce};
 use crate::request::{ArbiterReply, ArbiterRequest, Change, Context, EarlyExit, Outcome, Question, Work};
-use crate::state::{Activity, Capability, Client, DenialReason, EntryId, McpClientKind, View};
+use crate::state::{Activity, Client, DenialReason, EntryId, McpClientKind};
 use crate::time::Wall;
 
 pub(super) use self::params::{
@@ -325,7 +324,7 @@ impl AuthorizationRequest<'_> {
         let (grant, arbiter) = match on.known.arbiter_reply() {
             // Without PKCE, only single use protects a stolen code, so the code needs an arbiter that enforces it
             // across nodes.
-            None if params.challenge.is_none() && issuer_may_arbitrate(view) => {
+            None if params.challenge.is_none() && !view.config.tokens.strict_codes => {
                 let (user, ttl) = (session.sub, Duration::from_millis(CODE_TTL_MS));
                 return Outcome::Work(Work::Arbitrate(ArbiterRequest::Choose { user, ttl }));
             }
@@ -371,14 +370,6 @@ impl AuthorizationRequest<'_> {
         let mark_used = |id| Change::Void { entry: EntryId::pushed(id), expiry, owner: None };
         self.raw.pushed_id.map(mark_used).into_iter().collect()
     }
-}
-
-/// Whether the issuing node may enforce a code's single use in place of a quorum. This requires that `strict_codes`
-/// is off and that every member supports it.
-fn issuer_may_arbitrate(view: &View) -> bool {
-    let capability = Capability::ISSUER_ARBITER;
-    let is_universal = enforce(Mutant::ArbiterCapabilityIgnored, view.members_without(capability).is_empty());
-    !view.config.tokens.strict_codes && view.supports(capability) && is_universal
 }
 
 fn error_page(app: Option<&str>, problem: &'static str, received: &str) -> Box<Authorization> {

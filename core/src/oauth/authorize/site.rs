@@ -22,8 +22,7 @@ pub(super) fn is_site_request(query: &str) -> bool {
     query.split('&').any(|pair| pair == RESPONSE_TYPE)
 }
 
-/// The parameters that pass from a site through the issuer to the callback. They are not authenticated, and older
-/// builds return only `state`.
+/// The parameters that pass from a site through the issuer to the callback. They are not authenticated.
 #[derive(Clone, Copy)]
 pub(crate) struct SiteAttempt<'a> {
     /// The hash of the secret in the browser's cookie.

@@ -15,7 +15,7 @@ use super::{Grant, GrantRequest, access_token, refresh_token};
 use crate::fault::Message;
 use crate::mutants::{mutate, perform};
 use crate::request::{ArbiterReply, ArbiterRequest, Change, DecisionResult, EarlyExit, Work};
-use crate::state::{Capability, ClaimStatus, CodeClaim, CutoffSubject, EntryValue, GrantId};
+use crate::state::{ClaimStatus, CodeClaim, CutoffSubject, EntryValue, GrantId};
 use crate::time::Wall;
 
 /// This grant's entry in the grant table.
@@ -71,10 +71,8 @@ impl CodePayload {
     fn decrypt(request: &GrantRequest<'_>, presented: &str) -> Result<CodePayload, DecryptError> {
         let GrantRequest { on, decrypt_cache: decrypted, .. } = request;
         let mut code = decrypted.open(on, PayloadKind::Code, presented);
-        for (capability, kind) in
-            [(Capability::ISSUER_ARBITER, PayloadKind::IssuerCode), (Capability::MCP, PayloadKind::McpCode)]
-        {
-            if matches!(code, Err(DecryptError::Invalid)) && on.state.supports(capability) {
+        for kind in [PayloadKind::IssuerCode, PayloadKind::McpCode] {
+            if matches!(code, Err(DecryptError::Invalid)) {
                 code = decrypted.open(on, kind, presented);
             }
         }

@@ -23,8 +23,8 @@ use crate::login::sign_out::sign_out;
 use crate::mutants::{Mutant, enforce, mutate, trigger};
 use crate::request::{Change, Context, DecisionResult, EarlyExit};
 use crate::state::{
-    Capability, CredentialKind, CredentialRejection, CutoffSubject, DataKey, GrantId, MAX_ACCESS_TTL_S,
-    REDEMPTION_BYTES, RefreshRotation, Requirements, Revocable, TAG_BYTES, Validity,
+    CredentialKind, CredentialRejection, CutoffSubject, DataKey, GrantId, MAX_ACCESS_TTL_S, REDEMPTION_BYTES,
+    RefreshRotation, Requirements, Revocable, TAG_BYTES, Validity,
 };
 use crate::time::Wall;
 
@@ -232,7 +232,7 @@ fn decrypt_token(
         known.is_some_and(|known| known.bytes() == refresh.redemption)
     };
     match decrypted.open_long_lived(on, PayloadKind::Refresh, presented, is_remembered) {
-        Err(DecryptError::Invalid) if on.state.supports(Capability::MCP) => {
+        Err(DecryptError::Invalid) => {
             decrypted.open_long_lived(on, PayloadKind::McpRefresh, presented, is_remembered)
         }
         result => result,

@@ -79,7 +79,7 @@ impl StartUpstreamSignIn {
         let sealed = sealed::seal(on, PayloadKind::UpstreamLogin, signer, &flow).ok_or(UpstreamFault::Damaged)?;
         let address = |state: &str| authorization_url(on, upstream, &metadata, &flow, state, &fresh);
         let usual = address(&sealed);
-        // Nodes of older builds read the sign-in from `state` alone, so it stays there if the URL is short enough for all providers.
+        // The sign-in travels in `state`, which keeps the cookie small, unless the URL would be too long for some providers.
         if usual.len() > MAX_URL_CHARS && cookie.len() + 1 + sealed.len() <= MAX_COOKIE_CHARS {
             let address = address(&flow.nonce());
             return Ok(UpstreamRedirect { address, cookie: Zeroizing::new(format!("{}.{sealed}", *cookie)) });

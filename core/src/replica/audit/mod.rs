@@ -15,7 +15,7 @@ use super::parts::ChangeScope;
 use super::requests::decide::UndecidedRequest;
 use crate::delivery::webhook::queue_early_entry;
 use crate::request::{Actor, Change};
-use crate::state::{Activity, AppSessions, Capability, CellId, EntryKind, SessionClients, View, WriteKind};
+use crate::state::{Activity, AppSessions, CellId, EntryKind, SessionClients, View, WriteKind};
 use crate::time::Wall;
 use crate::wire::audit::{AuditEntry, MAX_ENTRIES};
 use implicit::{UserSync, cell_name};
@@ -71,9 +71,7 @@ impl Replica {
         let (state, mut seen) = (self.journal.head(), BTreeSet::new());
         let cells =
             Vec::from_iter(changes.iter().filter_map(Change::cell).filter(|cell| seen.insert(*cell)).cloned());
-        let is_replicated = !changes.is_empty()
-            && !routine::is_routine(state, &entry, &cells)
-            && state.supports(Capability::AUDIT_LOG);
+        let is_replicated = !changes.is_empty() && !routine::is_routine(state, &entry, &cells);
         let (before, earliest) = (is_replicated.then(|| Box::new(state.clone())), self.clock.last_timestamp().wall());
         AuditDraft { action, entry, cells, state_before: before, earliest_timestamp: earliest.max(self.clock.wall()) }
     }

@@ -15,8 +15,7 @@ fn is_statement(kind: u8) -> bool {
 }
 
 impl Replica {
-    /// A message with this node's membership statements. An older build treats it as a round about one kind of entry,
-    /// and replies with the statements whose digests differ.
+    /// A message with this node's membership statements. Its digests show whether a truncated list omits any.
     pub(in crate::replica) fn membership_message(&self, answers: Option<Nonce>) -> Message {
         let entries = &self.journal.durable().entries;
         let arrivals = entries.range(statement_id_range()).filter_map(|(id, _)| {

@@ -10,7 +10,7 @@ use crate::crdt::NodeId;
 use crate::mutants::{Mutant, trigger};
 use crate::replica::startup::recovered::LoadedState;
 use crate::state::text::check_name;
-use crate::state::{Capability, CutoffSubject, KnownCutoffs, RecoveryMark, View, WrappingKeyId};
+use crate::state::{CutoffSubject, KnownCutoffs, RecoveryMark, View, WrappingKeyId};
 use crate::time::Tick;
 use crate::wire::imports::ImportRecord;
 use crate::wire::position::WritePosition;
@@ -67,8 +67,7 @@ impl RecoveryState {
         now: Tick,
     ) -> RecoveryState {
         let stored = loaded.imports.as_ref().filter(|record| record.node == node);
-        let is_supported = !config.without.capabilities.contains(&Capability::RECOVERY_MARK.0);
-        let mark = initial_recovery_mark(loaded, node, stored).filter(|_| is_supported);
+        let mark = initial_recovery_mark(loaded, node, stored);
         // Without a record, it is unknown which users the former database had imported, so all of them count.
         let assumed = config.users.iter().filter(|user| mark.is_some() && check_name("user", &user.name).is_ok());
         let users = || assumed.map(|user| user.name.clone()).collect_tree::<BTreeSet<_>>();
@@ -83,7 +82,7 @@ impl RecoveryState {
         let is_explained =
             loaded.is_new || is_restored || has_never_joined || mark.is_some_and(RecoveryMark::blocks_serving);
         RecoveryState {
-            was_rolled_back: is_supported && is_behind && !is_explained,
+            was_rolled_back: is_behind && !is_explained,
             is_cloned: loaded.meta.is_cloned && !is_restored,
             mark,
             import_record: record,

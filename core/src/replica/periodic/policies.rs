@@ -10,7 +10,7 @@ impl Replica {
     pub(in crate::replica) fn start_policy_grace_periods(&mut self) {
         let view = self.journal.head();
         // A stale or unconfirmed database may lack a start time that a peer has already recorded.
-        if !view.is_caught_up || view.own_recovery_mark().is_some() || !view.knows(FilePolicyStart::COLLECTION) {
+        if !view.is_caught_up || view.own_recovery_mark().is_some() {
             return;
         }
         let audiences = view.config.policies.iter().flat_map(Policies::audiences);

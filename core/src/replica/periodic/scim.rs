@@ -46,9 +46,7 @@ impl Replica {
             return Vec::new();
         }
         let mut users: Vec<&str> = Vec::new();
-        if state.knows(ScimMark::COLLECTION)
-            && let Some(after) = self.upkeep.take_mapping_cursor(state.cells.vector())
-        {
+        if let Some(after) = self.upkeep.take_mapping_cursor(state.cells.vector()) {
             users.extend(state.ids(Sub::COLLECTION, &after).take(MAX_CHECKED_USERS).map(|user| &**user));
             self.upkeep.set_mapping_cursor(users.get(MAX_CHECKED_USERS - 1).map(|user| (*user).to_owned()));
         }

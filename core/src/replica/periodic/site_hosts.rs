@@ -1,5 +1,5 @@
-//! Marks the forward auth hosts that an older build has added, so that they are retired even if such a build removes
-//! them.
+//! Marks the forward auth hosts that an earlier release stored without a mark, so that they are retired when no app
+//! lists them any longer.
 
 use crate::replica::Replica;
 use crate::request::Change;
@@ -16,7 +16,7 @@ impl Replica {
         }
 
         let due = view.unmarked_hosts().take(MARK_BATCH);
-        for change in Vec::from_iter(due.filter_map(|(host, app)| Change::mark_host(view, host, app))) {
+        for change in Vec::from_iter(due.filter_map(|(host, app)| Change::mark_host(host, app))) {
             self.apply_change(change, &mut Default::default());
         }
     }

@@ -26,7 +26,7 @@ impl Replica {
     /// Returns true if a message from this node must not confirm the peer. This cannot deadlock, because catching up
     /// never waits for a peer's mark to clear.
     pub(in crate::replica) fn withholds_confirmation(&self, peer: NodeId) -> bool {
-        let is_marked = self.supports_recovery() && self.journal.durable().recovery_mark_of(peer).is_some();
+        let is_marked = self.journal.durable().recovery_mark_of(peer).is_some();
         self.is_stale_after_downtime() || (is_marked && !self.journal.head().is_caught_up)
     }
 

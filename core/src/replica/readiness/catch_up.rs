@@ -186,8 +186,7 @@ impl Replica {
     fn awaits_users_import(&self) -> bool {
         let view = self.journal.durable();
         let mut unmarked = self.gossip.peers.values().filter(|peer| view.recovery_mark_of(peer.node).is_none());
-        self.supports_recovery()
-            && self.recovery.awaiting_confirmation_since().is_some()
+        self.recovery.awaiting_confirmation_since().is_some()
             && self.clock.tick().since(self.catch_up.gap_at()) < view.config.gossip.heartbeat * 2
             && unmarked.any(|peer| peer.is_reachable() && !peer.has_synchronized())
     }

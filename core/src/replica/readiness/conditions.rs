@@ -28,8 +28,6 @@ const KEY_UNCONFIRMED_MESSAGE: &str = "this node waits up to two heartbeats for 
                              not withdrawn while it was off";
 const ROLE_CONFLICT_ALARM: &str = "the nodes disagree about the administrator or help desk group: set both with \
     `symbolon group roles` on a node's host";
-const ROLES_UNSUPPORTED_ALARM: &str = "a node runs a version that applies its own users.admin_group and \
-    users.helper_group instead of the cluster's role groups: upgrade it";
 const EMPTY_ROLE_OPTION_ALARM: &str = "this node's users.helper_group is now empty, but the cluster keeps its help \
     desk group: disable or confirm it with `symbolon group roles --helper-group`";
 const DELETED_ROLE_GROUP_ALARM: &str = "the administrator group was deleted, so no user is an administrator: choose \
@@ -157,10 +155,6 @@ pub(in crate::replica) struct HealthFlags {
     role_groups: Option<RoleGroupConflict>,
     no_administrator: bool,
     issuer_mismatch: bool,
-    /// The names of the peers that lack a capability that is in use.
-    outdated_peers: String,
-    /// The names of the members that would ignore a pending offboarding.
-    without_offboarding: String,
     /// The names of the peers whose membership statements a restored node waits for.
     awaited_peers: String,
     /// The names of the peers that became unreachable before they sent the changes that they had announced.
@@ -178,7 +172,6 @@ pub(in crate::replica) struct DataFlags {
     role_groups: Option<RoleGroupConflict>,
     lacks_administrator: bool,
     issuer_mismatch: bool,
-    without_offboarding: String,
 }
 
 impl DataFlags {
@@ -188,7 +181,6 @@ impl DataFlags {
             role_groups: view.role_group_conflict(),
             lacks_administrator: view.is_caught_up && view.lacks_administrator(),
             issuer_mismatch: view.has_peer_with_other_issuer(),
-            without_offboarding: view.members_ignoring_offboardings().join(", "),
         }
     }
 }
@@ -269,14 +261,7 @@ impl HealthFlags {
             "these nodes became unreachable before they sent their latest changes: {nodes}. Start them, or repeat \
              the changes"
         );
-        let (nodes, unconfirmed) = (&self.outdated_peers, self.describe_unconfirmed());
-        let outdated = format!(
-            "these nodes are refused because their version lacks a feature that the cluster uses: {nodes}. Upgrade or \
-             expel them"
-        );
-        let nodes = &self.without_offboarding;
-        let without_offboarding =
-            format!("these nodes run a version that ignores scheduled offboardings: {nodes}. Upgrade them");
+        let unconfirmed = self.describe_unconfirmed();
         let invitee_rejected = invitee_rejected_message().text;
         let (cloned, rolled_back) = (cloned_message().text, rolled_back_message().text);
         let (no_administrator, issuer_mismatch) = (no_administrator_message().text, issuer_mismatch_message().text);
@@ -289,15 +274,12 @@ impl HealthFlags {
             (self.rolled_back, "rolled_back", rolled_back.as_str()),
             (self.invitation_reused, "invitation_used_twice", reused),
             (!self.rejected_invitees.is_empty(), "invitee_rejected", invitee_rejected.as_str()),
-            (!self.outdated_peers.is_empty(), "outdated_node", outdated.as_str()),
-            (!self.without_offboarding.is_empty(), "offboarding_unsupported", without_offboarding.as_str()),
             (self.unconfirmed, "unconfirmed", unconfirmed.as_str()),
             (self.offline_too_long, "long_absence", LONG_ABSENCE_MESSAGE),
             (self.clock_vote_tied, "clock_disagreement", clock_tie),
             (!self.peers_with_lost_changes.is_empty(), "changes_missing", undelivered.as_str()),
             (self.one_way_links.is_some(), one_way_links::ALARM, self.one_way_links.as_deref().unwrap_or_default()),
             (self.role_groups == Some(RoleGroupConflict::Disagreement), "role_groups", ROLE_CONFLICT_ALARM),
-            (self.role_groups == Some(RoleGroupConflict::OlderMember), "role_groups", ROLES_UNSUPPORTED_ALARM),
             (self.role_groups == Some(RoleGroupConflict::IgnoredOption), "role_groups", IGNORED_ROLE_OPTION_ALARM),
             (self.role_groups == Some(RoleGroupConflict::EmptiedOption), "role_groups", EMPTY_ROLE_OPTION_ALARM),
             (self.role_groups == Some(RoleGroupConflict::DeletedGroup), "role_groups", DELETED_ROLE_GROUP_ALARM),
@@ -387,9 +369,7 @@ impl Replica {
             role_groups: data.role_groups,
             // A node that is missing changes may have the group without its members.
             no_administrator: data.lacks_administrator && !self.is_recovering(),
-            outdated_peers: self.peer_names(self.journal.head().outdated_peers().map(|record| record.node)),
             issuer_mismatch: data.issuer_mismatch,
-            without_offboarding: data.without_offboarding,
             awaited_peers: self.peer_names(self.peers_pending_verification()),
             peers_with_lost_changes: self.peer_names(self.peers_with_lost_changes()),
             peers_with_other_version: self.peer_names(self.peers_with_other_version()),

@@ -8,9 +8,7 @@ use crate::provisioning::hold_activations;
 use crate::replica::parts::{DeferredEffect, RestoredKeys};
 use crate::replica::{Fact, Replica};
 use crate::request::{Change, Revocation};
-use crate::state::{
-    Capability, CellId, CollectionValue, CutoffSubject, DataLoss, PendingReview, RecoveryMark, status,
-};
+use crate::state::{CellId, CutoffSubject, DataLoss, PendingReview, RecoveryMark, status};
 use crate::time::Wall;
 use crate::wire::audit::AuditEntry;
 
@@ -60,8 +58,7 @@ impl Replica {
     }
 
     fn request_review(&mut self, loss: DataLoss) {
-        let change = Change::put(loss.id(), &PendingReview { since: self.clock.wall() });
-        if let Some(change) = change.ok().filter(|_| self.journal.head().knows(PendingReview::COLLECTION)) {
+        if let Ok(change) = Change::put(loss.id(), &PendingReview { since: self.clock.wall() }) {
             self.apply_change(change, &mut Default::default());
         }
     }
@@ -95,11 +92,6 @@ impl Replica {
         is_marked || self.journal.durable().is_recovering()
     }
 
-    /// Returns false only in tests that imitate a build without the mark and the import record.
-    pub(in crate::replica) fn supports_recovery(&self) -> bool {
-        self.journal.head().supports(Capability::RECOVERY_MARK)
-    }
-
     /// Clears the mark and imports the users file, once an unmarked peer has confirmed this node's state.
     pub(in crate::replica) fn advance_recovery(&mut self) {
         let Some(since) = self.recovery.awaiting_confirmation_since() else { return };
@@ -121,15 +113,12 @@ impl Replica {
             self.journal.defer(DeferredEffect::LogEvent(Fact::Confirmed { by }));
         }
         mutate!(UsersFileReimported, {
-            if self.supports_recovery() && !self.gossip.peers.values().any(Peer::is_reachable) {
+            if !self.gossip.peers.values().any(Peer::is_reachable) {
                 return self.import_users_file();
             }
         });
         let view = self.journal.head();
-        let is_trusted = match self.supports_recovery() {
-            true => self.recovery.recovery_mark().is_none() && (peer.is_some() || view.pinned.is_empty()),
-            false => view.is_caught_up,
-        };
+        let is_trusted = self.recovery.recovery_mark().is_none() && (peer.is_some() || view.pinned.is_empty());
         // The import waits for a confirmed state, or it could recreate users who were deleted on a peer.
         if is_trusted {
             self.recovery.stop_waiting();

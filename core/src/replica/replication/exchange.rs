@@ -1,8 +1,6 @@
 //! Runs gossip rounds, in which two nodes each send the data that the other lacks. The peer's data is merged and made
 //! durable before this node responds.
 
-use std::sync::Arc;
-
 use crate::crdt::{Incarnation, NodeId};
 use crate::envelope::{Packet, Purpose};
 use crate::fault::Reject;
@@ -10,7 +8,6 @@ use crate::gossip::{AbortedTransfer, IncomingMessage, LocalState, Peer, PeerDige
 use crate::mutants::{Mutant, enforce, trigger};
 use crate::replica::parts::{DeferredEffect, Freshness, OpenedFrame, RejectedFrame, RoundFailure, WaitEvent};
 use crate::replica::{CallId, Destination, Effect, Endpoint, ExchangeId, Fact, Replica};
-use crate::state::{Capability, NodeRecord};
 use crate::time::{Tick, Wall};
 use crate::wire::message::{self, Body, FrameRefusal, Message, Nonce};
 use crate::wire::presentation;
@@ -47,13 +44,6 @@ impl Replica {
         };
         self.count_received_frame(opened.from, bytes.len());
         let OpenedFrame { from, packet } = opened;
-        // A sync message is checked later, because it may carry the record that shows the peer's upgrade.
-        if packet.purpose != Purpose::Sync && self.is_peer_outdated(from, &[]) {
-            return self.refuse_frame(
-                call,
-                &RejectedFrame { from: Some(from), reason: Reject::NotAdmitted, verified_nonce: None },
-            );
-        }
         if packet.purpose != Purpose::Sync && self.recovery.is_verifying_members() {
             return self.out.push(Effect::Reply { call, outcome: Err(Reject::Unavailable) });
         }
@@ -266,11 +256,6 @@ impl Replica {
     ) -> Result<PeerDigests, Reject> {
         let own = self.journal.durable().identity.incarnation;
         let records = self.verify_records(&message.records)?;
-        if self.is_peer_outdated(from, &records) {
-            // The peer's own record is kept, so that the alarm can name it.
-            self.merge_records(from, records.into_iter().filter(|record| record.node == from).collect());
-            return Err(Reject::NotAdmitted);
-        }
         let peer = self.gossip.peers.get_mut(&from).ok_or(Reject::NotAdmitted)?;
         let is_reply = message.answers.is_some();
         let is_backlog = message.has_more_arrivals || message.arrivals.len() >= BULK_ENTRIES;
@@ -288,9 +273,7 @@ impl Replica {
             self.note(Fact::PutOff { from });
         }
         self.merge_records(from, records);
-        if self.journal.head().supports(Capability::AUDIT_LOG) {
-            received.audit_entries.iter().for_each(|(at, line)| self.journal.copy_audit_entry(*at, line));
-        }
+        received.audit_entries.iter().for_each(|(at, line)| self.journal.copy_audit_entry(*at, line));
         self.follow_peer_cutoff_purge(from);
 
         let entry_count = received.arrivals.len();
@@ -308,14 +291,6 @@ impl Replica {
             }
         }
         Ok(received.after)
-    }
-
-    /// Whether a peer lacks a capability that is in use, according to the newest of its stored and `received` records.
-    /// An upgraded peer is therefore admitted with its first message.
-    fn is_peer_outdated(&self, peer: NodeId, received: &[Arc<NodeRecord>]) -> bool {
-        let view = self.journal.head();
-        let own = received.iter().filter(|record| record.node == peer).chain(view.nodes.get(&peer));
-        own.max_by_key(|record| record.version).is_some_and(|record| view.is_outdated(record))
     }
 
     /// Reports a delta that was given up before it was complete.
@@ -430,7 +405,7 @@ impl Replica {
             self.gossip.stats.alarms.remove(&node);
         }
         let awaited = self.gossip.peers.get(&node).zip(self.recovery.awaiting_confirmation_since());
-        if self.supports_recovery() && awaited.is_some_and(|(peer, since)| peer.has_confirmed(since)) {
+        if awaited.is_some_and(|(peer, since)| peer.has_confirmed(since)) {
             self.upkeep.schedule(self.clock.tick());
         }
         self.send_replicated_responses();
@@ -493,11 +468,7 @@ impl Replica {
         purpose: Purpose,
         message: &Message,
     ) -> Option<(Vec<u8>, Nonce)> {
-        let body = match self.journal.durable().shares_capability(to, Capability::COMPRESSION) {
-            true => message::encode_compressed_message(message),
-            false => message::encode_message(message),
-        };
-        self.seal_frame(to, purpose, body)
+        self.seal_frame(to, purpose, message::encode_compressed_message(message))
     }
 
     /// Calls `act` with the durable state, as rounds describe it.

@@ -14,7 +14,7 @@ use crate::mutants::{Mutant, enforce, mutate};
 use crate::replica::parts::{Freshness, OpenedFrame, RejectedFrame};
 use crate::replica::{CallId, Effect, Endpoint, ExchangeId, Replica};
 use crate::request::{ArbiterReply, ArbiterRequest, Receipt, Unavailable, WorkResult};
-use crate::state::{Capability, ClaimStatus, CodeClaim, GrantId, Sub};
+use crate::state::{ClaimStatus, CodeClaim, GrantId, Sub};
 use crate::wire::claim;
 
 /// The smallest cluster in which a majority survives the loss of a node.
@@ -99,8 +99,7 @@ impl Replica {
 
     /// Answers a peer's claim. The answer depends on no write, so it is sent at once.
     pub(in crate::replica) fn respond_to_claim(&mut self, call: CallId, from: NodeId, packet: &Packet) {
-        let is_supported = self.journal.durable().supports(Capability::ISSUER_ARBITER);
-        let Some(claim) = claim::decode(&packet.body).ok().filter(|_| is_supported) else {
+        let Ok(claim) = claim::decode(&packet.body) else {
             return self.refuse_frame(
                 call,
                 &RejectedFrame { from: Some(from), reason: Reject::Malformed, verified_nonce: None },

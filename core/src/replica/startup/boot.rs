@@ -100,7 +100,7 @@ impl Replica {
     ) -> Result<(Replica, crate::replica::Effects), BootError> {
         validate_config(&config)?;
         let verifier = StoreVerifier::new(sealing.1.clone(), keys.clone());
-        let loaded = recovered.load(EntryKind::known_kinds_mask(&config), &verifier)?;
+        let loaded = recovered.load(EntryKind::known_kinds_mask(), &verifier)?;
         if !has_all_signed_marks(&loaded, keys.node()) {
             return Err(BootError::Unsound);
         }

@@ -46,7 +46,7 @@ impl Replica {
             // The marker's timestamp dates the import. Of concurrent subject identifiers the earliest wins, so the
             // lowest timestamp would give an import precedence.
             let is_dated = [UsersFileMarker::COLLECTION, Sub::COLLECTION].contains(&cell.collection);
-            match is_dated || !self.supports_recovery() {
+            match is_dated {
                 true => self.write(cell, value),
                 false => {
                     self.clear_inherited_ownership(&cell);
@@ -64,9 +64,6 @@ impl Replica {
     /// Adds the users of the file that the cluster has imported to the import record, and stores the record if it changed.
     /// A user who was created before the import counts too, since the file must not revive them either.
     pub(in crate::replica) fn record_imports(&mut self) {
-        if !self.supports_recovery() {
-            return;
-        }
         let view = self.journal.head();
         let is_known =
             |name: &str| view.get::<UsersFileMarker>(name).is_some() || view.user_with_same_name(name).is_some();

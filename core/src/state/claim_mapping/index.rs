@@ -50,10 +50,4 @@ impl View {
         let versions = cell.into_iter().flat_map(Cell::siblings).filter_map(|it| it.value.read::<Client>());
         versions.chain([app]).collect()
     }
-
-    /// Whether this cell belongs to one of the [`View::mapping_apps`].
-    pub(crate) fn belongs_to_mapping_app(&self, cell: &CellId) -> bool {
-        (cell.collection == Client::COLLECTION || Some(cell.collection) == Client::HIDDEN_BY)
-            && self.merges.mapping_apps.contains(&cell.id)
-    }
 }

@@ -13,7 +13,7 @@ use serde_json::Value;
 pub(crate) use self::escalation::IDENTITY_CLAIMS;
 use super::attributes::{self, CLIENT_ROLES, REALM_ROLES};
 use super::text::{MAX_URI_BYTES, check_scope_token, check_text};
-use super::{AppProtocol, Capability, Client, FormerSubjects, TOKEN_CLAIMS, View};
+use super::{AppProtocol, Client, FormerSubjects, TOKEN_CLAIMS, View};
 use crate::fault::{Invalid, Message};
 
 /// The mappings of an app or a scope, by name.
@@ -415,7 +415,7 @@ impl Client {
         self.is_self_registered != Some(true) && self.mapped_claims_only != Some(true)
     }
 
-    /// Whether the app has any setting that requires [`Capability::CLAIM_MAPPINGS`].
+    /// Whether the app has claim mappings, or another setting that changes how its claims are mapped.
     pub fn maps_claims(&self) -> bool {
         !self.claim_mappings.is_empty()
             || self.mapped_claims_only == Some(true)
@@ -480,15 +480,6 @@ impl View {
             let problem = "a user has or had this subject identifier: choose a different one";
             return Err(Invalid::new("service_subject", problem));
         }
-        if !app.maps_claims() || known.is_some_and(Client::maps_claims) {
-            return Ok(());
-        }
-        // An older node would ignore the mappings and issue different claims for the same app.
-        let older = Vec::from_iter(self.members_without(Capability::CLAIM_MAPPINGS)).join(", ");
-        let problem = format!(
-            "these nodes run a version without claim mappings: {older}. Upgrade them first, or expel those that no \
-             longer exist"
-        );
-        if older.is_empty() { Ok(()) } else { Err(Invalid::new("claim_mappings", problem)) }
+        Ok(())
     }
 }

@@ -12,10 +12,10 @@ use crate::config::MAX_VALUE_BYTES;
 use crate::crdt::{Dot, Incarnation, NodeId, ReplicaId, Sibling};
 use crate::state::Value;
 
-/// The key of the history in a value's CBOR map. Older builds copy it unchanged when they edit the value.
+/// The key of the history in a value's CBOR map.
 const HISTORY_CBOR_KEY: u32 = 255;
-/// The key of the writes that a value's [copied grants](super::copied_grants) reflect.
-const GRANT_BASIS_CBOR_KEY: u32 = 254;
+/// The key of the writes that a stored value's [copied grants](super::copied_grants) reflect. It is only read.
+pub(super) const GRANT_BASIS_CBOR_KEY: u32 = 254;
 /// Beyond this number, the oldest entries become one entry for all units.
 const MAX_ENTRIES: usize = 64;
 /// Beyond this number, the history begins again.
@@ -144,15 +144,6 @@ impl EditHistory {
         Some(EditHistory::decode(value, GRANT_BASIS_CBOR_KEY)?.1)
     }
 
-    /// Records that a value's grants reflect its whole history. `None` if the result would be too large.
-    pub fn with_grant_basis(value: &Value) -> Option<Value> {
-        let (own, mut basis) = EditHistory::decode(value, HISTORY_CBOR_KEY)?;
-        basis.log.clear();
-
-        let bytes = codec::with_field(value.raw(), GRANT_BASIS_CBOR_KEY, &basis.encode(own))?;
-        (bytes.len() <= MAX_VALUE_BYTES).then(|| Value::from_bytes(&bytes))
-    }
-
     /// The history under this key, with the write that stored it.
     fn decode(value: &Value, key: u32) -> Option<(Dot, EditHistory)> {
         let read = codec::decode_with(codec::find_field(value.raw(), key)?, |d| {
@@ -188,7 +179,7 @@ impl EditHistory {
             .unwrap_or_else(|| value.clone())
     }
 
-    fn encode(&self, own: Dot) -> Vec<u8> {
+    pub(super) fn encode(&self, own: Dot) -> Vec<u8> {
         let index = |dot: Dot| self.version_vector.range(..dot.replica).count() as u64;
         codec::encode_with(|e| {
             e.array(3)?.u64(index(own))?.array(self.version_vector.len() as u64)?;

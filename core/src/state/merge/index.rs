@@ -15,8 +15,8 @@ use crate::mutants::{Mutant, trigger};
 use crate::state::cell_id::CellName;
 use crate::state::site_host::HostIndex;
 use crate::state::{
-    Capability, CellId, Client, Collection, CollectionValue, ExchangeRule, FailoverRecord, Group, Membership,
-    Profile, Scope, StoredSection, Sub, TrustedIssuer, Value, View, status,
+    CellId, Client, Collection, CollectionValue, ExchangeRule, FailoverRecord, Group, Membership, Profile, Scope,
+    StoredSection, Sub, TrustedIssuer, Value, View, status,
 };
 use crate::time::Wall;
 
@@ -30,7 +30,7 @@ const COLLECTIONS_WITH_MARKERS: [Collection; 6] = [
     ExchangeRule::COLLECTION,
     FailoverRecord::COLLECTION,
 ];
-/// The CBOR number 0, which older builds cannot read as an object.
+/// The CBOR number 0, which is not a valid object.
 const DELETION_MARKER: &[u8] = &[0];
 
 /// What is derived from the cells with concurrent values or deletion markers. It changes with the cells.
@@ -57,7 +57,7 @@ pub struct EditConflict<'a> {
     pub fields: &'a BTreeSet<String>,
     /// Whether the object grants less than any of its versions until the conflict is resolved.
     pub is_suspended: bool,
-    /// False if a version has no history, because a member ran an older build when it was written.
+    /// False if a version has no history, because an earlier release wrote it.
     pub is_merged: bool,
     view: &'a View,
     kind: &'static EditableKind,
@@ -116,7 +116,7 @@ impl View {
         self.merges.merges.remove(id);
         self.merges.conflicts.remove(id);
         self.merges.markers.remove(id);
-        let Some(cell) = self.cells.get(id).filter(|_| self.supports(Capability::FIELD_MERGE)) else { return };
+        let Some(cell) = self.cells.get(id) else { return };
         if is_deleted(id.collection, cell) {
             self.merges.markers.insert(id.clone());
         } else if needs_merge(id.collection, cell)
@@ -176,16 +176,9 @@ impl View {
         Ok(())
     }
 
-    /// Older builds would read the same cells differently, so histories and markers wait until none is a member.
-    fn may_write_histories(&self) -> bool {
-        let mut peers = self.pinned.keys().filter_map(|node| self.nodes.get(node));
-        self.supports(Capability::FIELD_MERGE)
-            && peers.all(|peer| peer.capabilities.contains(&Capability::FIELD_MERGE))
-    }
-
     /// The value to store for the next write of `writer`.
     pub(crate) fn with_edit_history(&self, id: &CellId, value: Value, writer: ReplicaId) -> Value {
-        let Some(kind) = editable_kind(id.collection).filter(|_| self.may_write_histories()) else { return value };
+        let Some(kind) = editable_kind(id.collection) else { return value };
         let context: Vec<Dot> = self.cells.get(id).into_iter().flat_map(Cell::context).collect();
         let dot = writer.dot(self.cells.vector().get(writer) + 1);
         (kind.attach_history)(&self.object_versions(id), &context, &value, dot).unwrap_or(value)
@@ -193,8 +186,7 @@ impl View {
 
     /// The value that deletes an object, if emptying its cell is not enough.
     pub(crate) fn deletion_marker(&self, collection: Collection) -> Option<Value> {
-        let is_needed =
-            COLLECTIONS_WITH_MARKERS.contains(&collection) && !self.pinned.is_empty() && self.may_write_histories();
+        let is_needed = COLLECTIONS_WITH_MARKERS.contains(&collection) && !self.pinned.is_empty();
         trigger(Mutant::DeletionLosesMerge, is_needed).then(|| Value::from_bytes(DELETION_MARKER))
     }
 

@@ -5,8 +5,8 @@
 //! unit, its [rule](rules) selects the stricter value.
 //!
 //! `Editable::merge` also finds the units that a write changes, and decides what `apply` preserves. A merged value is
-//! cached in the view, and never written back automatically, because that could undo an older build's deletion. Access
-//! rules have no history, because older builds treat a rule with an unknown field as admitting no one.
+//! cached in the view, and never written back automatically, because that could undo a concurrent deletion. Access
+//! rules have no history, because a rule with an unknown field admits no one.
 //!
 //! `docs/internals/data-formats.md` specifies the encoding of histories and deletion markers.
 
@@ -59,7 +59,7 @@ pub(crate) trait Editable: CollectionValue + Clone {
     /// Removes what the object grants, because its merge is unsafe.
     fn remove_grants(&mut self);
 
-    /// The object without the grants that older builds [copy instead of merging](copied_grants), if it has any.
+    /// The object without the grants that earlier releases [copied instead of merging](copied_grants), if it has any.
     fn without_copied_grants(&self) -> Option<Self> {
         None
     }

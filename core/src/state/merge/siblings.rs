@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
 
-use super::copied_grants::without_stale_grants;
+use super::copied_grants::{without_grant_basis, without_stale_grants};
 use super::history::{EditHistory, MergeUnit, MergeUnitSet};
 use super::rules::{ChangedSide, ConflictPolicy};
 use super::{CombinedValue, Editable, changed_fields, changed_units, is_valid_and_safe, merge_values};
@@ -24,7 +24,7 @@ pub(super) type ConcurrentVersions<'a> = [Sibling<&'a Value>];
 /// The result of merging the concurrent values of a cell.
 #[derive(Debug)]
 pub(in crate::state) struct MergeResult {
-    /// `None` if a value has no history. Readers then apply the rule of older builds.
+    /// `None` if a value has no history. Readers then apply the collection's conflict rule.
     pub value: Option<Value>,
     /// The fields in which an edit was discarded.
     pub conflicts: BTreeSet<String>,
@@ -210,8 +210,7 @@ fn attach_history<T: Editable>(
             EditHistory::new(context, MergeUnit::creation(&codec::to_cbor(&new)), &[dot])
         }
     };
-    let value = history.attach_to(value, dot);
-    Some(new.without_copied_grants().and_then(|_| EditHistory::with_grant_basis(&value)).unwrap_or(value))
+    Some(history.attach_to(&without_grant_basis(value), dot))
 }
 
 /// One version, with every merged field that neither conflicts nor makes it unsafe.

@@ -187,7 +187,7 @@ impl DueRenewal {
         let current = CertificateReport::from_chain(&chain, &ExpectedCertificate::from_settings(settings))?;
         // Only certificates from a CA that Symbolon created are renewed.
         let own_ca = current.ca_key_id()?;
-        let survey = survey.filter(|survey| survey.other_cluster_ca().is_some() || survey.depends_on_older_members());
+        let survey = survey.filter(|survey| survey.other_cluster_ca().is_some());
         let survey = survey.filter(|_| files.join_request().is_some());
         // A renewal must come from the CA that clients already trust. Only a new member's first certificate changes
         // the CA.

@@ -11,7 +11,7 @@ use symbolon_core::crdt::NodeId;
 use symbolon_core::time::Wall;
 
 use super::issuing::CertificateFiles;
-use crate::cluster::members::{PeerQueryClient, PeerQueryError};
+use crate::cluster::members::PeerQueryClient;
 use crate::pki::authority::{self, CA_CERT_FILE};
 use crate::pki::tls::CertificateProblem;
 
@@ -90,8 +90,6 @@ struct PeerCa {
     /// The peer's latest report, which may be from an earlier survey.
     report: Option<CaReport>,
     is_reachable: bool,
-    /// The peer's release does not support the query.
-    is_older: bool,
 }
 
 /// The results of the latest survey.
@@ -131,10 +129,10 @@ impl CaSurvey {
             let report = self.peers.get(&node).and_then(|peer| peer.report.clone());
             let mut peer = PeerCa { is_member, report, ..PeerCa::default() };
             if own.ca.is_some() {
-                match tokio::time::timeout(QUERY_TIMEOUT, members.send_query(node, CA_QUERY, &[])).await {
-                    Ok(Ok(answer)) => (peer.report, peer.is_reachable) = (serde_json::from_slice(&answer).ok(), true),
-                    Ok(Err(PeerQueryError::Older)) => peer.is_older = true,
-                    Ok(Err(_)) | Err(_) => {}
+                let answer = tokio::time::timeout(QUERY_TIMEOUT, members.send_query(node, CA_QUERY, &[])).await;
+                if let Ok(Ok(answer)) = answer {
+                    peer.report = serde_json::from_slice(&answer).ok();
+                    peer.is_reachable = true;
                 }
             }
             peers.insert(node, peer);
@@ -146,8 +144,7 @@ impl CaSurvey {
     /// Records this node's CA, which changes when the node adopts the cluster CA.
     pub(super) fn set_own_report(&mut self, own: CaReport, now: Wall) {
         self.own = own;
-        // An older release cannot report the key, so it is assumed to have it.
-        let has_signer = self.own.has_key || self.peers.values().any(|peer| peer.is_older || self.can_sign(peer));
+        let has_signer = self.own.has_key || self.peers.values().any(|peer| self.can_sign(peer));
         self.no_signer_since = (!has_signer).then(|| self.no_signer_since.unwrap_or(now));
     }
 
@@ -162,11 +159,10 @@ impl CaSurvey {
     }
 
     fn is_settled(&self) -> bool {
-        let is_known = |peer: &PeerCa| peer.is_older || peer.report.is_some();
         self.own.expiry_ms.is_none() && !self.is_renewal_due
             || self.no_signer_since.is_none()
                 && self.other_cluster_ca().is_none()
-                && self.peers.values().all(is_known)
+                && self.peers.values().all(|peer| peer.report.is_some())
     }
 
     fn has_own_ca_key(&self, report: &CaReport) -> bool {
@@ -191,12 +187,6 @@ impl CaSurvey {
         };
         let cas = reports.iter().copied().filter_map(|report| report.ca.as_deref());
         cas.min_by_key(|ca| (rank(ca), *ca)).filter(|ca| self.own.ca.as_deref() != Some(*ca))
-    }
-
-    /// Whether only members of an older release can know the cluster CA.
-    pub(super) fn depends_on_older_members(&self) -> bool {
-        let has_ca = |peer: &PeerCa| peer.report.as_ref().is_some_and(|report| report.ca.is_some());
-        self.peers.values().any(|peer| peer.is_older) && !self.peers.values().any(has_ca)
     }
 
     /// The alarm that the survey calls for. If the CA in `ca.pem` did not sign the certificate, the operator may
@@ -237,7 +227,6 @@ mod tests {
             is_member: !node.contains('p'),
             report: report(node),
             is_reachable: !node.contains('?'),
-            is_older: node == "old",
         };
         let mut nodes = nodes.split(' ');
         let own = nodes.next().and_then(report).expect("this node has a CA");
@@ -253,7 +242,6 @@ mod tests {
         for (nodes, at_once, later) in [
             ("Ak", None, None),
             ("A Ak", None, None),
-            ("A old", None, None),
             ("A", missing, missing),
             ("A A A?", missing, missing),
             ("A A Bk", missing, missing),

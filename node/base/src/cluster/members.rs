@@ -38,9 +38,6 @@ pub struct PeerQueryClient {
 /// Why a member did not answer a query.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PeerQueryError {
-    /// The member runs an older build.
-    #[error("the node runs an older version that does not support this query")]
-    Older,
     /// The member refuses to answer, with a message.
     #[error("{0}")]
     Refused(String),
@@ -138,8 +135,7 @@ impl PeerQueryError {
 
     fn from_net_error(fault: NetError) -> PeerQueryError {
         match (fault.status, fault.reason) {
-            // An older build has no query endpoint.
-            (Some(404), _) => PeerQueryError::Older,
+            (Some(404), _) => PeerQueryError::Refused("the node does not support this query".to_owned()),
             (_, Some(reason)) => PeerQueryError::Lost(format!("rejected: {reason}")),
             (_, None) => PeerQueryError::Lost(fault.problem),
         }

@@ -458,7 +458,6 @@ impl Settings {
             local_sections: local_sections
                 .map(|(name, local)| (name.to_string(), local.settings.fingerprint()))
                 .collect(),
-            without: core::Without::default(),
         }
     }
 }

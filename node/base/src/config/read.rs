@@ -414,15 +414,7 @@ impl ConfigReader<'_> {
             return Err(self.problems);
         }
         self.settings.issuer_place = self.issuer_location();
-        let token_file = self.settings.kubernetes_token_file.clone();
         self.settings.resolve_paths(self.path.parent().unwrap_or(Path::new("")));
-        // Earlier releases resolved this path from the working directory, and such configurations must keep working.
-        if token_file.is_relative()
-            && !(self.path_exists)(&self.settings.kubernetes_token_file)
-            && (self.path_exists)(&token_file)
-        {
-            self.settings.kubernetes_token_file = token_file;
-        }
         self.settings.file = self.path.to_owned();
         Ok(self.settings)
     }

@@ -25,7 +25,7 @@ pub const CA_CERT_FILE: &str = "ca.pem";
 pub const CA_KEY_FILE: &str = "ca.key";
 
 /// The subject name of every CA that Symbolon creates, and so the issuer name in the certificates that it signs.
-/// It must not change: older releases issue and renew certificates only under this name.
+/// It must not change: existing CAs have this name, and only their certificates are renewed.
 pub(crate) const CA_SUBJECT: &str = "CN=Symbolon development CA";
 
 /// Certificates are valid from an hour before they are made, for callers whose clocks are slow.

@@ -53,7 +53,7 @@ pub trait Connector: Send + Sync {
 pub enum IssuerAnswer {
     /// This node answered, and is ready.
     Node(NodeId),
-    /// The HTTP status of any other response. Older versions return 200 without their ID.
+    /// The HTTP status of any other response.
     Status(u16),
     /// There was no response, for this reason.
     Failed(String),

@@ -190,7 +190,7 @@ impl Observer for Recording {
     }
 
     fn noted(&self, fact: &Fact) {
-        // The request is recorded already, and older readers do not know this fact.
+        // The request is recorded already.
         if let Fact::CredentialsChanged { .. } = fact {
             return;
         }

@@ -16,34 +16,6 @@ use super::recipes::load_recipe;
 use super::{AppliedChange, WaitArgs, fetch_all, rejection, replication_note, show, submit_change};
 use crate::cli::Failure;
 
-/// Registers a client with the mappings for its roles. If a member lacks claim mappings, this clears `roles`, and the
-/// caller stores the roles as group claims.
-pub(super) async fn register(
-    node: &RemoteNode,
-    id: &str,
-    profile: Map<String, Value>,
-    roles: &mut Option<RoleMappings>,
-    wait: &WaitArgs,
-) -> Result<(ClientResponse, AppliedChange), Failure> {
-    if let Some(mappings) = roles.as_ref().filter(|it| !it.claims.is_empty()) {
-        let is_optional = !mappings.replaces_fixed_group && !profile.contains_key("claim_mappings");
-        match register_client(node, id, mappings.add_to(profile.clone()), wait).await {
-            Err(Failure::Rejected(error))
-                if is_optional && rejection::invalid_field(&error) == Some("claim_mappings") =>
-            {
-                eprintln!(
-                    "symbolon: warning: the roles of {id} apply to every instance of the app: {}; then run \
-                     `symbolon app convert-roles`",
-                    error.message
-                );
-            }
-            outcome => return outcome,
-        }
-        *roles = None;
-    }
-    register_client(node, id, profile, wait).await
-}
-
 /// Warns about each role whose default group has the same role in another app.
 pub(super) fn warn_of_shared_groups(
     recipe: &Recipe,

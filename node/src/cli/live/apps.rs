@@ -178,10 +178,10 @@ impl AddAppArgs {
         values.extend(request.chosen.clone());
         warn_of_loopback(&values);
         let (mut outcome, mut first, mut unrestricted) = (Ok(()), None, Vec::new());
-        let mut roles = Some(request.role_mappings());
+        let roles = request.role_mappings();
         for (suffix, profile) in request.profiles(&values).map_err(Failure::Usage)? {
             let (id, prefix) = id_and_prefix(&request.id, &suffix);
-            let (client, applied) = app_roles::register(node, &id, profile, &mut roles, &self.wait).await?;
+            let (client, applied) = register_client(node, &id, roles.add_to(profile), &self.wait).await?;
             let ClientSecret { client_secret, .. } = applied.reply.decode()?;
             outcome = outcome.and(applied.replicated);
             unrestricted.extend(client.groups.is_none().then(|| id.clone()));
@@ -189,8 +189,8 @@ impl AddAppArgs {
             values.extend(client_secret.map(|secret| (format!("{prefix}secret"), secret.to_string())));
             first.get_or_insert(client);
         }
-        for (group, claims) in request.role_groups() {
-            let body = roles.as_ref().map_or(claims, |roles| roles.group_patch(group));
+        for group in request.role_groups() {
+            let body = roles.group_patch(group);
             let path = format!("/api/admin/groups/{}", path_segment(group));
             let saved = submit_change(node, ("PUT", &path), Some(&body), &self.wait).await;
             let Ok(AppliedChange { receipt, replicated, .. }) = saved else {
@@ -343,7 +343,7 @@ pub(super) async fn register_client(
 /// Gives a new client its recipe's default access rule. This is a separate request, because only the response to the
 /// registration shows whether the client inherited a rule, which the default must not replace.
 ///
-/// Returns `None`, after a warning, if the node refuses the rule, as it does while an older node is a member.
+/// Returns `None`, after a warning, if the node refuses the rule.
 async fn apply_default_rule(
     node: &RemoteNode,
     id: &str,

@@ -10,7 +10,6 @@ use symbolon_core::time::Wall;
 use symbolon_server::date::date_time;
 
 use super::connection::{RemoteNode, now};
-use super::rejection::lacks_parameter;
 use super::show::{self, column, field};
 use super::{query_string, time_args};
 use crate::cli::Failure;
@@ -108,7 +107,7 @@ impl AuditArgs {
             subject: self.subject.clone(),
             user: self.user.clone(),
             failures: self.failures.then_some(true),
-            // Older nodes do not link to a next page, so one more entry shows that the log continues.
+            // One more entry than is shown proves that the log continues.
             limit: Some((limit + 1).min(PAGE_SIZE)),
             nodes,
             ..AuditQuery::default()
@@ -119,28 +118,12 @@ impl AuditArgs {
             format!("cannot fetch the audit log of {name}, so sign-ins on that node are not shown: {reason}")
         };
         let mut silent = Vec::new();
-        let mut reply = match fetch(&query_string(&query)).await {
-            Err(Failure::Rejected(error)) if lacks_parameter(&error, "nodes") && self.node.is_none() => {
-                silent.push(warning("the other nodes", "this node runs an older version"));
-                fetch(&query_string(&AuditQuery { nodes: None, ..query })).await?
-            }
-            Err(Failure::Rejected(error)) if self.failures && lacks_parameter(&error, "failures") => {
-                let reason = "this node runs an older version that does not support --failures: use an upgraded node";
-                return Err(Failure::Failed(reason.into()));
-            }
-            Err(Failure::Rejected(error)) if lacks_parameter(&error, "user") => {
-                let reason = "this node runs an older version that does not support --user: use an upgraded node";
-                return Err(Failure::Failed(reason.into()));
-            }
-            reply => reply?,
-        };
+        let mut reply = fetch(&query_string(&query)).await?;
         let (mut lines, mut gaps) = (Vec::new(), Vec::new());
         let is_truncated = loop {
             let log: AuditLog<Value> = reply.decode()?;
             silent.extend(log.silent.iter().flatten().map(|node| warning(&node.name, &node.why)));
-            let older =
-                AuditGap { kind: GapKind::OlderVersion, node: None, name: None, since_ms: None, until_ms: None };
-            let mut more = log.gaps.unwrap_or_else(|| vec![older]);
+            let mut more = log.gaps.unwrap_or_default();
             more.retain(|gap| !log.silent.iter().flatten().any(|silent| gap.node.as_ref() == Some(&silent.node)));
             AuditGap::merge(&mut gaps, more);
             lines.extend(reply.decode_items("lines")?);
@@ -232,7 +215,6 @@ fn describe_gap(gap: &AuditGap) -> String {
         GapKind::RestoredDatabase => "was restored from an older copy of its database",
         GapKind::Evicted => "reached the size limit of its audit log",
         GapKind::Unreachable => return format!("{node} is not a peer of this node, so its sign-ins are not shown"),
-        GapKind::OlderVersion => return format!("{node} runs an older version, so this search may miss entries"),
         GapKind::Retention => return format!("changes {period} are past the retention period and may be missing"),
         GapKind::Other => return "some entries may be missing: use the latest version for details".to_owned(),
     };

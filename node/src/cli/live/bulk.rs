@@ -56,12 +56,6 @@ impl UserFilter {
     }
 }
 
-/// Fails on an older node. Other requests cannot distinguish its 404 from that for an unknown user or group.
-pub(super) async fn require_bulk_support(node: &RemoteNode) -> Result<(), Failure> {
-    let query = query_string(&UserQuery { after: char::MAX.into(), ..UserQuery::default() });
-    node.call_optional_route(("GET", &format!("/api/admin/bulk/users?{query}")), None).await.map(drop)
-}
-
 #[derive(Args)]
 pub(in crate::cli) struct UserListArgs {
     #[command(flatten)]
@@ -83,7 +77,6 @@ impl UserListArgs {
         if self.csv && node.json {
             return Err(Failure::Usage("--csv and --json both set the format: use only one".into()));
         }
-        require_bulk_support(node).await?;
         let mut users = self.filter.fetch_users(node, "").await?;
         users.sort_by_cached_key(|user| {
             let name = user.profile.get("name").and_then(Value::as_str).unwrap_or(&user.current_username);
@@ -181,7 +174,6 @@ impl BulkCommand {
             return Err(Failure::Usage("standard input is not a terminal: add --plan or --yes".into()));
         }
         wait.query()?;
-        require_bulk_support(node).await?;
         if !group.is_empty() {
             node.call(("GET", &format!("/api/admin/groups/{}", path_segment(&group))), None).await?;
         }
@@ -241,7 +233,7 @@ pub(super) async fn plan_updates(node: &RemoteNode, all: Vec<UpdateRow>) -> Resu
         rows.push(row);
         if bytes >= MAX_PLAN_REQUEST_BYTES || number == count {
             let body = json!(UpdateRows { rows: std::mem::take(&mut rows) });
-            let reply = node.call_optional_route(("POST", "/api/admin/bulk/plan"), Some(&body)).await?;
+            let reply = node.call(("POST", "/api/admin/bulk/plan"), Some(&body)).await?;
             planned.extend(reply.decode::<UpdatePlan>()?.rows);
             bytes = 0;
         }

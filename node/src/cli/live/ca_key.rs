@@ -11,7 +11,7 @@ const PATH: &str = "/api/admin/members/ca-key";
 
 /// Copies the CA key from the local node to a member.
 pub(super) async fn copy(node: &RemoteNode, to: &Member) -> Result<(), Failure> {
-    let CaKeyHolders { path, others, .. } = node.call_optional_route(("GET", PATH), None).await?.decode()?;
+    let CaKeyHolders { path, others, .. } = node.call(("GET", PATH), None).await?.decode()?;
     if path.is_none() {
         return Err(Failure::Failed(match others.is_empty() {
             true => {

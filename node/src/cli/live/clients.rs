@@ -145,7 +145,7 @@ impl ClientCommand {
         if profile.insert("client_name".into(), json!(name)).is_some_and(|other| other != name) {
             return Err(Failure::Usage(format!("client_name=… differs from the name {name}: omit the field")));
         }
-        import_metadata(node, &mut profile, &Value::Null).await?;
+        import_metadata(&mut profile, &Value::Null).await?;
         if profile.get("fapi2") != Some(&json!(true)) && protocol_from_fields(&profile).is_none() {
             profile.entry("id_token_claims").or_insert(json!(true));
         }
@@ -178,7 +178,7 @@ async fn update_client(node: &RemoteNode, id: &str, typed: &[String], wait: &Wai
                 "client_id and client_secret cannot be set; to rotate the secret, run `symbolon app secret`";
             return Err(Failure::Usage(message.into()));
         }
-        import_metadata(node, &mut body, stored).await?;
+        import_metadata(&mut body, stored).await?;
         Ok(Value::Object(body))
     };
     let path = format!("/api/admin/clients/{}", path_segment(id));

@@ -209,19 +209,6 @@ impl RemoteNode {
         self.check_response(endpoint, self.raw_response(endpoint, body).await?)
     }
 
-    /// Like [`Self::call`], for a route that older nodes lack, and that returns 404 for no other reason.
-    pub(super) async fn call_optional_route(
-        &self,
-        endpoint: (&str, &str),
-        body: Option<&Value>,
-    ) -> Result<Reply, Failure> {
-        let response = self.raw_response(endpoint, body).await?;
-        if response.status == 404 {
-            return Err(Failure::Failed(format!("{} does not support this command: upgrade it first", self.origin)));
-        }
-        self.check_response(endpoint, response)
-    }
-
     /// Converts an error response to a failure.
     pub(super) fn check_response(&self, endpoint: (&str, &str), response: NodeResponse) -> Result<Reply, Failure> {
         // 502 means that this node is healthy, but a server that it called failed.

@@ -1,5 +1,4 @@
-//! Read-modify-write updates through the admin API. HTTP preconditions make them atomic, except on older nodes, which
-//! ignore preconditions.
+//! Read-modify-write updates through the admin API. HTTP preconditions make them atomic.
 
 use serde_json::Value;
 

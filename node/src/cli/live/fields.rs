@@ -273,8 +273,7 @@ impl FieldSchema {
                  restrict it, list the allowed values with {name}=…"
             );
         }
-        // An older node does not show bypass entries. It refuses the field, so the removal cannot seem to succeed.
-        if op == FieldOp::Remove && list.is_null() && name != BYPASS_FIELD {
+        if op == FieldOp::Remove && list.is_null() {
             return None;
         }
         let mut list = list_values(list);

@@ -145,7 +145,7 @@ impl GroupCommand {
             GroupCommand::Leave(args) => args.run(node, false).await,
             GroupCommand::Roles { admin_group, helper_group, wait } => {
                 let path = "/api/admin/role-groups";
-                let current = node.call_optional_route(("GET", path), None).await?;
+                let current = node.call(("GET", path), None).await?;
                 if admin_group.is_none() && helper_group.is_none() {
                     return if node.json { show::json(&current.json) } else { show::fields(&current.json) };
                 }
@@ -166,15 +166,7 @@ fn group_path(name: &str) -> String {
 
 /// Fetches all members of a group.
 async fn fetch_members(node: &RemoteNode, group: &str) -> Result<Vec<(UserResponse, Value)>, Failure> {
-    let members = format!("{}/members", group_path(group));
-    if node.raw_response(("GET", &format!("{members}?limit=0")), None).await?.status != 404 {
-        return fetch_all_at(node, &members, "members").await;
-    }
-    // Either the group does not exist, or the node runs an older version without that route.
-    node.call(("GET", &group_path(group)), None).await?;
-    let mut users = fetch_all::<UserResponse>(node, "users").await?;
-    users.retain(|(user, _)| user.groups.iter().any(|name| name == group));
-    Ok(users)
+    fetch_all_at(node, &format!("{}/members", group_path(group)), "members").await
 }
 
 impl MemberArgs {

@@ -347,7 +347,6 @@ impl ImportArgs {
         if !self.invite {
             return Ok(BTreeSet::new());
         }
-        bulk::require_bulk_support(node).await?;
         let mapped = |name: String| {
             self.map_user
                 .iter()
@@ -504,7 +503,6 @@ async fn post_batch(node: &RemoteNode, path: &str, batch: &ImportRequest) -> Res
         answer = send().await.map_err(Failure::Failed)?;
     }
     match (answer.status, ErrorBody::deserialize(&answer.body)) {
-        (404, _) => Err(Failure::Failed(format!("{} does not support imports: upgrade it first", node.origin))),
         (400..=499, Ok(error)) => Err(Failure::Failed(error.message)),
         _ => Ok(Reply::new(
             &node.origin,

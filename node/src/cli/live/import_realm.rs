@@ -57,7 +57,7 @@ impl RealmArgs {
     ) -> Result<RealmOptions, Failure> {
         let (mut admin_group, mut groups) = (None, BTreeSet::new());
         if import.administrators || self.repair {
-            let roles = node.call_optional_route(("GET", "/api/admin/role-groups"), None).await?;
+            let roles = node.call(("GET", "/api/admin/role-groups"), None).await?;
             admin_group = roles.json["admin_group"].as_str().map(str::to_owned);
         }
         if !import.map_groups.is_empty() && !self.repair {

@@ -156,7 +156,6 @@ struct Membership {
     cluster_key: Option<String>,
     /// The date for new statements. Nodes ignore those from before the last reset, and this host's clock may be wrong.
     time: Wall,
-    has_dates: bool,
 }
 
 impl NodeCommand {
@@ -352,7 +351,6 @@ async fn expel_nodes(
     if !matches!(expelled, Ok(()) | Err(Failure::Unreplicated(_))) {
         return expelled;
     }
-    check_expelled(node, &leaving).await?;
     let ids: Vec<&str> = leaving.iter().map(|member| member.node_id.as_str()).collect();
     let staying: Vec<&Member> = known.members.iter().filter(|member| !is_in(member, &leaving)).collect();
     let advice = address_advice(&leaving, &staying);
@@ -383,18 +381,6 @@ async fn expel_nodes(
 
 fn is_in(member: &Member, list: &[&Member]) -> bool {
     list.iter().any(|other| other.node_id == member.node_id)
-}
-
-/// An older release gives no date for statements, and accepts but ignores one that precedes the last reset.
-async fn check_expelled(node: &RemoteNode, leaving: &[&Member]) -> Result<(), Failure> {
-    let Ok(known) = Membership::read(node).await else { return Ok(()) };
-    let mut remaining = known.members.iter().filter(|member| member.member).chain(&known.departed);
-    let Some(member) = remaining.find(|member| is_in(member, leaving)) else { return Ok(()) };
-    Err(Failure::Failed(format!(
-        "{} was not expelled, because this machine's clock is earlier than the last `symbolon node renew`: correct \
-         the clock or upgrade the node, and run the command again",
-        member.name
-    )))
 }
 
 /// What to do with the address of each expelled node. A replacement may have taken it over.
@@ -493,11 +479,8 @@ fn advise_after_compromise(node: &RemoteNode, out: &[String], address_advice: &s
 /// Lists the secrets of the cluster-wide settings, which every member stores. With `--json` they go to standard error,
 /// so that the output that scripts parse keeps its form.
 async fn list_secrets(node: &RemoteNode) -> Result<(), Failure> {
-    // A node of an older release has no such route.
-    let reply = node.call(("GET", "/api/admin/settings"), None).await.ok();
-    let list: Option<SettingsList> = reply.and_then(|reply| reply.decode_or_warn());
-    let secrets: Vec<String> =
-        list.iter().flat_map(|list| &list.cluster_secrets).map(|name| show::printable(name)).collect();
+    let list: SettingsList = node.get("/api/admin/settings").await?;
+    let secrets: Vec<String> = list.cluster_secrets.iter().map(|name| show::printable(name)).collect();
     if secrets.is_empty() {
         return Ok(());
     }
@@ -537,8 +520,8 @@ impl Membership {
     async fn read(node: &RemoteNode) -> Result<Membership, Failure> {
         let MemberList { members, left, expelled, rejected, cluster_key, statement_time_ms, .. } =
             node.get("/api/admin/members").await?;
-        let (time, has_dates) = (statement_time_ms.map_or_else(now, Wall), statement_time_ms.is_some());
-        Ok(Membership { members, departed: left, expelled, rejected, cluster_key, time, has_dates })
+        let time = statement_time_ms.map_or_else(now, Wall);
+        Ok(Membership { members, departed: left, expelled, rejected, cluster_key, time })
     }
 
     fn sign_expulsion(

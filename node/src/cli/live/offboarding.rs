@@ -40,11 +40,8 @@ pub(in crate::cli) struct OffboardArgs {
 impl OffboardArgs {
     pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
         let OffboardArgs { name, at, cancel, status, wait } = self;
-        let user = format!("/api/admin/users/{}", path_segment(&name));
-        let path = format!("{user}/offboarding");
-        // Both an unknown user and an older node cause a 404.
-        node.call(("GET", &user), None).await?;
-        let current = node.call_optional_route(("GET", &path), None).await?;
+        let path = format!("/api/admin/users/{}/offboarding", path_segment(&name));
+        let current = node.call(("GET", &path), None).await?;
         if status {
             return if node.json { show::json(&current.json) } else { print_status(&current.decode()?) };
         }
@@ -154,8 +151,6 @@ fn app_row(app: &OffboardingApp) -> Value {
     }
 
     row["session_end"] = json!(match app.session_end.as_str() {
-        // An older node reports no deliveries.
-        "notified" => "may continue if its Symbolon session had expired",
         "next_request" => "ends at the next request",
         "token_expiry" => "ends when the token expires",
         "not_notified" if app.provisioning.as_ref().is_some_and(|it| it.state == "deactivated") =>

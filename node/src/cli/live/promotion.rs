@@ -18,7 +18,7 @@ impl PromotionArgs {
     /// Fails if one of the groups would give a role to exposed credentials, and the operator declines. `path` is the
     /// user's route.
     pub(super) async fn confirm(&self, node: &RemoteNode, path: &str, groups: &[String]) -> Result<(), Failure> {
-        // The change itself reports an unknown user. Older nodes omit the field, and warn only afterwards.
+        // The change itself reports an unknown user.
         let user = node.raw_response(("GET", path), None).await?.body;
         if user["exposed_credentials"] != true {
             return Ok(());

@@ -58,7 +58,7 @@ pub(super) async fn register_app(
     let addresses = addresses.iter().flat_map(|list| list.split(is_separator)).filter(|one| !one.is_empty());
     let addresses = addresses.map(protocols::normalize_address).collect::<Result<_, _>>();
     let addresses = addresses.map_err(Failure::Usage)?;
-    import_metadata(node, &mut fields, &Value::Null).await?;
+    import_metadata(&mut fields, &Value::Null).await?;
     let id = fields.remove("client_id").and_then(|id| id.as_str().map(str::to_owned));
     let title = recipe.as_ref().filter(|recipe| recipe.name == name).map_or(&*command.name, |recipe| recipe.title);
     let (id, names_rule) = (id.unwrap_or(name), fields.contains_key(ACCESS_FIELD));
@@ -120,13 +120,10 @@ impl RegisteredApp<'_> {
         let path = format!("/api/admin/clients/{}/connection", path_segment(self.id));
         let mut cluster: AppConnection = node.get(&path).await?;
         cluster.ca = cluster.ca.or_else(|| private_ca(reach).map(|(_, pem)| pem));
-        // A node that does not report this fact is itself outdated.
-        cluster.facts.entry(OUTDATED_NODES_FACT.to_owned()).or_insert_with(|| node.origin.clone());
         let connection = ConnectedApp::new((self.id, &client), &cluster, self.secret);
 
         let is_proxied = self.protocol == AppProtocol::ForwardAuth;
-        let can_share = is_proxied && ForwardAuthSetup::outdated_nodes(&connection).is_none();
-        if can_share && self.proxy.is_shared {
+        if is_proxied && self.proxy.is_shared {
             return self.print_shared_steps(node, &connection);
         }
 
@@ -157,7 +154,7 @@ impl RegisteredApp<'_> {
                 formats.join(", ")
             ));
         }
-        if can_share {
+        if is_proxied {
             notes.push(
                 "To configure the proxy once for all apps instead: symbolon proxy settings --as PROXY".to_owned(),
             );
@@ -196,11 +193,7 @@ fn protocol_setup(protocol: AppProtocol) -> Result<&'static dyn ProtocolSetup, F
 
 /// Replaces the field `saml_metadata`, a file or URL, with the fields that the document describes. `stored` is the
 /// app's profile, or `null` for a new app.
-pub(super) async fn import_metadata(
-    node: &RemoteNode,
-    fields: &mut Map<String, Value>,
-    stored: &Value,
-) -> Result<(), Failure> {
+pub(super) async fn import_metadata(fields: &mut Map<String, Value>, stored: &Value) -> Result<(), Failure> {
     let Some(source) = fields.remove(METADATA_FIELD) else { return Ok(()) };
     let source = source.as_str().unwrap_or_default();
     let scheme = source.split_once("://").map(|(scheme, _)| scheme.to_ascii_lowercase());
@@ -213,18 +206,7 @@ pub(super) async fn import_metadata(
         None => read(source.as_ref()),
     };
     let imported = document.and_then(|document| protocols::merge_metadata(fields, &document, stored));
-    imported.map_err(|problem| Failure::Usage(format!("{METADATA_FIELD}={source}: {problem}")))?;
-    if REQUESTED_FIELDS.iter().any(|field| fields.contains_key(*field)) && lacks_requested_fields(node).await {
-        fields.retain(|name, _| !REQUESTED_FIELDS.contains(&name.as_str()));
-        eprintln!("symbolon: warning: this node's version ignores the attributes in metadata; set saml_attributes");
-    }
-    Ok(())
-}
-
-/// Whether the node runs an older version, which would refuse the fields.
-async fn lacks_requested_fields(node: &RemoteNode) -> bool {
-    let api: Result<Value, _> = node.get("/api/openapi.json").await;
-    api.is_ok_and(|api| api["components"]["schemas"]["Client"]["properties"][REQUESTED_FIELDS[0]].is_null())
+    imported.map_err(|problem| Failure::Usage(format!("{METADATA_FIELD}={source}: {problem}")))
 }
 
 /// Replaces the key `saml_metadata` of an app in a configuration file, and returns warnings. The key is a path relative

@@ -60,7 +60,7 @@ impl ProvisioningCommand {
     pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
         match self {
             ProvisioningCommand::List => {
-                let reply = node.call_optional_route(("GET", "/api/admin/provisioning"), None).await?;
+                let reply = node.call(("GET", "/api/admin/provisioning"), None).await?;
                 let columns = [
                     column("app", "client_id"),
                     field("state"),

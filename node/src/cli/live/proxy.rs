@@ -35,16 +35,7 @@ impl ProxyCommand {
     pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
         let ProxyCommand::Settings { format, behind_tunnel } = self;
         let path = format!("{PATH}?format={format}&behind_tunnel={behind_tunnel}");
-        let response = node.raw_response(("GET", &path), None).await?;
-        if response.status == 404 {
-            return Err(Failure::Failed(format!(
-                "{} does not support one configuration for all apps: upgrade it, or protect each app separately with \
-                 `symbolon app settings APP`",
-                node.origin
-            )));
-        }
-
-        let reply = node.check_response(("GET", &path), response)?;
+        let reply = node.call(("GET", &path), None).await?;
         if node.json {
             return show::json(&reply.json);
         }

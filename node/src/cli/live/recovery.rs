@@ -34,7 +34,7 @@ pub(super) async fn accept_database(node: &RemoteNode, wait: &WaitArgs) -> Resul
 /// Ends the wait for unreachable peers.
 pub(super) async fn resume(node: &RemoteNode, peer: Option<String>) -> Result<(), Failure> {
     let request = ResumeRequest { peer };
-    node.call_optional_route(("POST", "/api/admin/database/resume"), Some(&json!(request))).await?;
+    node.call(("POST", "/api/admin/database/resume"), Some(&json!(request))).await?;
     match request.peer {
         peer if node.json => show::json(&json!({ "resumed": true, "peer": peer })),
         Some(peer) => show::line(&format!("The node will serve requests once it has synchronized with {peer}.")),
@@ -61,7 +61,7 @@ pub(super) fn mark_stopped_node(globals: &GlobalArgs) -> Result<bool, Failure> {
 
 /// Marks the database of a running node.
 pub(super) async fn mark_rolled_back(node: &RemoteNode) -> Result<(), Failure> {
-    let reply = node.call_optional_route(("POST", "/api/admin/database/mark-rolled-back"), None).await?;
+    let reply = node.call(("POST", "/api/admin/database/mark-rolled-back"), None).await?;
     report_rollback(reply.decode::<RollbackResult>()?.serving, node.json)
 }
 
@@ -79,7 +79,7 @@ fn report_rollback(serving: bool, is_json: bool) -> Result<(), Failure> {
 
 /// Ends the isolation of a node that detected its clone.
 pub(super) async fn clear_clone(node: &RemoteNode) -> Result<(), Failure> {
-    node.call_optional_route(("POST", "/api/admin/database/clear-clone"), None).await?;
+    node.call(("POST", "/api/admin/database/clear-clone"), None).await?;
     match node.json {
         true => show::json(&json!({ "cleared": true })),
         false => show::line(

@@ -128,10 +128,6 @@ async fn list(node: &RemoteNode) -> Result<(), Failure> {
 /// Marks all certificates as compromised, because every node stores their keys, and lists the apps that trust one.
 /// With `--json` the list goes to standard error, so that the output that scripts parse keeps its form.
 pub(super) async fn report_compromise(node: &RemoteNode) -> Result<(), Failure> {
-    // A node of an older release has no such route.
-    if node.raw_response(("GET", PATH), None).await?.status == 404 {
-        return Ok(());
-    }
     let mut apps = BTreeSet::new();
     for (info, _) in fetch_certificates(node).await? {
         submit_change(

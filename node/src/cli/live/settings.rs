@@ -166,7 +166,7 @@ pub(super) async fn use_realm_urls(
     Ok(())
 }
 
-/// The site name in the cluster-wide settings. A node of an older release has none.
+/// The site name in the cluster-wide settings.
 async fn cluster_site_name(node: &RemoteNode) -> Option<String> {
     let reply = node.call(("GET", "/api/admin/settings/pages"), None).await.ok()?;
     let pages: symbolon_api::settings::SettingsSection = reply.decode().ok()?;

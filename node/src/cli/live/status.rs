@@ -290,9 +290,6 @@ async fn fetch_status(
             (None, None, None) if answer.is_some() => fetch_report(&one.address, is_behind).await,
             (None, None, None) => without_identity(fetch_report(&one.address, is_behind).await),
         };
-        if replication.as_ref().is_some_and(|replication| replication.is_partial) {
-            report.details.insert("revocations are not compared until both nodes are upgraded".into());
-        }
         if peer.is_some_and(|peer| peer.version_mismatch) {
             report.add_version_mismatch();
         } else if replication.is_some_and(|replication| replication.is_failing) && !has_stalled_store(&status) {

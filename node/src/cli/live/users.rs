@@ -234,7 +234,7 @@ async fn read_changes(
 }
 
 /// Adds the user to groups, and removes them from others, so that they are in exactly these groups. Returns whether
-/// a membership changed. Each gets its own request, because older nodes do not apply `groups` in an update.
+/// a membership changed. Each gets its own request, so that each is reported.
 async fn set_groups(
     node: &RemoteNode,
     path: &str,

@@ -13,7 +13,7 @@ use symbolon_core::crypto::soft::SeededRandom;
 use symbolon_core::crypto::{Crypto, JwsPublicKey, node_id};
 use symbolon_core::state::{
     CellId, Client, CutoffVector, EntryId, EntryKind, EntryValue, KeyStage, NodeRecord, PinnedPeer, PublishedKey,
-    RESTRICTING_COLLECTIONS, Value, WrappingKeyId,
+    Value, WrappingKeyId,
 };
 use symbolon_core::time::Wall;
 use symbolon_core::wire::mark::Mark;
@@ -219,8 +219,6 @@ fn signed_record() -> NodeRecord {
             published(JwsPublicKey::EdDsa([9; 32]), KeyStage::Retiring(Wall(9))),
         ],
         wrapping: vec![WrappingKeyId([7; 16])],
-        obeys: RESTRICTING_COLLECTIONS.into(),
-        capabilities: symbolon_core::state::Capability::ALL.iter().copied().collect(),
         local_sections: Default::default(),
         role_groups: None,
         issuer_fingerprint: None,

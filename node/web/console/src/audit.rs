@@ -313,7 +313,6 @@ pub(crate) fn describe_gap(text: &Texts, zone: &Zone, gap: &AuditGap) -> String 
         GapKind::LostDatabase => text.gap_lost(node, until),
         GapKind::RestoredDatabase if gap.since_ms.is_some() => text.gap_restored(node, since, until),
         GapKind::RestoredDatabase => text.gap_rollback(node, until),
-        GapKind::OlderVersion => text.gap_older(node),
         GapKind::Evicted => text.gap_evicted(node, until),
         GapKind::Retention => text.gap_retention(until),
         GapKind::Other => text.gap_other(),

@@ -58,7 +58,6 @@ const SERVER_ALARMS: &[&str] = &[
     "provider_failing",
     "provisioning_incomplete",
     "removal_unconfirmed",
-    "renames_unsupported",
     "saml_certificate_compromised",
     "saml_certificate_expiring",
     "saml_certificate_missing",

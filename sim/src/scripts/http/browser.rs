@@ -74,7 +74,7 @@ impl<'a> SetCookie<'a> {
     /// The lifetime of a session cookie is checked only with a probe.
     pub fn check(&self, probe: Option<&Probe>) -> Result<()> {
         let SetCookie { name, value, max_age_s, attributes } = self;
-        // Each sign-in at a provider has its own copy of this cookie.
+        // Each sign-in at a provider has its own cookie.
         let kind = if name.starts_with("symbolon_journey_") { "symbolon_journey" } else { *name };
         let known = COOKIES.iter().find(|(known, ..)| *known == kind);
         let (_, same_site, lifetime_s) = known.with_context(|| format!("the cookie {name} is not documented"))?;

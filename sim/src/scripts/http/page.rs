@@ -54,12 +54,18 @@ impl Page {
 
     /// The value to which the response sets a cookie, unless it deletes the cookie.
     pub fn cookie(&self, name: &str) -> Option<String> {
-        let mut pairs = self
-            .headers
-            .get_all("set-cookie")
-            .iter()
-            .filter_map(|header| header.to_str().ok()?.split(';').next()?.split_once('='));
-        pairs.find(|(key, value)| *key == name && !value.is_empty()).map(|(_, value)| value.to_owned())
+        self.set_cookies().find(|(key, _)| *key == name).map(|(_, value)| value.to_owned())
+    }
+
+    /// The first cookie that the response sets whose name has this prefix, as `name=value`.
+    pub fn cookie_pair(&self, prefix: &str) -> Option<String> {
+        self.set_cookies().find(|(key, _)| key.starts_with(prefix)).map(|(key, value)| format!("{key}={value}"))
+    }
+
+    fn set_cookies(&self) -> impl Iterator<Item = (&str, &str)> {
+        let headers = self.headers.get_all("set-cookie").iter();
+        let pairs = headers.filter_map(|header| header.to_str().ok()?.split(';').next()?.split_once('='));
+        pairs.filter(|(_, value)| !value.is_empty())
     }
 
     /// The targets of the links in the page's main content.

@@ -59,7 +59,7 @@ pub(super) async fn sign_in_at_provider(
     let send = async {
         if cx.is_http() {
             let page = cx.send(get(&format!("/ui/upstream/{PROVIDER}"))).await?;
-            let journey = format!("symbolon_journey={}", page.cookie("symbolon_journey").unwrap_or_default());
+            let journey = page.cookie_pair("symbolon_journey").unwrap_or_default();
             let cookie = Some(Vec::from_iter(browser.cookie().into_iter().chain([journey])).join("; "));
             let path = format!("/ui/upstream/{PROVIDER}/back?{}", callback(&page.next_url().unwrap_or_default()));
             return progress_from_page(&cx.send(HttpRequest { cookie, ..get(&path) }).await?);

@@ -10,8 +10,8 @@ use crate::fault::Reject;
 use crate::mutants::{Mutant, mutate, perform, trigger};
 use crate::replica::{Row, Table};
 use crate::state::{
-    Capability, CellId, CollectionValue, EntryId, EntryKind, EntryValue, MAX_UNKNOWN_VALUES, NodeRecord, PinnedPeer,
-    Value, WrappingKeyMeta, check_cell_limits, status,
+    CellId, CollectionValue, EntryId, EntryKind, EntryValue, MAX_UNKNOWN_VALUES, NodeRecord, PinnedPeer, Value,
+    WrappingKeyMeta, check_cell_limits, status,
 };
 use crate::time::Wall;
 use crate::wire::audit::{self, AuditEntry};
@@ -54,13 +54,10 @@ impl Journal {
 
     /// Records what depends on a cell that changed: token keys, wrapping keys, the index of login names.
     fn invalidate_dependents(&mut self, key: &CellId) {
-        self.pending.keys |= key.collection == status::KEYS || key.collection.requires_capability();
+        self.pending.keys |= key.collection == status::KEYS;
         self.pending.wrapping |= key.collection == WrappingKeyMeta::COLLECTION;
         self.head.update_user_name_index(key);
-        // The first and the last claim mapping change which members are outdated.
-        let had_mappings = self.head.belongs_to_mapping_app(key);
         self.head.update_merge_index(key);
-        self.pending.keys |= had_mappings || self.head.belongs_to_mapping_app(key);
     }
 
     /// Merges a delta that was checked. The caller then records its changes with [`Journal::mark_merged_dirty`].
@@ -76,8 +73,6 @@ impl Journal {
         });
         self.pending.cells.extend_from_slice(cells);
         self.pending.triggers.peer_changes = true;
-        // An older member could remove its new host again before the next round of maintenance.
-        self.pending.triggers.upkeep |= self.head.unmarked_hosts().next().is_some();
         self.mark_vector_dirty(before, false);
     }
 
@@ -189,9 +184,7 @@ impl Journal {
         self.pending.records = true;
         let node = record.node;
         self.pending.roster_dirty |= self.head.roster.is_member(node) && !self.head.pinned.contains_key(&node);
-        // The capabilities decide whether the keys count.
-        let before = self.head.nodes.get(&node).filter(|before| before.capabilities == record.capabilities);
-        let same = before.is_some_and(|before| has_same_keys(before, &record));
+        let same = self.head.nodes.get(&node).is_some_and(|before| has_same_keys(before, &record));
         self.pending.keys |= !same;
         let before = self.head.nodes.insert(node, record);
         if let Some(before) = before {
@@ -258,8 +251,7 @@ impl Journal {
         let bytes = line.to_bytes();
         let replicated = line.entry_id.as_ref().and_then(|_| AuditKey::from_encoded(now.0 as i64, &bytes));
         // Peers would ignore a larger entry, and it could fill a frame.
-        let is_sent = replicated.is_some() && bytes.len() <= audit::MAX_ENTRY_BYTES;
-        if is_sent && trigger(Mutant::AuditEntryNotSent, self.head.supports(Capability::AUDIT_LOG)) {
+        if trigger(Mutant::AuditEntryNotSent, replicated.is_some() && bytes.len() <= audit::MAX_ENTRY_BYTES) {
             self.head.recent_audit.push(now, &bytes);
             self.pending.triggers.local = true;
         }

@@ -1,8 +1,7 @@
 //! Purges expired entries in two steps. A purged entry leaves the replicated state, but stays on this node for
 //! [`MAX_CLOCK_CORRECTION`], so that it can be restored if the clock turns out to have been fast.
 //!
-//! Delaying the purge itself would make digests differ from those of older builds, and would let a clock that is still
-//! in doubt revive expired credentials.
+//! Delaying the purge itself would let a clock that is still in doubt revive expired credentials.
 
 use std::collections::BTreeMap;
 

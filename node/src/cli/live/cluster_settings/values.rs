@@ -71,7 +71,7 @@ impl SectionChanges {
     pub(super) fn check_not_suspended(&self, section: &Value) -> Result<(), Failure> {
         let arguments = self.arguments.iter().filter_map(|typed| KeyValueArgument::parse(0, typed).ok());
         let operators = Vec::from_iter(arguments.filter(|it| it.key == "allowed_groups").map(|it| it.operator));
-        if rejection::is_suspended(section) && !operators.is_empty() && !operators.contains(&"=") {
+        if section["suspended"] == true && !operators.is_empty() && !operators.contains(&"=") {
             let problem =
                 "conflicting changes have suspended this provider: set the whole list with allowed_groups=…";
             return Err(Failure::Failed(problem.into()));

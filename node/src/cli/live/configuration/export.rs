@@ -37,8 +37,7 @@ impl ExportArgs {
             )));
         }
         let query = query_string(&ExportQuery { no_users: self.no_users });
-        let ConfigurationExport { objects } =
-            node.call_optional_route(("GET", &format!("{PATH}?{query}")), None).await?.decode()?;
+        let ConfigurationExport { objects } = node.call(("GET", &format!("{PATH}?{query}")), None).await?.decode()?;
         let failed = |problem: std::io::Error| Failure::Failed(format!("{dir}: {problem}"));
         let write =
             |name: &str, text: String| std::fs::write(self.dir.join(format!("{name}.toml")), text).map_err(failed);

@@ -92,8 +92,7 @@ impl ApplyArgs {
         if body.to_string().len() > MAX_BODY_BYTES {
             return Err(files::too_large_error(&self.dir));
         }
-        let plan: ConfigurationPlan =
-            node.call_optional_route(("POST", &format!("{PATH}/plan")), Some(&body)).await?.decode()?;
+        let plan: ConfigurationPlan = node.call(("POST", &format!("{PATH}/plan")), Some(&body)).await?.decode()?;
         let problems: Vec<String> =
             plan.problems.iter().map(|problem| report::format_problem(files, problem)).collect();
         if problems.is_empty() { Ok(plan) } else { Err(Failure::Usage(problems.join("\n"))) }

@@ -31,7 +31,7 @@ impl ReleaseArgs {
         let body = json!(ReleaseBody { name: self.configuration.clone(), object });
         let (path, mut all) = (format!("{PATH}/release{}", self.wait.query()?), Vec::new());
         let mut last = loop {
-            let reply = node.call_optional_route(("POST", &path), Some(&body)).await?;
+            let reply = node.call(("POST", &path), Some(&body)).await?;
             let ReleasedObjects { released, has_more } = reply.decode()?;
             for ObjectName { kind, name } in released.iter().filter(|_| !node.json) {
                 show::line(&show::printable(&format!("release {kind} {name}")))?;

@@ -61,8 +61,8 @@ pub(super) async fn renew_memberships(node: &RemoteNode, keep_history: bool, wai
 /// The former members whose removal is signed again with a reset at `time`. Without that, a later renewal on a node
 /// with an outdated list of members would readmit them.
 fn retained_removals(known: &Membership, time: Wall) -> Vec<&Member> {
-    // A reset does not erase an admission that a fast clock has dated later. Older releases report no dates.
-    let outlasts_reset = |member: &&Member| member.admitted_at_ms.map_or(!known.has_dates, |at| Wall(at) >= time);
+    // A reset does not erase an admission that a fast clock has dated later.
+    let outlasts_reset = |member: &&Member| member.admitted_at_ms.is_some_and(|at| Wall(at) >= time);
     let (mut retained, mut optional): (Vec<_>, Vec<_>) =
         known.expelled.iter().chain(&known.departed).partition(outlasts_reset);
 
@@ -97,7 +97,6 @@ mod tests {
             rejected: Vec::new(),
             cluster_key: None,
             time: Wall(10),
-            has_dates: true,
         };
 
         let names: Vec<&str> = retained_removals(&known, known.time).iter().map(|it| it.name.as_str()).collect();

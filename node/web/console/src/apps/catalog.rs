@@ -15,7 +15,7 @@ use crate::frame::{Frame, MenuItem};
 use crate::{Console, query_param};
 
 /// A selection of the catalog. Recipe files do not name their category, because the catalog lists only built-in
-/// recipes, and older releases reject a recipe file with an unknown field.
+/// recipes.
 struct Category {
     /// The value of the query parameter `category`.
     name: &'static str,

@@ -417,7 +417,7 @@ async fn edit(console: Console, PathParams(id): PathParams, request: Request) ->
     for name in ["redirect_uris", "post_logout_redirect_uris", "origins"] {
         form.set(name, form.get(name).map(|uris| Vec::from_iter(uris.split_whitespace()).join("\n")));
     }
-    // A form from an older node lacks the field, which must not count as clearing it.
+    // A form without the field must not count as clearing it.
     let filter = form.get("has_default_scopes").map(|_| "default_scopes");
     let snapshot = |view: &View| Some(form_snapshot(&console, view, view.get(&id)?).with_filter_lists(filter));
     let save = |edit| save(&console, &id, file.as_ref(), edit);

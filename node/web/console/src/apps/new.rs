@@ -12,7 +12,7 @@ use symbolon_core::admin::{
 };
 use symbolon_core::fault::Message;
 use symbolon_core::request::{Receipt, Refusal};
-use symbolon_core::state::{Capability, Client, Group, NameClaimant, Namespace};
+use symbolon_core::state::{Client, Group, NameClaimant, Namespace};
 use symbolon_server_http::i18n::Texts;
 use symbolon_server_http::i18n::sentence::SafeHtml;
 use symbolon_server_http::middleware::error::ApiError;
@@ -246,21 +246,17 @@ async fn register_from_recipe(
     let wait = WaitParams::from_form(form.get("wait"));
     let mut last = Receipt::default();
 
-    // While a member lacks claim mappings, roles are custom claims, and `symbolon status` reports shared ones.
     let roles = wanted.role_mappings();
-    let maps_roles =
-        roles.replaces_fixed_group || console.view().members_without(Capability::CLAIM_MAPPINGS).is_empty();
     for (suffix, profile) in profiles {
-        let profile = if maps_roles { roles.add_to(profile) } else { profile };
+        let profile = roles.add_to(profile);
         let (id, prefix) = id_and_prefix(&wanted.id, &suffix);
         let (secret, receipt) = register_client(console, &id, profile, &wait).await?;
         values.insert(format!("{prefix}id"), id);
         values.extend(secret.map(|secret| (format!("{prefix}secret"), secret.to_string())));
         last = receipt;
     }
-    for (group, claims) in wanted.role_groups() {
-        let fields = if maps_roles { roles.group_patch(group) } else { claims };
-        last = upsert_group(console, group, fields, &wait).await?.unwrap_or(last);
+    for group in wanted.role_groups() {
+        last = upsert_group(console, group, roles.group_patch(group), &wait).await?.unwrap_or(last);
     }
     last = create_missing_groups(console, form, &wait).await?.unwrap_or(last);
     Ok(connected_page(console, &wanted.id, form, values, &last))
@@ -312,11 +308,10 @@ pub(super) fn access_rule_fields(console: &Console, form: &FormFields) -> Map<St
 }
 
 /// The recipe's default access rule, as a field of the app's profile. It never replaces the groups of a deleted app
-/// with this id, and is left out while an older node would make the registration fail.
+/// with this id.
 fn default_rule(console: &Console, recipe: &Recipe, id: &str, chosen: &RecipeValues) -> Option<(String, Value)> {
     let view = console.view();
-    let applies = AccessSummary::for_app(&view, id).allowed_groups().is_none()
-        && view.members_ignoring_restrictions().is_empty();
+    let applies = AccessSummary::for_app(&view, id).allowed_groups().is_none();
     recipe.admitted_groups(chosen).filter(|_| applies).map(|groups| ("for".to_owned(), json!(groups)))
 }
 

@@ -71,12 +71,12 @@ impl ProtocolSettings {
         Some(ProtocolSettings { methods: methods.collect(), links, prerequisite, proxy: None })
     }
 
-    /// The configuration for all apps is the default, unless a member cannot serve it.
+    /// The configuration for all apps is the default.
     fn for_proxy(text: &Texts, connection: &ConnectedApp<'_>, query: &str) -> Self {
         let (is_shared, name) = match (query_param(query, "shared"), query_param(query, "as")) {
             (Some(name), _) => (true, name),
             (None, Some(name)) => (false, name),
-            (None, None) => (ForwardAuthSetup::outdated_nodes(connection).is_none(), Default::default()),
+            (None, None) => (true, Default::default()),
         };
         let is_behind_tunnel = query_param(query, "tunnel").is_some_and(|value| value == "on");
         let current = ForwardAuthSetup { is_shared, is_behind_tunnel };

@@ -119,9 +119,9 @@ async fn probe_peer(app: Arc<App>, node: NodeId, last_exchange: Option<Wall>) {
         Ok(Err(error)) if error.is_rejection(Reject::Unavailable) => {
             Some(reported(catching_up_readiness(&app, node)))
         }
-        // A busy, older or refusing peer is reachable, so its readiness is unknown and the probe has not failed.
+        // A busy or refusing peer is reachable, so its readiness is unknown and the probe has not failed.
         Ok(Err(error)) if error.is_rejection(Reject::Busy) => None,
-        Ok(Err(PeerQueryError::Older | PeerQueryError::Refused(_))) => None,
+        Ok(Err(PeerQueryError::Refused(_))) => None,
         Ok(Err(PeerQueryError::Lost(_))) | Err(_) => Some(ProbeOutcome::Failed { last_exchange }),
     };
     if let Some(probe) = lock(&app.component::<ClusterMonitor>().probes).0.get_mut(&node) {

@@ -166,7 +166,6 @@ impl FormPage<'_> {
         match node.status.as_str() {
             "passed" => ("ok", text.passed()),
             "unreachable" => ("warn", text.unreachable()),
-            "unsupported" => ("off", text.unsupported()),
             _ => ("bad", text.failed()),
         }
     }

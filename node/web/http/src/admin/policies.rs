@@ -86,7 +86,6 @@ pub(crate) async fn preview_policies(app: &Arc<App>, values: PolicyValues) -> Re
     let result = move |(node, file): (NodeId, Result<Option<Policies>, PeerQueryError>)| {
         let (status, detail) = match file {
             Ok(file) => ("passed", describe_effect(&view, &policies, file.as_ref())),
-            Err(PeerQueryError::Older) => ("unsupported", "this node's version does not enforce policies".to_owned()),
             Err(PeerQueryError::Refused(why)) => ("failed", why),
             Err(PeerQueryError::Lost(why)) => ("unreachable", why),
         };

@@ -191,7 +191,6 @@ async fn save_all(
     saved.map(|((), receipt)| receipt).map_err(|error| {
         let code = match error.reason.field.as_deref() {
             Some(SaveSettings::UNCONFIRMED) => "same_users_required",
-            Some(SaveSettings::UNSUPPORTED) => "older_nodes",
             Some(SaveSettings::OUTDATED) => "conflict",
             _ => return error,
         };

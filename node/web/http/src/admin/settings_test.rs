@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use symbolon_api::settings::{NodeTestResult, SettingsTestBody, SettingsTestResult};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::query::MAX_QUERY_BYTES;
-use symbolon_core::state::{Capability, GeneralSection, SectionName};
+use symbolon_core::state::{GeneralSection, SectionName};
 use symbolon_server_base::cluster::members::PeerQueryError;
 use symbolon_server_base::formats::mail_message::is_email_address;
 use symbolon_server_base::ports::ProbeReport;
@@ -88,10 +88,9 @@ pub async fn test_section(
         ));
     }
     tracing::info!(actor = ?admin.0, section, "testing settings on all members");
-    let capability = SectionName::parse(section).map_or(Capability::SETTINGS, |name| name.capability());
     let mut tests = JoinSet::new();
     for member in app.members.other_members() {
-        tests.spawn(test_member(app.clone(), member, capability, query.clone()));
+        tests.spawn(test_member(app.clone(), member, query.clone()));
     }
     // Both may wait for a hanging disk, so they run at the same time.
     let deletion = deletions::preview(app, section, &body.values, UpdateMode::Patch);
@@ -124,17 +123,7 @@ fn check_options(section: &str, to: Option<&str>, user: Option<&str>) -> Result<
     Err(ApiError::new(400, "invalid", message).with_field(field))
 }
 
-async fn test_member(
-    app: Arc<App>,
-    member: NodeId,
-    capability: Capability,
-    query: Arc<Zeroizing<Vec<u8>>>,
-) -> NodeTestResult {
-    // An older build would reject a large query before it reads the kind, and has no use for the secrets in it.
-    let view = app.members.view();
-    if view.nodes.get(&member).is_some_and(|record| !record.capabilities.contains(&capability)) {
-        return node_test_result(&app, member, Err(PeerQueryError::Older));
-    }
+async fn test_member(app: Arc<App>, member: NodeId, query: Arc<Zeroizing<Vec<u8>>>) -> NodeTestResult {
     let answer = tokio::time::timeout(MEMBER_TIMEOUT, app.members.send_query(member, KIND, &query)).await;
     let timed_out = |_| Err(PeerQueryError::Lost(format!("no response within {} s", MEMBER_TIMEOUT.as_secs())));
     let report = answer.unwrap_or_else(timed_out).and_then(|answer| {
@@ -149,9 +138,6 @@ fn node_test_result(app: &App, node: NodeId, report: Result<ProbeReport, PeerQue
         Ok(ProbeReport { has_failed, lines }) => (if has_failed { "failed" } else { "passed" }, lines.join("\n")),
         Err(PeerQueryError::Refused(problem)) => ("failed", problem),
         Err(PeerQueryError::Lost(problem)) => ("unreachable", problem),
-        Err(PeerQueryError::Older) => {
-            ("unsupported", "the node runs an older version that ignores cluster settings: upgrade it".to_owned())
-        }
     };
     NodeTestResult { node: name_or_id(&app.handle.view(), node).to_string(), status: status.to_owned(), detail }
 }

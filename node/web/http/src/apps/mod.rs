@@ -59,8 +59,7 @@ pub fn private_ca(app: &App, protocol: AppProtocol) -> Option<String> {
 /// contain secrets.
 fn node_recipe_values(app: &App, view: &View, id: &str, client: &Client) -> RecipeValues {
     match client.protocol() {
-        AppProtocol::OpenId => RecipeValues::new(),
-        AppProtocol::ForwardAuth => forward_auth::node_recipe_values(view),
+        AppProtocol::OpenId | AppProtocol::ForwardAuth => RecipeValues::new(),
         AppProtocol::Ldap => ldap::node_recipe_values(app, view, id, client),
         AppProtocol::Saml => saml::node_recipe_values(app, view, id, client),
         AppProtocol::Mcp => mcp::node_recipe_values(app, view, id, client),

@@ -12,10 +12,8 @@ use std::time::Duration;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::gossip::audit_repair::{
     AuditRepair, EXPIRY_INTERVAL, KeyRange, MAX_KEYS_PER_RANGE, MAX_RANGES, advance_expiry_clock, deletable_before,
-    replicates_audit_with,
 };
 use symbolon_core::request::Actor;
-use symbolon_core::state::Capability;
 use symbolon_core::time::{Tick, Wall};
 use symbolon_core::wire::audit::{AuditEntry, MAX_ENTRY_BYTES};
 use symbolon_core::wire::audit_copy::AuditKey;
@@ -125,13 +123,9 @@ async fn run_repair_loop(app: Arc<App>, peer: NodeId) {
     }
 }
 
-fn accepts_compression(app: &App, peer: NodeId) -> bool {
-    app.handle.view().shares_capability(peer, Capability::COMPRESSION)
-}
-
 async fn send(app: &App, peer: NodeId, request: RepairRequest) -> Result<Vec<KeyRange>, String> {
     let query = serde_json::to_vec(&request).map_err(|problem| problem.to_string())?;
-    let (kind, query) = match query.len() >= MIN_COMPRESSED_BYTES && accepts_compression(app, peer) {
+    let (kind, query) = match query.len() >= MIN_COMPRESSED_BYTES {
         true => (COMPRESSED_KIND, compress(&query)),
         false => (KIND, query),
     };
@@ -236,7 +230,6 @@ impl App {
 
     async fn choose_recipient(&self) -> Option<NodeId> {
         let (mut peers, stats) = (self.members.other_members(), self.handle.gossip_stats().await.unwrap_or_default());
-        peers.retain(|peer| replicates_audit_with(&self.handle.view(), *peer));
         peers.sort_by_key(|peer| stats.peers.get(peer).map(|it| it.failures));
         // Together with a step, these timeouts stay below that of the CLI.
         for (peer, limit) in peers.into_iter().zip([3 * POLL_INTERVAL, POLL_INTERVAL]) {

@@ -16,20 +16,12 @@ use symbolon_server_base::ports::{AuditPosition, AuditSearch, OriginFilter, Sear
 use tokio::task::JoinSet;
 
 use super::audit_gaps::{self, AuditCoverage, unbounded_gap};
-use super::filter_scan::FilterScan;
 use crate::app::App;
 use crate::audit::audit_search::KIND;
 use crate::node_name::name_or_id;
 
 /// The timeout for each node's answer. A node that misses it is not asked again in the same search.
 const NODE_TIMEOUT: Duration = Duration::from_secs(3);
-
-/// How long the log of an older node is scanned. The next page continues the search.
-const SCAN_BUDGET_MS: u64 = 1000;
-
-/// The allowance for clock skew: a peer's entry for receiving a change can be dated this much earlier than the
-/// change.
-const MAX_CLOCK_SKEW_MS: i64 = 600_000;
 
 /// A response that comes this close to the size limit may have been cut, because its next line did not fit.
 const TRUNCATION_MARGIN_BYTES: usize = 64 << 10;
@@ -38,28 +30,28 @@ const TRUNCATION_MARGIN_BYTES: usize = 64 << 10;
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct AuditRequest {
     pub since_ms: i64,
-    /// The latest time of the requested entries. Older builds ignore it, and return their latest entries.
+    /// The latest time of the requested entries.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until_ms: Option<i64>,
     pub actor: Option<String>,
     pub subject: Option<String>,
-    /// An alternative text that the subject may contain. Older builds ignore this field.
+    /// An alternative text that the subject may contain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub also: Option<String>,
-    /// An actor whose entries match regardless of their subject. Older builds ignore this field.
+    /// An actor whose entries match regardless of their subject.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub acting: Option<String>,
-    /// The actor's name, to match lines that have only their address as the actor. Older builds ignore this field.
+    /// The actor's name, to match lines that have only their address as the actor.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proven: Option<String>,
-    /// Whether only failures are wanted. Older builds ignore this field, so their logs are [scanned](FilterScan).
+    /// Whether only failures are wanted.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub failures: bool,
     pub limit: usize,
     /// Selects entries by the node that made the change.
     #[serde(default)]
     pub authors: OriginFilter,
-    /// See [`AuditSearch::users`]. Older builds ignore this field and the following ones.
+    /// See [`AuditSearch::users`].
     #[serde(default)]
     pub users: Vec<String>,
     #[serde(default)]
@@ -93,7 +85,7 @@ pub struct MergedAuditLog {
 #[derive(Default, Deserialize)]
 struct NodeAuditResponse {
     lines: Vec<Value>,
-    /// `None` if it was not requested, or the node runs an older build.
+    /// `None` if it was not requested.
     coverage: Option<AuditCoverage>,
     /// See [`MergedAuditLog::searched_since_ms`].
     #[serde(skip)]
@@ -103,12 +95,6 @@ struct NodeAuditResponse {
 type NodeResponses = BTreeMap<NodeId, Result<NodeAuditResponse, String>>;
 
 impl AuditRequest {
-    /// Whether an entry matches the filters that older builds ignore.
-    pub(crate) fn passes_newer_filters(&self, entry: &Value) -> bool {
-        (!self.failures || SearchableEntry::from_json(entry).is_failure())
-            && (self.users.is_empty() || SearchableEntry::from_json(entry).involves(&self.users, &self.accounts))
-    }
-
     /// Whether the search is for an actor such as `node n2`, which stands for the receipts of that node's changes.
     fn is_for_receipts(&self) -> bool {
         self.actor.as_deref().is_some_and(|actor| actor.starts_with("node "))
@@ -117,15 +103,6 @@ impl AuditRequest {
     /// Whether a line is not later than `until_ms`.
     fn is_before_end(&self, entry: &Value) -> bool {
         self.until_ms.is_none_or(|until| entry["at_ms"].as_i64().is_some_and(|at| at <= until))
-    }
-
-    /// Rejects a response with entries later than `until_ms`. An older build ignores that field, and returns its
-    /// latest entries.
-    fn check_range(&self, lines: Vec<Value>) -> Result<Vec<Value>, String> {
-        match matches!(self.authors, OriginFilter::Others(_)) || lines.iter().all(|entry| self.is_before_end(entry)) {
-            true => Ok(lines),
-            false => Err("the node runs an older version that returns only its latest audit log entries".to_owned()),
-        }
     }
 }
 
@@ -164,8 +141,7 @@ impl MergedAuditLog {
         let view = app.handle.view();
         match response {
             Ok(NodeAuditResponse { lines, coverage, searched_since_ms }) => {
-                let older = || vec![unbounded_gap(&view, GapKind::OlderVersion, node)];
-                AuditGap::merge(&mut self.gaps, coverage.map_or_else(older, |coverage| coverage.gaps));
+                AuditGap::merge(&mut self.gaps, coverage.map(|coverage| coverage.gaps).unwrap_or_default());
                 self.searched_since_ms = self.searched_since_ms.max(searched_since_ms);
                 lines
             }
@@ -216,12 +192,11 @@ impl MergedAuditLog {
             }
             let has_more = lines.len() >= request.limit || is_truncated(&lines, request.limit);
             let reached_ms = complete_since_ms(&lines);
-            // An older node cannot apply these conditions itself.
             lines.retain(|entry| {
                 let is_covered = change(entry, "node").is_some_and(|change| covered.contains(&change));
                 // Defaults and the users file are written with the lowest timestamp, which is not the time of an event.
                 let is_dated = entry["at_ms"] != 0 || request.is_for_receipts();
-                is_dated && request.passes_newer_filters(entry) && (entry["entry_id"].is_string() || !is_covered)
+                is_dated && (entry["entry_id"].is_string() || !is_covered)
             });
             if has_more && lines.len() < request.limit {
                 self.searched_since_ms = self.searched_since_ms.max(reached_ms);
@@ -277,11 +252,10 @@ fn receipt_requests(
     if search.failures {
         return Vec::new();
     }
-    // Receipts that precede a full page would be cut off. Older nodes compare the time of receipt.
-    let has_older = merged.gaps.iter().any(|gap| gap.kind == GapKind::OlderVersion);
+    // Receipts that precede a full page would be cut off.
     let last = merged.lines.last().filter(|_| merged.lines.len() >= search.limit);
     let last_ms = last.and_then(|entry| entry["at_ms"].as_i64()).unwrap_or(i64::MIN);
-    let since_ms = search.since_ms.max(last_ms.saturating_sub(if has_older { MAX_CLOCK_SKEW_MS } else { 0 }));
+    let since_ms = search.since_ms.max(last_ms);
     let except = |nodes| AuditRequest { since_ms, authors: OriginFilter::Others(nodes), ..search.clone() };
     if search.is_for_receipts() {
         return vec![except(Vec::new())];
@@ -377,30 +351,17 @@ async fn search_node(app: &App, node: NodeId, search: AuditRequest) -> Result<No
             searched_since_ms: None,
         });
     }
-    let deadline_ms = app.clock.now().tick.0 + SCAN_BUDGET_MS;
     let response = fetch_from_peer(app, node, &search).await?;
-    let is_older = search.coverage && response.coverage.is_none();
-    if !is_older || response.lines.iter().all(|entry| search.passes_newer_filters(entry)) {
-        let searched_since_ms =
-            complete_since_ms(&response.lines).filter(|_| is_truncated(&response.lines, search.limit));
-        return Ok(NodeAuditResponse { searched_since_ms, ..response });
-    }
-    // An older node ignored some of the filters, so its log is read page by page and filtered here.
-    let mut scan = FilterScan::new(&search);
-    loop {
-        let page = fetch_from_peer(app, node, &scan.request).await?;
-        let searched_since_ms = scan.collect_page_matches(page.lines);
-        if searched_since_ms.is_none() || app.clock.now().tick.0 >= deadline_ms {
-            return Ok(NodeAuditResponse { lines: scan.found, coverage: None, searched_since_ms });
-        }
-    }
+    let searched_since_ms =
+        complete_since_ms(&response.lines).filter(|_| is_truncated(&response.lines, search.limit));
+    Ok(NodeAuditResponse { searched_since_ms, ..response })
 }
 
 /// Sends one request to a peer.
 async fn fetch_from_peer(app: &App, node: NodeId, search: &AuditRequest) -> Result<NodeAuditResponse, String> {
     let body = serde_json::to_vec(search).map_err(|problem| problem.to_string())?;
     let json = app.members.send_query(node, KIND, &body).await.map_err(|error| error.to_string())?;
-    // A bare array comes from an older node, or answers a request without `coverage`.
+    // A bare array answers a request without `coverage`.
     let response = match json.starts_with(b"[") {
         true => {
             serde_json::from_slice(&json).map(|lines| NodeAuditResponse { lines, ..NodeAuditResponse::default() })
@@ -409,7 +370,7 @@ async fn fetch_from_peer(app: &App, node: NodeId, search: &AuditRequest) -> Resu
     };
     let mut response = response.map_err(|problem| format!("the node's response is invalid: {problem}"))?;
     response.lines.retain(Value::is_object);
-    Ok(NodeAuditResponse { lines: search.check_range(response.lines)?, ..response })
+    Ok(response)
 }
 
 /// The names of nodes, by their ids.

@@ -5,7 +5,6 @@ pub mod audit_repair;
 pub(crate) mod audit_search;
 mod audit_users;
 pub mod cluster_audit;
-mod filter_scan;
 pub(crate) mod repair_query;
 
 use serde_json::{Value, json};

@@ -6,7 +6,7 @@ use std::time::Duration;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::delivery::{CommitProgress, Freshness};
 use symbolon_core::request::{Actor, Change, RequiredAcks, WriteConcern};
-use symbolon_core::state::{Capability, View};
+use symbolon_core::state::View;
 use tokio::task::JoinSet;
 
 use crate::app::App;
@@ -16,16 +16,9 @@ use crate::delivery::version_vector;
 const PEER_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl App {
-    /// The peers whose version can deliver.
-    fn capable_peers(&self) -> Vec<NodeId> {
-        let mut peers = self.members.other_members();
-        peers.retain(|peer| self.handle.view().shares_capability(*peer, Capability::PROVISIONING));
-        peers
-    }
-
-    /// The peers that can deliver, except those that gossip has failed to reach since their last message.
+    /// The peers, except those that gossip has failed to reach since their last message.
     pub(crate) async fn reachable_peers(&self) -> Vec<NodeId> {
-        let mut peers = self.capable_peers();
+        let mut peers = self.members.other_members();
         if !peers.is_empty()
             && let Some(stats) = self.handle.gossip_stats().await
         {
@@ -55,8 +48,7 @@ impl App {
         };
         let has_timed_out = tokio::time::timeout(PEER_TIMEOUT, confirm).await.is_err();
         let reached = Freshness::of(&self.handle.view(), &reports);
-        // While too many peers run an older version, no gossip round can produce a majority.
-        let attainable = Freshness::with_peers(&self.handle.view(), self.capable_peers().len());
+        let attainable = Freshness::with_peers(&self.handle.view(), self.members.other_members().len());
         if has_timed_out || (reached == Freshness::Alone && attainable > reached) {
             // Gossip could otherwise take a whole heartbeat to notice that a peer has died or returned.
             self.handle.notify_status_watch();

@@ -62,9 +62,9 @@ async fn track_removals(app: Arc<App>, section: SectionName) {
     loop {
         let vector = app.handle.view().cells.vector().clone();
         let read = |it: &StatusTracker, view: &View| {
-            (it.unconfirmed_removals(view), it.progress(view, app.now()), it.departures(view), it.removal_updates())
+            (it.unconfirmed_removals(view), it.obsolete_mark(view), it.departures(view), it.removal_updates())
         };
-        if let Some((removals, progress, departures, updates)) = with_current_tracker(&app, &id, read).await {
+        if let Some((removals, obsolete_mark, departures, updates)) = with_current_tracker(&app, &id, read).await {
             let overdue = removals.iter().find(|removal| removal.is_overdue(app.clock.now().tick));
             if let Some(removal) = overdue.filter(|_| !was_overdue) {
                 tracing::warn!(problem = removal.message.text, "a removal is unconfirmed");
@@ -72,7 +72,7 @@ async fn track_removals(app: Arc<App>, section: SectionName) {
             was_overdue = overdue.is_some();
             app.component::<DeliveryReports>().report_removals(&id, removals);
             if app.handle.view().may_deliver() {
-                app.commit_progress(Vec::from_iter(progress), None).await;
+                app.commit_progress(Vec::from_iter(obsolete_mark), None).await;
                 commit_records(&app, departures, None).await;
                 if !updates.is_empty() {
                     let changes = move |view: &View| Vec::from_iter(updates.iter().filter_map(|it| it.change(view)));

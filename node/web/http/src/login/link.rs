@@ -110,9 +110,8 @@ impl<'a> LinkUser<'a> {
     ) -> Result<LinkUser<'a>, Response> {
         let links = OpenedLinks::read(app, visitor.headers);
         let id = form.and_then(|form| form.get(LINK_FIELD));
-        // Pages from older builds name at most their user. A form that names neither may belong to any open link.
-        let shown = form.and_then(|form| form.get("username")).filter(|_| id.is_none());
-        let is_ambiguous = form.is_some() && id.is_none() && shown.is_none() && links.has_earlier_links();
+        // A form that names no link may belong to any open link.
+        let is_ambiguous = form.is_some() && id.is_none() && links.has_earlier_links();
         let link = links.find(mutate!(LinkFormUsesLatestLink, id, { None }));
         let Some(link) = link.filter(|_| !is_ambiguous) else {
             return Err(problem_page(
@@ -133,9 +132,6 @@ impl<'a> LinkUser<'a> {
             Ok((Err(fault), _)) => return Err(reject_link(app, visitor.actor(), &link, &fault).await),
             Err(unavailable) => return Err(retry_page(app, &unavailable.to_string())),
         };
-        if let Some(refusal) = shown_user::mismatch_page(app, shown, &opened.user) {
-            return Err(refusal);
-        }
         let link_user = LinkUser { app, visitor, links, link, session, link_info: opened };
         match &link_user.link_info.ticket {
             Some(ticket) => Err(link_user.resume_after_redirect(second_factor::begin(

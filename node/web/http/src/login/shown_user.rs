@@ -1,8 +1,8 @@
 //! Keeps a form from acting on a user other than the one whom its page shows. All tabs of a browser share its cookies,
 //! so these may belong to another user by the time the form is submitted.
 //!
-//! A page names its user in a hidden field, which scripts copy into the query string. Pages from older builds lack the
-//! field, so a request without it is accepted.
+//! A page names its user in a hidden field, which scripts copy into the query string. A request that does not come
+//! from a page lacks the field, and is accepted.
 
 use axum::response::Response;
 use hyper::StatusCode;

@@ -1,7 +1,7 @@
 //! The cookies that bind a sign-in at an upstream provider to the browser that began it.
 //!
-//! Each attempt has its own cookie, so that tabs can finish in any order. The latest attempt is also in a shared cookie,
-//! which serves attempts that exceed the limits, and is the only one that older builds read.
+//! Each attempt has its own cookie, so that tabs can finish in any order. Attempts that exceed the limit use a shared
+//! cookie instead, which contains only the latest of them.
 
 use axum::response::Response;
 use hyper::HeaderMap;
@@ -18,8 +18,7 @@ const ATTEMPT_PREFIX: &str = "symbolon_journey_";
 const MAX_AGE_S: u64 = 3600;
 /// The characters of `state` that make a cookie's name unique.
 const ID_CHARS: usize = 8;
-/// The total size of the attempts' own cookies. It keeps abandoned attempts from accumulating, and a response with both
-/// cookies within nginx's default of 4 KiB of headers.
+/// The total size of the attempts' own cookies. It keeps abandoned attempts from accumulating.
 const MAX_ATTEMPT_COOKIE_BYTES: usize = 1500;
 
 /// The cookies of one attempt in one browser.
@@ -38,7 +37,7 @@ impl<'a> AttemptCookies<'a> {
         AttemptCookies { app, headers, own_name: format!("{ATTEMPT_PREFIX}{id}") }
     }
 
-    /// Adds the cookies of a new attempt to the response that leads to the provider.
+    /// Adds the cookie of a new attempt to the response that leads to the provider.
     pub(super) fn begin(
         app: &App,
         headers: &HeaderMap,
@@ -48,13 +47,13 @@ impl<'a> AttemptCookies<'a> {
         let (_, query) = redirect.address.split_once('?').unwrap_or_default();
         let query = FormFields::parse(query.as_bytes()).unwrap_or_default();
         let cookies = AttemptCookies::new(app, headers, query.get("state"));
-        cookies.set(&mut response, SHARED_COOKIE, &redirect.cookie, MAX_AGE_S);
 
         let attempts = split_header(headers, COOKIE, b';').filter(|pair| pair.contains(ATTEMPT_PREFIX));
         let used_bytes: usize = attempts.map(str::len).sum();
-        if used_bytes + cookies.own_name.len() + redirect.cookie.len() < MAX_ATTEMPT_COOKIE_BYTES {
-            cookies.set(&mut response, &cookies.own_name, &redirect.cookie, MAX_AGE_S);
-        }
+        let fits = used_bytes + cookies.own_name.len() + redirect.cookie.len() < MAX_ATTEMPT_COOKIE_BYTES;
+        let name = if fits { &cookies.own_name } else { SHARED_COOKIE };
+
+        cookies.set(&mut response, name, &redirect.cookie, MAX_AGE_S);
         response
     }
 

@@ -11,7 +11,6 @@ use symbolon_core::delivery::{
     AlarmMonitor, AlarmNotice, AlarmRecipient, Dependency, Failure, FailureKind, NotificationSettings,
     PeerObservation, Verdict,
 };
-use symbolon_core::state::Capability;
 use symbolon_core::{fault, uri};
 use symbolon_server_base::cluster::members::PeerQueryError;
 use symbolon_server_base::formats::mail_message::Message;
@@ -68,7 +67,6 @@ async fn observe_peer(app: Arc<App>, node: NodeId) -> (PeerObservation, BTreeMap
     let observation = PeerObservation {
         node,
         name: view.nodes.get(&node).map_or_else(|| node.to_string(), |record| record.name.to_string()),
-        can_notify: view.shares_capability(node, Capability::NOTIFICATIONS),
         alarms: is_reachable.then(|| alarms.into_iter().map(|alarm| alarm.name).collect()),
         causes,
     };

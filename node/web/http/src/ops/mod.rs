@@ -93,8 +93,7 @@ pub fn readiness(app: &App) -> Readiness {
         .collect();
     alarms.extend(app.ca_alarms.current().iter().map(to_condition));
     alarms.extend(backups::backup_alarm(app).iter().map(to_condition));
-    let can_receive =
-        |peer: &_| app.members.other_members().contains(peer) && audit_repair::replicates_audit_with(&view, *peer);
+    let can_receive = |peer: &_| app.members.other_members().contains(peer);
     alarms.extend(app.component::<AuditBacklogs>().alarm(can_receive).iter().map(to_condition));
     alarms.extend(conflicts::conflict_alarm(&view).iter().map(to_condition));
     alarms.extend(app.component::<NameAlarms>().current_alarms(&view).iter().map(to_condition));

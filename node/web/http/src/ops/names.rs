@@ -3,7 +3,7 @@
 use std::sync::{Mutex, PoisonError};
 
 use symbolon_core::crdt::VersionVector;
-use symbolon_core::state::{Capability, View};
+use symbolon_core::state::View;
 
 use crate::app::component::Component;
 use crate::limit::BucketHashKey;
@@ -20,20 +20,12 @@ impl Component for NameAlarms {
 
 impl NameAlarms {
     pub(super) fn current_alarms(&self, view: &View) -> Vec<(&'static str, String)> {
-        if !view.has_aliases() {
+        if !view.has_aliases() || !self.has_conflicts(view) {
             return Vec::new();
         }
-        let mut alarms = Vec::new();
-        if self.has_conflicts(view) {
-            let detail = "a name was given to two users or two groups concurrently: list them with `symbolon status`, \
-                          and rename one";
-            alarms.push(("name_conflict", detail.to_owned()));
-        }
-        if !view.members_without(Capability::RENAMES).is_empty() {
-            let detail = "a member runs a version that ignores renamed users and groups: upgrade or expel it";
-            alarms.push(("renames_unsupported", detail.to_owned()));
-        }
-        alarms
+        let detail = "a name was given to two users or two groups concurrently: list them with `symbolon status`, \
+                      and rename one";
+        vec![("name_conflict", detail.to_owned())]
     }
 
     fn has_conflicts(&self, view: &View) -> bool {

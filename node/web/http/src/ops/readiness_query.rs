@@ -14,7 +14,7 @@ pub const KIND: &str = READINESS_QUERY;
 /// Bounds the size of a report. Several members may notify the causes that it omits.
 const MAX_REPORTED_CAUSES: usize = 500;
 
-/// The response. Older builds send and read only the readiness.
+/// The response.
 #[derive(Serialize, Deserialize)]
 pub struct NodeReport {
     #[serde(flatten)]

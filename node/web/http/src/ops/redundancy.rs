@@ -26,7 +26,7 @@ const SURVEY_TIMEOUT: Duration = Duration::from_millis(300);
 const FIRST_SURVEY_TIMEOUT: Duration = Duration::from_secs(2);
 const QUERY_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// A member's response to [`CA_QUERY`]. An older release sends and reads only `ca`.
+/// A member's response to [`CA_QUERY`].
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct KeyReport {
     #[serde(flatten)]
@@ -228,7 +228,7 @@ mod tests {
 
     /// Each member is its CA's letter, or `-` for another kind of certificate, and these flags: `k` has the key, `o`
     /// sets `tls.offline_ca`, `i` and `c` have the identity and the CA key in a backup, `d` uses the data directory,
-    /// `p` has a pending backup, and `r` runs an older release. `?` has not responded.
+    /// `p` has a pending backup, and `r` reports nothing about backups. `?` has not responded.
     fn cluster(members: &str) -> Redundancy {
         let member = |flags: &str| {
             let has = |flag| flags.contains(flag);

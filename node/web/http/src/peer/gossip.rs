@@ -172,7 +172,7 @@ async fn serve_statistics(
         kem_enrolled: view.nodes.contains_key(&view.identity.node),
         gossip_signing_enrolled: view.nodes.contains_key(&view.identity.node),
         digest: stats.digest.clone(),
-        state_digest: Some(stats.state.to_string()),
+        state_digest: stats.state.to_string(),
         unconfirmed: Some(view.own_recovery_mark().is_some()),
         members: is_admin.then(|| member_addresses(&view)),
         details: details.unwrap_or_default(),
@@ -247,7 +247,7 @@ pub(crate) fn peer_status(peer: &PeerStats) -> PeerStatus {
         last_exchange: peer.last_exchange.map(|wall| wall.0 as f64 / 1e3),
         clock_offset_ms: peer.clock_offset_ms,
         lag_ops: peer.lag_ops,
-        lag_changes: Some(peer.lag_changes()),
+        lag_changes: peer.lag_changes(),
         version_mismatch: peer.has_other_version,
         counters: to_fields(counters),
     }

@@ -63,12 +63,9 @@ impl ConnectRequest<'_> {
         Ok(profiles)
     }
 
-    /// The group of each role, and its custom claims for a cluster that cannot use [`Self::role_mappings`].
-    pub fn role_groups(&self) -> impl Iterator<Item = (&String, Value)> {
-        self.recipe.role.iter().map(|role| {
-            let fields = if role.claims.is_empty() { json!({}) } else { json!({ "claims": role.claims }) };
-            (&self.chosen[&role.name], fields)
-        })
+    /// The group that was chosen for each of the recipe's roles.
+    pub fn role_groups(&self) -> impl Iterator<Item = &String> {
+        self.recipe.role.iter().map(|role| &self.chosen[&role.name])
     }
 }
 

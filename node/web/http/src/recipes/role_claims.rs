@@ -19,7 +19,7 @@ pub struct RoleMappings {
     /// The claims that carry roles. There are none if the app recognizes all roles by their groups' names.
     pub claims: Vec<RoleClaim>,
     /// Whether a role whose group name is fixed by the app was given to another group.
-    pub replaces_fixed_group: bool,
+    replaces_fixed_group: bool,
     app: String,
 }
 
@@ -74,7 +74,7 @@ impl RoleClaim {
             _ => None,
         });
 
-        // An attribute can outlive its app, for example if an older node deletes the app. Its name depends on the
+        // An attribute can outlive its app, if it is written concurrently with the deletion. Its name depends on the
         // chosen groups, so that it grants nothing in a later app with the same ID and other groups.
         let digest = Sha256::digest(json!([app, name, by_group]).to_string().as_bytes());
         let digest = data_encoding::HEXLOWER.encode(&digest[..6]);

@@ -8,7 +8,7 @@ use serde_json::Value;
 use symbolon_api::readiness::Condition;
 use symbolon_api::settings::SettingsSection;
 use symbolon_core::config::Policies;
-use symbolon_core::state::{ApiToken, Capability, SectionName, SectionSettings, View, WebhookOptions};
+use symbolon_core::state::{ApiToken, SectionName, SectionSettings, View, WebhookOptions};
 use symbolon_server_base::config::fields::{fields, to_json};
 
 use super::LiveSettings;
@@ -94,7 +94,6 @@ pub(crate) fn cluster_warnings(view: &View) -> Vec<Condition> {
 struct RecommendedPolicy {
     key: &'static str,
     value: fn(Policies) -> Option<bool>,
-    capability: Capability,
     /// Whether the cluster uses the feature that the policy protects.
     is_relevant: fn(&View) -> bool,
     risk: &'static str,
@@ -104,42 +103,36 @@ const RECOMMENDED_POLICIES: &[RecommendedPolicy] = &[
     RecommendedPolicy {
         key: "suspend_app_passwords",
         value: |policies| policies.suspend_app_passwords,
-        capability: Capability::APP_PASSWORD_SUSPENSION,
         is_relevant: |view| view.upstreams().next().is_some(),
         risk: "app passwords keep working after a provider closes their user's account. To limit this to 30 days",
     },
     RecommendedPolicy {
         key: "require_recent_sign_in",
         value: |policies| policies.require_recent_sign_in,
-        capability: Capability::RECENT_SIGN_IN,
         is_relevant: |_| true,
         risk: "a script's session can add administrators and nodes until it expires. To limit this to 15 minutes",
     },
     RecommendedPolicy {
         key: "protect_backups",
         value: |policies| policies.protect_backups,
-        capability: Capability::SAFEGUARD_POLICIES,
         is_relevant: |view| view.backup_schedule().is_some(),
         risk: "an API token with only the `settings` grant can delete scheduled backups. To prevent this",
     },
     RecommendedPolicy {
         key: "protect_admin_addresses",
         value: |policies| policies.protect_admin_addresses,
-        capability: Capability::SAFEGUARD_POLICIES,
         is_relevant: has_api_tokens,
         risk: "an API token without grants can give a user an administrator's email address. To prevent this",
     },
     RecommendedPolicy {
         key: "guard_removal_series",
         value: |policies| policies.guard_removal_series,
-        capability: Capability::SAFEGUARD_POLICIES,
         is_relevant: |view| view.provisioning_targets().next().is_some(),
         risk: "a series of removals can deactivate most of an app's accounts without approval. To prevent this",
     },
     RecommendedPolicy {
         key: "hide_webhook_urls",
         value: |policies| policies.hide_webhook_urls,
-        capability: Capability::SAFEGUARD_POLICIES,
         is_relevant: |view| view.webhooks().next().is_some() && has_api_tokens(view),
         risk: "read-only API tokens can read webhook URLs, which may contain secrets. To prevent this",
     },
@@ -150,23 +143,17 @@ fn has_api_tokens(view: &View) -> bool {
 }
 
 fn policy_warning(view: &View, policy: &RecommendedPolicy) -> Option<Condition> {
-    let RecommendedPolicy { key, value, capability, risk, .. } = *policy;
+    let RecommendedPolicy { key, value, risk, .. } = *policy;
     let is_on = |policies| value(policies) == Some(true);
-    let older = Vec::from_iter(view.members_without(capability)).join(", ");
-    let (name, detail) = match (is_on(view.policies()), older.is_empty()) {
-        (true, false) => {
-            ("settings_unsupported", format!("policies: these nodes ignore {key} until they are upgraded: {older}"))
-        }
-        // Where the policy is on by default, an administrator has turned it off deliberately.
-        (false, true) if !is_on(view.default_policies()) => {
-            ("policy_recommended", format!("policies: {risk}, run `symbolon settings set policies {key}=true`"))
-        }
-        _ => return None,
-    };
-    Some(Condition { name: name.to_owned(), detail })
+    // Where the policy is on by default, an administrator has turned it off deliberately.
+    if is_on(view.policies()) || is_on(view.default_policies()) {
+        return None;
+    }
+
+    let detail = format!("policies: {risk}, run `symbolon settings set policies {key}=true`");
+    Some(Condition { name: "policy_recommended".to_owned(), detail })
 }
 
-/// Older CLIs recognize a suspended provider by this wording.
 const SUSPENDED_WARNING: &str =
     "this provider is disabled, because concurrent changes have no allowed group in common: set allowed_groups again";
 
@@ -194,12 +181,6 @@ fn section_warnings(view: &View, name: &SectionName) -> Vec<Condition> {
     let sends_alarms = !stored.settings.list("emails").is_empty();
     if (sends_alarms || stored.settings.flag("notify_credential_changes") == Some(true)) && !has_mail {
         warn("mail_missing", "no notifications are sent until you configure a mail server".to_owned());
-    }
-    let uses_options = WebhookOptions::are_used(name, &stored.settings);
-    let older = view.members_without(if uses_options { Capability::NOTIFICATIONS } else { name.capability() });
-    if !older.is_empty() {
-        let detail = format!("these nodes ignore this section until they are upgraded: {}", joined(&older));
-        warn("settings_unsupported", detail);
     }
     warnings
 }

@@ -77,7 +77,7 @@ struct Drill<'a> {
 impl DrillArgs {
     pub(super) async fn run(&self, check: &CheckRun, globals: &GlobalArgs) -> Result<(), Failure> {
         globals.url()?;
-        let cluster: FailoverReport = check.node.call_optional_route(("GET", PATH), None).await?.decode()?;
+        let cluster: FailoverReport = check.node.call(("GET", PATH), None).await?.decode()?;
         let local_node = check.node.local_identity().map(|(id, _)| id.to_string());
         let machines = Machine::find_all(&cluster.nodes, local_node.as_deref()).await.map_err(Failure::Failed)?;
 

@@ -63,7 +63,7 @@ impl Drill<'_> {
             if statistics.node_id != node.node_id {
                 return Err(format!("another node answers at the address of {name}"));
             }
-            if first.get_or_insert_with(|| statistics.clone()).has_same_state(&statistics) == Some(false) {
+            if first.get_or_insert_with(|| statistics.clone()).state_digest != statistics.state_digest {
                 return Err(format!("{name} is not in sync"));
             }
         }

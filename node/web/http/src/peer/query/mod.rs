@@ -3,9 +3,8 @@
 //!
 //! To add a query kind, create a module here with its name (`KIND`) and a handler, and add it to [`dispatch`]. The
 //! querying node passes that name to `PeerQueryClient::send_query`. Each kind defines its
-//! own encoding, which must be bounded and allow for additional fields. If a member's build does not support the
-//! kind, the result is [`PeerQueryError::Older`](symbolon_server_base::cluster::members::PeerQueryError::Older). A handler must not
-//! change replicated state.
+//! own encoding, which must be bounded and allow for additional fields. A member refuses a kind that it does not
+//! support. A handler must not change replicated state.
 
 mod acme;
 pub(crate) mod backups;
@@ -49,7 +48,7 @@ async fn dispatch(app: &Arc<App>, query: &Query) -> QueryOutcome {
         certificate::CA_QUERY => Some(certificate::report_ca(app)),
         certificate::CA_KEY_QUERY => Some(certificate::receive_ca_key(app, query)),
         issuer::KIND => Some(issuer::handle_query(app)),
-        policies::KIND => Some(policies::handle_query(app, &query.question)),
+        policies::KIND => Some(policies::handle_query(app)),
         readiness_query::KIND => Some(readiness_query::handle_query(app)),
         settings_test::KIND => Some(settings_test::handle_query(app, query).await),
         version_vector::KIND => Some(version_vector::handle_query(app)),

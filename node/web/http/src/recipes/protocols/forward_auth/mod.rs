@@ -18,7 +18,7 @@ use std::sync::LazyLock;
 use serde_json::{Map, Value};
 
 use self::deployment::{CA_FILE, DEFAULT_UPSTREAM, ProxyCluster, ProxyDeployment};
-use self::shared::{OUTDATED_NODES_FACT, SHARED_PROXY_FORMATS};
+use self::shared::SHARED_PROXY_FORMATS;
 use super::{ConnectedApp, NewApp, ProtocolRecipe, ProtocolSetup, SettingsFormat, file_setting};
 use crate::recipes::quote::Syntax;
 use crate::recipes::{FilledSetting, Recipe, RecipeValues, RenderContext, read};
@@ -85,7 +85,6 @@ impl ProtocolSetup for ForwardAuthSetup {
     }
 
     fn settings(&self, connection: &ConnectedApp<'_>, format: &str) -> Result<Vec<FilledSetting>, String> {
-        self.require_support(connection, format)?;
         let cluster = ProxyCluster::new(connection, self.is_behind_tunnel)?;
         let ca = connection.ca.filter(|_| cluster.needs_ca_file() && ![INGRESS, GATEWAY].contains(&format));
 
@@ -110,11 +109,6 @@ impl ProtocolSetup for ForwardAuthSetup {
 }
 
 impl ForwardAuthSetup {
-    /// The names of the members that lack the shared, Envoy and tunnel endpoints, if there are any.
-    pub fn outdated_nodes<'a>(connection: &ConnectedApp<'a>) -> Option<&'a str> {
-        connection.facts.get(OUTDATED_NODES_FACT).map(String::as_str).filter(|names| !names.is_empty())
-    }
-
     /// The settings to enter in the app itself.
     ///
     /// # Errors
@@ -148,21 +142,6 @@ impl ForwardAuthSetup {
             );
         }
         notes
-    }
-
-    /// Refuses a configuration with which checks would fail.
-    fn require_support(self, connection: &ConnectedApp<'_>, format: &str) -> Result<(), String> {
-        // Only the newer Envoy endpoint can determine the client's address.
-        let uses_envoy_endpoint =
-            format == GATEWAY || (format.starts_with("envoy") && !connection.client.bypass.is_empty());
-        match Self::outdated_nodes(connection) {
-            Some(nodes) if self.is_shared || self.is_behind_tunnel || uses_envoy_endpoint => Err(format!(
-                "these nodes do not support this configuration: {nodes}. Upgrade them, or protect each app \
-                 separately with `symbolon app settings APP`, without a tunnel, Envoy Gateway or bypass entries \
-                 for Envoy"
-            )),
-            _ => Ok(()),
-        }
     }
 
     /// Which routes the configuration protects.

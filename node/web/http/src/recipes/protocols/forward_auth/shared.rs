@@ -19,9 +19,6 @@ pub const SHARED_PROXY_FORMATS: &[SettingsFormat] = &[
     SettingsFormat { name: GATEWAY, title: "Envoy Gateway" },
 ];
 
-/// The fact that names the members without the shared, Envoy and tunnel endpoints. It is empty if there are none.
-pub const OUTDATED_NODES_FACT: &str = "outdated_nodes";
-
 /// The files and notes in one of [`SHARED_PROXY_FORMATS`], without the settings of any app.
 pub(crate) fn shared_settings(
     cluster: &AppConnection,
