@@ -210,14 +210,10 @@ fn gateway_format_refuses_mixed_node_addresses_and_an_issuer_without_a_name() {
 #[test]
 fn formats_for_one_app_call_an_endpoint_that_applies_bypass_entries() {
     let mut app = ProxyTestApp::wiki();
-    assert!(app.text("envoy").contains("/wiki/check-all\n"), "older nodes lack the endpoint for Envoy");
-
     app.client.bypass = vec!["10.0.0.0/8".into()];
-    for (proxy, endpoint) in [
-        ("nginx", "/status-all?cookies=app&address=forwarded"),
-        ("haproxy", "/check-all?"),
-        ("envoy", "/wiki/envoy\n"),
-    ] {
+    for (proxy, endpoint) in
+        [("nginx", "/wiki/subrequest"), ("haproxy", "/wiki/relay unless"), ("envoy", "/wiki/envoy\n")]
+    {
         for format in [proxy.to_owned(), format!("{proxy}-middleware")] {
             assert!(app.text(&format).contains(endpoint), "{format}");
         }

@@ -54,7 +54,7 @@ fn shared_formats_list_every_node_and_no_app() {
 fn formats_for_one_app_apply_bypass_entries_and_fix_the_scheme_only_behind_a_tunnel() {
     for format in ["traefik", "traefik-middleware", "caddy", "caddy-middleware"] {
         let [direct, tunnel] = [SINGLE, SINGLE_TUNNEL].map(|setup| render(setup, format, ORIGIN).unwrap());
-        assert!(direct.contains("/forward-auth/books/check-all?") && !direct.contains("relay"), "{direct}");
+        assert!(direct.contains("/forward-auth/books/relay?") && !direct.contains("relay-https"), "{direct}");
         assert!(tunnel.contains("/forward-auth/books/relay-https?") && !tunnel.contains("<<"), "{tunnel}");
         assert!(!tunnel.contains("tls: {}") && !tunnel.contains(ORIGIN), "{tunnel}");
     }
@@ -106,7 +106,7 @@ async fn console_and_api_default_to_the_shared_configuration() {
     for (query, endpoint) in [
         ("", "/forward-auth-shared/relay?"),
         ("?shared=caddy&tunnel=on", "/forward-auth-shared/relay-https?"),
-        ("?as=caddy", "/forward-auth/books/check-all?"),
+        ("?as=caddy", "/forward-auth/books/relay?"),
         ("?as=caddy&tunnel=on", "/forward-auth/books/relay-https?"),
     ] {
         let page = html(&alice.get(&format!("/ui/apps/books/settings{query}")).await.expect(200));

@@ -74,7 +74,7 @@ fn render(app: &ProxyDeployment, template: &str) -> Vec<FilledSetting> {
             ("name", &app.name),
             ("nodes", &render_nodes(&app.cluster)),
             ("prepare", &render_preparation(&app.cluster, app.x_scheme_directive(&x_scheme), &referrer)),
-            ("check", &fill_template(CHECK_TEMPLATE, &[("path", &app.relaying_check_path())])),
+            ("check", &fill_template(CHECK_TEMPLATE, &[("path", &app.check_path("relay"))])),
             ("tunnel_scheme", tunnel_scheme),
             ("sites", &sites.join(", ")),
             ("protected", &protected),

@@ -103,7 +103,6 @@ pub(super) struct ProxyDeployment {
     pub(super) sites: Vec<ProxyOrigin>,
     pub(super) upstream: ProxyOrigin,
     pub(super) public_paths: Vec<String>,
-    pub(super) has_bypass: bool,
     pub(super) cluster: ProxyCluster,
     /// Whether the app reads the scheme from `X-Scheme` instead of `X-Forwarded-Proto`.
     pub(super) reads_x_scheme: bool,
@@ -135,7 +134,6 @@ impl ProxyDeployment {
             sites,
             upstream: parse_server(client.upstream_url.as_deref().unwrap_or(DEFAULT_UPSTREAM))?,
             public_paths: client.public_paths.clone(),
-            has_bypass: !client.bypass.is_empty(),
             cluster,
             reads_x_scheme: reads_x_scheme(connection),
         })
@@ -144,11 +142,6 @@ impl ProxyDeployment {
     /// The path of one of the app's check endpoints. Behind a tunnel, `kind` must accept a fixed scheme.
     pub(super) fn check_path(&self, kind: &str) -> String {
         format!("{}/{kind}{}", self.endpoint, self.cluster.scheme_suffix())
-    }
-
-    /// The endpoint for a proxy that relays redirects. Older nodes have only `check-all`, so it is preferred.
-    pub(super) fn relaying_check_path(&self) -> String {
-        self.check_path(if self.cluster.is_behind_tunnel { "relay" } else { "check-all" })
     }
 
     /// The origins at which the proxy receives the app's requests. A tunnel delivers them all to port 80.

@@ -165,8 +165,7 @@ fn render_route(app: &ProxyDeployment) -> String {
 
 /// `reserved` begins the Lua condition under which a client's header is removed.
 fn render_filters(app: &ProxyDeployment, site: &ProxyOrigin, require_check: &str, reserved: &str) -> String {
-    // Older nodes have only `check-all`, which does not trust the client's address from Envoy.
-    let path = app.check_path(if app.has_bypass || app.cluster.is_behind_tunnel { "envoy" } else { "check-all" });
+    let path = app.check_path("envoy");
 
     fill_template(
         FILTERS_TEMPLATE,

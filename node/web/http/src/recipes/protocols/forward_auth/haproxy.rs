@@ -102,7 +102,7 @@ fn render_rules(app: &ProxyDeployment, public: &str) -> String {
             ("hop_action", if app.cluster.is_behind_tunnel { "add-header" } else { "set-header" }),
             ("x_scheme", app.x_scheme_directive(&x_scheme)),
             ("public", public),
-            ("check", &app.relaying_check_path()),
+            ("check", &app.check_path("relay")),
             ("referrer", &referrer),
         ],
     )

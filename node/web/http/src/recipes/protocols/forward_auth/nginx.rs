@@ -130,7 +130,13 @@ pub(super) fn config_files(app: &ProxyDeployment) -> Result<Vec<FilledSetting>, 
                 ("protect", &render_protected_location(app)),
                 (
                     "endpoints",
-                    &render_endpoints(&app.cluster, &app.name, &check_target(app), &hosts, SKIP_PUBLIC_PATHS)?,
+                    &render_endpoints(
+                        &app.cluster,
+                        &app.name,
+                        &app.check_path("subrequest"),
+                        &hosts,
+                        SKIP_PUBLIC_PATHS,
+                    )?,
                 ),
             ],
         );
@@ -140,7 +146,7 @@ pub(super) fn config_files(app: &ProxyDeployment) -> Result<Vec<FilledSetting>, 
 
 pub(super) fn middleware_files(app: &ProxyDeployment) -> Result<Vec<FilledSetting>, String> {
     let nodes = render_nodes(&app.cluster, &app.name);
-    let endpoints = render_endpoints(&app.cluster, &app.name, &check_target(app), ANY_HOST, "")?;
+    let endpoints = render_endpoints(&app.cluster, &app.name, &app.check_path("subrequest"), ANY_HOST, "")?;
 
     let mut files = vec![file_setting(format!("/etc/nginx/conf.d/{}.conf", app.name), Syntax::Conf, nodes)];
     files.extend(snippet_files(&app.name, &endpoints, &render_protected_location(app)));
@@ -166,14 +172,6 @@ fn snippet_files(name: &str, endpoints: &str, protect: &str) -> [FilledSetting; 
         file_setting(format!("/etc/nginx/snippets/{name}-server.conf"), Syntax::Conf, server),
         file_setting(format!("/etc/nginx/snippets/{name}-location.conf"), Syntax::Conf, location),
     ]
-}
-
-/// The path and query of one app's check. Older nodes have only `status-all`, so it is preferred.
-fn check_target(app: &ProxyDeployment) -> String {
-    match app.cluster.is_behind_tunnel {
-        true => app.check_path("subrequest"),
-        false => format!("{}?cookies=app&address=forwarded", app.check_path("status-all")),
-    }
 }
 
 fn browser_scheme(cluster: &ProxyCluster) -> &'static str {

@@ -40,7 +40,7 @@ const NUMBERED_ROUTERS_USAGE: &str =
 /// determine the client's address.
 const FORWARD_AUTH: &str = "\
 forwardAuth:
-  address: http://127.0.0.1:9180<<path>>?check=<<name>><<options>>
+  address: http://127.0.0.1:9180<<path>>?check=<<name>>
   trustForwardHeader: <<trust>>
   # Traefik removes these headers from the request, and copies those that the node returns.
   <<copied>>";
@@ -144,7 +144,7 @@ fn dynamic_file(app: &ProxyDeployment, routes_app: bool) -> FilledSetting {
     let identity = format!("(?i){RESERVED_HEADERS}");
     let by_pattern = format!("authResponseHeadersRegex: '{identity}'\nauthResponseHeaders: [Authorization, Cookie]");
     let copied_headers = if routes_app { &by_pattern } else { COPIED_HEADERS };
-    let path = app.relaying_check_path();
+    let path = app.check_path("relay");
     let check = CheckMiddleware { cluster: &app.cluster, name: &app.name, path: &path, copied_headers };
     // The name is the same either way, so that an existing router cannot skip the first half of the chain.
     let own_name = format!("{}-check", app.name);
@@ -178,7 +178,7 @@ struct CheckMiddleware<'a> {
 }
 
 impl CheckMiddleware<'_> {
-    /// For a `relay` endpoint. The chain needs no further routers for the site.
+    /// The chain needs no further routers for the site.
     fn render_chain(&self, own_name: &str) -> String {
         fill_template(
             CHAIN_TEMPLATE,
@@ -186,23 +186,22 @@ impl CheckMiddleware<'_> {
                 ("chain", own_name),
                 ("name", self.name),
                 ("tunnel_headers", if self.cluster.is_behind_tunnel { TUNNEL_HEADERS } else { "" }),
-                ("forward_auth", &self.forward_auth("")),
+                ("forward_auth", &self.forward_auth()),
             ],
         )
     }
 
-    /// For `check-all`, together with the site's routers for `/.symbolon/` and for upgrades.
+    /// The check alone, for use with the site's routers for `/.symbolon/` and for upgrades.
     fn render_alone(&self, own_name: &str) -> String {
-        fill_template("<<name>>:\n  <<body>>", &[("name", own_name), ("body", &self.forward_auth("&cookies=app"))])
+        fill_template("<<name>>:\n  <<body>>", &[("name", own_name), ("body", &self.forward_auth())])
     }
 
-    fn forward_auth(&self, options: &str) -> String {
+    fn forward_auth(&self) -> String {
         fill_template(
             FORWARD_AUTH,
             &[
                 ("path", self.path),
                 ("name", self.name),
-                ("options", options),
                 ("trust", &self.cluster.is_behind_tunnel.to_string()),
                 ("copied", self.copied_headers),
             ],
