@@ -175,8 +175,7 @@ pub struct FrameRefusal {
     pub answers: Nonce,
     /// For [`Reject::Superseded`], the proof: a record of a later incarnation, signed with the receiver's own key.
     pub record: Option<RawRecord>,
-    /// Without a record: true if the sender's clock has just booted or jumped. It is encoded as an empty record, which
-    /// older builds ignore.
+    /// Without a record: true if the sender's clock has just booted or jumped. It is encoded as an empty record.
     pub is_clock_unproven: bool,
 }
 
@@ -372,7 +371,6 @@ fn write_message(
         *audit_stored > 0,
         *wants_pause,
         *link_status != LinkStatus::Normal,
-        compresses_part,
     ];
     e.map(10 + optional.iter().filter(|present| **present).count() as u64)?;
     e.u8(0)?.u64(*number)?;
@@ -487,8 +485,6 @@ fn write_part(e: &mut VecEncoder<'_>, part: &DeltaPart, replicas: &mut ReplicaTa
 fn write_compressed_part(e: &mut VecEncoder<'_>, part: &DeltaPart, replicas: &mut ReplicaTable) -> EncodeResult {
     let mut plain = part.clone();
     let compressible = Vec::from_iter(plain.cells.extract_if(.., |(key, _)| is_compressible(key)));
-    // A peer that was just downgraded skips key 26. It must still see that a delta is in progress.
-    write_part(e.u8(12)?, &DeltaPart::placeholder(), replicas)?;
     write_part(e.u8(26)?.array(2)?, &plain, replicas)?;
     e.bytes(&compress(&encode_with(|e| write_cells(e, &compressible, replicas))))?.ok()
 }

@@ -158,10 +158,6 @@ async fn join_second_node(cluster: &Cluster) -> Result<Vec<Session>> {
 
 fn count_replicated_entries(node: &LiveNode) -> rusqlite::Result<i64> {
     let database = rusqlite::Connection::open(node.database())?;
-    // Older releases do not replicate their audit log.
-    if !database.column_exists(None, "audit", "entry_id")? {
-        return Ok(0);
-    }
     database.query_row("SELECT count(*) FROM audit WHERE entry_id IS NOT NULL", [], |row| row.get(0))
 }
 
