@@ -267,7 +267,7 @@ impl Config {
 
     /// Returns true if a node waits for a key of this algorithm before it first serves, even if no app uses it. An RSA key
     /// takes long to generate, so this includes it only if apps can register themselves, and may need it at once.
-    pub fn waits_for_key(&self, algorithm: JwsAlgorithm) -> bool {
+    pub(crate) fn waits_for_key(&self, algorithm: JwsAlgorithm) -> bool {
         let is_urgent = algorithm != JwsAlgorithm::Rs256 || self.registration != Registration::Off;
         self.tokens.signs_with(algorithm) && is_urgent
     }
@@ -529,7 +529,7 @@ impl Upstream {
     }
 
     /// The provider's groups that are mapped or allowed.
-    pub fn named_groups(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn named_groups(&self) -> impl Iterator<Item = &str> {
         self.groups.iter().map(|(name, _)| name).chain(&self.allowed_groups).map(String::as_str)
     }
 

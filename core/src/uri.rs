@@ -132,7 +132,7 @@ impl<'a> UriComponents<'a> {
 
 /// The normal form of an http or https URL (RFC 3986, sections 6.2.2 and 6.2.3), for comparison only. `None` for any
 /// other text. An internationalized host is not converted, because that mapping is not part of RFC 3986.
-pub fn normalize_url(url: &str) -> Option<String> {
+pub(crate) fn normalize_url(url: &str) -> Option<String> {
     let url = UriComponents::parse(url)?;
     let (default_port, host) = (url.default_port()?, url.host.filter(|host| !host.is_empty())?);
     let address = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')?.parse::<core::net::Ipv6Addr>().ok());

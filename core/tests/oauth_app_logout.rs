@@ -299,7 +299,7 @@ fn sign_out_reaches_every_app_of_a_session_with_more_than_its_entry_lists() {
             Vec::from_iter(sent)
         };
         assert_eq!(send(&|app| app != failing), apps);
-        assert_eq!(send(&|_| true), [failing.clone()]);
+        assert_eq!(send(&|_| true), [failing.as_str()]);
         assert!(send(&|_| true).is_empty());
     }
 }

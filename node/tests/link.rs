@@ -557,14 +557,14 @@ fn a_full_table_drops_its_oldest_and_members_have_slots_of_their_own() {
     for _ in 0..MAX_PER_ADDRESS + 5 {
         slots.acquire(address(0), false, end.clone());
     }
-    assert_eq!((slots.len(), ended(MAX_PER_ADDRESS + 5)), (MAX_PER_ADDRESS, 5));
+    assert_eq!((slots.in_progress(), ended(MAX_PER_ADDRESS + 5)), (MAX_PER_ADDRESS, 5));
     let member = slots.acquire(address(999), true, end.clone());
     for n in 1..2 * MAX_HANDSHAKES {
         slots.acquire(address(n), false, end.clone());
     }
-    assert_eq!(slots.len(), MAX_HANDSHAKES + 1);
+    assert_eq!(slots.in_progress(), MAX_HANDSHAKES + 1);
     slots.release(member);
-    assert_eq!(slots.len(), MAX_HANDSHAKES, "the member still had its slot");
+    assert_eq!(slots.in_progress(), MAX_HANDSHAKES, "the member still had its slot");
     assert_eq!(Arc::strong_count(&end) - 1, MAX_HANDSHAKES);
 }
 

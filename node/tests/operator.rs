@@ -91,7 +91,8 @@ fn a_command_waits_for_a_node_that_has_only_just_begun() {
     let config = format!("{home}/symbolon.toml");
     let text = std::fs::read_to_string(&config).expect("init made it");
     std::fs::write(&config, text.replace("[http]\n", "[http]\nplain = true\n")).expect("ours");
-    let begun = r#"{"error":"unavailable","message":"try again","reason":{"id":"node_starting_try_again","args":{}}}"#;
+    let begun =
+        r#"{"error":"unavailable","message":"try again","reason":{"id":"node_starting_try_again","args":{}}}"#;
     let answers = [("503 Service Unavailable", begun), ("201 Created", r#"{"invitation":"a string"}"#)];
     let node = std::thread::spawn(move || {
         let mut answers = answers.into_iter().peekable();

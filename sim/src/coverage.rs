@@ -95,7 +95,7 @@ coverage! {
 
 impl Situation {
     /// The points that generated plans can reach. An alarm requires a hostile member, which only scenarios have.
-    pub fn reachable_by_seeds() -> impl Iterator<Item = Situation> {
+    pub(crate) fn reachable_by_seeds() -> impl Iterator<Item = Situation> {
         Situation::ALL.iter().copied().filter(|point| *point != Situation::Alarm)
     }
 }
@@ -127,7 +127,7 @@ impl Coverage {
     }
 
     /// Counts the situations that can be recognized from a single log event.
-    pub fn record_event(&mut self, fact: &Fact) {
+    pub(crate) fn record_event(&mut self, fact: &Fact) {
         match fact {
             Fact::Merged { full: true, .. } => self.hit(Situation::FullSync),
             Fact::BrokenOff { .. } => self.hit(Situation::BrokenOff),
@@ -194,7 +194,7 @@ pub struct NamedCounters(Arc<Mutex<Counters>>);
 
 impl NamedCounters {
     /// Increments a counter.
-    pub fn increment(&self, group: &'static str, name: &str) {
+    pub(crate) fn increment(&self, group: &'static str, name: &str) {
         *self.lock().entry(group).or_default().entry(name.to_owned()).or_default() += 1;
     }
 

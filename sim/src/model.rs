@@ -31,7 +31,7 @@ struct Op {
 }
 
 #[derive(Default)]
-pub struct ReferenceModel {
+pub(crate) struct ReferenceModel {
     ops: HashMap<CellId, Vec<Op>, FixedState>,
     /// The ops that their author lost. They return if it restores a backup that contains them.
     lost: HashMap<CellId, Vec<Op>, FixedState>,
@@ -41,7 +41,7 @@ pub struct ReferenceModel {
 impl ReferenceModel {
     /// Adds the new ops in a batch that their author starts to write. `pending` is the version vector that all earlier
     /// batches for the same disk add up to.
-    pub fn record_write(&mut self, author: ReplicaId, pending: &mut VersionVector, batch: &Batch<'_>) {
+    pub(crate) fn record_write(&mut self, author: ReplicaId, pending: &mut VersionVector, batch: &Batch<'_>) {
         let before = pending.clone();
         for (replica, seq) in batch::vector_updates(batch.rows()) {
             pending.raise(replica, seq);
@@ -104,7 +104,7 @@ impl ReferenceModel {
 
     /// Notes that a batch has become durable on a node's disk. The node's own ops that the batch covers count as
     /// durable from now on.
-    pub fn record_durable(&mut self, node: NodeId, rows: &[Row]) {
+    pub(crate) fn record_durable(&mut self, node: NodeId, rows: &[Row]) {
         for (replica, seq) in batch::vector_updates(rows).filter(|(replica, _)| replica.node == node) {
             let durable = self.durable.entry(replica).or_default();
             *durable = seq.max(*durable);
@@ -113,18 +113,18 @@ impl ReferenceModel {
 
     /// Notes an op that a hostile member signed with the stolen key of its author. It counts as durable, though no disk
     /// of its author has it.
-    pub fn record_forgery(&mut self, dot: Dot) {
+    pub(crate) fn record_forgery(&mut self, dot: Dot) {
         let durable = self.durable.entry(dot.replica).or_default();
         *durable = dot.seq.max(*durable);
     }
 
     /// The highest sequence number of this replica that was ever durable at the replica itself.
-    pub fn durable_seq(&self, replica: ReplicaId) -> u64 {
+    pub(crate) fn durable_seq(&self, replica: ReplicaId) -> u64 {
         self.durable.get(&replica).copied().unwrap_or(0)
     }
 
     /// The ids of all cells that an op ever touched, in no particular order.
-    pub fn keys(&self) -> impl Iterator<Item = &CellId> {
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &CellId> {
         self.ops.keys()
     }
 
@@ -143,7 +143,7 @@ impl ReferenceModel {
     ///
     /// # Errors
     /// The error lists the values that the view holds, and those that it should hold.
-    pub fn check_cell(&self, view: &View, key: &CellId) -> Result<(), String> {
+    pub(crate) fn check_cell(&self, view: &View, key: &CellId) -> Result<(), String> {
         let found = view.cells.get(key);
         let stored = || found.into_iter().flat_map(|cell| cell.siblings().map(|sibling| sibling.dot));
         let expected = || self.live_dots(key, view);

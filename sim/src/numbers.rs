@@ -3,17 +3,17 @@
 use std::time::Duration;
 
 /// The value that this share of a sorted list does not exceed, by the nearest-rank method; `None` for an empty list.
-pub fn quantile<T: Copy>(sorted: &[T], share: f64) -> Option<T> {
+pub(crate) fn quantile<T: Copy>(sorted: &[T], share: f64) -> Option<T> {
     let rank = (share * sorted.len() as f64).ceil() as usize;
     sorted.get(rank.max(1) - 1).or(sorted.last()).copied()
 }
 
 /// A number with commas between its thousands, as in `12,345`.
-pub fn format_thousands(number: u64) -> String {
+pub(crate) fn format_thousands(number: u64) -> String {
     indicatif::HumanCount(number).to_string()
 }
 
 /// A duration in milliseconds, exact to the microsecond.
-pub fn milliseconds(elapsed: Duration) -> f64 {
+pub(crate) fn milliseconds(elapsed: Duration) -> f64 {
     elapsed.as_micros() as f64 / 1000.0
 }

@@ -81,7 +81,7 @@ pub use recovery::{
     AcceptDatabase, ClearClone, CompleteReview, DuringBootstrap, MarkRolledBack, RecoveryReview, ResumeWithoutPeers,
     bootstrap_view,
 };
-pub use register::{ManageRegistration, REGISTRATION_SCOPE, Register, RegistrationAction};
+pub use register::{ManageRegistration, Register, RegistrationAction};
 pub use rename::{RenameGroup, RenameUser};
 pub use roles::SetRoleGroups;
 pub use sessions::{EndAppAccess, EndListedSession, EndSession, EndSessions, RevokeEverything};

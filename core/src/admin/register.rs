@@ -28,7 +28,7 @@ use crate::state::text::check_https_url;
 use crate::state::{Client, ClientAuthMethod, ClientSecret, DataKey, SharedSecrets, Sub};
 
 /// The scope of an access token that allows its bearer to register apps.
-pub const REGISTRATION_SCOPE: &str = "register_clients";
+pub(crate) const REGISTRATION_SCOPE: &str = "register_clients";
 
 /// The client metadata that an app may register. All other fields are ignored, as both standards require.
 const METADATA_FIELDS: [&str; 35] = [

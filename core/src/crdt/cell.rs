@@ -223,7 +223,7 @@ impl<V> Cell<V> {
     }
 
     /// Returns true if `vector` covers every op of the context.
-    pub fn is_covered_by(&self, vector: &VersionVector) -> bool {
+    pub(crate) fn is_covered_by(&self, vector: &VersionVector) -> bool {
         self.context().all(|dot| vector.knows(dot))
     }
 

@@ -167,11 +167,6 @@ impl<K: Ord + Clone, V: Clone> DeltaCut<K, V> {
         Some(CutPart { index, cells, last: end.is_none() })
     }
 
-    /// The number of parts produced so far.
-    pub fn parts_produced(&self) -> usize {
-        self.part_ends.len()
-    }
-
     /// Returns true if the last part was produced.
     pub fn is_finished(&self) -> bool {
         matches!(self.part_ends.last(), Some(None))

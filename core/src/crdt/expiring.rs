@@ -20,7 +20,7 @@ pub const MAX_ARRIVALS: usize = 65_536;
 /// The maximum number of arrivals that one call returns.
 pub const MAX_ARRIVALS_AT_ONCE: usize = 1024;
 /// The maximum size in bytes of the arrivals that one call returns. The last entry may exceed it.
-pub const MAX_ARRIVAL_BYTES: usize = 128 << 10;
+pub(crate) const MAX_ARRIVAL_BYTES: usize = 128 << 10;
 
 /// The key of an entry, which also defines how its values are joined.
 pub trait Entry: Ord + Clone + Fingerprint {
@@ -195,7 +195,7 @@ impl<T: Entry> ExpiringMap<T> {
     }
 
     /// The entries that expire in an epoch after that of `latest`.
-    pub fn expiring_after(&self, latest: Wall) -> Vec<T> {
+    pub(crate) fn expiring_after(&self, latest: Wall) -> Vec<T> {
         let (mut found, mut from) = (Vec::new(), (0, Epoch(0)));
         while let Some(((kind, _), _)) = self.epochs.range(from..).next() {
             let late = self.epochs.range((*kind, Epoch(Epoch::containing(latest).0 + 1))..=(*kind, Epoch(u64::MAX)));
@@ -218,7 +218,7 @@ impl<T: Entry> ExpiringMap<T> {
 
     /// Lowers the purge mark to `to`. Meant for the time after a wrong clock was corrected: peers may then send back entries that
     /// were purged too early.
-    pub fn lower_mark(&mut self, to: Wall) {
+    pub(crate) fn lower_mark(&mut self, to: Wall) {
         self.purge_mark = self.purge_mark.min(to);
     }
 

@@ -100,26 +100,26 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> FromIterator<(K, Cell
 
 /// Computes the digest and the context of a store from its cells, without keeping the cells.
 #[derive(Default)]
-pub struct DigestBuilder {
+pub(crate) struct DigestBuilder {
     digest: BucketSums,
     context: VersionVector,
 }
 
 impl DigestBuilder {
     /// Adds one cell.
-    pub fn add<K: Fingerprint, V: Fingerprint>(&mut self, key: &K, cell: &Cell<V>) {
+    pub(crate) fn add<K: Fingerprint, V: Fingerprint>(&mut self, key: &K, cell: &Cell<V>) {
         let hash = KeyHash::new(key);
         cell.siblings().for_each(|sibling| self.digest.add(&hash, hash.hash_sibling(sibling)));
         cell.context().for_each(|dot| self.context.raise(dot.replica, dot.seq));
     }
 
     /// The digest that a store with these cells has.
-    pub fn root(&self) -> Digest {
+    pub(crate) fn root(&self) -> Digest {
         self.digest.root()
     }
 
     /// The join of the contexts of these cells.
-    pub fn context(&self) -> &VersionVector {
+    pub(crate) fn context(&self) -> &VersionVector {
         &self.context
     }
 }

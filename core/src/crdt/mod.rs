@@ -23,11 +23,12 @@ pub(crate) use compact_map::CompactMap;
 pub use delta::{Changes, CutPart, Delta, DeltaCut};
 pub use digest::{BUCKETS, Digest, Fingerprint};
 pub use dot::{Dot, Incarnation, MAX_SEQ, NodeId, NodeIdError, ReplicaId};
+pub(crate) use expiring::MAX_ARRIVAL_BYTES;
 pub use expiring::{
-    ArrivalCursor, EPOCH_MS, Entry, EntryFit, Epoch, ExpiringMap, MAX_ARRIVAL_BYTES, MAX_ARRIVALS,
-    MAX_ARRIVALS_AT_ONCE, Span,
+    ArrivalCursor, EPOCH_MS, Entry, EntryFit, Epoch, ExpiringMap, MAX_ARRIVALS, MAX_ARRIVALS_AT_ONCE, Span,
 };
 pub use fault::DeltaFault;
-pub use load::{DigestBuilder, StoreLoader};
+pub(crate) use load::DigestBuilder;
+pub use load::StoreLoader;
 pub use store::DottedStore;
 pub use vector::VersionVector;

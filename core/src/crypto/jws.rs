@@ -233,7 +233,7 @@ impl Crypto {
     }
 
     /// Parses a serialized signing key, or returns `None` if it is not valid for this algorithm.
-    pub fn jws_key(&self, algorithm: JwsAlgorithm, private: &[u8]) -> Option<JwsPrivateKey> {
+    pub(crate) fn jws_key(&self, algorithm: JwsAlgorithm, private: &[u8]) -> Option<JwsPrivateKey> {
         match algorithm {
             JwsAlgorithm::Es256 => self.ecdsa.signing_key(private.try_into().ok()?).map(JwsPrivateKey::Es256),
             JwsAlgorithm::Rs256 | JwsAlgorithm::EdDsa | JwsAlgorithm::MlDsa44 => {
@@ -255,7 +255,7 @@ impl Crypto {
 
 impl fmt::Debug for JwsPublicKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let digits = data_encoding::HEXLOWER.encode(&self.bytes());
+        let digits = data_encoding::HEXLOWER.encode(self.bytes());
         write!(f, "{}({digits:.16}…)", self.algorithm().name())
     }
 }

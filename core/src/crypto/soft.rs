@@ -17,7 +17,7 @@ use super::{
 };
 
 /// Length of an ML-KEM-768 decapsulation key in the expanded form (FIPS 203).
-pub const KEM_EXPANDED_KEY_BYTES: usize = 2400;
+pub(crate) const KEM_EXPANDED_KEY_BYTES: usize = 2400;
 
 /// The RustCrypto implementation with this source of randomness.
 pub fn crypto(random: Arc<dyn Random>) -> Crypto {

@@ -40,7 +40,8 @@ impl Backoff {
     /// For webhooks.
     pub const WEBHOOK: Backoff = Backoff { initial: Duration::from_secs(1), max: Duration::from_secs(300) };
     /// For back-channel logout, which retries each session separately.
-    pub const LOGOUT: Backoff = Backoff { initial: Duration::from_secs(30), max: Duration::from_secs(64 * 60) };
+    pub(crate) const LOGOUT: Backoff =
+        Backoff { initial: Duration::from_secs(30), max: Duration::from_secs(64 * 60) };
 
     /// The delay after a failure that follows this many others.
     pub fn delay(self, earlier_failures: u32) -> Duration {

@@ -176,7 +176,7 @@ impl Peer {
 
     /// Assumes that a reply arrives, since nothing acknowledges it. If it is lost, the peer's retry or the next heartbeat
     /// corrects this.
-    pub fn assume_delivered(&mut self, local: &LocalState<'_>, sent: SentSummary) {
+    pub(crate) fn assume_delivered(&mut self, local: &LocalState<'_>, sent: SentSummary) {
         let complete = self.known.outgoing.as_ref().is_none_or(OutgoingDelta::is_sent);
         if complete && self.vector().is_some() {
             let last_sent = self.known.sent_vectors.back().map(|(_, vector)| vector.clone());
@@ -198,7 +198,7 @@ impl Peer {
     }
 
     /// Records that the peer has these versions of node records.
-    pub fn assume_records_delivered(&mut self, records: impl IntoIterator<Item = (NodeId, u64)>) {
+    pub(crate) fn assume_records_delivered(&mut self, records: impl IntoIterator<Item = (NodeId, u64)>) {
         for (node, version) in records {
             let is_new = self.known.records.insert((node, version));
             // Only a limited number of records exist per node, so a longer list contains obsolete versions.
@@ -397,7 +397,7 @@ fn to_wire_entry(expiry: Wall, name: &EntryId, value: &EntryValue) -> WireEntry 
 }
 
 /// The digest of all expiring entries above the purge mark whose kinds are in the bit set `kinds`.
-pub fn expiring_digest(view: &View, kinds: u64) -> Digest {
+pub(crate) fn expiring_digest(view: &View, kinds: u64) -> Digest {
     let mut text = Vec::new();
     for ((kind, epoch), sum) in view.entries.epoch_digests(|kind| kinds & EntryKind(kind).bit() != 0) {
         text.push(kind);

@@ -37,7 +37,7 @@ const LARGE_DELTA_PARTS: usize = 8;
 
 /// The result of receiving a part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PartOutcome {
+pub(crate) enum PartOutcome {
     /// The part was not the expected one and is ignored.
     Nothing,
     /// The part is staged.
@@ -47,7 +47,7 @@ pub enum PartOutcome {
 }
 
 /// A delta that is being sent. It keeps the view that it was cut from, so any part can be sent again.
-pub struct OutgoingDelta {
+pub(crate) struct OutgoingDelta {
     /// The number that names this delta to the peer.
     pub number: u64,
     /// The root digest of the view.
@@ -71,7 +71,7 @@ pub struct OutgoingDelta {
 
 impl OutgoingDelta {
     /// Starts to send a delta to a peer whose vector is `base`.
-    pub fn new(
+    pub(crate) fn new(
         number: u64,
         digest: Digest,
         cut: DeltaCut<CellId, Value>,
@@ -104,12 +104,12 @@ impl OutgoingDelta {
     }
 
     /// The version vector of the view.
-    pub fn vector(&self) -> &VersionVector {
+    pub(crate) fn vector(&self) -> &VersionVector {
         self.parts.cut.vector()
     }
 
     /// Returns true if every part was sent at least once.
-    pub fn is_sent(&self) -> bool {
+    pub(crate) fn is_sent(&self) -> bool {
         self.parts.ends_before(self.next)
     }
 
@@ -170,7 +170,7 @@ impl OutgoingDelta {
     }
 
     /// The next part to send, with at most `cells` cells and about `bytes` bytes, or `None` if all were sent.
-    pub fn next_part(
+    pub(crate) fn next_part(
         &mut self,
         marks: &OrdMap<ReplicaId, Mark>,
         cells: usize,
@@ -205,7 +205,7 @@ impl OutgoingDelta {
     }
 
     /// Continues at the part that the peer expects. Returns true if the peer has received more parts than before.
-    pub fn resume(&mut self, next: u32, now: Tick) -> bool {
+    pub(crate) fn resume(&mut self, next: u32, now: Tick) -> bool {
         let next = next as usize;
         // The index comes from the peer, which cannot have received a part that was never produced.
         if next > self.parts.count() {
@@ -223,13 +223,13 @@ impl OutgoingDelta {
     }
 
     /// Goes back to the last part, since it may be lost. A peer that received it asks for the next one.
-    pub fn rewind_last_part(&mut self) {
+    pub(crate) fn rewind_last_part(&mut self) {
         self.next = self.next.saturating_sub(1);
         self.is_next_part_lost = true;
     }
 
     /// The number of cells in a part that was lost, and may be too large for the link.
-    pub fn too_large(&self) -> Option<usize> {
+    pub(crate) fn too_large(&self) -> Option<usize> {
         let cells = || self.parts.cells(self.next).map(|cells| cells.len());
         if self.is_next_part_lost { cells().filter(|cells| *cells > SMALL_PART_CELLS) } else { None }
     }
@@ -241,13 +241,13 @@ impl OutgoingDelta {
     }
 
     /// Returns true if the delta has made no progress for [`Thresholds::delta_stall_timeout`].
-    pub fn is_stuck(&self, now: Tick) -> bool {
+    pub(crate) fn is_stuck(&self, now: Tick) -> bool {
         now.since(self.last_progress) >= self.stall_timeout
     }
 }
 
 /// A delta that is being received.
-pub struct IncomingDelta {
+pub(crate) struct IncomingDelta {
     /// The number by which the sender names the delta.
     pub number: u64,
     /// The index of the expected part.
@@ -268,7 +268,7 @@ pub struct IncomingDelta {
 
 /// A delta transfer that was abandoned before it completed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct AbortedTransfer {
+pub(crate) struct AbortedTransfer {
     /// The number of parts received.
     pub parts: u32,
     /// The time when staging began.
@@ -285,7 +285,7 @@ pub struct ReceivedDelta {
 
 impl IncomingDelta {
     /// Starts to stage the delta with this number and version vector.
-    pub fn new(number: u64, vector: VersionVector, now: Tick) -> IncomingDelta {
+    pub(crate) fn new(number: u64, vector: VersionVector, now: Tick) -> IncomingDelta {
         IncomingDelta {
             number,
             next: 0,
@@ -310,7 +310,7 @@ impl IncomingDelta {
     ///
     /// # Errors
     /// [`Reject::Forged`] if the parts contradict each other.
-    pub fn stage_part(
+    pub(crate) fn stage_part(
         &mut self,
         vector: &VersionVector,
         mut part: message::DeltaPart,
@@ -363,12 +363,12 @@ impl IncomingDelta {
     }
 
     /// Returns true if no part has arrived for [`Thresholds::delta_stall_timeout`].
-    pub fn is_stuck(&self, now: Tick) -> bool {
+    pub(crate) fn is_stuck(&self, now: Tick) -> bool {
         now.since(self.last_progress) >= self.thresholds.delta_stall_timeout
     }
 
     /// Returns true if the delta adds nothing to a store with the vector `local_vector`.
-    pub fn is_covered_by(&self, local_vector: &VersionVector) -> bool {
+    pub(crate) fn is_covered_by(&self, local_vector: &VersionVector) -> bool {
         local_vector.covers(&self.vector)
     }
 
@@ -383,12 +383,12 @@ impl IncomingDelta {
     }
 
     /// The progress that is lost if the transfer is abandoned now, or `None` if no part has arrived.
-    pub fn lost_progress(&self) -> Option<AbortedTransfer> {
+    pub(crate) fn lost_progress(&self) -> Option<AbortedTransfer> {
         (self.next > 0).then_some(AbortedTransfer { parts: self.next, begun: self.started })
     }
 
     /// The whole delta, once its last part is staged.
-    pub fn into_delta(self) -> ReceivedDelta {
+    pub(crate) fn into_delta(self) -> ReceivedDelta {
         let IncomingDelta { vector, floor, full, marks, cells, .. } = self;
         ReceivedDelta { delta: Delta { cells, vector, floor, full }, marks }
     }

@@ -34,11 +34,11 @@ impl Hedge {
         matches!(self, Hedge::Failed)
     }
 
-    pub fn record_failed_round(&mut self) {
+    pub(crate) fn record_failed_round(&mut self) {
         *self = if self.is_open() || self.has_failed() { Hedge::Failed } else { Hedge::None };
     }
 
-    pub fn record_successful_round(&mut self) {
+    pub(crate) fn record_successful_round(&mut self) {
         if self.has_failed() {
             *self = Hedge::None;
         }

@@ -30,13 +30,16 @@ mod stats;
 mod window;
 
 pub(crate) use announcement::{Announcement, VectorAge};
-pub use compose::{LocalState, SentSummary, expiring_digest};
-pub use delta::{AbortedTransfer, IncomingDelta, PartOutcome, ReceivedDelta};
+pub(crate) use compose::expiring_digest;
+pub use compose::{LocalState, SentSummary};
+pub(crate) use delta::AbortedTransfer;
+pub use delta::ReceivedDelta;
 pub use peer::{OpenRound, Peer};
 pub(crate) use reachability::ClockVote;
 pub use receive::{IncomingMessage, PeerDigests, ReceivedData};
 pub use schedule::{BATCHED_PUSH_DELAY, Gossip, PUSH_PEERS, WakeReason};
-pub use stats::{PeerStats, Stats, joint};
+pub(crate) use stats::joint;
+pub use stats::{PeerStats, Stats};
 
 /// The id of an exchange that this replica opened with a peer. The replica chooses it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

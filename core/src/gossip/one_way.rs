@@ -58,7 +58,7 @@ impl LinkDirections {
     }
 
     /// Discards the failed rounds, because the peer has responded, or an outage explains them.
-    pub fn reset_outbound(&mut self) {
+    pub(crate) fn reset_outbound(&mut self) {
         self.has_unanswered_round = false;
         self.consecutive_losses = 0;
         self.outbound = Outbound::Normal;
@@ -69,7 +69,7 @@ impl LinkDirections {
         self.consecutive_losses = self.consecutive_losses.saturating_add(1);
     }
 
-    pub fn record_probe_answer(&mut self) {
+    pub(crate) fn record_probe_answer(&mut self) {
         self.consecutive_losses = 0;
     }
 }

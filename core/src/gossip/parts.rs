@@ -53,12 +53,12 @@ impl DeltaParts {
     }
 
     /// Whether no part follows those before this index.
-    pub fn ends_before(&self, index: usize) -> bool {
+    pub(crate) fn ends_before(&self, index: usize) -> bool {
         self.cut.is_finished() && index >= self.parts.len()
     }
 
     /// The positions of the marks that the part with this index carries, among all marks of the delta.
-    pub fn mark_range(&self, index: usize) -> Range<usize> {
+    pub(crate) fn mark_range(&self, index: usize) -> Range<usize> {
         index.saturating_mul(self.part_marks)..(index + 1).saturating_mul(self.part_marks)
     }
 

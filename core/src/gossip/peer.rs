@@ -204,7 +204,7 @@ impl Peer {
     }
 
     /// Returns true if a delta from the peer is incomplete.
-    pub fn is_staging(&self) -> bool {
+    pub(crate) fn is_staging(&self) -> bool {
         self.known.incoming.is_some()
     }
 
@@ -229,12 +229,12 @@ impl Peer {
     }
 
     /// The version of this node's record that the peer last reported.
-    pub fn our_record(&self) -> u64 {
+    pub(crate) fn our_record(&self) -> u64 {
         self.known.our_record_version
     }
 
     /// Returns true if the peer's root digest differed from ours although the version vectors were equal.
-    pub fn has_diverged(&self) -> bool {
+    pub(crate) fn has_diverged(&self) -> bool {
         self.diverged
     }
 
@@ -245,7 +245,7 @@ impl Peer {
 
     /// Forgets that the peer held the same expiring entries. Needed when entries were purged too early, because the peer may still
     /// hold them.
-    pub fn forget_agreement(&mut self) {
+    pub(crate) fn forget_agreement(&mut self) {
         self.has_matched_entries = false;
         (self.confirmed_at, self.has_synchronized, self.urgent) = (None, false, true);
         // The comparison ignored entries below a purge mark that may have been lowered since.
@@ -265,7 +265,7 @@ impl Peer {
 
     /// Returns true if this replica had all the data of the peer at or after `since`, while the peer was not marked as
     /// unconfirmed.
-    pub fn has_confirmed(&self, since: Tick) -> bool {
+    pub(crate) fn has_confirmed(&self, since: Tick) -> bool {
         self.confirmed_at.is_some_and(|at| at >= since)
     }
 
@@ -285,17 +285,17 @@ impl Peer {
     }
 
     /// Takes the last abandoned delta transfer from this peer, so that it is reported only once.
-    pub fn take_aborted_transfer(&mut self) -> Option<AbortedTransfer> {
+    pub(crate) fn take_aborted_transfer(&mut self) -> Option<AbortedTransfer> {
         self.aborted_transfer.take()
     }
 
     /// Returns true if the peer has sent a message since this replica started.
-    pub fn has_sent_message(&self) -> bool {
+    pub(crate) fn has_sent_message(&self) -> bool {
         self.incarnation.is_some()
     }
 
     /// Returns true if the peer lacks cells, revocations or audit entries of this view. Data in our last reply counts as received.
-    pub fn lacks_data(&self, view: &View) -> bool {
+    pub(crate) fn lacks_data(&self, view: &View) -> bool {
         let ours = view.cells.vector();
         let known = |vector: &VersionVector| vector.covers(ours);
         !(self.vector().is_some_and(known) || self.known.presumed_vector.as_ref().is_some_and(known))
@@ -341,7 +341,7 @@ impl Peer {
 
     /// Returns true if this view contains everything that the peer had when it sent its last message. Otherwise,
     /// missing data may still arrive.
-    pub fn has_sent_all(&self, view: &View) -> bool {
+    pub(crate) fn has_sent_all(&self, view: &View) -> bool {
         !self.is_ahead(view) && !self.known.has_more_arrivals
     }
 
@@ -365,12 +365,12 @@ impl Peer {
     }
 
     /// Returns true if the peer's records have this digest.
-    pub fn agrees_on_records(&self, digest: Digest) -> bool {
+    pub(crate) fn agrees_on_records(&self, digest: Digest) -> bool {
         self.known.record_digest == Some(digest)
     }
 
     /// Returns true if the last message from the peer is older than the heartbeat.
-    pub fn is_quiet_for(&self, heartbeat: Duration, now: Tick) -> bool {
+    pub(crate) fn is_quiet_for(&self, heartbeat: Duration, now: Tick) -> bool {
         self.last_exchange.is_none_or(|last| now.since(last) >= heartbeat)
     }
 
@@ -386,7 +386,7 @@ impl Peer {
     }
 
     /// Returns true if the peer has acknowledged all ops of this vector and all revocations up to this cursor.
-    pub fn has_acknowledged(&self, vector: &VersionVector, arrivals: ArrivalCursor) -> bool {
+    pub(crate) fn has_acknowledged(&self, vector: &VersionVector, arrivals: ArrivalCursor) -> bool {
         let held = mutate!(SentCountsAsHeld, self.known.arrivals_acked, { self.known.arrivals });
         held >= arrivals && self.vector().is_some_and(|theirs| theirs.covers(vector))
     }
@@ -424,7 +424,7 @@ impl Peer {
     }
 
     /// Gives up deltas that make no progress or are no longer needed.
-    pub fn abort_stuck_transfers(&mut self, held: &VersionVector, now: Tick) {
+    pub(crate) fn abort_stuck_transfers(&mut self, held: &VersionVector, now: Tick) {
         if self.known.outgoing.as_ref().is_some_and(|outgoing| outgoing.is_stuck(now)) {
             self.known.outgoing = None;
         }

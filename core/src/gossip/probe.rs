@@ -51,14 +51,14 @@ impl ProbeState {
         }
     }
 
-    pub fn record_successful_round(&mut self, duration: Duration) {
+    pub(crate) fn record_successful_round(&mut self, duration: Duration) {
         self.is_unreachable = false;
         self.retries = 0;
         self.round_durations = [self.round_durations[1], duration];
     }
 
     /// Records the failure of the round that began at `sent`. It tested the connection, and so replaces a probe.
-    pub fn record_failed_round(&mut self, sent: Tick, has_timed_out: bool) {
+    pub(crate) fn record_failed_round(&mut self, sent: Tick, has_timed_out: bool) {
         self.is_unreachable = false;
         self.not_before = self.not_before.max(sent.after(PROBE_INTERVAL));
         if has_timed_out {

@@ -165,13 +165,13 @@ impl Peer {
 
     /// Returns true if the peer has sent a message, the last round with it succeeded, and no round has been waiting for
     /// it longer than `limit`. This detects a silent peer before the round times out.
-    pub fn is_responsive(&self, limit: Duration, now: Tick) -> bool {
+    pub(crate) fn is_responsive(&self, limit: Duration, now: Tick) -> bool {
         let is_late = self.open_round.as_ref().is_some_and(|round| now.since(round.sent) > limit);
         self.has_sent_message() && self.is_reachable() && !is_late
     }
 
     /// Returns true if the peer takes part in rounds that this replica opens.
-    pub fn accepts_us(&self) -> bool {
+    pub(crate) fn accepts_us(&self) -> bool {
         self.stats.round_trip.is_some()
             && self.reachability.refused_since.is_none()
             && self.reachability.failures_since_contact <= 1
@@ -180,7 +180,7 @@ impl Peer {
     /// Returns true if the peer has rejected this node as unknown or not admitted for at least
     /// [`INTRODUCTION_GRACE`]. The delay allows for a peer that learns of this node slightly later than this node
     /// learns of it.
-    pub fn rejects_us(&self, now: Tick) -> bool {
+    pub(crate) fn rejects_us(&self, now: Tick) -> bool {
         self.reachability.refused_since.is_some_and(|since| now.since(since) >= INTRODUCTION_GRACE)
     }
 
@@ -199,7 +199,7 @@ impl Peer {
     }
 
     /// Returns true if the peer was able to answer the last round, even if the round failed.
-    pub fn did_respond(&self) -> bool {
+    pub(crate) fn did_respond(&self) -> bool {
         self.reachability.did_respond
     }
 
@@ -209,7 +209,7 @@ impl Peer {
     }
 
     /// Returns true if the peer and this node have different link secrets.
-    pub fn has_other_secret(&self) -> bool {
+    pub(crate) fn has_other_secret(&self) -> bool {
         self.reachability.has_link_secret_mismatch
     }
 
@@ -245,7 +245,7 @@ impl Peer {
     }
 
     /// Records that a reply arrived which could not be used.
-    pub fn record_useless_reply(&mut self) {
+    pub(crate) fn record_useless_reply(&mut self) {
         self.reachability.did_respond = true;
     }
 
@@ -259,7 +259,7 @@ impl Peer {
     }
 
     /// Records whether the clocks differ so much that one side refuses the other's frames.
-    pub fn refuse_clock(&mut self, is_refused: bool) {
+    pub(crate) fn refuse_clock(&mut self, is_refused: bool) {
         match is_refused {
             true => self.vote_against_clock(true, self.last_exchange.unwrap_or(self.reachability.first_seen)),
             false => self.reachability.clock_vote = None,
@@ -279,12 +279,12 @@ impl Peer {
     }
 
     /// Returns true if the clocks differ so much that one side refused the other's frames.
-    pub fn refuses_clock(&self) -> bool {
+    pub(crate) fn refuses_clock(&self) -> bool {
         self.reachability.clock_vote.is_some()
     }
 
     /// Returns true if the peer has accepted our clock as right since the clock was last in doubt.
-    pub fn confirms_clock(&self) -> bool {
+    pub(crate) fn confirms_clock(&self) -> bool {
         self.has_contact_since_doubt() && !self.refuses_clock()
     }
 

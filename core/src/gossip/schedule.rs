@@ -32,7 +32,7 @@ pub const BATCHED_PUSH_DELAY: Duration = Duration::from_secs(2);
 /// While the cluster status is being viewed, each peer is contacted at least this often.
 const WATCH_INTERVAL: Duration = Duration::from_secs(4);
 /// The maximum number of concurrent rounds.
-pub const MAX_OPEN_ROUNDS: usize = 64;
+pub(crate) const MAX_OPEN_ROUNDS: usize = 64;
 
 /// The reason why the replica wants to be woken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -102,7 +102,7 @@ impl Gossip {
 
     /// Returns true if merged changes must be pushed on. With this many peers, the author of a change cannot push it
     /// to all of them.
-    pub fn must_relay(&self) -> bool {
+    pub(crate) fn must_relay(&self) -> bool {
         self.peers.len() > PUSH_PEERS
     }
 
@@ -182,7 +182,7 @@ impl Gossip {
     }
 
     /// A new id for an exchange.
-    pub fn next_exchange_id(&mut self) -> ExchangeId {
+    pub(crate) fn next_exchange_id(&mut self) -> ExchangeId {
         self.next_exchange += 1;
         ExchangeId(self.next_exchange)
     }
@@ -224,7 +224,7 @@ impl Gossip {
     }
 
     /// Ends a round that failed. The pause before the next one grows with each failure, up to the heartbeat.
-    pub fn fail_round(&mut self, node: NodeId, config: &GossipConfig, now: Tick) {
+    pub(crate) fn fail_round(&mut self, node: NodeId, config: &GossipConfig, now: Tick) {
         self.stats.rounds_failed += 1;
         let failures = self.peers.get(&node).map_or(0, |peer| peer.stats.failures);
         // A peer that has just restarted may reject a request as stale. Failures from before its last message must not delay the
@@ -272,7 +272,7 @@ impl Gossip {
     }
 
     /// The peers whose open round has timed out.
-    pub fn timed_out_peers(&self, now: Tick) -> Vec<NodeId> {
+    pub(crate) fn timed_out_peers(&self, now: Tick) -> Vec<NodeId> {
         let is_overdue = |peer: &&Peer| peer.open_round.as_ref().is_some_and(|round| round.until <= now);
         self.peers.values().filter(is_overdue).map(|peer| peer.node).collect()
     }
@@ -289,7 +289,7 @@ impl Gossip {
 
     /// Contacts each peer at least once per [`WATCH_INTERVAL`], even if it is unreachable. Called while the cluster
     /// status is being viewed.
-    pub fn poll_all_peers(&mut self, now: Tick) {
+    pub(crate) fn poll_all_peers(&mut self, now: Tick) {
         for peer in self.peers.values_mut().filter(|peer| !peer.is_reachable()) {
             (peer.urgent, peer.not_before) = (true, peer.not_before.min(now.after(WATCH_INTERVAL)));
         }
@@ -310,7 +310,7 @@ impl Gossip {
     }
 
     /// Contacts all peers at once, because only they can confirm a clock that is in doubt.
-    pub fn doubt_clock(&mut self) {
+    pub(crate) fn doubt_clock(&mut self) {
         self.peers.values_mut().for_each(Peer::request_clock_confirmation);
     }
 
@@ -326,7 +326,7 @@ impl Gossip {
     }
 
     /// Selects random peers to ask now. Peers that have answered or sent a message since their last failure come first.
-    pub fn select_peers_to_query(&mut self, count: usize) -> Vec<NodeId> {
+    pub(crate) fn select_peers_to_query(&mut self, count: usize) -> Vec<NodeId> {
         let rank = |peer: &Peer| (!peer.may_be_serving(), peer.stats.failures);
         let mut candidates = Vec::from_iter(self.peers.values().map(|peer| (rank(peer), peer.node)));
         self.shuffle(&mut candidates);
@@ -410,14 +410,14 @@ impl Gossip {
 impl Peer {
     /// Contacts the peer as soon as possible, even after a failure. If `lacks_records` is set, the message lists our record
     /// versions, so that the peer sends the records that we lack.
-    pub fn schedule_urgent_round(&mut self, lacks_records: bool, now: Tick) {
+    pub(crate) fn schedule_urgent_round(&mut self, lacks_records: bool, now: Tick) {
         self.urgent = true;
         self.not_before = now;
         self.known.record_list_sent &= !lacks_records;
     }
 
     /// Returns true if a round with this peer may be opened now.
-    pub fn can_open_round(&self, now: Tick) -> bool {
+    pub(crate) fn can_open_round(&self, now: Tick) -> bool {
         self.open_round.is_none() && self.not_before <= now
     }
 

@@ -105,6 +105,6 @@ impl PeerStats {
 }
 
 /// One digest of all that a node holds.
-pub fn joint(cells: Digest, records: Digest, expiring: Digest) -> Digest {
+pub(crate) fn joint(cells: Digest, records: Digest, expiring: Digest) -> Digest {
     Digest::of(&[cells.0, records.0, expiring.0].concat())
 }

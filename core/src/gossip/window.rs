@@ -32,12 +32,12 @@ impl SendWindow {
     }
 
     /// Records that a message had more data to send than fitted.
-    pub fn record_full_message(&mut self, round_timeout: Duration, now: Tick) {
+    pub(crate) fn record_full_message(&mut self, round_timeout: Duration, now: Tick) {
         self.pending_full_message.get_or_insert((now, round_timeout));
     }
 
     /// Resizes the window by the time that a full message took to arrive.
-    pub fn record_ack(&mut self, now: Tick) {
+    pub(crate) fn record_ack(&mut self, now: Tick) {
         match self.pending_full_message.take().map(|(sent, timeout)| (now.since(sent), timeout)) {
             Some((elapsed, timeout)) if elapsed < timeout / 4 => self.bytes = (self.bytes * 2).min(MAX_PART_BYTES),
             Some((elapsed, timeout)) if elapsed > timeout / 2 => self.shrink(),

@@ -3,7 +3,8 @@
 pub mod signing;
 mod thumbprint;
 
-pub use thumbprint::{jwk_members, thumbprint};
+pub(crate) use thumbprint::jwk_members;
+pub use thumbprint::thumbprint;
 
 use std::time::Duration;
 

@@ -13,7 +13,7 @@ const JWK_JSON_CAPACITY: usize = 128;
 
 /// Returns the required JWK members of a public key in lexicographic order, as RFC 7638, section 3.2 specifies for
 /// hashing.
-pub fn jwk_members(key: &JwsPublicKey) -> Vec<(&'static str, String)> {
+pub(crate) fn jwk_members(key: &JwsPublicKey) -> Vec<(&'static str, String)> {
     let encoded = |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes);
     match key {
         JwsPublicKey::Es256(point) => {

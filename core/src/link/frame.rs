@@ -79,7 +79,7 @@ pub(super) struct Hello {
 
 impl Hello {
     /// The frame of this hello, still without a MAC.
-    pub fn to_frame(self) -> HandshakeFrame {
+    pub(crate) fn to_frame(self) -> HandshakeFrame {
         let mut frame = [0; FRAME_BYTES];
         frame[0] = VERSION;
         frame[8..24].copy_from_slice(&self.cluster);

@@ -204,7 +204,7 @@ impl View {
     }
 
     /// The app with this ID, if it accepts app passwords.
-    pub fn app_for_passwords(&self, id: &str) -> Option<&Client> {
+    pub(crate) fn app_for_passwords(&self, id: &str) -> Option<&Client> {
         self.get::<Client>(id).filter(|client| client.accepts_app_passwords())
     }
 }

@@ -38,7 +38,7 @@ enum CredentialEdit {
 
 impl CredentialChannel {
     /// The channel of an administrative request.
-    pub fn for_actor(state: &View, actor: &Actor) -> CredentialChannel {
+    pub(crate) fn for_actor(state: &View, actor: &Actor) -> CredentialChannel {
         match actor {
             Actor::Operator => CredentialChannel::Trusted,
             Actor::User(user) if state.is_admin(user) => CredentialChannel::Trusted,
@@ -50,7 +50,7 @@ impl CredentialChannel {
     }
 
     /// The channel of an API token, and of the links that it was shown.
-    pub fn for_token(state: &View, id: &str) -> CredentialChannel {
+    pub(crate) fn for_token(state: &View, id: &str) -> CredentialChannel {
         let grant = Permission::Granted(TokenGrant::Administrators);
         let is_granted = state.token_access(id).is_some_and(|access| access.check(grant).is_ok());
         if is_granted { CredentialChannel::Trusted } else { CredentialChannel::LessPrivileged }
@@ -58,7 +58,7 @@ impl CredentialChannel {
 
     /// Adds the records for the credentials that `changes` set through this channel. A record is written even if it is
     /// unchanged, so that a concurrent reset does not clear a credential that it has not replaced.
-    pub fn record_exposure(self, state: &View, changes: &mut Vec<Change>) {
+    pub(crate) fn record_exposure(self, state: &View, changes: &mut Vec<Change>) {
         if self == CredentialChannel::LessPrivileged {
             // A reset of the factors by a less privileged role must not clear their exposure.
             changes.retain(|change| change.cell().is_none_or(|cell| cell.collection != Exposure::COLLECTION));

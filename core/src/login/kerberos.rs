@@ -68,7 +68,7 @@ impl View {
 impl Session {
     /// Whether the sign-in shows that the user was present at the time `authenticated`. Any check for a recent sign-in
     /// must require this.
-    pub fn can_be_fresh(&self) -> bool {
+    pub(crate) fn can_be_fresh(&self) -> bool {
         enforce(Mutant::KerberosCountsAsFresh, self.amr.iter().all(|method| method != amr::KERBEROS))
     }
 }

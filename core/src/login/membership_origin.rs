@@ -107,7 +107,7 @@ impl<'a> Origins<'a> {
         Some(Origins::read(state, user, *state.get::<Sub>(user)?))
     }
 
-    pub fn marks_by(&self, grantor: &SectionName) -> BTreeSet<OriginMark> {
+    pub(crate) fn marks_by(&self, grantor: &SectionName) -> BTreeSet<OriginMark> {
         let grantor = grantor.to_string();
         self.marks.iter().filter(|mark| mark.grantor == grantor).cloned().collect_tree()
     }
@@ -124,24 +124,24 @@ impl<'a> Origins<'a> {
         Change::remove::<ScimMark>(&self.id(mark))
     }
 
-    pub fn remove_all(&self) -> Vec<Change> {
+    pub(crate) fn remove_all(&self) -> Vec<Change> {
         self.marks.iter().map(|mark| self.remove(mark)).collect()
     }
 
     /// Whether a current mapping of a provider or the directory has granted this membership.
-    pub fn is_granted_upstream(&self, group: &str) -> bool {
+    pub(crate) fn is_granted_upstream(&self, group: &str) -> bool {
         self.marks.iter().any(|mark| mark.group == group && !mark.is_removal() && !mark.is_obsolete(self.state))
     }
 
     /// Whether a mapping of the user's SCIM source has granted this membership.
-    pub fn is_granted_by_source(&self, group: &str) -> bool {
+    pub(crate) fn is_granted_by_source(&self, group: &str) -> bool {
         let record = self.state.scim_record(Namespace::Users, self.user);
         record.is_some_and(|it| self.state.has_scim_mark(&ScimFact::Granted.id(&it.source, &it.id, group)))
     }
 
     /// The changes that withdraw what the removed mappings of providers and the directory have granted, unless another
     /// mapping has granted it too.
-    pub fn withdraw_obsolete(&self) -> Vec<Change> {
+    pub(crate) fn withdraw_obsolete(&self) -> Vec<Change> {
         let mut changes = Vec::new();
         for mark in self.marks.iter().filter(|mark| mark.is_obsolete(self.state)) {
             let group = &mark.group;

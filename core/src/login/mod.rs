@@ -74,7 +74,7 @@ pub use password_rules::{PasswordWeakness, check_password};
 pub use renewal::{RenewSession, RenewedSession};
 pub use second_factor::{
     FactorProof, FirstFactorResult, ReadTicket, SecondFactorOptions, TRUSTED_BROWSER_TTL_MS, Ticket, TrustBrowser,
-    VerifySecondFactor, complete_first_factor,
+    VerifySecondFactor,
 };
 pub use session::{OpenLinkSession, OpenSession, Session, SessionFault};
 pub use session_list::AddToSessionList;

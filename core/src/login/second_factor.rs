@@ -152,7 +152,7 @@ struct TrustedBrowserCookie {
 ///
 /// # Errors
 /// Fails if this node is not ready to open sessions.
-pub fn complete_first_factor(
+pub(crate) fn complete_first_factor(
     on: &Context<'_>,
     user: &str,
     sub: Sub,
@@ -271,14 +271,14 @@ impl PendingLogin {
     }
 
     /// Decrypts a ticket, and validates it against the current state of the user.
-    pub fn from_ticket(on: &Context<'_>, ticket: &str) -> Result<PendingLogin, EarlyExit<LoginFault>> {
+    pub(crate) fn from_ticket(on: &Context<'_>, ticket: &str) -> Result<PendingLogin, EarlyExit<LoginFault>> {
         let pending: PendingLogin = decrypt_ticket(on, TICKET_LABEL, ticket)?;
         pending.check_still_valid(on, TICKET_TTL_MS)?;
         Ok(pending)
     }
 
     /// Checks that the first factor is at most `ttl_ms` old, and that the user has not changed since.
-    pub fn check_still_valid(&self, on: &Context<'_>, ttl_ms: u64) -> Result<(), EarlyExit<LoginFault>> {
+    pub(crate) fn check_still_valid(&self, on: &Context<'_>, ttl_ms: u64) -> Result<(), EarlyExit<LoginFault>> {
         let expires = Wall(self.accepted_at.0.saturating_add(ttl_ms));
         on.state.check(&(self, expires), on.now.wall).map_err(|rejection| match rejection {
             // The first factor may have been checked on a peer that created the user a moment ago.

@@ -43,7 +43,7 @@ pub mod amr {
     /// An invitation or reset link. A session that began with one serves only that link's page, so apps never see this value.
     pub const LINK: &str = "link";
     /// More than one factor.
-    pub const MFA: &str = "mfa";
+    pub(crate) const MFA: &str = "mfa";
 }
 
 /// Distinguishes a revocation from other faults, which [`SessionFault::Void`] does only in its text.

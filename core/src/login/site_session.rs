@@ -141,7 +141,7 @@ impl SiteSession {
     }
 
     /// Validates a code or cookie, and checks that its user may use the app now.
-    pub fn validate_access(
+    pub(crate) fn validate_access(
         on: &Context<'_>,
         binding: SiteBinding<'_>,
         text: &[u8],
@@ -159,7 +159,7 @@ impl SiteSession {
     }
 
     /// The session that a valid cookie may sign out. A user whom only the access rule excludes can still do that.
-    pub fn for_sign_out(on: &Context<'_>, binding: SiteBinding<'_>, text: &[u8]) -> Option<Session> {
+    pub(crate) fn for_sign_out(on: &Context<'_>, binding: SiteBinding<'_>, text: &[u8]) -> Option<Session> {
         let opened = SiteSession::decrypt(on, binding, text).ok()?;
         let validity = on.state.check(&(binding.app, &opened), on.now.wall);
         enforce(Mutant::RevokedSiteCookieSignsOut, validity).ok().map(|()| opened.session)

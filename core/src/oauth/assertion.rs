@@ -51,7 +51,7 @@ impl<'a> Assertion<'a> {
     }
 
     /// Whether this client signed the assertion for this server, it is valid now, and its `jti` was not used before.
-    pub fn authenticates_client(
+    pub(crate) fn authenticates_client(
         &self,
         on: &Context<'_>,
         client: &Client,

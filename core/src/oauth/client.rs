@@ -25,7 +25,7 @@ use crate::state::{AppProtocol, Client, ClientAuthMethod, ClientSecret, DataKey,
 use crate::time::Wall;
 
 /// The maximum size of an `Authorization` header, in bytes.
-pub const MAX_AUTHORIZATION_BYTES: usize = 4096;
+pub(crate) const MAX_AUTHORIZATION_BYTES: usize = 4096;
 
 /// A client's request to an OAuth endpoint, with the credentials that it presented.
 #[derive(Debug)]

@@ -71,12 +71,12 @@ impl OAuthError {
     }
 
     /// A grant or token was issued to another client, or is no longer valid.
-    pub fn invalid_grant(description: &str) -> OAuthError {
+    pub(crate) fn invalid_grant(description: &str) -> OAuthError {
         OAuthError::new("invalid_grant", 400, description)
     }
 
     /// The user has not decided yet, so the device must poll again (RFC 8628, section 3.5).
-    pub fn authorization_pending() -> OAuthError {
+    pub(crate) fn authorization_pending() -> OAuthError {
         OAuthError::new(AUTHORIZATION_PENDING, 400, "the user has not yet approved or denied the request")
     }
 
@@ -96,27 +96,27 @@ impl OAuthError {
     }
 
     /// The device code has expired.
-    pub fn expired_token(description: &str) -> OAuthError {
+    pub(crate) fn expired_token(description: &str) -> OAuthError {
         OAuthError::new("expired_token", 400, description)
     }
 
     /// This client may not use this grant.
-    pub fn unauthorized_client(description: &str) -> OAuthError {
+    pub(crate) fn unauthorized_client(description: &str) -> OAuthError {
         OAuthError::new("unauthorized_client", 400, description)
     }
 
     /// This server does not have this grant type.
-    pub fn unsupported_grant_type(description: &str) -> OAuthError {
+    pub(crate) fn unsupported_grant_type(description: &str) -> OAuthError {
         OAuthError::new("unsupported_grant_type", 400, description)
     }
 
     /// A scope is malformed, unknown, or not this client's.
-    pub fn invalid_scope(description: &str) -> OAuthError {
+    pub(crate) fn invalid_scope(description: &str) -> OAuthError {
         OAuthError::new("invalid_scope", 400, description)
     }
 
     /// A `resource` (RFC 8707, section 2) or `audience` is not this client's.
-    pub fn invalid_target(description: &str) -> OAuthError {
+    pub(crate) fn invalid_target(description: &str) -> OAuthError {
         OAuthError::new("invalid_target", 400, description)
     }
 
@@ -126,11 +126,6 @@ impl OAuthError {
             retry_after_s: Some(RETRY_AFTER_S),
             ..OAuthError::new("temporarily_unavailable", 503, description)
         }
-    }
-
-    /// A session cookie is not valid. This error is not part of OAuth: browsers see it, clients never do.
-    pub fn invalid_session(description: &str) -> OAuthError {
-        OAuthError::new("invalid_session", 401, description)
     }
 
     /// The value of `WWW-Authenticate`, if the error comes with a challenge (RFC 7617, section 2).

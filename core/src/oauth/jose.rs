@@ -41,7 +41,7 @@ impl<'a> Jws<'a> {
     }
 
     /// Reads the compact form like [`Jws::parse`], and also accepts HS256, which takes a shared secret.
-    pub fn parse_allowing_hs256(text: &'a str) -> Option<Jws<'a>> {
+    pub(crate) fn parse_allowing_hs256(text: &'a str) -> Option<Jws<'a>> {
         let text = Some(text).filter(|text| text.len() <= MAX_JWS_BYTES)?;
         let (signing_input, signature) = text.rsplit_once('.')?;
         let (header, claims) = signing_input.split_once('.')?;
@@ -69,12 +69,12 @@ impl<'a> Jws<'a> {
     }
 
     /// Whether the HMAC was made with this secret.
-    pub fn verify_hmac(&self, on: &Context<'_>, secret: &str) -> bool {
+    pub(crate) fn verify_hmac(&self, on: &Context<'_>, secret: &str) -> bool {
         self.algorithm == HS256 && on.crypto.jws.verify_hs256(secret.as_bytes(), self.signing_input, &self.signature)
     }
 
     /// Whether the owner of one of these keys signed the JWS (RFC 7517, section 5). The header may name the key.
-    pub fn is_signed_by_one_of(&self, on: &Context<'_>, keys: &Value) -> bool {
+    pub(crate) fn is_signed_by_one_of(&self, on: &Context<'_>, keys: &Value) -> bool {
         let kid = self.header.get("kid").and_then(Value::as_str);
         let keys = keys.get("keys").and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default();
         let has_kid = |key: &&Value| kid.is_none() || key.get("kid").and_then(Value::as_str) == kid;
@@ -82,7 +82,7 @@ impl<'a> Jws<'a> {
     }
 
     /// Returns a claim if it is a string.
-    pub fn string_claim(&self, name: &str) -> Option<&str> {
+    pub(crate) fn string_claim(&self, name: &str) -> Option<&str> {
         self.claims.get(name)?.as_str()
     }
 

@@ -102,7 +102,7 @@ impl<'a> ClaimMapper<'a> {
     }
 
     /// The mapper for an access token of this app.
-    pub fn for_token(
+    pub(crate) fn for_token(
         view: &'a View,
         app: &'a Client,
         token: &'a AccessTokenClaims,
@@ -117,7 +117,7 @@ impl<'a> ClaimMapper<'a> {
     }
 
     /// The granted scopes without those for which the account lacks a role.
-    pub fn permitted_scope(&self, granted: &str) -> String {
+    pub(crate) fn permitted_scope(&self, granted: &str) -> String {
         Vec::from_iter(granted.split(' ').filter(|name| self.scopes.contains(name))).join(" ")
     }
 
@@ -134,7 +134,12 @@ impl<'a> ClaimMapper<'a> {
     }
 
     /// Adds the mapped audiences that satisfy `is_allowed`.
-    pub fn extend_audience(&self, target: ClaimTarget, all: &mut Vec<String>, is_allowed: impl Fn(&str) -> bool) {
+    pub(crate) fn extend_audience(
+        &self,
+        target: ClaimTarget,
+        all: &mut Vec<String>,
+        is_allowed: impl Fn(&str) -> bool,
+    ) {
         let fixed = self.active_mappings(target).filter(|it| it.source == ClaimSource::Audience);
         let resolves = self.active_mappings(target).any(|it| it.source == ClaimSource::RoleAudience);
         let owners =
@@ -153,7 +158,7 @@ impl<'a> ClaimMapper<'a> {
     }
 
     /// The claims about the account in an access token or in its introspection.
-    pub fn access_claims(&self, target: ClaimTarget, token: &AccessTokenClaims) -> Map<String, Value> {
+    pub(crate) fn access_claims(&self, target: ClaimTarget, token: &AccessTokenClaims) -> Map<String, Value> {
         let mut claims = self.map_claims(target, &token.sub, || match self.account {
             ClaimSubject::User(user) => for_access_token(self.view, self.app, user, token.scope.as_deref()),
             _ if self.app.is_from_keycloak() => tokens::access_claims(self.view, self.app, token),
@@ -170,7 +175,7 @@ impl<'a> ClaimMapper<'a> {
     }
 
     /// The default claims after all mappings. `sub` is the subject identifier that the app receives.
-    pub fn map_claims(
+    pub(crate) fn map_claims(
         &self,
         target: ClaimTarget,
         sub: &str,

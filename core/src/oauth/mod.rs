@@ -54,8 +54,9 @@ pub use authorize::{
 };
 pub use backchannel_logout::SendLogoutTokens;
 pub use certificate::ClientCertificate;
+pub use client::ClientRequest;
+pub(crate) use client::MAX_AUTHORIZATION_BYTES;
 pub(crate) use client::secret_matches;
-pub use client::{ClientRequest, MAX_AUTHORIZATION_BYTES};
 pub use device::{
     AuthorizeDevice, DecideDeviceRequest, DeviceAuthorization, DeviceFault, FindDeviceRequest, POLL_INTERVAL_S,
     PendingDeviceInfo,

@@ -75,12 +75,15 @@ pub(crate) use explained;
 
 impl NearMiss {
     /// The smallest difference between a URL and any of the expected ones; `None` if it resembles none of them.
-    pub fn find_closest(expected: impl IntoIterator<Item = impl AsRef<str>>, received: &str) -> Option<NearMiss> {
+    pub(crate) fn find_closest(
+        expected: impl IntoIterator<Item = impl AsRef<str>>,
+        received: &str,
+    ) -> Option<NearMiss> {
         expected.into_iter().filter_map(|expected| NearMiss::between(expected.as_ref(), received)).min()
     }
 
     /// Like [`NearMiss::between`], for the `aud` claim, which is a string or an array.
-    pub fn in_audience(expected: &str, audience: Option<&Value>) -> Option<NearMiss> {
+    pub(crate) fn in_audience(expected: &str, audience: Option<&Value>) -> Option<NearMiss> {
         let names = audience.map(|names| names.as_array().map_or(std::slice::from_ref(names), Vec::as_slice))?;
         let names = || names.iter().filter_map(Value::as_str);
         NearMiss::find_closest(names(), expected).filter(|_| names().all(|name| name != expected))

@@ -21,7 +21,13 @@ pub(super) struct ReplayCheck(OnceLock<ReplayStatus>);
 impl ReplayCheck {
     /// Returns true if this node has not seen the `jti` before, and records it until after `expiry_s`, a
     /// NumericDate. `owner` separates the values of different clients and keys.
-    pub fn is_first_use(&self, on: &Context<'_>, owner: &str, name: &str, expiry_s: u64) -> Result<bool, OAuthError> {
+    pub(crate) fn is_first_use(
+        &self,
+        on: &Context<'_>,
+        owner: &str,
+        name: &str,
+        expiry_s: u64,
+    ) -> Result<bool, OAuthError> {
         let check = || {
             let hash = Sha256::new().chain_update(owner).chain_update([0]).chain_update(name).finalize();
             let name = std::array::from_fn(|at| hash[at]);

@@ -161,7 +161,7 @@ impl DecryptCache {
 
     /// Opens a value that may outlive its signing key. If that key is retired or unknown, `is_authentic` decides
     /// whether to accept the value.
-    pub fn open_long_lived<T: for<'b> Decode<'b, ()>>(
+    pub(crate) fn open_long_lived<T: for<'b> Decode<'b, ()>>(
         &self,
         on: &Context<'_>,
         purpose: PayloadKind,

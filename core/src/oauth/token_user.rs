@@ -46,12 +46,12 @@ impl TokenUser {
     }
 
     /// The name of the token's client in consents and cutoffs.
-    pub fn client_key<'a>(&'a self, client_id: &'a str) -> &'a str {
+    pub(crate) fn client_key<'a>(&'a self, client_id: &'a str) -> &'a str {
         self.mcp.as_ref().map_or(client_id, |mcp| &mcp.client_key)
     }
 
     /// Returns a copy for a new token, with records for the MCP servers in its audience.
-    pub fn for_audience(&self, view: &View, audience: &[&str]) -> TokenUser {
+    pub(crate) fn for_audience(&self, view: &View, audience: &[&str]) -> TokenUser {
         let servers = match self.mcp {
             Some(_) => None,
             None => build_server_records(view, &self.name, audience, self.servers.as_deref().unwrap_or_default()),
@@ -65,7 +65,7 @@ impl TokenUser {
     }
 
     /// Whether the user may use an app with this sign-in.
-    pub fn may_use_app(&self, view: &View, client: &str) -> bool {
+    pub(crate) fn may_use_app(&self, view: &View, client: &str) -> bool {
         view.may_use_after(&self.name, client, self.is_mfa()).is_ok()
     }
 }
@@ -91,7 +91,7 @@ pub(crate) enum TokenFault {
 
 impl TokenFault {
     /// Ends a request with one of its endpoint's errors.
-    pub fn into_early_exit<E>(self, invalid: E, unavailable: E) -> EarlyExit<E> {
+    pub(crate) fn into_early_exit<E>(self, invalid: E, unavailable: E) -> EarlyExit<E> {
         match self {
             TokenFault::Unavailable => unavailable.into(),
             TokenFault::Malformed | TokenFault::Invalid => invalid.into(),

@@ -113,7 +113,7 @@ impl<'a> PresentedToken<'a> {
     }
 
     /// The token's unverified `client_id` claim.
-    pub fn claimed_client(&self) -> &str {
+    pub(crate) fn claimed_client(&self) -> &str {
         &self.token.claims.client_id
     }
 }

@@ -30,7 +30,7 @@ pub(super) struct Departures {
 
 impl Departures {
     /// Continues with a new ledger, whose app may still have the former ledger's accounts.
-    pub fn change_ledger(&mut self, former: &Planner, next: &mut Planner) {
+    pub(crate) fn change_ledger(&mut self, former: &Planner, next: &mut Planner) {
         let generation = next.target().generation;
         let convert = |id: &Arc<str>| {
             ProvisionedUser::parse_id(id).map(|(user, sub)| Arc::from(ProvisionedUser::id(generation, user, sub)))

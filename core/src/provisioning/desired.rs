@@ -122,7 +122,7 @@ pub(super) struct SentGroup {
 }
 
 impl SentGroup {
-    pub fn pending_action(&self) -> Option<PendingAction> {
+    pub(crate) fn pending_action(&self) -> Option<PendingAction> {
         match self.record.remote_id {
             None => Some(PendingAction::CreateGroup),
             Some(_) => (self.record.name.as_ref() != Some(&self.name)).then_some(PendingAction::RenameGroup),
@@ -195,7 +195,7 @@ impl TargetScope {
     }
 
     /// The desired account for a ledger ID. `None` if the user should have no active one.
-    pub fn desired(&self, view: &View, id: &str) -> Option<DesiredAccount> {
+    pub(crate) fn desired(&self, view: &View, id: &str) -> Option<DesiredAccount> {
         let (app, (user, sub)) = (self.target.app.as_str(), ProvisionedUser::parse_id(id)?);
         if !view.is_assigned(user, sub, app, &view.app_rules(app)) {
             return None;
@@ -262,7 +262,7 @@ pub(super) struct Difference {
 
 impl Account {
     /// Whether the account cannot be created, because it would have no `userName`.
-    pub fn lacks_name(&self) -> bool {
+    pub(crate) fn lacks_name(&self) -> bool {
         self.record.remote_id.is_none() && self.desired.as_ref().is_some_and(|desired| desired.user_name.is_none())
     }
 
@@ -320,7 +320,7 @@ pub(super) struct AccountScan {
 
 impl AccountScan {
     /// The next ledger IDs. `None` at the end.
-    pub fn next_ids(&mut self, view: &View, generation: u64) -> Option<Vec<Arc<str>>> {
+    pub(crate) fn next_ids(&mut self, view: &View, generation: u64) -> Option<Vec<Arc<str>>> {
         let records = Vec::from_iter(record_ids(view, ledger_id(generation, ""), &self.last_record).take(SCAN_STEP));
         if let Some(last) = records.last() {
             self.last_record = last.clone();

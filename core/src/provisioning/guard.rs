@@ -62,7 +62,7 @@ impl RemovalGuard {
     }
 
     /// Whether the pending removals alone exceed the limit.
-    pub fn is_large(&self, sizes: &LaneSizes, lane: Lane) -> bool {
+    pub(crate) fn is_large(&self, sizes: &LaneSizes, lane: Lane) -> bool {
         sizes[lane as usize] > removal_limit(self.accounts.len())
     }
 
@@ -82,7 +82,7 @@ impl RemovalGuard {
     }
 
     /// Records since when a series is held, or removes that record.
-    pub fn series_mark(&self, view: &View, target: &ProvisioningTarget, sizes: &LaneSizes) -> Option<Change> {
+    pub(crate) fn series_mark(&self, view: &View, target: &ProvisioningTarget, sizes: &LaneSizes) -> Option<Change> {
         let mark = TargetMark::SeriesHeld;
         if GUARDED_LANES.into_iter().any(|lane| self.is_long_series(view, target, sizes, lane)) {
             mark.set(view, target, view.read.wall, 0).filter(|_| mark.get(view, target).is_none())

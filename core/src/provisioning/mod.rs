@@ -47,9 +47,10 @@ pub use planner::{Batch, Planner};
 pub use preset::{Preset, warns_of_name_id};
 pub use removals::{RemovalUpdate, UnconfirmedRemoval};
 pub use scim::{ScimError, ScimRequest, ScimResult, check_connection, may_concern_one_item, parse_response};
+pub(crate) use status::MAX_STATUS_ITEMS;
 pub use status::{
-    AccountState, AccountStatus, MAX_STATUS_ITEMS, PendingItem, PlanCounts, ProvisioningState, ProvisioningStatus,
-    StatusScan, user_accounts,
+    AccountState, AccountStatus, PendingItem, PlanCounts, ProvisioningState, ProvisioningStatus, StatusScan,
+    user_accounts,
 };
 pub use tracker::StatusTracker;
 pub use unmanaged::{UnmanagedAccountStatus, unmanaged_accounts};

@@ -118,14 +118,14 @@ impl Cause {
     }
 
     /// The causes that were not dismissed.
-    pub fn find_open(scope: &TargetScope, view: &View, id: &str) -> Vec<Cause> {
+    pub(crate) fn find_open(scope: &TargetScope, view: &View, id: &str) -> Vec<Cause> {
         let stored = view.open_removal(&removal_id(&scope.target.app, id)).unwrap_or_default();
         let mut causes = Cause::find(view, &scope.target, id, &scope.account(view, id));
         causes.retain(|cause| !stored.dismissed.contains(&cause.key()));
         causes
     }
 
-    pub fn is_active_account(&self) -> bool {
+    pub(crate) fn is_active_account(&self) -> bool {
         matches!(self, Cause::ActiveAccount { .. })
     }
 

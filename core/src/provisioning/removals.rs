@@ -111,7 +111,7 @@ pub(super) struct Removals {
 
 impl Removals {
     /// Continues with a new ledger, whose app may still have the former ledger's accounts.
-    pub fn change_ledger(&mut self, former: &Planner, next: &mut Planner) {
+    pub(crate) fn change_ledger(&mut self, former: &Planner, next: &mut Planner) {
         let generation = next.target().generation;
         let convert = |id: &str| Arc::<str>::from(in_ledger(generation, id));
         let old = std::mem::take(self);
@@ -221,7 +221,7 @@ impl Removals {
     }
 
     /// Clears an earlier release's mark of an unchecked removal after the first comparison.
-    pub fn clear_unchecked_mark(&self, view: &View, target: &ProvisioningTarget) -> Option<Change> {
+    pub(crate) fn clear_unchecked_mark(&self, view: &View, target: &ProvisioningTarget) -> Option<Change> {
         TargetMark::RemovalUnchecked.clear(view, target).filter(|_| self.is_compared)
     }
 
@@ -230,13 +230,13 @@ impl Removals {
     }
 
     /// Whether a confirmed removal is still stored. It would stay open if provisioning ended now.
-    pub fn has_obsolete_record(&self) -> bool {
+    pub(crate) fn has_obsolete_record(&self) -> bool {
         self.updates.values().any(|update| update.record.is_none())
     }
 
     /// The newest overdue removals, so that each further leaver is notified, then those that are due next, and one
     /// entry for all others.
-    pub fn for_alarm(&self, planner: &Planner, view: &View) -> Vec<UnconfirmedRemoval> {
+    pub(crate) fn for_alarm(&self, planner: &Planner, view: &View) -> Vec<UnconfirmedRemoval> {
         let scope = &planner.scope;
         let held = planner.held_removal_lanes(view);
         let describe = |deadline: Tick, id: &str, user: Option<&str>| {

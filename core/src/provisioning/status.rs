@@ -12,7 +12,7 @@ use crate::state::{Group, ProvisionedGroups, ProvisionedUser, ProvisioningTarget
 use crate::time::{Tick, Wall};
 
 /// The maximum number of items that a status lists.
-pub const MAX_STATUS_ITEMS: usize = 100;
+pub(crate) const MAX_STATUS_ITEMS: usize = 100;
 const NO_EMAIL: &str = "the user has no verified, unique email address, which this app uses as the username";
 const COMPARISON_FAILED: &str =
     "the last comparison is incomplete, because the app returned errors or invalid responses; check the app's log";

@@ -125,7 +125,7 @@ impl AccountInventory {
     }
 
     /// Notes an account that the ledger lacks. One without a status counts as active.
-    pub fn note_account(&mut self, remote_id: &str, account: &Json) {
+    pub(crate) fn note_account(&mut self, remote_id: &str, account: &Json) {
         if scim::is_active(account) == Some(false) {
             return self.note_resolved(remote_id);
         }
@@ -144,7 +144,7 @@ impl AccountInventory {
     }
 
     /// Notes an account that is managed, inactive or gone.
-    pub fn note_resolved(&mut self, remote_id: &str) {
+    pub(crate) fn note_resolved(&mut self, remote_id: &str) {
         if self.stored.contains_key(remote_id) {
             self.unseen.remove(remote_id);
             self.results.insert(remote_id.to_owned(), None);
@@ -152,7 +152,7 @@ impl AccountInventory {
     }
 
     /// The next stored account that the pages lacked. It stays stored unless it is noted.
-    pub fn next_unseen(&mut self) -> Option<String> {
+    pub(crate) fn next_unseen(&mut self) -> Option<String> {
         self.unseen.pop_first()
     }
 

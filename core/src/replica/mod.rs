@@ -23,11 +23,11 @@ pub use crate::gossip::{ExchangeId, WakeReason};
 pub use effect::{Effect, Endpoint, Row, Table};
 pub use event::{CallId, Destination, Event, WriteId};
 pub use fact::Fact;
-pub use membership::roster::{ClusterKeyError, resolve_cluster_key};
+pub use membership::roster::ClusterKeyError;
 pub use parts::RowStream;
 pub use readiness::conditions::condition_message;
 pub use startup::boot::BootError;
-pub use startup::identity::{IDENTITY_BYTES, IdentityKeys};
+pub use startup::identity::IdentityKeys;
 pub use startup::recovered::{DecodedRow, RecoveredRows, StoreCheck, StoreVerifier};
 
 use crate::crdt::ReplicaId;

@@ -181,7 +181,7 @@ impl Change {
     }
 
     /// Removes the ownership records for a name, so that no configuration owns a new object with that name.
-    pub fn disown(state: &View, kind: ObjectKind, key: &str) -> Vec<Change> {
+    pub(crate) fn disown(state: &View, kind: ObjectKind, key: &str) -> Vec<Change> {
         state.ownership_ids(kind, key).into_iter().map(Change::remove::<Ownership>).collect()
     }
 

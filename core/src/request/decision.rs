@@ -119,7 +119,7 @@ impl<E> EarlyExit<E> {
     }
 
     /// Converts this into an [`Outcome`], using `answer` to build a response from the error.
-    pub fn into_outcome<A>(self, answer: impl FnOnce(E) -> A) -> Outcome<A> {
+    pub(crate) fn into_outcome<A>(self, answer: impl FnOnce(E) -> A) -> Outcome<A> {
         match self {
             EarlyExit::Refused(fault) => Outcome::answer(answer(fault)),
             EarlyExit::Punished(fault, changes) => Outcome::Done { answer: answer(fault), changes },

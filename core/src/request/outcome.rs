@@ -283,17 +283,17 @@ impl WorkResults {
     }
 
     /// Records the arrival time of a request that has to wait. Later calls have no effect.
-    pub fn record_arrival_time(&mut self, requested_at: Wall) {
+    pub(crate) fn record_arrival_time(&mut self, requested_at: Wall) {
         self.waits_since.get_or_insert(requested_at);
     }
 
     /// When the request arrived, if it had to wait.
-    pub fn arrival_time(&self) -> Option<Wall> {
+    pub(crate) fn arrival_time(&self) -> Option<Wall> {
         self.waits_since
     }
 
     /// Whether a password matches this hash, if that was checked already.
-    pub fn password_matches(&self, hash: &str) -> Option<bool> {
+    pub(crate) fn password_matches(&self, hash: &str) -> Option<bool> {
         self.results.iter().find_map(|result| match result {
             WorkResult::Verified { hash: known, matches } if known == hash => Some(*matches),
             _ => None,
@@ -317,7 +317,7 @@ impl WorkResults {
     }
 
     /// All answers of the directory, in the order of the queries.
-    pub fn directory_responses(&self) -> impl Iterator<Item = &DirectoryResponse> {
+    pub(crate) fn directory_responses(&self) -> impl Iterator<Item = &DirectoryResponse> {
         self.results.iter().filter_map(|result| match result {
             WorkResult::Attested(response) => Some(response),
             _ => None,
@@ -325,7 +325,7 @@ impl WorkResults {
     }
 
     /// The hash of the new password, if it has been computed.
-    pub fn new_password_hash(&self) -> Option<&str> {
+    pub(crate) fn new_password_hash(&self) -> Option<&str> {
         self.results.iter().find_map(|result| match result {
             WorkResult::Hashed(hash) => Some(hash.as_str()),
             _ => None,
@@ -343,7 +343,7 @@ impl WorkResults {
     }
 
     /// The result of [`Work::GenerateRsaKey`]; `None` if it was not requested yet.
-    pub fn rsa_key(&self) -> Option<&[u8]> {
+    pub(crate) fn rsa_key(&self) -> Option<&[u8]> {
         self.results.iter().find_map(|result| match result {
             WorkResult::RsaKey(key) => Some(key.as_slice()),
             _ => None,
@@ -351,7 +351,7 @@ impl WorkResults {
     }
 
     /// Whether the changes of [`Work::Settle`] have replicated to a quorum; `None` if it was not requested yet.
-    pub fn reached_quorum(&self) -> Option<bool> {
+    pub(crate) fn reached_quorum(&self) -> Option<bool> {
         self.results.iter().find_map(|result| match result {
             WorkResult::Settled(has_quorum) => Some(*has_quorum),
             _ => None,
@@ -359,7 +359,7 @@ impl WorkResults {
     }
 
     /// The result of [`Work::Arbitrate`]; `None` if it was not requested yet.
-    pub fn arbiter_reply(&self) -> Option<ArbiterReply> {
+    pub(crate) fn arbiter_reply(&self) -> Option<ArbiterReply> {
         self.results.iter().find_map(|result| match result {
             WorkResult::Arbitrated(reply) => Some(*reply),
             _ => None,
@@ -367,7 +367,7 @@ impl WorkResults {
     }
 
     /// The document at a URL, and whether it is fresh; `None` if it was not fetched yet.
-    pub fn fetched_document(&self, wanted: &str) -> Option<(Option<&str>, bool)> {
+    pub(crate) fn fetched_document(&self, wanted: &str) -> Option<(Option<&str>, bool)> {
         // A document can be fetched again to replace a cached copy, so the latest result is used.
         self.results.iter().rev().find_map(|result| match result {
             WorkResult::Fetched { address, text, is_fresh } if address == wanted => {

@@ -105,7 +105,7 @@ impl Change {
     }
 
     /// Writes the cluster's mark, which revokes all API tokens, including those that this node has not received.
-    pub fn end_all_api_tokens() -> Change {
+    pub(crate) fn end_all_api_tokens() -> Change {
         Change::Put(ApiToken::reset_cell(), status::denied_value())
     }
 }

@@ -99,7 +99,7 @@ impl AppRule {
     /// Returns the rule that replaces this one. If `next` denies all users, it records the groups that had access
     /// before.
     #[must_use]
-    pub fn replace_with(&self, next: AppRule) -> AppRule {
+    pub(crate) fn replace_with(&self, next: AppRule) -> AppRule {
         let denies_all = |rule: &AppRule| rule.groups.as_ref().is_some_and(BTreeSet::is_empty);
         let former_groups = match (denies_all(&next), denies_all(self)) {
             (true, true) => self.former_groups.clone(),
@@ -276,7 +276,7 @@ impl View {
     ///
     /// # Errors
     /// The first reason why the user may not use the app.
-    pub fn new_user_may_use(&self, groups: &BTreeSet<String>, client: &str) -> Result<(), DenialReason> {
+    pub(crate) fn new_user_may_use(&self, groups: &BTreeSet<String>, client: &str) -> Result<(), DenialReason> {
         self.enforce_rules(client, |group| groups.contains(group), || false)
     }
 
@@ -304,7 +304,7 @@ impl View {
     }
 
     /// Like [`View::denied_audience`], with `is_mfa` as in [`View::may_use_after`].
-    pub fn denied_audience_after(
+    pub(crate) fn denied_audience_after(
         &self,
         user: &str,
         sub: Sub,

@@ -144,7 +144,7 @@ impl View {
     }
 
     /// The existing users or groups that have reserved this name as an alias, by their keys.
-    pub fn alias_owners(&self, namespace: Namespace, typed: &str) -> Vec<(&str, &Alias)> {
+    pub(crate) fn alias_owners(&self, namespace: Namespace, typed: &str) -> Vec<(&str, &Alias)> {
         let name = normalize_name(typed);
         let keys = self.id_suffixes(AliasOwner::COLLECTION, namespace, &name);
         keys.into_iter().filter_map(|key| Some((key, self.current_alias(namespace, key, &name)?))).collect()
@@ -157,7 +157,7 @@ impl View {
     }
 
     /// Whether an alias finds its owner. It does not while it is in conflict with another name.
-    pub fn alias_resolves(&self, namespace: Namespace, alias: &Alias, key: &str) -> bool {
+    pub(crate) fn alias_resolves(&self, namespace: Namespace, alias: &Alias, key: &str) -> bool {
         alias.name == key || self.find_by_alias(namespace, &alias.name) == Some(key)
     }
 

@@ -21,7 +21,7 @@ use crate::mutants::{Mutant, enforce, mutate};
 use crate::time::Wall;
 
 /// The most owners that a token records, including the current one.
-pub const MAX_TOKEN_OWNERS: usize = 16;
+pub(crate) const MAX_TOKEN_OWNERS: usize = 16;
 const MAX_NAME_BYTES: usize = 64;
 /// The ID of the revocation that applies to all earlier tokens. Token IDs are hexadecimal.
 pub(super) const ALL_TOKENS: &str = "all";
@@ -249,7 +249,7 @@ impl View {
     }
 
     /// The revocations of all tokens that a new token records.
-    pub fn token_resets(&self) -> KnownWrites {
+    pub(crate) fn token_resets(&self) -> KnownWrites {
         self.current_mark_writes(RevocationMark::Cluster)
     }
 
@@ -285,7 +285,7 @@ impl View {
     }
 
     /// The concurrent values of a token. There are several after concurrent transfers, and all of them apply.
-    pub fn token_versions(&self, id: &str) -> impl Iterator<Item = &ApiToken> + use<'_> {
+    pub(crate) fn token_versions(&self, id: &str) -> impl Iterator<Item = &ApiToken> + use<'_> {
         let siblings = self.cell(ApiToken::COLLECTION, id).into_iter().flat_map(Cell::siblings);
         siblings.filter_map(|sibling| sibling.value.read())
     }
@@ -303,7 +303,7 @@ impl View {
     }
 
     /// The IDs of individually revoked tokens, each with the time of its revocation.
-    pub fn token_revocations(&self) -> impl Iterator<Item = (&str, Wall)> {
+    pub(crate) fn token_revocations(&self) -> impl Iterator<Item = (&str, Wall)> {
         let ids = self.ids(status::API_TOKENS, "").map(|id| &**id).filter(|id| *id != ALL_TOKENS);
         ids.filter_map(|id| Some((id, self.written(status::API_TOKENS, id)?)))
     }

@@ -95,12 +95,12 @@ impl AppPassword {
     }
 
     /// The login name in the ID of a password's cell, or of a mark's.
-    pub fn user_of(cell_id: &str) -> &str {
+    pub(crate) fn user_of(cell_id: &str) -> &str {
         cell_id.split_once(SEPARATOR).map_or(cell_id, |(user, _)| user)
     }
 
     /// The cell whose every write revokes a user's existing passwords: those for one app, or all.
-    pub fn mark_cell(user: &str, client: Option<&str>) -> CellId {
+    pub(crate) fn mark_cell(user: &str, client: Option<&str>) -> CellId {
         CellId::new(
             status::APP_PASSWORDS,
             client.map_or_else(|| user.to_owned(), |id| AppPassword::cell_id(user, id)),
@@ -110,7 +110,7 @@ impl AppPassword {
 
 impl Client {
     /// Whether users can sign in to this app with an app password.
-    pub fn accepts_app_passwords(&self) -> bool {
+    pub(crate) fn accepts_app_passwords(&self) -> bool {
         matches!(self.protocol(), AppProtocol::ForwardAuth | AppProtocol::Ldap)
     }
 }
@@ -139,7 +139,7 @@ impl Revocable for (&str, &AppPassword) {
 
 impl View {
     /// The revocations that a new password of this user for this app records.
-    pub fn revocation_marks(&self, user: &str, client: &str) -> RevocationMarks {
+    pub(crate) fn revocation_marks(&self, user: &str, client: &str) -> RevocationMarks {
         RevocationMarks {
             cluster: self.current_mark_writes(RevocationMark::Cluster),
             user: self.current_mark_writes(RevocationMark::AppPasswords(user)),
@@ -166,13 +166,13 @@ impl View {
     }
 
     /// Whether a password has reached its expiry time.
-    pub fn has_app_password_expired(&self, password: &AppPassword, now: Wall) -> bool {
+    pub(crate) fn has_app_password_expired(&self, password: &AppPassword, now: Wall) -> bool {
         let is_expired = password.expires.is_some_and(|expires| self.has_expired(expires, now));
         trigger(Mutant::AppPasswordNeverExpires, is_expired)
     }
 
     /// Whether a password under this login name is revoked.
-    pub fn is_app_password_revoked(&self, user: &str, password: &AppPassword) -> bool {
+    pub(crate) fn is_app_password_revoked(&self, user: &str, password: &AppPassword) -> bool {
         !matches!(
             self.recorded_validity(&(user, password), self.read.wall),
             Ok(()) | Err(CredentialRejection::Expired)
@@ -180,7 +180,7 @@ impl View {
     }
 
     /// The cells of the passwords that a cutoff revokes. They must be removed before that cutoff expires.
-    pub fn cut_off_app_passwords(&self) -> impl Iterator<Item = CellId> {
+    pub(crate) fn cut_off_app_passwords(&self) -> impl Iterator<Item = CellId> {
         let all = self.all::<AppPassword>("");
         let revoked = all.filter(|(id, password)| {
             let subjects = CutoffSubject::of_access(AppPassword::user_of(id), &password.client);

@@ -8,7 +8,7 @@ use crate::fault::Invalid;
 /// The most attributes of one user, group or service account.
 pub const MAX_ATTRIBUTES: usize = 128;
 /// The most values of one attribute.
-pub const MAX_ATTRIBUTE_VALUES: usize = 1024;
+pub(crate) const MAX_ATTRIBUTE_VALUES: usize = 1024;
 const MAX_NAME_BYTES: usize = 128;
 
 /// The attribute that lists realm roles.
@@ -33,7 +33,7 @@ impl<'a> Attributes<'a> {
         Attributes([profile.attributes.as_ref(), profile.claims.as_ref()])
     }
 
-    pub fn for_group(group: &'a Group) -> Self {
+    pub(crate) fn for_group(group: &'a Group) -> Self {
         Attributes([group.attributes.as_ref(), group.claims.as_ref()])
     }
 
@@ -47,7 +47,7 @@ impl<'a> Attributes<'a> {
     }
 
     /// The values of the attribute, and those of the custom claim.
-    pub fn values_by_source(self, name: &str) -> [Option<&'a Vec<String>>; 2] {
+    pub(crate) fn values_by_source(self, name: &str) -> [Option<&'a Vec<String>>; 2] {
         self.0.map(|all| all?.get(name).filter(|it| !it.is_empty()))
     }
 

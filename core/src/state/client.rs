@@ -425,12 +425,12 @@ impl Client {
     }
 
     /// Returns true if tokens are bound to the client's certificate (RFC 8705), unless the client proves another key.
-    pub fn binds_to_certificate(&self) -> bool {
+    pub(crate) fn binds_to_certificate(&self) -> bool {
         self.tls_client_certificate_bound_access_tokens == Some(true) || self.fapi2 == Some(true)
     }
 
     /// Whether the client's tokens are always bound to a key or a certificate.
-    pub fn binds_tokens(&self) -> bool {
+    pub(crate) fn binds_tokens(&self) -> bool {
         self.dpop_bound_access_tokens == Some(true) || self.binds_to_certificate()
     }
 
@@ -445,7 +445,7 @@ impl Client {
     }
 
     /// The names that the profile expects in the client's certificate, with their fields.
-    pub fn certificate_names(&self) -> impl Iterator<Item = (&'static str, &str)> {
+    pub(crate) fn certificate_names(&self) -> impl Iterator<Item = (&'static str, &str)> {
         let names = [
             ("tls_client_auth_subject_dn", &self.tls_client_auth_subject_dn),
             ("tls_client_auth_san_dns", &self.tls_client_auth_san_dns),
@@ -457,13 +457,13 @@ impl Client {
     }
 
     /// The name that the client's certificate must have, if the profile names exactly one.
-    pub fn certificate_name(&self) -> Option<(&'static str, &str)> {
+    pub(crate) fn certificate_name(&self) -> Option<(&'static str, &str)> {
         let mut names = self.certificate_names();
         names.next().filter(|_| names.next().is_none())
     }
 
     /// The client's single-valued URL fields, with their names.
-    pub fn url_fields(&self) -> [(&'static str, &Option<String>); 8] {
+    pub(crate) fn url_fields(&self) -> [(&'static str, &Option<String>); 8] {
         [
             ("jwks_uri", &self.jwks_uri),
             ("sector_identifier_uri", &self.sector_identifier_uri),

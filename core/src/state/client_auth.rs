@@ -95,7 +95,7 @@ impl View {
     }
 
     /// The secrets in clear of a client that authenticates with `client_secret_jwt`: those that belong to [`View::client_secret`].
-    pub fn shared_secrets(&self, id: &str) -> Option<&SharedSecrets> {
+    pub(crate) fn shared_secrets(&self, id: &str) -> Option<&SharedSecrets> {
         let current = self.client_secret(id)?.current;
         let is_current = |text: &String| Sha256::digest(text.as_bytes()).as_slice() == current;
         self.latest_matching(id, |secrets: &SharedSecrets| secrets.texts.iter().any(is_current))
@@ -161,12 +161,12 @@ impl ClientAuthMethod {
     }
 
     /// Returns true if the client authenticates with an assertion.
-    pub fn is_by_assertion(self) -> bool {
+    pub(crate) fn is_by_assertion(self) -> bool {
         matches!(self, ClientAuthMethod::PrivateKeyJwt | ClientAuthMethod::SecretJwt)
     }
 
     /// Returns true if the client authenticates with the certificate of its TLS connection.
-    pub fn needs_certificate(self) -> bool {
+    pub(crate) fn needs_certificate(self) -> bool {
         matches!(self, ClientAuthMethod::TlsClient | ClientAuthMethod::SelfSignedTls)
     }
 

@@ -66,7 +66,7 @@ impl Consent {
     }
 
     /// The common prefix of a user's consent IDs.
-    pub fn id_prefix(user: &str) -> String {
+    pub(crate) fn id_prefix(user: &str) -> String {
         format!("{user}{SEPARATOR}")
     }
 
@@ -93,7 +93,7 @@ impl Consent {
     }
 
     /// This consent, combined with what the user allowed before.
-    pub fn merged_with(mut self, before: Option<&Consent>) -> Consent {
+    pub(crate) fn merged_with(mut self, before: Option<&Consent>) -> Consent {
         let Some(before) = before else { return self };
         self.scopes.extend(before.scopes.iter().cloned());
         self.claims.extend(before.claims.iter().cloned());

@@ -96,7 +96,7 @@ impl KnownCutoffs {
     }
 
     /// For an exchanged token: the cutoffs of the original client, and of that client's access to the user's data.
-    pub fn for_original_client(&self) -> KnownCutoffs {
+    pub(crate) fn for_original_client(&self) -> KnownCutoffs {
         // The first four positions belong to the token's own client and user, as in `CutoffSubject::of_access`.
         KnownCutoffs(self.0.iter().skip(4).cloned().collect())
     }
@@ -150,7 +150,7 @@ impl View {
 
     /// Returns true if a cutoff of these subjects was written after `issued`, according to the clock of its author. This is the fallback
     /// for values from older builds, which do not record the cutoffs that were known.
-    pub fn has_cutoff_after(&self, subjects: &[CutoffSubject<'_>], issued: Wall) -> bool {
+    pub(crate) fn has_cutoff_after(&self, subjects: &[CutoffSubject<'_>], issued: Wall) -> bool {
         let mut all = subjects.iter().filter_map(|subject| self.stored_cutoffs(*subject));
         all.any(|names| names.0.iter().any(|(_, number)| Hlc(number).wall() > issued))
     }

@@ -116,7 +116,7 @@ impl View {
     }
 
     /// A value that changes when another node writes this cell; 0 if none has.
-    pub fn peer_progress(&self, collection: Collection, id: &str) -> u64 {
+    pub(crate) fn peer_progress(&self, collection: Collection, id: &str) -> u64 {
         let ops = self.cell(collection, id).into_iter().flat_map(Cell::ops);
         ops.filter(|op| op.dot.replica.node != self.identity.node).map(|op| op.hlc.0).fold(0, u64::wrapping_add)
     }

@@ -6,12 +6,11 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::{app_sessions, grant, roster, rotation, session_clients, session_list, user_code};
-use crate::config::Config;
 use crate::crdt::{Entry, EntryFit, Fingerprint, Incarnation, NodeId, ReplicaId, VersionVector};
 use crate::hex;
 
 /// The most values that are kept for an entry of an unknown kind. Those that expire last stay.
-pub const MAX_UNKNOWN_VALUES: usize = 8;
+pub(crate) const MAX_UNKNOWN_VALUES: usize = 8;
 /// The maximum size of an entry's value. The join of two values within this limit must also be within it.
 pub const MAX_ENTRY_BYTES: usize = 32 << 10;
 
@@ -89,7 +88,7 @@ pub struct EntryValue(Option<Arc<[u8]>>);
 
 impl EntryKind {
     /// The kinds that this build reads, a bit each.
-    pub fn known_kinds_mask() -> u64 {
+    pub(crate) fn known_kinds_mask() -> u64 {
         EntryKind::ALL.iter().fold(0, |kinds, kind| kinds | kind.bit())
     }
 
@@ -139,7 +138,7 @@ impl EntryId {
     }
 
     /// The range of ids under which the values of this entry are stored.
-    pub fn value_id_range(self) -> std::ops::RangeInclusive<EntryId> {
+    pub(crate) fn value_id_range(self) -> std::ops::RangeInclusive<EntryId> {
         EntryId { slot: 0, ..self }..=EntryId { slot: u64::MAX, ..self }
     }
 }

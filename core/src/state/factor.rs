@@ -26,7 +26,7 @@ pub const MAX_PASSKEYS: usize = 20;
 const MAX_TRANSPORTS: usize = 8;
 const MAX_TRANSPORT_BYTES: usize = 32;
 /// The maximum number of recovery codes per user.
-pub const MAX_RECOVERY_CODES: usize = 16;
+pub(crate) const MAX_RECOVERY_CODES: usize = 16;
 /// The maximum length of a credential ID (Web Authentication, section 4).
 const MAX_CREDENTIAL_ID_BYTES: usize = 1023;
 /// Separates user and credential in the id of a passkey. No login name can contain it, since login names are free of

@@ -70,12 +70,12 @@ impl CollectionValue for Enrolments {
 
 impl View {
     /// The resets that a factor records if it is written now.
-    pub fn known_resets(&self, user: &str, sub: Sub) -> ResetCounts {
+    pub(crate) fn known_resets(&self, user: &str, sub: Sub) -> ResetCounts {
         ResetCounts::from_vector(&self.reset_vector(user, sub))
     }
 
     /// The user's resets after one more on this node.
-    pub fn incremented_resets(&self, user: &str, sub: Sub) -> FactorResets {
+    pub(crate) fn incremented_resets(&self, user: &str, sub: Sub) -> FactorResets {
         let own = ReplicaId { node: self.identity.node, incarnation: self.identity.incarnation };
         let mut vector = self.known_resets(user, sub).to_vector();
         vector.0.raise(own, vector.0.get(own).saturating_add(1));
@@ -83,7 +83,7 @@ impl View {
     }
 
     /// The user's enrolments after one more on this node. `None` if this build does not track resets.
-    pub fn incremented_enrolments(&self, user: &str, sub: Sub) -> Enrolments {
+    pub(crate) fn incremented_enrolments(&self, user: &str, sub: Sub) -> Enrolments {
         Enrolments(self.incremented_resets(user, sub))
     }
 

@@ -28,7 +28,7 @@ impl View {
     }
 
     /// The relying party ID of an imported passkey that is registered for a parent domain of the issuer's host.
-    pub fn parent_rp_id<'a>(&self, passkey: &'a Passkey) -> Option<&'a str> {
+    pub(crate) fn parent_rp_id<'a>(&self, passkey: &'a Passkey) -> Option<&'a str> {
         let (host, _) = uri::domain_and_origin(&self.config.issuer)?;
         let rp_id = passkey.rp_id.as_deref().filter(|rp_id| parent_domains(&host).any(|parent| parent == *rp_id))?;
         self.passkey_handle(passkey).map(|_| rp_id)
@@ -47,7 +47,7 @@ impl View {
 
     /// Whether the user meets an app's two-factor requirement. A passkey signs a user in by itself only with user
     /// verification, so it counts as two factors, provided that the user has no weaker way to sign in.
-    pub fn is_protected_by_two_factors(&self, user: &str) -> bool {
+    pub(crate) fn is_protected_by_two_factors(&self, user: &str) -> bool {
         self.has_second_factor(user) || self.is_passkey_only(user)
     }
 

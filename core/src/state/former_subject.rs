@@ -80,7 +80,7 @@ impl FormerSubjects {
     ///
     /// # Errors
     /// If it is empty, too long or not printable ASCII.
-    pub fn check_subject(text: &str) -> Result<(), Invalid> {
+    pub(crate) fn check_subject(text: &str) -> Result<(), Invalid> {
         let is_printable = text.bytes().all(|byte| matches!(byte, b' '..=b'~'));
         if is_printable && (1..=MAX_SUBJECT_BYTES).contains(&text.len()) && text.trim() == text {
             return Ok(());
@@ -140,7 +140,7 @@ impl SubjectIndex {
     }
 
     /// Updates the indexes after a cell changed.
-    pub fn update_for_cell(&mut self, cells: &DottedStore<CellId, Value>, changed: &CellId) {
+    pub(crate) fn update_for_cell(&mut self, cells: &DottedStore<CellId, Value>, changed: &CellId) {
         match changed.collection {
             SubjectOwner::COLLECTION => {
                 cells.get(changed).into_iter().for_each(|cell| self.index_owners(&changed.id, cell));
@@ -174,7 +174,7 @@ impl View {
     }
 
     /// The former subjects that a deleted user had.
-    pub fn former_subjects_of_deleted(&self, sub: Sub) -> Option<&FormerSubjects> {
+    pub(crate) fn former_subjects_of_deleted(&self, sub: Sub) -> Option<&FormerSubjects> {
         self.subject_owners(&sub.to_string()).find_map(|owner| owner.former.as_ref())
     }
 
@@ -214,7 +214,7 @@ impl View {
 
     /// A `sub` of this user that another node gave to another user concurrently. Apps could not distinguish the two, so
     /// both count as disabled until one is deleted.
-    pub fn contested_subject(&self, user: &str, sub: Sub) -> Option<&str> {
+    pub(crate) fn contested_subject(&self, user: &str, sub: Sub) -> Option<&str> {
         let contested = &self.aliases.subject_index().contested;
         if contested.is_empty() {
             return None;

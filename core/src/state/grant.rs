@@ -68,7 +68,7 @@ impl View {
     }
 
     /// Returns true if a grant has ended: it was revoked, its code was redeemed more than once, or two holders used its refresh tokens.
-    pub fn is_grant_revoked(&self, grant: GrantId) -> bool {
+    pub(crate) fn is_grant_revoked(&self, grant: GrantId) -> bool {
         let value = self.entries.get(&grant.entry());
         let is_revoked =
             value.is_some_and(|value| value.bytes() == REVOKED_MARKER) || self.has_refresh_token_fork(grant);

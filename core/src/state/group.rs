@@ -58,7 +58,7 @@ impl Membership {
     }
 
     /// The common prefix of a user's membership IDs.
-    pub fn id_prefix(user: &str) -> String {
+    pub(crate) fn id_prefix(user: &str) -> String {
         format!("{user}{SEPARATOR}")
     }
 

@@ -77,7 +77,7 @@ impl TotpKey {
     }
 
     /// The native secret that yields the same codes, if there is one. HMAC pads short keys with zeros.
-    pub fn native_secret(&self) -> Option<[u8; AUTHENTICATOR_SECRET_BYTES]> {
+    pub(crate) fn native_secret(&self) -> Option<[u8; AUTHENTICATOR_SECRET_BYTES]> {
         let is_native = self.secret.len() <= AUTHENTICATOR_SECRET_BYTES && *self == TotpKey::native(&self.secret);
         is_native.then(|| std::array::from_fn(|at| self.secret.get(at).copied().unwrap_or_default()))
     }
@@ -146,14 +146,14 @@ impl View {
     }
 
     /// The stored user handle of an imported passkey.
-    pub fn passkey_handle(&self, passkey: &Passkey) -> Option<&[u8]> {
+    pub(crate) fn passkey_handle(&self, passkey: &Passkey) -> Option<&[u8]> {
         let id = PasskeyHandle::id(passkey);
         let stored = self.all_of_person::<PasskeyHandle>(passkey.sub, &id).next()?.value;
         Some(&stored.read::<PasskeyHandle>()?.handle)
     }
 
     /// The cells of the user handles that belong to the passkeys in the cell with this [ID](Passkey::id).
-    pub fn passkey_handle_cells(&self, id: &str) -> Vec<CellId> {
+    pub(crate) fn passkey_handle_cells(&self, id: &str) -> Vec<CellId> {
         let stored = self.cell(Passkey::COLLECTION, id).into_iter().flat_map(Cell::siblings);
         let ids = stored.filter_map(|one| one.value.read()).map(PasskeyHandle::id);
         ids.filter(|id| self.value(PasskeyHandle::COLLECTION, id).is_some())
@@ -162,7 +162,7 @@ impl View {
     }
 
     /// The parent domains of the issuer's host for which there are imported passkeys.
-    pub fn imported_rp_ids(&self) -> Vec<String> {
+    pub(crate) fn imported_rp_ids(&self) -> Vec<String> {
         let Some((host, _)) = uri::domain_and_origin(&self.config.issuer) else { return Vec::new() };
         let is_used = |domain: &&str| {
             let prefix = PasskeyHandle::id_prefix(domain);

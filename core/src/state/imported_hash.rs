@@ -16,7 +16,7 @@ use crate::fault::Invalid;
 use crate::mutants::{Mutant, enforce};
 
 /// The maximum length of an imported hash.
-pub const MAX_IMPORTED_HASH_BYTES: usize = 512;
+pub(crate) const MAX_IMPORTED_HASH_BYTES: usize = 512;
 
 /// The hash of an imported password, by login name.
 #[derive(Clone, PartialEq, Eq, Encode, Decode)]
@@ -95,7 +95,7 @@ impl View {
     }
 
     /// The user's password, if it still has the hash that another server computed.
-    pub fn foreign_password(&self, user: &str) -> Option<&ImportedPassword> {
+    pub(crate) fn foreign_password(&self, user: &str) -> Option<&ImportedPassword> {
         self.imported_password(user, self.credential(user)?).filter(|imported| !imported.is_upgraded)
     }
 

@@ -123,7 +123,7 @@ impl InvitationStatus {
 
 impl UserInvitation {
     /// The value of [`UserInvitation::hash`] for a secret.
-    pub fn hash_secret(secret: &str) -> [u8; 32] {
+    pub(crate) fn hash_secret(secret: &str) -> [u8; 32] {
         Sha256::digest(secret).into()
     }
 

@@ -51,7 +51,7 @@ pub struct TrustedIssuer {
 
 impl TrustedIssuer {
     /// Whether this subject gets tokens for a client.
-    pub fn allows_subject(&self, subject: &str, client: &str) -> bool {
+    pub(crate) fn allows_subject(&self, subject: &str, client: &str) -> bool {
         let matches = |pattern: &str| match pattern.strip_suffix('*') {
             Some(prefix) => subject.starts_with(prefix),
             None => subject == pattern,

@@ -82,12 +82,12 @@ impl View {
     }
 
     /// The issuers of all realms that the cluster serves.
-    pub fn realm_issuers(&self) -> impl Iterator<Item = String> {
+    pub(crate) fn realm_issuers(&self) -> impl Iterator<Item = String> {
         self.keycloak_realms().iter().filter_map(|realm| self.realm_issuer(realm))
     }
 
     /// The issuer of the app's realm, if it has one that the cluster serves.
-    pub fn realm_issuer_of(&self, client: &Client) -> Option<String> {
+    pub(crate) fn realm_issuer_of(&self, client: &Client) -> Option<String> {
         self.realm_issuer(client.keycloak_realm.as_deref()?)
     }
 
@@ -140,7 +140,7 @@ impl Client {
     }
 
     /// Whether the app's redirect URIs may end in `/*`.
-    pub fn allows_wildcards(&self) -> bool {
+    pub(crate) fn allows_wildcards(&self) -> bool {
         self.is_from_keycloak() && self.fapi2 != Some(true) && self.is_self_registered != Some(true)
     }
 

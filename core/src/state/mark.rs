@@ -46,7 +46,7 @@ impl<'a> RevocationMark<'a> {
     }
 
     /// The marks that revoke a user's credentials for one app.
-    pub fn for_user_and_app(user: &'a str, client: &'a str) -> [RevocationMark<'a>; 4] {
+    pub(crate) fn for_user_and_app(user: &'a str, client: &'a str) -> [RevocationMark<'a>; 4] {
         [
             RevocationMark::Cluster,
             RevocationMark::App(client),

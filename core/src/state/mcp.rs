@@ -34,7 +34,7 @@ impl CollectionValue for McpServerMark {
 
 /// Where the metadata of a client without a stored profile comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum McpClientKind {
+pub(crate) enum McpClientKind {
     /// The client ID is the URL of a client ID metadata document.
     Document,
     /// The client ID contains the metadata that the client registered.
@@ -43,7 +43,7 @@ pub enum McpClientKind {
 
 impl McpClientKind {
     /// The kind that the form of a client ID indicates.
-    pub fn from_client_id(id: &str) -> Option<McpClientKind> {
+    pub(crate) fn from_client_id(id: &str) -> Option<McpClientKind> {
         let kinds = [("https://", McpClientKind::Document), (MCP_REGISTRATION_PREFIX, McpClientKind::Registration)];
         let (_, kind) = kinds.into_iter().find(|(prefix, _)| id.starts_with(prefix))?;
         (id.len() <= MAX_MCP_CLIENT_ID_BYTES && id.bytes().all(|byte| byte.is_ascii_graphic())).then_some(kind)
@@ -65,7 +65,7 @@ pub(crate) fn is_mcp_client_key(text: &str) -> bool {
 /// The form in which the URL of an MCP server is stored and compared. Clients vary the case of the scheme and host, the
 /// default port and the trailing slash, and some keep the query of the URL that they connect to. `None` unless the text
 /// is an http or https URL without a fragment.
-pub fn canonical_mcp_resource(url: &str) -> Option<String> {
+pub(crate) fn canonical_mcp_resource(url: &str) -> Option<String> {
     let url = uri::normalize_url(url).filter(|url| !url.contains('#'))?;
     Some(url.split('?').next()?.trim_end_matches('/').to_owned())
 }
@@ -110,13 +110,13 @@ fn matches_url(entry: &str, url: &str) -> bool {
 
 impl View {
     /// All MCP servers, by ID.
-    pub fn mcp_servers(&self) -> impl Iterator<Item = (&str, &Client)> {
+    pub(crate) fn mcp_servers(&self) -> impl Iterator<Item = (&str, &Client)> {
         let ids = self.ids(McpServerMark::COLLECTION, "");
         ids.filter_map(|id| Some((&**id, self.app_using(AppProtocol::Mcp, id)?)))
     }
 
     /// Whether any MCP server is registered. Until then, MCP clients can neither register nor sign in.
-    pub fn has_mcp_servers(&self) -> bool {
+    pub(crate) fn has_mcp_servers(&self) -> bool {
         self.mcp_servers().next().is_some()
     }
 
@@ -163,7 +163,7 @@ impl View {
     }
 
     /// The kind of an MCP client without a stored profile. An app with the same ID takes precedence, even a deleted one.
-    pub fn unstored_client_kind(&self, id: &str) -> Option<McpClientKind> {
+    pub(crate) fn unstored_client_kind(&self, id: &str) -> Option<McpClientKind> {
         let is_stored = || self.value(Client::COLLECTION, id).is_some() || self.is_denied(status::CLIENTS, id);
         McpClientKind::from_client_id(id).filter(|_| self.has_mcp_servers() && !is_stored())
     }

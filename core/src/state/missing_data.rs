@@ -129,7 +129,7 @@ impl View {
 
     /// Describes a lookup for newer data on a user's access to an app, so that a user who has just joined a group is
     /// not rejected.
-    pub fn app_access_lookup(&self, user: &str, client: &str) -> MissingData {
+    pub(crate) fn app_access_lookup(&self, user: &str, client: &str) -> MissingData {
         self.newer_lookup(DataKey::Use { user: user.to_owned(), client: client.to_owned() })
     }
 

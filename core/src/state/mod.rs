@@ -108,15 +108,17 @@ mod wrapping;
 pub use access::{AppDenial, AppRule, DenialReason, SecondFactor};
 pub use access_review::{AppAccess, RoleStatus};
 pub use alias::{Alias, AliasOwner, MAX_ALIASES, Namespace};
+pub(crate) use api_token::MAX_TOKEN_OWNERS;
 pub(crate) use api_token::StoredToken;
-pub use api_token::{ApiToken, KnownWrites, MAX_TOKEN_OWNERS, TokenOwner, TokenStatus};
+pub use api_token::{ApiToken, KnownWrites, TokenOwner, TokenStatus};
 pub use app_index::AppIndex;
 pub use app_logo::{AppLogo, MAX_APP_LOGO_BYTES};
 pub use app_password::{AppPassword, MAX_APP_PASSWORD_NAME_BYTES, RevocationMarks};
 pub use app_protocol::AppProtocol;
 pub(crate) use app_sessions::AppSessionsCursor;
 pub use app_sessions::{AppSession, AppSessions, LogoutState, MAX_APP_SESSIONS};
-pub use attributes::{MAX_ATTRIBUTE_VALUES, MAX_ATTRIBUTES};
+pub(crate) use attributes::MAX_ATTRIBUTE_VALUES;
+pub use attributes::MAX_ATTRIBUTES;
 pub use availability::{Activity, WriteKind};
 pub(crate) use bypass::{BypassPart, BypassRequest, covers_path};
 pub use bypass::{normalized_bypass_entry, normalized_bypass_network, parse_bypass_entries};
@@ -125,8 +127,9 @@ pub use claim_mapping::{ClaimMapping, ClaimSource, ClaimTarget, ClaimType, MAX_C
 pub use claims::{ClaimTypes, Claims, CustomClaims, TOKEN_CLAIMS};
 pub use client::{Client, MAX_ACCESS_TTL_S};
 pub use client_auth::{ClientAuthMethod, ClientSecret, PreviousSecret, SharedSecrets};
+pub use collection::CrudCollection;
 pub use collection::{
-    COLLECTIONS, Collection, CollectionInfo, CollectionValue, ConflictRule, CrudCollection, CrudOperations, schema_of,
+    COLLECTIONS, Collection, CollectionInfo, CollectionValue, ConflictRule, CrudOperations, schema_of,
 };
 pub use consent::Consent;
 pub(crate) use cutoff::FIRST_FACTOR_AUTHOR;
@@ -134,12 +137,11 @@ pub use cutoff::{CutoffSubject, KnownCutoffs};
 pub use delivery::{DeliveryFailure, DeliveryRecord, Destination};
 pub use duplicates::{DuplicatePair, PossibleLeaver};
 pub use email_change::{EmailChange, ProfileSource};
-pub use entry::{CutoffVector, EntryId, EntryKind, EntryValue, MAX_ENTRY_BYTES, MAX_UNKNOWN_VALUES};
+pub(crate) use entry::MAX_UNKNOWN_VALUES;
+pub use entry::{CutoffVector, EntryId, EntryKind, EntryValue, MAX_ENTRY_BYTES};
 pub use exchange::ExchangeRule;
 pub use exposure::Exposure;
-pub use factor::{
-    AUTHENTICATOR_SECRET_BYTES, Authenticator, MAX_PASSKEYS, MAX_RECOVERY_CODES, Passkey, RecoveryCodes,
-};
+pub use factor::{AUTHENTICATOR_SECRET_BYTES, Authenticator, MAX_PASSKEYS, Passkey, RecoveryCodes};
 pub use factor_resets::{Enrolments, FactorResets, ResetCounts};
 pub use factor_usability::PasskeyLockout;
 pub(crate) use failover::MAX_FAILOVER_NODES;
@@ -153,7 +155,8 @@ pub use import_marker::ImportMarker;
 pub(crate) use imported_factor::parent_domains;
 pub use imported_factor::{PasskeyHandle, TotpAlgorithm, TotpKey};
 pub(crate) use imported_hash::ImportedHashCursor;
-pub use imported_hash::{ImportedPassword, ImportedSecret, MAX_IMPORTED_HASH_BYTES};
+pub(crate) use imported_hash::MAX_IMPORTED_HASH_BYTES;
+pub use imported_hash::{ImportedPassword, ImportedSecret};
 pub use integrations::{
     MAX_INTEGRATIONS, PreviousSigningSecret, ProvisionedGroups, ProvisioningTarget, ScimSource, UserNameSource,
     Webhook,
@@ -166,7 +169,8 @@ pub(crate) use keycloak::check_wildcard_uri;
 pub use keycloak::{REALM_ENDPOINTS, REALM_PROTOCOL_PATH, RealmEndpoint};
 pub(crate) use mark::RevocationMark;
 pub(crate) use mcp::{MCP_REGISTRATION_PREFIX, McpClientOrigin, is_mcp_client_key};
-pub use mcp::{McpClientKind, McpServerMark, canonical_mcp_resource, mcp_client_key};
+pub(crate) use mcp::{McpClientKind, canonical_mcp_resource};
+pub use mcp::{McpServerMark, mcp_client_key};
 pub use merge::{ConflictVersion, EditConflict, MergeIndex};
 pub(crate) use merge::{Editable, keep_stricter_changes};
 pub use missing_data::{DataKey, LookupQuorum, MissingData};
@@ -191,7 +195,7 @@ pub use roster::{Roster, Statement, StatementKind};
 pub use rotation::{RefreshRotation, TAG_BYTES};
 pub use saml::{AppCertificates, SAML_EXPIRY_WARNING, SamlCertificate};
 pub(crate) use scim_records::ScimFact;
-pub use scim_records::{MAX_SCIM_ATTRIBUTE_BYTES, ScimAttributes, ScimLookup, ScimMark, ScimRecord, ScimResource};
+pub use scim_records::{ScimAttributes, ScimLookup, ScimMark, ScimRecord, ScimResource};
 pub use scope::Scope;
 pub use search::UserRange;
 pub use sent_invitation::{InvitationDelivery, SentInvitation};

@@ -40,7 +40,7 @@ pub fn normalize_name(input: &str) -> String {
 }
 
 /// Normalizes a name for display, preserving its case.
-pub fn display_form(input: &str) -> String {
+pub(crate) fn display_form(input: &str) -> String {
     let mut visible = String::with_capacity(input.len());
     for char in input.chars().filter(|char| !is_invisible(*char)) {
         match char {

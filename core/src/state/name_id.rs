@@ -40,7 +40,7 @@ impl NameIdIndex {
 
 impl Client {
     /// The custom claim that is this app's SAML `NameID`.
-    pub fn name_id_claim(&self) -> Option<&str> {
+    pub(crate) fn name_id_claim(&self) -> Option<&str> {
         self.saml_name_id.as_deref()?.strip_prefix("claim:")
     }
 }

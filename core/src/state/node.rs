@@ -133,7 +133,7 @@ impl PinnedPeer {
     }
 
     /// The subject key identifier of the pinned gossip key, which each frame of the peer names. Computed once.
-    pub fn gossip_key_id(&self) -> &KeyId {
+    pub(crate) fn gossip_key_id(&self) -> &KeyId {
         &self.gossip_key_id
     }
 }

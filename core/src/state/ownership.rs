@@ -168,7 +168,7 @@ impl View {
     }
 
     /// The values of a cell, each with whether a configuration wrote it.
-    pub fn values_by_origin(&self, collection: Collection, id: &str) -> Vec<(&Value, bool)> {
+    pub(crate) fn values_by_origin(&self, collection: Collection, id: &str) -> Vec<(&Value, bool)> {
         self.marked_values(collection, id, &CellId::of::<AppliedMark>(AppliedMark::id(&CellId::new(collection, id))))
     }
 
@@ -185,7 +185,7 @@ impl View {
     }
 
     /// Whether a cell has a restriction, and only configurations have written it.
-    pub fn is_restricted_by_apply(&self, collection: Collection, id: &str) -> bool {
+    pub(crate) fn is_restricted_by_apply(&self, collection: Collection, id: &str) -> bool {
         let mark = CellId::of::<AppliedMark>(AppliedMark::id(&CellId::new(collection, id)));
         self.is_restricted_with_mark(collection, id, &mark)
     }

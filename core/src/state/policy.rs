@@ -246,13 +246,13 @@ impl View {
 
     /// Whether a password, a link or an upstream provider must be followed by a second factor. Under a policy, a passkey
     /// is a second factor even if the user has not turned on two-factor authentication.
-    pub fn asks_second_factor(&self, user: &str) -> bool {
+    pub(crate) fn asks_second_factor(&self, user: &str) -> bool {
         self.has_second_factor(user) || self.requires_two_factors(user) && self.is_enrolled(user)
     }
 
     /// Whether a sign-in counts as two factors. `is_mfa` is true if its `amr` contains `mfa`. A sign-in without it counts
     /// only if the user has no way to sign in with one factor, so that it came from a trusted browser.
-    pub fn counts_as_two_factors(&self, user: &str, is_mfa: bool) -> bool {
+    pub(crate) fn counts_as_two_factors(&self, user: &str, is_mfa: bool) -> bool {
         self.is_protected_by_two_factors(user) || is_mfa && self.is_enrolled(user)
     }
 

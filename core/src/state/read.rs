@@ -254,7 +254,7 @@ impl View {
     }
 
     /// The writes that added a user to a group and are still in effect. Leaving and rejoining the group gives others.
-    pub fn membership_writes(&self, user: &str, group: &str) -> impl Iterator<Item = Dot> + use<'_> {
+    pub(crate) fn membership_writes(&self, user: &str, group: &str) -> impl Iterator<Item = Dot> + use<'_> {
         let cell = self.cell(Membership::COLLECTION, &Membership::id(user, group));
         cell.into_iter().flat_map(Cell::siblings).map(|sibling| sibling.dot)
     }

@@ -103,7 +103,7 @@ impl View {
 
     /// When an operator last accepted an unconfirmed database, as long as that cutoff is kept. Timestamps from a clock
     /// that is far ahead are ignored.
-    pub fn last_acceptance(&self) -> Option<Wall> {
+    pub(crate) fn last_acceptance(&self) -> Option<Wall> {
         let cutoffs = self.cutoffs(&[CutoffSubject::Acceptance]);
         let stamps = cutoffs.0.iter().flat_map(|names| names.0.iter()).map(|(_, stamp)| Hlc(stamp).wall());
         stamps.filter(|at| *at <= self.latest_stamp()).max()

@@ -96,7 +96,7 @@ impl View {
 
     /// When the last token of a node that left by itself has expired, by every clock within the allowed drift. `None`
     /// for every other node, including one that was expelled after it left.
-    pub fn departed_tokens_expiry(&self, node: NodeId) -> Option<Wall> {
+    pub(crate) fn departed_tokens_expiry(&self, node: NodeId) -> Option<Wall> {
         // That node's token lifetime is unknown here, so the longest possible one applies, as after a key rotation.
         let left_at = self.roster.departure_time(node)?;
         Some(

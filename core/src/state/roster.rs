@@ -211,7 +211,7 @@ impl Roster {
 
     /// Returns true if the node was removed before the last reset, which retained only the removal. That statement has
     /// the date of the reset.
-    pub fn was_removed_before_reset(&self, node: NodeId) -> bool {
+    pub(crate) fn was_removed_before_reset(&self, node: NodeId) -> bool {
         let mut about_node = self.statements().filter(|statement| statement.subject() == node);
         self.is_removed(node)
             && about_node
@@ -224,7 +224,7 @@ impl Roster {
     }
 
     /// The number of nodes that left or were expelled.
-    pub fn removed_count(&self) -> usize {
+    pub(crate) fn removed_count(&self) -> usize {
         self.removed.len()
     }
 
@@ -326,7 +326,7 @@ impl Roster {
     }
 
     /// Two members that joined with the same invitation.
-    pub fn duplicate_invitees(&self) -> Option<[NodeId; 2]> {
+    pub(crate) fn duplicate_invitees(&self) -> Option<[NodeId; 2]> {
         self.duplicate_invitees
     }
 
@@ -386,12 +386,12 @@ impl Roster {
     }
 
     /// A node that joined with this invitation.
-    pub fn invited_node(&self, invitation: [u8; 16]) -> Option<NodeId> {
+    pub(crate) fn invited_node(&self, invitation: [u8; 16]) -> Option<NodeId> {
         self.invited_nodes(invitation).next()
     }
 
     /// All nodes that joined with this invitation, including former members. Only the invitation of a host can be used more than once.
-    pub fn invited_nodes(&self, invitation: [u8; 16]) -> impl Iterator<Item = NodeId> + '_ {
+    pub(crate) fn invited_nodes(&self, invitation: [u8; 16]) -> impl Iterator<Item = NodeId> + '_ {
         let joined = move |statement: &&Statement| {
             statement.word == StatementKind::Admit && statement.invitation == Some(invitation)
         };
@@ -425,7 +425,7 @@ impl Roster {
     }
 
     /// Returns true if `leaver` has asked other members to vouch for `node`.
-    pub fn is_takeover_requested(&self, leaver: NodeId, node: NodeId) -> bool {
+    pub(crate) fn is_takeover_requested(&self, leaver: NodeId, node: NodeId) -> bool {
         let Some(key) = &self.key else { return false };
         let asks = |statement: &Statement| {
             statement.word == StatementKind::TakeOver && statement.author(key) == Some(leaver)
@@ -434,7 +434,7 @@ impl Roster {
     }
 
     /// When the cluster key last expelled a node. Older invitations are invalid.
-    pub fn last_expulsion(&self) -> Wall {
+    pub(crate) fn last_expulsion(&self) -> Wall {
         let by_key =
             |statement: &&Statement| statement.word == StatementKind::Remove && Some(&statement.author) == self.key();
         self.statements().filter(by_key).map(|statement| statement.made).max().unwrap_or(Wall(0))
@@ -442,7 +442,7 @@ impl Roster {
 
     /// The members that this node must vouch for, because a leaving member asked for it, and they would not remain
     /// members otherwise.
-    pub fn requested_takeovers(&self, own: NodeId) -> BTreeSet<NodeId> {
+    pub(crate) fn requested_takeovers(&self, own: NodeId) -> BTreeSet<NodeId> {
         let Some(key) = &self.key else { return BTreeSet::new() };
         let mut requested: BTreeMap<NodeId, BTreeSet<NodeId>> = BTreeMap::new();
         for statement in self.statements().filter(|statement| statement.word == StatementKind::TakeOver) {

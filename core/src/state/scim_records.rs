@@ -16,7 +16,7 @@ use crate::fault::{Invalid, Message};
 use crate::time::Wall;
 
 /// The maximum size of one resource's attributes, as JSON.
-pub const MAX_SCIM_ATTRIBUTE_BYTES: usize = 16 << 10;
+pub(crate) const MAX_SCIM_ATTRIBUTE_BYTES: usize = 16 << 10;
 const UUID_CHARS: usize = 36;
 
 /// A resource's attributes under their names in RFC 7643, without `id`, `meta`, `password` and `members`.

@@ -1,14 +1,13 @@
 //! Searches users by name prefix, group or disabled status. Profiles are scanned without being cached, so a search
 //! needs little memory even with a million users. A [`UserIndex`](super::UserIndex) selects the ranges to scan.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use minicbor::Decoder;
 
 use super::name::normalize_name;
-use super::{CellId, CollectionValue, Membership, Namespace, Profile, Value, View, status};
-use crate::compact::CollectTree;
+use super::{CellId, CollectionValue, Namespace, Profile, Value, View, status};
 use crate::crdt::Cell;
 
 /// The CBOR keys of two fields of [`Profile`].
@@ -88,29 +87,6 @@ impl View {
     pub fn members_of<'a>(&'a self, group: &str, range: &UserRange) -> impl Iterator<Item = &'a str> + use<'a> {
         let group = group.to_owned();
         self.aliases.member_index().users_in(&group, range).filter(move |user| self.is_member(user, &group))
-    }
-
-    /// All memberships in a part of the list, as pairs of login name and group. Some may belong to login names without a user.
-    pub(super) fn memberships<'a>(&'a self, range: &UserRange) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
-        let (range, last) = (range.clone(), range.after.clone());
-        let all =
-            self.ids(Membership::COLLECTION, &Membership::id_prefix(&last)).filter_map(|id| Membership::parse(id));
-        all.take_while(move |(user, _)| !range.ends_before(user)).filter(move |(user, _)| **user != *last)
-    }
-
-    /// The number of members of each group. It includes memberships of a login name's former users, because excluding
-    /// them would require decoding every membership.
-    pub fn group_sizes(&self) -> BTreeMap<Arc<str>, usize> {
-        self.group_sizes_in_range(&UserRange::after(""))
-    }
-
-    /// The number of members of each group within a range of users.
-    pub(super) fn group_sizes_in_range(&self, range: &UserRange) -> BTreeMap<Arc<str>, usize> {
-        let mut sizes: BTreeMap<&str, usize> = BTreeMap::new();
-        for (_, group) in self.memberships(range) {
-            *sizes.entry(group).or_default() += 1;
-        }
-        sizes.into_iter().map(|(group, size)| (group.into(), size)).collect_tree()
     }
 
     /// Login names of the users in a part of the list who are disabled, in order.

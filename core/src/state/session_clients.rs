@@ -136,7 +136,7 @@ impl View {
     }
 
     /// Whether a session has ended, and some app has not received its logout token yet.
-    pub fn has_pending_logout(&self, sid: [u8; 16], clients: &SessionClients) -> bool {
+    pub(crate) fn has_pending_logout(&self, sid: [u8; 16], clients: &SessionClients) -> bool {
         let may_be_due = clients.apps.values().any(|is_notified| !is_notified) || self.is_session_entry_full(clients);
         may_be_due
             && self.recorded_validity(&(sid, clients), self.read.wall).is_err()

@@ -154,7 +154,7 @@ impl SectionName {
     }
 
     /// The keys that determine whose accounts a source of users reports. Empty for sections that are no such source.
-    pub fn identity_keys(&self) -> &'static [&'static str] {
+    pub(crate) fn identity_keys(&self) -> &'static [&'static str] {
         match self {
             SectionName::Mail
             | SectionName::Pages
@@ -335,7 +335,7 @@ impl SiteLogo {
     /// The ID of the main logo's cell.
     pub const ID: &str = "pages";
     /// The ID of the cell with the logo for dark mode.
-    pub const DARK_ID: &str = "pages.dark";
+    pub(crate) const DARK_ID: &str = "pages.dark";
     /// The key of each image, and the ID of its cell. Builds that do not know an ID replicate its cell, but neither
     /// show nor remove it.
     pub(crate) const CELLS: [(&str, &str); 3] =

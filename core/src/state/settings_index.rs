@@ -149,7 +149,7 @@ impl View {
     }
 
     /// The users who have an account under one of these issuers.
-    pub fn users_with_account(&self, issuers: &BTreeSet<String>) -> BTreeSet<&str> {
+    pub(crate) fn users_with_account(&self, issuers: &BTreeSet<String>) -> BTreeSet<&str> {
         self.account_owners(self.ids(UpstreamIdentity::COLLECTION, ""), issuers, |_| true)
     }
 
@@ -157,7 +157,7 @@ impl View {
     /// brought the two together for the first time. The node that removed the source could not end their sessions.
     ///
     /// `before` and `sender` are the version vectors of the two sides, and `changed` the cells that the merge changed.
-    pub fn users_missed_by_removals(
+    pub(crate) fn users_missed_by_removals(
         &self,
         before: &VersionVector,
         sender: &VersionVector,

@@ -48,7 +48,7 @@ impl View {
     }
 
     /// Since when sign-ins have been recorded. `None` before the first one.
-    pub fn sign_ins_recorded_since(&self) -> Option<Wall> {
+    pub(crate) fn sign_ins_recorded_since(&self) -> Option<Wall> {
         let start = !self.recorded_seconds(RECORDING_START_ID)?;
         Some(Wall::from_seconds(start.into()))
     }

@@ -93,7 +93,7 @@ impl SiteOrigin {
     }
 
     /// The origin of an absolute URL.
-    pub fn from_url(url: &str) -> Option<SiteOrigin> {
+    pub(crate) fn from_url(url: &str) -> Option<SiteOrigin> {
         SiteOrigin::new(url.split_once("://")?.0, crate::uri::authority(url))
     }
 
@@ -214,7 +214,7 @@ impl View {
     }
 
     /// The IDs of the apps that list exactly this normalized origin or wildcard.
-    pub fn apps_with_origin<'a>(&'a self, origin: &str) -> impl Iterator<Item = &'a str> {
+    pub(crate) fn apps_with_origin<'a>(&'a self, origin: &str) -> impl Iterator<Item = &'a str> {
         let hash = blake3::hash(origin.as_bytes()).to_hex();
         let entries = self.ids(AppOrigin::COLLECTION, &hash[..ORIGIN_HASH_CHARS]);
         let candidates = entries.map_while(move |id| id.strip_prefix(&hash[..ORIGIN_HASH_CHARS]));

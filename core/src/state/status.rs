@@ -11,15 +11,15 @@ pub const CLIENTS: Collection = Collection(3);
 /// Denials of token signing keys, which were withdrawn.
 pub const KEYS: Collection = Collection(7);
 /// Denials of SAML certificates, which were marked as compromised. They are never lifted.
-pub const SAML_CERTIFICATES: Collection = Collection(58);
+pub(crate) const SAML_CERTIFICATES: Collection = Collection(58);
 /// Denials of users, who were disabled.
 pub const USERS: Collection = Collection(11);
 /// Denials of API tokens, which were revoked. They are never lifted.
-pub const API_TOKENS: Collection = Collection(39);
+pub(crate) const API_TOKENS: Collection = Collection(39);
 /// Permanent marks, each of whose writes revokes a user's existing app passwords or other long-lived credentials.
 pub const APP_PASSWORDS: Collection = Collection(50);
 /// Denials of reusable invitations, which were revoked.
-pub const INVITATIONS: Collection = Collection(46);
+pub(crate) const INVITATIONS: Collection = Collection(46);
 
 /// The CBOR number 0.
 const DENIED: &[u8] = &[0];

@@ -223,7 +223,7 @@ impl TokenAccess {
     ///
     /// # Errors
     /// As [`TokenAccess::check`].
-    pub fn check_may_create_link(&self, state: &View, user: &str) -> Result<(), TokenDenial> {
+    pub(crate) fn check_may_create_link(&self, state: &View, user: &str) -> Result<(), TokenDenial> {
         self.check(state.link_permission(user))
     }
 }
@@ -266,7 +266,7 @@ impl View {
     }
 
     /// Whether a user belongs to the administrator group, even if the role is withheld.
-    pub fn is_in_admin_group(&self, user: &str) -> bool {
+    pub(crate) fn is_in_admin_group(&self, user: &str) -> bool {
         self.is_member(user, self.admin_group())
     }
 

@@ -91,12 +91,12 @@ impl UpstreamIdentity {
     }
 
     /// The cell that lists an account under a login name.
-    pub fn listing_cell_id(user: &str, account: &str) -> CellId {
+    pub(crate) fn listing_cell_id(user: &str, account: &str) -> CellId {
         CellId::of::<UpstreamIdentity>(format!("{user}{SEPARATOR}{account}"))
     }
 
     /// The ID of the cell that records which groups an account gave its owner.
-    pub fn groups_cell_id(account: &str) -> String {
+    pub(crate) fn groups_cell_id(account: &str) -> String {
         format!("{SEPARATOR}groups{SEPARATOR}{account}")
     }
 
@@ -139,7 +139,7 @@ impl View {
 
     /// Returns the current or last owner of an upstream account. If several users linked it concurrently, the owner
     /// is the earliest who has not unlinked it on any node.
-    pub fn last_upstream_identity(&self, account: &str) -> Option<&UpstreamIdentity> {
+    pub(crate) fn last_upstream_identity(&self, account: &str) -> Option<&UpstreamIdentity> {
         let cell = self.cell(UpstreamIdentity::COLLECTION, account)?;
         let read =
             |Sibling { dot, hlc, value }| Some(Sibling { dot, hlc, value: Value::read::<UpstreamIdentity>(value)? });
@@ -155,7 +155,7 @@ impl View {
     }
 
     /// The groups that this user has because of an account. Concurrent values are combined.
-    pub fn groups_from_account(&self, account: &str, user: &str, sub: Sub) -> BTreeSet<String> {
+    pub(crate) fn groups_from_account(&self, account: &str, user: &str, sub: Sub) -> BTreeSet<String> {
         let records = self.user_identity_records(&UpstreamIdentity::groups_cell_id(account), user, sub);
         records.into_iter().flat_map(|one| one.groups.iter().flatten().cloned()).collect_tree()
     }
@@ -185,7 +185,7 @@ impl View {
 
     /// Returns true if an account's current or last owner is disabled, so that unlinking the account does not bypass
     /// the restriction.
-    pub fn is_upstream_disabled(&self, account: &str) -> bool {
+    pub(crate) fn is_upstream_disabled(&self, account: &str) -> bool {
         let last = self.last_upstream_identity(account).filter(|last| self.linked_user_exists(last));
         last.is_some_and(|last| self.user(&last.user).is_some_and(|user| user.is_disabled))
     }
@@ -202,7 +202,7 @@ impl View {
     }
 
     /// The IDs of the accounts listed under a login name, including those of its former users.
-    pub fn listed_accounts(&self, user: &str) -> Vec<String> {
+    pub(crate) fn listed_accounts(&self, user: &str) -> Vec<String> {
         let prefix = format!("{user}{SEPARATOR}");
         let ids = self.ids(UpstreamIdentity::COLLECTION, &prefix);
         ids.map_while(|id| id.strip_prefix(&prefix)).map(str::to_owned).collect()

@@ -191,7 +191,7 @@ impl Credential {
     }
 
     /// The user's identifier in the directory, if their password is stored there.
-    pub fn directory_subject(&self) -> Option<&str> {
+    pub(crate) fn directory_subject(&self) -> Option<&str> {
         self.password.strip_prefix(Credential::DIRECTORY_PREFIX)
     }
 }
@@ -312,7 +312,7 @@ impl Sub {
     /// Derives the identifier of a user from an upstream provider. It is deterministic, because the first sign-in may
     /// happen on several nodes at once. `before` is the account's last owner and its number of ownership changes, so
     /// a deleted user who returns gets a new identifier.
-    pub fn for_upstream_user(cluster: &str, identity: &str, before: Option<(Sub, u32)>) -> Sub {
+    pub(crate) fn for_upstream_user(cluster: &str, identity: &str, before: Option<(Sub, u32)>) -> Sub {
         let before = before.map_or_else(String::new, |(sub, changes)| format!("{sub} {changes}"));
         let context = "symbolon 2026 subject of somebody from another provider";
         let mut sub = Sub::derive_uuid(context, &[cluster, identity, &before]);

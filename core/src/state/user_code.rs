@@ -111,7 +111,7 @@ pub(super) fn merge_entries(one: &EntryValue, other: &EntryValue) -> EntryValue 
 
 impl View {
     /// The request for which a device shows this code, as far as this node knows.
-    pub fn device_request(&self, code: &EntryId) -> Option<DeviceRequest<'_>> {
+    pub(crate) fn device_request(&self, code: &EntryId) -> Option<DeviceRequest<'_>> {
         self.entries.get(code).map(DeviceRequest::read)
     }
 }

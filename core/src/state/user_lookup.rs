@@ -123,7 +123,7 @@ impl View {
 
     /// The same as [`View::find_user`], for login names and aliases only. If several users have names with the same form, each is found
     /// only by their exact name.
-    pub fn find_by_username(&self, typed: &str) -> Option<Arc<str>> {
+    pub(crate) fn find_by_username(&self, typed: &str) -> Option<Arc<str>> {
         let by_alias = || self.find_by_alias(Namespace::Users, typed).map(Arc::from);
         mutate!(AliasBeatsKey, { return by_alias().or_else(|| self.find_by_original_name(typed)) });
         // An original login name wins, so that an alias cannot capture another user's sign-ins.
@@ -137,7 +137,7 @@ impl View {
     }
 
     /// The same as [`View::find_user`], for e-mail addresses only. An address that two users have finds neither of them.
-    pub fn find_by_address(&self, typed: &str) -> Option<Arc<str>> {
+    pub(crate) fn find_by_address(&self, typed: &str) -> Option<Arc<str>> {
         if !looks_like_email(typed) {
             return None;
         }
@@ -164,7 +164,7 @@ impl View {
     }
 
     /// Whether this is the verified email address of any user other than `user`.
-    pub fn is_other_users_email(&self, address: &str, user: &str) -> bool {
+    pub(crate) fn is_other_users_email(&self, address: &str, user: &str) -> bool {
         let address = normalize_name(address);
         let has_address =
             |other: User<'_>| other.profile.verified_address().is_some_and(|own| normalize_name(own) == address);
@@ -201,7 +201,7 @@ impl View {
     }
 
     /// A user whose login name or alias has the same normalized form as `name`.
-    pub fn user_with_same_name(&self, name: &str) -> Option<Arc<str>> {
+    pub(crate) fn user_with_same_name(&self, name: &str) -> Option<Arc<str>> {
         self.user_with_same_key(name).or_else(|| Some(self.alias_owners(Namespace::Users, name).first()?.0.into()))
     }
 

@@ -164,21 +164,21 @@ fn require(is_met: bool, otherwise: CredentialRejection) -> Validity {
 
 impl Requirements<'_> {
     /// If the user had an [exposed](crate::state::Exposure) credential at sign-in, this node has the record of that.
-    pub fn exposure_recorded(&self, user: &str, is_exposed: bool) -> Validity {
+    pub(crate) fn exposure_recorded(&self, user: &str, is_exposed: bool) -> Validity {
         require(!self.view.lacks_exposure_record(user, is_exposed), CredentialRejection::UnknownUser)
     }
 
     /// Like [`Requirements::exposure_recorded`], but only for a user with a role.
-    pub fn exposure_recorded_if_privileged(&self, user: &str, is_exposed: bool) -> Validity {
+    pub(crate) fn exposure_recorded_if_privileged(&self, user: &str, is_exposed: bool) -> Validity {
         self.exposure_recorded(user, is_exposed && self.view.has_role(user))
     }
 
-    pub fn unexpired(&self, expires: Wall) -> Validity {
+    pub(crate) fn unexpired(&self, expires: Wall) -> Validity {
         require(!self.view.has_expired(expires, self.now), CredentialRejection::Expired)
     }
 
     /// The time of issue is plausible.
-    pub fn plausible_issue_time(&self, issued: Wall) -> Validity {
+    pub(crate) fn plausible_issue_time(&self, issued: Wall) -> Validity {
         require(issued <= self.now.after(self.view.config.gossip.max_clock_drift), CredentialRejection::NotYetValid)
     }
 
@@ -188,35 +188,35 @@ impl Requirements<'_> {
     }
 
     /// The grant was not revoked, and none of its single-use values was reused.
-    pub fn unrevoked_grant(&self, grant: GrantId) -> Validity {
+    pub(crate) fn unrevoked_grant(&self, grant: GrantId) -> Validity {
         require(!self.view.is_grant_revoked(grant), CredentialRejection::Revoked)
     }
 
     /// The subjects have no bulk revocations (cutoffs) but those that were `known` at issuance.
-    pub fn no_new_cutoffs(&self, subjects: &[CutoffSubject<'_>], known: &KnownCutoffs) -> Validity {
+    pub(crate) fn no_new_cutoffs(&self, subjects: &[CutoffSubject<'_>], known: &KnownCutoffs) -> Validity {
         // A credential that outlives cutoffs must require its marks first.
         debug_assert!(!self.needs_revocation_mark);
         require(!self.view.is_revoked_by_cutoff(subjects, known), CredentialRejection::Revoked)
     }
 
     /// Like [`Self::no_new_cutoffs`], but ignores cutoffs that may have expired before the credential was `created`.
-    pub fn no_recent_cutoffs(&self, subjects: &[CutoffSubject<'_>], known: &str, created: Wall) -> Validity {
+    pub(crate) fn no_recent_cutoffs(&self, subjects: &[CutoffSubject<'_>], known: &str, created: Wall) -> Validity {
         require(!self.view.is_revoked_by_recent_cutoff(subjects, known, created), CredentialRejection::Revoked)
     }
 
     /// Compares timestamps, for a credential that does not record the cutoffs of these subjects.
-    pub fn no_cutoff_since(&self, subjects: &[CutoffSubject<'_>], issued: Wall) -> Validity {
+    pub(crate) fn no_cutoff_since(&self, subjects: &[CutoffSubject<'_>], issued: Wall) -> Validity {
         require(!self.view.has_cutoff_after(subjects, issued), CredentialRejection::Revoked)
     }
 
     /// The mark has no writes but those that were `known` at issuance.
-    pub fn unchanged_mark(&mut self, mark: RevocationMark<'_>, known: &KnownWrites) -> Validity {
+    pub(crate) fn unchanged_mark(&mut self, mark: RevocationMark<'_>, known: &KnownWrites) -> Validity {
         self.needs_revocation_mark = false;
         require(self.view.is_mark_unchanged(mark, known), CredentialRejection::Revoked)
     }
 
     /// Like [`Self::unchanged_mark`], for several. A mark without an entry in `known` must have no writes.
-    pub fn unchanged_marks(&mut self, marks: &[RevocationMark<'_>], known: &[KnownWrites]) -> Validity {
+    pub(crate) fn unchanged_marks(&mut self, marks: &[RevocationMark<'_>], known: &[KnownWrites]) -> Validity {
         let none = KnownWrites::default();
         marks
             .iter()
@@ -225,13 +225,13 @@ impl Requirements<'_> {
     }
 
     /// Compares timestamps, for a credential from an older build, which does not record these marks.
-    pub fn no_mark_since(&mut self, marks: &[RevocationMark<'_>], issued: Wall) -> Validity {
+    pub(crate) fn no_mark_since(&mut self, marks: &[RevocationMark<'_>], issued: Wall) -> Validity {
         self.needs_revocation_mark = false;
         require(!marks.iter().any(|mark| self.view.is_revoked_since(*mark, issued)), CredentialRejection::Revoked)
     }
 
     /// The user exists and is enabled.
-    pub fn enabled_user(&self, name: &str, sub: Sub) -> Validity {
+    pub(crate) fn enabled_user(&self, name: &str, sub: Sub) -> Validity {
         let user = self.view.user(name).ok_or(CredentialRejection::UnknownUser)?;
         require(user.sub == sub, CredentialRejection::ReplacedUser)?;
         let is_offboarded =
@@ -240,7 +240,7 @@ impl Requirements<'_> {
     }
 
     /// The user has existed and been enabled without interruption since this record was made.
-    pub fn owner_never_disabled(&mut self, owner: &TokenOwner) -> Validity {
+    pub(crate) fn owner_never_disabled(&mut self, owner: &TokenOwner) -> Validity {
         enforce(
             Mutant::ApiTokenOutlivesOwner,
             self.unchanged_mark(RevocationMark::UserStatus(&owner.user), &owner.status),
@@ -249,24 +249,24 @@ impl Requirements<'_> {
     }
 
     /// The SCIM source exists, and was not removed and added again.
-    pub fn scim_source_not_removed(&self, name: &str, generation: u64) -> Validity {
+    pub(crate) fn scim_source_not_removed(&self, name: &str, generation: u64) -> Validity {
         let source = self.view.scim_source(name);
         require(source.is_some_and(|source| source.generation == generation), CredentialRejection::Revoked)
     }
 
     /// The app was not deleted.
-    pub fn app_not_deleted(&self, id: &str) -> Validity {
+    pub(crate) fn app_not_deleted(&self, id: &str) -> Validity {
         require(!self.view.is_denied(status::CLIENTS, id), CredentialRejection::DeletedApp)
     }
 
     /// The app with this ID was not created after the credential.
-    pub fn app_older_than(&self, id: &str, issued: Wall) -> Validity {
+    pub(crate) fn app_older_than(&self, id: &str, issued: Wall) -> Validity {
         let is_newer = |app: &Client| app.creation.is_some() && issued < app.created;
         require(!self.view.get::<Client>(id).is_some_and(is_newer), CredentialRejection::DeletedApp)
     }
 
     /// The API token that created the credential was not revoked. It may have expired.
-    pub fn creator_token_not_revoked(&self, id: &str) -> Validity {
+    pub(crate) fn creator_token_not_revoked(&self, id: &str) -> Validity {
         let token = StoredToken::find(self.view, id).ok_or(CredentialRejection::UnknownApiToken)?;
         let validity = self.view.recorded_validity(&token, self.now);
         require(matches!(validity, Ok(()) | Err(CredentialRejection::Expired)), CredentialRejection::Revoked)
@@ -274,7 +274,7 @@ impl Requirements<'_> {
 
     /// The sessions of the credential's creator were not revoked, except by the setup of a first factor. `known` has
     /// the encoding of [`CutoffVector`]; without it, timestamps are compared.
-    pub fn creator_sessions_not_revoked(&self, user: &str, known: Option<&[u8]>, created: Wall) -> Validity {
+    pub(crate) fn creator_sessions_not_revoked(&self, user: &str, known: Option<&[u8]>, created: Wall) -> Validity {
         let known = known.map(|known| CutoffVector::from_bytes(known).unwrap_or_default());
         let cutoffs = self.view.cutoff_names(CutoffSubject::User(user));
         let recorded = known.iter().flat_map(|known| known.0.iter());
@@ -290,7 +290,7 @@ impl Requirements<'_> {
     }
 
     /// One of the writes that gave the creator their role is still in effect. `known` has the encoding of [`CutoffVector`].
-    pub fn creator_keeps_role(&self, user: &str, known: &[u8]) -> Validity {
+    pub(crate) fn creator_keeps_role(&self, user: &str, known: &[u8]) -> Validity {
         let known = CutoffVector::from_bytes(known).unwrap_or_default();
         let groups = [self.view.admin_group(), self.view.helper_group()];
         let mut writes = groups.into_iter().flat_map(|group| self.view.membership_writes(user, group));
@@ -300,7 +300,7 @@ impl Requirements<'_> {
     }
 
     /// The creator is an enabled administrator.
-    pub fn enabled_administrator(&self, user: &str, sub: Sub) -> Validity {
+    pub(crate) fn enabled_administrator(&self, user: &str, sub: Sub) -> Validity {
         require(self.enabled_user(user, sub).is_ok() && self.view.is_admin(user), CredentialRejection::CreatorChanged)
     }
 }

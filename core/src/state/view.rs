@@ -186,7 +186,7 @@ impl View {
     }
 
     /// The latest plausible timestamp. Clocks within `max_clock_drift` cannot have made a later one, so those come from a wrong clock.
-    pub fn latest_stamp(&self) -> Wall {
+    pub(crate) fn latest_stamp(&self) -> Wall {
         mutate!(StampsUnjudged, self.read.wall.after(self.config.gossip.max_clock_drift * 2), { Wall(u64::MAX) })
     }
 

@@ -126,7 +126,7 @@ fn read_value(d: &mut Decoder<'_>) -> Result<Value, WireFault> {
 }
 
 /// The approximate encoded size of a cell, which is used to split deltas into parts.
-pub fn cell_size(key: &CellId, cell: &Cell<Value>) -> usize {
+pub(crate) fn cell_size(key: &CellId, cell: &Cell<Value>) -> usize {
     key.id.len() + 8 + cell.ops().iter().map(op_size).sum::<usize>()
 }
 

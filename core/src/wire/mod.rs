@@ -23,5 +23,5 @@ pub mod row;
 pub mod upgrade;
 
 pub use crate::codec::WireFault;
-pub use cell::cell_size;
+pub(crate) use cell::cell_size;
 pub(crate) use cell::op_size;

@@ -53,7 +53,7 @@ pub fn decode(raw: &Arc<[u8]>, signature: Signature) -> Result<NodeRecord, WireF
 }
 
 /// The node that a record describes, read from its first field alone. `None` if the record begins with another field.
-pub fn peek_node_id(raw: &[u8]) -> Option<NodeId> {
+pub(crate) fn peek_node_id(raw: &[u8]) -> Option<NodeId> {
     let mut head = Decoder::new(raw);
     head.map().ok()?;
     (head.u8().ok()? == 0).then(|| read_byte_array(&mut head).ok().map(NodeId))?

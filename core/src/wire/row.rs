@@ -104,12 +104,12 @@ pub fn read_cell_row(bytes: &[u8]) -> Result<Cell<Value>, WireFault> {
 }
 
 /// Encodes the row of a secret cell, given the encrypted output of [`encode_cell`].
-pub fn encode_encrypted_cell(ciphertext: &[u8]) -> Vec<u8> {
+pub(crate) fn encode_encrypted_cell(ciphertext: &[u8]) -> Vec<u8> {
     encode_with(|e| e.array(2)?.u32(VERSION)?.bytes(ciphertext)?.ok())
 }
 
 /// Reads [`encode_encrypted_cell`]; `None` if the row is not encrypted.
-pub fn read_encrypted_cell(bytes: &[u8]) -> Option<&[u8]> {
+pub(crate) fn read_encrypted_cell(bytes: &[u8]) -> Option<&[u8]> {
     decode_versioned(bytes, 2, |d| Ok(d.bytes()?)).ok()
 }
 
@@ -153,7 +153,7 @@ pub fn record_key(node: NodeId) -> Vec<u8> {
 }
 
 /// The key of the last record of a former incarnation.
-pub fn previous_record_key(node: NodeId, incarnation: Incarnation) -> Vec<u8> {
+pub(crate) fn previous_record_key(node: NodeId, incarnation: Incarnation) -> Vec<u8> {
     [&node.0[..], &incarnation.0.to_be_bytes()].concat()
 }
 

@@ -9,10 +9,10 @@ use crate::state::{EntryId, EntryValue};
 use crate::time::Wall;
 
 /// The earlier version that can still be read.
-pub const PREVIOUS_VERSION: u32 = 1;
+pub(crate) const PREVIOUS_VERSION: u32 = 1;
 
 /// Returns true if a row has the earlier version. Only for tables whose rows have one.
-pub fn has_previous_version(value: &[u8]) -> bool {
+pub(crate) fn has_previous_version(value: &[u8]) -> bool {
     row_version(value) == Some(PREVIOUS_VERSION)
 }
 
@@ -20,7 +20,7 @@ pub fn has_previous_version(value: &[u8]) -> bool {
 ///
 /// # Errors
 /// If the row is not of the earlier version.
-pub fn upgrade_value(bytes: &[u8]) -> Result<Vec<u8>, WireFault> {
+pub(crate) fn upgrade_value(bytes: &[u8]) -> Result<Vec<u8>, WireFault> {
     let mut d = Decoder::new(bytes);
     let fields = d.array()?.ok_or(WireFault("indefinite lengths are not allowed"))?;
     if d.u32()? != PREVIOUS_VERSION {
@@ -36,7 +36,7 @@ pub fn upgrade_value(bytes: &[u8]) -> Result<Vec<u8>, WireFault> {
 ///
 /// # Errors
 /// If the row does not contain a revocation.
-pub fn upgrade_revocation(key: &[u8], value: &[u8]) -> Result<(Vec<u8>, Vec<u8>), WireFault> {
+pub(crate) fn upgrade_revocation(key: &[u8], value: &[u8]) -> Result<(Vec<u8>, Vec<u8>), WireFault> {
     let fault = WireFault("a revocation key must consist of a kind and 16 bytes");
     let (kind, id) = key.split_first().ok_or(fault)?;
     let id = id.try_into().map_err(|_| fault)?;

@@ -13,7 +13,7 @@ use crate::formats::headers::split_header;
 /// The first bytes of a version 2 PROXY header.
 const SIGNATURE: &[u8; 12] = b"\r\n\r\n\0\r\nQUIT\n";
 /// The PROXY header of a connection that a load balancer opens for itself.
-pub const PROXY_UNKNOWN_HEADER: &[u8] = b"PROXY UNKNOWN\r\n";
+pub(crate) const PROXY_UNKNOWN_HEADER: &[u8] = b"PROXY UNKNOWN\r\n";
 /// The maximum length of a version 1 PROXY header in bytes, including the line ending.
 const MAX_LINE_BYTES: usize = 107;
 /// The maximum number of bytes after the fixed part of a version 2 PROXY header: addresses and extensions.

@@ -7,10 +7,10 @@ const MAX_NAME_BYTES: usize = 128;
 const MAX_VALUE_BYTES: usize = 1024;
 const MAX_VALUES: usize = 64;
 /// The maximum number of custom claims of one user or group.
-pub const MAX_CLAIMS: usize = 64;
+pub(crate) const MAX_CLAIMS: usize = 64;
 /// The claims that a node sets itself.
 #[rustfmt::skip]
-pub const TOKEN_CLAIMS: [&str; 20] = [
+pub(crate) const TOKEN_CLAIMS: [&str; 20] = [
     "acr", "act", "amr", "at_hash", "aud", "auth_time", "azp", "c_hash", "client_id", "cnf", "exp", "iat", "iss", "jti",
     "nbf", "nonce", "s_hash", "scope", "sid", "sub",
 ];
@@ -20,7 +20,7 @@ pub const STANDARD_SCOPES: [&str; 7] = ["address", "email", "groups", "offline_a
 pub const DEVICE_GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";
 
 /// Checks a custom claim. The error is the message of a note, and does not contain the value.
-pub fn check_claim(name: &str, value: &Value) -> Result<(), String> {
+pub(crate) fn check_claim(name: &str, value: &Value) -> Result<(), String> {
     let fits = |text: &str, max: usize| text.len() <= max && !text.contains(char::is_control);
     let is_text = |value: &Value| value.as_str().is_some_and(|text| fits(text, MAX_VALUE_BYTES));
     if name.is_empty() || !fits(name, MAX_NAME_BYTES) || TOKEN_CLAIMS.contains(&name) {
@@ -42,7 +42,7 @@ pub fn check_claim(name: &str, value: &Value) -> Result<(), String> {
 }
 
 /// Checks a redirect URI. The error is the message of a note.
-pub fn check_redirect_uri(uri: &str) -> Result<(), String> {
+pub(crate) fn check_redirect_uri(uri: &str) -> Result<(), String> {
     let problem = if uri.contains('*') {
         "wildcards are not supported"
     } else if uri.contains('#') || !has_uri_characters(uri) || !uri.contains(':') {
@@ -57,7 +57,7 @@ pub fn check_redirect_uri(uri: &str) -> Result<(), String> {
 }
 
 /// Checks that apps receive a username as the source spelled it. The error is the message of a note.
-pub fn check_username_case(name: &str) -> Result<(), &'static str> {
+pub(crate) fn check_username_case(name: &str) -> Result<(), &'static str> {
     match name.contains(char::is_uppercase) {
         true => Err("apps receive the username in lowercase: rename the account in apps that match it by exact name"),
         false => Ok(()),
@@ -65,7 +65,7 @@ pub fn check_username_case(name: &str) -> Result<(), &'static str> {
 }
 
 /// Whether the text is a plausible `https` URL.
-pub fn is_https_url(url: &str) -> bool {
+pub(crate) fn is_https_url(url: &str) -> bool {
     url.strip_prefix("https://").is_some_and(|rest| !rest.is_empty()) && has_uri_characters(url)
 }
 
@@ -75,6 +75,6 @@ fn has_uri_characters(uri: &str) -> bool {
 }
 
 /// A name from a file, shortened and escaped for a message.
-pub fn quote_name(name: &str) -> String {
+pub(crate) fn quote_name(name: &str) -> String {
     format!("{:?}", name.chars().take(MAX_NAME_BYTES).collect::<String>())
 }

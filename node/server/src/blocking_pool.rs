@@ -22,7 +22,7 @@ const MIN_QUEUED: usize = 256;
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// A pool with a limited number of threads.
-pub struct WorkerPool {
+pub(crate) struct WorkerPool {
     slots: Arc<Semaphore>,
     pending: Arc<AtomicUsize>,
     max_pending: usize,
@@ -35,7 +35,7 @@ pub struct WorkerPool {
 impl WorkerPool {
     /// Creates a pool that hashes up to `slots` passwords at a time. HTTP requests go through `fetcher`, and user
     /// lookups go to `directory`.
-    pub fn new(
+    pub(crate) fn new(
         slots: usize,
         crypto: Crypto,
         fetcher: Arc<Fetcher>,

@@ -33,19 +33,17 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Why the driver stopped.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ExitReason {
+pub(crate) enum ExitReason {
     /// It was asked to stop.
     Stopped,
     /// The disk failed, so the replica must reboot from the stored data.
     StoreFailed(String),
     /// The stored data does not match its digest, so the replica must reboot empty.
     Unsound,
-    /// A clone of this node is running. The driver does not stop for this reason, because the replica isolates itself.
-    Superseded,
 }
 
 /// Owns a replica, and the channels that connect the replica to the store, to peers and to callers.
-pub struct Driver {
+pub(crate) struct Driver {
     replica: Replica,
     store: Box<dyn Store>,
     reports: mpsc::UnboundedReceiver<StoreReport>,
@@ -77,7 +75,7 @@ enum ResponseChannel {
 
 impl Driver {
     /// A driver over a booted replica and its open store.
-    pub fn new(
+    pub(crate) fn new(
         replica: Replica,
         store: Box<dyn Store>,
         reports: mpsc::UnboundedReceiver<StoreReport>,
@@ -106,13 +104,13 @@ impl Driver {
 
     /// Prepares the driver to run after a replica restart. It handles the `deferred` inputs first. The first `missed`
     /// inputs in the queue also predate the restart, and callers that wait for one of them get an error.
-    pub fn after_fault(self, deferred: Vec<DriverInput>, missed: usize) -> Driver {
+    pub(crate) fn after_fault(self, deferred: Vec<DriverInput>, missed: usize) -> Driver {
         Driver { deferred, stale_inputs: missed, ..self }
     }
 
     /// Runs until the node stops or the replica fails; `first` are the effects of booting. All submitted writes are
     /// durable when this returns.
-    pub async fn run(
+    pub(crate) async fn run(
         mut self,
         first: Effects,
         inputs: &mut mpsc::Receiver<DriverInput>,

@@ -1,5 +1,5 @@
 //! The web layer of a node. It assembles the routes of `symbolon-server-http` and the pages of
-//! `symbolon-server-console`, and exports their released paths.
+//! `symbolon-server-console`.
 
 // Only `symbolon-server` uses this crate.
 #![allow(missing_docs)]

@@ -263,20 +263,12 @@ pub struct Bug {
 pub enum RunMode {
     /// Nothing but the verdict is kept.
     Plain,
-    /// The released name of [`RunMode::WithHistory`]. It remains the variant because `use` cannot import an associated
-    /// constant.
-    #[doc(hidden)]
-    Told,
+    /// The history is kept.
+    WithHistory,
     /// Every step of the trace is kept.
     Stepwise,
     /// From a certain time on, other random numbers are drawn.
     Reseeded(Reseed),
-}
-
-impl RunMode {
-    /// The history is kept. This constant also works as a pattern in an exhaustive `match`.
-    #[allow(non_upper_case_globals)]
-    pub const WithHistory: RunMode = RunMode::Told;
 }
 
 /// Switches to different random numbers for the network, disks and crashes from a given time on. The plan is

@@ -28,7 +28,7 @@ use symbolon_engine::cli::CommandStatus;
 
 /// The options of the bare handlers.
 #[derive(Args)]
-pub struct BaselineArgs {
+pub(crate) struct BaselineArgs {
     /// The port on 127.0.0.1.
     #[arg(long)]
     port: u16,
@@ -81,7 +81,7 @@ struct TokenReply {
 }
 
 /// Serves the handlers until the process ends. `TOKIO_WORKER_THREADS` sets the number of threads, as for the node.
-pub fn serve_baseline(arguments: &BaselineArgs) -> Result<CommandStatus> {
+pub(crate) fn serve_baseline(arguments: &BaselineArgs) -> Result<CommandStatus> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     runtime.block_on(async {
         let pair = EcdsaKeyPair::generate(&ECDSA_P256_SHA256_FIXED_SIGNING)

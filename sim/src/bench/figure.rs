@@ -43,13 +43,13 @@ impl Figure {
     }
 
     /// Adds a reference to compare with.
-    pub fn with_baseline(mut self, name: impl Into<String>, value: f64) -> Figure {
+    pub(crate) fn with_baseline(mut self, name: impl Into<String>, value: f64) -> Figure {
         self.ratio = (value > 0.0).then(|| self.value / value);
         self.ceiling = Some(Baseline { name: name.into(), value });
         self
     }
 
-    pub fn with_goal(mut self, wanted: Goal) -> Figure {
+    pub(crate) fn with_goal(mut self, wanted: Goal) -> Figure {
         self.wanted = Some(wanted);
         self
     }

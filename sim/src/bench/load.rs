@@ -8,7 +8,7 @@ use anyhow::{Context, Result, bail};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-pub const CONNECTIONS: usize = 32;
+pub(crate) const CONNECTIONS: usize = 32;
 /// The size of the largest answer that can be read.
 const MAX_REPLY_BYTES: usize = 16 << 10;
 /// A slice that takes this much longer than planned has failed.
@@ -16,7 +16,7 @@ const TIMEOUT_MARGIN: Duration = Duration::from_secs(10);
 
 /// The measurements of one slice of load.
 #[derive(Default)]
-pub struct LoadSample {
+pub(crate) struct LoadSample {
     pub latencies_us: Vec<u32>,
     pub elapsed: Duration,
 }
@@ -32,7 +32,7 @@ pub fn encode_request(port: u16, path: &str, authorization: &str, form: &str) ->
 }
 
 /// Sends load to the server for this long, from a thread of its own.
-pub async fn run_slice(port: u16, request: Vec<u8>, duration: Duration) -> Result<LoadSample> {
+pub(crate) async fn run_slice(port: u16, request: Vec<u8>, duration: Duration) -> Result<LoadSample> {
     tokio::task::spawn_blocking(move || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         runtime

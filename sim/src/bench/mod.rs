@@ -34,7 +34,7 @@ use tokio::task::JoinSet;
 use crate::modes::live::Cluster;
 use crate::plan::action::Authorize;
 use crate::report::{out, print_note};
-pub use bare::{BaselineArgs, serve_baseline};
+pub(crate) use bare::{BaselineArgs, serve_baseline};
 use figure::Figure;
 use symbolon_engine::cli::CommandStatus;
 

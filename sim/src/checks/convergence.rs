@@ -43,12 +43,12 @@ impl Check for ConvergenceCheck {
 }
 
 /// Whether two nodes have the same expiring entries.
-pub fn same_entries(one: &View, other: &View) -> bool {
+pub(crate) fn same_entries(one: &View, other: &View) -> bool {
     one.entries.iter().eq(other.entries.iter())
 }
 
 /// The parts in which two views differ, each with one of the differing objects.
-pub fn describe_differences(one: &View, other: &View) -> String {
+pub(crate) fn describe_differences(one: &View, other: &View) -> String {
     let mut parts = Vec::new();
     match (names::differing_cell(one, other), one.cells.vector() == other.cells.vector()) {
         (Some(cell), true) => parts.push(format!("{cell}, despite having the same changes")),

@@ -59,7 +59,7 @@ impl RunEnd<'_> {
     }
 
     /// The name of the first node for which the predicate holds.
-    pub fn find_node(&self, predicate: impl Fn(&FinalState<'_>) -> bool) -> Option<&str> {
+    pub(crate) fn find_node(&self, predicate: impl Fn(&FinalState<'_>) -> bool) -> Option<&str> {
         self.nodes.iter().find(|one| predicate(one)).map(|one| self.name(one.node))
     }
 }
@@ -75,26 +75,26 @@ impl FinalState<'_> {
     }
 
     /// Whether this node accepts the cookie of this session.
-    pub fn accepts_session(&self, session: &Session) -> bool {
+    pub(crate) fn accepts_session(&self, session: &Session) -> bool {
         let request = OpenSession { cookie: session.value().unwrap_or_default().to_owned().into() };
         try_from_view(&request, self.view, self.now(), self.crypto).is_some_and(|session| session.is_ok())
     }
 
     /// Whether this node would set a password for a user who presents this link without a second factor.
-    pub fn accepts_password_link(&self, link: &PasswordLink) -> bool {
+    pub(crate) fn accepts_password_link(&self, link: &PasswordLink) -> bool {
         link.sets_password(self.view, self.now(), self.crypto)
     }
 
     /// Whether this node accepts the link: it shows the page on which the owner sets a password, or asks for the second
     /// factor first.
-    pub fn accepts_link(&self, link: &PasswordLink) -> bool {
+    pub(crate) fn accepts_link(&self, link: &PasswordLink) -> bool {
         let request = ReadLink { link: link.value.clone().into(), session: None };
         try_from_view(&request, self.view, self.now(), self.crypto).is_some_and(|read| read.is_ok())
     }
 
     /// Whether this node would answer an authorization request of the client, from the browser of this session, with a
     /// code.
-    pub fn issues_code(&self, client: &Client, session: &Session) -> bool {
+    pub(crate) fn issues_code(&self, client: &Client, session: &Session) -> bool {
         let cookie = session.value().unwrap_or_default().to_owned().into();
         // With a challenge, the view alone decides the request.
         let query = authorization_query(&Client { without_pkce: false, ..client.clone() }, false);
@@ -105,14 +105,14 @@ impl FinalState<'_> {
     }
 
     /// Whether this node would answer this token request of the client with tokens.
-    pub fn issues_tokens(&self, client: &Client, form: Vec<(&str, &str)>) -> bool {
+    pub(crate) fn issues_tokens(&self, client: &Client, form: Vec<(&str, &str)>) -> bool {
         matches!(self.decide(&IssueToken(client_request(client, form))), Outcome::Done { answer: Ok(_), .. })
     }
 }
 
 impl PasswordLink {
     /// Whether a node would accept this link for setting a password without a second factor.
-    pub fn sets_password(&self, state: &View, now: Now, crypto: &Crypto) -> bool {
+    pub(crate) fn sets_password(&self, state: &View, now: Now, crypto: &Crypto) -> bool {
         let request = login::SetPasswordByLink {
             link: self.value.clone().into(),
             user: self.user.clone(),

@@ -9,40 +9,40 @@ pub struct KindSet(u32);
 
 impl KindSet {
     pub(super) const COUNT: usize = u32::BITS as usize;
-    pub const NONE: KindSet = KindSet(0);
-    pub const BOOTED: KindSet = KindSet(1);
-    pub const ENDED: KindSet = KindSet(1 << 1);
-    pub const RECOVERY: KindSet = KindSet(1 << 31);
-    pub const WROTE: KindSet = KindSet(1 << 2);
+    pub(crate) const NONE: KindSet = KindSet(0);
+    pub(crate) const BOOTED: KindSet = KindSet(1);
+    pub(crate) const ENDED: KindSet = KindSet(1 << 1);
+    pub(crate) const RECOVERY: KindSet = KindSet(1 << 31);
+    pub(crate) const WROTE: KindSet = KindSet(1 << 2);
     // A batch of writes became durable.
-    pub const LANDED: KindSet = KindSet(1 << 3);
-    pub const PUBLISHED: KindSet = KindSet(1 << 4);
-    pub const SENT: KindSet = KindSet(1 << 5);
-    pub const REQUESTED: KindSet = KindSet(1 << 6);
+    pub(crate) const LANDED: KindSet = KindSet(1 << 3);
+    pub(crate) const PUBLISHED: KindSet = KindSet(1 << 4);
+    pub(crate) const SENT: KindSet = KindSet(1 << 5);
+    pub(crate) const REQUESTED: KindSet = KindSet(1 << 6);
     // A node accepted a peer's request.
-    pub const TOOK: KindSet = KindSet(1 << 7);
-    pub const ASKED: KindSet = KindSet(1 << 8);
+    pub(crate) const TOOK: KindSet = KindSet(1 << 7);
+    pub(crate) const ASKED: KindSet = KindSet(1 << 8);
     /// Calls have a method of their own, [`super::Check::heard`].
     const CALL_RESULT: KindSet = KindSet(1 << 9);
-    pub const ANSWERED: KindSet = KindSet(1 << 10);
+    pub(crate) const ANSWERED: KindSet = KindSet(1 << 10);
     // A node reported a log event.
-    pub const NOTED: KindSet = KindSet(1 << 11);
-    pub const ISSUED: KindSet = KindSet(1 << 12);
+    pub(crate) const NOTED: KindSet = KindSet(1 << 11);
+    pub(crate) const ISSUED: KindSet = KindSet(1 << 12);
     // A node answered a token introspection.
-    pub const JUDGED: KindSet = KindSet(1 << 13);
-    pub const FORGED: KindSet = KindSet(1 << 14);
+    pub(crate) const JUDGED: KindSet = KindSet(1 << 13);
+    pub(crate) const FORGED: KindSet = KindSet(1 << 14);
     // A Byzantine member signed a forged message.
-    pub const LIED: KindSet = KindSet(1 << 15);
-    pub const CLONED: KindSet = KindSet(1 << 16);
-    pub const SECRETS: KindSet = KindSet(1 << 17);
+    pub(crate) const LIED: KindSet = KindSet(1 << 15);
+    pub(crate) const CLONED: KindSet = KindSet(1 << 16);
+    pub(crate) const SECRETS: KindSet = KindSet(1 << 17);
     // A client introspected a token without permission.
-    pub const OVERHEARD: KindSet = KindSet(1 << 18);
+    pub(crate) const OVERHEARD: KindSet = KindSet(1 << 18);
     // A node sent a back-channel logout token to an app.
-    pub const TOLD: KindSet = KindSet(1 << 19);
+    pub(crate) const TOLD: KindSet = KindSet(1 << 19);
     // A node's link secrets were set.
-    pub const ENTRUSTED: KindSet = KindSet(1 << 20);
+    pub(crate) const ENTRUSTED: KindSet = KindSet(1 << 20);
     // A node accepted a frame or a connection.
-    pub const LET_IN: KindSet = KindSet(1 << 21);
+    pub(crate) const LET_IN: KindSet = KindSet(1 << 21);
 
     pub(super) fn from_observation(observation: &Observation<'_>) -> KindSet {
         match observation {

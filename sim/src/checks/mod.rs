@@ -57,7 +57,7 @@ mod wrapping;
 use anyhow::{Context, Error, Result, anyhow, bail, ensure};
 pub use symbolon_engine::Failure;
 
-pub use convergence::{describe_differences, same_entries};
+pub(crate) use convergence::{describe_differences, same_entries};
 pub use end::{FinalState, IdleTraffic, RunEnd};
 pub use kinds::KindSet;
 pub use log::{CallLog, LoggedCall};
@@ -127,7 +127,7 @@ const SLOW_CHECK_PERMILLE: u64 = 250;
 
 /// Whether the frames of this plan are searched for secrets. If so, they have to be encrypted as those of real nodes
 /// are.
-pub fn scans_frames(plan: &Plan) -> bool {
+pub(crate) fn scans_frames(plan: &Plan) -> bool {
     if plan.omit_slow_checks {
         return false;
     }
@@ -264,7 +264,7 @@ impl Checks {
     }
 
     /// Passes a failed call to all checks. Only the first failure is kept.
-    pub fn observe_rejection(&mut self, moment: Moment<'_>, call: &Call, why: &str) {
+    pub(crate) fn observe_rejection(&mut self, moment: Moment<'_>, call: &Call, why: &str) {
         if self.failure.is_none() {
             self.failure = self.all.iter_mut().find_map(|(check, invariant)| {
                 let what = invariant.rejected(moment, call, why).err()?.to_string();
@@ -274,7 +274,7 @@ impl Checks {
     }
 
     /// Marks the current state of the nodes as the one that the final checks use.
-    pub fn mark_final_state(&mut self) {
+    pub(crate) fn mark_final_state(&mut self) {
         self.is_final = true;
     }
 
@@ -284,7 +284,7 @@ impl Checks {
     }
 
     /// Runs all checks on the final state.
-    pub fn check_final_state(&mut self, end: &RunEnd<'_>) {
+    pub(crate) fn check_final_state(&mut self, end: &RunEnd<'_>) {
         if self.failure.is_some() {
             return;
         }
@@ -300,7 +300,7 @@ impl Checks {
     }
 
     /// The first delivery that a check still waits for, with the name of that check.
-    pub fn pending_delivery(&self) -> Option<(&'static str, String)> {
+    pub(crate) fn pending_delivery(&self) -> Option<(&'static str, String)> {
         self.all.iter().find_map(|(name, check)| Some((*name, check.outstanding()?)))
     }
 

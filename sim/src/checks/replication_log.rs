@@ -23,7 +23,7 @@ impl ReplicationLog {
     }
 
     /// Discards the states that had been replaced before this time.
-    pub fn discard_before(&mut self, at_ms: u64) {
+    pub(crate) fn discard_before(&mut self, at_ms: u64) {
         for states in self.states.values_mut() {
             while states.get(1).is_some_and(|(since_ms, _)| *since_ms < at_ms) {
                 states.pop_front();
@@ -32,12 +32,12 @@ impl ReplicationLog {
     }
 
     /// A node's view at the end of this millisecond.
-    pub fn view_at(&self, node: usize, at_ms: u64) -> Option<&Arc<View>> {
+    pub(crate) fn view_at(&self, node: usize, at_ms: u64) -> Option<&Arc<View>> {
         self.states.get(&node)?.iter().rfind(|(since_ms, _)| *since_ms <= at_ms)?.1.as_ref()
     }
 
     /// The views that a node has had at or after this time, oldest first, each with the time of its publication.
-    pub fn views_since(&self, node: usize, at_ms: u64) -> impl Iterator<Item = (u64, &Arc<View>)> {
+    pub(crate) fn views_since(&self, node: usize, at_ms: u64) -> impl Iterator<Item = (u64, &Arc<View>)> {
         self.states.get(&node).into_iter().flat_map(move |states| {
             let first = states.partition_point(|(since_ms, _)| *since_ms < at_ms).saturating_sub(1);
             states.range(first..).filter_map(|(since_ms, view)| Some((*since_ms, view.as_ref()?)))
@@ -45,7 +45,7 @@ impl ReplicationLog {
     }
 
     /// The peers with which a node has had an undisturbed connection since before this time.
-    pub fn connected_peers(&self, node: usize, at_ms: u64) -> impl Iterator<Item = usize> {
+    pub(crate) fn connected_peers(&self, node: usize, at_ms: u64) -> impl Iterator<Item = usize> {
         let links = self.connected_ms.range((node, 0)..(node + 1, 0));
         links.filter(move |(_, since_ms)| **since_ms < at_ms).map(|((_, peer), _)| *peer)
     }

@@ -17,7 +17,7 @@ use crate::simulation::SimulationMode;
 
 /// The seeds to compare.
 #[derive(Args)]
-pub struct CompareOptions {
+pub(crate) struct CompareOptions {
     /// The range of seeds, written as `A..B`. B is excluded.
     #[arg(long, default_value = "0..200")]
     seeds: Seeds,

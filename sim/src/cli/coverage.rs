@@ -13,7 +13,7 @@ use crate::report::{CoverageReport, out};
 use crate::simulation::{Simulation, SimulationMode};
 
 #[derive(Args)]
-pub struct CoverageOptions {
+pub(crate) struct CoverageOptions {
     /// The range of seeds, written as `A..B`. B is excluded.
     #[arg(long)]
     seeds: Seeds,

@@ -23,7 +23,7 @@ use crate::report::out;
 
 /// The bugs to plant, and how long to look for each.
 #[derive(Args)]
-pub struct MutantOptions {
+pub(crate) struct MutantOptions {
     /// Tests only this mutant.
     #[arg(long, value_name = "NAME")]
     only: Option<ActiveMutant>,

@@ -23,7 +23,7 @@ use crate::simulation::SimulationMode;
 
 /// The recordings, and how to report them.
 #[derive(Args)]
-pub struct RecordingOptions {
+pub(crate) struct RecordingOptions {
     /// The recording of each node (its `record.file` option). All times use the first node's clock, so list a node
     /// with a correct clock first.
     #[arg(required = true)]

@@ -24,7 +24,7 @@ use crate::simulation;
 
 /// The plan to run, and where.
 #[derive(Args)]
-pub struct RunOptions {
+pub(crate) struct RunOptions {
     /// The scenario file, such as scenarios/demo.toml.
     file: PathBuf,
     /// The mode in which the plan runs.

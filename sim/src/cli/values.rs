@@ -14,7 +14,7 @@ use crate::report::out;
 
 /// The seeds to run.
 #[derive(Args)]
-pub struct ValuesOptions {
+pub(crate) struct ValuesOptions {
     #[arg(long)]
     seeds: Seeds,
 }

@@ -17,7 +17,7 @@ use crate::plan::action::{Auth, CreateClient};
 
 const JSON: &str = "application/json";
 /// The path of the endpoint to which peers post gossip frames.
-pub const SYNC_PATH: &str = "/api/gossip/sync";
+pub(crate) const SYNC_PATH: &str = "/api/gossip/sync";
 /// The media type of frames (RFC 8551, section 3.2.2).
 pub const FRAME_CONTENT_TYPE: &str = "application/pkcs7-mime";
 pub(super) const FORM: &str = "application/x-www-form-urlencoded";
@@ -55,7 +55,7 @@ pub struct Client {
 /// An answer with an unexpected status.
 #[derive(Debug, thiserror::Error)]
 #[error("{status}: {text}")]
-pub struct StatusError {
+pub(crate) struct StatusError {
     pub status: StatusCode,
     /// The start of the response body, for error messages.
     pub text: String,
@@ -80,12 +80,12 @@ impl Api {
     }
 
     /// Sets the clock from which TOTP codes are computed.
-    pub fn with_clock(self, clock: fn() -> Wall) -> Api {
+    pub(crate) fn with_clock(self, clock: fn() -> Wall) -> Api {
         Api { clock, ..self }
     }
 
     /// Reports every request to `observer`.
-    pub fn with_observer(self, observer: RequestObserver) -> Api {
+    pub(crate) fn with_observer(self, observer: RequestObserver) -> Api {
         Api { http: self.http.with_observer(observer), ..self }
     }
 
@@ -115,7 +115,7 @@ impl Api {
     }
 
     /// `GET /readyz`: the reason why the node is not ready. `None` if it is ready.
-    pub async fn unready_reason(&self) -> Result<Option<String>> {
+    pub(crate) async fn unready_reason(&self) -> Result<Option<String>> {
         let reply = self.call(None, Method::GET, "/readyz", Value::Null).await?;
         Ok((reply.status != StatusCode::OK).then(|| reply.body_excerpt()))
     }
@@ -136,7 +136,7 @@ impl Api {
     }
 
     /// `GET /api/auth/session`: whether the node accepts the cookie.
-    pub async fn session_alive(&self, session: &Session) -> Result<bool> {
+    pub(crate) async fn session_alive(&self, session: &Session) -> Result<bool> {
         let reply = self.call(Some(session), Method::GET, "/api/auth/session", Value::Null).await?;
         if reply.status == StatusCode::UNAUTHORIZED { Ok(false) } else { reply.ensure_success().map(|()| true) }
     }
@@ -162,7 +162,12 @@ impl Api {
     }
 
     /// Fetches a member of a plain collection, such as a scope. Returns `None` if there is no such member.
-    pub async fn get_collection_item(&self, admin: &Session, collection: &str, id: &str) -> Result<Option<Value>> {
+    pub(crate) async fn get_collection_item(
+        &self,
+        admin: &Session,
+        collection: &str,
+        id: &str,
+    ) -> Result<Option<Value>> {
         self.get_optional(admin, &format!("/api/admin/{collection}/{}", path_segment(id))).await
     }
 
@@ -187,7 +192,7 @@ impl Api {
     }
 
     /// Sets the node's wrapping key through the admin API.
-    pub async fn set_cluster_key(&self, admin: &Session, key: &[u8; 32]) -> Result<()> {
+    pub(crate) async fn set_cluster_key(&self, admin: &Session, key: &[u8; 32]) -> Result<()> {
         let body = json!({ "key": URL_SAFE_NO_PAD.encode(key) });
         self.send_json(admin, Method::PUT, "/api/admin/keys/cluster", body).await.map(drop)
     }
@@ -207,7 +212,7 @@ impl Api {
     }
 
     /// `POST /token` with a grant on behalf of a user. Returns the access token, and any refresh and ID token.
-    pub async fn request_user_tokens(&self, client: &Client, form: Vec<(&str, &str)>) -> Result<CallResult> {
+    pub(crate) async fn request_user_tokens(&self, client: &Client, form: Vec<(&str, &str)>) -> Result<CallResult> {
         let response = self.post_form("/token", client, form).await?.json()?;
         let field = |name: &str| response[name].as_str().map(str::to_owned);
         let access = field("access_token").context("the response contains no `access_token`")?;
@@ -222,7 +227,7 @@ impl Api {
     }
 
     /// `POST /device_authorization`: the codes that a device gets.
-    pub async fn begin_device(&self, client: &Client) -> Result<DeviceCodes> {
+    pub(crate) async fn begin_device(&self, client: &Client) -> Result<DeviceCodes> {
         let response = self.post_form("/device_authorization", client, vec![("scope", "openid")]).await?.json()?;
         let field = |name: &str| {
             response[name].as_str().map(str::to_owned).with_context(|| format!("the response contains no `{name}`"))
@@ -232,7 +237,7 @@ impl Api {
     }
 
     /// Posts arbitrary bytes to the gossip endpoint, with these headers. Returns the response, whatever its status.
-    pub async fn post_frame(&self, headers: Vec<(&'static str, String)>, bytes: Vec<u8>) -> Result<Reply> {
+    pub(crate) async fn post_frame(&self, headers: Vec<(&'static str, String)>, bytes: Vec<u8>) -> Result<Reply> {
         let body = Some((FRAME_CONTENT_TYPE, bytes));
         self.http
             .send(&HttpRequest {
@@ -286,7 +291,7 @@ impl Api {
 
 impl Client {
     /// The `Authorization` header and the form of a request, in which the client authenticates as its profile says.
-    pub fn authenticated_form<'a>(&'a self, mut form: Vec<(&'a str, &'a str)>) -> (Option<String>, String) {
+    pub(crate) fn authenticated_form<'a>(&'a self, mut form: Vec<(&'a str, &'a str)>) -> (Option<String>, String) {
         let secret = self.secret.as_deref().unwrap_or_default();
         let mut authorization = None;
         match self.auth {
@@ -307,12 +312,12 @@ impl Reply {
         serde_json::from_slice(text).context("the response is not valid JSON")
     }
 
-    pub fn ensure_success(&self) -> Result<()> {
+    pub(crate) fn ensure_success(&self) -> Result<()> {
         if self.status.is_success() { Ok(()) } else { Err(self.to_error()) }
     }
 
     /// Turns this unexpected response into an error.
-    pub fn to_error(&self) -> anyhow::Error {
+    pub(crate) fn to_error(&self) -> anyhow::Error {
         StatusError { status: self.status, text: self.body_excerpt() }.into()
     }
 
@@ -327,13 +332,13 @@ impl Reply {
 }
 
 /// Percent-encodes an id, so that it is one segment of a URL path.
-pub fn path_segment(id: &str) -> String {
+pub(crate) fn path_segment(id: &str) -> String {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
     id.bytes().map(|byte| if plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") }).collect()
 }
 
 /// The `Authorization` header of `client_secret_basic`. Ids and secrets of a node need no form encoding.
-pub fn basic_auth_header(id: &str, secret: &str) -> String {
+pub(crate) fn basic_auth_header(id: &str, secret: &str) -> String {
     format!("Basic {}", STANDARD.encode(format!("{id}:{secret}")))
 }
 

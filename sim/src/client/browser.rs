@@ -84,7 +84,7 @@ impl Api {
     }
 
     /// Withdraws the consent for an app, on the account page.
-    pub async fn revoke_consent(&self, session: &Session, client: &str) -> Result<()> {
+    pub(crate) async fn revoke_consent(&self, session: &Session, client: &str) -> Result<()> {
         let reply =
             Browser::with_session(self, session).post_form("/ui/account/apps/remove", &[("remove", client)]).await?;
         let address = redirect_location(&reply)?;
@@ -107,12 +107,12 @@ fn redirect_location(reply: &Reply) -> Result<String> {
 }
 
 /// Whether a response redirects the browser to this page.
-pub fn redirects_to(reply: &Reply, page: &str) -> bool {
+pub(crate) fn redirects_to(reply: &Reply, page: &str) -> bool {
     redirect_location(reply).is_ok_and(|address| address.contains(page))
 }
 
 /// The part of `text` between the first `before` and the next `after`.
-pub fn text_between<'a>(text: &'a str, before: &str, after: &str) -> Option<&'a str> {
+pub(crate) fn text_between<'a>(text: &'a str, before: &str, after: &str) -> Option<&'a str> {
     text.split_once(before)?.1.split_once(after).map(|(found, _)| found)
 }
 

@@ -89,7 +89,7 @@ pub enum CallResult {
 /// The redirect URI of all apps in plans.
 pub const REDIRECT_URI: &str = "https://127.0.0.1/callback";
 /// The back-channel logout URI of the apps in plans.
-pub const BACKCHANNEL_URI: &str = "https://127.0.0.1/signed-out";
+pub(crate) const BACKCHANNEL_URI: &str = "https://127.0.0.1/signed-out";
 /// The PKCE code verifier (RFC 7636) of all apps. One is enough, because apps of a plan steal no codes from each other.
 const PKCE_VERIFIER: &str = "the-same-verifier-for-every-code-of-a-simulated-app";
 
@@ -118,7 +118,7 @@ impl CallResult {
 
 impl Call {
     /// The user whose existing sessions this call ends, if there is one.
-    pub fn ends_sessions_of(&self) -> Option<&str> {
+    pub(crate) fn ends_sessions_of(&self) -> Option<&str> {
         match self {
             Call::EndSessions(user) | Call::DeleteUser(user) => Some(user),
             Call::SetPassword { user, .. } | Call::SetDisabled { user, disabled: true } => Some(user),
@@ -162,7 +162,7 @@ pub fn client_request(client: &Client, form: Vec<(&str, &str)>) -> ClientRequest
 }
 
 /// The form of the token request in which an app redeems a code.
-pub fn redemption_form(code: &str) -> Vec<(&'static str, &str)> {
+pub(crate) fn redemption_form(code: &str) -> Vec<(&'static str, &str)> {
     vec![
         ("grant_type", "authorization_code"),
         ("code", code),
@@ -172,12 +172,12 @@ pub fn redemption_form(code: &str) -> Vec<(&'static str, &str)> {
 }
 
 /// The form of the token request in which an app presents a refresh token.
-pub fn refresh_form(token: &str) -> Vec<(&'static str, &str)> {
+pub(crate) fn refresh_form(token: &str) -> Vec<(&'static str, &str)> {
     vec![("grant_type", "refresh_token"), ("refresh_token", token)]
 }
 
 /// The authorization code in a redirect URL. If the URL has no code, its error is returned.
-pub fn extract_code(address: &str) -> Result<String> {
+pub(crate) fn extract_code(address: &str) -> Result<String> {
     let query = address.split_once('?').map_or("", |(_, query)| query);
     let mut pairs: BTreeMap<String, String> = serde_urlencoded::from_str(query).unwrap_or_default();
     let error = pairs.remove("error").unwrap_or_else(|| "no code".into());
@@ -203,7 +203,7 @@ pub struct DeviceCodes {
 }
 
 /// The form with which a device asks for its tokens.
-pub fn poll_form(code: &str) -> Vec<(&'static str, &str)> {
+pub(crate) fn poll_form(code: &str) -> Vec<(&'static str, &str)> {
     vec![("grant_type", "urn:ietf:params:oauth:grant-type:device_code"), ("device_code", code)]
 }
 

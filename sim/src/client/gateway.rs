@@ -62,7 +62,7 @@ pub(crate) struct GatewayState {
 }
 
 impl Gateway {
-    pub fn node_count(&self) -> usize {
+    pub(crate) fn node_count(&self) -> usize {
         self.0.hosts.len()
     }
 
@@ -77,7 +77,7 @@ impl Gateway {
     }
 
     /// The mail and the logout tokens that the node has sent.
-    pub fn external_services(&self, node: usize) -> &ExternalServices {
+    pub(crate) fn external_services(&self, node: usize) -> &ExternalServices {
         self.0.hosts[node].services()
     }
 
@@ -85,7 +85,7 @@ impl Gateway {
         self.0.links.get()
     }
 
-    pub fn set_links(&self, links: PeerLinks) {
+    pub(crate) fn set_links(&self, links: PeerLinks) {
         self.0.links.set(links);
     }
 
@@ -105,20 +105,20 @@ impl Gateway {
     }
 
     /// Opens a connection to the node's LDAP port.
-    pub fn connect_ldap(&self, node: usize) -> LdapConnection {
+    pub(crate) fn connect_ldap(&self, node: usize) -> LdapConnection {
         let (connection, job) = self.0.hosts[node].connect_ldap();
         self.0.jobs.borrow_mut().push(job);
         connection
     }
 
     /// Asks the node's driver directly, for requests that need TLS or another server's HTTP interface.
-    pub async fn call_driver<Q: Question>(&self, node: usize, question: Q) -> Result<Q::Answer> {
+    pub(crate) async fn call_driver<Q: Question>(&self, node: usize, question: Q) -> Result<Q::Answer> {
         let handle = self.0.hosts[node].handle().context("the node is down")?;
         Ok(self.on_client_host(async move { handle.request(Actor::Operator, question, None).await }).await??.0)
     }
 
     /// The `Authorization` header of a request from a command on the node's machine.
-    pub fn sign_as_operator(&self, node: usize, request: &HttpRequest, age_ms: u64) -> String {
+    pub(crate) fn sign_as_operator(&self, node: usize, request: &HttpRequest, age_ms: u64) -> String {
         self.sign_with_nonce(node, request, age_ms, self.0.at_ms.get())
     }
 
@@ -138,7 +138,7 @@ impl Gateway {
     }
 
     /// Waits until all nodes have the same state and are ready.
-    pub async fn await_agreement(&self) {
+    pub(crate) async fn await_agreement(&self) {
         self.0.awaits_agreement.set(true);
         poll_fn(|_| if self.0.awaits_agreement.get() { Poll::Pending } else { Poll::Ready(()) }).await;
     }

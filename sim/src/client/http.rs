@@ -34,7 +34,7 @@ pub trait HttpConnector: Send + Sync {
 }
 
 /// A function that is called with each request, its outcome, and the time that it took.
-pub type RequestObserver = Arc<dyn Fn(&HttpRequest, &Result<Reply>, Duration) + Send + Sync>;
+pub(crate) type RequestObserver = Arc<dyn Fn(&HttpRequest, &Result<Reply>, Duration) + Send + Sync>;
 
 /// A client of one origin.
 #[derive(Clone)]
@@ -67,7 +67,7 @@ pub struct Reply {
 /// The error for a request that timed out.
 #[derive(Debug, thiserror::Error)]
 #[error("no response from {from} within {} s", TIMEOUT.as_secs())]
-pub struct TimeoutError {
+pub(crate) struct TimeoutError {
     /// The host and port of the server that did not respond.
     pub from: Arc<str>,
 }
@@ -79,7 +79,7 @@ impl HttpClient {
     }
 
     /// Reports every request that [`HttpClient::send`] makes to `observer`.
-    pub fn with_observer(self, observer: RequestObserver) -> HttpClient {
+    pub(crate) fn with_observer(self, observer: RequestObserver) -> HttpClient {
         HttpClient { observer: Some(observer), ..self }
     }
 
@@ -119,7 +119,7 @@ impl HttpClient {
     }
 
     /// Forgets the idle connections, as after a restart of the server.
-    pub fn drop_idle_connections(&self) {
+    pub(crate) fn drop_idle_connections(&self) {
         self.idle.lock().expect("nobody panics while holding it").clear();
     }
 

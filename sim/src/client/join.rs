@@ -22,7 +22,10 @@ use super::calls::CallResult;
 use super::http::HttpRequest;
 
 /// Presents the invitation to the node behind `api`, whichever member it names, as a load balancer might.
-pub async fn join_cluster(api: Api, (applicant, invitation): (Applicant, NodeInvitation)) -> Result<CallResult> {
+pub(crate) async fn join_cluster(
+    api: Api,
+    (applicant, invitation): (Applicant, NodeInvitation),
+) -> Result<CallResult> {
     let NodeInvitation::Text(invitation, _) = invitation else {
         bail!("the invitation was created in another simulation mode")
     };

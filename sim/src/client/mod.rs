@@ -15,13 +15,15 @@ pub(crate) use symbolon_server::http::route_list;
 pub(crate) use symbolon_server::mail::message::Message;
 
 pub use self::calls::{
-    ADMINS, AdminRequest, BACKCHANNEL_URI, Call, CallResult, DeviceCall, DeviceCodes, PasswordLink, PasswordLinkCall,
-    REDIRECT_URI, authorization_query, client_request, extract_code, poll_form, redemption_form, refresh_form,
+    ADMINS, AdminRequest, Call, CallResult, DeviceCall, DeviceCodes, PasswordLink, PasswordLinkCall, REDIRECT_URI,
+    authorization_query, client_request,
 };
+pub(crate) use self::calls::{extract_code, poll_form, redemption_form, refresh_form};
 pub(crate) use self::gateway::{ClientJob, GatewayHost, GatewayState};
 pub use self::gateway::{Gateway, PeerLinks};
-pub use self::join::{Admission, Applicant, NodeInvitation, join_cluster};
-pub use self::ldap::LdapConnection;
+pub(crate) use self::join::join_cluster;
+pub use self::join::{Admission, Applicant, NodeInvitation};
+pub(crate) use self::ldap::LdapConnection;
 pub(crate) use self::ldap::PendingRequest;
 pub(crate) use self::replica::CallMailbox;
 pub use self::replica::ReplicaClient;

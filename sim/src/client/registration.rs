@@ -44,7 +44,7 @@ impl CreateClient {
     }
 
     /// The request that registers this client.
-    pub fn admin_request(&self) -> AdminRequest {
+    pub(crate) fn admin_request(&self) -> AdminRequest {
         let mut profile = json!({
             "client_name": self.client_name(),
             "token_endpoint_auth_method": self.auth.name(),

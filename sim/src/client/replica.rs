@@ -39,7 +39,7 @@ pub(crate) struct CallMailbox {
 
 impl ReplicaClient {
     /// Sends a request that can be rejected, and waits for the response.
-    pub async fn try_request<T, E>(&self, question: impl Question<Answer = Result<T, E>>) -> Result<T>
+    pub(crate) async fn try_request<T, E>(&self, question: impl Question<Answer = Result<T, E>>) -> Result<T>
     where
         E: Error + Send + Sync + 'static,
     {
@@ -53,7 +53,7 @@ impl ReplicaClient {
     }
 
     /// Sends a request without waiting for the response.
-    pub fn spawn_request(&self, question: impl Question) {
+    pub(crate) fn spawn_request(&self, question: impl Question) {
         self.0.borrow_mut().background.push(Box::new(question));
     }
 
@@ -67,7 +67,7 @@ impl ReplicaClient {
 
     /// Sends a request to another node, at the same instant as the next request to this node, without waiting for the
     /// response.
-    pub fn spawn_at_peer(&self, question: impl Question) {
+    pub(crate) fn spawn_at_peer(&self, question: impl Question) {
         self.0.borrow_mut().at_peer.push(Box::new(question));
     }
 
@@ -77,13 +77,13 @@ impl ReplicaClient {
     }
 
     /// Restores this node's links and waits for convergence.
-    pub async fn rejoin(&self) {
+    pub(crate) async fn rejoin(&self) {
         self.0.borrow_mut().wants_isolation = false;
         self.await_agreement().await;
     }
 
     /// Waits until all nodes have converged and are serving.
-    pub async fn await_agreement(&self) {
+    pub(crate) async fn await_agreement(&self) {
         self.0.borrow_mut().awaits_agreement = true;
         poll_fn(|_| if self.0.borrow().awaits_agreement { Poll::Pending } else { Poll::Ready(()) }).await;
     }

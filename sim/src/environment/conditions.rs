@@ -29,7 +29,7 @@ pub struct HostFaults {
 }
 
 /// The time that slow links add to a message between two hosts.
-pub fn transfer_ms(hosts: &[HostFaults], (from, to): (usize, usize), bytes: usize) -> u64 {
+pub(crate) fn transfer_ms(hosts: &[HostFaults], (from, to): (usize, usize), bytes: usize) -> u64 {
     let slowest = [from, to].into_iter().filter_map(|node| hosts.get(node)?.kib_per_s).min();
     slowest.map_or(0, |kib_per_s| bytes as u64 * 1000 / 1024 / kib_per_s)
 }
@@ -92,23 +92,23 @@ impl FaultConditions {
     }
 
     /// The true Unix time at this time of the run, in milliseconds.
-    pub fn calendar_ms(&self, at_ms: u64) -> u64 {
+    pub(crate) fn calendar_ms(&self, at_ms: u64) -> u64 {
         let skips = self.time_skips.iter().filter(|(skipped_at_ms, _)| *skipped_at_ms <= at_ms);
         EPOCH_MS + at_ms + skips.map(|(_, span_ms)| span_ms).sum::<u64>()
     }
 
     /// The longest calendar time so far for which any node was continuously down.
-    pub fn longest_stop_ms(&self) -> u64 {
+    pub(crate) fn longest_stop_ms(&self) -> u64 {
         self.longest_stop_ms
     }
 
     /// Whether some wall clock was stepped, frozen or booted wrong at some instant from `at_ms` until now.
-    pub fn has_clock_fault_since(&self, at_ms: u64) -> bool {
+    pub(crate) fn has_clock_fault_since(&self, at_ms: u64) -> bool {
         self.clock_fault_ms.is_some_and(|latest_ms| latest_ms >= at_ms)
     }
 
     /// The largest difference so far between a wall clock and the calendar, including the plan's offsets and drift.
-    pub fn largest_clock_error_ms(&self) -> u64 {
+    pub(crate) fn largest_clock_error_ms(&self) -> u64 {
         self.largest_clock_error_ms
     }
 
@@ -118,12 +118,12 @@ impl FaultConditions {
     }
 
     /// The latest time at which a fault or a process began or ended.
-    pub fn changed_ms(&self) -> u64 {
+    pub(crate) fn changed_ms(&self) -> u64 {
         self.changed_ms
     }
 
     /// Whether both nodes run unpaused with working disks, and the links between them are open in both directions.
-    pub fn can_communicate(&self, a: usize, b: usize) -> bool {
+    pub(crate) fn can_communicate(&self, a: usize, b: usize) -> bool {
         [(a, b), (b, a)].into_iter().all(|(from, to)| {
             let faults = &self.nodes[from].faults;
             faults.process.is_some()
@@ -134,13 +134,13 @@ impl FaultConditions {
     }
 
     /// Whether the node's disk is slow or stalled, has failed, or will fail its next commit.
-    pub fn has_disk_fault(&self, node: usize) -> bool {
+    pub(crate) fn has_disk_fault(&self, node: usize) -> bool {
         let faults = &self.nodes[node].faults;
         faults.has_slow_disk || faults.has_stalled_disk || faults.has_failing_disk || faults.has_failed_disk
     }
 
     /// Whether the network currently loses, damages or seriously delays messages.
-    pub fn is_lossy(&self) -> bool {
+    pub(crate) fn is_lossy(&self) -> bool {
         self.is_lossy
     }
 
@@ -150,12 +150,12 @@ impl FaultConditions {
     }
 
     /// The time at which the node's running process started.
-    pub fn started_ms(&self, node: usize) -> u64 {
+    pub(crate) fn started_ms(&self, node: usize) -> u64 {
         self.nodes[node].started_ms
     }
 
     /// Whether the record must be updated although no fault has changed.
-    pub fn is_sample_due(&self, at_ms: u64) -> bool {
+    pub(crate) fn is_sample_due(&self, at_ms: u64) -> bool {
         at_ms >= self.sampled_ms + SAMPLE_INTERVAL_MS
     }
 

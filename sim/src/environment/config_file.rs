@@ -29,9 +29,8 @@ pub(crate) fn parse_settings(node: &str, extra_env: &[(&str, &str)]) -> Settings
 
 /// Takes what the file sets from `settings`, and what a plan varies or the simulator replaces from `planned`.
 pub(crate) fn merge_with_planned(settings: &Settings, planned: Config) -> Config {
-    let Config { address, link_address, gossip, tokens, cluster_key, directory, certificates_at, without, .. } =
-        planned;
+    let Config { address, link_address, gossip, tokens, cluster_key, directory, certificates_at, .. } = planned;
     let read = settings.replica_config(planned.users, None);
     let tokens = TokenConfig { password_login: read.tokens.password_login.clone(), ..tokens };
-    Config { address, link_address, gossip, tokens, cluster_key, directory, certificates_at, without, ..read }
+    Config { address, link_address, gossip, tokens, cluster_key, directory, certificates_at, ..read }
 }

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use symbolon_core::crypto::{Crypto, Random};
 
 use super::fake_algorithms::FakeCrypto;
-pub use super::fake_algorithms::{fake_public_key, sign_as};
+pub(crate) use super::fake_algorithms::{fake_public_key, sign_as};
 use crate::plan::KeyedRng;
 
 /// The fake cryptography of one node, with this source of random numbers.
@@ -30,12 +30,12 @@ impl SeededRandom {
     }
 
     /// Takes the 32-byte values that were generated since the last call.
-    pub fn take_secrets(&self) -> Vec<[u8; 32]> {
+    pub(crate) fn take_secrets(&self) -> Vec<[u8; 32]> {
         std::mem::take(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner).secrets)
     }
 
     /// Restarts the random sequence, as if a machine's entropy were restored with its disk. Only a mutant does this.
-    pub fn rewind(&self) {
+    pub(crate) fn rewind(&self) {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).counter = 0;
     }
 }

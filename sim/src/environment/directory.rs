@@ -39,7 +39,7 @@ pub fn directory_response(query: &DirectoryQuery) -> DirectoryResponse {
 
 /// The condition of the simulated directory. Between operations it is normal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum DirectoryState {
+pub(crate) enum DirectoryState {
     #[default]
     Normal,
     Unreachable,
@@ -55,7 +55,7 @@ pub enum DirectoryState {
 }
 
 impl DirectoryState {
-    pub fn respond_to_query(self, query: &DirectoryQuery) -> DirectoryResponse {
+    pub(crate) fn respond_to_query(self, query: &DirectoryQuery) -> DirectoryResponse {
         use DirectoryState::*;
         let DirectoryResponse::Person { subject, mut claims } = directory_response(query) else {
             return DirectoryResponse::Nobody;
@@ -73,7 +73,7 @@ impl DirectoryState {
     }
 
     /// The response to an account scan; `None` during an outage.
-    pub fn respond_to_scan(self, subjects: &[String]) -> Option<DirectoryBatch> {
+    pub(crate) fn respond_to_scan(self, subjects: &[String]) -> Option<DirectoryBatch> {
         let account =
             |subject: &String| match self.respond_to_query(&DirectoryQuery::Person { subject: subject.clone() }) {
                 DirectoryResponse::Person { claims, .. } => {

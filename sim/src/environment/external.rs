@@ -26,7 +26,7 @@ const RECHECK_INTERVAL: Duration = Duration::from_millis(300);
 
 /// Accepts and stores everything that one node sends to other servers.
 #[derive(Default)]
-pub struct ExternalServices {
+pub(crate) struct ExternalServices {
     mails: Arc<Mutex<Vec<Arc<Message>>>>,
     mail_accounts: Mutex<Vec<(String, String)>>,
     logout_tokens: Mutex<Vec<String>>,
@@ -72,7 +72,7 @@ impl ExternalServices {
     }
 
     /// Removes and returns the mails that arrived since the last call.
-    pub fn take_mails(&self) -> Vec<Arc<Message>> {
+    pub(crate) fn take_mails(&self) -> Vec<Arc<Message>> {
         self.take_mails_to("")
     }
 
@@ -85,7 +85,7 @@ impl ExternalServices {
     }
 
     /// The host and the password of each mail server that the node has prepared to use since it started.
-    pub fn mail_accounts(&self) -> Vec<(String, String)> {
+    pub(crate) fn mail_accounts(&self) -> Vec<(String, String)> {
         self.mail_accounts.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
@@ -97,21 +97,21 @@ impl ExternalServices {
         self
     }
 
-    pub fn logout_tokens(&self) -> Vec<String> {
+    pub(crate) fn logout_tokens(&self) -> Vec<String> {
         self.logout_tokens.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    pub fn set_directory(&self, state: DirectoryState) {
+    pub(crate) fn set_directory(&self, state: DirectoryState) {
         *self.directory.lock().unwrap_or_else(PoisonError::into_inner) = state;
     }
 
     /// Installs or removes the node's keytab. Without one, the sign-in page requests no Kerberos ticket.
-    pub fn set_keytab(&self, is_installed: bool) {
+    pub(crate) fn set_keytab(&self, is_installed: bool) {
         self.has_keytab.store(is_installed, Ordering::Relaxed);
     }
 
     /// The number of directory account scans that the node has started.
-    pub fn account_scan_count(&self) -> u64 {
+    pub(crate) fn account_scan_count(&self) -> u64 {
         self.account_scans.load(Ordering::Relaxed)
     }
 

@@ -18,7 +18,7 @@ use zeroize::Zeroizing;
 const TAG_BYTES: usize = 16;
 
 /// Expands a random draw into `N` bytes. `N` should be a multiple of 8, because any remaining bytes stay zero.
-pub fn random_bytes<const N: usize>(rng: KeyedRng) -> [u8; N] {
+pub(crate) fn random_bytes<const N: usize>(rng: KeyedRng) -> [u8; N] {
     let mut bytes = [0; N];
     for (at, piece) in bytes.chunks_exact_mut(8).enumerate() {
         piece.copy_from_slice(&rng.at(at as u64).to_u64().to_le_bytes());
@@ -69,12 +69,12 @@ fn sign(key: &[u8; 32], message: &[u8]) -> Signature {
 }
 
 /// Signs as the holder of this public key would.
-pub fn sign_as(public: &PublicPoint, message: &[u8]) -> Signature {
+pub(crate) fn sign_as(public: &PublicPoint, message: &[u8]) -> Signature {
     sign(&fast_digest(b"sign", &[public]), message)
 }
 
 /// Derives the fake public key from a private scalar.
-pub fn fake_public_key(scalar: &[u8]) -> PublicPoint {
+pub(crate) fn fake_public_key(scalar: &[u8]) -> PublicPoint {
     let x = fast_digest(b"point", &[scalar]);
     let mut public = [4; 65];
     public[1..33].copy_from_slice(&x);

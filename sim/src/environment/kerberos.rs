@@ -18,7 +18,7 @@ pub(crate) fn ticket(principal: &str) -> Vec<u8> {
 }
 
 /// The principal of the valid ticket in a token, if it has one.
-pub fn ticket_owner(token: &[u8]) -> Option<String> {
+pub(crate) fn ticket_owner(token: &[u8]) -> Option<String> {
     Some(String::from_utf8_lossy(token).split_once("[valid for ")?.1.split_once(']')?.0.to_owned())
 }
 

@@ -13,8 +13,8 @@ pub(crate) mod scim_app;
 mod smtp;
 pub(crate) mod targeted_messages;
 
-pub use self::external::ExternalServices;
-pub use self::fake_algorithms::random_bytes;
+pub(crate) use self::external::ExternalServices;
+pub(crate) use self::fake_algorithms::random_bytes;
 pub(crate) use self::smtp::MailFault;
 
 /// The wall clock time at which every run begins, in Unix milliseconds. Purge marks advance five seconds later, while
@@ -22,6 +22,6 @@ pub(crate) use self::smtp::MailFault;
 pub const EPOCH_MS: u64 = 1_800_000_015_000;
 
 /// A second user of the users file, who can be deleted. The file contains them only if a step revokes their access.
-pub const FILE_USER: &str = "file-user";
+pub(crate) const FILE_USER: &str = "file-user";
 /// The password of [`FILE_USER`] in the users file.
-pub const FILE_PASSWORD: &str = "first password";
+pub(crate) const FILE_PASSWORD: &str = "first password";

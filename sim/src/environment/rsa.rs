@@ -8,7 +8,7 @@ use zeroize::Zeroizing;
 const MODULUS_BYTES: usize = 256;
 
 /// Accepts any bytes as an RSA private key. It generates keys and signs with RS256, but verifies no signatures.
-pub struct FakeRsa;
+pub(crate) struct FakeRsa;
 
 struct FakeKey([u8; MODULUS_BYTES]);
 

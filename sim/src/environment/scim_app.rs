@@ -131,7 +131,7 @@ impl ScimApp {
     }
 
     /// Whether a client may be unable to find out who is in a group.
-    pub fn conceals_members(&self) -> bool {
+    pub(crate) fn conceals_members(&self) -> bool {
         self.has(Quirk::RefusesReads) || !self.shows_members && self.has(Quirk::IgnoresFilters)
     }
 

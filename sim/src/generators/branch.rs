@@ -29,7 +29,7 @@ const MAX_KEPT_OPERATIONS: usize = 20;
 const REPEAT_PERMILLE: u64 = 300;
 
 /// A plan that departs from a kept run at the time of the branch.
-pub fn branch_plan(from: &Branch<'_, Plan>, is_turmoil: bool) -> Plan {
+pub(crate) fn branch_plan(from: &Branch<'_, Plan>, is_turmoil: bool) -> Plan {
     let mut plan = from.plan.clone();
     let is_written = plan.acts.is_empty() || plan.acts.iter().any(|act| act.line > 0);
     if plan.has_scripts() {

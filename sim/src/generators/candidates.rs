@@ -71,7 +71,7 @@ const TURMOIL_FAMILY_ORDER: &[PlanFamily] = &[
 ];
 
 /// A plan whose family depends on `turn`, and everything else on `rng`.
-pub fn generate_candidate(turn: u64, rng: KeyedRng, is_turmoil: bool) -> Plan {
+pub(crate) fn generate_candidate(turn: u64, rng: KeyedRng, is_turmoil: bool) -> Plan {
     let seed = rng.to_u64() >> 32;
     let turns = if is_turmoil { TURMOIL_FAMILY_ORDER } else { CORE_FAMILY_ORDER };
     let plan = match turns[(turn % turns.len() as u64) as usize] {

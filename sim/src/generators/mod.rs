@@ -30,9 +30,9 @@ mod thresholds;
 mod variations;
 mod workload;
 
-pub use self::branch::branch_plan;
+pub(crate) use self::branch::branch_plan;
 pub(crate) use self::callers::with_caller_habits;
-pub use self::candidates::generate_candidate;
+pub(crate) use self::candidates::generate_candidate;
 pub use self::client_load::{generate_with_load, generate_with_load_for};
 pub use self::codes::generate_code_redemptions;
 pub(crate) use self::default_timers::with_timers_of_seed;

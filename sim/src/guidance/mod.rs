@@ -4,5 +4,5 @@
 mod outline;
 mod probe;
 
-pub use outline::outline;
-pub use probe::CoverageProbe;
+pub(crate) use outline::outline;
+pub(crate) use probe::CoverageProbe;

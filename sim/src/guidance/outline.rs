@@ -20,7 +20,7 @@ const AFTER_FAULT_MS: u64 = 4_000;
 const LONG_WAIT_MS: u64 = 300_000;
 
 /// The features and the estimated cost of a plan.
-pub fn outline(plan: &Plan, is_turmoil: bool) -> PlanOutline {
+pub(crate) fn outline(plan: &Plan, is_turmoil: bool) -> PlanOutline {
     let mut outline = PlanOutline::new(estimated_cost_us(plan, is_turmoil));
     let cluster = (plan.nodes.len().min(3), plan.tokens.codes as u8);
     // The kinds of the earlier steps on each object.

@@ -19,7 +19,7 @@ const RESTARTED_MS: u64 = 1_000;
 
 /// A check that never fails. Its clones record into the same exploration.
 #[derive(Clone)]
-pub struct CoverageProbe(Rc<RefCell<ProbeState>>);
+pub(crate) struct CoverageProbe(Rc<RefCell<ProbeState>>);
 
 struct ProbeState {
     exploration: Exploration,
@@ -40,7 +40,7 @@ struct NodeCondition {
 }
 
 impl CoverageProbe {
-    pub fn new(plan: &Plan) -> CoverageProbe {
+    pub(crate) fn new(plan: &Plan) -> CoverageProbe {
         let (nodes, has_operations) = (vec![NodeCondition::default(); plan.nodes.len()], plan.has_scripts());
         CoverageProbe(Rc::new(RefCell::new(ProbeState {
             exploration: Exploration::default(),
@@ -50,7 +50,7 @@ impl CoverageProbe {
     }
 
     /// Returns everything that was recorded, with the verdict of the run.
-    pub fn finish(self, verdict: Verdict) -> Exploration {
+    pub(crate) fn finish(self, verdict: Verdict) -> Exploration {
         let mut exploration = std::mem::take(&mut self.0.borrow_mut().exploration);
         exploration.verdict = verdict;
         exploration

@@ -8,7 +8,8 @@ mod recorder;
 
 pub use frames::FrameDecoder;
 pub(crate) use frames::{ItemId, entry_items};
-pub use names::{NameTable, Subject};
+pub(crate) use names::NameTable;
+pub use names::Subject;
 pub use recorder::{MAX_TEXT_CHARS, Recorder};
 pub use symbolon_engine::history::{
     DeliveryOutcome, Entry, History, HistoryEvent, Index, ItemEvent, LossReason, MAX_ENTRIES, Message,

@@ -43,7 +43,7 @@ fn whole_word_positions(text: &str, phrase: &str) -> Vec<usize> {
 }
 
 /// The user whom a cell belongs to, if there is one.
-pub fn cell_owner(key: &CellId) -> Option<&str> {
+pub(crate) fn cell_owner(key: &CellId) -> Option<&str> {
     match key.collection {
         Profile::COLLECTION | Sub::COLLECTION | Credential::COLLECTION | status::USERS => Some(&key.id),
         UsersFileMarker::COLLECTION | Authenticator::COLLECTION | RecoveryCodes::COLLECTION => Some(&key.id),
@@ -58,7 +58,7 @@ pub fn cell_owner(key: &CellId) -> Option<&str> {
     }
 }
 
-pub fn stage_name(stage: KeyStage) -> &'static str {
+pub(crate) fn stage_name(stage: KeyStage) -> &'static str {
     match stage {
         KeyStage::Upcoming => "upcoming",
         KeyStage::Active => "active",
@@ -67,7 +67,7 @@ pub fn stage_name(stage: KeyStage) -> &'static str {
 }
 
 /// Replaces ids of revoked tokens and sessions that have no name by the words "a token" and "a session".
-pub fn without_ids(text: &str) -> String {
+pub(crate) fn without_ids(text: &str) -> String {
     let mut output = text.to_owned();
     for (id, kind) in [("token/", "a token"), ("session/", "a session"), ("cutoff/", "a cutoff")] {
         while let Some(begin) = output.find(id) {
@@ -97,7 +97,7 @@ pub(super) fn tidy_quoted_ids(text: &str) -> String {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct NameTable {
+pub(crate) struct NameTable {
     subjects: Vec<Subject>,
     indices: BTreeMap<Subject, Index>,
     ids: BTreeMap<String, Index>,
@@ -111,7 +111,7 @@ pub struct NameTable {
 
 impl NameTable {
     /// The index of a subject, which is added if it is new.
-    pub fn intern_subject(&mut self, name: &str) -> Index {
+    pub(crate) fn intern_subject(&mut self, name: &str) -> Index {
         if let Some(index) = self.indices.get(name) {
             return *index;
         }
@@ -139,23 +139,18 @@ impl NameTable {
         output
     }
 
-    /// The subject whose id matches the predicate.
-    pub fn find(&self, is_match: impl Fn(&str) -> bool) -> Option<Index> {
-        self.ids.iter().find(|(id, _)| is_match(id)).map(|(_, index)| *index)
-    }
-
     /// From now on `text` is replaced by `by`, the name of a node or an expiring entry.
-    pub fn add_replacement(&mut self, text: &str, by: &str) {
+    pub(crate) fn add_replacement(&mut self, text: &str, by: &str) {
         self.replacements.insert(0, (text.to_owned(), by.to_owned()));
     }
 
     /// From now on `text` is replaced by `by`, the description of this item.
-    pub fn add_item_replacement(&mut self, text: String, item: Index, by: String) {
+    pub(crate) fn add_item_replacement(&mut self, text: String, item: Index, by: String) {
         self.items.insert(text, (item, by));
     }
 
     /// Replaces the texts that stand for items by descriptions. Also returns these items.
-    pub fn name_items(&self, text: &str) -> (String, Vec<Index>) {
+    pub(crate) fn name_items(&self, text: &str) -> (String, Vec<Index>) {
         let mut output = text.to_owned();
         let mut found = Vec::new();
         for (name, (item, by)) in &self.items {
@@ -176,7 +171,7 @@ impl NameTable {
     }
 
     /// Gives a random id a name. If another id has that name, a number is added to it.
-    pub fn bind(&mut self, id: &str, name: &str) -> Index {
+    pub(crate) fn bind(&mut self, id: &str, name: &str) -> Index {
         if let Some(index) = self.lookup_id(id) {
             return index;
         }
@@ -198,7 +193,7 @@ impl NameTable {
     }
 
     /// The subject of a random id. An unknown id gets a name that consists of its kind and a number.
-    pub fn intern_id(&mut self, kind: &str, id: &str) -> Index {
+    pub(crate) fn intern_id(&mut self, kind: &str, id: &str) -> Index {
         self.lookup_id(id).unwrap_or_else(|| {
             let count = self.subjects.iter().filter(|name| name.starts_with(kind)).count() + 1;
             self.bind(id, &format!("{kind} {count}"))
@@ -206,17 +201,17 @@ impl NameTable {
     }
 
     /// The subject of a random id, if it has one.
-    pub fn lookup_id(&self, id: &str) -> Option<Index> {
+    pub(crate) fn lookup_id(&self, id: &str) -> Option<Index> {
         self.ids.get(id).copied()
     }
 
-    pub fn name(&self, index: Index) -> &str {
+    pub(crate) fn name(&self, index: Index) -> &str {
         self.subjects.get(index).map_or("?", String::as_str)
     }
 
     /// Replaces the ids in a text by names. Also returns all subjects that the text names, in the order of their
     /// indices.
-    pub fn translate(&self, text: &str) -> (String, Vec<Index>) {
+    pub(crate) fn translate(&self, text: &str) -> (String, Vec<Index>) {
         let mut output =
             self.replacements.iter().fold(text.to_owned(), |output, (text, by)| output.replace(text, by));
         let mut about = Vec::new();
@@ -235,7 +230,7 @@ impl NameTable {
         (output, about)
     }
 
-    pub fn into_subjects(self) -> Vec<Subject> {
+    pub(crate) fn into_subjects(self) -> Vec<Subject> {
         self.subjects
     }
 }

@@ -18,11 +18,6 @@ pub use scenario::Scenario;
 
 use super::History;
 
-/// One line of text for each node but the first, which states how far its clock was from the first node's.
-pub fn describe_clock_offsets(recordings: &[Recording]) -> Vec<String> {
-    Incident::from_recordings(recordings).describe_clock_offsets()
-}
-
 /// The history of the last `last_ms` milliseconds, by the clock of the first node.
 pub fn history(recordings: &[Recording], last_ms: u64) -> History {
     Incident::from_recordings(recordings).history(Window { last_ms: Some(last_ms), ..Window::default() })

@@ -117,7 +117,7 @@ impl Recorder {
     ///
     /// A time before the last entry or message is raised to it. Turmoil runs its hosts one after the other within a
     /// step of time, so their timestamps overlap.
-    pub fn set_time(&mut self, now_ms: u64) {
+    pub(crate) fn set_time(&mut self, now_ms: u64) {
         self.writer.now_ms = now_ms.max(self.latest_ms());
         self.step = None;
         self.arriving_message = None;
@@ -131,12 +131,12 @@ impl Recorder {
 
     /// Sets how long after a step the writes of its node are attributed to it. This is needed in modes where calls
     /// take time.
-    pub fn set_attribution_window(&mut self, window_ms: u64) {
+    pub(crate) fn set_attribution_window(&mut self, window_ms: u64) {
         self.attribution_ms = window_ms;
     }
 
     /// Records the content of messages, without changing which items the entries of merges are about.
-    pub fn summarize_messages(&mut self, decoder: FrameDecoder) {
+    pub(crate) fn summarize_messages(&mut self, decoder: FrameDecoder) {
         self.decoder = Some(decoder);
     }
 
@@ -147,12 +147,12 @@ impl Recorder {
     }
 
     /// The name of a random id, if it has one.
-    pub fn lookup_name(&self, id: &str) -> Option<Subject> {
+    pub(crate) fn lookup_name(&self, id: &str) -> Option<Subject> {
         self.names.lookup_id(id).map(|index| self.names.name(index).to_owned())
     }
 
     /// Replaces the ids in a text by names.
-    pub fn translate(&self, text: &str) -> String {
+    pub(crate) fn translate(&self, text: &str) -> String {
         self.names.translate(text).0
     }
 
@@ -160,7 +160,7 @@ impl Recorder {
         self.writer.history.entries.len()
     }
 
-    pub fn add_entry(&mut self, node: Option<usize>, kind: HistoryEvent) {
+    pub(crate) fn add_entry(&mut self, node: Option<usize>, kind: HistoryEvent) {
         self.writer.record(node, kind, Vec::new());
     }
 
@@ -209,12 +209,12 @@ impl Recorder {
     }
 
     /// The last step that sent a request or a command to a node.
-    pub fn last_requested(&self) -> Option<Index> {
+    pub(crate) fn last_requested(&self) -> Option<Index> {
         self.last_request
     }
 
     /// Marks that the response to this step has arrived. Results that are recorded now belong to the step.
-    pub fn resume_step(&mut self, step: Option<Index>) {
+    pub(crate) fn resume_step(&mut self, step: Option<Index>) {
         self.step = step;
         self.responding = step.map(|step| (step, self.writer.now_ms));
         self.open_operations.retain(|open| Some(*open) != step);
@@ -225,7 +225,7 @@ impl Recorder {
     }
 
     /// Records that the current step succeeded, unless its result already has an entry.
-    pub fn record_success(&mut self, node: usize) {
+    pub(crate) fn record_success(&mut self, node: usize) {
         self.responding = None;
         let Some(step) = self.step else { return };
         let is_request = self.requests.contains_key(&step);
@@ -252,7 +252,7 @@ impl Recorder {
     }
 
     /// Records that a process started, and the view that it read from its disk.
-    pub fn record_start(&mut self, node: usize, view: &Arc<View>, kept: bool) {
+    pub(crate) fn record_start(&mut self, node: usize, view: &Arc<View>, kept: bool) {
         let identity = &view.identity;
         let id = ReplicaId { node: identity.node, incarnation: identity.incarnation };
         self.nodes[node].incarnations += 1;
@@ -272,19 +272,19 @@ impl Recorder {
     }
 
     /// Records that a node has the identity of another one from now on.
-    pub fn record_impersonation(&mut self, node: usize, id: NodeId) {
+    pub(crate) fn record_impersonation(&mut self, node: usize, id: NodeId) {
         if let (Some(decoder), Some(of)) = (&mut self.decoder, self.ids.iter().position(|known| *known == id)) {
             decoder.use_keys_of(node, of);
         }
         self.ids[node] = id;
     }
 
-    pub fn is_up(&self, node: usize) -> bool {
+    pub(crate) fn is_up(&self, node: usize) -> bool {
         self.writer.is_up(node)
     }
 
     /// Records that a process ended. Nothing is recorded if the node was down already.
-    pub fn record_stop(&mut self, node: usize) {
+    pub(crate) fn record_stop(&mut self, node: usize) {
         self.inspect_end(node);
         let is_elsewhere =
             |step: &Index| self.writer.history.entries.get(*step).is_some_and(|it| it.node != Some(node));
@@ -297,13 +297,13 @@ impl Recorder {
 
     /// Records the digest of a node's state, for nodes whose views cannot be observed. `Some(None)` means that the node
     /// is down, and `None` records nothing.
-    pub fn set_digest(&mut self, node: usize, digest: Option<Option<&str>>) {
+    pub(crate) fn set_digest(&mut self, node: usize, digest: Option<Option<&str>>) {
         if let Some(digest) = digest {
             self.writer.set_state(node, digest.map(|digest| *blake3::hash(digest.as_bytes()).as_bytes()));
         }
     }
 
-    pub fn record_send(&mut self, from: usize, to: usize, frame: &[u8], in_reply_to: Option<Index>) -> Index {
+    pub(crate) fn record_send(&mut self, from: usize, to: usize, frame: &[u8], in_reply_to: Option<Index>) -> Index {
         let opened = self.decoder.as_ref().map(|decoder| decoder.decrypt_and_summarize(from, to, frame));
         let unopened = || {
             (
@@ -319,17 +319,17 @@ impl Recorder {
     }
 
     /// Records that a message is sent once more, perhaps to another node.
-    pub fn record_duplicate(&mut self, message: Index, to: usize) -> Index {
+    pub(crate) fn record_duplicate(&mut self, message: Index, to: usize) -> Index {
         self.writer.record_duplicate(message, to)
     }
 
     /// Records that a byte of a message was altered.
-    pub fn record_corruption(&mut self, message: Index) {
+    pub(crate) fn record_corruption(&mut self, message: Index) {
         self.set_corrupt(message, true);
     }
 
     /// Records whether a message was altered.
-    pub fn set_corrupt(&mut self, message: Index, corrupt: bool) {
+    pub(crate) fn set_corrupt(&mut self, message: Index, corrupt: bool) {
         if let Some(message) = self.writer.history.messages.get_mut(message) {
             message.corrupt = corrupt;
         }
@@ -341,7 +341,7 @@ impl Recorder {
     }
 
     /// Records that the receiver rejected a message. This has no effect unless the message has arrived.
-    pub fn record_rejection(&mut self, message: Index, reason: &'static str) {
+    pub(crate) fn record_rejection(&mut self, message: Index, reason: &'static str) {
         if let Some(message) = self.writer.history.messages.get_mut(message)
             && let DeliveryOutcome::Arrived { at_ms, after } = message.fate
         {
@@ -351,7 +351,7 @@ impl Recorder {
 
     /// Attributes a rejection to the last of these messages that `from` sent. If the receiver could not identify the
     /// sender, only a corrupted message qualifies.
-    pub fn attribute_rejection(&mut self, arrived: &[Index], from: Option<NodeId>, reason: &'static str) {
+    pub(crate) fn attribute_rejection(&mut self, arrived: &[Index], from: Option<NodeId>, reason: &'static str) {
         let qualifies = |message: &Message| {
             let is_sender = from.map_or(message.corrupt, |from| self.ids[message.from] == from);
             is_sender && matches!(message.fate, DeliveryOutcome::Arrived { .. })
@@ -361,12 +361,12 @@ impl Recorder {
         }
     }
 
-    pub fn record_loss(&mut self, message: Index, loss: LossReason) {
+    pub(crate) fn record_loss(&mut self, message: Index, loss: LossReason) {
         self.writer.record_loss(message, loss);
     }
 
     /// Records that a message is delivered. It causes what happens until the next call of [`Recorder::set_time`].
-    pub fn record_arrival(&mut self, message: Index) {
+    pub(crate) fn record_arrival(&mut self, message: Index) {
         self.writer.record_arrival(message);
         let Some(arrived) = self.writer.history.messages.get(message) else { return };
         self.arriving_message = Some(message);
@@ -383,18 +383,18 @@ impl Recorder {
     }
 
     /// Records that a cut ends. `None` ends all cuts.
-    pub fn record_heal(&mut self, cut: Option<u64>) {
+    pub(crate) fn record_heal(&mut self, cut: Option<u64>) {
         self.add_entry(None, HistoryEvent::Mended { cut });
     }
 
     /// Records that the last request or command to a node failed, after the caller had waited for it.
-    pub fn last_request_failed(&mut self, reason: &str) {
+    pub(crate) fn last_request_failed(&mut self, reason: &str) {
         self.step = self.last_request;
         self.record_no_effect(reason);
     }
 
     /// Records that the step which has just begun was not attempted.
-    pub fn record_skip(&mut self, reason: &str) {
+    pub(crate) fn record_skip(&mut self, reason: &str) {
         self.step =
             self.writer.history.entries.iter().rposition(|entry| matches!(entry.kind, HistoryEvent::Step { .. }));
         self.record_no_effect(&format!("{}{reason}", skipped::PREFIX));
@@ -408,7 +408,7 @@ impl Recorder {
     }
 
     /// Records that the current step had no effect.
-    pub fn record_no_effect(&mut self, reason: &str) {
+    pub(crate) fn record_no_effect(&mut self, reason: &str) {
         let Some((step, entry)) = self.step.and_then(|step| Some((step, self.writer.history.entries.get(step)?)))
         else {
             return;
@@ -433,13 +433,13 @@ impl Recorder {
     }
 
     /// Records how far a clock is from the true time.
-    pub fn record_clock(&mut self, node: usize, offset_ms: i64, jumped: bool) {
+    pub(crate) fn record_clock(&mut self, node: usize, offset_ms: i64, jumped: bool) {
         self.add_entry(Some(node), HistoryEvent::Clock { offset_ms, jumped });
     }
 
     /// Records what a node writes to its disk. Ops, revocations and records that are new in these rows were made by
     /// that node.
-    pub fn record_write(&mut self, node: usize, rows: &[Row]) {
+    pub(crate) fn record_write(&mut self, node: usize, rows: &[Row]) {
         self.step = self.step.or(self.recent_step(node));
         items::record_write(self, node, rows);
         self.inspect_write(node, rows);

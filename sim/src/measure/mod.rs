@@ -28,7 +28,7 @@ const IDLE_SAMPLES_PER_RUN: u64 = 10;
 
 /// The options of the measurement.
 #[derive(Args)]
-pub struct MeasureOptions {
+pub(crate) struct MeasureOptions {
     /// Cluster sizes to measure. Those up to 5 are also measured while idle and after partitions. Default: 2, 3, 5
     /// and 25, and 100 without loss.
     #[arg(long, value_delimiter = ',', value_parser = clap::value_parser!(u64).range(2..=100))]
@@ -61,7 +61,7 @@ struct LatencyRow {
     samples_ms: Vec<u64>,
     samples: usize,
     p50_ms: u64,
-    /// A released field of the rows of busy clusters. The table omits it, because the default runs are too short for it.
+    /// Only in the rows of busy clusters. The table omits it, because the default runs are too short for it.
     #[serde(skip_serializing_if = "Option::is_none")]
     p99_ms: Option<u64>,
     max_ms: u64,
@@ -139,7 +139,7 @@ impl MeasureOptions {
 ///
 /// # Errors
 /// If the output or the chart cannot be written.
-pub fn measure(options: &MeasureOptions) -> Result<CommandStatus> {
+pub(crate) fn measure(options: &MeasureOptions) -> Result<CommandStatus> {
     options.print_line(
         "Simulated time until every node has a change or a revocation, with default timers and silent loss.\n\
          It counts from the heal of a partition, and otherwise from the response to the client.\n",
@@ -166,7 +166,7 @@ pub fn measure(options: &MeasureOptions) -> Result<CommandStatus> {
         }
     }
 
-    // The rows of busy clusters come first, in their released order.
+    // The rows of busy clusters come first.
     rows.sort_by_key(|row| (IDLE_CASES.iter().position(|case| case.key == row.what), row.what, row.nodes));
     if let Some(file) = &options.svg {
         std::fs::write(file, chart::draw(&rows)).with_context(|| file.display().to_string())?;

@@ -43,7 +43,7 @@ pub fn keys(rows: &[Row]) -> impl Iterator<Item = CellId> + '_ {
 }
 
 /// The ids of the cells that the batch deletes.
-pub fn deleted_keys(rows: &[Row]) -> impl Iterator<Item = CellId> + '_ {
+pub(crate) fn deleted_keys(rows: &[Row]) -> impl Iterator<Item = CellId> + '_ {
     let cells = rows.iter().filter(|row| row.table == Table::Cells && row.value.is_none());
     cells.filter_map(|row| row::read_cell_key(&row.key).ok())
 }
@@ -57,7 +57,7 @@ pub fn cells(rows: &[Row]) -> impl Iterator<Item = (CellId, Cell<Value>)> + '_ {
 }
 
 /// The entries of the version vector that the batch raises.
-pub fn vector_updates(rows: &[Row]) -> impl Iterator<Item = (ReplicaId, u64)> + '_ {
+pub(crate) fn vector_updates(rows: &[Row]) -> impl Iterator<Item = (ReplicaId, u64)> + '_ {
     rows.iter().filter(|row| row.table == Table::Marks).filter_map(|row| {
         let replica = row::read_mark_key(&row.key).ok()?;
         let (seq, _) = row::read_mark(row.value.as_deref()?).ok()?;

@@ -7,7 +7,7 @@ use symbolon_core::state::{
 };
 
 /// A description of a cell. It contains an id, which `NameTable::translate` replaces by a name if there is one.
-pub fn describe_cell(key: &CellId) -> String {
+pub(crate) fn describe_cell(key: &CellId) -> String {
     let id = &key.id;
     match key.collection {
         Client::COLLECTION => format!("the profile of {id}"),

@@ -7,12 +7,12 @@ use crate::plan::FaultProfile;
 
 /// Links of limited bandwidth, each with the time until which it is busy.
 #[derive(Default)]
-pub struct LinkQueues(BTreeMap<(usize, usize), u64>);
+pub(crate) struct LinkQueues(BTreeMap<(usize, usize), u64>);
 
 impl LinkQueues {
     /// Queues a message and returns the time until it is transmitted, including the wait for earlier messages.
     /// Returns 0 if the fault profile has no bandwidth limit.
-    pub fn wait_ms(&mut self, link: (usize, usize), bytes: usize, profile: &FaultProfile, at_ms: u64) -> u64 {
+    pub(crate) fn wait_ms(&mut self, link: (usize, usize), bytes: usize, profile: &FaultProfile, at_ms: u64) -> u64 {
         if profile.bandwidth == 0 {
             return 0;
         }

@@ -9,7 +9,7 @@ use crate::runner::actions::flip_bit;
 const PROBE_RNG_STREAM: u64 = 301;
 
 /// The delay and the faults that were drawn for one message.
-pub struct MessageFaults {
+pub(crate) struct MessageFaults {
     pub lost: bool,
     /// True if the sender gets no error when the message is lost.
     pub silent: bool,
@@ -24,7 +24,7 @@ pub struct MessageFaults {
 
 /// Converts a fault profile to the engine's rates, with `lost` as the loss rate in permille. With `is_healed`, only
 /// latency applies.
-pub fn message_rates(profile: &FaultProfile, lost: u64, is_healed: bool) -> MessageRates {
+pub(crate) fn message_rates(profile: &FaultProfile, lost: u64, is_healed: bool) -> MessageRates {
     let rates = MessageRates {
         latency_ms: (profile.latency.min.ms(), profile.latency.max.ms()),
         slow_permille: profile.slow.permille,
@@ -53,7 +53,7 @@ pub(super) fn sample_probe_ms(
 
 impl MessageFaults {
     /// Samples a message's faults, with `lost` as the loss rate in permille. With `is_healed`, only latency applies.
-    pub fn sample(profile: &FaultProfile, lost: u64, is_healed: bool, rng: KeyedRng) -> MessageFaults {
+    pub(crate) fn sample(profile: &FaultProfile, lost: u64, is_healed: bool, rng: KeyedRng) -> MessageFaults {
         let occurs = |at: u64, rate: u64| rate > 0 && !is_healed && rng.at(at).permille(rate);
         let delivery = message_rates(profile, lost, is_healed).generate(rng);
         MessageFaults {
@@ -68,7 +68,7 @@ impl MessageFaults {
     }
 
     /// Alters the bytes of a message, if the random draw chose that fault. Returns whether they were altered.
-    pub fn apply_corruption(&self, bytes: &mut Vec<u8>) -> bool {
+    pub(crate) fn apply_corruption(&self, bytes: &mut Vec<u8>) -> bool {
         if self.corrupt {
             flip_bit(bytes, self.rng);
         }

@@ -16,13 +16,14 @@ use symbolon_core::wire::position::WritePosition;
 use symbolon_core::wire::row;
 use symbolon_engine::faults::{self, Backups};
 
-pub use crate::environment::{EPOCH_MS, FILE_PASSWORD, FILE_USER};
+pub use crate::environment::EPOCH_MS;
+pub(crate) use crate::environment::{FILE_PASSWORD, FILE_USER};
 use crate::plan::{ClockError, KeyedRng, Plan, StepAction};
 use crate::runner::NameBindings;
 use crate::{scripts, workload};
 
 /// The configuration with which a node of the plan starts, in this cluster and under a URL with this scheme.
-pub fn node_config(plan: &Plan, index: usize, cluster: &str, scheme: &str) -> Config {
+pub(crate) fn node_config(plan: &Plan, index: usize, cluster: &str, scheme: &str) -> Config {
     let mut config = Config {
         gossip: plan.gossip.config(),
         tokens: plan.tokens.config(),
@@ -56,7 +57,7 @@ fn revokes_file_user(action: &StepAction) -> bool {
 
 /// If the plan needs a cluster key, configures all nodes with it and with a signed membership statement for each
 /// founding member. The private key goes into `names`, so that the plan's operator can sign the expulsion.
-pub fn install_cluster_key<'a>(
+pub(crate) fn install_cluster_key<'a>(
     plan: &Plan,
     crypto: &Crypto,
     nodes: impl Iterator<Item = (NodeId, &'a mut Arc<Config>)>,
@@ -83,7 +84,7 @@ pub fn install_cluster_key<'a>(
 }
 
 /// The configuration with which a process begins. The file that names the cluster key may be missing.
-pub fn config_on_disk(config: &Arc<Config>, lacks_cluster_key: bool) -> Arc<Config> {
+pub(crate) fn config_on_disk(config: &Arc<Config>, lacks_cluster_key: bool) -> Arc<Config> {
     let mut config = config.clone();
     if lacks_cluster_key {
         Arc::make_mut(&mut config).cluster_key = None;
@@ -111,7 +112,7 @@ impl Clock {
     }
 
     /// Advances the wall clock of a stopped node permanently.
-    pub fn skip_forward(&mut self, span_ms: u64) {
+    pub(crate) fn skip_forward(&mut self, span_ms: u64) {
         self.error.offset.0 += span_ms as i64;
         let steps = self.wall.steps;
         self.wall = faults::Clock::new(EPOCH_MS, self.error.offset.0, self.error.ppm);
@@ -119,7 +120,7 @@ impl Clock {
     }
 
     /// Ends any fault because the node starts, perhaps with a new error.
-    pub fn reset_on_boot(&mut self, error_ms: Option<i64>) {
+    pub(crate) fn reset_on_boot(&mut self, error_ms: Option<i64>) {
         self.wall.end_fault(None);
         if let Some(error_ms) = error_ms {
             self.wall.step(error_ms);
@@ -144,7 +145,7 @@ impl Clock {
 
     /// Ends the faults of the wall clock. Given the number of a fault, this does nothing if a later fault has happened.
     /// Returns whether the clock changes.
-    pub fn clear_fault(&mut self, step: Option<u64>) -> bool {
+    pub(crate) fn clear_fault(&mut self, step: Option<u64>) -> bool {
         self.wall.end_fault(step)
     }
 }
@@ -171,7 +172,7 @@ impl DerefMut for Clock {
 
 /// The durable rows of a simulated disk, and its backups by their names in the plan.
 #[derive(Default)]
-pub struct DiskContents {
+pub(crate) struct DiskContents {
     pub rows: Disk,
     backups: Backups<Disk>,
     /// The greatest position that was ever written to this disk.
@@ -182,7 +183,7 @@ pub struct DiskContents {
 }
 
 impl DiskContents {
-    pub fn apply(&mut self, batch: Vec<Row>) {
+    pub(crate) fn apply(&mut self, batch: Vec<Row>) {
         testkit::write(&mut self.rows, batch);
         self.latest_position = self.latest_position.max(self.position());
     }
@@ -192,25 +193,25 @@ impl DiskContents {
     }
 
     /// Leaves the position of the latest write beside a database that was replaced. Returns true if it is ahead.
-    pub fn keep_write_position(&mut self) -> bool {
+    pub(crate) fn keep_write_position(&mut self) -> bool {
         self.position_file = self.latest_position;
         self.position_file > self.position()
     }
 
     /// The contents of the disk, as a node reads them when it starts.
-    pub fn recovered_rows(&self) -> RecoveredRows {
+    pub(crate) fn recovered_rows(&self) -> RecoveredRows {
         let mut recovered: RecoveredRows = testkit::disk_rows(&self.rows).collect();
         self.position_file.into_iter().for_each(|position| recovered.record_external_position(position));
         recovered
     }
 
-    pub fn back_up(&mut self, name: &str) {
+    pub(crate) fn back_up(&mut self, name: &str) {
         self.backups.save(name, &self.rows);
     }
 
     /// The rows on the disk after it is replaced by a copy, or by an empty one. Pinned peers and the import record
     /// survive, because real nodes keep them in files beside the identity. `None` if there is no such copy.
-    pub fn replacement_rows(&self, copy: Option<&str>) -> Option<Disk> {
+    pub(crate) fn replacement_rows(&self, copy: Option<&str>) -> Option<Disk> {
         let copy = self.backups.replacement(copy)?;
         let mut rows = testkit::disk_after_loss(&self.rows);
         rows.extend(copy.into_iter().filter(|((table, _), _)| *table != Table::Imports));
@@ -218,7 +219,7 @@ impl DiskContents {
     }
 
     /// Marks the database as `symbolon restore` does. The time of its last change stands for the time of the backup.
-    pub fn mark_restored(&mut self) {
+    pub(crate) fn mark_restored(&mut self) {
         let meta = testkit::disk_rows(&self.rows).find(|row| row.table == Table::Meta);
         let marked = meta.and_then(|meta| {
             let backup_time = row::read_meta(meta.value.as_deref()?).ok()?.clock.wall();
@@ -228,14 +229,14 @@ impl DiskContents {
     }
 
     /// Replaces everything by a backup, including the list of members, as `symbolon restore` does on a new machine.
-    pub fn restore_members(&mut self, backup: &str) {
+    pub(crate) fn restore_members(&mut self, backup: &str) {
         self.rows = self.backups.replacement(Some(backup)).unwrap_or_default();
         let meta = testkit::disk_rows(&self.rows).find(|row| row.table == Table::Meta);
         self.apply(meta.and_then(|meta| meta.with_restored_members().ok()).into_iter().collect());
     }
 
     /// Cuts one row in half, and returns what remains of it.
-    pub fn tear_row(&mut self, rng: KeyedRng) -> Option<Row> {
+    pub(crate) fn tear_row(&mut self, rng: KeyedRng) -> Option<Row> {
         let is_torn = |(table, _): &(Table, Vec<u8>)| matches!(table, Table::Cells | Table::Marks);
         let count = self.rows.keys().filter(|key| is_torn(key)).count() as u64;
         let at = rng.below(count) as usize;
@@ -246,7 +247,7 @@ impl DiskContents {
 
     /// Whether the disk holds a statement that the cluster key signed. Without one, the node would not start if the
     /// file that names the key is missing.
-    pub fn names_cluster_key(&self) -> bool {
+    pub(crate) fn names_cluster_key(&self) -> bool {
         self.rows.keys().any(|(table, key)| *table == Table::Pinned && row::is_statement_key(key))
     }
 }

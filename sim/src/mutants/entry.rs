@@ -46,7 +46,7 @@ impl DirectedScenario {
 
 impl CatalogueEntry {
     /// The mutant's dedicated scenario, or `None` if it has a recorded seed.
-    pub fn directed_scenario(&self) -> Option<&'static DirectedScenario> {
+    pub(crate) fn directed_scenario(&self) -> Option<&'static DirectedScenario> {
         match self.shown {
             DetectionMethod::BySeeds(_) | DetectionMethod::ByTurmoilSeeds(_) => None,
             DetectionMethod::ByPlan(scenario) | DetectionMethod::InWhole(scenario) => Some(scenario),

@@ -115,7 +115,7 @@ pub const CATALOGUE: &[CatalogueEntry] = &{
 };
 
 /// The error message of builds that do not include the core's mutants.
-pub const MUTANTS_NOT_BUILT: &str = "this binary does not include the core's mutants; rebuild it with: \
+pub(crate) const MUTANTS_NOT_BUILT: &str = "this binary does not include the core's mutants; rebuild it with: \
                              cargo build --release -p symbolon-sim --features mutants";
 
 impl ActiveMutant {

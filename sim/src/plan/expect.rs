@@ -169,7 +169,7 @@ impl Expect {
         self.api.is_some() || self.alarm.as_ref().is_some_and(|alarm| !alarm.is_in_view())
     }
 
-    /// Whether a paused node fails the expectation. Released scenarios may apply the other keys to its last state.
+    /// Whether a paused node fails the expectation. The other keys apply to its last state.
     pub(crate) fn needs_running_node(&self) -> bool {
         self.user.is_some()
             || self.alarm.is_some()

@@ -40,17 +40,17 @@ pub use step::Step;
 pub use thresholds::ThresholdSettings;
 
 /// The maximum number of nodes in a plan.
-pub const MAX_NODES: usize = 100;
+pub(crate) const MAX_NODES: usize = 100;
 
 /// The maximum total number of steps and expectations in a plan.
-pub const MAX_PLAN_ENTRIES: usize = 10_000;
+pub(crate) const MAX_PLAN_ENTRIES: usize = 10_000;
 
 /// The version of the plan language. A plan that names a later one is refused.
 pub const VERSION: u32 = 1;
 
 /// Nodes have this long to reach each other after a start or a partition, and may answer 503 until then. A node refuses
 /// frames that are dated before its start, so a peer whose clock is behind has to try again.
-pub const RECONNECT_MS: u64 = 15_000;
+pub(crate) const RECONNECT_MS: u64 = 15_000;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
@@ -207,12 +207,12 @@ impl Plan {
         })
     }
 
-    pub fn has_scripts(&self) -> bool {
+    pub(crate) fn has_scripts(&self) -> bool {
         self.steps().any(|step| matches!(step.verb, StepAction::Errand(_)))
     }
 
     /// Whether the plan has operations of the mixed workload.
-    pub fn has_workload(&self) -> bool {
+    pub(crate) fn has_workload(&self) -> bool {
         self.steps().any(|step| matches!(step.verb, StepAction::Perform(_)))
     }
 
@@ -220,7 +220,7 @@ impl Plan {
         self.nodes.iter().position(|node| node == name)
     }
 
-    pub fn is_in_healed_set(&self, index: usize) -> bool {
+    pub(crate) fn is_in_healed_set(&self, index: usize) -> bool {
         self.heals.is_empty() || self.heals.contains(&self.nodes[index])
     }
 
@@ -239,17 +239,17 @@ impl Plan {
         removal.or(Some("it is lost, and never reconnects"))
     }
 
-    pub fn is_newcomer(&self, index: usize) -> bool {
+    pub(crate) fn is_newcomer(&self, index: usize) -> bool {
         self.newcomers.contains(&self.nodes[index])
     }
 
     /// Whether a node runs from the beginning.
-    pub fn starts_first(&self, index: usize) -> bool {
+    pub(crate) fn starts_first(&self, index: usize) -> bool {
         !self.absent.contains(&self.nodes[index]) && !self.is_newcomer(index)
     }
 
     /// Whether the cluster has a cluster key, which it needs to admit and expel nodes.
-    pub fn has_cluster_key(&self) -> bool {
+    pub(crate) fn has_cluster_key(&self) -> bool {
         self.cluster_key
             || !self.newcomers.is_empty()
             || self.has_expulsion()
@@ -257,7 +257,7 @@ impl Plan {
     }
 
     /// Whether a step expels a node.
-    pub fn has_expulsion(&self) -> bool {
+    pub(crate) fn has_expulsion(&self) -> bool {
         self.steps().any(|step| matches!(step.verb, StepAction::Expel(_)))
     }
 
@@ -268,7 +268,7 @@ impl Plan {
 
     /// How long a node may take to serve while faults persist, in milliseconds. Waits for unreachable peers and their
     /// clock votes end after two heartbeats, each followed by a failed round, and then the node tries its peers again.
-    pub fn recovery_ms(&self) -> u64 {
+    pub(crate) fn recovery_ms(&self) -> u64 {
         let gossip = self.gossip.config();
         2_500 + (2 * (gossip.heartbeat + gossip.interval) + 3 * gossip.round_timeout).as_millis() as u64
     }
@@ -280,14 +280,14 @@ impl Plan {
     }
 
     /// The time that a transfer of this many cells takes beyond one round, in milliseconds.
-    pub fn transfer_ms(&self, cells: usize) -> u64 {
+    pub(crate) fn transfer_ms(&self, cells: usize) -> u64 {
         let round_ms = 2 * (self.weather.latency.max.ms() + self.weather.commit.max.ms());
         (cells / self.gossip.config().part_cells.max(1)) as u64 * round_ms
     }
 
     /// How long the healed nodes may take to agree, in milliseconds. Lost rounds have to time out, the next ones wait
     /// for at most a heartbeat, and a few more rounds pass until every change has reached every node.
-    pub fn settle_ms(&self) -> u64 {
+    pub(crate) fn settle_ms(&self) -> u64 {
         let gossip = self.gossip.config();
         let ms = |span: std::time::Duration| span.as_millis() as u64;
         let slow = self.weather.latency.max.ms().max(self.weather.slow.up_to.ms()) + self.weather.commit.max.ms();

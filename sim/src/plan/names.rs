@@ -35,7 +35,7 @@ impl NodeSelector {
     }
 
     /// True if the node itself is named. `"all"` names no single node.
-    pub fn names_node(&self, node: &str) -> bool {
+    pub(crate) fn names_node(&self, node: &str) -> bool {
         match self {
             NodeSelector::One(name) => name == node,
             NodeSelector::Many(names) => names.iter().any(|name| name == node),
@@ -75,7 +75,7 @@ pub(super) mod nodes {
         Names(Vec<String>),
     }
 
-    pub fn serialize<S: Serializer>(nodes: &[String], serializer: S) -> Result<S::Ok, S::Error> {
+    pub(crate) fn serialize<S: Serializer>(nodes: &[String], serializer: S) -> Result<S::Ok, S::Error> {
         let repr = match nodes == numbered_names(nodes.len()) {
             true => Nodes::Count(nodes.len()),
             false => Nodes::Names(nodes.to_vec()),

@@ -14,7 +14,7 @@ pub struct PlanOrigin {
 }
 
 /// Whether this name is a pattern, provided that its plan enables patterns.
-pub fn is_pattern(name: &str) -> bool {
+pub(crate) fn is_pattern(name: &str) -> bool {
     name.ends_with('*') || name.contains('|')
 }
 
@@ -23,14 +23,14 @@ pub fn matches(pattern: &str, name: &str) -> bool {
 }
 
 /// The name that replaces a pattern without a match. No generated step creates it.
-pub fn unmatched_name(pattern: &str) -> String {
+pub(crate) fn unmatched_name(pattern: &str) -> String {
     let first = pattern.split('|').next().unwrap_or_default();
     format!("{}-missing", first.trim_end_matches('*'))
 }
 
 impl StepAction {
     /// The names in this action that may be patterns, each with the kind of object that it refers to.
-    pub fn targets_mut(&mut self) -> Vec<(&'static str, &mut String)> {
+    pub(crate) fn targets_mut(&mut self) -> Vec<(&'static str, &mut String)> {
         match self {
             StepAction::EditClient(verb) => vec![("client", &mut verb.client)],
             StepAction::DeleteClient(verb) => vec![("client", &mut verb.client)],

@@ -5,6 +5,7 @@ mod record;
 mod screen;
 
 pub use coverage::CoverageReport;
-pub use record::{EntryRecord, FailureRecord, NodeRecord, RunReport, SimulationRecord};
-pub use screen::TerminalReport;
+pub use record::NodeRecord;
+pub(crate) use record::{EntryRecord, FailureRecord, RunReport, SimulationRecord};
+pub(crate) use screen::TerminalReport;
 pub use symbolon_engine::report::{out, print_note};

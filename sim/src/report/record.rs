@@ -11,7 +11,7 @@ use crate::plan::{Plan, PlanEntry, PlanItem};
 use crate::runner::PlanEntryResult;
 
 #[derive(Clone, Debug, Default, Serialize)]
-pub struct RunReport {
+pub(crate) struct RunReport {
     pub plan: String,
     /// The mode in which the plan ran: `core`, `turmoil` or `live`.
     pub world: &'static str,
@@ -33,7 +33,7 @@ pub struct RunReport {
 
 /// The results that only simulated modes provide.
 #[derive(Clone, Debug, Serialize)]
-pub struct SimulationRecord {
+pub(crate) struct SimulationRecord {
     /// The seed of all random numbers that the plan does not fix.
     pub seed: u64,
     /// The longest convergence time of any fault, or 0 if nothing differed; absent if the nodes did not converge.
@@ -48,7 +48,7 @@ pub struct SimulationRecord {
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub struct FailureRecord {
+pub(crate) struct FailureRecord {
     /// The name of the check, which stays the same in later versions.
     pub check: &'static str,
     /// When the check failed, in simulated time.
@@ -60,7 +60,7 @@ pub struct FailureRecord {
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub struct EntryRecord {
+pub(crate) struct EntryRecord {
     /// The line in the plan, or 0 for an implicit step such as starting the nodes.
     pub line: usize,
     pub on: String,
@@ -113,13 +113,13 @@ pub struct NodeRecord {
 
 impl RunReport {
     /// The report of a run that has not begun.
-    pub fn new(file: &str, world: &'static str, plan: &Plan) -> RunReport {
+    pub(crate) fn new(file: &str, world: &'static str, plan: &Plan) -> RunReport {
         let expectations = plan.acts.len() - plan.steps().count();
         RunReport { plan: file.into(), world, expectations, ..RunReport::default() }
     }
 
     /// What kind of failure ended the run, such as `1 of 2 expectations not met`.
-    pub fn failure_summary(&self) -> String {
+    pub(crate) fn failure_summary(&self) -> String {
         let all = self.expectations;
         let not_reached = match all.saturating_sub(self.acts.iter().filter(|act| act.is_expectation).count()) {
             0 => String::new(),
@@ -138,7 +138,7 @@ impl RunReport {
     }
 
     /// The cause of the failure in one line: where in the plan or when in the run, and what was observed.
-    pub fn cause(&self) -> Option<String> {
+    pub(crate) fn cause(&self) -> Option<String> {
         if let Some(act) = self.acts.iter().find(|act| !act.pass) {
             let line = if act.line == 0 { String::new() } else { format!(":{}", act.line) };
             // The title of an unmet expectation would read as a fact.
@@ -153,7 +153,7 @@ impl RunReport {
 
 impl EntryRecord {
     /// Records a step or expectation of a live run.
-    pub fn from_live(outcome: &ActOutcome) -> EntryRecord {
+    pub(crate) fn from_live(outcome: &ActOutcome) -> EntryRecord {
         let (Ok(saw) | Err(saw)) = &outcome.saw;
         let (on, title, saw) = (outcome.on.clone(), outcome.title.clone(), saw.clone());
         let (pass, elapsed_ms) = (outcome.saw.is_ok(), milliseconds(outcome.elapsed));
@@ -161,7 +161,7 @@ impl EntryRecord {
     }
 
     /// Records a step or expectation of a simulated run.
-    pub fn from_simulated(act: &PlanEntry, done: &PlanEntryResult) -> EntryRecord {
+    pub(crate) fn from_simulated(act: &PlanEntry, done: &PlanEntryResult) -> EntryRecord {
         let (on, title) = match &act.what {
             PlanItem::Step(step) => (&step.on, step.verb.title()),
             PlanItem::Expect(expect) => (&expect.on, expect.title()),
@@ -174,7 +174,7 @@ impl EntryRecord {
     }
 
     /// The reason why the step was skipped, if it was.
-    pub fn skip_reason(&self) -> Option<&str> {
+    pub(crate) fn skip_reason(&self) -> Option<&str> {
         self.saw.strip_prefix(skipped::PREFIX).filter(|_| self.pass)
     }
 }

@@ -19,7 +19,7 @@ use crate::runner::actions::no_effect_warning;
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Prints readable text to standard output, or nothing if the output is JSON.
-pub struct TerminalReport {
+pub(crate) struct TerminalReport {
     silent: bool,
     /// The error from writing to standard output, once a write has failed.
     write_error: Mutex<Option<io::Error>>,
@@ -29,7 +29,7 @@ pub struct TerminalReport {
 
 impl TerminalReport {
     /// A screen that prints nothing if `silent`.
-    pub fn new(silent: bool) -> TerminalReport {
+    pub(crate) fn new(silent: bool) -> TerminalReport {
         let terminal = Term::stdout().is_term() && !silent;
         let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::hidden());
         if terminal {
@@ -42,7 +42,7 @@ impl TerminalReport {
     }
 
     /// Prints what is run, and the plan's description.
-    pub fn print_header(&self, plan: &str, nodes: usize, mode: &str, description: &str) {
+    pub(crate) fn print_header(&self, plan: &str, nodes: usize, mode: &str, description: &str) {
         self.print_line(&format!(
             "\n  {}",
             style(format!("{plan} · {nodes} node{} · {mode}", if nodes == 1 { "" } else { "s" })).bold()
@@ -60,12 +60,12 @@ impl TerminalReport {
         }
     }
 
-    pub fn print_heading(&self, scene: &str) {
+    pub(crate) fn print_heading(&self, scene: &str) {
         self.print_line(&format!("\n  {}", style(scene).cyan().bold()));
     }
 
     /// Prints one step or expectation, and its result.
-    pub fn print_step(&self, act: &EntryRecord) {
+    pub(crate) fn print_step(&self, act: &EntryRecord) {
         self.bar.finish_and_clear();
         let mark = match act.pass {
             true if act.skip_reason().is_some() => style("-").dim(),
@@ -91,7 +91,7 @@ impl TerminalReport {
     }
 
     /// Prints each node's gossip counters and, if the plan has traffic, its results.
-    pub fn print_statistics(&self, nodes: &[NodeRecord]) {
+    pub(crate) fn print_statistics(&self, nodes: &[NodeRecord]) {
         if nodes.iter().any(|node| node.attempts > 0) {
             self.print_heading("Traffic statistics");
             self.print_row("", &["attempts", "success", "retries", "p50", "p99", "max"]);
@@ -115,7 +115,7 @@ impl TerminalReport {
     }
 
     /// Prints the kind of failure and its cause.
-    pub fn print_failure(&self, record: &RunReport) {
+    pub(crate) fn print_failure(&self, record: &RunReport) {
         self.print_line(&format!("\n  {} {}", style("FAILED:").red().bold(), record.failure_summary()));
         record.cause().iter().for_each(|cause| self.print_line(&format!("        {cause}")));
     }
@@ -129,7 +129,7 @@ impl TerminalReport {
         }
     }
 
-    pub fn print_result(&self, record: &RunReport) {
+    pub(crate) fn print_result(&self, record: &RunReport) {
         self.print_convergence(record);
 
         let mut effective = 0;
@@ -161,7 +161,7 @@ impl TerminalReport {
     }
 
     /// Prints a line. A write error is stored until [`TerminalReport::check_output`] returns it.
-    pub fn print_line(&self, line: &str) {
+    pub(crate) fn print_line(&self, line: &str) {
         let mut write_error = self.write_error.lock().unwrap_or_else(PoisonError::into_inner);
         if !self.silent && write_error.is_none() {
             *write_error = writeln!(out(), "{line}").err();
@@ -173,7 +173,7 @@ impl TerminalReport {
     ///
     /// # Errors
     /// Standard output could not be written, or its reader is gone.
-    pub fn check_output(&self) -> io::Result<()> {
+    pub(crate) fn check_output(&self) -> io::Result<()> {
         self.write_error.lock().unwrap_or_else(PoisonError::into_inner).take().map_or(Ok(()), Err)
     }
 }

@@ -61,7 +61,7 @@ pub struct ForgeryLog {
 
 impl ForgeryLog {
     /// Extends a scope name until it is unique, because a member may forge two changes in one millisecond.
-    pub fn unique_scope_name(&mut self, mut scope: String) -> String {
+    pub(crate) fn unique_scope_name(&mut self, mut scope: String) -> String {
         while !self.scopes.insert(scope.clone()) {
             scope.push_str(", again");
         }
@@ -70,7 +70,7 @@ impl ForgeryLog {
 }
 
 /// The contents of a forged change.
-pub struct ForgerySpec {
+pub(crate) struct ForgerySpec {
     /// What is wrong with a frame that claims this change, in words.
     pub what: String,
     /// Whether nodes can detect the forgery.
@@ -86,7 +86,7 @@ pub struct ForgerySpec {
 }
 
 /// Sends a forged change to all other members.
-pub fn broadcast_forgery(cluster: &mut dyn SimulatedCluster, node: usize, spec: &ForgerySpec) {
+pub(crate) fn broadcast_forgery(cluster: &mut dyn SimulatedCluster, node: usize, spec: &ForgerySpec) {
     let attacker = cluster.member(node).keys.node();
     for to in 0..cluster.plan().nodes.len() {
         if cluster.plan().is_member(to) && cluster.member(to).keys.node() != attacker {
@@ -96,7 +96,7 @@ pub fn broadcast_forgery(cluster: &mut dyn SimulatedCluster, node: usize, spec: 
 }
 
 /// Sends a forged change to one node.
-pub fn send_forgery(cluster: &mut dyn SimulatedCluster, from: usize, to: usize, spec: &ForgerySpec) {
+pub(crate) fn send_forgery(cluster: &mut dyn SimulatedCluster, from: usize, to: usize, spec: &ForgerySpec) {
     let (attacker, receiver) = (cluster.member(from), cluster.member(to));
     let (Some(signer), Some(sender_view), Some(receiver_view)) =
         (attacker.signing_key(), &attacker.view, &receiver.view)
@@ -131,7 +131,10 @@ fn next_rng(cluster: &mut dyn SimulatedCluster) -> KeyedRng {
 
 /// An incarnation that a node might have had before its present one. Changes under it are accepted as late messages
 /// are, and do not collide with those that the process of the node makes.
-pub fn unused_past_incarnation(cluster: &mut dyn SimulatedCluster, attacker: &MemberSecrets) -> Option<ReplicaId> {
+pub(crate) fn unused_past_incarnation(
+    cluster: &mut dyn SimulatedCluster,
+    attacker: &MemberSecrets,
+) -> Option<ReplicaId> {
     let identity = attacker.view.as_ref()?.identity.clone();
     let back = 1 + next_rng(cluster).at(2).below(MAX_INCARNATION_OFFSET);
     Some(ReplicaId { node: identity.node, incarnation: Incarnation(identity.incarnation.0.checked_sub(back)?) })

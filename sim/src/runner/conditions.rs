@@ -52,14 +52,14 @@ pub fn update(cluster: &mut dyn SimulatedCluster) {
 }
 
 /// Changes the faults of a simulated node's machine.
-pub fn set_host_faults(nodes: &mut dyn Nodes, node: usize, change: impl FnOnce(&mut HostFaults)) {
+pub(crate) fn set_host_faults(nodes: &mut dyn Nodes, node: usize, change: impl FnOnce(&mut HostFaults)) {
     if let Some(cluster) = nodes.stage() {
         change(&mut cluster.run_mut().conditions.hosts[node]);
     }
 }
 
 /// Frees space on the node's disk, if it is full.
-pub fn free_disk_space(cluster: &mut dyn SimulatedCluster, node: usize) {
+pub(crate) fn free_disk_space(cluster: &mut dyn SimulatedCluster, node: usize) {
     if std::mem::take(&mut cluster.run_mut().conditions.hosts[node].is_disk_full) {
         cluster.fail_disk(node, false);
         cluster.retry_disk(node);
@@ -67,14 +67,17 @@ pub fn free_disk_space(cluster: &mut dyn SimulatedCluster, node: usize) {
 }
 
 /// Runs an action that may read the record or change the faults.
-pub fn with_fault_tracking(cluster: &mut dyn SimulatedCluster, action: impl FnOnce(&mut dyn SimulatedCluster)) {
+pub(crate) fn with_fault_tracking(
+    cluster: &mut dyn SimulatedCluster,
+    action: impl FnOnce(&mut dyn SimulatedCluster),
+) {
     update(cluster);
     action(cluster);
     update(cluster);
 }
 
 /// Stops the running nodes, advances the calendar, and starts them again.
-pub fn skip_time(cluster: &mut dyn SimulatedCluster, span_ms: u64) {
+pub(crate) fn skip_time(cluster: &mut dyn SimulatedCluster, span_ms: u64) {
     let (at_ms, nodes) = (cluster.at_ms(), 0..cluster.plan().nodes.len());
     let running: Vec<usize> = nodes.clone().filter(|node| cluster.faults(*node).process.is_some()).collect();
     cluster.with_recorder(|recorder| {

@@ -16,7 +16,7 @@ const MAX_BACKOFF_MS: u64 = 2 * 3_600_000;
 const MAX_OUTAGE_MS: u64 = 600_000;
 const POLL_MS: u64 = 500;
 
-pub fn await_delivery(cluster: &mut dyn SimulatedCluster) {
+pub(crate) fn await_delivery(cluster: &mut dyn SimulatedCluster) {
     let (run, now_ms) = (cluster.run(), cluster.at_ms());
     let reachable_ms = run.app_outages.end_ms().max(now_ms);
     if !run.is_passing() || run.checks.pending_delivery().is_none() || reachable_ms - now_ms > MAX_OUTAGE_MS {

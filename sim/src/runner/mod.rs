@@ -196,7 +196,7 @@ pub type ConfigEdit = Box<dyn Fn(&mut Config) + Send>;
 
 impl dyn SimulatedCluster + '_ {
     /// Records something in the history, if there is one.
-    pub fn with_recorder(&mut self, record: impl FnOnce(&mut Recorder)) {
+    pub(crate) fn with_recorder(&mut self, record: impl FnOnce(&mut Recorder)) {
         if let Some(recorder) = self.recorder() {
             record(recorder);
         }
@@ -242,12 +242,12 @@ impl RunState {
         run
     }
 
-    pub fn is_passing(&self) -> bool {
+    pub(crate) fn is_passing(&self) -> bool {
         self.checks.failure().is_none() && self.trouble.is_none()
     }
 
     /// Allocates a number for a new call, unique within the run.
-    pub fn next_call_number(&mut self) -> u64 {
+    pub(crate) fn next_call_number(&mut self) -> u64 {
         self.calls += 1;
         self.calls
     }
@@ -259,6 +259,6 @@ impl RunState {
 }
 
 /// Combines a view with the node's present clocks and its cryptography, to check tokens and sessions against it.
-pub fn node_snapshot<'s>(cluster: &'s dyn SimulatedCluster, node: usize, view: &'s View) -> ViewSnapshot<'s> {
+pub(crate) fn node_snapshot<'s>(cluster: &'s dyn SimulatedCluster, node: usize, view: &'s View) -> ViewSnapshot<'s> {
     ViewSnapshot { view, crypto: cluster.crypto(node), now: cluster.now(node) }
 }

@@ -64,12 +64,12 @@ impl NameBindings {
     }
 
     /// The client that got a token.
-    pub fn token_client(&self, token: &str) -> Option<&Client> {
+    pub(crate) fn token_client(&self, token: &str) -> Option<&Client> {
         self.clients.get(&self.tokens.get(token)?.client)
     }
 
     /// The kind of object that a step lacks, for a step that cannot make its call.
-    pub fn missing_object_kind(&self, action: &StepAction) -> &'static str {
+    pub(crate) fn missing_object_kind(&self, action: &StepAction) -> &'static str {
         let is_missing = |kind, name| match kind {
             "client" => self.client(name).is_none(),
             "token" => !self.tokens.contains_key(name),
@@ -87,7 +87,7 @@ impl NameBindings {
     }
 
     /// Records that a client of this name was registered.
-    pub fn record_client(&mut self, name: String, result: &CallResult) {
+    pub(crate) fn record_client(&mut self, name: String, result: &CallResult) {
         if let CallResult::Client(client) = result {
             self.ids.insert(name, client.id.clone());
             self.clients.insert(client.id.clone(), client.clone());
@@ -95,7 +95,7 @@ impl NameBindings {
     }
 
     /// Records that a user has signed in. The session may have a name.
-    pub fn record_sign_in(&mut self, name: Option<String>, user: String, result: &CallResult) {
+    pub(crate) fn record_sign_in(&mut self, name: Option<String>, user: String, result: &CallResult) {
         if let (Some(name), CallResult::Session(session)) = (name, result) {
             self.sessions.insert(name.clone(), session.clone());
             self.users.insert(name, user);
@@ -104,7 +104,7 @@ impl NameBindings {
 
     /// Notes that a password link was used on this node. Returns true if it was used on another node too, because one
     /// node had not learned of the other's use in time.
-    pub fn record_link_use(&mut self, link: &PasswordLink, node: usize) -> bool {
+    pub(crate) fn record_link_use(&mut self, link: &PasswordLink, node: usize) -> bool {
         *self.used_links.entry(link.value.clone()).or_insert(node) != node
     }
 }

@@ -6,18 +6,18 @@ use crate::client::{Admission, Applicant};
 use crate::coverage::Situation;
 
 /// Whether this node has yet to join. Until then it has no process and no disk that a step could act on.
-pub fn is_waiting_to_join(cluster: &dyn SimulatedCluster, node: usize) -> bool {
+pub(crate) fn is_waiting_to_join(cluster: &dyn SimulatedCluster, node: usize) -> bool {
     cluster.plan().is_newcomer(node) && cluster.incarnation(node) == 0
 }
 
-pub fn build_applicant(cluster: &dyn SimulatedCluster, name: &str) -> Option<Applicant> {
+pub(crate) fn build_applicant(cluster: &dyn SimulatedCluster, name: &str) -> Option<Applicant> {
     let node = cluster.plan().node_index(name)?;
     let (member, link_secrets) = (cluster.member(node), cluster.link_secrets(node));
     Some(Applicant { keys: member.keys, config: member.config, crypto: member.crypto, link_secrets })
 }
 
 /// Starts a node that was admitted. The response to a repeated request changes nothing.
-pub fn start_admitted_node(cluster: &mut dyn SimulatedCluster, name: &str, admission: Admission) {
+pub(crate) fn start_admitted_node(cluster: &mut dyn SimulatedCluster, name: &str, admission: Admission) {
     let Some(node) = cluster.plan().node_index(name).filter(|node| is_waiting_to_join(cluster, *node)) else {
         return;
     };

@@ -135,7 +135,11 @@ pub trait Nodes {
 
 impl dyn Nodes + '_ {
     /// Schedules the end of a fault that lasts this long. If `lasts` is `None`, nothing is scheduled.
-    pub fn schedule_fault_end(&mut self, lasts: Option<Span>, end: impl FnOnce(&mut dyn Nodes) + Send + 'static) {
+    pub(crate) fn schedule_fault_end(
+        &mut self,
+        lasts: Option<Span>,
+        end: impl FnOnce(&mut dyn Nodes) + Send + 'static,
+    ) {
         if let Some(lasts) = lasts {
             self.schedule(lasts, Box::new(end));
         }

@@ -10,7 +10,7 @@ use crate::plan::action::StepAction;
 
 /// A request, as in `{"verb": "token", "arguments": {"token": "t1", "client": "shop"}}`. The arguments are the step's
 /// `do` table.
-pub fn request_json(action: &StepAction) -> Value {
+pub(crate) fn request_json(action: &StepAction) -> Value {
     let mut arguments: Map<String, Value> = match serde_json::to_value(action) {
         Ok(Value::Object(table)) => table,
         _ => Map::new(),
@@ -21,7 +21,7 @@ pub fn request_json(action: &StepAction) -> Value {
 
 /// A response, as `{"ok": true, "result": …}` or `{"ok": false, "error": "…"}`. A result names the kinds of
 /// credentials that were issued, and never contains their values.
-pub fn response_json(recorder: &Recorder, response: &Result<CallResult, String>) -> Value {
+pub(crate) fn response_json(recorder: &Recorder, response: &Result<CallResult, String>) -> Value {
     let result = match response {
         Err(error) | Ok(CallResult::Errand(Err(error))) => {
             let error: String = recorder.translate(error).chars().take(MAX_TEXT_CHARS).collect();

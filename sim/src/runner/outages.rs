@@ -22,7 +22,7 @@ impl AppOutages {
     }
 
     /// The result of this job if it is a request to an app that is down.
-    pub fn outage_result(&self, work: &Work, now_ms: u64) -> Option<WorkResult> {
+    pub(crate) fn outage_result(&self, work: &Work, now_ms: u64) -> Option<WorkResult> {
         let Work::Tell { app, .. } = work else { return None };
         let is_down = self.table().get(app).is_some_and(|until_ms| now_ms < *until_ms);
         is_down.then(|| WorkResult::Told { app: app.clone(), heard: false })

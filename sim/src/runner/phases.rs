@@ -55,7 +55,7 @@ type NodeSnapshot = (usize, Arc<View>, Now);
 
 /// Runs all phases with an optional mutant. A panic in the core is a failed assertion, and is reported as a failure.
 /// Also returns the longest convergence time, if the nodes converged.
-pub fn run_all_phases(
+pub(crate) fn run_all_phases(
     cluster: &mut dyn SimulatedCluster,
     mutant: Option<ActiveMutant>,
 ) -> (Option<u64>, Option<Failure>) {
@@ -79,7 +79,7 @@ pub fn run_all_phases(
     (converged_ms, failure)
 }
 
-pub fn build_verdict(
+pub(crate) fn build_verdict(
     run: &mut RunState,
     (converged_ms, failure): (Option<u64>, Option<Failure>),
     trace: [u8; 32],
@@ -248,7 +248,7 @@ fn member_snapshots(cluster: &dyn SimulatedCluster) -> Vec<NodeSnapshot> {
 }
 
 /// Whether all healed members hold the same state, are ready to serve, and have no write under way.
-pub fn has_converged(cluster: &dyn SimulatedCluster) -> bool {
+pub(crate) fn has_converged(cluster: &dyn SimulatedCluster) -> bool {
     let nodes = member_snapshots(cluster);
     let in_doubt = &cluster.run().said.in_doubt;
     // With a cluster key, members prove their membership to each other, so none may remain rejected.
@@ -261,7 +261,7 @@ pub fn has_converged(cluster: &dyn SimulatedCluster) -> bool {
 }
 
 /// Describes the result of a run in the names of the plan.
-pub fn logical_outcome(cluster: &dyn SimulatedCluster) -> LogicalOutcome {
+pub(crate) fn logical_outcome(cluster: &dyn SimulatedCluster) -> LogicalOutcome {
     let healed = member_snapshots(cluster);
     let run = cluster.run();
     let meaning =
@@ -275,7 +275,7 @@ fn record_versions(view: &View) -> Vec<(NodeId, u64)> {
 }
 
 /// Whether two views hold the same state.
-pub fn same_state(one: &View, other: &View) -> bool {
+pub(crate) fn same_state(one: &View, other: &View) -> bool {
     one.cells.root() == other.cells.root() && same_except_cells(one, other)
 }
 

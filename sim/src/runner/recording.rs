@@ -8,7 +8,7 @@ use crate::plan::action::StepAction;
 const SUBJECT_KINDS: [&str; 5] = ["client", "scope", "token", "session", "user"];
 
 /// Records a step of the plan, with the things that its title names.
-pub fn record_step(recorder: &mut Recorder, node: Option<usize>, action: &StepAction) {
+pub(crate) fn record_step(recorder: &mut Recorder, node: Option<usize>, action: &StepAction) {
     let title = action.title();
     let words: Vec<&str> = title.split([' ', ':']).collect();
     // The title of a script is a sentence, in which these words are not followed by names.
@@ -19,13 +19,13 @@ pub fn record_step(recorder: &mut Recorder, node: Option<usize>, action: &StepAc
     recorder.begin_step(node, action, title, &about);
 }
 
-pub fn token_issued(recorder: &mut Recorder, node: usize, token: &MintedToken) {
+pub(crate) fn token_issued(recorder: &mut Recorder, node: usize, token: &MintedToken) {
     let name = recorder.name(&format!("{:?}", token.id), &format!("token {}", token.name));
     let client = recorder.lookup_name(&token.client).unwrap_or_default();
     recorder.record_result(node, format!("issue {name} to {client}: ok"), &[name, client]);
 }
 
-pub fn token_introspected(recorder: &mut Recorder, node: usize, token: &MintedToken, active: bool) {
+pub(crate) fn token_introspected(recorder: &mut Recorder, node: usize, token: &MintedToken, active: bool) {
     let name = recorder.lookup_name(&format!("{:?}", token.id)).unwrap_or_default();
     let client = recorder.lookup_name(&token.client).unwrap_or_default();
     let verdict = if active { "valid" } else { "not valid" };
@@ -40,7 +40,7 @@ pub(super) fn foreign_token_introspected(recorder: &mut Recorder, node: usize, t
 }
 
 /// Records that a node notified an app that a session has ended.
-pub fn logout_sent(recorder: &mut Recorder, node: usize, app: &str) {
+pub(crate) fn logout_sent(recorder: &mut Recorder, node: usize, app: &str) {
     let client = recorder.lookup_name(app).unwrap_or_default();
     recorder.record_result(node, format!("send a logout token to {client}"), &[client]);
 }

@@ -18,14 +18,14 @@ use crate::plan::action::{AcceptClock, AcceptDatabase, ResumeNode, StepAction, T
 pub(super) const READINESS_POLL_MS: u64 = 1000;
 
 /// Reports a step of a recovery to the checks, if the world has any.
-pub fn report_recovery_step(nodes: &mut dyn Nodes, node: usize, step: RecoveryStep) {
+pub(crate) fn report_recovery_step(nodes: &mut dyn Nodes, node: usize, step: RecoveryStep) {
     if let Some(cluster) = nodes.stage() {
         cluster.see(node, &Observation::Recovery(step));
     }
 }
 
 /// Runs the command that accepts the database of a node.
-pub fn accept_database(nodes: &mut dyn Nodes, node: usize) {
+pub(crate) fn accept_database(nodes: &mut dyn Nodes, node: usize) {
     report_recovery_step(nodes, node, RecoveryStep::Accepting);
     nodes.stage().into_iter().for_each(|cluster| cluster.run_mut().serving.end_wait(node));
     nodes.accept_database(node);
@@ -38,7 +38,7 @@ pub fn accept_clock(nodes: &mut dyn Nodes, node: usize) {
 }
 
 /// Runs the command that ends a node's wait for its peers, or for all but one.
-pub fn run_resume_command(cluster: &mut dyn SimulatedCluster, node: usize, from: Option<&str>) {
+pub(crate) fn run_resume_command(cluster: &mut dyn SimulatedCluster, node: usize, from: Option<&str>) {
     let peer = from
         .and_then(|name| cluster.plan().node_index(name))
         .map(|peer| cluster.member(peer).keys.node().to_string());

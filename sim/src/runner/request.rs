@@ -61,7 +61,7 @@ impl StepRequest {
     }
 
     /// A call in which an administrator changes something. Its only result is success or an error.
-    pub fn admin_change<T, E: Error + Send + Sync + 'static>(
+    pub(crate) fn admin_change<T, E: Error + Send + Sync + 'static>(
         question: impl Question<Answer = Result<T, E>>,
         method: Method,
         path: impl Into<String>,
@@ -73,7 +73,7 @@ impl StepRequest {
 
     /// An administrative call that returns data. A bare replica receives `question`, and `to_result` converts its
     /// response. A node with endpoints receives `order`.
-    pub fn admin_with_result<T, E: Error + Send + Sync + 'static>(
+    pub(crate) fn admin_with_result<T, E: Error + Send + Sync + 'static>(
         question: impl Question<Answer = Result<T, E>>,
         to_result: impl FnOnce(T) -> Result<CallResult> + Send + 'static,
         order: AdminRequest,
@@ -111,12 +111,15 @@ impl StepRequest {
     }
 
     /// Sets the description of this call that checks receive.
-    pub fn observed_as(self, call: Call) -> StepRequest {
+    pub(crate) fn observed_as(self, call: Call) -> StepRequest {
         StepRequest { call, ..self }
     }
 
     /// Adds a function that binds names of the plan to the results of this call.
-    pub fn on_success(self, bind_names: impl FnOnce(&mut NameBindings, &CallResult) + Send + 'static) -> StepRequest {
+    pub(crate) fn on_success(
+        self,
+        bind_names: impl FnOnce(&mut NameBindings, &CallResult) + Send + 'static,
+    ) -> StepRequest {
         StepRequest { bind_names: Box::new(bind_names), ..self }
     }
 
@@ -139,7 +142,7 @@ impl HttpCall {
     }
 
     /// Adds a query to a request to the admin API. Other requests stay as they are.
-    pub fn with_query(self, query: Option<String>) -> HttpCall {
+    pub(crate) fn with_query(self, query: Option<String>) -> HttpCall {
         let (HttpCall::Operators(order), Some(query)) = (&self, query) else { return self };
         let separator = if order.path.contains('?') { '&' } else { '?' };
         let (path, original) = (format!("{}{separator}{query}", order.path), order.clone());
@@ -152,7 +155,7 @@ impl HttpCall {
         }))
     }
 
-    pub fn need_admin(&self) -> bool {
+    pub(crate) fn need_admin(&self) -> bool {
         matches!(self, HttpCall::Operators(_))
     }
 }

@@ -100,7 +100,7 @@ fn introspection_target(
 }
 
 /// Registers a call that is made now. Returns its number.
-pub fn track_call(cluster: &mut dyn SimulatedCluster, pending: PendingCall) -> u64 {
+pub(crate) fn track_call(cluster: &mut dyn SimulatedCluster, pending: PendingCall) -> u64 {
     let number = cluster.run_mut().next_call_number();
     cluster.with_recorder(|recorder| {
         recorder.await_response(pending.step);
@@ -142,7 +142,7 @@ fn record_completion(cluster: &mut dyn SimulatedCluster, pending: &PendingCall, 
 }
 
 /// Handles the result of a call, or the reason why it was refused.
-pub fn handle_result(cluster: &mut dyn SimulatedCluster, number: u64, result: Result<CallResult, String>) {
+pub(crate) fn handle_result(cluster: &mut dyn SimulatedCluster, number: u64, result: Result<CallResult, String>) {
     retitle_pending_steps(cluster.run_mut());
     let is_awaited = scheduler::complete_call(cluster, number);
     let Some(mut pending) = cluster.run_mut().open.remove(&number) else { return };
@@ -209,7 +209,7 @@ pub fn handle_result(cluster: &mut dyn SimulatedCluster, number: u64, result: Re
 }
 
 /// Drops the pending calls to a node whose process has exited, because they will get no response.
-pub fn cancel_calls(cluster: &mut dyn SimulatedCluster, node: usize) {
+pub(crate) fn cancel_calls(cluster: &mut dyn SimulatedCluster, node: usize) {
     retitle_pending_steps(cluster.run_mut());
     let of_node = cluster.run().open.iter().filter(|(_, pending)| pending.node == node);
     for number in of_node.map(|(number, _)| *number).collect::<Vec<_>>() {

@@ -57,7 +57,7 @@ pub struct PlanProgress {
 
 impl PlanProgress {
     /// The results of all plan entries that were reached.
-    pub fn take_results(&mut self) -> Vec<PlanEntryResult> {
+    pub(crate) fn take_results(&mut self) -> Vec<PlanEntryResult> {
         for done in &mut self.results {
             if let (Ok(outcome), Some(why)) = (&mut done.saw, self.refused_unawaited.get(&done.act)) {
                 *outcome = format!("rejected (the run did not wait for this step): {why}");
@@ -78,7 +78,7 @@ enum WaitCondition {
 }
 
 /// Runs the plan entries that can begin now. After the last one, it ends all faults.
-pub fn advance_plan(cluster: &mut dyn SimulatedCluster) {
+pub(crate) fn advance_plan(cluster: &mut dyn SimulatedCluster) {
     if !cluster.run().script.has_started && !start::poll_start(cluster) {
         return;
     }
@@ -345,13 +345,13 @@ fn sample_again(cluster: &mut dyn SimulatedCluster, waiting_for: (WaitCondition,
 }
 
 /// Whether the step that is under way must be refused.
-pub fn must_be_refused(cluster: &dyn SimulatedCluster) -> bool {
+pub(crate) fn must_be_refused(cluster: &dyn SimulatedCluster) -> bool {
     let entry = cluster.plan().acts.get(cluster.run().script.next);
     entry.is_some_and(|entry| matches!(&entry.what, PlanItem::Step(Step { refused: true, .. })))
 }
 
 /// Notes a new call. It belongs to the step that is under way if that step makes its calls now.
-pub fn register_call(cluster: &mut dyn SimulatedCluster, number: u64) {
+pub(crate) fn register_call(cluster: &mut dyn SimulatedCluster, number: u64) {
     let progress = &mut cluster.run_mut().script;
     if progress.collects_calls {
         progress.calls.insert(number);
@@ -359,19 +359,19 @@ pub fn register_call(cluster: &mut dyn SimulatedCluster, number: u64) {
 }
 
 /// Notes that a call was answered, or never will be. Returns whether it belongs to the current step.
-pub fn complete_call(cluster: &mut dyn SimulatedCluster, number: u64) -> bool {
+pub(crate) fn complete_call(cluster: &mut dyn SimulatedCluster, number: u64) -> bool {
     cluster.run_mut().script.calls.remove(&number)
 }
 
 /// Handles a rejected call. The run fails unless the step expects the rejection or the plan is lenient.
-pub fn handle_refusal(cluster: &mut dyn SimulatedCluster, why: &str) {
+pub(crate) fn handle_refusal(cluster: &mut dyn SimulatedCluster, why: &str) {
     cluster.with_recorder(|recorder| recorder.last_request_failed(why));
     handle_ineffective_step(cluster, why);
 }
 
 /// Handles a step that cannot be attempted, because its target does not exist or its node is down. The run fails in the
 /// same cases as for [`handle_refusal`].
-pub fn skip_step(cluster: &mut dyn SimulatedCluster, why: &str) {
+pub(crate) fn skip_step(cluster: &mut dyn SimulatedCluster, why: &str) {
     cluster.with_recorder(|recorder| recorder.record_skip(why));
     cluster.run_mut().script.skips.push(why.to_owned());
     handle_ineffective_step(cluster, why);

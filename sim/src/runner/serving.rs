@@ -49,7 +49,7 @@ const SHORT_STOP_MS: u64 = 8 * MINUTE_MS;
 /// A node trusts a clock that has been stable for this long.
 pub(super) const CLOCK_SETTLING_MS: u64 = MINUTE_MS;
 /// The time that a node may take to notice a condition of which no message informs it.
-pub const DETECTION_DELAY_MS: u64 = 2_500;
+pub(crate) const DETECTION_DELAY_MS: u64 = 2_500;
 /// A node has handled a delivered message after this time.
 const HANDLING_MS: u64 = 50;
 /// States are kept for longer than any caller waits for a response.
@@ -132,7 +132,7 @@ impl ServingCheck {
     }
 
     /// Records that a node's list of members comes from a backup.
-    pub fn record_new_machine(&mut self, plan: &Plan, node: usize) {
+    pub(crate) fn record_new_machine(&mut self, plan: &Plan, node: usize) {
         let peers =
             (0..plan.nodes.len()).filter(|peer| *peer != node && plan.is_member(*peer) && !plan.is_newcomer(*peer));
         self.nodes[node].unanswered = plan.has_cluster_key().then(|| peers.collect());
@@ -145,7 +145,7 @@ impl ServingCheck {
         history.unanswered.iter_mut().for_each(BTreeSet::clear);
     }
 
-    pub fn is_on_new_machine(&self, node: usize) -> bool {
+    pub(crate) fn is_on_new_machine(&self, node: usize) -> bool {
         self.nodes[node].unanswered.is_some()
     }
 
@@ -155,7 +155,7 @@ impl ServingCheck {
     }
 
     /// Whether the node's clock may show that it has not served for too long. A replaced database may have any age.
-    pub fn may_exceed_max_absence(&self, node: usize) -> bool {
+    pub(crate) fn may_exceed_max_absence(&self, node: usize) -> bool {
         let history = &self.nodes[node];
         history.may_be_unconfirmed
             || history.wall_range_ms.is_some_and(|(low, high)| high - low > MAX_ABSENCE_MS - HOUR_MS)

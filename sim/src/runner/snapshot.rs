@@ -21,7 +21,7 @@ use crate::plan::{Expect, TokenExpectation, UserStatus};
 use crate::scripts::keys::unverified_claims;
 
 /// A node's published view and its clocks at one moment: enough to decide which tokens and sessions it accepts.
-pub struct ViewSnapshot<'a> {
+pub(crate) struct ViewSnapshot<'a> {
     pub view: &'a View,
     pub crypto: &'a Crypto,
     pub now: Now,
@@ -29,7 +29,7 @@ pub struct ViewSnapshot<'a> {
 
 impl ViewSnapshot<'_> {
     /// Replaces the wall clock reading, to find out whether the same view would accept a token at another time.
-    pub fn with_wall_time(self, wall: Wall) -> Self {
+    pub(crate) fn with_wall_time(self, wall: Wall) -> Self {
         ViewSnapshot { now: Now { wall, ..self.now }, ..self }
     }
 
@@ -84,7 +84,7 @@ impl ViewSnapshot<'_> {
         if expected.by.is_none() && self.view.get::<Client>(&caller.id).is_none() {
             return Ok(self.accepts_token(token));
         }
-        // Released scenarios expect a token to stay inactive on a node that is too stale to introspect it.
+        // A rejected token counts as inactive, even on a node that is too stale to introspect it.
         if !self.view.may(Activity::Validate) && !self.accepts_token(token) {
             return Ok(false);
         }
@@ -106,12 +106,12 @@ impl ViewSnapshot<'_> {
     }
 
     /// Whether the node accepts a token.
-    pub fn accepts_token(&self, token: &MintedToken) -> bool {
+    pub(crate) fn accepts_token(&self, token: &MintedToken) -> bool {
         oauth::verify(self.view, &token.token, self.now.wall, &SignatureCache::default()).is_ok()
     }
 
     /// Whether the node accepts the cookie of a session.
-    pub fn accepts_session(&self, session: &Session) -> bool {
+    pub(crate) fn accepts_session(&self, session: &Session) -> bool {
         let question = OpenSession { cookie: session.secret() };
         try_from_view(&question, self.view, self.now, self.crypto).is_some_and(|session| session.is_ok())
     }
@@ -151,7 +151,7 @@ fn crud_values(view: &View) -> BTreeMap<String, String> {
 impl LogicalState {
     /// Describes the state of a node: all users and plain collections, and those clients, tokens and sessions that the
     /// plan names.
-    pub fn from_snapshot(snapshot: &ViewSnapshot<'_>, run: &RunState) -> LogicalState {
+    pub(crate) fn from_snapshot(snapshot: &ViewSnapshot<'_>, run: &RunState) -> LogicalState {
         let mut state = LogicalState::default();
         for step in run.plan.steps() {
             match &step.verb {

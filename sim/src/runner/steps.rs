@@ -15,7 +15,7 @@ use crate::plan::Span;
 use crate::plan::action::{ActionKind, StepAction};
 
 /// Begins a step on all its nodes. A fault is counted if it had an effect on at least one.
-pub fn start_step(cluster: &mut dyn SimulatedCluster, nodes: &[usize], action: &StepAction) {
+pub(crate) fn start_step(cluster: &mut dyn SimulatedCluster, nodes: &[usize], action: &StepAction) {
     let impact = if action.describe().action().is_once {
         cluster.with_recorder(|recorder| recording::record_step(recorder, None, action));
         apply_action(cluster, 0, action)

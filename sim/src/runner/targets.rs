@@ -69,7 +69,7 @@ impl StepTargets {
     }
 
     /// Counts the step at this index as one without a target.
-    pub fn record_missing(&mut self, act: usize) {
+    pub(crate) fn record_missing(&mut self, act: usize) {
         self.missing.insert(act);
     }
 
@@ -93,7 +93,7 @@ impl StepTargets {
 
 /// Counts the next step and resolves its patterns, if it is due. The names are written into the run's plan, where the
 /// checks read them.
-pub fn resolve_next_step(run: &mut RunState, now_ms: u64) {
+pub(crate) fn resolve_next_step(run: &mut RunState, now_ms: u64) {
     let index = run.script.next;
     let Some(PlanItem::Step(step)) = run.plan.acts.get(index).map(|act| &act.what) else { return };
     if index < run.targets.next || step.at.is_some_and(|at| at.ms() > now_ms) {

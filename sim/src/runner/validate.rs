@@ -226,8 +226,7 @@ fn require_creation(
 }
 
 impl Plan {
-    /// Describes the expectations that are probably mistakes. They are not errors, because released scenarios may
-    /// have them.
+    /// Describes the expectations that are probably mistakes. The scenario can still run, so they are not errors.
     pub(crate) fn warnings(&self, file: &str) -> Vec<String> {
         let mut warnings = Vec::new();
         for (index, entry) in self.acts.iter().enumerate() {

@@ -19,7 +19,7 @@ impl ExpectedRule {
         if self.wants_second_factor { format!("{users} with two factors") } else { users }
     }
 
-    pub fn edit_request(&self, app: App) -> EditClient {
+    pub(crate) fn edit_request(&self, app: App) -> EditClient {
         let profile = json!({ "for": self.groups, "second_factor": self.wants_second_factor.then_some("required") });
         EditClient { id: app.to_string(), profile }
     }
@@ -27,7 +27,7 @@ impl ExpectedRule {
 
 impl ScriptRunner {
     /// Checks that `symbolon why` agrees with the ledger on whether each user may use each app.
-    pub fn check_explanations(&self) -> Result<()> {
+    pub(crate) fn check_explanations(&self) -> Result<()> {
         let probe = self.probe();
         for who in self.ledger.users.keys() {
             for app in self.ledger.secrets.keys() {
@@ -43,7 +43,7 @@ impl ScriptRunner {
         Ok(())
     }
 
-    pub async fn toggle_membership(&mut self) -> Result<()> {
+    pub(crate) async fn toggle_membership(&mut self) -> Result<()> {
         let group = self.one_of(&[GROUPS[0], GROUPS[1], HELP_DESK_GROUP, ADMINS]);
         let belongs = self.account().groups.insert(group);
         let change = if belongs { "adds PERSON to" } else { "removes PERSON from" };
@@ -56,7 +56,7 @@ impl ScriptRunner {
         self.request(SetMembership { user: self.name(), group: group.into(), belongs }).await
     }
 
-    pub async fn delete_group(&mut self) -> Result<()> {
+    pub(crate) async fn delete_group(&mut self) -> Result<()> {
         ensure!(
             self.probe().evaluate(DeleteGroup { name: ADMINS.into() }).is_err(),
             "the administrators' group can be deleted"
@@ -68,7 +68,7 @@ impl ScriptRunner {
         self.request(EditGroup { name: group.into(), fields: json!({}) }).await.map(drop)
     }
 
-    pub async fn restrict_app(&mut self) -> Result<()> {
+    pub(crate) async fn restrict_app(&mut self) -> Result<()> {
         let groups = self.once_in(2).then(|| GROUPS.into_iter().filter(|_| !self.once_in(3)).collect());
         let rule = ExpectedRule { groups, wants_second_factor: self.once_in(5) };
         self.retitle(Task::Restrict, format!("an administrator allows {} to use APP", rule.describe()));
@@ -80,11 +80,11 @@ impl ScriptRunner {
         Ok(())
     }
 
-    pub fn denial_request(&self, denied: bool) -> SetDenial {
+    pub(crate) fn denial_request(&self, denied: bool) -> SetDenial {
         SetDenial { user: self.name(), client: self.app.to_string(), denied, by: "operator".into() }
     }
 
-    pub async fn toggle_denial(&mut self) -> Result<()> {
+    pub(crate) async fn toggle_denial(&mut self) -> Result<()> {
         let app = self.app;
         let denied = self.account().denied.insert(app);
         let change = if denied { "denies PERSON access" } else { "restores PERSON's access" };
@@ -97,7 +97,7 @@ impl ScriptRunner {
         self.request(self.denial_request(denied)).await
     }
 
-    pub async fn revoke_consent(&mut self) -> Result<()> {
+    pub(crate) async fn revoke_consent(&mut self) -> Result<()> {
         let app = self.app;
         self.replica.request(RevokeConsent { user: self.name(), client: app.to_string() }).await?;
         self.account().consents.retain(|(other, _)| *other != app);

@@ -9,7 +9,7 @@ use super::ledger::Account;
 use super::*;
 
 impl ScriptRunner {
-    pub async fn account_conflict(&mut self) -> Result<()> {
+    pub(crate) async fn account_conflict(&mut self) -> Result<()> {
         if !self.replica.has_peer() || self.account().is_disabled {
             return if self.replica.has_peer() { self.blocked() } else { self.skip(SINGLE_NODE) };
         }

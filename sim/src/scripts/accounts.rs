@@ -24,7 +24,7 @@ pub(super) fn new_password(name: String, password: &str) -> EditUser {
 
 impl ScriptRunner {
     /// Creates the script's user if necessary. A disabled user is re-enabled half of the time.
-    pub async fn prepare_user(&mut self) -> Result<()> {
+    pub(crate) async fn prepare_user(&mut self) -> Result<()> {
         match self.ledger.users.get(&self.who) {
             None => {
                 self.add_setup("PERSON is created");
@@ -71,7 +71,7 @@ impl ScriptRunner {
     }
 
     /// Records a new password in the ledger, and revokes the previous one and all of the user's sessions and tokens.
-    pub fn track_password(&mut self, password: String) -> Result<()> {
+    pub(crate) fn track_password(&mut self, password: String) -> Result<()> {
         let who = self.who;
         self.ledger.revoke_dependents(Dependency::Password(who), "it was replaced");
         self.ledger.revoke_dependents(Dependency::Sessions(who), "the password has since been changed");
@@ -95,7 +95,7 @@ impl ScriptRunner {
 
     /// Records the user's email address in the ledger as a login name. If it is unverified, checks instead that
     /// signing in with it fails.
-    pub fn track_email(&mut self) -> Result<()> {
+    pub(crate) fn track_email(&mut self) -> Result<()> {
         let (who, Account { email, is_email_verified, password, .. }) = (self.who, self.account().clone());
         if !is_email_verified {
             ensure!(
@@ -114,7 +114,7 @@ impl ScriptRunner {
         Ok(())
     }
 
-    pub async fn change_email(&mut self) -> Result<()> {
+    pub(crate) async fn change_email(&mut self) -> Result<()> {
         let (email, is_verified) = (format!("{}@example.org", self.probe().unique_string()), self.once_in(2));
         let kind = if is_verified { "a verified" } else { "an unverified" };
         self.retitle(Task::ChangeAddress, format!("an administrator gives PERSON {kind} email address"));
@@ -132,7 +132,7 @@ impl ScriptRunner {
         self.track_password(password)
     }
 
-    pub async fn change_password(&mut self) -> Result<()> {
+    pub(crate) async fn change_password(&mut self) -> Result<()> {
         let Some(browser) = self.sign_in().await? else { return self.blocked() };
         let change = |password: &str| ChangePassword {
             session: browser.session.clone(),
@@ -145,14 +145,14 @@ impl ScriptRunner {
         self.continue_session(browser).await
     }
 
-    pub async fn disable_user(&mut self) -> Result<()> {
+    pub(crate) async fn disable_user(&mut self) -> Result<()> {
         self.request(SetDisabled { name: self.name(), disabled: true }).await?;
         self.account().is_disabled = true;
         self.ledger.revoke_dependents(Dependency::Sessions(self.who), "the user has since been disabled");
         Ok(())
     }
 
-    pub async fn delete_user(&mut self) -> Result<()> {
+    pub(crate) async fn delete_user(&mut self) -> Result<()> {
         let protected = DeleteUser { name: testkit::USER.into() };
         ensure!(self.probe().evaluate(protected).is_err(), "a protected user can be deleted");
         self.request(DeleteUser { name: self.name() }).await?;

@@ -20,7 +20,7 @@ pub(super) struct TrackedToken {
 }
 
 impl TrackedToken {
-    pub fn revoke_request(&self) -> RevokeApiToken {
+    pub(crate) fn revoke_request(&self) -> RevokeApiToken {
         RevokeApiToken { id: self.id.clone() }
     }
 
@@ -52,7 +52,7 @@ impl ScriptRunner {
     }
 
     /// Adds an administrator without a password, under a name that no other script uses.
-    pub async fn add_token_owner(&self, prefix: &str) -> Result<String> {
+    pub(crate) async fn add_token_owner(&self, prefix: &str) -> Result<String> {
         let name = format!("{prefix}{}", self.ledger.script_count);
         let groups = [ADMINS.to_owned()].into();
         self.request(AddUser { name: name.clone(), profile: json!({}), groups, password: None }).await?;
@@ -60,7 +60,7 @@ impl ScriptRunner {
     }
 
     /// Creates a token, and records it in the ledger.
-    pub async fn create_api_token(
+    pub(crate) async fn create_api_token(
         &mut self,
         owner: &str,
         role: TokenRole,
@@ -88,13 +88,13 @@ impl ScriptRunner {
     }
 
     /// Records that a token has ended, and checks that this node refuses it.
-    pub fn expect_token_ended(&mut self, tracked: &TrackedToken, why: &'static str) -> Result<()> {
+    pub(crate) fn expect_token_ended(&mut self, tracked: &TrackedToken, why: &'static str) -> Result<()> {
         self.ledger.revoke_dependents(Dependency::Credential(tracked.ledger_index), why);
         self.ledger.present_just_revoked(&self.probe())
     }
 
     /// A revocation is final, even if the other side of a partition transfers the token afterwards.
-    pub async fn revoke_api_token(&mut self) -> Result<()> {
+    pub(crate) async fn revoke_api_token(&mut self) -> Result<()> {
         let new_owner = self.add_token_owner("heir").await?;
         if self.replica.has_peer() {
             let tracked = self.replicated_token(USER).await?;
@@ -114,7 +114,7 @@ impl ScriptRunner {
     }
 
     /// Disabling or deleting a user ends their tokens permanently, except those that were transferred first.
-    pub async fn remove_token_owner(&mut self) -> Result<()> {
+    pub(crate) async fn remove_token_owner(&mut self) -> Result<()> {
         let (owner, new_owner) = (self.add_token_owner("owner").await?, self.add_token_owner("heir").await?);
         let (lost, kept) = (self.replicated_token(&owner).await?, self.replicated_token(&owner).await?);
         self.request(kept.transfer_request(&new_owner)).await?;

@@ -85,7 +85,11 @@ impl ScriptRunner {
     /// For the script's own user, the ledger tracks sign-outs and policies. The caller reports any other revocation,
     /// such as a denial or the app's deletion, to [`Self::expect_app_password_ended`]. Any other user's password
     /// must be revoked before the script ends.
-    pub async fn create_app_password(&mut self, session: &Session, client: &str) -> Result<TrackedAppPassword> {
+    pub(crate) async fn create_app_password(
+        &mut self,
+        session: &Session,
+        client: &str,
+    ) -> Result<TrackedAppPassword> {
         let (user, client) = (session.user.clone(), client.to_owned());
         let lifetime_s = (user == self.name() || self.once_in(2)).then(|| self.one_of(&[30, 365]) * DAY_S);
         let request = CreateAppPassword {
@@ -113,7 +117,11 @@ impl ScriptRunner {
     }
 
     /// Records that a password has ended, and checks that this node refuses it.
-    pub fn expect_app_password_ended(&mut self, tracked: &TrackedAppPassword, why: &'static str) -> Result<()> {
+    pub(crate) fn expect_app_password_ended(
+        &mut self,
+        tracked: &TrackedAppPassword,
+        why: &'static str,
+    ) -> Result<()> {
         self.ledger.revoke_dependents(Dependency::Credential(tracked.number), why);
         self.ledger.present_just_revoked(&self.probe())
     }
@@ -143,7 +151,7 @@ impl ScriptRunner {
     }
 
     /// The user creates a password that is valid for only one app. It stays in the ledger for later scripts.
-    pub async fn add_app_password(&mut self) -> Result<()> {
+    pub(crate) async fn add_app_password(&mut self) -> Result<()> {
         let Some(browser) = self.sign_in().await? else { return self.blocked() };
         let [own, other] = ["inbox", "calendar"].map(|prefix| format!("{prefix}{}", self.ledger.script_count));
         for id in [&own, &other] {

@@ -18,7 +18,7 @@ pub(super) const LOOPBACK_REDIRECT: &str = "http://127.0.0.1/back";
 pub(super) const GROUPS: [&str; 2] = ["staff", "staff-alumni"];
 
 impl App {
-    pub const USER_FACING: [App; 6] = [App::Wiki, App::Shop, App::Phone, App::Wallet, App::Bank, App::Kiosk];
+    pub(crate) const USER_FACING: [App; 6] = [App::Wiki, App::Shop, App::Phone, App::Wallet, App::Bank, App::Kiosk];
 
     pub(super) fn is_public(self) -> bool {
         matches!(self, App::Phone | App::Wallet)
@@ -104,7 +104,7 @@ pub(crate) fn collection(name: &str) -> &'static CollectionInfo {
 
 impl ScriptRunner {
     /// Creates scopes, groups and services before the first script, and this script's app if it is missing.
-    pub async fn prepare_apps(&mut self) -> Result<()> {
+    pub(crate) async fn prepare_apps(&mut self) -> Result<()> {
         if self.ledger.secrets.is_empty() {
             for scope in ["read", "write", "payroll", "register_clients"] {
                 self.put_item("scopes", scope, json!({ "description": scope })).await?;
@@ -120,7 +120,7 @@ impl ScriptRunner {
     }
 
     /// Selects the script's current app. A missing app is registered, possibly reusing the ID of a deleted one.
-    pub async fn select_app(&mut self, app: App) -> Result<()> {
+    pub(crate) async fn select_app(&mut self, app: App) -> Result<()> {
         self.app = app;
         if self.ledger.secrets.contains_key(&app) {
             return Ok(());
@@ -136,11 +136,11 @@ impl ScriptRunner {
         Ok(())
     }
 
-    pub async fn put_item(&self, name: &str, id: &str, fields: Value) -> Result<()> {
+    pub(crate) async fn put_item(&self, name: &str, id: &str, fields: Value) -> Result<()> {
         self.request(PutItem { kind: collection(name), id: id.into(), fields }).await.map(drop)
     }
 
-    pub async fn rotate_secret(&mut self) -> Result<()> {
+    pub(crate) async fn rotate_secret(&mut self) -> Result<()> {
         let app = self.app;
         let Some(former) = self.current_secret() else { return self.skip("APP has no secret") };
         let secret = self
@@ -153,7 +153,7 @@ impl ScriptRunner {
         self.track(former.revoked_with([Dependency::FormerSecret(app)]).expires_at(self.now_s() + HOUR_S)).map(drop)
     }
 
-    pub async fn delete_app(&mut self) -> Result<()> {
+    pub(crate) async fn delete_app(&mut self) -> Result<()> {
         let app = self.app;
         self.current_secret().map(|secret| self.track(secret)).transpose()?;
         self.request(DeleteClient { id: app.to_string() }).await?;

@@ -233,7 +233,7 @@ impl ScriptRunner {
 
     /// Sends a signed request object (RFC 9101) together with a query parameter that was tampered with. Only the signed
     /// parameters may count, and a flawed request object must get no code.
-    pub async fn send_signed_request(&mut self) -> Result<()> {
+    pub(crate) async fn send_signed_request(&mut self) -> Result<()> {
         self.select_app(App::Wiki).await?;
         let Some(browser) =
             self.signed_in_browser().await?.filter(|browser| self.may_use(App::Wiki, browser.factors))

@@ -56,7 +56,7 @@ impl ScriptRunner {
         }
     }
 
-    pub async fn verify_ledger(&mut self) -> Result<()> {
+    pub(crate) async fn verify_ledger(&mut self) -> Result<()> {
         self.ledger.present_all(&self.probe())?;
         self.check_explanations()?;
         self.present_over_http().await
@@ -81,7 +81,7 @@ impl ScriptRunner {
         self.replica.now().wall.seconds()
     }
 
-    pub fn track(&mut self, credential: Credential) -> Result<usize> {
+    pub(crate) fn track(&mut self, credential: Credential) -> Result<usize> {
         self.ledger.track(&self.probe(), credential)
     }
 
@@ -125,18 +125,18 @@ impl Probe {
     }
 
     /// A probe of the same state, with the clock advanced by `after_s` seconds.
-    pub fn advanced_by(&self, after_s: u64) -> Probe {
+    pub(crate) fn advanced_by(&self, after_s: u64) -> Probe {
         let now = Now { wall: Wall(self.now.wall.0 + after_s * 1000), tick: Tick(self.now.tick.0 + after_s * 1000) };
         Probe { now, ..self.clone() }
     }
 
     /// A random string that is unique within the run.
-    pub fn unique_string(&self) -> String {
+    pub(crate) fn unique_string(&self) -> String {
         format!("{:016x}", u64::from_le_bytes(*self.crypto.bytes()))
     }
 
     /// Calls a function of the core that takes a context.
-    pub fn call_core<T>(&self, read: impl FnOnce(&request::Context<'_>) -> T) -> T {
+    pub(crate) fn call_core<T>(&self, read: impl FnOnce(&request::Context<'_>) -> T) -> T {
         read(&request::Context {
             state: &self.view,
             known: &WorkResults::default(),
@@ -145,17 +145,21 @@ impl Probe {
         })
     }
 
-    pub fn evaluate<Q: Question>(&self, question: Q) -> Q::Answer {
+    pub(crate) fn evaluate<Q: Question>(&self, question: Q) -> Q::Answer {
         self.evaluate_with(question, &mut jobs::run_job)
     }
 
     /// Predicts the response to a request that is about to be sent to the node.
-    pub fn predict<Q: Question>(&self, question: &Q) -> Q::Answer {
+    pub(crate) fn predict<Q: Question>(&self, question: &Q) -> Q::Answer {
         downcast_answer::<Q>(self.decide(question, &mut jobs::run_job))
     }
 
     /// Evaluates a request. `outside` performs the work that the node delegates, such as calls to other servers.
-    pub fn evaluate_with<Q: Question>(&self, question: Q, outside: &mut dyn FnMut(Work) -> WorkResult) -> Q::Answer {
+    pub(crate) fn evaluate_with<Q: Question>(
+        &self,
+        question: Q,
+        outside: &mut dyn FnMut(Work) -> WorkResult,
+    ) -> Q::Answer {
         downcast_answer::<Q>(self.decide(&question, outside))
     }
 

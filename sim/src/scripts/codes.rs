@@ -32,7 +32,7 @@ impl IssuedCode {
 }
 
 impl ScriptRunner {
-    pub fn track_code(&mut self, mut code: IssuedCode) -> Result<IssuedCode> {
+    pub(crate) fn track_code(&mut self, mut code: IssuedCode) -> Result<IssuedCode> {
         let (who, app, tracked) = (self.who, self.app, code.clone());
         let credential = Credential::new(format!("{who}'s code for {app}"), move |probe, ledger| {
             Ok(probe.issues_tokens(&tracked.token_request(probe, ledger, app)))
@@ -106,7 +106,7 @@ impl ScriptRunner {
         self.token_status(&attempt).await.map(drop)
     }
 
-    pub async fn replay_code(&mut self) -> Result<()> {
+    pub(crate) async fn replay_code(&mut self) -> Result<()> {
         let Some(grant) = self.redeem().await? else { return self.blocked() };
         let code = self.ledger.codes.iter().find(|code| code.number == grant.code).expect("it was just redeemed");
         let request = code.token_request(&self.probe(), &self.ledger, self.app);

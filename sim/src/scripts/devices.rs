@@ -11,7 +11,7 @@ pub(super) const DEVICE_ADDRESS: &str = "198.51.100.24";
 const DEVICE_CODE_TTL_S: u64 = 10 * MINUTE_S;
 
 impl ScriptRunner {
-    pub async fn run_device_flow(&mut self) -> Result<()> {
+    pub(crate) async fn run_device_flow(&mut self) -> Result<()> {
         let Some(browser) = self.signed_in_browser().await? else { return self.blocked() };
         let (who, app, probe, terms) = (self.who, self.app, self.probe(), self.random_grant_terms(&browser));
         let request = Request::from_app(&probe, &self.ledger, app, "/device_authorization");

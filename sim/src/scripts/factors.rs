@@ -29,7 +29,7 @@ pub(super) fn code_proof(code: &str) -> FactorProof {
 impl Probe {
     /// Signs in with the user's current password and returns the second-factor ticket. Returns `None` if the sign-in
     /// fails or requires no second factor.
-    pub fn second_factor_ticket(&self, ledger: &Ledger, who: ScriptUser) -> Option<Zeroizing<String>> {
+    pub(crate) fn second_factor_ticket(&self, ledger: &Ledger, who: ScriptUser) -> Option<Zeroizing<String>> {
         match self.log_in(who, &ledger.users.get(&who)?.password)? {
             FirstFactorResult::Half(ticket) => Some(ticket.0),
             FirstFactorResult::In(_) => None,
@@ -43,7 +43,7 @@ impl Probe {
 
 impl ScriptRunner {
     /// Completes a sign-in with a TOTP or recovery code. Returns `None` if the user has no unused code.
-    pub async fn submit_second_factor(&mut self, ticket: Zeroizing<String>) -> Result<Option<IssuedSession>> {
+    pub(crate) async fn submit_second_factor(&mut self, ticket: Zeroizing<String>) -> Result<Option<IssuedSession>> {
         let (who, probe, tracked) = (self.who, self.probe(), ticket.clone());
         let secret =
             self.account().authenticator.clone().context("a second factor is required, but the user has none")?;
@@ -106,7 +106,7 @@ impl ScriptRunner {
     }
 
     /// Takes one of the user's unused recovery codes and records it in the ledger.
-    pub fn next_recovery_code(&mut self) -> Result<Option<(usize, String)>> {
+    pub(crate) fn next_recovery_code(&mut self) -> Result<Option<(usize, String)>> {
         let Some(code) = self.account().recovery_codes.pop() else { return Ok(None) };
         let (who, tracked) = (self.who, code.clone());
         let credential = Credential::new(format!("{who}'s recovery code"), move |probe, ledger| {
@@ -171,7 +171,7 @@ impl ScriptRunner {
         self.continue_session(browser).await
     }
 
-    pub async fn renew_recovery_codes(&mut self) -> Result<()> {
+    pub(crate) async fn renew_recovery_codes(&mut self) -> Result<()> {
         let Some(browser) = self.sign_in().await?.filter(|browser| browser.factors == 2) else {
             return self.skip("PERSON cannot sign in with a second factor");
         };
@@ -180,7 +180,7 @@ impl ScriptRunner {
     }
 
     /// The user turns off their second factor, or an administrator removes all their factors.
-    pub async fn drop_factors(&mut self) -> Result<()> {
+    pub(crate) async fn drop_factors(&mut self) -> Result<()> {
         if self.once_in(2) {
             self.retitle(Task::DropFactors, "PERSON turns off two-factor authentication");
             let Some(browser) = self.sign_in().await? else { return self.blocked() };

@@ -56,19 +56,19 @@ fn refresh_request(probe: &Probe, ledger: &Ledger, by: App, token: &str) -> Requ
 
 impl Grant {
     /// The request in which the app presents its latest refresh token.
-    pub fn refresh_request(&self, probe: &Probe, ledger: &Ledger) -> Request {
+    pub(crate) fn refresh_request(&self, probe: &Probe, ledger: &Ledger) -> Request {
         refresh_request(probe, ledger, self.terms.app, &self.refresh.last().expect("a grant has a refresh token").1)
     }
 }
 
 impl GrantTerms {
-    pub fn is_for_user_and_app(&self, who: ScriptUser, app: App) -> bool {
+    pub(crate) fn is_for_user_and_app(&self, who: ScriptUser, app: App) -> bool {
         self.browser.who == who && self.app == app
     }
 
     /// Makes a code or a refresh token end with the session in which it was granted. With `offline_access` the
     /// credential outlives the session.
-    pub fn bind_to_session(&self, credential: Credential, expires_s: u64) -> Credential {
+    pub(crate) fn bind_to_session(&self, credential: Credential, expires_s: u64) -> Credential {
         let credential = credential.for_app(self.browser.who, self.app, self.browser.factors);
         if self.scopes.contains(&OFFLINE_SCOPE) {
             return credential.expires_at(expires_s.min(self.given_s + OFFLINE_TTL_S));
@@ -79,7 +79,7 @@ impl GrantTerms {
     }
 
     /// Variants of a token request that exceed the grant, each with a description.
-    pub fn excessive_requests(&self, request: &Request) -> [(&'static str, Request); 2] {
+    pub(crate) fn excessive_requests(&self, request: &Request) -> [(&'static str, Request); 2] {
         let resource = if self.is_narrow { FILES_API } else { "https://evil.example" };
         [
             ("with a different resource", request.with("resource", resource)),
@@ -110,14 +110,14 @@ impl GrantTerms {
 
     /// Checks the user's claims in an access token or introspection response. Only apps with `access_token_claims`
     /// receive any.
-    pub fn check_access_claims(&self, ledger: &Ledger, claims: &Value) -> Result<()> {
+    pub(crate) fn check_access_claims(&self, ledger: &Ledger, claims: &Value) -> Result<()> {
         let scopes = if self.app.has_access_token_claims() { self.scopes.clone() } else { Vec::new() };
         GrantTerms { scopes, ..self.clone() }.check_claims(ledger, claims)
     }
 }
 
 impl ScriptRunner {
-    pub fn random_grant_terms(&self, browser: &BrowserSession) -> GrantTerms {
+    pub(crate) fn random_grant_terms(&self, browser: &BrowserSession) -> GrantTerms {
         let mut scopes = vec!["openid"];
         scopes.extend(["email", "profile", "groups", "read", OFFLINE_SCOPE].into_iter().filter(|_| self.once_in(2)));
         let browser = browser.clone();
@@ -125,7 +125,7 @@ impl ScriptRunner {
     }
 
     /// Checks a response of the token endpoint, and records its tokens in the ledger under this code.
-    pub fn track_grant(&mut self, code: usize, terms: GrantTerms, reply: TokenReply) -> Result<Grant> {
+    pub(crate) fn track_grant(&mut self, code: usize, terms: GrantTerms, reply: TokenReply) -> Result<Grant> {
         let (who, app) = (self.who, self.app);
         self.check_id_token(&terms, &reply)?;
         self.check_access_token(&terms, &reply)?;
@@ -256,7 +256,7 @@ impl ScriptRunner {
     }
 
     /// Picks a grant of the current user and app with a valid refresh token, or redeems a code if there is none.
-    pub async fn pick_grant(&mut self) -> Result<Option<Grant>> {
+    pub(crate) async fn pick_grant(&mut self) -> Result<Option<Grant>> {
         let is_good = |grant: &&Grant| {
             grant.terms.is_for_user_and_app(self.who, self.app)
                 && grant.refresh.last().is_some_and(|last| self.is_valid(last.0))
@@ -265,7 +265,7 @@ impl ScriptRunner {
         if good.is_empty() { self.redeem().await } else { Ok(Some(self.one_of(&good).clone())) }
     }
 
-    pub async fn refresh_grant(&mut self) -> Result<()> {
+    pub(crate) async fn refresh_grant(&mut self) -> Result<()> {
         let Some(Grant { code, terms, refresh, .. }) = self.pick_grant().await? else { return self.blocked() };
         let ((number, token), older) = refresh.split_last().expect("a grant has a refresh token");
         let (app, probe) = (self.app, self.probe());

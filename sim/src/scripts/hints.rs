@@ -31,7 +31,7 @@ impl Probe {
 
 impl ScriptRunner {
     /// Gets an ID token in a session that lasts for weeks, and then rotates the key that signed it.
-    pub async fn rotate_key(&mut self) -> Result<()> {
+    pub(crate) async fn rotate_key(&mut self) -> Result<()> {
         self.withdraw_retired_key().await?;
         let Some(former) = self.signed_in_browser().await? else { return Ok(()) };
         let Some(browser) = self.sign_in_over_session(&former, true).await? else { return Ok(()) };

@@ -82,7 +82,7 @@ impl ScriptRunner {
         }
     }
 
-    pub async fn use_invitation(&mut self) -> Result<()> {
+    pub(crate) async fn use_invitation(&mut self) -> Result<()> {
         for group in [ADMINS, HELP_DESK_GROUP] {
             let answer = self.replica.request(create_request(USER, 1, &[group])).await?;
             ensure!(answer.is_err(), "an invitation can grant the role of the group {group}");
@@ -129,7 +129,7 @@ impl ScriptRunner {
     }
 
     /// Ends an invitation in each way. Undoing the cause must not revive it.
-    pub async fn end_invitation(&mut self) -> Result<()> {
+    pub(crate) async fn end_invitation(&mut self) -> Result<()> {
         let name = format!("host{}", self.ledger.script_count);
         let administrator = || {
             let mut user = new_user(&name, PASSWORD, json!({}));
@@ -163,7 +163,7 @@ impl ScriptRunner {
 
     /// Each side of a partition may admit the uses that remained when the sides separated. After the merge, every use
     /// counts, none is accepted any more, and the excess is shown. A revocation wins over a concurrent use.
-    pub async fn split_invitation(&mut self) -> Result<()> {
+    pub(crate) async fn split_invitation(&mut self) -> Result<()> {
         const LIMIT: usize = 3;
         if !self.replica.has_peer() {
             return self.skip(SINGLE_NODE);

@@ -15,7 +15,7 @@ const SECRET: &str = "a-secret-that-an-administrator-gave";
 impl ScriptRunner {
     /// Isolates this node, adds a user and a client at a peer, and sends a request for one of them to this node. After
     /// the node has rejoined, it must accept both.
-    pub async fn query_isolated_node(&mut self) -> Result<()> {
+    pub(crate) async fn query_isolated_node(&mut self) -> Result<()> {
         if !self.replica.has_peer() {
             return self.skip(SINGLE_NODE);
         }

@@ -26,7 +26,7 @@ fn matches_salted_sha256(password: &str, hash: &str) -> bool {
 }
 
 /// Runs a blocking job synchronously. Directory lookups go to the scripts' simulated directory.
-pub fn run_job(work: Work) -> WorkResult {
+pub(crate) fn run_job(work: Work) -> WorkResult {
     match work {
         Work::AskDirectory(query) => WorkResult::Attested(directory::directory_response(&query)),
         Work::Fetch { address, .. } => {

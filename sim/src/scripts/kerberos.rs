@@ -42,7 +42,7 @@ impl ScriptRunner {
         ))
     }
 
-    pub async fn change_hbac_rules(&mut self) -> Result<()> {
+    pub(crate) async fn change_hbac_rules(&mut self) -> Result<()> {
         use DirectoryState::*;
         let mut cookies = Vec::new();
         for user in USERS {

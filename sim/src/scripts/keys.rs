@@ -28,7 +28,7 @@ pub(crate) struct Jwt {
 }
 
 impl Key {
-    pub fn public_point(self) -> PublicPoint {
+    pub(crate) fn public_point(self) -> PublicPoint {
         fake_public_key(&self.0.to_le_bytes())
     }
 
@@ -62,19 +62,19 @@ impl Jwt {
         Jwt { header: json!({ "alg": "ES256" }), claims, key: HONEST_KEY }
     }
 
-    pub fn with_claim(&self, claim: &str, value: impl Into<Value>) -> Jwt {
+    pub(crate) fn with_claim(&self, claim: &str, value: impl Into<Value>) -> Jwt {
         let mut other = self.clone();
         other.claims[claim] = value.into();
         other
     }
 
-    pub fn to_signed(&self) -> String {
+    pub(crate) fn to_signed(&self) -> String {
         let text = format!("{}.{}", base64url(self.header.to_string()), base64url(self.claims.to_string()));
         format!("{text}.{}", base64url(self.key.sign(text.as_bytes())))
     }
 
     /// Copies of this assertion that a node must reject, each with a description of its flaw.
-    pub fn invalid_variants(&self, probe: &Probe) -> Vec<(&'static str, Jwt)> {
+    pub(crate) fn invalid_variants(&self, probe: &Probe) -> Vec<(&'static str, Jwt)> {
         let (past_s, future_s) = (probe.now_s() - 4 * MINUTE_S, probe.now_s() + HOUR_S);
         vec![
             ("signed by an attacker", Jwt { key: ATTACKER_KEY, ..self.clone() }),
@@ -91,7 +91,7 @@ impl Jwt {
     }
 
     /// Copies of this DPoP proof that a node must reject, each with a description of its flaw.
-    pub fn invalid_proofs(&self, probe: &Probe) -> Vec<(&'static str, Jwt)> {
+    pub(crate) fn invalid_proofs(&self, probe: &Probe) -> Vec<(&'static str, Jwt)> {
         let mut untyped = self.clone();
         untyped.header["typ"] = json!("JWT");
         vec![

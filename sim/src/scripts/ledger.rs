@@ -154,12 +154,12 @@ impl Credential {
         }
     }
 
-    pub fn revoked_with(mut self, dependencies: impl IntoIterator<Item = Dependency>) -> Self {
+    pub(crate) fn revoked_with(mut self, dependencies: impl IntoIterator<Item = Dependency>) -> Self {
         self.dependencies.extend(dependencies);
         self
     }
 
-    pub fn requires(mut self, condition: Precondition) -> Self {
+    pub(crate) fn requires(mut self, condition: Precondition) -> Self {
         self.preconditions.push(condition);
         self
     }

@@ -21,7 +21,7 @@ fn link_credential(label: &str, user: ScriptUser, link: &Link, now_s: u64) -> Cr
 
 impl ScriptRunner {
     /// Mails a link to the user. Sometimes their address is corrected or they become an administrator afterwards.
-    pub async fn mail_link(&mut self) -> Result<()> {
+    pub(crate) async fn mail_link(&mut self) -> Result<()> {
         let (user, account) = (self.who, self.account().clone());
         if account.is_disabled || !account.is_email_verified {
             return self.skip("PERSON is disabled or has no verified email address");
@@ -74,7 +74,7 @@ impl ScriptRunner {
     }
 
     /// An administrator creates a link for the user, loses their access, and gets it back. The link must stay invalid.
-    pub async fn restore_link_creator(&mut self) -> Result<()> {
+    pub(crate) async fn restore_link_creator(&mut self) -> Result<()> {
         if self.account().is_disabled {
             return self.blocked();
         }

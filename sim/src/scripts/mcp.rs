@@ -18,7 +18,7 @@ const REDIRECT_URI: &str = "https://agent.example/back";
 const IDLE_S: u64 = 15 * DAY_S;
 
 /// The response of the web servers that publish client ID metadata documents.
-pub fn client_document(url: &str) -> Option<Arc<str>> {
+pub(crate) fn client_document(url: &str) -> Option<Arc<str>> {
     let document = json!({ "client_id": DOCUMENT_URL, "client_name": "Agent", "redirect_uris": [REDIRECT_URI] });
     [DOCUMENT_URL, DOCUMENT_COPY_URL].contains(&url).then(|| document.to_string().into())
 }
@@ -43,7 +43,7 @@ struct Server {
 }
 
 impl ScriptRunner {
-    pub async fn use_mcp(&mut self) -> Result<()> {
+    pub(crate) async fn use_mcp(&mut self) -> Result<()> {
         let Some(browser) = self.signed_in_browser().await? else { return self.blocked() };
         if self.ledger.unmet_reason(Precondition::MeetsPolicy(self.who, browser.factors)).is_some() {
             return self.skip("PERSON lacks the second factor that a policy requires");

@@ -75,7 +75,6 @@ use tokio::sync::Mutex;
 
 pub use http::{Browsers, check_route_table};
 pub use ledger::Ledger;
-pub use mcp::client_document;
 pub use transport::Transport;
 
 use self::caller::{Probe, ScriptRunner};
@@ -83,8 +82,8 @@ use self::ledger::{Credential, Dependency, Precondition};
 use self::shared_title::SharedTitle;
 use self::title::{NO_ACCESS, SINGLE_NODE, TaskResult};
 use crate::client::CallResult;
-pub use crate::environment::directory::{DirectoryState, directory_response};
-pub use crate::environment::kerberos::ticket_owner;
+pub(crate) use crate::environment::directory::DirectoryState;
+pub use crate::environment::directory::directory_response;
 use crate::plan::action::Errand;
 pub use crate::plan::action::{App, ScriptUser, Task};
 

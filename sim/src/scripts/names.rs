@@ -73,7 +73,7 @@ impl ScriptRunner {
     }
 
     /// A peer renames a user while this node gives the name away, or deletes the user.
-    pub async fn rename_conflict(&mut self) -> Result<()> {
+    pub(crate) async fn rename_conflict(&mut self) -> Result<()> {
         if !self.replica.has_peer() {
             return self.skip(SINGLE_NODE);
         }

@@ -16,7 +16,7 @@ struct PendingAddress {
 }
 
 impl ScriptRunner {
-    pub async fn change_own_email(&mut self) -> Result<()> {
+    pub(crate) async fn change_own_email(&mut self) -> Result<()> {
         let Some(browser) = self.sign_in().await? else { return self.blocked() };
         let replaced = self.request_address(&browser).await?;
         self.ledger.revoke_dependents(

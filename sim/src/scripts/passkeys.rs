@@ -47,7 +47,7 @@ impl Ceremony {
         }
     }
 
-    pub fn for_registration(self) -> Ceremony {
+    pub(crate) fn for_registration(self) -> Ceremony {
         Ceremony { kind: "webauthn.create", flags: self.flags | ATTESTED_DATA, ..self }
     }
 
@@ -75,14 +75,14 @@ impl Ceremony {
         [&b"\xa3\x63fmt\x64none\x67attStmt\xa0\x68authData\x58"[..], &[data.len() as u8], &data].concat()
     }
 
-    pub fn login_request(&self) -> LogInWithPasskey {
+    pub(crate) fn login_request(&self) -> LogInWithPasskey {
         LogInWithPasskey { browser: self.browser.clone().into(), answer: self.response() }
     }
 }
 
 impl Key {
     /// The public key, as a COSE key.
-    pub fn to_cose(self) -> Vec<u8> {
+    pub(crate) fn to_cose(self) -> Vec<u8> {
         let point = self.public_point();
         [b"\xa5\x01\x02\x03\x26\x20\x01\x21\x58\x20", &point[1..33], b"\x22\x58\x20", &point[33..]].concat()
     }
@@ -90,7 +90,7 @@ impl Key {
 
 impl Probe {
     /// Completes a sign-in with a security key that returns this user handle, and does not verify its user.
-    pub fn touch_security_key(&self, key: Key, handle: &[u8], ticket: &str) -> Result<Option<IssuedSession>> {
+    pub(crate) fn touch_security_key(&self, key: Key, handle: &[u8], ticket: &str) -> Result<Option<IssuedSession>> {
         let mut question = Ceremony { flags: USER_PRESENT, ..Ceremony::begin(self, key, ticket)? }.login_request();
         question.answer.response.user_handle = handle.to_vec();
         Ok(self.evaluate(question).ok())

@@ -72,7 +72,7 @@ impl ScriptRunner {
 
     /// Requires two factors of everyone, and presents all sessions, codes and tokens. With peers, another node saves a
     /// laxer policy concurrently, once before and once after the strict one.
-    pub async fn require_two_factors(&mut self) -> Result<()> {
+    pub(crate) async fn require_two_factors(&mut self) -> Result<()> {
         self.pick_grant().await?;
         for is_strict_here in [true, false] {
             self.replica.await_agreement().await;

@@ -124,7 +124,7 @@ impl Probe {
         valid.accepted_identity(self).context("a valid response from an upstream provider is rejected")
     }
 
-    pub fn may_create_link(&self, maker: &str, user: &str) -> bool {
+    pub(crate) fn may_create_link(&self, maker: &str, user: &str) -> bool {
         self.evaluate(MakeLink { user: user.into(), purpose: LinkPurpose::Reset, maker: Actor::User(maker.into()) })
             .is_ok()
     }
@@ -134,7 +134,7 @@ impl ScriptRunner {
     /// An attacker signs in through the provider with the user's name and email address, and claims the
     /// administrators' group. They must not obtain the account, the address or the group. Half of the time, the user
     /// links that upstream account instead.
-    pub async fn sign_in_by_provider(&mut self) -> Result<()> {
+    pub(crate) async fn sign_in_by_provider(&mut self) -> Result<()> {
         let (who, account) = (self.who, self.account().clone());
         let mut identity = self.probe().sign_in_upstream(json!({
             "sub": self.probe().unique_string(),
@@ -239,7 +239,7 @@ impl ScriptRunner {
         self.track(credential.revoked_with([Dependency::Account(who)]).requires(Precondition::Enabled(who))).map(drop)
     }
 
-    pub async fn sign_in_by_directory(&mut self) -> Result<()> {
+    pub(crate) async fn sign_in_by_directory(&mut self) -> Result<()> {
         let log_in = || LogIn { username: "clerk".into(), password: DIRECTORY_PASSWORD.to_owned().into() };
         let session = self
             .request(log_in())

@@ -28,7 +28,7 @@ fn race_title(kind: u64) -> &'static str {
 }
 
 impl ScriptRunner {
-    pub async fn race(&mut self) -> Result<()> {
+    pub(crate) async fn race(&mut self) -> Result<()> {
         let (name, app) = (self.name(), self.app);
         if !self.replica.has_peer() {
             return self.skip(SINGLE_NODE);

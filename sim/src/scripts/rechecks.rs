@@ -36,7 +36,7 @@ impl Probe {
 }
 
 impl ScriptRunner {
-    pub async fn leave_directory(&mut self) -> Result<()> {
+    pub(crate) async fn leave_directory(&mut self) -> Result<()> {
         use DirectoryState::*;
         let app = self.add_intranet().await?;
         let colleague = self.sign_in_to_directory(COLLEAGUE).await?.cookie;

@@ -35,7 +35,7 @@ impl ScriptRunner {
 
     /// The user signs out on a peer, then signs in with "Stay signed in" on this node, which is partitioned from it.
     /// Later scripts verify that the second cookie stays invalid after the first expires.
-    pub async fn sign_out_during_sign_in(&mut self) -> Result<()> {
+    pub(crate) async fn sign_out_during_sign_in(&mut self) -> Result<()> {
         if !self.replica.has_peer() {
             return self.skip(SINGLE_NODE);
         }
@@ -50,7 +50,7 @@ impl ScriptRunner {
     }
 
     /// Signs in with all factors in a browser that has this valid cookie. `None` if the user cannot sign in.
-    pub async fn sign_in_over_session(
+    pub(crate) async fn sign_in_over_session(
         &mut self,
         former: &BrowserSession,
         stays: bool,

@@ -26,7 +26,7 @@ pub(super) struct Request {
 
 impl Request {
     /// A request to this path in which the app authenticates by its registered method, with its latest secret.
-    pub fn from_app(probe: &Probe, ledger: &Ledger, app: App, path: &str) -> Request {
+    pub(crate) fn from_app(probe: &Probe, ledger: &Ledger, app: App, path: &str) -> Request {
         let id = app.to_string();
         let request = Request {
             assertion: (app == App::Bank).then(|| Jwt::new(probe, &id, &id)),
@@ -42,12 +42,12 @@ impl Request {
     }
 
     /// A request to the token endpoint.
-    pub fn for_grant(probe: &Probe, ledger: &Ledger, app: App, grant_type: &str) -> Request {
+    pub(crate) fn for_grant(probe: &Probe, ledger: &Ledger, app: App, grant_type: &str) -> Request {
         Request::from_app(probe, ledger, app, "/token").with("grant_type", grant_type)
     }
 
     /// The request of an app to the userinfo endpoint.
-    pub fn for_userinfo(probe: &Probe, ledger: &Ledger, app: App, token: &str) -> Request {
+    pub(crate) fn for_userinfo(probe: &Probe, ledger: &Ledger, app: App, token: &str) -> Request {
         let request = Request::from_app(probe, ledger, app, "/userinfo").with("token", token);
         Request { proof: request.proof.map(|proof| proof.with_claim("ath", sha256(token))), ..request }
     }
@@ -76,14 +76,14 @@ impl Request {
     }
 
     /// The same request, with a well-formed DPoP proof that is signed by a thief's key.
-    pub fn with_attacker_key(&self, probe: &Probe) -> Request {
+    pub(crate) fn with_attacker_key(&self, probe: &Probe) -> Request {
         let stolen = |own: &Jwt| Jwt { claims: own.claims.clone(), ..ATTACKER_KEY.dpop_proof(probe, "") };
         self.with_proof(self.proof.as_ref().map(stolen))
     }
 
     /// Copies of this request with flawed client authentication or a flawed DPoP proof, each with a description of its
     /// flaw.
-    pub fn invalid_auth_variants(&self, probe: &Probe, app: App) -> Vec<(String, Request)> {
+    pub(crate) fn invalid_auth_variants(&self, probe: &Probe, app: App) -> Vec<(String, Request)> {
         let mut all = Vec::new();
         if !app.is_public() {
             let bare = Request { form: self.without("client_secret").form, ..Request::default() };
@@ -117,12 +117,12 @@ impl Request {
     }
 
     /// The request as a node reads it. Its JWTs get new ids, so that it is never refused as a replay.
-    pub fn to_core(&self, probe: &Probe) -> ClientRequest {
+    pub(crate) fn to_core(&self, probe: &Probe) -> ClientRequest {
         self.to_core_with_ids(&probe.unique_string(), &probe.unique_string())
     }
 
     /// The request as a node reads it, with these values of `jti`.
-    pub fn to_core_with_ids(&self, assertion_id: &str, proof_id: &str) -> ClientRequest {
+    pub(crate) fn to_core_with_ids(&self, assertion_id: &str, proof_id: &str) -> ClientRequest {
         let form = Form::parse(self.body(assertion_id).as_bytes()).expect("errands send forms");
         let presentation = ClientRequest::new(self.authorization.as_deref(), form);
         presentation
@@ -131,7 +131,7 @@ impl Request {
     }
 
     /// The value of the `DPoP` header, with this `jti`.
-    pub fn signed_proof(&self, proof_id: &str) -> Option<String> {
+    pub(crate) fn signed_proof(&self, proof_id: &str) -> Option<String> {
         self.proof.as_ref().map(|proof| proof.with_claim("jti", proof_id).to_signed())
     }
 

@@ -25,7 +25,7 @@ fn token_credential(label: String, token: String) -> Credential {
 }
 
 impl ScriptRunner {
-    pub async fn service_token(&mut self) -> Result<()> {
+    pub(crate) async fn service_token(&mut self) -> Result<()> {
         let (app, probe) = (self.app, self.probe());
         let valid = Request::for_grant(&probe, &self.ledger, app, "client_credentials").with("scope", "read");
         if app.is_public() {
@@ -147,7 +147,7 @@ impl ScriptRunner {
         if self.once_in(3) { self.revoke().await } else { Ok(()) }
     }
 
-    pub async fn external_token(&mut self) -> Result<()> {
+    pub(crate) async fn external_token(&mut self) -> Result<()> {
         let issuer = "https://builds.example";
         let subjects = json!({ "main": App::Orders, "release/*": App::Orders });
         self.put_item(

@@ -36,7 +36,7 @@ pub(super) struct BrowserSession {
 }
 
 impl BrowserSession {
-    pub fn expires_s(&self) -> u64 {
+    pub(crate) fn expires_s(&self) -> u64 {
         self.since_s + self.lifetime_s
     }
 }
@@ -94,13 +94,18 @@ impl ScriptRunner {
         logged_in.map(|logged_in| self.track_session(logged_in, factors, self.now_s())).transpose()
     }
 
-    pub fn track_session(&mut self, logged_in: IssuedSession, factors: u8, since_s: u64) -> Result<BrowserSession> {
+    pub(crate) fn track_session(
+        &mut self,
+        logged_in: IssuedSession,
+        factors: u8,
+        since_s: u64,
+    ) -> Result<BrowserSession> {
         let IssuedSession { cookie, session } = &logged_in;
         let lifetime_s = self.replica.http().map_or(SESSION_TTL_S, |node| node.adopt_session(cookie, session));
         self.track_cookie(logged_in, factors, since_s, lifetime_s)
     }
 
-    pub fn track_cookie(
+    pub(crate) fn track_cookie(
         &mut self,
         logged_in: IssuedSession,
         factors: u8,
@@ -129,7 +134,7 @@ impl ScriptRunner {
     }
 
     /// The user's latest active session. A browser keeps only the latest cookie of its session.
-    pub fn latest_active_session(&self, who: ScriptUser) -> Option<BrowserSession> {
+    pub(crate) fn latest_active_session(&self, who: ScriptUser) -> Option<BrowserSession> {
         let is_latest = |browser: &&BrowserSession| {
             self.ledger.session_cookies(browser).iter().all(|other| other.number <= browser.number)
         };
@@ -139,7 +144,7 @@ impl ScriptRunner {
     }
 
     /// Returns a signed-in browser, signing the user in first if necessary.
-    pub async fn signed_in_browser(&mut self) -> Result<Option<BrowserSession>> {
+    pub(crate) async fn signed_in_browser(&mut self) -> Result<Option<BrowserSession>> {
         match self.latest_active_session(self.who) {
             Some(browser) => Ok(Some(browser)),
             None => self.sign_in().await,
@@ -148,7 +153,7 @@ impl ScriptRunner {
 
     /// Changes the user's sign-in methods. The change must require a recent sign-in and revoke all of the user's
     /// sessions.
-    pub async fn change_account<T, E, Q>(&mut self, change: impl Fn() -> Q) -> Result<T>
+    pub(crate) async fn change_account<T, E, Q>(&mut self, change: impl Fn() -> Q) -> Result<T>
     where
         Q: Question<Answer = Result<T, E>>,
         E: Error + Send + Sync + 'static,
@@ -169,7 +174,7 @@ impl ScriptRunner {
     }
 
     /// Continues the session of the browser that changed the account, which gets a new cookie.
-    pub async fn continue_session(&mut self, browser: BrowserSession) -> Result<()> {
+    pub(crate) async fn continue_session(&mut self, browser: BrowserSession) -> Result<()> {
         let logged_in = self.request(ContinueSession { session: browser.session }).await?;
         self.track_session(logged_in, browser.factors, browser.since_s).map(drop)
     }
@@ -201,7 +206,7 @@ impl ScriptRunner {
     }
 
     /// Over HTTP the node must send the logout tokens by itself. A bare replica must be ready to send them.
-    pub async fn expect_logout_tokens(&self, browser: &BrowserSession) -> Result<()> {
+    pub(crate) async fn expect_logout_tokens(&self, browser: &BrowserSession) -> Result<()> {
         for (app, id_token) in &self.ledger.id_tokens_of(browser) {
             let known = unverified_claims(id_token);
             let fits = |token: &Value| ["iss", "aud", "sub", "sid"].iter().all(|name| token[name] == known[name]);
@@ -216,7 +221,7 @@ impl ScriptRunner {
 
     /// Tests RP-initiated logout. A session may end without a confirmation page only if the request has an ID token of
     /// that same session.
-    pub async fn sign_out_at_app(&mut self) -> Result<()> {
+    pub(crate) async fn sign_out_at_app(&mut self) -> Result<()> {
         self.redeem().await?;
         let Some(browser) = self.latest_active_session(self.who) else { return self.blocked() };
         let id_tokens = self.ledger.id_tokens_of(&browser);
@@ -256,7 +261,7 @@ impl ScriptRunner {
         self.expect_logout_tokens(&browser).await
     }
 
-    pub async fn end_everything(&mut self) -> Result<()> {
+    pub(crate) async fn end_everything(&mut self) -> Result<()> {
         self.request(RevokeEverything).await?;
         self.ledger.revoke_dependents(Dependency::Everything, "all sessions and tokens were revoked");
         Ok(())

@@ -36,16 +36,16 @@ impl SharedTitle {
     }
 
     /// The title in the timeline.
-    pub fn with_note(&self) -> String {
+    pub(crate) fn with_note(&self) -> String {
         self.get() + &self.lock().note
     }
 
-    pub fn set_note(&self, note: String) {
+    pub(crate) fn set_note(&self, note: String) {
         self.lock().note = note;
     }
 
     /// Sets the text that the timeline shows if the operation ends with this error.
-    pub fn set_explanation(&self, error: String, explanation: String) {
+    pub(crate) fn set_explanation(&self, error: String, explanation: String) {
         self.lock().explanation = Some((error, explanation));
     }
 
@@ -60,11 +60,11 @@ impl SharedTitle {
         self.lock().text = text;
     }
 
-    pub fn add_setup(&self, change: String) {
+    pub(crate) fn add_setup(&self, change: String) {
         self.lock().setup = Some(change);
     }
 
-    pub fn add_sequel(&self, step: &str) {
+    pub(crate) fn add_sequel(&self, step: &str) {
         self.lock().text += &format!(", then {step}");
     }
 
@@ -73,7 +73,7 @@ impl SharedTitle {
         self.lock().outcome.clone().unwrap_or_else(|| "ok".into())
     }
 
-    pub fn set_outcome(&self, outcome: Option<String>) {
+    pub(crate) fn set_outcome(&self, outcome: Option<String>) {
         self.lock().outcome = outcome;
     }
 }

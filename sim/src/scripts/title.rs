@@ -39,19 +39,19 @@ impl ScriptRunner {
     }
 
     /// Replaces the title if this is the script's own task. Tasks also run as parts of others.
-    pub fn retitle(&self, task: Task, title: impl AsRef<str>) {
+    pub(crate) fn retitle(&self, task: Task, title: impl AsRef<str>) {
         if task == self.task {
             self.ledger.title.set(self.fill(title));
         }
     }
 
     /// Mentions a change that was made before the task.
-    pub fn add_setup(&self, change: &str) {
+    pub(crate) fn add_setup(&self, change: &str) {
         self.ledger.title.add_setup(self.fill(change));
     }
 
     /// Mentions an optional step after the task's main one.
-    pub fn add_sequel(&self, step: impl AsRef<str>) {
+    pub(crate) fn add_sequel(&self, step: impl AsRef<str>) {
         self.ledger.title.add_sequel(&self.fill(step));
     }
 
@@ -68,12 +68,12 @@ impl ScriptRunner {
     }
 
     /// Discards the outcome of a part, because the task continues without it.
-    pub fn clear_outcome(&self) {
+    pub(crate) fn clear_outcome(&self) {
         self.ledger.title.set_outcome(None);
     }
 
     /// Stores the outcome that [`ScriptRunner::blocked`] will report.
-    pub fn note_obstacle(&self, outcome: impl AsRef<str>) {
+    pub(crate) fn note_obstacle(&self, outcome: impl AsRef<str>) {
         self.obstacle.set(Some(self.fill(outcome)));
     }
 

@@ -121,7 +121,7 @@ impl ScriptRunner {
     }
 
     /// Sends a token request that may be refused, and returns the status of the response.
-    pub async fn token_status(&self, request: &Request) -> Result<u16> {
+    pub(crate) async fn token_status(&self, request: &Request) -> Result<u16> {
         if let Some(node) = self.http_for(request) {
             return Ok(node.post_as_app("/token", request).await?.status);
         }
@@ -130,7 +130,7 @@ impl ScriptRunner {
     }
 
     /// Sends a revocation request, twice at once if `is_doubled`. Returns whether the node accepts it.
-    pub async fn send_revocation(&self, request: &Request, is_doubled: bool) -> Result<bool> {
+    pub(crate) async fn send_revocation(&self, request: &Request, is_doubled: bool) -> Result<bool> {
         if let Some(node) = self.http_for(request) {
             return node.revoke(request, is_doubled).await;
         }
@@ -142,7 +142,7 @@ impl ScriptRunner {
     }
 
     /// Starts a device authorization, and returns the device code and the user code.
-    pub async fn begin_device(&self, request: &Request) -> Result<(String, String)> {
+    pub(crate) async fn begin_device(&self, request: &Request) -> Result<(String, String)> {
         if let Some(node) = self.http_for(request) {
             let begun = node.post_as_app("/device_authorization", request).await?.json()?;
             return Ok((http::string_field(&begun, "device_code")?, http::string_field(&begun, "user_code")?));
@@ -153,7 +153,11 @@ impl ScriptRunner {
     }
 
     /// Opens the authorization endpoint in a browser with this session, or without any.
-    pub async fn open_authorization(&self, query: &str, browser: Option<&BrowserSession>) -> Result<Authorization> {
+    pub(crate) async fn open_authorization(
+        &self,
+        query: &str,
+        browser: Option<&BrowserSession>,
+    ) -> Result<Authorization> {
         let cookie = browser.map(|browser| browser.cookie.clone());
         match self.replica.http() {
             Some(node) => node.authorize(query, cookie).await,

@@ -5,7 +5,7 @@ use symbolon_engine::report::describe::EXCLUDED_PREFIX;
 use crate::plan::{LinkSetting, Plan};
 
 /// How many nodes a plan has, and until when faults may last.
-pub fn describe_size(plan: &Plan) -> String {
+pub(crate) fn describe_size(plan: &Plan) -> String {
     let nodes = plan.nodes.len();
     let plural = if nodes == 1 { "" } else { "s" };
     let until = if plan.until.ms() == 0 { String::new() } else { format!(", faults until {}", plan.until) };
@@ -14,7 +14,7 @@ pub fn describe_size(plan: &Plan) -> String {
 
 /// Describes the conditions of a plan, with one line each for network and disks, timers, wrong clocks, nodes that do
 /// not have to converge, and the replica link.
-pub fn describe_conditions(plan: &Plan) -> Vec<String> {
+pub(crate) fn describe_conditions(plan: &Plan) -> Vec<String> {
     let mut lines = vec![plan.weather.describe()];
     lines.extend(plan.describe_timer_overrides());
     lines.extend(plan.gossip.thresholds.describe());

@@ -183,7 +183,7 @@ impl Client {
     }
 
     /// A client whose requests are decided on this view, and change nothing.
-    pub fn for_probe(workload: Workload, node: usize, view: Arc<View>, now: Now) -> Client {
+    pub(crate) fn for_probe(workload: Workload, node: usize, view: Arc<View>, now: Now) -> Client {
         let connection =
             Connection::Probe(Probe::new(view, now, fake_crypto(Arc::new(SeededRandom::new(now.tick.0)))));
         let (title, rng) = (SharedTitle::default(), Cell::new(KeyedRng::new(now.tick.0, 0)));
@@ -202,18 +202,18 @@ impl Client {
     }
 
     /// Completes the request of a probe.
-    pub fn complete_probe(mut request: OperationFuture<'_>) -> Outcome {
+    pub(crate) fn complete_probe(mut request: OperationFuture<'_>) -> Outcome {
         match request.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(outcome) => outcome,
             Poll::Pending => unreachable!("a probe waits for nothing"),
         }
     }
 
-    pub fn is_http(&self) -> bool {
+    pub(crate) fn is_http(&self) -> bool {
         matches!(self.connection, Connection::Http(_))
     }
 
-    pub fn gateway(&self) -> &Gateway {
+    pub(crate) fn gateway(&self) -> &Gateway {
         let Connection::Http(gateway) = &self.connection else { unreachable!("only turmoil mode has HTTP") };
         gateway
     }
@@ -246,7 +246,7 @@ impl Client {
     }
 
     /// Like [`Client::execute`], for a request that can be refused.
-    pub async fn try_execute<T, E: ToOperationError>(
+    pub(crate) async fn try_execute<T, E: ToOperationError>(
         &self,
         request: impl Question<Answer = Result<T, E>>,
     ) -> Outcome<T> {
@@ -295,21 +295,21 @@ impl Client {
     }
 
     /// A number that is unique within the run.
-    pub fn next_serial(&self) -> u64 {
+    pub(crate) fn next_serial(&self) -> u64 {
         let mut model = self.workload.model();
         model.serial += 1;
         model.serial
     }
 
     /// What the model expects of a condition on this node now.
-    pub fn expected_value(&self, condition: Condition) -> Option<bool> {
+    pub(crate) fn expected_value(&self, condition: Condition) -> Option<bool> {
         let model = self.workload.model();
         model.evaluate(&condition, &model.knowledge_at(self.node, self.now()))
     }
 
     /// Any matching credential: a valid one, one from the latest revocation, or an arbitrary one. The choice is stable
     /// when shrinking removes other candidates.
-    pub fn pick_credential(&self, matches: impl Fn(&Credential) -> bool) -> Outcome<Arc<Credential>> {
+    pub(crate) fn pick_credential(&self, matches: impl Fn(&Credential) -> bool) -> Outcome<Arc<Credential>> {
         let (rng, model) = (KeyedRng::new(self.random_below(1 << 30) as u64, 0), self.workload.model());
         let at = model.knowledge_at(self.node, self.now());
         let priority = |credential: &Credential| match (rng.below(5), model.expected_verdict(credential, &at)) {
@@ -322,12 +322,12 @@ impl Client {
         found.cloned().ok_or_else(|| OperationError::Skipped("no such credential".to_owned()))
     }
 
-    pub fn pick_of_type(&self, of: &CredentialType) -> Outcome<Arc<Credential>> {
+    pub(crate) fn pick_of_type(&self, of: &CredentialType) -> Outcome<Arc<Credential>> {
         self.pick_credential(|credential| credential.of.name == of.name)
     }
 
     /// A user's latest unspent credential of one type that this node may accept.
-    pub fn latest_usable(&self, of: &CredentialType, user: &str) -> Outcome<Arc<Credential>> {
+    pub(crate) fn latest_usable(&self, of: &CredentialType, user: &str) -> Outcome<Arc<Credential>> {
         let model = self.workload.model();
         let at = model.knowledge_at(self.node, self.now());
         let mut own = model.credentials.iter().filter(|it| it.of.name == of.name && it.user == user);
@@ -338,7 +338,7 @@ impl Client {
     }
 
     /// Keeps [`Client::latest_usable`] from returning a credential again.
-    pub fn mark_spent(&self, credential: &Credential) {
+    pub(crate) fn mark_spent(&self, credential: &Credential) {
         self.workload.model().spent.insert(credential.number);
     }
 }

@@ -9,7 +9,7 @@ use super::model::{EventStatus, Model, delivery_status};
 impl Model {
     /// Whether, of the other requests that issue, revoke or suspend the credential that `request` presents, two ran
     /// without certain knowledge of each other.
-    pub fn has_concurrent_history(&self, credential: &Credential, request: usize) -> bool {
+    pub(crate) fn has_concurrent_history(&self, credential: &Credential, request: usize) -> bool {
         let revocations = credential.scopes.iter().filter_map(|scope| self.revocations.get(scope)).flatten();
         let mut events = BTreeSet::from_iter(revocations.map(|(event, _)| *event));
         events.insert(credential.event);

@@ -84,15 +84,15 @@ impl CredentialType {
         CredentialType { name, kind: None, is_probe_only: false, needs_ticket: false, present }
     }
 
-    pub const fn probe_only(self) -> CredentialType {
+    pub(crate) const fn probe_only(self) -> CredentialType {
         CredentialType { is_probe_only: true, ..self }
     }
 
-    pub const fn probed_with_ticket(self) -> CredentialType {
+    pub(crate) const fn probed_with_ticket(self) -> CredentialType {
         CredentialType { needs_ticket: true, ..self.probe_only() }
     }
 
-    pub fn issued_to(&'static self, user: &'static str, secret: impl AsRef<str>) -> Credential {
+    pub(crate) fn issued_to(&'static self, user: &'static str, secret: impl AsRef<str>) -> Credential {
         Credential {
             of: self,
             user,
@@ -112,26 +112,26 @@ impl CredentialType {
 }
 
 impl Credential {
-    pub fn revoked_with(mut self, scopes: impl IntoIterator<Item = RevocationScope>) -> Credential {
+    pub(crate) fn revoked_with(mut self, scopes: impl IntoIterator<Item = RevocationScope>) -> Credential {
         self.scopes.extend(scopes);
         self
     }
 
     /// Suspends the credential while the condition is false.
-    pub fn requires(self, condition: Condition) -> Credential {
+    pub(crate) fn requires(self, condition: Condition) -> Credential {
         Credential { condition: self.condition & condition, ..self }
     }
 
-    pub fn with_lifetime(self, lifetime_s: u64) -> Credential {
+    pub(crate) fn with_lifetime(self, lifetime_s: u64) -> Credential {
         self.with_lifetime_range(lifetime_s..lifetime_s)
     }
 
-    pub fn with_lifetime_range(self, lifetime_s: Range<u64>) -> Credential {
+    pub(crate) fn with_lifetime_range(self, lifetime_s: Range<u64>) -> Credential {
         Credential { lifetime_s, ..self }
     }
 
     /// Attaches anything else that its owner keeps, such as its ID.
-    pub fn with_details(self, details: impl Any + Send + Sync) -> Credential {
+    pub(crate) fn with_details(self, details: impl Any + Send + Sync) -> Credential {
         Credential { details: Arc::new(details), ..self }
     }
 
@@ -172,7 +172,7 @@ impl Condition {
     }
 
     /// The condition that this one has the given value.
-    pub fn equals(self, value: bool) -> Condition {
+    pub(crate) fn equals(self, value: bool) -> Condition {
         if value { self } else { !self }
     }
 }

@@ -94,7 +94,7 @@ impl Model {
     }
 
     /// The `sub` and the login name of each user who has too much access in some app.
-    pub fn users_with_leftovers(&self, node: usize, now: Now) -> Vec<(String, String)> {
+    pub(crate) fn users_with_leftovers(&self, node: usize, now: Now) -> Vec<(String, String)> {
         let (view, leftovers) = (self.view(node), self.leftovers(node, now));
         let users = view
             .all::<Profile>("")

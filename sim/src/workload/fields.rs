@@ -41,7 +41,7 @@ pub(super) struct Edit {
 impl Model {
     /// Whether the node must show the value of this edit. Each reason why it need not is in
     /// `docs/reference/guarantees.md` or `docs/concepts/consistency.md`.
-    pub fn is_in_force(&self, Edit { event, field, value }: &Edit, at: &NodeKnowledge) -> bool {
+    pub(crate) fn is_in_force(&self, Edit { event, field, value }: &Edit, at: &NodeKnowledge) -> bool {
         if self.events[*event].status != EventStatus::Applied
             || delivery_status(&at.received, *event) != DeliveryStatus::Yes
         {
@@ -96,7 +96,7 @@ impl Model {
     }
 
     /// Whether a node may have received a write of this fact during or between two of its requests.
-    pub fn may_differ(&self, fact: &Condition, [first, second]: [usize; 2]) -> bool {
+    pub(crate) fn may_differ(&self, fact: &Condition, [first, second]: [usize; 2]) -> bool {
         self.writes.get(fact.name()).into_iter().flatten().any(|(write, _)| {
             let seen = [first, second].map(|request| self.has_observed(request, *write));
             self.events[*write].status != EventStatus::NoEffect

@@ -79,7 +79,7 @@ pub(super) struct Leftover {
 }
 
 impl Model {
-    pub fn observe_integrations(&mut self, node: usize, observation: &Observation<'_>) {
+    pub(crate) fn observe_integrations(&mut self, node: usize, observation: &Observation<'_>) {
         match observation {
             Observation::Booted { disk: DiskContinuity::Broken, .. } => self.integrations.lost_disks += 1,
             Observation::Recovery(RecoveryStep::Accepting)
@@ -101,7 +101,7 @@ impl Model {
     }
 
     /// Checks the requests that the receivers have processed since the last call.
-    pub fn check_deliveries(&self, plan: &Plan) -> Result<(), (usize, Violation)> {
+    pub(crate) fn check_deliveries(&self, plan: &Plan) -> Result<(), (usize, Violation)> {
         let mut receivers = self.integrations.receivers.state();
         for Activation { node, sent_ms, host, user } in std::mem::take(&mut receivers.activations) {
             if self.conditions.changed_ms() + MAJORITY_VALID_MS < sent_ms
@@ -128,7 +128,12 @@ impl Model {
     }
 
     /// Who should have an account in a target's app. `None` unless the cluster is certain to manage the app.
-    pub fn expected_access(&self, target: &ProvisioningTarget, node: usize, now: Now) -> Option<ExpectedAccess> {
+    pub(crate) fn expected_access(
+        &self,
+        target: &ProvisioningTarget,
+        node: usize,
+        now: Now,
+    ) -> Option<ExpectedAccess> {
         let (view, at, host) = (self.view(node), self.knowledge_at(node, now), host_of(&target.url));
         self.evaluate(&is_approved(host), &at).filter(|it| *it)?;
         // An account is recorded on a majority before it is created. Without that record, it counts as the app's own.

@@ -46,7 +46,7 @@ impl RequestEffects {
     }
 
     /// "A change is lost with its node's disk if it has reached no peer." `remaining` are the states after the loss.
-    pub fn record_disk_loss(&mut self, remaining: &[Arc<View>]) {
+    pub(crate) fn record_disk_loss(&mut self, remaining: &[Arc<View>]) {
         for (writer, seq) in self.after.cells.vector().iter() {
             if remaining.iter().all(|view| view.cells.vector().get(writer) < seq) {
                 self.lost_writers.push(writer);
@@ -58,12 +58,12 @@ impl RequestEffects {
         self.writers.is_empty() && self.entries.is_empty()
     }
 
-    pub fn removes_keys(&self) -> bool {
+    pub(crate) fn removes_keys(&self) -> bool {
         self.before.wrapping.keys.iter().any(|key| self.after.wrapping.keys.iter().all(|kept| kept.id != key.id))
     }
 
     /// `is_gone` reports whether an entry with this expiry can no longer arrive.
-    pub fn received_by(
+    pub(crate) fn received_by(
         &self,
         view: &View,
         acknowledged: &AcknowledgedEntries,
@@ -96,7 +96,7 @@ impl RequestEffects {
     }
 
     /// Whether a node has the keys with which the request may have signed a credential.
-    pub fn has_signing_keys_at(&self, view: &View) -> bool {
+    pub(crate) fn has_signing_keys_at(&self, view: &View) -> bool {
         self.before.signer.iter().chain(&self.after.signer).all(|signer| view.token_keys.contains_key(&*signer.kid))
     }
 }

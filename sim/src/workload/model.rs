@@ -193,7 +193,7 @@ impl Model {
     }
 
     /// Updates the record of the injected faults.
-    pub fn record_conditions(&mut self, conditions: &FaultConditions) {
+    pub(crate) fn record_conditions(&mut self, conditions: &FaultConditions) {
         self.conditions = conditions.clone();
         let is_apart = |(node, modeled): (usize, &ModeledNode)| {
             modeled.is_leaving || (0..self.nodes.len()).any(|peer| !conditions.can_communicate(node, peer))
@@ -203,7 +203,7 @@ impl Model {
     }
 
     /// Records a command on a node's host that may revoke these scopes, now or at the node's next start.
-    pub fn begin_command(
+    pub(crate) fn begin_command(
         &mut self,
         title: &str,
         Moment { node, at_ms, .. }: Moment<'_>,
@@ -218,7 +218,7 @@ impl Model {
     }
 
     /// Records that the node's latest command has taken effect.
-    pub fn confirm_command(&mut self, moment: Moment<'_>) {
+    pub(crate) fn confirm_command(&mut self, moment: Moment<'_>) {
         if let Some(event) = self.nodes[moment.node].command.take() {
             self.events[event].status = EventStatus::Applied;
         }
@@ -228,7 +228,7 @@ impl Model {
         self.nodes[node].view.clone().expect("requests go only to nodes that have started")
     }
 
-    pub fn knowledge_at(&self, node: usize, now: Now) -> NodeKnowledge {
+    pub(crate) fn knowledge_at(&self, node: usize, now: Now) -> NodeKnowledge {
         let (received, has_keys) = (self.nodes[node].received.clone(), self.nodes[node].has_keys.clone());
         let view = self.view(node);
         let is_expired = |(expiry, id, _): (Wall, &EntryId, _)| id.kind == EntryKind::CUTOFF && expiry < now.wall;
@@ -268,7 +268,7 @@ impl Model {
     }
 
     /// Records that the node's present state includes all effects of a request. Returns whether it may have any.
-    pub fn end_request(&mut self, event: usize, at_ms: u64) -> bool {
+    pub(crate) fn end_request(&mut self, event: usize, at_ms: u64) -> bool {
         let footprint = RequestEffects::new(self.events[event].before.clone(), self.view(self.events[event].node));
         let has_effects = !footprint.is_empty();
         (self.events[event].effects, self.events[event].abandoned_ms) = (Some(footprint), None);
@@ -280,7 +280,7 @@ impl Model {
     }
 
     /// Ends the requests to a node that were abandoned before this time.
-    pub fn end_abandoned_requests(&mut self, node: usize, before_ms: u64, at_ms: u64) {
+    pub(crate) fn end_abandoned_requests(&mut self, node: usize, before_ms: u64, at_ms: u64) {
         for event in 0..self.events.len() {
             if self.events[event].node == node && self.events[event].abandoned_ms.is_some_and(|ms| ms < before_ms) {
                 self.end_request(event, at_ms);
@@ -332,7 +332,7 @@ impl Model {
         self.update_deliveries(node, at_ms);
     }
 
-    pub fn update_deliveries(&mut self, node: usize, at_ms: u64) {
+    pub(crate) fn update_deliveries(&mut self, node: usize, at_ms: u64) {
         self.version += 1;
         (0..self.events.len()).for_each(|event| self.update_delivery(node, event, at_ms));
     }
@@ -364,7 +364,7 @@ impl Model {
     }
 
     /// Whether all clocks are right, and the node has had the time to notice that.
-    pub fn are_clocks_correct(&self, at: &NodeKnowledge) -> bool {
+    pub(crate) fn are_clocks_correct(&self, at: &NodeKnowledge) -> bool {
         !self.conditions.has_clock_fault_since(at.began_ms.saturating_sub(CLOCK_DETECTION_MS))
     }
 
@@ -374,13 +374,13 @@ impl Model {
     }
 
     /// Whether the node's own clock is right throughout a request.
-    pub fn has_right_clock(&self, at: &NodeKnowledge) -> bool {
+    pub(crate) fn has_right_clock(&self, at: &NodeKnowledge) -> bool {
         self.are_clocks_correct(at)
             || self.are_clocks_steady(at) && self.conditions.faults(at.node).clock_fault.is_none()
     }
 
     /// Whether the node may be replacing its wrapping keys. It reports that only once the change is durable.
-    pub fn may_replace_keys(&self, at: &NodeKnowledge) -> bool {
+    pub(crate) fn may_replace_keys(&self, at: &NodeKnowledge) -> bool {
         let mut pending = self
             .events
             .iter()
@@ -396,11 +396,11 @@ impl Model {
     }
 
     /// Whether one operation has had a healthy, populated cluster to itself so far.
-    pub fn is_undisturbed(&self) -> bool {
+    pub(crate) fn is_undisturbed(&self) -> bool {
         self.is_healthy && self.operations == 1 && self.is_populated && self.conditions.changed_ms() < STARTUP_MS
     }
 
-    pub fn expected_verdict(&self, credential: &Credential, at: &NodeKnowledge) -> Verdict {
+    pub(crate) fn expected_verdict(&self, credential: &Credential, at: &NodeKnowledge) -> Verdict {
         let issuance = &self.events[credential.event];
         let mut is_certain = delivery_status(&at.received, credential.event) == DeliveryStatus::Yes
             && (credential.is_stored() || at.has_keys.get(credential.event) == Some(&true))
@@ -546,7 +546,7 @@ impl Model {
     }
 
     /// The writes of a fact that the node may have.
-    pub fn possible_writes<'a>(
+    pub(crate) fn possible_writes<'a>(
         &'a self,
         fact: &str,
         at: &'a NodeKnowledge,
@@ -558,7 +558,7 @@ impl Model {
     }
 
     /// The writes of a fact that the node may have, except those that it has certainly overwritten.
-    pub fn latest_writes<'a>(
+    pub(crate) fn latest_writes<'a>(
         &'a self,
         fact: &str,
         at: &'a NodeKnowledge,
@@ -572,13 +572,13 @@ impl Model {
     }
 
     /// Whether an event has taken effect, and the node has received it.
-    pub fn is_certain(&self, event: usize, at: &NodeKnowledge) -> bool {
+    pub(crate) fn is_certain(&self, event: usize, at: &NodeKnowledge) -> bool {
         self.events[event].status == EventStatus::Applied
             && delivery_status(&at.received, event) == DeliveryStatus::Yes
     }
 
     /// `None` if the node's state allows both answers, as it does after conflicting concurrent writes.
-    pub fn evaluate(&self, condition: &Condition, at: &NodeKnowledge) -> Option<bool> {
+    pub(crate) fn evaluate(&self, condition: &Condition, at: &NodeKnowledge) -> Option<bool> {
         let is_certain = |event| self.is_certain(event, at);
         match condition {
             Condition::Constant(value) => *value,
@@ -644,7 +644,7 @@ impl Model {
     }
 
     /// Extends a node's knowledge from the beginning of a request to its end.
-    pub fn extend_knowledge(&self, at: &mut NodeKnowledge, own: usize, now: Now) {
+    pub(crate) fn extend_knowledge(&self, at: &mut NodeKnowledge, own: usize, now: Now) {
         let latest = self.nodes[at.node].received.iter().enumerate();
         let throughout = latest.map(|(event, latest)| match (delivery_status(&at.received, event), latest) {
             _ if event == own => DeliveryStatus::No,

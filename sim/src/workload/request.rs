@@ -43,7 +43,7 @@ impl Client {
     }
 
     /// Begins a request that must fail if the credential is invalid.
-    pub fn request_with(&self, credential: &Arc<Credential>) -> Request<'_> {
+    pub(crate) fn request_with(&self, credential: &Arc<Credential>) -> Request<'_> {
         self.request().presenting(credential)
     }
 
@@ -53,7 +53,7 @@ impl Client {
     }
 
     /// Records a credential that the latest request issued.
-    pub fn record_issued(&self, mut credential: Credential) -> Arc<Credential> {
+    pub(crate) fn record_issued(&self, mut credential: Credential) -> Arc<Credential> {
         self.amend_response_rules(|terms| {
             terms.has_issued = true;
             // A token has the grants that an administrator gave it, whichever password that administrator used.
@@ -71,26 +71,26 @@ impl Client {
     }
 
     /// States that the latest response is right only if the condition is true. `what` describes the response.
-    pub fn response_implies(&self, condition: Condition, what: impl Into<String>) {
+    pub(crate) fn response_implies(&self, condition: Condition, what: impl Into<String>) {
         self.amend_response_rules(|terms| terms.conditions.push((condition, what.into())));
     }
 
     /// Withdraws what the latest request declared about a scope, because its response shows that it did not apply.
-    pub fn retract_revocation(&self, scope: &RevocationScope) {
+    pub(crate) fn retract_revocation(&self, scope: &RevocationScope) {
         if let Some(revocations) = self.workload.model().revocations.get_mut(scope) {
             revocations.retain(|(event, _)| *event != self.event.get());
         }
     }
 
     /// What the node had received throughout the latest request.
-    pub fn knowledge_during_request(&self) -> NodeKnowledge {
+    pub(crate) fn knowledge_during_request(&self) -> NodeKnowledge {
         let model = self.workload.model();
         let latest = model.unchecked.iter().rfind(|exchange| exchange.event == self.event.get());
         latest.expect("an operation evaluates a response before it waits again").at.clone()
     }
 
     /// The value that a condition had throughout the latest request, without the request's own effects.
-    pub fn value_during_request(&self, condition: Condition) -> Option<bool> {
+    pub(crate) fn value_during_request(&self, condition: Condition) -> Option<bool> {
         let at = self.knowledge_during_request();
         self.workload.model().evaluate(&condition, &at)
     }
@@ -103,7 +103,7 @@ impl Client {
 }
 
 impl<'a> Request<'a> {
-    pub fn presenting(mut self, credential: &Arc<Credential>) -> Self {
+    pub(crate) fn presenting(mut self, credential: &Arc<Credential>) -> Self {
         self.rules.credential = Some(credential.clone());
         self
     }
@@ -115,29 +115,29 @@ impl<'a> Request<'a> {
     }
 
     /// The request must succeed if its credential is valid and its conditions are true.
-    pub fn otherwise_succeeds(mut self) -> Self {
+    pub(crate) fn otherwise_succeeds(mut self) -> Self {
         self.rules.is_sufficient = true;
         self
     }
 
-    pub fn needs_peers(mut self, needs_peers: bool) -> Self {
+    pub(crate) fn needs_peers(mut self, needs_peers: bool) -> Self {
         self.rules.needs_peers = needs_peers;
         self
     }
 
-    pub fn counts_as_guess(mut self) -> Self {
+    pub(crate) fn counts_as_guess(mut self) -> Self {
         self.rules.is_guess = true;
         self
     }
 
     /// The response does not show whether the credential was valid. The effects apply only if it was.
-    pub fn hides_refusal(mut self) -> Self {
+    pub(crate) fn hides_refusal(mut self) -> Self {
         self.rules.hides_refusal = true;
         self
     }
 
     /// Revokes credentials, including those that other nodes issue before they receive the request.
-    pub fn revokes(self, scopes: impl IntoIterator<Item = RevocationScope>) -> Self {
+    pub(crate) fn revokes(self, scopes: impl IntoIterator<Item = RevocationScope>) -> Self {
         self.add_revocations(scopes, RevocationExtent::Concurrent)
     }
 
@@ -147,7 +147,7 @@ impl<'a> Request<'a> {
     }
 
     /// Revokes the credentials of the accounts with this name that the node knows of, wherever they were issued.
-    pub fn replaces_accounts(self, user: &str, scopes: impl IntoIterator<Item = RevocationScope>) -> Self {
+    pub(crate) fn replaces_accounts(self, user: &str, scopes: impl IntoIterator<Item = RevocationScope>) -> Self {
         let extent = USERS.iter().find(|name| **name == user).map(|name| RevocationExtent::Accounts(name));
         self.add_revocations(scopes, extent.unwrap_or(RevocationExtent::Observed))
     }
@@ -157,7 +157,7 @@ impl<'a> Request<'a> {
     }
 
     /// May grant again what the credentials of a scope granted, for those that have no secret of their own.
-    pub fn renews(self, scope: RevocationScope) -> Self {
+    pub(crate) fn renews(self, scope: RevocationScope) -> Self {
         self.add_revocations([scope], RevocationExtent::Renewal)
     }
 
@@ -170,13 +170,13 @@ impl<'a> Request<'a> {
         self
     }
 
-    pub fn applies_if_refused(mut self) -> Self {
+    pub(crate) fn applies_if_refused(mut self) -> Self {
         self.rules.has_effects_if_refused = true;
         self
     }
 
     /// Like [`Request::applies_if_refused`], but a refusal certainly has the effects if the condition is true.
-    pub fn detected_as_replay_if(self, is_replay: Condition) -> Self {
+    pub(crate) fn detected_as_replay_if(self, is_replay: Condition) -> Self {
         Request { is_replay, ..self.applies_if_refused() }
     }
 
@@ -194,7 +194,7 @@ impl<'a> Request<'a> {
     }
 
     /// Removes a membership. A node with peers records that even if it does not have the membership.
-    pub fn removes_membership(self, field: Field) -> Self {
+    pub(crate) fn removes_membership(self, field: Field) -> Self {
         let view = self.client.workload.model().view(self.client.node);
         let mut request = self.edits(field.clone(), false);
         if !view.pinned.is_empty() && (field.read)(&view).is_some() {
@@ -204,13 +204,13 @@ impl<'a> Request<'a> {
     }
 
     /// The request requires an administrator's full authority if this is true.
-    pub fn privileged_if(mut self, condition: Condition) -> Self {
+    pub(crate) fn privileged_if(mut self, condition: Condition) -> Self {
         self.rules.is_privileged = Some(condition);
         self
     }
 
     /// Whether a limited caller learns what the request sets for this user.
-    pub fn exposes_credentials(&self, user: &str) -> bool {
+    pub(crate) fn exposes_credentials(&self, user: &str) -> bool {
         self.rules.credential.as_ref().is_some_and(|it| it.exposes_credentials(user))
     }
 
@@ -220,7 +220,7 @@ impl<'a> Request<'a> {
     }
 
     /// The request may revoke nothing unless this is true.
-    pub fn surely_revokes_if(self, is_change: Condition) -> Self {
+    pub(crate) fn surely_revokes_if(self, is_change: Condition) -> Self {
         Request { is_change, ..self }
     }
 

@@ -39,12 +39,12 @@ impl Workload {
 
 impl Client {
     /// Replaces the operation's title. `USER`, `APP` and `CALLER` stand for the step's arguments.
-    pub fn retitle(&self, template: impl AsRef<str>) {
+    pub(crate) fn retitle(&self, template: impl AsRef<str>) {
         self.title.set(fill_template(template.as_ref(), self.user, self.app, self.caller));
     }
 
     /// Reports that the operation ends before its own request, because an earlier one failed.
-    pub fn report_failed_preparation(&self, request: &str, error: &OperationError) {
+    pub(crate) fn report_failed_preparation(&self, request: &str, error: &OperationError) {
         if !matches!(error, OperationError::Skipped(_)) {
             let reason = self.title.explain(&error.to_string());
             self.title

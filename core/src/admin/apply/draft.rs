@@ -78,18 +78,18 @@ impl Draft<'_> {
         self.notes.push((code, subject.to_owned()));
     }
 
-    pub fn should_overwrite(&self) -> bool {
+    pub(crate) fn should_overwrite(&self) -> bool {
         enforce(Mutant::ApplyAlwaysOverwrites, self.run.overwrite)
     }
 
     /// Whether the step may lift the restriction in a cell.
-    pub fn may_lift_restriction(&self, collection: Collection, id: &str) -> bool {
+    pub(crate) fn may_lift_restriction(&self, collection: Collection, id: &str) -> bool {
         self.should_overwrite() || self.state.is_restricted_by_apply(collection, id)
     }
 
     /// Records the access that the files grant. Returns the part of it that an administrator has withdrawn, and the
     /// access that only an administrator has granted.
-    pub fn merge_access(&mut self, wanted: &NameSet, current: &NameSet) -> (NameSet, NameSet) {
+    pub(crate) fn merge_access(&mut self, wanted: &NameSet, current: &NameSet) -> (NameSet, NameSet) {
         let (mut withdrawn, mut added) = (NameSet::new(), NameSet::new());
         if !self.should_overwrite() && !self.is_foreign {
             withdrawn = &(&self.record.granted | &self.record.withdrawn) - current;
@@ -101,7 +101,7 @@ impl Draft<'_> {
 
     /// Records the value that the files state, and returns the one to apply, which keeps the protective changes that
     /// were made outside the files. `show` converts both to the fields that the notes name.
-    pub fn reconcile<T: Editable>(
+    pub(crate) fn reconcile<T: Editable>(
         &mut self,
         wanted: &T,
         current: Option<&T>,
@@ -150,7 +150,7 @@ impl Draft<'_> {
     }
 
     /// Whether the wanted secret applies. It does not if an administrator has set a different one.
-    pub fn should_apply_secret(&mut self, key: &str, current: Option<&[u8]>, wanted: &[u8]) -> bool {
+    pub(crate) fn should_apply_secret(&mut self, key: &str, current: Option<&[u8]>, wanted: &[u8]) -> bool {
         if current.is_some_and(|current| current != wanted && !self.is_secret_from_config(key, current))
             && !self.should_overwrite()
         {
@@ -165,17 +165,17 @@ impl Draft<'_> {
     }
 
     /// Whether the configuration has set this secret.
-    pub fn is_secret_from_config(&self, key: &str, secret: &[u8]) -> bool {
+    pub(crate) fn is_secret_from_config(&self, key: &str, secret: &[u8]) -> bool {
         self.record.secrets.contains(&secret_fingerprint(key, secret))
     }
 
-    pub fn record_secret(&mut self, key: &str, secret: &[u8]) {
+    pub(crate) fn record_secret(&mut self, key: &str, secret: &[u8]) {
         self.record.secrets.retain(|entry| entry.split(':').next() != Some(key));
         self.record.secrets.insert(secret_fingerprint(key, secret));
     }
 
     /// The value of a secret that the step has to store. Only a plan can do without it.
-    pub fn required_secret(&self, key: &str) -> Result<Option<&str>, Invalid> {
+    pub(crate) fn required_secret(&self, key: &str) -> Result<Option<&str>, Invalid> {
         match self.object.secrets.get(key) {
             Some(None) if !self.is_plan => Err(Invalid::new(key.to_owned(), "the value of this secret is required")),
             secret => Ok(secret.and_then(Option::as_ref).map(|secret| secret.as_str())),

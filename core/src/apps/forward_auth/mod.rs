@@ -36,7 +36,7 @@ pub use self::endpoint::{CheckEndpoint, CheckPath, CheckScope, EndpointKind, SHA
 pub use self::explain::{DescribedRequest, EntryExplanation, RequestExplanation};
 pub use self::identity::RemoteUser;
 pub use self::public::{AMBIGUOUS_PATH_PARTS, Exemption, is_public};
-pub use self::request::{Headers, SitePath, is_identity_header};
+pub use self::request::{Headers, SitePath};
 pub use self::sign_in::{Callback, CallbackResult, RecordSiteSignIn, SignOutAtSite, SiteSignOut, start_sign_in};
 use crate::request::{Change, Context, Refusal};
 use crate::state::{AppOrigin, Client, exact_hosts};

@@ -59,7 +59,7 @@ impl fmt::Debug for Headers {
 
 /// Whether an app could read a header with this name as one of the identity headers. CGI and many frameworks ignore
 /// case, and treat all punctuation alike.
-pub fn is_identity_header(name: &str) -> bool {
+pub(crate) fn is_identity_header(name: &str) -> bool {
     let letters = || name.bytes().filter(u8::is_ascii_alphanumeric).map(|letter| letter.to_ascii_lowercase());
     letters().next() == Some(b'r')
         && ["remoteuser", "remotename", "remoteemail", "remotegroups"]
@@ -154,7 +154,7 @@ impl<'a> ProxyRequest<'a> {
     }
 
     /// `None` unless the request is for a path below `/.symbolon/`.
-    pub fn site_path(&self) -> Option<SitePath> {
+    pub(crate) fn site_path(&self) -> Option<SitePath> {
         let name = self.uri?.strip_prefix(b"/.symbolon/")?.split(|byte| *byte == b'?').next()?;
         Some(match (self.method?, name) {
             (b"GET" | b"HEAD", b"sign-in") => SitePath::SignIn,
@@ -187,7 +187,7 @@ impl<'a> ProxyRequest<'a> {
     }
 
     /// Whether the method only reads.
-    pub fn is_safe_method(&self) -> bool {
+    pub(crate) fn is_safe_method(&self) -> bool {
         matches!(self.method, Some(b"GET" | b"HEAD" | b"OPTIONS"))
     }
 
@@ -214,12 +214,12 @@ impl<'a> ProxyRequest<'a> {
 
     /// Whether a page of another origin writes or opens a WebSocket. `SameSite` cookies do not prevent that between
     /// the hosts of one domain.
-    pub fn is_cross_origin_write(&self, site: &SiteOrigin) -> bool {
+    pub(crate) fn is_cross_origin_write(&self, site: &SiteOrigin) -> bool {
         (!self.is_safe_method() || self.is_websocket()) && self.is_cross_origin(site)
     }
 
     /// Whether a browser extension sent the request. One without permission for the site is marked as cross-site.
-    pub fn is_from_extension(&self) -> bool {
+    pub(crate) fn is_from_extension(&self) -> bool {
         let is_extension =
             |origin: &[u8]| EXTENSION_SCHEMES.iter().any(|candidate| origin.starts_with(candidate.as_bytes()));
         self.origin.is_some_and(is_extension) && matches!(self.fetch_site, None | Some(b"none" | b"same-origin"))
@@ -236,13 +236,13 @@ impl<'a> ProxyRequest<'a> {
     }
 
     /// Whether the user made this request on the site's own pages, or in the address bar.
-    pub fn is_user_initiated(&self, site: &SiteOrigin) -> bool {
+    pub(crate) fn is_user_initiated(&self, site: &SiteOrigin) -> bool {
         let has_source = self.fetch_site.is_some() || self.origin.is_some() || self.referring_path(site).is_some();
         has_source && !self.is_cross_origin(site) && !self.is_prefetch
     }
 
     /// The path and query of the referring page, if it is on this site.
-    pub fn referring_path(&self, site: &SiteOrigin) -> Option<&'a [u8]> {
+    pub(crate) fn referring_path(&self, site: &SiteOrigin) -> Option<&'a [u8]> {
         self.referer?.strip_prefix(site.as_str().as_bytes()).filter(|path| path.starts_with(b"/"))
     }
 }

@@ -120,7 +120,7 @@ fn format_instant(at: Wall) -> String {
 
 impl ResponseBuilder<'_> {
     /// A response without an assertion.
-    pub fn status_response(&self, status: Status) -> UnsignedResponse {
+    pub(crate) fn status_response(&self, status: Status) -> UnsignedResponse {
         let request = self.request;
         let response = self
             .message_element("samlp:Response")
@@ -139,7 +139,7 @@ impl ResponseBuilder<'_> {
         }
     }
 
-    pub fn success_response(&self, statements: &AssertionContent<'_>) -> UnsignedResponse {
+    pub(crate) fn success_response(&self, statements: &AssertionContent<'_>) -> UnsignedResponse {
         let (request, now) = (self.request, self.on.now.wall);
         let expires = format_instant(now.after(ASSERTION_TTL));
         let data = Element::new("saml:SubjectConfirmationData")

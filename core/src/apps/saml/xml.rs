@@ -52,7 +52,7 @@ impl Element {
         self
     }
 
-    pub fn optional_attribute(self, name: &'static str, value: Option<&str>) -> Element {
+    pub(crate) fn optional_attribute(self, name: &'static str, value: Option<&str>) -> Element {
         value.into_iter().fold(self, |element, value| element.attribute(name, value))
     }
 
@@ -70,14 +70,14 @@ impl Element {
     }
 
     /// The canonical form of this element on its own, which is also a complete document.
-    pub fn to_canonical_xml(&self) -> String {
+    pub(crate) fn to_canonical_xml(&self) -> String {
         let mut out = String::new();
         self.write(0, &mut out);
         out
     }
 
     /// Adds an enveloped signature after the first child, which SAML requires to be the `Issuer`.
-    pub fn with_signature(mut self, key: &dyn JwsSigning, certificate: &[u8]) -> Element {
+    pub(crate) fn with_signature(mut self, key: &dyn JwsSigning, certificate: &[u8]) -> Element {
         let algorithm = |name, uri: &str| Element::new(name).attribute("Algorithm", uri);
         let transforms = [ENVELOPED_SIGNATURE, EXCLUSIVE_C14N].map(|uri| algorithm("ds:Transform", uri));
         let reference = Element::new("ds:Reference")

@@ -32,7 +32,7 @@ pub(super) struct LinkDependencies {
 
 impl LinkDependencies {
     /// The current state of everything on which this link depends.
-    pub fn for_payload(view: &View, payload: &LinkPayload) -> LinkDependencies {
+    pub(crate) fn for_payload(view: &View, payload: &LinkPayload) -> LinkDependencies {
         let known = |subject: Option<CutoffSubject<'_>>| {
             view.cutoffs(subject.as_slice()).0.first().map(CutoffVector::to_bytes).unwrap_or_default().into()
         };

@@ -124,12 +124,12 @@ impl<'a> AuthorizationParams<'a> {
 
 impl AuthorizationParams<'_> {
     /// Whether the app may refresh its tokens after the session has ended (`offline_access`).
-    pub fn has_offline_access(&self) -> bool {
+    pub(crate) fn has_offline_access(&self) -> bool {
         self.scope.split(' ').any(|name| name == OFFLINE_ACCESS)
     }
 
     /// The authorization details as JSON text, for the code; empty if there are none.
-    pub fn details_as_text(&self) -> String {
+    pub(crate) fn details_as_text(&self) -> String {
         if self.details.is_empty() { String::new() } else { Value::from(self.details.clone()).to_string() }
     }
 }

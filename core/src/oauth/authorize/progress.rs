@@ -106,28 +106,28 @@ impl RequestProgress {
     }
 
     /// Records that the consent page was shown in this session.
-    pub fn with_consent_shown(self, session: &Session) -> RequestProgress {
+    pub(crate) fn with_consent_shown(self, session: &Session) -> RequestProgress {
         let signed_in = self.is_sign_in_of(session);
         RequestProgress { sid: session.sid, signed_in, consent_shown: true, consent_given: false, ..self }
     }
 
     /// Records that the user consented.
-    pub fn with_consent(self) -> RequestProgress {
+    pub(crate) fn with_consent(self) -> RequestProgress {
         RequestProgress { consent_given: true, ..self }
     }
 
     /// Whether this cookie of the session was issued for the request.
-    pub fn is_sign_in_of(&self, session: &Session) -> bool {
+    pub(crate) fn is_sign_in_of(&self, session: &Session) -> bool {
         self.signed_in && self.sid == session.sid && self.authenticated.is_none_or(|at| at == session.authenticated)
     }
 
     /// Whether the consent page was shown in this session.
-    pub fn was_consent_shown(&self, session: &Session) -> bool {
+    pub(crate) fn was_consent_shown(&self, session: &Session) -> bool {
         self.consent_shown && self.sid == session.sid
     }
 
     /// Whether the user consented in this session.
-    pub fn has_consent_from(&self, session: &Session) -> bool {
+    pub(crate) fn has_consent_from(&self, session: &Session) -> bool {
         self.consent_given && self.sid == session.sid
     }
 }

@@ -145,7 +145,7 @@ impl RawParams {
     }
 
     /// The query of the browser, with `ui_locales` added if a pushed or signed request hides them: pages read the languages from the query alone.
-    pub fn query_with_ui_locales<'a>(&self, query: &'a str) -> Cow<'a, str> {
+    pub(crate) fn query_with_ui_locales<'a>(&self, query: &'a str) -> Cow<'a, str> {
         let is_hidden = (self.pushed_id.is_some() || self.is_signed) && !query.contains("ui_locales=");
         match self.form.get("ui_locales").filter(|_| is_hidden) {
             Some(languages) => {

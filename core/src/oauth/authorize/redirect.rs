@@ -160,12 +160,12 @@ impl<'a> Redirect<'a> {
     }
 
     /// Whether the client has a stored profile.
-    pub fn is_stored_client(&self) -> bool {
+    pub(crate) fn is_stored_client(&self) -> bool {
         self.key == self.id
     }
 
     /// The host that publishes the client's metadata document, if it has one.
-    pub fn metadata_host(&self) -> Option<&'a str> {
+    pub(crate) fn metadata_host(&self) -> Option<&'a str> {
         let is_document =
             !self.is_stored_client() && McpClientKind::from_client_id(self.id) == Some(McpClientKind::Document);
         is_document.then(|| uri::authority(self.id))
@@ -188,12 +188,12 @@ impl<'a> Redirect<'a> {
     }
 
     /// Whether any program on the user's machine could receive the response (RFC 8252, section 8.6).
-    pub fn is_interceptable(&self) -> bool {
+    pub(crate) fn is_interceptable(&self) -> bool {
         let is_web = self.uri.starts_with("https://");
         !self.client.has_private_credentials() && !is_web
     }
 
-    pub fn respond_with_error(&self, on: &Context<'_>, error: &str, description: &str) -> Authorization {
+    pub(crate) fn respond_with_error(&self, on: &Context<'_>, error: &str, description: &str) -> Authorization {
         if !self.may_redirect_errors {
             let explain = |error: &str| Some(Message::without_id(error));
             return *error_page_with_reason(

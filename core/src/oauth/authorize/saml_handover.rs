@@ -23,24 +23,30 @@ impl<'a> SamlHandover<'a> {
     }
 
     /// Whether the user chose to return to the app without signing in to it.
-    pub fn is_cancelled(&self) -> bool {
+    pub(crate) fn is_cancelled(&self) -> bool {
         self.progress_token.and_then(progress::denial_description).is_some()
     }
 
     /// Whether the user opened this session for this very request.
-    pub fn proves_sign_in(&self, on: &Context<'_>, session: &Session) -> bool {
+    pub(crate) fn proves_sign_in(&self, on: &Context<'_>, session: &Session) -> bool {
         let progress =
             self.progress_token.and_then(|progress_token| RequestProgress::decrypt(on, self.query, progress_token));
         progress.is_some_and(|progress| progress.is_sign_in_of(session))
     }
 
     /// The answer that leads to the sign-in page.
-    pub fn sign_in_response(&self, id: &str, client: &Client) -> Authorization {
+    pub(crate) fn sign_in_response(&self, id: &str, client: &Client) -> Authorization {
         Authorization::SignIn { app: app_display_info(id, client), request: self.query.to_owned(), hint: None }
     }
 
     /// The response that shows the user why they cannot use the app.
-    pub fn denial_response(&self, id: &str, client: &Client, session: &Session, why: DenialReason) -> Authorization {
+    pub(crate) fn denial_response(
+        &self,
+        id: &str,
+        client: &Client,
+        session: &Session,
+        why: DenialReason,
+    ) -> Authorization {
         Authorization::Barred(Box::new(AccessDenied {
             app: app_display_info(id, client),
             user: session.user.clone(),
@@ -52,7 +58,7 @@ impl<'a> SamlHandover<'a> {
 
     /// The address of a page of this server, without the issuer's origin: the session cookie belongs to the host
     /// that the browser is using.
-    pub fn root_relative_url(view: &View, path: &str) -> String {
+    pub(crate) fn root_relative_url(view: &View, path: &str) -> String {
         let issuer = uri::without_scheme(&view.config.issuer);
         let root = issuer.find('/').map_or("", |start| issuer[start..].trim_end_matches('/'));
         format!("{root}{path}")

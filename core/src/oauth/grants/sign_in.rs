@@ -177,14 +177,14 @@ impl SignIn {
     }
 
     /// This sign-in, for an MCP server if there is one.
-    pub fn for_mcp(self, view: &View, mcp: Option<&McpGrant>) -> SignIn {
+    pub(crate) fn for_mcp(self, view: &View, mcp: Option<&McpGrant>) -> SignIn {
         let Some(mcp) = mcp else { return self };
         let known = KnownCutoffs([self.known_cutoffs().0, view.cutoffs(&mcp.cutoff_subjects(&self.user)).0].concat());
         SignIn { encoded_cutoffs: known.to_text(), mcp: Some(mcp.clone()), ..self }
     }
 
     /// The name of the client in consents, cutoffs and lists.
-    pub fn client_key<'a>(&'a self, client_id: &'a str) -> &'a str {
+    pub(crate) fn client_key<'a>(&'a self, client_id: &'a str) -> &'a str {
         self.mcp.as_ref().map_or(client_id, |mcp| &mcp.client_key)
     }
 
@@ -253,7 +253,7 @@ impl SignIn {
     }
 
     /// An access token with these scopes, and an ID token if `openid` is among them.
-    pub fn issue_tokens(
+    pub(crate) fn issue_tokens(
         &self,
         request: &GrantRequest<'_>,
         grant: GrantId,

@@ -61,7 +61,7 @@ pub(in crate::oauth) fn authenticate_for_tokens<'a>(
 }
 
 impl McpGrant {
-    pub fn server_binding(server: &Client) -> [u8; 16] {
+    pub(crate) fn server_binding(server: &Client) -> [u8; 16] {
         let hash = blake3::hash(&codec::to_cbor(&(server.created, server.creation, &server.mcp_resource)));
         std::array::from_fn(|at| hash.as_bytes()[at])
     }
@@ -79,7 +79,7 @@ impl McpGrant {
     }
 
     /// The server, unless it was deleted or re-created, or has another URL now.
-    pub fn current_server<'a>(&self, view: &'a View) -> Option<&'a Client> {
+    pub(crate) fn current_server<'a>(&self, view: &'a View) -> Option<&'a Client> {
         view.app_using(AppProtocol::Mcp, &self.server)
             .filter(|server| McpGrant::server_binding(server) == self.binding)
     }
@@ -100,7 +100,7 @@ impl McpGrant {
     }
 
     /// Verifies the client assertion, if the client's document required one when the grant began.
-    pub fn authenticate_client(
+    pub(crate) fn authenticate_client(
         &self,
         on: &Context<'_>,
         id: &str,
@@ -124,7 +124,7 @@ impl McpGrant {
     }
 
     /// Checks that a token request names no resource but the server.
-    pub fn check_targets(server: &Client, form: &Form) -> Result<(), OAuthError> {
+    pub(crate) fn check_targets(server: &Client, form: &Form) -> Result<(), OAuthError> {
         let mut targets = form.all("resource").chain(form.all("audience"));
         match targets.all(|target| canonical_mcp_resource(target) == server.mcp_resource) {
             true => Ok(()),
@@ -134,7 +134,7 @@ impl McpGrant {
 
     /// The scopes of an access token: those of the grant that the server still has. If `requested` names any of the
     /// server's scopes, only those are included.
-    pub fn token_scope(server: &Client, granted: &str, requested: Option<&str>) -> Result<String, OAuthError> {
+    pub(crate) fn token_scope(server: &Client, granted: &str, requested: Option<&str>) -> Result<String, OAuthError> {
         let requested: Vec<&str> =
             requested.unwrap_or_default().split(' ').filter(|name| server.scopes.contains(*name)).collect();
         // A refresh may narrow the scope, but never widen it (RFC 6749, section 6).

@@ -58,7 +58,7 @@ impl McpRequest {
 
     /// The entries of a consent for this request: one for the server, and one for each of its scopes. They apply to no
     /// other server, and end when the user's access to this one is revoked.
-    pub fn consent_entries(&self, view: &View, user: &str) -> BTreeSet<String> {
+    pub(crate) fn consent_entries(&self, view: &View, user: &str) -> BTreeSet<String> {
         let mut hash = blake3::Hasher::new();
         perform!(McpConsentShared, {
             let known = KnownCutoffs(

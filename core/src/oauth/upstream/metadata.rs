@@ -38,7 +38,7 @@ impl Metadata {
     }
 
     /// The metadata with which to complete a sign-in, even if they cannot be refreshed.
-    pub fn last_known(on: &Context<'_>, upstream: &Upstream) -> Result<Metadata, EarlyExit<UpstreamFault>> {
+    pub(crate) fn last_known(on: &Context<'_>, upstream: &Upstream) -> Result<Metadata, EarlyExit<UpstreamFault>> {
         Metadata::load(on, upstream, true)
     }
 
@@ -55,7 +55,7 @@ impl Metadata {
     }
 
     /// The metadata that follow from the configuration; `None` if they have to be discovered.
-    pub fn from_config(upstream: &Upstream) -> Option<Metadata> {
+    pub(crate) fn from_config(upstream: &Upstream) -> Option<Metadata> {
         match upstream.protocol {
             UpstreamProtocol::OpenId => None,
             UpstreamProtocol::GitHub => Some(github::metadata(upstream)),
@@ -104,7 +104,7 @@ impl Metadata {
     }
 
     /// Whether the provider supports this value of `prompt`.
-    pub fn supports_prompt(&self, prompt: &str) -> bool {
+    pub(crate) fn supports_prompt(&self, prompt: &str) -> bool {
         match &self.prompt_values_supported {
             Some(values) => values.iter().any(|value| value == prompt),
             None => self.issuer != GOOGLE_PROMPTS.0 || GOOGLE_PROMPTS.1.contains(&prompt),
@@ -112,7 +112,7 @@ impl Metadata {
     }
 
     /// The scopes to request. Many providers send groups only for the scope `groups`, and others reject that scope.
-    pub fn scopes_to_request<'a>(&self, upstream: &'a Upstream) -> Vec<&'a str> {
+    pub(crate) fn scopes_to_request<'a>(&self, upstream: &'a Upstream) -> Vec<&'a str> {
         let mut scopes: Vec<&str> = upstream.scopes.iter().map(String::as_str).collect();
         match upstream.protocol {
             UpstreamProtocol::OpenId if scopes.is_empty() => {

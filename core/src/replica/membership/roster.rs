@@ -56,7 +56,7 @@ pub enum ClusterKeyError {
 ///
 /// # Errors
 /// See [`ClusterKeyError`].
-pub fn resolve_cluster_key(
+pub(crate) fn resolve_cluster_key(
     configured: Option<&(PublicPoint, Vec<Vec<u8>>)>,
     statements: &[Vec<u8>],
     own: NodeId,

@@ -14,7 +14,7 @@ pub struct Downtime {
 
 impl Downtime {
     /// The absence of a node that last ran at `active_at`.
-    pub fn at_boot(active_at: Option<Wall>, tick: Tick) -> Downtime {
+    pub(crate) fn at_boot(active_at: Option<Wall>, tick: Tick) -> Downtime {
         Downtime { since: active_at.map(|wall| Now { wall, tick }) }
     }
 
@@ -35,7 +35,7 @@ impl Downtime {
 
     /// Returns true if this node has all the data of a peer that was not absent, or of a majority of the members.
     /// Peers with an unconfirmed database count for neither.
-    pub fn has_caught_up(gossip: &Gossip) -> bool {
+    pub(crate) fn has_caught_up(gossip: &Gossip) -> bool {
         let peers = || gossip.peers.values();
         let synchronized = 1 + peers().filter(|peer| Peer::has_synchronized(peer)).count();
         peers().any(|peer| peer.has_confirmed(Tick(0))) || synchronized * 2 > peers().len() + 1

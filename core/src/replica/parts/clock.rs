@@ -51,7 +51,7 @@ pub struct Clock {
 
 /// The reasons to doubt the wall clock.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct ClockDoubts {
+pub(crate) struct ClockDoubts {
     /// The wall clock moved against the monotonic clock by more than `max_clock_drift`.
     pub jumped: bool,
     /// The clock has lost a vote by signed refusals.
@@ -65,7 +65,7 @@ pub struct ClockDoubts {
 }
 
 /// How far the clock was set since it was last trusted. At most one of the fields is not zero.
-pub struct ClockCorrection {
+pub(crate) struct ClockCorrection {
     pub forward: Duration,
     pub back: Duration,
 }
@@ -159,7 +159,7 @@ impl Clock {
     }
 
     /// The reasons to doubt the wall clock now.
-    pub fn doubts(&self) -> ClockDoubts {
+    pub(crate) fn doubts(&self) -> ClockDoubts {
         self.doubts
     }
 
@@ -179,12 +179,12 @@ impl Clock {
     }
 
     /// The greatest timestamp issued or observed.
-    pub fn last_timestamp(&self) -> Hlc {
+    pub(crate) fn last_timestamp(&self) -> Hlc {
         self.hybrid.last()
     }
 
     /// Makes the hybrid clock continue after this timestamp, even if it was ahead of it.
-    pub fn reset_to(&mut self, stamp: Hlc) {
+    pub(crate) fn reset_to(&mut self, stamp: Hlc) {
         self.hybrid = HybridClock::new(stamp);
     }
 
@@ -198,19 +198,19 @@ impl Clock {
 
     /// Records that a time source of this machine agrees with the clock. That decides ties, but does not overrule
     /// a majority, because the source may be wrong too.
-    pub fn record_verification(&mut self, source: TimeSource) {
+    pub(crate) fn record_verification(&mut self, source: TimeSource) {
         self.was_confirmed = true;
         self.is_proven |= source == TimeSource::Network;
     }
 
     /// Returns true if changes may be written under this clock: some peer has accepted it since boot, or no peer can be reached.
-    pub fn allows_writes(&self, gossip: &Gossip) -> bool {
+    pub(crate) fn allows_writes(&self, gossip: &Gossip) -> bool {
         let peers = || gossip.peers.values();
         self.allows_writes || peers().any(Peer::confirms_clock) || !peers().any(Peer::is_reachable)
     }
 
     /// Updates the doubts about the clock, except for [`ClockDoubts::deleted_early`].
-    pub fn update_doubts(&mut self, gossip: &Gossip, max_drift: Duration) {
+    pub(crate) fn update_doubts(&mut self, gossip: &Gossip, max_drift: Duration) {
         self.allows_writes = self.allows_writes(gossip);
         self.was_confirmed |= gossip.peers.values().any(Peer::confirms_clock);
         let (members, tally, now) = (gossip.peers.len() + 1, ClockTally::count_votes(gossip, max_drift), self.now);
@@ -243,12 +243,12 @@ impl Clock {
     }
 
     /// Sets [`ClockDoubts::deleted_early`].
-    pub fn set_deleted_early(&mut self, deleted_early: bool) {
+    pub(crate) fn set_deleted_early(&mut self, deleted_early: bool) {
         self.doubts.deleted_early = deleted_early;
     }
 
     /// Returns how far the clock was set while it was in doubt, once. Call this only when no doubt is left.
-    pub fn take_correction(&mut self) -> ClockCorrection {
+    pub(crate) fn take_correction(&mut self) -> ClockCorrection {
         let former = std::mem::replace(&mut self.last_trusted_reading, self.now);
         let may_have_been_slow = std::mem::replace(&mut self.may_have_been_slow, true);
         let forward = if may_have_been_slow { self.now.gain_since(former) } else { Duration::ZERO };
@@ -256,7 +256,7 @@ impl Clock {
     }
 
     /// The last time at which the clock was not in doubt.
-    pub fn last_trusted(&self) -> Wall {
+    pub(crate) fn last_trusted(&self) -> Wall {
         self.last_trusted_reading.wall
     }
 
@@ -266,14 +266,14 @@ impl Clock {
     }
 
     /// Returns true if this peer's clock, unless it is proven too, must yield to this one in a tie.
-    pub fn wins_tie_against(&self, peer: &Peer) -> bool {
+    pub(crate) fn wins_tie_against(&self, peer: &Peer) -> bool {
         // A machine without a hardware clock boots with a time in the past, and running alone does not reveal that.
         let is_peer_behind = peer.clock_vote().is_some_and(|vote| vote.offset_ms < 0);
         self.is_proven && (self.was_confirmed || is_peer_behind)
     }
 
     /// Returns true if this node continues although as many members disagree with its clock as agree.
-    pub fn is_vote_tied(&self) -> bool {
+    pub(crate) fn is_vote_tied(&self) -> bool {
         self.is_tied
     }
 
@@ -285,7 +285,7 @@ impl Clock {
 
 /// Returns true if a majority accepts this node's clock, counting this node itself. Peers count if they accepted the clock since the
 /// start, or since it was last in doubt.
-pub fn is_confirmed_by_majority(gossip: &Gossip) -> bool {
+pub(crate) fn is_confirmed_by_majority(gossip: &Gossip) -> bool {
     let (peers, agreeing) = (gossip.peers.len(), gossip.peers.values().filter(|peer| peer.confirms_clock()).count());
     peers == 0 || (agreeing + 1) * 2 > peers + 1
 }

@@ -16,10 +16,10 @@ const MAX_ATTEMPTS: u8 = 2;
 
 /// All unanswered claims, by the call that waits for each.
 #[derive(Default)]
-pub struct ForwardedClaims(BTreeMap<CallId, ForwardedClaim>);
+pub(crate) struct ForwardedClaims(BTreeMap<CallId, ForwardedClaim>);
 
 /// A claim that waits for the issuing node's answer.
-pub struct ForwardedClaim {
+pub(crate) struct ForwardedClaim {
     /// The token request.
     pub request: UndecidedRequest,
     /// The issuing node.
@@ -36,12 +36,19 @@ pub struct ForwardedClaim {
 
 impl ForwardedClaims {
     /// Returns true if no more claims can wait.
-    pub fn is_full(&self) -> bool {
+    pub(crate) fn is_full(&self) -> bool {
         self.0.len() >= MAX_FORWARDED_CLAIMS
     }
 
     /// Adds a claim, whose first attempt is due at once.
-    pub fn insert(&mut self, call: CallId, pending: UndecidedRequest, arbiter: NodeId, claim: CodeClaim, now: Tick) {
+    pub(crate) fn insert(
+        &mut self,
+        call: CallId,
+        pending: UndecidedRequest,
+        arbiter: NodeId,
+        claim: CodeClaim,
+        now: Tick,
+    ) {
         let (exchanges, until) = (Vec::new(), now.after(CLAIM_TIMEOUT));
         self.0.insert(
             call,
@@ -58,22 +65,27 @@ impl ForwardedClaims {
     }
 
     /// Removes a claim that was answered or has failed.
-    pub fn remove(&mut self, call: CallId) -> Option<ForwardedClaim> {
+    pub(crate) fn remove(&mut self, call: CallId) -> Option<ForwardedClaim> {
         self.0.remove(&call)
     }
 
     /// When the next claim is due.
-    pub fn deadline(&self) -> Option<Tick> {
+    pub(crate) fn deadline(&self) -> Option<Tick> {
         self.0.values().map(|forwarded| forwarded.next_attempt_at).min()
     }
 
     /// The calls whose claim has to be sent or given up now.
-    pub fn due_calls(&self, now: Tick) -> Vec<CallId> {
+    pub(crate) fn due_calls(&self, now: Tick) -> Vec<CallId> {
         self.0.iter().filter(|(_, forwarded)| forwarded.next_attempt_at <= now).map(|(call, _)| *call).collect()
     }
 
     /// Starts an attempt under this exchange ID. Returns what to send to which node, or `None` if no attempt is left.
-    pub fn start_attempt(&mut self, call: CallId, exchange: ExchangeId, now: Tick) -> Option<(NodeId, CodeClaim)> {
+    pub(crate) fn start_attempt(
+        &mut self,
+        call: CallId,
+        exchange: ExchangeId,
+        now: Tick,
+    ) -> Option<(NodeId, CodeClaim)> {
         let forwarded = self.0.get_mut(&call).filter(|one| one.attempts < MAX_ATTEMPTS && now < one.expires_at)?;
         forwarded.attempts += 1;
         forwarded.exchanges.push(exchange);
@@ -83,13 +95,13 @@ impl ForwardedClaims {
     }
 
     /// The waiting call, the issuing node and the claim of an attempt.
-    pub fn find_attempt(&self, exchange: ExchangeId) -> Option<(CallId, NodeId, CodeClaim)> {
+    pub(crate) fn find_attempt(&self, exchange: ExchangeId) -> Option<(CallId, NodeId, CodeClaim)> {
         let (call, forwarded) = self.0.iter().find(|(_, forwarded)| forwarded.exchanges.contains(&exchange))?;
         Some((*call, forwarded.arbiter, forwarded.claim))
     }
 
     /// Records that an attempt failed. The claim is due at once unless another attempt may still be answered.
-    pub fn record_failure(&mut self, call: CallId, exchange: ExchangeId, now: Tick) {
+    pub(crate) fn record_failure(&mut self, call: CallId, exchange: ExchangeId, now: Tick) {
         if let Some(forwarded) = self.0.get_mut(&call) {
             forwarded.exchanges.retain(|other| *other != exchange);
             if forwarded.exchanges.is_empty() {

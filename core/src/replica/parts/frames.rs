@@ -18,7 +18,7 @@ use crate::time::Wall;
 use crate::wire::message::Nonce;
 
 /// The part of the replica that opens and seals the frames of this node.
-pub struct FrameCodec {
+pub(crate) struct FrameCodec {
     envelope: Arc<dyn Envelope>,
     crypto: Crypto,
     keys: IdentityKeys,
@@ -28,7 +28,7 @@ pub struct FrameCodec {
 }
 
 /// A frame that passed all checks.
-pub struct OpenedFrame {
+pub(crate) struct OpenedFrame {
     /// The peer that signed it.
     pub from: NodeId,
     /// Its content.
@@ -36,7 +36,7 @@ pub struct OpenedFrame {
 }
 
 /// A frame that failed a check.
-pub struct RejectedFrame {
+pub(crate) struct RejectedFrame {
     /// The peer whose signature the frame has, or `None` if no signature was verified.
     pub from: Option<NodeId>,
     /// The check that failed.
@@ -56,7 +56,7 @@ pub enum Freshness {
 }
 
 /// A message that is to be sealed.
-pub struct OutboundMessage {
+pub(crate) struct OutboundMessage {
     /// Its receiver.
     pub to: NodeId,
     /// The kind of message.
@@ -71,7 +71,7 @@ pub struct OutboundMessage {
 
 impl FrameCodec {
     /// Prepares to open and seal frames in this encoding between the nodes of this cluster.
-    pub fn new(
+    pub(crate) fn new(
         envelope: Arc<dyn Envelope>,
         crypto: Crypto,
         keys: IdentityKeys,
@@ -83,12 +83,12 @@ impl FrameCodec {
     }
 
     /// The id of the cluster, which frames, records and marks name.
-    pub fn cluster(&self) -> &[u8; 16] {
+    pub(crate) fn cluster(&self) -> &[u8; 16] {
         &self.cluster
     }
 
     /// Opens and checks a frame against a view. It changes only the replay window and a cache.
-    pub fn open(
+    pub(crate) fn open(
         &mut self,
         bytes: &[u8],
         purposes: &[Purpose],
@@ -137,7 +137,7 @@ impl FrameCodec {
     }
 
     /// Opens a frame from a former member. Ignores nodes for which `is_muted` returns true.
-    pub fn open_from_former_member(
+    pub(crate) fn open_from_former_member(
         &mut self,
         bytes: &[u8],
         view: &View,
@@ -156,7 +156,7 @@ impl FrameCodec {
 
     /// Opens the frame of a presentation with the key in the presenter's verified record. The frame need not be fresh:
     /// a replay changes nothing, and a node with a wrong clock can learn of its error only from a pinned peer.
-    pub fn open_from_presenter(&self, bytes: &[u8], record: &NodeRecord, now: Wall) -> Result<Packet, Reject> {
+    pub(crate) fn open_from_presenter(&self, bytes: &[u8], record: &NodeRecord, now: Wall) -> Result<Packet, Reject> {
         let key = self.verifier(record.node, &record.gossip_key).ok_or(Reject::BadSignature)?;
         let packet = self.envelope.read(bytes)?.open(&*key, &self.crypto, self.keys.decapsulation_key())?;
         packet.check(&self.expected_packet(record.node, &[Purpose::Sync]), now, Duration::MAX)?;
@@ -169,7 +169,7 @@ impl FrameCodec {
 
     /// Encrypts a message to the owner of this KEM key, and signs it. Returns the frame and its nonce, which the
     /// reply will repeat, or `None` if the key is invalid.
-    pub fn seal(&self, outbound: OutboundMessage, kem_key: &KemPublicKey) -> Option<(Vec<u8>, Nonce)> {
+    pub(crate) fn seal(&self, outbound: OutboundMessage, kem_key: &KemPublicKey) -> Option<(Vec<u8>, Nonce)> {
         let OutboundMessage { to, purpose, incarnation, sent, body } = outbound;
         let packet = Packet {
             purpose,
@@ -186,7 +186,7 @@ impl FrameCodec {
     }
 
     /// The parsed gossip key of a node, or `None` if `point` is no valid key.
-    pub fn verifier(&self, node: NodeId, point: &PublicPoint) -> Option<Arc<dyn VerifyingKey>> {
+    pub(crate) fn verifier(&self, node: NodeId, point: &PublicPoint) -> Option<Arc<dyn VerifyingKey>> {
         self.verifiers.get(node, point).or_else(|| self.crypto.ecdsa.verifying_key(point))
     }
 }

@@ -11,7 +11,7 @@ use crate::time::{Tick, Wall};
 const HOUR_MS: u64 = 3600 * 1000;
 
 /// The schedule of maintenance.
-pub struct MaintenanceSchedule {
+pub(crate) struct MaintenanceSchedule {
     next_run_at: Tick,
     /// The obstacles to serving that the last check found.
     last_health_flags: Option<HealthFlags>,
@@ -35,7 +35,7 @@ pub struct MaintenanceSchedule {
 
 impl MaintenanceSchedule {
     /// Schedules the first maintenance run at this time.
-    pub fn new(at: Tick) -> MaintenanceSchedule {
+    pub(crate) fn new(at: Tick) -> MaintenanceSchedule {
         MaintenanceSchedule {
             next_run_at: at,
             last_health_flags: None,
@@ -51,50 +51,50 @@ impl MaintenanceSchedule {
     }
 
     /// When it is due next.
-    pub fn next_run_at(&self) -> Tick {
+    pub(crate) fn next_run_at(&self) -> Tick {
         self.next_run_at
     }
 
     /// Schedules the next maintenance run at this time.
-    pub fn schedule(&mut self, at: Tick) {
+    pub(crate) fn schedule(&mut self, at: Tick) {
         self.next_run_at = at;
     }
 
     /// The flags of a view, which are computed only once.
-    pub fn data_flags(&mut self, view: &Arc<View>, compute: fn(&View) -> DataFlags) -> DataFlags {
+    pub(crate) fn data_flags(&mut self, view: &Arc<View>, compute: fn(&View) -> DataFlags) -> DataFlags {
         self.last_data_flags.take_if(|(checked, _)| checked.as_ptr() != Arc::as_ptr(view));
         self.last_data_flags.get_or_insert_with(|| (Arc::downgrade(view), compute(view))).1.clone()
     }
 
     /// Stores the health flags. Returns false if they have not changed since the last check.
-    pub fn update_health_flags(&mut self, flags: &HealthFlags) -> bool {
+    pub(crate) fn update_health_flags(&mut self, flags: &HealthFlags) -> bool {
         self.last_health_flags.replace(flags.clone()).as_ref() != Some(flags)
     }
 
     /// Returns true once in each hour. The caller then permanently revokes the credentials that a cutoff revokes.
-    pub fn try_start_credential_sweep(&mut self, now: Wall) -> bool {
+    pub(crate) fn try_start_credential_sweep(&mut self, now: Wall) -> bool {
         let hour = Some(now.0 / HOUR_MS);
         std::mem::replace(&mut self.swept_hour, hour) != hour
     }
 
     /// The consent ID after which the sweep continues, or `None` if it is complete.
-    pub fn sweep_cursor(&self) -> Option<&str> {
+    pub(crate) fn sweep_cursor(&self) -> Option<&str> {
         self.sweep_cursor.as_deref()
     }
 
     /// Records where the sweep continues.
-    pub fn set_sweep_cursor(&mut self, cursor: Option<String>) {
+    pub(crate) fn set_sweep_cursor(&mut self, cursor: Option<String>) {
         self.sweep_cursor = cursor;
     }
 
     /// Returns true once in each hour. The caller then renews the cutoffs that a peer may lack.
-    pub fn try_start_cutoff_renewal(&mut self, now: Wall) -> bool {
+    pub(crate) fn try_start_cutoff_renewal(&mut self, now: Wall) -> bool {
         self.renewed_hour.replace(now.0 / HOUR_MS) != Some(now.0 / HOUR_MS)
     }
 
     /// The user after whom the check of mapped memberships continues. After a complete check, the next one begins only
     /// when the state has changed.
-    pub fn take_mapping_cursor(&mut self, vector: &VersionVector) -> Option<String> {
+    pub(crate) fn take_mapping_cursor(&mut self, vector: &VersionVector) -> Option<String> {
         if self.mapping_cursor.is_none() && self.mapping_check_vector.as_ref() != Some(vector) {
             self.mapping_check_vector = Some(vector.clone());
             return Some(String::new());
@@ -103,18 +103,18 @@ impl MaintenanceSchedule {
     }
 
     /// Records where the check of mapped memberships continues. `None` completes it.
-    pub fn set_mapping_cursor(&mut self, cursor: Option<String>) {
+    pub(crate) fn set_mapping_cursor(&mut self, cursor: Option<String>) {
         self.mapping_cursor = cursor;
     }
 
     /// A removed cell was merged.
-    pub fn record_removal(&mut self) {
+    pub(crate) fn record_removal(&mut self) {
         self.has_new_tombstones = true;
     }
 
     /// Returns true if there may be empty cells that every peer has acknowledged. `acked_by_all` is what all nodes have. The caller then
     /// drops such cells.
-    pub fn try_start_tombstone_purge(&mut self, acked_by_all: &VersionVector) -> bool {
+    pub(crate) fn try_start_tombstone_purge(&mut self, acked_by_all: &VersionVector) -> bool {
         let is_due =
             std::mem::take(&mut self.has_new_tombstones) || self.last_purge_vector.as_ref() != Some(acked_by_all);
         if is_due {

@@ -18,22 +18,26 @@ mod signing;
 mod wrapping;
 
 pub use absence::Downtime;
-pub use catch_up::{CatchUp, Gap, RoundFailure, WaitContext, WaitEvent};
-pub use clock::{Clock, ClockDoubts, is_confirmed_by_majority};
-pub use forwarded_claims::ForwardedClaims;
-pub use frames::{FrameCodec, Freshness, OpenedFrame, OutboundMessage, RejectedFrame};
-pub use journal::{
-    AckRequirement, BatchOutcome, ChangeScope, Continuation, DeferredEffect, Journal, MAX_ENTRY_AHEAD, PendingWrite,
-    PurgedEntries, RecordRewrite, RowStream, Stall, WaitingCaller, last_token_expiry_of,
+pub use catch_up::Gap;
+pub(crate) use catch_up::{CatchUp, RoundFailure, WaitContext, WaitEvent};
+pub use clock::Clock;
+pub(crate) use clock::{ClockDoubts, is_confirmed_by_majority};
+pub(crate) use forwarded_claims::ForwardedClaims;
+pub use frames::Freshness;
+pub(crate) use frames::{FrameCodec, OpenedFrame, OutboundMessage, RejectedFrame};
+pub(crate) use journal::{
+    AckRequirement, BatchOutcome, Journal, MAX_ENTRY_AHEAD, PendingWrite, PurgedEntries, RecordRewrite,
+    WaitingCaller, last_token_expiry_of,
 };
-pub use maintenance::MaintenanceSchedule;
-pub use members::LocalMembership;
-pub use open_codes::OpenCodes;
-pub use pending_requests::{PendingPull, PendingRequests, PullResult};
-pub use presentations::{Presentations, Presenter, SentRequest};
-pub use recovery::{RecoveryState, RestoredKeys};
-pub use signing::{KeyStepOutcome, SigningState};
-pub use wrapping::{KeyFetch, WrappingState, encryption_key_index};
+pub use journal::{ChangeScope, Continuation, DeferredEffect, RowStream, Stall};
+pub(crate) use maintenance::MaintenanceSchedule;
+pub(crate) use members::LocalMembership;
+pub(crate) use open_codes::OpenCodes;
+pub(crate) use pending_requests::{PendingPull, PendingRequests, PullResult};
+pub(crate) use presentations::{Presentations, Presenter, SentRequest};
+pub(crate) use recovery::{RecoveryState, RestoredKeys};
+pub(crate) use signing::{KeyStepOutcome, SigningState};
+pub(crate) use wrapping::{KeyFetch, WrappingState, encryption_key_index};
 
 use crate::crdt::NodeId;
 use crate::gossip::{Gossip, Peer};
@@ -41,7 +45,7 @@ use crate::state::{NodeRecord, View};
 use crate::time::{Now, Tick};
 
 /// The state that one part of the replica may read from the other parts when it plans.
-pub struct ReplicaContext<'a> {
+pub(crate) struct ReplicaContext<'a> {
     /// The time of this event.
     pub now: Now,
     /// When this incarnation began.
@@ -56,22 +60,22 @@ pub struct ReplicaContext<'a> {
 
 impl ReplicaContext<'_> {
     /// This node's id.
-    pub fn node_id(&self) -> NodeId {
+    pub(crate) fn node_id(&self) -> NodeId {
         self.head.identity.node
     }
 
     /// This node's record, if it is durable.
-    pub fn durable_record(&self) -> Option<&NodeRecord> {
+    pub(crate) fn durable_record(&self) -> Option<&NodeRecord> {
         self.durable.nodes.get(&self.node_id()).map(|own| &**own)
     }
 
     /// Returns true if the last three rounds that this node opened with each peer have failed.
-    pub fn do_all_rounds_fail(&self) -> bool {
+    pub(crate) fn do_all_rounds_fail(&self) -> bool {
         self.gossip.peers.values().all(|peer| peer.stats.failures > 2)
     }
 
     /// Returns true if no peer has been reachable for so long that it makes no sense to wait.
-    pub fn is_isolated(&self) -> bool {
+    pub(crate) fn is_isolated(&self) -> bool {
         let timeout = self.head.config.gossip.heartbeat * 2;
         let last_contact = |peer: &Peer| {
             let last_message = peer.last_exchange.unwrap_or(self.started_at);

@@ -17,7 +17,7 @@ type Id = [u8; 16];
 
 /// The unexpired codes that this process has issued with itself as their arbiter.
 #[derive(Default)]
-pub struct OpenCodes {
+pub(crate) struct OpenCodes {
     codes: BTreeMap<Id, OpenCode>,
     by_expiry: BTreeSet<(Tick, Id)>,
     /// The codes of each user, oldest first.
@@ -34,7 +34,7 @@ struct OpenCode {
 impl OpenCodes {
     /// Remembers a new code. A user at the per-user limit loses their oldest code, so that one user cannot fill the
     /// table. Returns false if the table is full.
-    pub fn insert(&mut self, grant: GrantId, user: Sub, until: Tick, now: Tick) -> bool {
+    pub(crate) fn insert(&mut self, grant: GrantId, user: Sub, until: Tick, now: Tick) -> bool {
         self.remove_expired(now);
         let own = self.by_user.get(&user.0).filter(|own| own.len() >= MAX_OPEN_CODES_PER_USER);
         if let Some(oldest) = own.and_then(|own| own.first().copied()) {
@@ -50,7 +50,7 @@ impl OpenCodes {
     }
 
     /// Grants a code to the first redemption that claims it, and to no other.
-    pub fn claim(&mut self, claim: &CodeClaim, now: Tick) -> ClaimStatus {
+    pub(crate) fn claim(&mut self, claim: &CodeClaim, now: Tick) -> ClaimStatus {
         self.remove_expired(now);
         let Some(code) = self.codes.get_mut(&claim.grant.0) else {
             return mutate!(UnknownCodeGranted, ClaimStatus::Unknown, { ClaimStatus::Granted });

@@ -22,7 +22,7 @@ const PRESENTATION_COST: Duration = Duration::from_millis(50);
 const STATEMENT_COST: Duration = Duration::from_millis(5);
 
 /// A verified presentation that waits for the statements of the known peers.
-pub struct Presenter {
+pub(crate) struct Presenter {
     pub record: Arc<NodeRecord>,
     pub statements: Vec<WireEntry>,
     /// True if this node knew of the admission, and lacked only the record.
@@ -30,13 +30,13 @@ pub struct Presenter {
 }
 
 /// A request outside a round, whose refusal this node acts on.
-pub enum SentRequest {
+pub(crate) enum SentRequest {
     Presentation(NodeId),
     ExpulsionNotice(ExpelledPeer),
 }
 
 #[derive(Default)]
-pub struct Presentations {
+pub(crate) struct Presentations {
     /// The time at which the work spent so far is paid off.
     paid_at: Tick,
     waiting: BTreeMap<NodeId, Presenter>,
@@ -48,7 +48,7 @@ pub struct Presentations {
 
 impl Presentations {
     /// Charges for one presentation. Returns false if the rate limit is exhausted.
-    pub fn try_begin(&mut self, now: Tick) -> bool {
+    pub(crate) fn try_begin(&mut self, now: Tick) -> bool {
         let is_allowed = self.paid_at <= now.after(BURST);
         if is_allowed {
             self.paid_at = self.paid_at.max(now).after(PRESENTATION_COST);
@@ -57,33 +57,33 @@ impl Presentations {
     }
 
     /// Charges for the verification of one statement.
-    pub fn charge_statement(&mut self) {
+    pub(crate) fn charge_statement(&mut self) {
         self.paid_at = self.paid_at.after(STATEMENT_COST);
     }
 
     /// Lets a presenter wait until these peers have been asked. A repeated presentation does not prolong its wait.
-    pub fn add_waiting(&mut self, presenter: Presenter, peers: impl Iterator<Item = NodeId>) {
+    pub(crate) fn add_waiting(&mut self, presenter: Presenter, peers: impl Iterator<Item = NodeId>) {
         if self.waiting.len() < MAX_MEMBERS && self.waiting.insert(presenter.record.node, presenter).is_none() {
             self.awaited_peers = peers.map(|peer| (peer, false)).collect();
         }
     }
 
-    pub fn awaits(&self, peer: NodeId) -> bool {
+    pub(crate) fn awaits(&self, peer: NodeId) -> bool {
         self.awaited_peers.contains_key(&peer)
     }
 
     /// Records that a round with this peer begins. Returns true if it must ask for the peer's statements.
-    pub fn begin_asking(&mut self, peer: NodeId) -> bool {
+    pub(crate) fn begin_asking(&mut self, peer: NodeId) -> bool {
         self.awaited_peers.get_mut(&peer).map(|is_asked| *is_asked = true).is_some()
     }
 
-    pub fn is_asking(&self, peer: NodeId) -> bool {
+    pub(crate) fn is_asking(&self, peer: NodeId) -> bool {
         self.awaited_peers.get(&peer) == Some(&true)
     }
 
     /// Handles a failed round. The peer is asked again if the round predates the wait, or if the peer is running and
     /// could answer later.
-    pub fn record_failure(&mut self, peer: NodeId, reason: Option<Reject>) {
+    pub(crate) fn record_failure(&mut self, peer: NodeId, reason: Option<Reject>) {
         if matches!(reason, Some(Reject::Busy | Reject::Stale | Reject::ClockDrift | Reject::Replayed)) {
             self.awaited_peers.entry(peer).and_modify(|is_asked| *is_asked = false);
         } else if self.is_asking(peer) {
@@ -92,16 +92,16 @@ impl Presentations {
     }
 
     /// Ends the wait for a peer that has answered, cannot be reached, or was removed.
-    pub fn stop_awaiting(&mut self, peer: NodeId) {
+    pub(crate) fn stop_awaiting(&mut self, peer: NodeId) {
         self.awaited_peers.remove(&peer);
     }
 
     /// Removes and returns a presenter whose wait is over.
-    pub fn take_due(&mut self) -> Option<Presenter> {
+    pub(crate) fn take_due(&mut self) -> Option<Presenter> {
         self.awaited_peers.is_empty().then(|| self.waiting.pop_first())?.map(|(_, presenter)| presenter)
     }
 
-    pub fn record_sent(&mut self, exchange: ExchangeId, request: SentRequest) {
+    pub(crate) fn record_sent(&mut self, exchange: ExchangeId, request: SentRequest) {
         // The outcome of a request can be lost.
         if self.sent.len() >= MAX_MEMBERS {
             self.sent.pop_first();
@@ -109,7 +109,7 @@ impl Presentations {
         self.sent.insert(exchange, request);
     }
 
-    pub fn take_sent(&mut self, exchange: ExchangeId) -> Option<SentRequest> {
+    pub(crate) fn take_sent(&mut self, exchange: ExchangeId) -> Option<SentRequest> {
         self.sent.remove(&exchange)
     }
 }

@@ -16,7 +16,7 @@ use crate::wire::imports::ImportRecord;
 use crate::wire::position::WritePosition;
 
 /// The recovery state of one process.
-pub struct RecoveryState {
+pub(crate) struct RecoveryState {
     mark: Option<RecoveryMark>,
     import_record: ImportRecord,
     /// True if `import_record` differs from the stored one.
@@ -40,7 +40,7 @@ struct MemberCheck {
 }
 
 /// The keys that an unconfirmed database contained when this process started.
-pub struct RestoredKeys {
+pub(crate) struct RestoredKeys {
     /// The acceptances that the database contained.
     pub acceptances: KnownCutoffs,
     pub signing: Vec<Arc<str>>,
@@ -49,7 +49,7 @@ pub struct RestoredKeys {
 
 impl RestoredKeys {
     /// The keys of all nodes in this state.
-    pub fn from_view(view: &View) -> RestoredKeys {
+    pub(crate) fn from_view(view: &View) -> RestoredKeys {
         RestoredKeys {
             acceptances: view.cutoffs(&[CutoffSubject::Acceptance]),
             signing: view.token_keys.keys().cloned().chain(view.retired_kids()).collect(),
@@ -94,38 +94,38 @@ impl RecoveryState {
     }
 
     /// Marks the database of a running node as incomplete.
-    pub fn mark_as_lost(&mut self, now: Tick) {
+    pub(crate) fn mark_as_lost(&mut self, now: Tick) {
         (self.mark, self.awaited_since) = (Some(RecoveryMark::Lost), Some(now));
     }
 
     /// Marks the database as an older copy.
-    pub fn mark_as_restored(&mut self, now: Tick) {
+    pub(crate) fn mark_as_restored(&mut self, now: Tick) {
         (self.mark, self.awaited_since) = (Some(RecoveryMark::Restored), Some(now));
     }
 
     /// Returns true if this process started with a database that was replaced by an older copy.
-    pub fn was_rolled_back(&self) -> bool {
+    pub(crate) fn was_rolled_back(&self) -> bool {
         self.was_rolled_back
     }
 
     /// Returns true while this node is isolated because another process has its identity.
-    pub fn is_cloned(&self) -> bool {
+    pub(crate) fn is_cloned(&self) -> bool {
         self.is_cloned
     }
 
     /// Sets [`Self::is_cloned`].
-    pub fn set_cloned(&mut self, is_cloned: bool) {
+    pub(crate) fn set_cloned(&mut self, is_cloned: bool) {
         self.is_cloned = is_cloned;
     }
 
     /// Returns true while this node exchanges only membership statements.
-    pub fn is_verifying_members(&self) -> bool {
+    pub(crate) fn is_verifying_members(&self) -> bool {
         self.member_check.is_some()
     }
 
     /// Returns true if the verification waits for this peer. The peer that the operator named replaces all others only
     /// while `is_peer` is true for it, because it may turn out to be expelled.
-    pub fn awaits_statements_of(&self, peer: NodeId, is_peer: impl Fn(&NodeId) -> bool) -> bool {
+    pub(crate) fn awaits_statements_of(&self, peer: NodeId, is_peer: impl Fn(&NodeId) -> bool) -> bool {
         self.member_check.as_ref().is_some_and(|check| {
             !check.answered_peers.contains(&peer)
                 && check.trusted_peer.filter(is_peer).is_none_or(|trusted| trusted == peer)
@@ -133,68 +133,68 @@ impl RecoveryState {
     }
 
     /// Records that a peer has sent all its membership statements.
-    pub fn record_statements_from(&mut self, peer: NodeId) {
+    pub(crate) fn record_statements_from(&mut self, peer: NodeId) {
         if let Some(check) = &mut self.member_check {
             check.answered_peers.insert(peer);
         }
     }
 
     /// Waits only for this peer's statements.
-    pub fn trust_statements_of(&mut self, peer: NodeId) {
+    pub(crate) fn trust_statements_of(&mut self, peer: NodeId) {
         if let Some(check) = &mut self.member_check {
             check.trusted_peer = Some(peer);
         }
     }
 
     /// Ends the verification of the members.
-    pub fn end_member_check(&mut self) {
+    pub(crate) fn end_member_check(&mut self) {
         self.member_check = None;
     }
 
     /// The mark that this node's next record carries.
-    pub fn recovery_mark(&self) -> Option<RecoveryMark> {
+    pub(crate) fn recovery_mark(&self) -> Option<RecoveryMark> {
         self.mark
     }
 
     /// Clears the mark. Returns the keys that the database contained at boot.
-    pub fn clear_mark(&mut self) -> Option<RestoredKeys> {
+    pub(crate) fn clear_mark(&mut self) -> Option<RestoredKeys> {
         (self.mark, self.member_check) = (None, None);
         self.is_record_dirty |= std::mem::take(&mut self.import_record.is_joining);
         self.restored_keys.take()
     }
 
     /// Remembers the keys of an unconfirmed database, before anything is merged into it.
-    pub fn record_restored_keys(&mut self, keys: RestoredKeys) {
+    pub(crate) fn record_restored_keys(&mut self, keys: RestoredKeys) {
         self.restored_keys = Some(keys);
     }
 
     /// The time since which this node waits for a peer to confirm its state, if it does.
-    pub fn awaiting_confirmation_since(&self) -> Option<Tick> {
+    pub(crate) fn awaiting_confirmation_since(&self) -> Option<Tick> {
         self.awaited_since
     }
 
     /// Starts to wait for a confirmation that is not older than `now`.
-    pub fn await_confirmation(&mut self, now: Tick) {
+    pub(crate) fn await_confirmation(&mut self, now: Tick) {
         self.awaited_since = Some(now);
     }
 
     /// Ends the wait for a confirmation.
-    pub fn stop_waiting(&mut self) {
+    pub(crate) fn stop_waiting(&mut self) {
         self.awaited_since = None;
     }
 
     /// The login names that this node never imports again.
-    pub fn imported_names(&self) -> &BTreeSet<String> {
+    pub(crate) fn imported_names(&self) -> &BTreeSet<String> {
         &self.import_record.users
     }
 
     /// Adds a login name to the import record.
-    pub fn record_import(&mut self, name: &str) {
+    pub(crate) fn record_import(&mut self, name: &str) {
         self.is_record_dirty |= self.import_record.users.insert(name.to_owned());
     }
 
     /// Returns the import record once after each change, so that it can be stored.
-    pub fn take_changed_record(&mut self) -> Option<&ImportRecord> {
+    pub(crate) fn take_changed_record(&mut self) -> Option<&ImportRecord> {
         std::mem::take(&mut self.is_record_dirty).then_some(&self.import_record)
     }
 }

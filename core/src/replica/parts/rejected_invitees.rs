@@ -22,24 +22,24 @@ struct Rejection {
 
 /// The latest rejection of each invitee of a former member.
 #[derive(Default)]
-pub struct RejectedInvitees(BTreeMap<NodeId, Rejection>);
+pub(crate) struct RejectedInvitees(BTreeMap<NodeId, Rejection>);
 
 impl RejectedInvitees {
-    pub fn record(&mut self, invitee: RejectedInvitee, now: Tick) {
+    pub(crate) fn record(&mut self, invitee: RejectedInvitee, now: Tick) {
         if self.0.len() < MAX_REJECTED_INVITEES || self.0.contains_key(&invitee.node) {
             self.0.insert(invitee.node, Rejection { invitee, at: now });
         }
     }
 
     /// Forgets the nodes that have stopped, and those that the operator has kept or expelled.
-    pub fn prune(&mut self, roster: &Roster, heartbeat: Duration, now: Tick) {
+    pub(crate) fn prune(&mut self, roster: &Roster, heartbeat: Duration, now: Tick) {
         self.0.retain(|node, rejection| {
             let is_decided = roster.is_member(*node) || roster.is_removed(*node);
             !is_decided && now.since(rejection.at) < heartbeat * RETENTION_HEARTBEATS
         });
     }
 
-    pub fn list(&self) -> Vec<RejectedInvitee> {
+    pub(crate) fn list(&self) -> Vec<RejectedInvitee> {
         self.0.values().map(|rejection| rejection.invitee.clone()).collect()
     }
 }

@@ -20,7 +20,7 @@ use crate::wire::row;
 
 /// The signing keys of this node.
 #[derive(Default)]
-pub struct SigningState {
+pub(crate) struct SigningState {
     own_keys: Vec<OwnKey>,
     /// Algorithms for which an administrator asked for a new key that is still being generated.
     rotating: BTreeSet<JwsAlgorithm>,
@@ -41,7 +41,7 @@ pub struct SigningState {
 
 /// What a step in the life cycle of a signing key changed, and what has to be written and published as a result.
 #[derive(Default)]
-pub struct KeyStepOutcome {
+pub(crate) struct KeyStepOutcome {
     /// The row of a private key, with its content; without content the row is deleted.
     pub row: Option<(Vec<u8>, Option<Zeroizing<Vec<u8>>>)>,
     /// The key that has another stage in this node's record now, and the name of the stage.
@@ -57,7 +57,7 @@ pub struct KeyStepOutcome {
 impl SigningState {
     /// Restores the signing keys from the private keys and this node's record on disk. Published keys without a private
     /// half retire at `until`.
-    pub fn restore(own: Vec<OwnKey>, record: Option<&NodeRecord>, until: Wall) -> SigningState {
+    pub(crate) fn restore(own: Vec<OwnKey>, record: Option<&NodeRecord>, until: Wall) -> SigningState {
         let has_private = |kid: &str| own.iter().any(|key| *key.published.kid == *kid);
         let published = record.into_iter().flat_map(|record| &record.token_keys);
         // An upcoming key in this node's own stored record has never signed, so its loss does no harm.
@@ -78,7 +78,7 @@ impl SigningState {
     }
 
     /// The waits that must survive a restart.
-    pub fn key_waits(&self) -> Vec<(String, KeyWait)> {
+    pub(crate) fn key_waits(&self) -> Vec<(String, KeyWait)> {
         let upcoming = self.own_keys.iter().filter(|key| key.published.stage == KeyStage::Upcoming);
         upcoming
             .filter(|key| key.wait.must_be_stored())
@@ -87,7 +87,7 @@ impl SigningState {
     }
 
     /// Restores what [`Self::key_waits`] returned in the previous process.
-    pub fn restore_key_waits(&mut self, waits: &[(String, KeyWait)]) {
+    pub(crate) fn restore_key_waits(&mut self, waits: &[(String, KeyWait)]) {
         for key in &mut self.own_keys {
             if let Some((_, wait)) = waits.iter().find(|(kid, _)| **kid == *key.published.kid) {
                 key.wait = *wait;
@@ -96,7 +96,7 @@ impl SigningState {
     }
 
     /// Returns true if a node needs a key of this algorithm before it first serves.
-    pub fn is_required_to_serve(view: &View, algorithm: JwsAlgorithm) -> bool {
+    pub(crate) fn is_required_to_serve(view: &View, algorithm: JwsAlgorithm) -> bool {
         let is_used_by = |client: &Client| {
             let chosen = [
                 &client.id_token_signed_response_alg,
@@ -114,7 +114,7 @@ impl SigningState {
     /// have been restored from a backup. Keys that the other incarnation had retired or forgotten are retired or
     /// forgotten again, even though their private halves are back. A key that has signed since then still verifies
     /// until `last`, when its last token has expired.
-    pub fn reconcile(&self, record: &NodeRecord, last: Wall) -> Vec<KeyStep> {
+    pub(crate) fn reconcile(&self, record: &NodeRecord, last: Wall) -> Vec<KeyStep> {
         // The incarnation that wrote this disk came after the one of `record`, and may have signed with any of its
         // keys.
         let signed_before = record.version < self.loaded_version;
@@ -136,7 +136,7 @@ impl SigningState {
     }
 
     /// The steps that are due for the keys of one algorithm.
-    pub fn due_steps(&self, algorithm: JwsAlgorithm, context: &ReplicaContext<'_>) -> Vec<KeyStep> {
+    pub(crate) fn due_steps(&self, algorithm: JwsAlgorithm, context: &ReplicaContext<'_>) -> Vec<KeyStep> {
         let view = context.head;
         let has_any = self.own_keys.iter().any(|key| key.published.algorithm() == algorithm);
         if !has_any && !context.durable.readiness.is_ready() && !Self::is_required_to_serve(view, algorithm) {
@@ -153,7 +153,7 @@ impl SigningState {
     }
 
     /// Takes one step. `None` if there is nothing to do yet, because the new key is still being made.
-    pub fn apply(&mut self, step: &KeyStep, crypto: &Crypto, now: Now) -> Option<KeyStepOutcome> {
+    pub(crate) fn apply(&mut self, step: &KeyStep, crypto: &Crypto, now: Now) -> Option<KeyStepOutcome> {
         let forgotten = match step {
             KeyStep::Forget(kid) => self.own_keys.iter().find(|key| key.published.kid == *kid),
             KeyStep::Mint(_)
@@ -188,12 +188,12 @@ impl SigningState {
     }
 
     /// The step that begins a manual rotation for this algorithm, unless one is in progress.
-    pub fn rotation_step(&self, algorithm: JwsAlgorithm) -> Option<KeyStep> {
+    pub(crate) fn rotation_step(&self, algorithm: JwsAlgorithm) -> Option<KeyStep> {
         signing::plan_rotation(&self.own_keys, algorithm)
     }
 
     /// Remembers whether a key that an administrator asked for is still being generated.
-    pub fn set_rotating(&mut self, algorithm: JwsAlgorithm, is_under_way: bool) {
+    pub(crate) fn set_rotating(&mut self, algorithm: JwsAlgorithm, is_under_way: bool) {
         if is_under_way {
             self.rotating.insert(algorithm)
         } else {
@@ -202,12 +202,12 @@ impl SigningState {
     }
 
     /// Returns true while a new key that an administrator asked for is still being made.
-    pub fn is_rotating(&self, algorithm: JwsAlgorithm) -> bool {
+    pub(crate) fn is_rotating(&self, algorithm: JwsAlgorithm) -> bool {
         self.rotating.contains(&algorithm)
     }
 
     /// Returns true if a key is published that does not sign yet.
-    pub fn has_upcoming_key(&self) -> bool {
+    pub(crate) fn has_upcoming_key(&self) -> bool {
         self.own_keys.iter().any(|key| key.published.stage == KeyStage::Upcoming)
     }
 
@@ -236,7 +236,7 @@ impl SigningState {
 
     /// The version of our record with this node's first key of an algorithm, while the node waits for its peers to know that
     /// key. In a large cluster the normal schedule takes too long to reach all of them.
-    pub fn version_awaiting_acks(&self, algorithm: JwsAlgorithm, context: &ReplicaContext<'_>) -> Option<u64> {
+    pub(crate) fn version_awaiting_acks(&self, algorithm: JwsAlgorithm, context: &ReplicaContext<'_>) -> Option<u64> {
         if context.head.jws_signer(algorithm).is_some() || !context.gossip.must_relay() {
             return None;
         }
@@ -248,7 +248,7 @@ impl SigningState {
     }
 
     /// Stops publishing lost keys whose last token has expired; false if there is none.
-    pub fn prune_orphaned_keys(&mut self, now: Wall) -> bool {
+    pub(crate) fn prune_orphaned_keys(&mut self, now: Wall) -> bool {
         let published = self.orphaned_keys.len();
         self.orphaned_keys.retain(|key| !matches!(key.stage, KeyStage::Retiring(until) if until <= now));
         self.orphaned_keys.len() < published
@@ -256,7 +256,7 @@ impl SigningState {
 
     /// Publishes the keys of this node's former incarnations again, as retiring, until their last token has expired; false if
     /// there is none.
-    pub fn publish_orphaned_keys(&mut self, view: &View, now: Wall) -> bool {
+    pub(crate) fn publish_orphaned_keys(&mut self, view: &View, now: Wall) -> bool {
         let own = view.nodes.get(&view.identity.node);
         let mut lost: Vec<PublishedKey> = Vec::new();
         for record in former_records_of(view, view.identity.node) {
@@ -278,7 +278,7 @@ impl SigningState {
     /// Returns the keys for a version of this node's record: as many of each algorithm as fit, preferring those with
     /// a private key here. With `resets_acks`, earlier acknowledgements belong to another incarnation and are
     /// discarded.
-    pub fn publish_keys(&mut self, version: u64, resets_acks: bool) -> Vec<PublishedKey> {
+    pub(crate) fn publish_keys(&mut self, version: u64, resets_acks: bool) -> Vec<PublishedKey> {
         let own = self.own_keys.iter().map(|key| &key.published);
         let own = own.filter(|key| mutate!(SignerUnlisted, true, { key.stage != KeyStage::Active }));
         let all: Vec<&PublishedKey> = own.chain(&self.orphaned_keys).collect();
@@ -294,17 +294,17 @@ impl SigningState {
     }
 
     /// Returns true if recovered keys may sign.
-    pub fn may_sign(&self) -> bool {
+    pub(crate) fn may_sign(&self) -> bool {
         self.may_sign
     }
 
     /// Allows recovered keys to sign.
-    pub fn enable_recovered_keys(&mut self) {
+    pub(crate) fn enable_recovered_keys(&mut self) {
         self.may_sign = true;
     }
 
     /// Remembers the published signing keys, because they may sign tokens from now on.
-    pub fn record_signers(&mut self, durable: &View) {
+    pub(crate) fn record_signers(&mut self, durable: &View) {
         if !durable.readiness.is_ready() {
             return;
         }
@@ -317,12 +317,12 @@ impl SigningState {
     }
 
     /// Returns true if a key may have signed in this incarnation.
-    pub fn has_signed(&self) -> bool {
+    pub(crate) fn has_signed(&self) -> bool {
         !self.used_kids.is_empty()
     }
 
     /// The keys that sign on this view: of each algorithm the active one.
-    pub fn signers(&self, view: &View) -> (Option<Signer>, Arc<[JwsSigner]>) {
+    pub(crate) fn signers(&self, view: &View) -> (Option<Signer>, Arc<[JwsSigner]>) {
         let signing = |algorithm| {
             let signer = signing::active_key(&self.own_keys, algorithm).filter(|_| self.may_sign);
             signer.filter(|key| !view.key_is_withdrawn(&key.published.kid))

@@ -26,7 +26,7 @@ const RATE_LIMIT_BURST: u32 = 2 * MAX_WRAPPING_KEYS as u32;
 
 /// The wrapping keys that this node has, and the open requests for others.
 #[derive(Default)]
-pub struct WrappingState {
+pub(crate) struct WrappingState {
     secrets: BTreeMap<WrappingKeyId, Secret32>,
     /// The keys that the replicated state names, oldest first, including those that this node does not have.
     listed_keys: Vec<(Wall, WrappingKeyId)>,
@@ -38,7 +38,7 @@ pub struct WrappingState {
 }
 
 /// An open request to one node for some keys.
-pub struct KeyFetch {
+pub(crate) struct KeyFetch {
     /// The keys.
     pub ids: Vec<WrappingKeyId>,
     /// The node.
@@ -49,17 +49,17 @@ pub struct KeyFetch {
 
 impl WrappingState {
     /// Adds a wrapping key to those that this node holds.
-    pub fn insert(&mut self, id: WrappingKeyId, secret: Secret32) {
+    pub(crate) fn insert(&mut self, id: WrappingKeyId, secret: Secret32) {
         self.secrets.insert(id, secret);
     }
 
     /// Returns true if this node has the key.
-    pub fn contains(&self, id: WrappingKeyId) -> bool {
+    pub(crate) fn contains(&self, id: WrappingKeyId) -> bool {
         self.secrets.contains_key(&id)
     }
 
     /// Returns true if this node has every named key, and its record names all of them.
-    pub fn is_idle(&self) -> bool {
+    pub(crate) fn is_idle(&self) -> bool {
         self.unannounced_since.is_none() && self.listed_keys.iter().all(|(_, id)| self.secrets.contains_key(id))
     }
 
@@ -68,7 +68,7 @@ impl WrappingState {
     /// Every node must fetch each additional key, so a needless one is expensive. For up to two heartbeats, the node
     /// waits for reachable peers that may have a key. If none of them has one, as in a new cluster, the node with the
     /// lowest id creates it, and the others give it a head start of [`KEY_CREATION_DELAY`].
-    pub fn must_create_key(&self, context: &ReplicaContext<'_>) -> bool {
+    pub(crate) fn must_create_key(&self, context: &ReplicaContext<'_>) -> bool {
         let &ReplicaContext { now, head, gossip, .. } = context;
         let age = now.tick.since(context.started_at);
         let may_wait = age < head.config.gossip.heartbeat * 2;
@@ -92,7 +92,7 @@ impl WrappingState {
     }
 
     /// Reads which keys the replicated state names. Returns those that this node also has, newest first.
-    pub fn refresh_keys(&mut self, view: &View) -> Vec<WrappingKey> {
+    pub(crate) fn refresh_keys(&mut self, view: &View) -> Vec<WrappingKey> {
         self.listed_keys = view.wrapping_keys().map(|(id, meta)| (meta.created, id)).collect();
         self.listed_keys.compact_sort();
         let available = self.listed_keys.iter().rev().filter_map(|(created, id)| {
@@ -105,22 +105,22 @@ impl WrappingState {
 
     /// Returns true once if, a while ago, this node fetched keys that its record does not name yet. Every new version of the record
     /// goes to all nodes, so it names several keys at once.
-    pub fn take_due_announcement(&mut self, now: Tick) -> bool {
+    pub(crate) fn take_due_announcement(&mut self, now: Tick) -> bool {
         self.unannounced_since.take_if(|since| now.since(*since) >= ANNOUNCE_DELAY).is_some()
     }
 
     /// Records that this node's record names all wrapping keys that it has.
-    pub fn mark_announced(&mut self) {
+    pub(crate) fn mark_announced(&mut self) {
         self.unannounced_since = None;
     }
 
     /// Records that a wrapping key was fetched that this node's record does not name.
-    pub fn record_fetch(&mut self, now: Tick) {
+    pub(crate) fn record_fetch(&mut self, now: Tick) {
         self.unannounced_since.get_or_insert(now);
     }
 
     /// The number of keys that a node may get now, if it requests `keys` of them.
-    pub fn allowed_key_count(&mut self, node: NodeId, keys: usize, now: Tick) -> usize {
+    pub(crate) fn allowed_key_count(&mut self, node: NodeId, keys: usize, now: Tick) -> usize {
         let (left, since) = self.rate_limits.entry(node).or_insert((RATE_LIMIT_BURST, now));
         let earned = now.since(*since).as_millis() / RATE_LIMIT_REFILL_INTERVAL.as_millis();
         if earned > 0 {
@@ -133,45 +133,45 @@ impl WrappingState {
     }
 
     /// Records a request for keys that is being sent.
-    pub fn begin_fetch(&mut self, exchange: ExchangeId, fetch: KeyFetch, now: Tick) {
+    pub(crate) fn begin_fetch(&mut self, exchange: ExchangeId, fetch: KeyFetch, now: Tick) {
         self.next_fetch_at.extend(fetch.ids.iter().map(|id| (*id, now.after(RETRY_INTERVAL))));
         self.in_flight.insert(exchange, fetch);
     }
 
     /// Removes and returns the request for wrapping keys that this exchange carried.
-    pub fn end_fetch(&mut self, exchange: ExchangeId) -> Option<KeyFetch> {
+    pub(crate) fn end_fetch(&mut self, exchange: ExchangeId) -> Option<KeyFetch> {
         self.in_flight.remove(&exchange)
     }
 
     /// Gives up the requests that take too long.
-    pub fn expire_fetches(&mut self, now: Tick) {
+    pub(crate) fn expire_fetches(&mut self, now: Tick) {
         self.in_flight.retain(|_, fetch| fetch.until > now);
     }
 
     /// Returns true if the exchange is a request for keys.
-    pub fn is_key_fetch(&self, exchange: ExchangeId) -> bool {
+    pub(crate) fn is_key_fetch(&self, exchange: ExchangeId) -> bool {
         self.in_flight.contains_key(&exchange)
     }
 
     /// Returns true if a request for the key is open.
-    pub fn is_in_flight(&self, id: WrappingKeyId) -> bool {
+    pub(crate) fn is_in_flight(&self, id: WrappingKeyId) -> bool {
         self.in_flight.values().any(|fetch| fetch.ids.contains(&id))
     }
 
     /// The named keys that this node lacks and may request now.
-    pub fn keys_to_fetch(&self, now: Tick) -> Vec<WrappingKeyId> {
+    pub(crate) fn keys_to_fetch(&self, now: Tick) -> Vec<WrappingKeyId> {
         self.listed_keys.iter().map(|(_, id)| *id).filter(|id| self.should_fetch(*id, now)).collect()
     }
 
     /// Returns true if this node lacks the key and may request it now.
-    pub fn should_fetch(&self, id: WrappingKeyId, now: Tick) -> bool {
+    pub(crate) fn should_fetch(&self, id: WrappingKeyId, now: Tick) -> bool {
         let early = || self.next_fetch_at.get(&id).is_some_and(|at| *at > now);
         !self.secrets.contains_key(&id) && !self.is_in_flight(id) && !early()
     }
 
     /// Removes and returns the names of keys that nothing valid is encrypted with any more, because a newer key has existed for
     /// longer than sessions and refresh tokens last.
-    pub fn take_expired_keys(&mut self, view: &View, now: Wall) -> Vec<WrappingKeyId> {
+    pub(crate) fn take_expired_keys(&mut self, view: &View, now: Wall) -> Vec<WrappingKeyId> {
         let config = &view.config;
         let refresh_ttl = mutate!(WrappingKeyRetiredEarly, CUTOFF_TTL, { Duration::ZERO });
         let slack = config.tokens.session_ttl.max(refresh_ttl) + config.gossip.max_clock_drift * 2;
@@ -183,7 +183,7 @@ impl WrappingState {
     }
 
     /// Removes and returns the keys that neither the pending nor the durable state names.
-    pub fn take_unreferenced_keys(&mut self, durable: &View) -> Vec<WrappingKeyId> {
+    pub(crate) fn take_unreferenced_keys(&mut self, durable: &View) -> Vec<WrappingKeyId> {
         let is_named = |id: &WrappingKeyId| self.listed_keys.iter().any(|(_, named)| named == id);
         let mut gone: Vec<WrappingKeyId> = self.secrets.keys().filter(|id| !is_named(id)).copied().collect();
         if !gone.is_empty() {
@@ -199,7 +199,7 @@ impl WrappingState {
 }
 
 /// The key that encrypts new cookies, by its index: the newest one that every reachable peer has, or else the newest.
-pub fn encryption_key_index(context: &ReplicaContext<'_>) -> Option<usize> {
+pub(crate) fn encryption_key_index(context: &ReplicaContext<'_>) -> Option<usize> {
     let &ReplicaContext { head, gossip, .. } = context;
     let answering = gossip.peers.values().filter(|peer| peer.is_reachable() && peer.has_sent_message());
     let shared = |key: &WrappingKey| {

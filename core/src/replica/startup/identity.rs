@@ -15,7 +15,7 @@ use crate::replica::Row;
 use crate::wire::row;
 
 /// Length of an encoded identity: the gossip scalar, the KEM seed and the storage secret.
-pub const IDENTITY_BYTES: usize = 128;
+pub(crate) const IDENTITY_BYTES: usize = 128;
 
 /// The prefix that distinguishes encrypted rows of cells from encrypted private keys.
 const CELL_PREFIX: &[u8] = b"cell/";
@@ -151,7 +151,7 @@ type ParsedKey = (PublicPoint, Arc<dyn VerifyingKey>);
 
 impl VerifierCache {
     /// The parsed key of a peer, or `None` if the key is invalid.
-    pub fn get_or_parse(
+    pub(crate) fn get_or_parse(
         &mut self,
         crypto: &Crypto,
         node: NodeId,

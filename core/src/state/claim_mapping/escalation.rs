@@ -22,7 +22,7 @@ type NamedMapping<'a> = (&'a String, &'a ClaimMapping);
 
 impl ClaimMapping {
     /// Whether the mapping gives an identity claim a value other than its usual one.
-    pub fn redefines_identity(&self) -> bool {
+    pub(crate) fn redefines_identity(&self) -> bool {
         use ClaimSource::{ClientRoles, Groups, Omit, Property, RealmRoles};
         let claim = self.claim.as_deref().unwrap_or_default();
         let is_usual = match (self.source, self.from.as_deref()) {

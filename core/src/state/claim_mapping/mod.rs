@@ -255,7 +255,7 @@ impl ClaimMapping {
     }
 
     /// Whether the claim is a list.
-    pub fn is_multivalued(&self) -> bool {
+    pub(crate) fn is_multivalued(&self) -> bool {
         use ClaimSource::{ClientRoles, Groups, RealmRoles};
         self.multivalued.unwrap_or(matches!(self.source, Groups | RealmRoles | ClientRoles))
     }
@@ -416,7 +416,7 @@ impl Client {
     }
 
     /// Whether the app has claim mappings, or another setting that changes how its claims are mapped.
-    pub fn maps_claims(&self) -> bool {
+    pub(crate) fn maps_claims(&self) -> bool {
         !self.claim_mappings.is_empty()
             || self.mapped_claims_only == Some(true)
             || self.keycloak_scope_roles.is_some()

@@ -85,7 +85,7 @@ impl EditHistory {
     }
 
     /// The units with a change that the other history lacks.
-    pub fn changes_unseen_by(&self, other: &EditHistory) -> MergeUnitSet {
+    pub(crate) fn changes_unseen_by(&self, other: &EditHistory) -> MergeUnitSet {
         MergeUnitSet(self.log.iter().filter(|(_, dot)| !other.has_seen(*dot)).map(|(unit, _)| *unit).collect_tree())
     }
 
@@ -94,7 +94,7 @@ impl EditHistory {
     }
 
     /// Whether this object was created after the other one had been deleted.
-    pub fn is_recreation_of(&self, other: &EditHistory) -> bool {
+    pub(crate) fn is_recreation_of(&self, other: &EditHistory) -> bool {
         let mut origins = other.log.iter().filter(|(unit, _)| unit.field == 0);
         self.log.iter().any(|(unit, dot)| unit.is_creation() && !other.has_seen(*dot))
             && self.log.iter().all(|(unit, _)| *unit != MergeUnit::ALL)
@@ -140,7 +140,7 @@ impl EditHistory {
     }
 
     /// The writes that a value's copied grants reflect, as a history without entries.
-    pub fn grant_basis(value: &Value) -> Option<EditHistory> {
+    pub(crate) fn grant_basis(value: &Value) -> Option<EditHistory> {
         Some(EditHistory::decode(value, GRANT_BASIS_CBOR_KEY)?.1)
     }
 
@@ -168,7 +168,7 @@ impl EditHistory {
     }
 
     /// The value with this history, for the write `own`. If that is too large, the write counts as changing everything.
-    pub fn attach_to(&self, value: &Value, own: Dot) -> Value {
+    pub(crate) fn attach_to(&self, value: &Value, own: Dot) -> Value {
         let within_limits = |history: &EditHistory| {
             let bytes = codec::with_field(value.raw(), HISTORY_CBOR_KEY, &history.encode(own))?;
             (history.version_vector.len() <= MAX_WRITERS && bytes.len() <= MAX_VALUE_BYTES)

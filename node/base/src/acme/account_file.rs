@@ -79,7 +79,7 @@ impl AccountFile {
     }
 
     /// Discards the order and the `Retry-After` for other names. CAs limit certificates per set of names.
-    pub fn set_names(&mut self, names: &[String]) {
+    pub(crate) fn set_names(&mut self, names: &[String]) {
         if self.names.as_slice() != names {
             self.names = names.to_vec();
             self.retry_after_ms = 0;
@@ -87,7 +87,7 @@ impl AccountFile {
         }
     }
 
-    pub fn count_failed_validation(&mut self, now: Wall) {
+    pub(crate) fn count_failed_validation(&mut self, now: Wall) {
         self.failed_validations_ms.push(now.0);
         let excess = self.failed_validations_ms.len().saturating_sub(schedule::MAX_FAILED_VALIDATIONS);
         self.failed_validations_ms.drain(..excess);
@@ -95,7 +95,7 @@ impl AccountFile {
 
     /// The earliest time at which the CA's limits allow an order. Times that were recorded by a clock that ran ahead
     /// are ignored.
-    pub fn earliest_order(&self, now: Wall) -> Wall {
+    pub(crate) fn earliest_order(&self, now: Wall) -> Wall {
         let limits = [Wall(self.retry_after_ms), schedule::next_validation_time(&self.failed_validations_ms)];
         limits.into_iter().filter(|at| *at <= now.after(schedule::MAX_RETRY_AFTER)).max().unwrap_or(Wall(0))
     }

@@ -107,7 +107,7 @@ fn tar_header(seconds: u64) -> tar::Header {
 }
 
 fn checksum_line(hash: &[u8], name: &str) -> String {
-    let hash = data_encoding::HEXLOWER.encode(&hash[..]);
+    let hash = data_encoding::HEXLOWER.encode(hash);
     format!("{hash}  {name}\n")
 }
 

@@ -46,7 +46,7 @@ impl Marker {
     }
 
     /// Adopts a directory that passed the [check](Self::check).
-    pub fn establish(&self, now: Wall) -> Result<(), String> {
+    pub(crate) fn establish(&self, now: Wall) -> Result<(), String> {
         let text = match read(&self.path)? {
             Some(found) if self.recorded_text()?.as_ref() == Some(&found) => return Ok(()),
             Some(found) => found,

@@ -9,7 +9,7 @@ use super::options::{ConfigOption, OptionKind, OptionValue, number};
 use crate::formats::urls;
 
 /// The default directory URL.
-pub const LETS_ENCRYPT: &str = "https://acme-v02.api.letsencrypt.org/directory";
+pub(crate) const LETS_ENCRYPT: &str = "https://acme-v02.api.letsencrypt.org/directory";
 /// The page with the subscriber agreement of Let's Encrypt.
 const LETS_ENCRYPT_TERMS: &str = "https://letsencrypt.org/repository/";
 /// The maximum number of names in one certificate.
@@ -209,7 +209,7 @@ pub(super) const OPTIONS: &[ConfigOption] = &[
 
 impl AcmeSettings {
     /// Whether the node orders a certificate that is valid for this host.
-    pub fn covers_host(&self, host: &str) -> bool {
+    pub(crate) fn covers_host(&self, host: &str) -> bool {
         self.enabled && self.names.iter().any(|name| name_matches(name, host))
     }
 
@@ -309,7 +309,7 @@ pub fn url_host(url: &str) -> String {
 }
 
 /// Whether a name in a certificate, which may be a wildcard, matches a host.
-pub fn name_matches(name: &str, host: &str) -> bool {
+pub(crate) fn name_matches(name: &str, host: &str) -> bool {
     match name.strip_prefix("*.") {
         Some(parent) => host.split_once('.').is_some_and(|(_, rest)| rest.eq_ignore_ascii_case(parent)),
         None => name.eq_ignore_ascii_case(host),

@@ -107,7 +107,7 @@ impl DirectorySettings {
     }
 
     /// A warning for the operator if passwords cross the network unencrypted.
-    pub fn plaintext_warning(&self) -> Option<&'static str> {
+    pub(crate) fn plaintext_warning(&self) -> Option<&'static str> {
         self.is_plain.then_some(
             "directory.plain: passwords are sent to the LDAP server unencrypted; use this only on a private network",
         )
@@ -444,7 +444,7 @@ pub const OPTIONS: &[ConfigOption] = &[
 ];
 
 /// The options of the section `kerberos`. They are paths, so they are not among the cluster's settings.
-pub const KERBEROS_OPTIONS: &[ConfigOption] = &[ConfigOption {
+pub(crate) const KERBEROS_OPTIONS: &[ConfigOption] = &[ConfigOption {
     key: "kerberos.keytab",
     kind: OptionKind::Path,
     default: Some(""),

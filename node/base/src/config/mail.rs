@@ -147,7 +147,7 @@ fn parse_token_url(text: &str) -> Result<String, String> {
 
 impl MailSettings {
     /// A warning for the operator if emails cross the network unencrypted.
-    pub fn plaintext_warning(&self) -> Option<&'static str> {
+    pub(crate) fn plaintext_warning(&self) -> Option<&'static str> {
         self.is_plain.then_some(match self.user.is_empty() {
             true => "mail.plain: emails with sign-in links are sent unencrypted; use this only on a private network",
             false => {

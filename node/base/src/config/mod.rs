@@ -51,7 +51,8 @@ pub use mail::{MailOAuth, MailServer, MailSettings};
 use options::{ConfigOption, OptionValue};
 pub use pages::MAX_LANGUAGES;
 pub use proxy::ProxySettings;
-pub use read::{ENV_PREFIX, is_config_variable, parse, parse_env_file, read};
+pub(crate) use read::ENV_PREFIX;
+pub use read::{is_config_variable, parse, parse_env_file, read};
 pub use text_files::{decode_text, parse_toml, read_text};
 pub use users::{UsersError, parse_users, parse_users_with_warnings, suggest_admin_group, warn_if_no_admin_group};
 

@@ -129,7 +129,7 @@ impl OptionKind {
     }
 
     /// The message about a value that is not of this kind.
-    pub fn mismatch_message(self, found: impl std::fmt::Display) -> String {
+    pub(crate) fn mismatch_message(self, found: impl std::fmt::Display) -> String {
         format!("expected {}, found {found}", self.describe())
     }
 }

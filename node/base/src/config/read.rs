@@ -15,7 +15,7 @@ use super::upstreams::{self, SECTION, UpstreamDraft};
 use super::{ConfigProblem, IssuerLocation, ProblemLocation, ProxySettings, Settings, text_files};
 
 /// The prefix of the environment variables that set options.
-pub const ENV_PREFIX: &str = "SYMBOLON_";
+pub(crate) const ENV_PREFIX: &str = "SYMBOLON_";
 
 /// Reads this program's variables from a systemd environment file. Each line is `NAME=value`, and the value may be
 /// quoted.

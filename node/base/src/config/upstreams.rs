@@ -17,7 +17,7 @@ use crate::crypto::secret_text;
 pub const SECTION: &str = "upstream";
 
 /// The introduction that precedes the list of fields in the generated documentation.
-pub const INTRODUCTION: &str = "
+pub(crate) const INTRODUCTION: &str = "
 ## [[upstream]]
 
 Each of these tables defines an upstream provider that users can sign in with. See

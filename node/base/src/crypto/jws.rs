@@ -23,7 +23,7 @@ const SEED_BYTES: usize = 32;
 
 /// Provides RSA-2048, Ed25519 and ML-DSA-44 keys.
 #[derive(Default)]
-pub struct AwsJws {
+pub(crate) struct AwsJws {
     next: Arc<Mutex<NextRsaKey>>,
 }
 

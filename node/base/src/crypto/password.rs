@@ -108,7 +108,7 @@ pub fn new_kdf_params(crypto: &Crypto) -> String {
 ///
 /// # Errors
 /// The parameters are malformed, or cost too much.
-pub fn derive_key(passphrase: &[u8], derivation: &str) -> Result<Secret32, String> {
+pub(crate) fn derive_key(passphrase: &[u8], derivation: &str) -> Result<Secret32, String> {
     let (params, salt, _) = parse_phc(derivation)?;
     let key = compute_hash(passphrase, salt.as_ref(), &params, Algorithm::Argon2id, OUTPUT_BYTES)?;
     Ok(Zeroizing::new(key.as_slice().try_into().expect("as long as was asked for")))

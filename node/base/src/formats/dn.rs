@@ -48,7 +48,7 @@ impl Dn {
     }
 
     /// Whether the DN has several RDNs. A text such as `a = b` is a DN with only one.
-    pub fn has_multiple_rdns(&self) -> bool {
+    pub(crate) fn has_multiple_rdns(&self) -> bool {
         self.0.len() > 1
     }
 }
@@ -79,7 +79,7 @@ pub fn common_name(name: &str) -> Option<String> {
 }
 
 /// Normalizes a value for comparison: lowercases it and collapses whitespace.
-pub fn normalize_value(text: &str) -> String {
+pub(crate) fn normalize_value(text: &str) -> String {
     text.to_lowercase().split_whitespace().collect::<Vec<_>>().join(" ")
 }
 

@@ -46,7 +46,7 @@ impl Dial for TcpDial {
 }
 
 /// Connects from a machine that the server treats as a load balancer, and sends a PROXY header that names no caller.
-pub struct ProxyProtocolDial;
+pub(crate) struct ProxyProtocolDial;
 
 impl Dial for ProxyProtocolDial {
     fn dial(&self, host: String, port: u16) -> BoxFuture<io::Result<Box<dyn Stream>>> {
@@ -59,24 +59,24 @@ impl Dial for ProxyProtocolDial {
 }
 
 /// Opens HTTP connections.
-pub struct Dialler {
+pub(crate) struct Dialler {
     dial: Arc<dyn Dial>,
     tls: ArcSwap<ClientConfig>,
 }
 
 impl Dialler {
     /// Connects through `dial`. Servers must have a certificate that `tls` trusts.
-    pub fn new(dial: Arc<dyn Dial>, tls: Arc<ClientConfig>) -> Dialler {
+    pub(crate) fn new(dial: Arc<dyn Dial>, tls: Arc<ClientConfig>) -> Dialler {
         Dialler { dial, tls: ArcSwap::new(tls) }
     }
 
     /// Connects through another `dial`.
-    pub fn with_dial(self, dial: Arc<dyn Dial>) -> Dialler {
+    pub(crate) fn with_dial(self, dial: Arc<dyn Dial>) -> Dialler {
         Dialler { dial, ..self }
     }
 
     /// Uses another TLS configuration for new connections.
-    pub fn set_tls_config(&self, tls: Arc<ClientConfig>) {
+    pub(crate) fn set_tls_config(&self, tls: Arc<ClientConfig>) {
         self.tls.store(tls);
     }
 
@@ -84,7 +84,7 @@ impl Dialler {
     ///
     /// # Errors
     /// The errors of [`Dialler::connect`].
-    pub async fn fetch_certificates(
+    pub(crate) async fn fetch_certificates(
         &self,
         target: &Target,
         tls: Arc<ClientConfig>,
@@ -101,7 +101,7 @@ impl Dialler {
     ///
     /// # Errors
     /// A message that names the authority and the problem.
-    pub async fn connect(&self, target: &Target) -> Result<Connection, String> {
+    pub(crate) async fn connect(&self, target: &Target) -> Result<Connection, String> {
         let io = |e: io::Error| format!("{}: {e}", target.authority);
         let stream = self.dial.dial(target.host.clone(), target.port).await.map_err(io)?;
         handshake(self.upgrade_to_tls(target, stream).await.map_err(io)?).await

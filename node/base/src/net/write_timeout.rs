@@ -27,7 +27,7 @@ impl<S: Unpin> WriteTimeout<S> {
     }
 
     /// Makes the stream set `is_stalled` to true while the other side accepts no bytes.
-    pub fn with_stall_flag(self, is_stalled: Arc<AtomicBool>) -> WriteTimeout<S> {
+    pub(crate) fn with_stall_flag(self, is_stalled: Arc<AtomicBool>) -> WriteTimeout<S> {
         WriteTimeout { is_stalled, ..self }
     }
 

@@ -34,7 +34,7 @@ const BACKDATE_BY: Duration = Duration::from_secs(3600);
 /// The lifetime of the certificates that nodes issue and renew automatically.
 pub const LIFETIME: Duration = Duration::from_secs(365 * 24 * 3600);
 /// The longest lifetime of a server certificate that Apple devices accept, even from a private CA.
-pub const MAX_LIFETIME: Duration = Duration::from_secs(825 * 24 * 3600);
+pub(crate) const MAX_LIFETIME: Duration = Duration::from_secs(825 * 24 * 3600);
 /// The longest length for [`validity_from_now`] that stays within [`MAX_LIFETIME`], which includes the backdating and the last
 /// second.
 pub const MAX_REQUESTED_LIFETIME: Duration = Duration::from_secs(MAX_LIFETIME.as_secs() - BACKDATE_BY.as_secs() - 1);

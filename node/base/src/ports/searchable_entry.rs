@@ -211,7 +211,7 @@ impl SearchableEntry<'_> {
     }
 
     /// Whether the entry is by or about one of these users.
-    pub fn involves(&self, wanted: &[String], accounts: &[(String, String)]) -> bool {
+    pub(crate) fn involves(&self, wanted: &[String], accounts: &[(String, String)]) -> bool {
         let users = mutate!(AuditSearchReadsOnlySubject, self.users(), { vec![&*self.subject] });
         wanted.iter().any(|user| users.contains(&user.as_str()) && self.matches_account(user, accounts))
     }

@@ -74,7 +74,7 @@ impl EventLogger {
     }
 
     /// Records whether the replica is down after a store failure, or is running again.
-    pub fn set_store_down(&self, is_down: bool) {
+    pub(crate) fn set_store_down(&self, is_down: bool) {
         self.outage.set_down(is_down);
     }
 

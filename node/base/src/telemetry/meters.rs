@@ -159,13 +159,13 @@ impl Metrics {
     }
 
     /// Counts a handshake of the replica link, by this node's side and by outcome.
-    pub fn count_link_handshake(&self, side: &'static str, outcome: &'static str) {
+    pub(crate) fn count_link_handshake(&self, side: &'static str, outcome: &'static str) {
         let key = metric_key("symbolon_link_handshakes_total", &[("side", side), ("outcome", outcome)]);
         self.recorder.register_counter(&key, &METADATA).increment(1);
     }
 
     /// Counts a mail by its delivery outcome.
-    pub fn count_mail(&self, outcome: &'static str) {
+    pub(crate) fn count_mail(&self, outcome: &'static str) {
         self.recorder
             .register_counter(&metric_key("symbolon_mails_total", &[("outcome", outcome)]), &METADATA)
             .increment(1);
@@ -183,7 +183,7 @@ impl Metrics {
     }
 
     /// Sets the gauge of open replica links.
-    pub fn set_open_links(&self, open: usize) {
+    pub(crate) fn set_open_links(&self, open: usize) {
         self.set_gauge("symbolon_links", open as f64);
     }
 

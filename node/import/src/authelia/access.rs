@@ -12,7 +12,7 @@ use super::field::Field;
 use crate::representable::quote_name;
 
 /// The maximum number of subjects in the rules of one app.
-pub const MAX_SUBJECTS: usize = 256;
+pub(crate) const MAX_SUBJECTS: usize = 256;
 
 /// What a rule requires.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -93,7 +93,7 @@ impl<'a> Rule<'a> {
     }
 
     /// Whether the rule matches every user and every request.
-    pub fn matches_everything(&self) -> bool {
+    pub(crate) fn matches_everything(&self) -> bool {
         self.subjects.is_empty() && self.conditions.is_empty()
     }
 }
@@ -113,7 +113,7 @@ pub struct Access<'a> {
 
 impl<'a> Access<'a> {
     /// The equivalent of these rules, followed by a default policy.
-    pub fn from_rules(rules: &[&Rule<'a>], default: Policy) -> Self {
+    pub(crate) fn from_rules(rules: &[&Rule<'a>], default: Policy) -> Self {
         let end = rules.iter().position(|rule| rule.matches_everything());
         let default = end.map_or(default, |end| rules[end].policy);
         let reachable = &rules[..end.unwrap_or(rules.len())];

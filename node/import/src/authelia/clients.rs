@@ -27,7 +27,7 @@ const KNOWN_KEYS: &[&str] = &[
 ];
 
 /// The path of one of the provider's options.
-pub fn oidc_option_path(key: &str) -> [&str; 3] {
+pub(crate) fn oidc_option_path(key: &str) -> [&str; 3] {
     ["identity_providers", "oidc", key]
 }
 

@@ -57,7 +57,7 @@ impl<'a> Field<'a> {
     }
 
     /// The file and line, followed by the name of the record that starts there.
-    pub fn location_of(self, name: &str) -> String {
+    pub(crate) fn location_of(self, name: &str) -> String {
         format!("{} ({})", self.location(), quote_name(name).trim_matches('"'))
     }
 
@@ -71,7 +71,7 @@ impl<'a> Field<'a> {
     }
 
     /// Whether the value is computed by one of Authelia's configuration filters.
-    pub fn is_template(self) -> bool {
+    pub(crate) fn is_template(self) -> bool {
         matches!(self.value(), Some(Value::Text(text)) if text.contains(template::PLACEHOLDER))
     }
 
@@ -84,7 +84,7 @@ impl<'a> Field<'a> {
     }
 
     /// The value of a key that older versions of Authelia named differently.
-    pub fn get_or_legacy(self, key: &'a str, legacy_key: &'a str) -> Result<Self, Note> {
+    pub(crate) fn get_or_legacy(self, key: &'a str, legacy_key: &'a str) -> Result<Self, Note> {
         let (current, legacy_key) = (self.get(key)?, self.get(legacy_key)?);
         Ok(if !current.is_set() && legacy_key.is_set() { legacy_key } else { current })
     }
@@ -120,12 +120,12 @@ impl<'a> Field<'a> {
     }
 
     /// The text, which must not be empty.
-    pub fn required_text(self) -> Result<&'a str, Note> {
+    pub(crate) fn required_text(self) -> Result<&'a str, Note> {
         Some(self.text()?).filter(|text| !text.is_empty()).ok_or_else(|| self.error("is missing"))
     }
 
     /// The nonempty texts of a list, or of one text with commas.
-    pub fn text_list(self) -> Result<Vec<&'a str>, Note> {
+    pub(crate) fn text_list(self) -> Result<Vec<&'a str>, Note> {
         let mut texts: Vec<&str> = match self.is_list() {
             true => self.items().into_iter().map(Field::text).collect::<Result<_, _>>()?,
             false => self.text()?.split(',').map(str::trim).collect(),

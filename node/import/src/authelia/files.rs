@@ -10,7 +10,7 @@ use super::yaml::{self, Node};
 use crate::{InputFile, note_at, sniff};
 
 /// The maximum size of a configuration file.
-pub const MAX_CONFIGURATION_BYTES: usize = 4 << 20;
+pub(crate) const MAX_CONFIGURATION_BYTES: usize = 4 << 20;
 /// The first line of `totp export csv`, which is the only complete export of Authelia 4.37.
 const TOTP_HEADER: &str = "issuer,username,algorithm,digits,period,secret";
 /// How many lines are searched for that header.
@@ -25,7 +25,7 @@ const SECTIONS: [&str; 18] = [
 
 /// What a file contains.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum FileKind {
+pub(crate) enum FileKind {
     Users,
     Identifiers,
     Totp,
@@ -35,7 +35,7 @@ pub enum FileKind {
 
 impl FileKind {
     /// The top-level key that identifies the file.
-    pub fn key(self) -> &'static str {
+    pub(crate) fn key(self) -> &'static str {
         match self {
             FileKind::Users => "users",
             FileKind::Identifiers => "identifiers",
@@ -47,20 +47,20 @@ impl FileKind {
 }
 
 /// The text of a file, as YAML without template expressions.
-pub struct FileText<'a> {
+pub(crate) struct FileText<'a> {
     name: &'a str,
     yaml: Cow<'a, str>,
 }
 
 /// A parsed file.
-pub struct Document<'a> {
+pub(crate) struct Document<'a> {
     pub kind: FileKind,
     name: &'a str,
     node: Node<'a>,
 }
 
 /// Decodes a file. Only a configuration can contain templates.
-pub fn decode_file(file: &InputFile) -> Result<FileText<'_>, Note> {
+pub(crate) fn decode_file(file: &InputFile) -> Result<FileText<'_>, Note> {
     if file.bytes.starts_with(b"SQLite format 3") {
         let problem =
             "this is a database, whose secrets are encrypted: use the files from `authelia storage user … export`";
@@ -131,7 +131,7 @@ fn totp_csv_to_yaml(name: &str, text: &str) -> Result<String, Note> {
 
 impl FileText<'_> {
     /// Parses the file and determines what it is.
-    pub fn parse(&self) -> Result<Document<'_>, Note> {
+    pub(crate) fn parse(&self) -> Result<Document<'_>, Note> {
         if let Some(problem) = wrong_format_error(&self.yaml) {
             return Err(note_at(self.name, problem));
         }
@@ -180,7 +180,7 @@ fn wrong_format_error(text: &str) -> Option<&'static str> {
 
 impl Document<'_> {
     /// The top level.
-    pub fn root(&self) -> Field<'_> {
+    pub(crate) fn root(&self) -> Field<'_> {
         Field::root(self.name, &self.node)
     }
 }

@@ -28,12 +28,12 @@ pub struct HostPattern {
 }
 
 /// Whether an app can have this site as its origin.
-pub fn is_site(text: &str) -> bool {
+pub(crate) fn is_site(text: &str) -> bool {
     !text.contains(':') && normalized_origin(text).is_ok_and(|origin| origin.strip_prefix("https://") == Some(text))
 }
 
 /// The wildcard whose app would receive this host if it had no app of its own.
-pub fn wildcard_above(host: &str) -> Option<String> {
+pub(crate) fn wildcard_above(host: &str) -> Option<String> {
     host.split_once('.').filter(|(label, _)| *label != "*").map(|(_, domain)| format!("*.{domain}"))
 }
 

@@ -6,9 +6,9 @@
 use super::field::Field;
 
 /// The maximum number of alternatives of one expression.
-pub const MAX_ALTERNATIVES: usize = 256;
-pub const MAX_EXPRESSION_BYTES: usize = 4096;
-pub const MAX_GROUP_DEPTH: usize = 8;
+pub(crate) const MAX_ALTERNATIVES: usize = 256;
+pub(crate) const MAX_EXPRESSION_BYTES: usize = 4096;
+pub(crate) const MAX_GROUP_DEPTH: usize = 8;
 
 /// One element of an alternative.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -27,21 +27,21 @@ pub enum Token {
 }
 
 /// An expression without groups or choices.
-pub type Alternative = Vec<Token>;
+pub(crate) type Alternative = Vec<Token>;
 
 fn single(token: Token) -> Vec<Alternative> {
     vec![vec![token]]
 }
 
 /// The expressions of `resources` or `domain_regex`, with `None` for each one whose text is uncertain.
-pub fn expressions(field: Field<'_>) -> Vec<Option<&str>> {
+pub(crate) fn expressions(field: Field<'_>) -> Vec<Option<&str>> {
     // Outside a list, a comma may separate expressions or belong to one.
     let is_certain = |text: &&str| !text.is_empty() && (field.is_list() || !text.contains(','));
     field.items().into_iter().map(|item| item.text().ok().filter(is_certain)).collect()
 }
 
 /// The alternatives of an expression. There is at least one.
-pub fn expand(expression: Option<&str>) -> Vec<Alternative> {
+pub(crate) fn expand(expression: Option<&str>) -> Vec<Alternative> {
     let parsed = expression.filter(|text| text.len() <= MAX_EXPRESSION_BYTES).and_then(|rest| {
         let mut parser = Parser { rest };
         parser.choice(0).filter(|_| parser.rest.is_empty())
@@ -50,7 +50,7 @@ pub fn expand(expression: Option<&str>) -> Vec<Alternative> {
 }
 
 /// Splits off the leading text. An unescaped dot before a character counts as a dot, which it also matches.
-pub fn split_literal(mut tokens: &[Token]) -> (String, &[Token]) {
+pub(crate) fn split_literal(mut tokens: &[Token]) -> (String, &[Token]) {
     let mut text = String::new();
     loop {
         match tokens {

@@ -16,10 +16,10 @@ use super::pattern::{self, Token};
 pub const MAX_VALUES: usize = 256;
 
 /// The named lists of networks.
-pub type NetworkNames<'a> = BTreeMap<&'a str, Field<'a>>;
+pub(crate) type NetworkNames<'a> = BTreeMap<&'a str, Field<'a>>;
 
 /// Reads the names from their places in version 4.39 and in earlier versions.
-pub fn read_network_names<'a>(config: &Config<'a>) -> Result<NetworkNames<'a>, Note> {
+pub(crate) fn read_network_names<'a>(config: &Config<'a>) -> Result<NetworkNames<'a>, Note> {
     let mut names = NetworkNames::new();
     for entry in config.get(&["access_control", "networks"])?.items() {
         names.insert(entry.get("name")?.text()?, entry.get("networks")?);
@@ -54,11 +54,11 @@ fn read_networks(field: Field<'_>, names: &NetworkNames<'_>) -> Values {
 }
 
 /// An upper bound of the requests that a rule matches: the prefixes of their methods, paths and addresses.
-pub struct RequestBounds([Values; 3]);
+pub(crate) struct RequestBounds([Values; 3]);
 
 impl RequestBounds {
     /// Reads the conditions of a rule with any policy.
-    pub fn read(rule: Field<'_>, names: &NetworkNames<'_>) -> Result<Self, Note> {
+    pub(crate) fn read(rule: Field<'_>, names: &NetworkNames<'_>) -> Result<Self, Note> {
         let resources = rule.get("resources")?;
         let alternatives = pattern::expressions(resources).into_iter().flat_map(pattern::expand);
         let networks = read_networks(rule.get("networks")?, names);
@@ -70,7 +70,7 @@ impl RequestBounds {
     }
 
     /// False only if no request matches both rules.
-    pub fn may_overlap(&self, other: &RequestBounds) -> bool {
+    pub(crate) fn may_overlap(&self, other: &RequestBounds) -> bool {
         self.0.iter().zip(&other.0).all(|(ours, theirs)| {
             let mut pairs = ours.iter().flat_map(|a| theirs.iter().map(move |b| a.as_deref().zip(b.as_deref())));
             ours.is_empty()
@@ -102,7 +102,7 @@ fn network_bits(network: &str) -> Option<String> {
 
 /// The requests of a `bypass` rule that an app can exempt from sign-in.
 #[derive(Default)]
-pub struct Exemption {
+pub(crate) struct Exemption {
     pub public_paths: Vec<String>,
     /// A bypass entry, for what public paths cannot express.
     pub entry: Option<String>,
@@ -114,7 +114,7 @@ pub struct Exemption {
 
 impl Exemption {
     /// Converts a `bypass` rule. Returns `None` if none of its requests can be exempted.
-    pub fn read(field: Field<'_>, rule: &Rule<'_>, names: &NetworkNames<'_>) -> Result<Option<Self>, Note> {
+    pub(crate) fn read(field: Field<'_>, rule: &Rule<'_>, names: &NetworkNames<'_>) -> Result<Option<Self>, Note> {
         let is_supported = rule.conditions.iter().all(|key| ["methods", "networks", "resources"].contains(key));
         if !is_supported || !field.get("subject")?.items().is_empty() {
             return Ok(None);

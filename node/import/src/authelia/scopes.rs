@@ -19,7 +19,7 @@ use crate::representable::{STANDARD_SCOPES, quote_name};
 const MAX_NAME_CHARS: usize = 56;
 
 /// For each scope, the claims policies of the clients that have it. A client without a policy adds the empty name.
-pub type ScopePolicies<'a> = BTreeMap<&'a str, BTreeSet<&'a str>>;
+pub(crate) type ScopePolicies<'a> = BTreeMap<&'a str, BTreeSet<&'a str>>;
 
 /// Why a claim is not imported.
 struct Omission(String);
@@ -54,7 +54,7 @@ impl Reader {
 }
 
 /// The claims that any custom scope lists.
-pub fn listed_claims<'a>(config: &Config<'a>) -> BTreeSet<&'a str> {
+pub(crate) fn listed_claims<'a>(config: &Config<'a>) -> BTreeSet<&'a str> {
     let scopes = config.get(&oidc_option_path("scopes")).and_then(Field::entries).unwrap_or_default();
     scopes.into_iter().flat_map(|scope| scope.get("claims").and_then(Field::text_list).unwrap_or_default()).collect()
 }

@@ -6,15 +6,15 @@ use symbolon_api::import::Note;
 use crate::note_at;
 
 /// A private-use character that stands for an expression.
-pub const PLACEHOLDER: char = '\u{f8fe}';
+pub(crate) const PLACEHOLDER: char = '\u{f8fe}';
 /// The error for an expression in a value that the import needs.
-pub const UNEXPANDED_ERROR: &str = "contains a template expression or a variable: import the output of \
+pub(crate) const UNEXPANDED_ERROR: &str = "contains a template expression or a variable: import the output of \
     `authelia config template` instead of this file";
 /// The actions that decide which parts of a file exist.
 const CONTROL_ACTIONS: [&str; 7] = ["block", "define", "else", "end", "if", "range", "with"];
 
 /// Replaces each `{{ … }}` and `${…}` with [`PLACEHOLDER`]. Line numbers are unchanged.
-pub fn mask_expressions(name: &str, text: &str) -> Result<String, Note> {
+pub(crate) fn mask_expressions(name: &str, text: &str) -> Result<String, Note> {
     let mut masked = String::with_capacity(text.len());
     for (index, line) in text.split_inclusive('\n').enumerate() {
         let unexpanded = || note_at(format!("{name}, line {}", index + 1), format!("the line {UNEXPANDED_ERROR}"));

@@ -41,7 +41,7 @@ pub struct Secret {
 
 impl Secret {
     /// Reads one of Authelia's digests, two of which are not hashes.
-    pub fn from_digest(field: Field<'_>) -> Result<Secret, Note> {
+    pub(crate) fn from_digest(field: Field<'_>) -> Result<Secret, Note> {
         let digest = field.text()?.trim_end_matches(['\r', '\n']);
         let plain = if let Some(encoded) = digest.strip_prefix("$base64$") {
             let bytes = data_encoding::BASE64_NOPAD.decode(encoded.replace('.', "+").as_bytes()).ok();

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use super::model::{User, non_empty};
 use super::{Diagnostics, RealmContext};
 
-pub type Attributes = BTreeMap<String, Vec<String>>;
+pub(crate) type Attributes = BTreeMap<String, Vec<String>>;
 
-pub const REALM_ROLES: &str = "realm_roles";
-pub const CLIENT_ROLES: &str = "client_roles";
+pub(crate) const REALM_ROLES: &str = "realm_roles";
+pub(crate) const CLIENT_ROLES: &str = "client_roles";
 /// The groups that a mapping of groups omits.
-pub const INHERITED_GROUPS: &str = "inherited_groups";
+pub(crate) const INHERITED_GROUPS: &str = "inherited_groups";
 /// The attribute that replaces the session note `client_id`, which only a service account has.
-pub const SERVICE_CLIENT_ID: &str = "service_client_id";
+pub(crate) const SERVICE_CLIENT_ID: &str = "service_client_id";
 /// The node's limits.
 pub const MAX_VALUES: usize = 1024;
 pub const MAX_VALUE_BYTES: usize = 1024;
@@ -21,7 +21,7 @@ const MAX_ATTRIBUTES: usize = 128;
 const MAX_TOTAL_BYTES: usize = 48 << 10;
 
 /// The profile fields, with the attribute or property that each comes from.
-pub const STANDARD_CLAIMS: [(&str, &str); 15] = [
+pub(crate) const STANDARD_CLAIMS: [(&str, &str); 15] = [
     ("given_name", "firstName"),
     ("family_name", "lastName"),
     ("email", "email"),
@@ -39,7 +39,7 @@ pub const STANDARD_CLAIMS: [(&str, &str); 15] = [
     ("phone_number_verified", "phoneNumberVerified"),
 ];
 /// The members of the `address` claim, with the attribute that each comes from.
-pub const ADDRESS_ATTRIBUTES: [(&str, &str); 6] = [
+pub(crate) const ADDRESS_ATTRIBUTES: [(&str, &str); 6] = [
     ("formatted", "formatted"),
     ("street_address", "street"),
     ("locality", "locality"),
@@ -54,9 +54,9 @@ const RESERVED_ATTRIBUTES: [&str; 11] = [
     "updated_at", "username",
 ];
 /// Properties that an attribute mapper can read too.
-pub const SHARED_PROPERTIES: [&str; 4] = ["username", "firstName", "lastName", "email"];
+pub(crate) const SHARED_PROPERTIES: [&str; 4] = ["username", "firstName", "lastName", "email"];
 /// Properties that only a property mapper can read.
-pub const OTHER_PROPERTIES: [&str; 6] =
+pub(crate) const OTHER_PROPERTIES: [&str; 6] =
     ["id", "emailVerified", "enabled", "createdTimestamp", "federationLink", "serviceAccountClientLink"];
 
 /// What a mapper reads from a user.
@@ -76,13 +76,13 @@ impl<'a> UserField<'a> {
     }
 
     /// The `from` of a `property` mapping that has the same value.
-    pub fn profile_field(self) -> Option<&'static str> {
+    pub(crate) fn profile_field(self) -> Option<&'static str> {
         let mut fields = STANDARD_CLAIMS.into_iter().chain([("username", "username"), ("id", "id")]);
         fields.find(|(_, name)| UserField::from_name(name) == self).map(|(field, _)| field)
     }
 
     /// The attribute that stores the value. A Keycloak attribute named `realm_roles` must not grant roles.
-    pub fn stored_name(self) -> String {
+    pub(crate) fn stored_name(self) -> String {
         let is_reserved =
             |name: &str| RESERVED_ATTRIBUTES.contains(&name) || STANDARD_CLAIMS.iter().any(|(it, _)| *it == name);
         match self {
@@ -94,7 +94,7 @@ impl<'a> UserField<'a> {
         }
     }
 
-    pub fn values_for(self, user: &User) -> Vec<String> {
+    pub(crate) fn values_for(self, user: &User) -> Vec<String> {
         let text = |value: &Option<String>| non_empty(value.as_ref()).map(str::to_owned);
         Vec::from_iter(match self {
             UserField::Attribute(name) => return user.attributes.all_values(name),
@@ -113,17 +113,17 @@ impl<'a> UserField<'a> {
 
 impl RealmContext<'_> {
     /// The values of the fields that mappings read as attributes.
-    pub fn mapped_attributes(&self, values: impl Fn(UserField<'_>) -> Vec<String>) -> Attributes {
+    pub(crate) fn mapped_attributes(&self, values: impl Fn(UserField<'_>) -> Vec<String>) -> Attributes {
         self.mappings.stored.iter().map(|field| (field.stored_name(), values(*field))).collect()
     }
 }
 
-pub fn is_storable(text: &str, max_bytes: usize) -> bool {
+pub(crate) fn is_storable(text: &str, max_bytes: usize) -> bool {
     text.len() <= max_bytes && !text.contains(char::is_control)
 }
 
 /// The attributes within the node's limits, if there are any. Reports the rest.
-pub fn apply_limits(all: Attributes, location: &str, report: &mut Diagnostics) -> Option<Attributes> {
+pub(crate) fn apply_limits(all: Attributes, location: &str, report: &mut Diagnostics) -> Option<Attributes> {
     let mut all = Vec::from_iter(all);
     // Losing one of the reserved attributes could add a group to a token.
     all.sort_by_key(|(name, _)| (!RESERVED_ATTRIBUTES.contains(&name.as_str()), name.ends_with("_roles")));

@@ -104,7 +104,7 @@ pub fn convert<'a>(
 }
 
 /// The IDs of the apps that do not admit every user who has signed in.
-pub fn restricted_app_ids<'a>(context: &RealmContext<'a>) -> BTreeSet<&'a str> {
+pub(crate) fn restricted_app_ids<'a>(context: &RealmContext<'a>) -> BTreeSet<&'a str> {
     let clients = context.export.realm.clients.iter().filter(|client| is_imported(context.export, client));
     let is_restricted = |it: &&Client| {
         it.enabled == Some(false) || has_acr_setting(it) || !unsupported_access_rules(context, it).is_empty()
@@ -165,7 +165,7 @@ fn shell_quote(text: &str) -> String {
 }
 
 /// Builds the record for one client.
-pub struct AppConverter<'a, 'r> {
+pub(crate) struct AppConverter<'a, 'r> {
     pub context: &'a RealmContext<'a>,
     pub client: &'a Client,
     pub mapped: &'a AppMappings<'a>,
@@ -177,20 +177,20 @@ pub struct AppConverter<'a, 'r> {
 }
 
 impl AppConverter<'_, '_> {
-    pub fn set(&mut self, field: &str, value: impl Into<Value>) {
+    pub(crate) fn set(&mut self, field: &str, value: impl Into<Value>) {
         self.app.profile.insert(field.to_owned(), value.into());
     }
 
-    pub fn add_note(&mut self, message: impl Into<String>) {
+    pub(crate) fn add_note(&mut self, message: impl Into<String>) {
         self.report.add_note(&self.app.location, message);
     }
 
-    pub fn add_difference(&mut self, message: &str, remedy: &str) {
+    pub(crate) fn add_difference(&mut self, message: &str, remedy: &str) {
         self.verdict.add_difference(Difference::for_setting(message, remedy));
     }
 
     /// Whether users can get tokens for the app.
-    pub fn signs_in_users(&self) -> bool {
+    pub(crate) fn signs_in_users(&self) -> bool {
         self.has_code_flow() || self.client.attributes.is_on("oauth2.device.authorization.grant.enabled")
     }
 

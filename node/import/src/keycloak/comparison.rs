@@ -18,7 +18,7 @@ const MAX_AUDIENCE_BYTES: usize = 2 << 10;
 
 /// What the users and groups mean for claims. Each map has the location of one example, by attribute or property.
 #[derive(Default)]
-pub struct RealmObservations {
+pub(crate) struct RealmObservations {
     /// Attributes that lost values to a limit.
     pub truncated: BTreeMap<String, String>,
     /// Properties whose value the import changes.
@@ -40,13 +40,13 @@ fn json_bytes<'v>(values: impl IntoIterator<Item = &'v str>) -> usize {
 }
 
 impl RealmObservations {
-    pub fn record_max_size<'v>(&mut self, name: &str, values: impl Iterator<Item = &'v str>) {
+    pub(crate) fn record_max_size<'v>(&mut self, name: &str, values: impl Iterator<Item = &'v str>) {
         let largest = self.bytes.entry(name.to_owned()).or_default();
         *largest = json_bytes(values).max(*largest);
     }
 
     /// Records where the values of a user or a service account cannot be reproduced.
-    pub fn inspect_user(&mut self, context: &RealmContext<'_>, user: &User, location: &str) {
+    pub(crate) fn inspect_user(&mut self, context: &RealmContext<'_>, user: &User, location: &str) {
         let (direct, groups) = (context.groups.direct_groups(user), context.groups.effective_groups(user));
         self.record_max_size("groups", direct.iter().map(|group| &*group.path));
         for name in user.attributes.names().filter(|name| user.attributes.has_blank(name)) {
@@ -118,7 +118,7 @@ impl RealmObservations {
 
 impl<'a> AppConverter<'a, '_> {
     /// `visible` has the roles that the app can receive, unless it receives all.
-    pub fn compare_claims(&mut self, visible: Option<&RoleSet<'a>>) {
+    pub(crate) fn compare_claims(&mut self, visible: Option<&RoleSet<'a>>) {
         let (context, mapped) = (self.context, self.mapped);
         let of_service = self.account.map(|account| context.effective_roles(account));
         let of_users = context.role_sets.iter().filter(|_| self.signs_in_users());

@@ -75,7 +75,7 @@ pub fn has_second_factor(record: &ImportedUser) -> bool {
 }
 
 /// Keeps the first reason.
-pub fn require_reset_link(record: &mut ImportedUser, reason: &str) {
+pub(crate) fn require_reset_link(record: &mut ImportedUser, reason: &str) {
     record.needs_link.get_or_insert_with(|| reason.to_owned());
 }
 

@@ -11,7 +11,7 @@ use super::model::{
 };
 use super::roles::{MANAGEMENT_CLIENT, RoleId, administrator_role};
 
-pub const OFFLINE_ACCESS: &str = "offline_access";
+pub(crate) const OFFLINE_ACCESS: &str = "offline_access";
 const SERVICE_ACCOUNT_SCOPE: &str = "service_account";
 const MICROPROFILE: &str = "microprofile-jwt";
 const DEFAULT_SCOPES: [&str; 4] = ["profile", "email", "roles", "web-origins"];
@@ -25,7 +25,7 @@ const MANAGEMENT_ROLES: [&str; 21] = [
 ];
 
 /// Afterwards, every client lists its scopes, and every service account has a user.
-pub fn apply_defaults(export: &mut Export<'_>) {
+pub(crate) fn apply_defaults(export: &mut Export<'_>) {
     for user in export.users.iter_mut().flat_map(|(_, users)| users) {
         user.client_roles = user.client_roles.take().or(user.application_roles.take());
     }

@@ -10,7 +10,7 @@ use super::model::{BoundedList, Realm, TOO_MANY_ENTRIES_ERROR, User};
 use crate::{InputFile, MAX_BYTES, MAX_ERRORS, MAX_USERS, note_at, sniff, text};
 
 /// The realm that contains Keycloak's own administrators.
-pub const MASTER_REALM: &str = "master";
+pub(crate) const MASTER_REALM: &str = "master";
 const MAX_REALM_NAME_BYTES: usize = 64;
 /// The endings of the keys whose values are booleans or numbers.
 #[rustfmt::skip]
@@ -39,12 +39,12 @@ impl Export<'_> {
     }
 
     /// The users of service accounts, by client ID.
-    pub fn service_accounts(&self) -> BTreeMap<&str, &User> {
+    pub(crate) fn service_accounts(&self) -> BTreeMap<&str, &User> {
         self.all_users().filter_map(|user| Some((user.service_account_client_id.as_deref()?, user))).collect()
     }
 
     /// The realm's name, limited to the characters and the length that a node serves.
-    pub fn url_name(&self) -> String {
+    pub(crate) fn url_name(&self) -> String {
         let plain = |char: char| if char.is_ascii_alphanumeric() || "._~".contains(char) { char } else { '-' };
         self.name.chars().take(MAX_REALM_NAME_BYTES).map(plain).collect()
     }

@@ -28,7 +28,7 @@ pub struct BrowserFlow {
     pub unknown_steps: BTreeSet<String>,
 }
 
-pub fn browser_flow(realm: &Realm) -> BrowserFlow {
+pub(crate) fn browser_flow(realm: &Realm) -> BrowserFlow {
     let flows: BTreeMap<&str, &Flow> = realm.authentication_flows.iter().map(|flow| (&*flow.alias, flow)).collect();
     let top = realm.browser_flow.as_deref().unwrap_or("browser");
     if top == "browser" && !flows.contains_key(top) {

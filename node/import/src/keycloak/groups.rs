@@ -14,7 +14,7 @@ use super::scopes::RealmScopes;
 use super::{Diagnostics, RealmContext};
 
 /// A group's place in the tree.
-pub struct GroupNode<'a> {
+pub(crate) struct GroupNode<'a> {
     pub group: &'a Group,
     /// The imported name.
     pub name: String,
@@ -23,11 +23,11 @@ pub struct GroupNode<'a> {
 }
 
 impl<'a> GroupNode<'a> {
-    pub fn roles(&self) -> impl Iterator<Item = RoleId<'a>> + use<'a> {
+    pub(crate) fn roles(&self) -> impl Iterator<Item = RoleId<'a>> + use<'a> {
         role_ids(&self.group.realm_roles, &self.group.client_roles)
     }
 
-    pub fn field_values(&self, field: UserField<'_>) -> Vec<String> {
+    pub(crate) fn field_values(&self, field: UserField<'_>) -> Vec<String> {
         match field {
             UserField::Attribute(name) => self.group.attributes.all_values(name),
             UserField::Property(_) => Vec::new(),
@@ -36,13 +36,13 @@ impl<'a> GroupNode<'a> {
 }
 
 #[derive(Default)]
-pub struct GroupTree<'a> {
+pub(crate) struct GroupTree<'a> {
     pub nodes: Vec<GroupNode<'a>>,
     by_path: BTreeMap<String, usize>,
 }
 
 impl<'a> GroupTree<'a> {
-    pub fn new(export: &'a Export<'_>, scopes: &RealmScopes<'_>, report: &mut Diagnostics) -> Self {
+    pub(crate) fn new(export: &'a Export<'_>, scopes: &RealmScopes<'_>, report: &mut Diagnostics) -> Self {
         let mut groups = GroupTree::default();
         flatten_groups(&export.realm.groups, None, "", &mut groups.nodes);
         let mut uses = BTreeMap::<String, usize>::new();
@@ -67,7 +67,7 @@ impl<'a> GroupTree<'a> {
     }
 
     /// The group with this path and its ancestors, or nothing. The leading slash is optional.
-    pub fn group_with_ancestors(&self, path: &str) -> Vec<&GroupNode<'a>> {
+    pub(crate) fn group_with_ancestors(&self, path: &str) -> Vec<&GroupNode<'a>> {
         let unescaped = || format!("/{}", path.strip_prefix('/').unwrap_or(path).replace("~/", "/"));
         let index = self.by_path.get(path).or_else(|| self.by_path.get(&unescaped()));
         let first = index.and_then(|index| self.nodes.get(*index));
@@ -75,12 +75,12 @@ impl<'a> GroupTree<'a> {
     }
 
     /// The groups that list the user as a member.
-    pub fn direct_groups(&self, user: &User) -> Vec<&GroupNode<'a>> {
+    pub(crate) fn direct_groups(&self, user: &User) -> Vec<&GroupNode<'a>> {
         user.groups.iter().filter_map(|path| self.group_with_ancestors(path).first().copied()).collect()
     }
 
     /// The user's groups, each followed by its ancestors.
-    pub fn effective_groups(&self, user: &User) -> Vec<&GroupNode<'a>> {
+    pub(crate) fn effective_groups(&self, user: &User) -> Vec<&GroupNode<'a>> {
         user.groups.iter().flat_map(|path| self.group_with_ancestors(path)).collect()
     }
 }
@@ -107,13 +107,13 @@ fn flatten_groups<'a>(groups: &'a [Group], parent: Option<usize>, prefix: &str, 
 
 impl<'a> RealmContext<'a> {
     /// The roles of a user and of their groups.
-    pub fn effective_roles(&self, user: &'a User) -> RoleSet<'a> {
+    pub(crate) fn effective_roles(&self, user: &'a User) -> RoleSet<'a> {
         self.roles.expand_composites(
             user.roles().chain(self.groups.effective_groups(user).into_iter().flat_map(GroupNode::roles)),
         )
     }
 
-    pub fn convert_group(&self, node: &GroupNode<'a>, report: &mut Diagnostics) -> ImportedGroup {
+    pub(crate) fn convert_group(&self, node: &GroupNode<'a>, report: &mut Diagnostics) -> ImportedGroup {
         let (group, location) = (node.group, format!("{}, group {}", self.export.file, node.path));
         if !group.sub_groups.is_empty() {
             report.add_note(

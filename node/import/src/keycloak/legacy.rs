@@ -30,14 +30,14 @@ const NEVER_MAPPED: [&str; 9] = [
 ];
 
 /// What a custom claim is a copy of.
-pub enum CopiedClaim {
+pub(crate) enum CopiedClaim {
     Field { name: String, is_list: bool },
     Roles { client: Option<String>, prefix: String },
     Groups { full_path: bool },
 }
 
 #[derive(Default)]
-pub struct LegacyImport {
+pub(crate) struct LegacyImport {
     /// By claim name.
     pub claims: BTreeMap<String, CopiedClaim>,
     /// The fields that concern claims. The records are in the same order as those of the current translation.
@@ -66,7 +66,11 @@ fn scope_lists<'a>(realm: &'a Realm, scopes: &RealmScopes<'_>, client: &'a Clien
 }
 
 /// The mappers that counted for a client.
-pub fn effective_mappers<'a>(realm: &'a Realm, scopes: &RealmScopes<'a>, client: &'a Client) -> Vec<&'a Mapper> {
+pub(crate) fn effective_mappers<'a>(
+    realm: &'a Realm,
+    scopes: &RealmScopes<'a>,
+    client: &'a Client,
+) -> Vec<&'a Mapper> {
     let shared =
         scope_lists(realm, scopes, client).concat().into_iter().filter_map(|it| scopes.definitions.get(it).copied());
     let switches = ["id.token.claim", "access.token.claim", "userinfo.token.claim"];
@@ -101,7 +105,7 @@ fn expand_non_admin_roles<'a>(graph: &RoleGraph<'a>, assigned: impl Iterator<Ite
 
 impl LegacyImport {
     /// `export` is the file as it was read, without Keycloak's defaults.
-    pub fn new(export: &Export<'_>) -> Self {
+    pub(crate) fn new(export: &Export<'_>) -> Self {
         let (scopes, graph, mut legacy) =
             (RealmScopes::new(&export.realm), RoleGraph::new(export), LegacyImport::default());
         let accounts = export.service_accounts();

@@ -27,7 +27,7 @@ const ADD_MAPPING_HINT: &str = "add a claim mapping that gives the app what it n
 
 /// The translation of one client's mappers.
 #[derive(Default)]
-pub struct AppMappings<'a> {
+pub(crate) struct AppMappings<'a> {
     pub list: Vec<Mapping<'a>>,
     pub differences: Vec<Difference>,
     /// What the `sub` claim is, unless it is the user's ID.
@@ -39,7 +39,7 @@ pub struct AppMappings<'a> {
 }
 
 #[derive(Default)]
-pub struct RealmMappings<'a> {
+pub(crate) struct RealmMappings<'a> {
     /// By client ID.
     pub apps: BTreeMap<&'a str, AppMappings<'a>>,
     /// The fields that must be stored as attributes.
@@ -47,7 +47,7 @@ pub struct RealmMappings<'a> {
 }
 
 impl<'a> RealmMappings<'a> {
-    pub fn new(
+    pub(crate) fn new(
         export: &'a Export<'_>,
         scopes: &RealmScopes<'a>,
         roles: &RoleGraph<'a>,
@@ -75,7 +75,7 @@ impl Mapper {
         short.unwrap_or(&self.protocol_mapper)
     }
 
-    pub fn sends_groups(&self) -> bool {
+    pub(crate) fn sends_groups(&self) -> bool {
         self.kind() == "group-membership" && self.config.get("claim.name") == Some("groups")
     }
 

@@ -8,7 +8,7 @@ use super::verdict::{ANY_CLAIM, Difference, TokenTargets};
 use crate::representable::TOKEN_CLAIMS;
 
 /// Stands for the client of a role, in a claim name or a prefix.
-pub const CLIENT_PLACEHOLDER: &str = "${client_id}";
+pub(crate) const CLIENT_PLACEHOLDER: &str = "${client_id}";
 /// The claims that a node sets itself, besides [`TOKEN_CLAIMS`].
 #[rustfmt::skip]
 const RESERVED_CLAIMS: [&str; 14] = [
@@ -58,22 +58,22 @@ pub struct Mapping<'a> {
 }
 
 /// The levels of a claim name. A dot separates them, unless it is escaped.
-pub fn split_claim_path(claim: &str) -> Vec<String> {
+pub(crate) fn split_claim_path(claim: &str) -> Vec<String> {
     claim.replace("\\.", "\0").split('.').map(|level| level.replace('\0', ".")).collect()
 }
 
 impl Mapping<'_> {
-    pub fn claim_path(&self) -> Vec<String> {
+    pub(crate) fn claim_path(&self) -> Vec<String> {
         let is_audience = matches!(self.source, MappingSource::Audience | MappingSource::RoleAudience);
         split_claim_path(self.claim.as_deref().unwrap_or(if is_audience { "aud" } else { ANY_CLAIM }))
     }
 
-    pub fn top_level_claim(&self) -> String {
+    pub(crate) fn top_level_claim(&self) -> String {
         let first = self.claim_path().into_iter().next();
         first.filter(|name| !name.contains(CLIENT_PLACEHOLDER)).unwrap_or_else(|| ANY_CLAIM.to_owned())
     }
 
-    pub fn to_difference(&self, message: &str, remedy: &str) -> Difference {
+    pub(crate) fn to_difference(&self, message: &str, remedy: &str) -> Difference {
         Difference::for_claim(&self.top_level_claim(), self.targets.clone(), message, remedy)
     }
 
@@ -85,7 +85,7 @@ impl Mapping<'_> {
     }
 
     /// Whether this role contributes to the claim.
-    pub fn reads_role(&self, (client, _): RoleId<'_>) -> bool {
+    pub(crate) fn reads_role(&self, (client, _): RoleId<'_>) -> bool {
         match self.source {
             MappingSource::RealmRoles => client.is_none(),
             MappingSource::ClientRoles | MappingSource::RoleAudience => {

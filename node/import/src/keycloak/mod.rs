@@ -58,7 +58,7 @@ pub fn read(files: &[InputFile]) -> ParseResult {
 }
 
 /// Reads the named realm, or without a name, the same one as [`read`].
-pub fn read_realm(files: &[InputFile], realm: Option<&str>) -> ParseResult {
+pub(crate) fn read_realm(files: &[InputFile], realm: Option<&str>) -> ParseResult {
     translate_realm(files, &RealmOptions { realm: realm.map(str::to_owned), ..RealmOptions::default() })
         .map(|(source, _)| source)
 }

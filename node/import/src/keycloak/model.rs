@@ -13,9 +13,9 @@ use zeroize::Zeroizing;
 use crate::MAX_USERS;
 
 /// The start of the parser's error for a list with more than [`MAX_USERS`] entries.
-pub const TOO_MANY_ENTRIES_ERROR: &str = "too many entries";
+pub(crate) const TOO_MANY_ENTRIES_ERROR: &str = "too many entries";
 
-pub const OIDC_PROTOCOL: &str = "openid-connect";
+pub(crate) const OIDC_PROTOCOL: &str = "openid-connect";
 
 /// A realm file, or one of its users files.
 #[derive(Default, Deserialize)]
@@ -80,7 +80,7 @@ impl Realm {
     }
 
     /// Whether the file states that an earlier version of Keycloak wrote it.
-    pub fn is_older_than(&self, version: [u32; 3]) -> bool {
+    pub(crate) fn is_older_than(&self, version: [u32; 3]) -> bool {
         let parts = self.keycloak_version.as_deref().unwrap_or_default().split(['.', '-']);
         let mut numbers = Vec::from_iter(parts.map_while(|part| part.parse::<u32>().ok()));
         // Red Hat SSO 7.0 to 7.2 state their own version, and are based on Keycloak 3 or earlier.
@@ -238,7 +238,7 @@ pub struct Policy {
 
 impl Policy {
     /// Whether it treats all users alike, as the policy that Keycloak generates does.
-    pub fn is_unconditional(&self) -> bool {
+    pub(crate) fn is_unconditional(&self) -> bool {
         let setting = |name: &str| self.config.get(name).unwrap_or_default();
         let code = setting("code")
             .split(['\n', '\r'])
@@ -256,7 +256,7 @@ impl Policy {
 
 impl Client {
     /// Whether the client receives all of a user's roles.
-    pub fn has_full_scope(&self) -> bool {
+    pub(crate) fn has_full_scope(&self) -> bool {
         self.full_scope_allowed.unwrap_or(self.consent_required != Some(true))
     }
 }
@@ -315,12 +315,12 @@ impl Config {
         Config(serde_json::from_value(object).ok())
     }
 
-    pub fn has_blank(&self, name: &str) -> bool {
+    pub(crate) fn has_blank(&self, name: &str) -> bool {
         self.raw_values(name).iter().filter_map(Value::as_str).any(|text| text.trim().is_empty())
     }
 
     /// A mapper's switch, which Keycloak reads case-sensitively.
-    pub fn case_sensitive_flag(&self, name: &str) -> Option<bool> {
+    pub(crate) fn case_sensitive_flag(&self, name: &str) -> Option<bool> {
         self.all_values(name).first().map(|text| text == "true")
     }
 
@@ -342,7 +342,7 @@ impl Config {
     }
 
     /// All values that are not empty, as strings.
-    pub fn all_values(&self, name: &str) -> Vec<String> {
+    pub(crate) fn all_values(&self, name: &str) -> Vec<String> {
         let text = |value: &Value| match value {
             Value::String(text) => non_empty(Some(text)).map(str::to_owned),
             Value::Bool(_) | Value::Number(_) => Some(value.to_string()),
@@ -370,7 +370,7 @@ pub fn non_empty(text: Option<&String>) -> Option<&str> {
 }
 
 /// Whether a secret was masked in the export, or refers to a vault or an environment variable.
-pub fn is_placeholder(secret: &str) -> bool {
+pub(crate) fn is_placeholder(secret: &str) -> bool {
     secret.bytes().all(|byte| byte == b'*') || secret.starts_with("${") && secret.ends_with('}')
 }
 

@@ -15,14 +15,14 @@ const BROWSER_SCHEMES: [&str; 8] =
     ["about", "blob", "data", "file", "filesystem", "javascript", "vbscript", "view-source"];
 
 #[derive(Default)]
-pub struct ConvertedRedirects {
+pub(crate) struct ConvertedRedirects {
     /// URIs and patterns that match nothing that Keycloak would reject.
     pub uris: BTreeSet<String>,
     /// Entries that were narrowed or left out.
     pub unmatched: Vec<String>,
 }
 
-pub fn convert_redirects<'a>(client: &Client, entries: impl Iterator<Item = &'a str>) -> ConvertedRedirects {
+pub(crate) fn convert_redirects<'a>(client: &Client, entries: impl Iterator<Item = &'a str>) -> ConvertedRedirects {
     let mut redirects = ConvertedRedirects::default();
     for entry in entries.map(str::trim).filter(|entry| !entry.is_empty()) {
         let entry = without_open_port(absolute_url(client, entry));
@@ -42,7 +42,7 @@ pub fn convert_redirects<'a>(client: &Client, entries: impl Iterator<Item = &'a 
 }
 
 /// The value of the claim `allowed-origins`, if the client has that claim.
-pub fn web_origins(client: &Client) -> Result<Option<BTreeSet<String>>, &'static str> {
+pub(crate) fn web_origins(client: &Client) -> Result<Option<BTreeSet<String>>, &'static str> {
     let origin = |uri: &str| {
         let is_web = uri.starts_with("http://") || uri.starts_with("https://");
         is_web.then(|| Vec::from_iter(uri.split('/').take(3)).join("/"))
@@ -96,7 +96,7 @@ fn parse(text: &str) -> Option<Url> {
 }
 
 /// Whether the URI leads to an app on the user's own device.
-pub fn is_native_app_uri(text: &str) -> bool {
+pub(crate) fn is_native_app_uri(text: &str) -> bool {
     parse(text.trim_end_matches('*')).is_some_and(|url| match (url.scheme(), url.host()) {
         ("https", _) => false,
         ("http", Some(Host::Domain(host))) => host == "localhost" || host.ends_with(".localhost"),
@@ -107,7 +107,7 @@ pub fn is_native_app_uri(text: &str) -> bool {
 }
 
 /// Whether this is an https URL, or an http URL that is on a loopback address or is allowed by `plain`.
-pub fn is_web_url(text: &str, plain: bool) -> bool {
+pub(crate) fn is_web_url(text: &str, plain: bool) -> bool {
     parse(text)
         .is_some_and(|url| url.scheme() == "https" || url.scheme() == "http" && (plain || is_native_app_uri(text)))
 }

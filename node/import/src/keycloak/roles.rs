@@ -7,22 +7,22 @@ use super::clients::is_imported;
 use super::files::{Export, MASTER_REALM};
 use super::model::{ClientRoles, Composites, User};
 
-pub const MANAGEMENT_CLIENT: &str = "realm-management";
+pub(crate) const MANAGEMENT_CLIENT: &str = "realm-management";
 /// The node's limit for an entry in an app's role lists.
 const MAX_ROLE_BYTES: usize = 512;
 
 /// A role name, with its client's ID unless it is a realm role.
 pub type RoleId<'a> = (Option<&'a str>, &'a str);
-pub type RoleSet<'a> = BTreeSet<RoleId<'a>>;
+pub(crate) type RoleSet<'a> = BTreeSet<RoleId<'a>>;
 
-pub struct RoleGraph<'a> {
+pub(crate) struct RoleGraph<'a> {
     defined: BTreeMap<RoleId<'a>, Option<&'a Composites>>,
     apps: BTreeSet<&'a str>,
     is_master: bool,
 }
 
 impl<'a> RoleGraph<'a> {
-    pub fn new(export: &'a Export<'_>) -> Self {
+    pub(crate) fn new(export: &'a Export<'_>) -> Self {
         let mut defined = BTreeMap::new();
         if let Some(roles) = &export.realm.roles {
             let of_clients = roles.client.iter().flatten().map(|(client, roles)| (Some(client.as_str()), roles));
@@ -41,15 +41,15 @@ impl<'a> RoleGraph<'a> {
         }
     }
 
-    pub fn all_roles(&self) -> impl Iterator<Item = RoleId<'a>> {
+    pub(crate) fn all_roles(&self) -> impl Iterator<Item = RoleId<'a>> {
         self.defined.keys().copied()
     }
 
-    pub fn roles_of_client(&self, client: Option<&'a str>) -> impl Iterator<Item = RoleId<'a>> {
+    pub(crate) fn roles_of_client(&self, client: Option<&'a str>) -> impl Iterator<Item = RoleId<'a>> {
         self.defined.range((client, "")..).map(|(role, _)| *role).take_while(move |role| role.0 == client)
     }
 
-    pub fn expand_composites(&self, assigned: impl Iterator<Item = RoleId<'a>>) -> RoleSet<'a> {
+    pub(crate) fn expand_composites(&self, assigned: impl Iterator<Item = RoleId<'a>>) -> RoleSet<'a> {
         let (mut roles, mut pending) = (BTreeSet::new(), Vec::from_iter(assigned));
         while let Some(role) = pending.pop() {
             if roles.insert(role)
@@ -61,16 +61,16 @@ impl<'a> RoleGraph<'a> {
         roles
     }
 
-    pub fn has_full_control(&self, roles: &RoleSet<'_>) -> bool {
+    pub(crate) fn has_full_control(&self, roles: &RoleSet<'_>) -> bool {
         roles.contains(&administrator_role(self.is_master))
     }
 
-    pub fn administers_keycloak(&self, (client, _): RoleId<'_>) -> bool {
+    pub(crate) fn administers_keycloak(&self, (client, _): RoleId<'_>) -> bool {
         client.is_some_and(|client| is_management_client(client, self.is_master))
     }
 
     /// Whether a node reads the result of [`format_role`] as this role, not as a wildcard or another client's role.
-    pub fn is_representable(&self, role: RoleId<'_>) -> bool {
+    pub(crate) fn is_representable(&self, role: RoleId<'_>) -> bool {
         let text = format_role(role);
         let colon = text.rmatch_indices(':').map(|(at, _)| at).find(|at| self.apps.contains(&text[..*at]));
         let has_owner = role.0.is_none_or(|client| colon.or_else(|| text.find(':')) == Some(client.len()));
@@ -78,7 +78,7 @@ impl<'a> RoleGraph<'a> {
     }
 
     /// The attributes that store a user's or a group's roles.
-    pub fn role_attributes(&self, roles: &RoleSet<'_>) -> Attributes {
+    pub(crate) fn role_attributes(&self, roles: &RoleSet<'_>) -> Attributes {
         let mut attributes = Attributes::new();
         for role in roles.iter().filter(|role| self.is_representable(**role)) {
             let (name, value) =
@@ -90,19 +90,19 @@ impl<'a> RoleGraph<'a> {
 }
 
 /// A role as an app's lists name it.
-pub fn format_role((client, role): RoleId<'_>) -> String {
+pub(crate) fn format_role((client, role): RoleId<'_>) -> String {
     match client {
         None if !role.contains(':') && role != "*" => role.to_owned(),
         _ => format!("{}:{role}", client.unwrap_or_default()),
     }
 }
 
-pub fn administrator_role(is_master: bool) -> RoleId<'static> {
+pub(crate) fn administrator_role(is_master: bool) -> RoleId<'static> {
     if is_master { (None, "admin") } else { (Some(MANAGEMENT_CLIENT), "realm-admin") }
 }
 
 /// Whether the client exists only for the roles that administer a realm.
-pub fn is_management_client(id: &str, is_master: bool) -> bool {
+pub(crate) fn is_management_client(id: &str, is_master: bool) -> bool {
     id == MANAGEMENT_CLIENT || is_master && id.ends_with("-realm")
 }
 
@@ -113,7 +113,7 @@ impl User {
     }
 }
 
-pub fn role_ids<'a>(realm: &'a [String], clients: &'a ClientRoles) -> impl Iterator<Item = RoleId<'a>> {
+pub(crate) fn role_ids<'a>(realm: &'a [String], clients: &'a ClientRoles) -> impl Iterator<Item = RoleId<'a>> {
     let clients = clients.iter().flatten();
     let of_clients = clients.flat_map(|(client, names)| names.iter().map(move |name| (Some(&**client), &**name)));
     realm.iter().map(|name| (None, &**name)).chain(of_clients)

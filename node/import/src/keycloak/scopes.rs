@@ -9,14 +9,14 @@ use super::roles::RoleId;
 use crate::representable::STANDARD_SCOPES;
 
 /// Built-in scopes that a node accepts in any request, without a definition.
-pub const BUILT_IN_SCOPES: [&str; 7] =
+pub(crate) const BUILT_IN_SCOPES: [&str; 7] =
     ["acr", "basic", "role_list", "roles", "saml_organization", "service_account", "web-origins"];
 /// The node's limit.
 const MAX_NAME_BYTES: usize = 128;
 
 /// The realm's client scopes and role scope mappings.
 #[derive(Default)]
-pub struct RealmScopes<'a> {
+pub(crate) struct RealmScopes<'a> {
     pub definitions: BTreeMap<&'a str, &'a ClientScope>,
     /// The roles that are mapped to each client, by client ID.
     pub client_roles: BTreeMap<&'a str, Vec<RoleId<'a>>>,
@@ -25,7 +25,7 @@ pub struct RealmScopes<'a> {
 }
 
 /// A scope of one client.
-pub struct AssignedScope<'a> {
+pub(crate) struct AssignedScope<'a> {
     pub definition: &'a ClientScope,
     pub is_default: bool,
     /// Whether the `scope` claim lists it.
@@ -36,20 +36,20 @@ pub struct AssignedScope<'a> {
 
 impl AssignedScope<'_> {
     /// The name in Symbolon. Keycloak also replaces spaces.
-    pub fn name(&self) -> String {
+    pub(crate) fn name(&self) -> String {
         let plain = |char: char| if char.is_ascii_graphic() && !"\"\\".contains(char) { char } else { '_' };
         self.definition.name.chars().take(MAX_NAME_BYTES).map(plain).collect()
     }
 
     /// Whether its mappers become the app's own. A node would list a standard scope in tokens.
-    pub fn is_inlined(&self) -> bool {
+    pub(crate) fn is_inlined(&self) -> bool {
         self.is_unconditional && !self.is_listed && STANDARD_SCOPES.contains(&&*self.definition.name)
     }
 }
 
 impl Client {
     /// The names of the scopes, and whether each is a default scope.
-    pub fn scope_names(&self) -> BTreeMap<&str, bool> {
+    pub(crate) fn scope_names(&self) -> BTreeMap<&str, bool> {
         let lists = [(&self.optional_client_scopes, false), (&self.default_client_scopes, true)].into_iter();
         lists
             .flat_map(|(list, is_default)| {
@@ -60,7 +60,7 @@ impl Client {
 }
 
 impl<'a> RealmScopes<'a> {
-    pub fn new(realm: &'a Realm) -> Self {
+    pub(crate) fn new(realm: &'a Realm) -> Self {
         let definitions = realm.scopes().iter().map(|scope| (&*scope.name, scope)).collect();
         let mut scopes = RealmScopes { definitions, ..RealmScopes::default() };
         let of_clients = realm.client_scope_mappings.iter().flatten().map(|(owner, all)| (Some(owner.as_str()), all));
@@ -77,11 +77,11 @@ impl<'a> RealmScopes<'a> {
     }
 
     /// Keycloak ignores a scope that is undefined, or that does not state this protocol.
-    pub fn usable_scope(&self, name: &str) -> Option<&'a ClientScope> {
+    pub(crate) fn usable_scope(&self, name: &str) -> Option<&'a ClientScope> {
         self.definitions.get(name).copied().filter(|scope| scope.protocol.as_deref() == Some(OIDC_PROTOCOL))
     }
 
-    pub fn assigned_to(&self, client: &Client) -> Vec<AssignedScope<'a>> {
+    pub(crate) fn assigned_to(&self, client: &Client) -> Vec<AssignedScope<'a>> {
         let assigned = |(name, is_default): (&str, bool)| {
             let definition = self.usable_scope(name)?;
             let is_listed = definition.attributes.flag("include.in.token.scope") != Some(false);
@@ -92,7 +92,7 @@ impl<'a> RealmScopes<'a> {
     }
 
     /// The records for those scopes that Symbolon does not define.
-    pub fn scope_records(&self, names: BTreeSet<String>) -> Vec<ImportedScope> {
+    pub(crate) fn scope_records(&self, names: BTreeSet<String>) -> Vec<ImportedScope> {
         let record = |name: String| {
             let description = self.definitions.get(&*name).and_then(|scope| non_empty(scope.description.as_ref()));
             let description = description.unwrap_or(&name).replace(char::is_control, " ");

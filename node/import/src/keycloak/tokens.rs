@@ -20,7 +20,7 @@ const MAX_ACCESS_TOKEN_TTL_S: i64 = 24 * 3600;
 const MAX_NAME_STEM_BYTES: usize = 56;
 
 impl<'a> AppConverter<'a, '_> {
-    pub fn convert_token_settings(&mut self) {
+    pub(crate) fn convert_token_settings(&mut self) {
         let (attributes, realm) = (&self.client.attributes, &self.context.export.realm);
         let default = non_empty(realm.default_signature_algorithm.as_ref()).unwrap_or("RS256");
         let of_id_tokens = attributes.get("id.token.signed.response.alg").unwrap_or(default);
@@ -54,7 +54,7 @@ impl<'a> AppConverter<'a, '_> {
         self.set(field, if name == "ES256" { name } else { "RS256" });
     }
 
-    pub fn convert_claim_mappings(&mut self) {
+    pub(crate) fn convert_claim_mappings(&mut self) {
         let (client, mut mappings) = (self.client, Map::new());
         let mut audience = BTreeSet::from_iter((client.bearer_only == Some(true)).then(|| client.client_id.clone()));
         for mut mapping in self.mapped.list.iter().cloned() {
@@ -85,7 +85,7 @@ impl<'a> AppConverter<'a, '_> {
     }
 
     /// Sets the app's scopes, and returns those that need a definition.
-    pub fn convert_scopes(&mut self) -> BTreeSet<String> {
+    pub(crate) fn convert_scopes(&mut self) -> BTreeSet<String> {
         let (client, scopes) = (self.client, self.context.scopes);
         let is_expected = |name: &str| name == "openid" || name != "roles" && BUILT_IN_SCOPES.contains(&name);
         for name in
@@ -150,7 +150,7 @@ impl<'a> AppConverter<'a, '_> {
     }
 
     /// Sets the role filters. Returns the roles that the app can receive with any scope, unless it receives all.
-    pub fn convert_roles(&mut self) -> Option<RoleSet<'a>> {
+    pub(crate) fn convert_roles(&mut self) -> Option<RoleSet<'a>> {
         let (client, context, hidden) = (self.client, self.context, &self.mapped.renamed_roles);
         let (own, graph) = (Some(client.client_id.as_str()), context.roles);
         let is_full = client.has_full_scope();
@@ -205,7 +205,7 @@ impl<'a> AppConverter<'a, '_> {
         list
     }
 
-    pub fn convert_service_account(&mut self) {
+    pub(crate) fn convert_service_account(&mut self) {
         let (Some(account), context, mapped) = (self.account, self.context, self.mapped) else { return };
         let roles = context.effective_roles(account);
         if roles.iter().any(|role| context.roles.administers_keycloak(*role)) {

@@ -21,7 +21,7 @@ const DISPENSABLE_ACTIONS: [&str; 6] = [
 ];
 
 impl<'a> RealmContext<'a> {
-    pub fn convert_users(&self, report: &mut Diagnostics) -> Vec<ImportedUser> {
+    pub(crate) fn convert_users(&self, report: &mut Diagnostics) -> Vec<ImportedUser> {
         let mut records = Vec::with_capacity(self.export.all_users().count());
         for (file, users) in &self.export.users {
             let users = users.iter().enumerate();
@@ -177,7 +177,7 @@ impl<'a> RealmContext<'a> {
     }
 }
 
-pub fn convert_profile(user: &User) -> Map<String, Value> {
+pub(crate) fn convert_profile(user: &User) -> Map<String, Value> {
     let field = |(claim, source): &(&str, &str)| {
         let text = UserField::from_name(source).values_for(user).into_iter().next()?;
         let value = if claim.ends_with("_verified") { text.eq_ignore_ascii_case("true").into() } else { text.into() };

@@ -8,7 +8,7 @@ use zeroize::Zeroizing;
 use crate::{InputFile, note_at};
 
 /// The file `database.json` in the archive, or in a folder of it if the export was extracted and compressed again.
-pub fn extract_database(file: &InputFile, max_bytes: usize) -> Result<InputFile, Note> {
+pub(crate) fn extract_database(file: &InputFile, max_bytes: usize) -> Result<InputFile, Note> {
     let damaged = || note_at(&file.name, "the ZIP archive is incomplete or damaged: run `pocket-id export` again");
     let too_large = || note_at(&file.name, format!("database.json is larger than {} MiB", max_bytes >> 20));
     let archive = ZipArchive::from_slice(file.bytes.as_slice()).map_err(|_| damaged())?;

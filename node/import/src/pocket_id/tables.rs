@@ -135,7 +135,7 @@ pub fn is_set(flag: Option<LenientBool>) -> bool {
 }
 
 /// Decodes a column that contains JSON. Binary and `jsonb` columns are exported in base64.
-pub fn json_column<T: DeserializeOwned + Default>(column: Option<&str>) -> Option<T> {
+pub(crate) fn json_column<T: DeserializeOwned + Default>(column: Option<&str>) -> Option<T> {
     let text = column.unwrap_or_default();
     let decoded = data_encoding::BASE64.decode(text.as_bytes()).ok().filter(|_| text != "null").map(Zeroizing::new);
     match decoded.as_ref().map_or(text.as_bytes(), |bytes| bytes) {

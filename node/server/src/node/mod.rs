@@ -112,9 +112,6 @@ pub enum NodeError {
     /// Pods may join, but this node is not a pod itself, so it cannot verify their tokens at the API server.
     #[error("kubernetes.account: {0}")]
     NoPod(String),
-    /// Another process has this identity. A node does not exit with this error; it reports `cloned` instead.
-    #[error("another process is running with this node's identity: stop one of them and give it a new identity")]
-    Superseded,
 }
 
 impl NodeError {
@@ -127,7 +124,7 @@ impl NodeError {
             NodeError::Identity(_) | NodeError::Users(_) | NodeError::Tls(_) | NodeError::Listen(_) => false,
             NodeError::Secret(_) | NodeError::Branding(_) | NodeError::Directory(_) | NodeError::Mail(_) => false,
             NodeError::NoPod(_) | NodeError::Acme(_) => false,
-            NodeError::Belonging { .. } | NodeError::Io { .. } | NodeError::Superseded => false,
+            NodeError::Belonging { .. } | NodeError::Io { .. } => false,
         }
     }
 }
@@ -639,7 +636,6 @@ impl Supervisor {
                 Driver::new(replica, store, reports, self.ports.clone(), self.shared.clone(), self.scrub_interval);
             match driver.after_fault(deferred, missed).run(boot_effects, &mut inputs, &mut stop).await {
                 ExitReason::Stopped => return Ok(()),
-                ExitReason::Superseded => return Err(NodeError::Superseded),
                 ExitReason::Unsound => {
                     // The stored data does not match its digest, so the next boot must start with an empty database.
                     self.ports.storage.set_aside()?;

@@ -9,11 +9,11 @@ use symbolon_api::users::UserResponse;
 use symbolon_server::recipes::role_claims::{RoleMappings, stored_values};
 use symbolon_server::recipes::{Recipe, RecipeValues};
 
-use super::apps::{extra_clients, register_client};
+use super::apps::extra_clients;
 use super::connection::{RemoteNode, path_segment};
 use super::names::group_keys;
 use super::recipes::load_recipe;
-use super::{AppliedChange, WaitArgs, fetch_all, rejection, replication_note, show, submit_change};
+use super::{WaitArgs, fetch_all, replication_note, show, submit_change};
 use crate::cli::Failure;
 
 /// Warns about each role whose default group has the same role in another app.

@@ -185,7 +185,7 @@ impl ImportArgs {
             return Err(Failure::Usage("directory users keep their passwords: remove --invite".into()));
         }
         notes.extend(self.skipped_denials(&records));
-        let invitees = self.invitees(node, &records).await?;
+        let invitees = self.invitees(&records);
         let updates = self.take_updates(node, &mut records, &options).await?;
         let batches =
             split_import(records, &options).map_err(|errors| ImportPlan::from_errors(errors).report_failure(node))?;
@@ -343,9 +343,9 @@ impl ImportArgs {
     }
 
     /// The normalized names of the users whom `--invite` covers.
-    async fn invitees(&self, node: &RemoteNode, records: &Records) -> Result<BTreeSet<String>, Failure> {
+    fn invitees(&self, records: &Records) -> BTreeSet<String> {
         if !self.invite {
-            return Ok(BTreeSet::new());
+            return BTreeSet::new();
         }
         let mapped = |name: String| {
             self.map_user
@@ -353,12 +353,12 @@ impl ImportArgs {
                 .find(|(old, _)| normalize_name(old) == name)
                 .map_or(name, |(_, new)| normalize_name(new))
         };
-        Ok(records
+        records
             .users
             .iter()
             .filter(|user| !self.is_skipped(&user.name))
             .map(|user| mapped(normalize_name(&user.name)))
-            .collect())
+            .collect()
     }
 
     /// With `--update`, removes the existing users from the records, and returns their changes.

@@ -13,7 +13,7 @@ use symbolon_server::net::fetch::Fetcher;
 use symbolon_server::recipes::RecipeValues;
 use symbolon_server::recipes::connect::slugify;
 use symbolon_server::recipes::protocols::{
-    self, AppRequest, ConnectedApp, ForwardAuthSetup, METADATA_FIELD, NewApp, OUTDATED_NODES_FACT, ProtocolSetup,
+    self, AppRequest, ConnectedApp, ForwardAuthSetup, METADATA_FIELD, NewApp, ProtocolSetup,
 };
 use symbolon_server::saml::REQUESTED_FIELDS;
 

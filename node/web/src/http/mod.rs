@@ -99,7 +99,7 @@ impl Responder {
     }
 
     /// Looks for apps that still need a logout token, for as long as the node runs.
-    pub async fn keep_notifying_apps(self) {
+    pub(crate) async fn keep_notifying_apps(self) {
         logout::keep_notifying_apps(self.app).await;
     }
 

@@ -37,7 +37,7 @@ fn clamp_time_ms(ms: u64) -> i64 {
 
 impl ParsedLine {
     /// The node's wall clock.
-    pub fn wall_ms(&self) -> i64 {
+    pub(crate) fn wall_ms(&self) -> i64 {
         clamp_time_ms(self.at_ms)
     }
 
@@ -52,7 +52,7 @@ impl ParsedLine {
     }
 
     /// Whether the node started here, as opposed to rotating its file.
-    pub fn is_start(&self) -> bool {
+    pub(crate) fn is_start(&self) -> bool {
         matches!(&self.what, RecordedEvent::Recording(head) if !head.goes_on)
     }
 

@@ -113,7 +113,7 @@ impl<'a> Incident<'a> {
     ///
     /// # Errors
     /// A message with the period that the recordings cover.
-    pub fn check_window(&self, window: Window) -> Result<(), String> {
+    pub(crate) fn check_window(&self, window: Window) -> Result<(), String> {
         self.window_bounds(window).map(drop).ok_or_else(|| {
             let (begin, end) = (super::format_utc(self.begin_ms), super::format_utc(self.end_ms));
             format!("the selected period is empty; the recordings cover {begin} to {end} UTC")

@@ -88,12 +88,12 @@ struct FailureEpisode {
 impl InferredCut {
     /// The earliest time at which the first failed round can have begun. A change that this round carried must not
     /// cross the cut in the scenario.
-    pub fn start_ms(&self) -> i64 {
+    pub(crate) fn start_ms(&self) -> i64 {
         (self.contact_ms + DELIVERY_MS).clamp(self.from_ms - TIMEOUT_MS, self.from_ms)
     }
 
     /// `None` if the cut lasts beyond the end of the recordings.
-    pub fn to_ms(&self) -> Option<i64> {
+    pub(crate) fn to_ms(&self) -> Option<i64> {
         match self.end {
             CutEnd::Contact(at_ms) => Some(at_ms.max(self.from_ms + 1)),
             CutEnd::Never => None,
@@ -102,7 +102,7 @@ impl InferredCut {
     }
 
     /// The groups of a partition of `count` nodes that cuts exactly these links, if there is one.
-    pub fn partition_groups(&self, count: usize) -> Option<Vec<Vec<usize>>> {
+    pub(crate) fn partition_groups(&self, count: usize) -> Option<Vec<Vec<usize>>> {
         let reached = |node| (0..count).filter(|other| !self.links.contains(&(node, *other))).collect::<Vec<_>>();
         let groups: BTreeSet<Vec<usize>> = (0..count).map(reached).collect();
         (groups.iter().map(Vec::len).sum::<usize>() == count).then(|| groups.into_iter().collect())

@@ -26,7 +26,7 @@ enum PlaybackEvent<'a> {
 
 impl Incident<'_> {
     /// One line of text for each node but the first, which states how far its clock was from the first node's.
-    pub fn describe_clock_offsets(&self) -> Vec<String> {
+    pub(crate) fn describe_clock_offsets(&self) -> Vec<String> {
         let has_measured = |node: usize, peer: usize| {
             let is_peer = |id| self.index_of(id) == Some(peer);
             let measures = |what: &RecordedEvent| matches!(what, RecordedEvent::Clocks(clocks) if clocks.keys().copied().any(is_peer));

@@ -42,13 +42,13 @@ pub(super) struct InspectedNode {
 
 impl Recorder {
     /// Makes this recorder record details too.
-    pub fn record_details(&mut self) {
+    pub(crate) fn record_details(&mut self) {
         let nodes = self.nodes.iter().map(|_| InspectedNode::default()).collect();
         self.inspector = Some(Inspector { nodes, ..Inspector::default() });
     }
 
     /// Ends the recording of details, and returns them. They are empty without [`Recorder::record_details`].
-    pub fn take_details(&mut self) -> RunDetails {
+    pub(crate) fn take_details(&mut self) -> RunDetails {
         self.inspector.take().map(|inspector| inspector.details).unwrap_or_default()
     }
 
@@ -149,7 +149,7 @@ impl Recorder {
     }
 
     /// Records the outcome of a node's oldest pending write.
-    pub fn write_ended(&mut self, node: usize, outcome: WriteOutcome) {
+    pub(crate) fn write_ended(&mut self, node: usize, outcome: WriteOutcome) {
         if let Some((inspector, now)) = self.active_inspector()
             && let Some(write) = inspector.nodes[node].pending.pop_front()
         {
@@ -158,7 +158,7 @@ impl Recorder {
     }
 
     /// Records a disk error. It fails the pending writes, and all later writes of this incarnation.
-    pub fn writes_failed(&mut self, node: usize) {
+    pub(crate) fn writes_failed(&mut self, node: usize) {
         self.end_pending_writes(node, WriteOutcome::Failed);
         if let Some(inspector) = &mut self.inspector {
             inspector.nodes[node].has_failed_write = true;
@@ -173,7 +173,7 @@ impl Recorder {
     }
 
     /// Records that a crash left half of a stored row on the disk, as a torn write of that row.
-    pub fn row_torn(&mut self, node: usize, row: &Row) {
+    pub(crate) fn row_torn(&mut self, node: usize, row: &Row) {
         if let Some(write) = self.begin_write(node, std::slice::from_ref(row), super::rows::describe_stored)
             && let Some((inspector, now)) = self.active_inspector()
         {
@@ -182,14 +182,14 @@ impl Recorder {
     }
 
     /// Records that a client sends the call with this number to a node.
-    pub fn operation_began(&mut self, number: u64, node: usize, input: impl FnOnce() -> Value) {
+    pub(crate) fn operation_began(&mut self, number: u64, node: usize, input: impl FnOnce() -> Value) {
         if let Some((inspector, now)) = self.active_inspector() {
             inspector.operations.insert(number, inspector.details.begin_operation(node, now, input()));
         }
     }
 
     /// Records the response to a call.
-    pub fn operation_returned(&mut self, number: u64, output: impl FnOnce(&Recorder) -> Value) {
+    pub(crate) fn operation_returned(&mut self, number: u64, output: impl FnOnce(&Recorder) -> Value) {
         let Some(operation) = self.forget_operation(number) else { return };
         let output = output(self);
         if let Some((inspector, now)) = self.active_inspector() {
@@ -198,7 +198,7 @@ impl Recorder {
     }
 
     /// Records that a call ended without a response. Its operation stays open, because it may have taken effect.
-    pub fn operation_abandoned(&mut self, number: u64) {
+    pub(crate) fn operation_abandoned(&mut self, number: u64) {
         self.forget_operation(number);
     }
 

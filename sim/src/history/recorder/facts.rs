@@ -17,7 +17,7 @@ pub(super) const CELL_CHANNEL: u8 = 0;
 pub(super) const ENTRY_CHANNEL: u8 = 1;
 
 impl Recorder {
-    pub fn record_log_event(&mut self, node: usize, fact: &Fact) {
+    pub(crate) fn record_log_event(&mut self, node: usize, fact: &Fact) {
         self.inspect_fact(node, fact);
         let plain = |what: String| HistoryEvent::Noted { what, weight: Severity::News };
         let routine = |what: String| HistoryEvent::Noted { what, weight: Severity::Routine };

@@ -76,7 +76,7 @@ pub(super) fn record_write(recorder: &mut Recorder, node: usize, rows: &[Row]) {
 
 impl Recorder {
     /// Records a view that a node publishes, and the items that the node holds since then.
-    pub fn record_view(&mut self, node: usize, view: &Arc<View>) {
+    pub(crate) fn record_view(&mut self, node: usize, view: &Arc<View>) {
         let before = self.nodes[node].view.replace(view.clone());
         let empty = symbolon_core::crdt::VersionVector::new();
         let held = before.as_ref().map_or(&empty, |before| before.cells.vector());
@@ -144,7 +144,7 @@ impl Recorder {
     }
 
     /// Records that a hostile member claims a change of this node which the node never made.
-    pub fn record_forgery(&mut self, node: usize, dot: Dot, key: &CellId) {
+    pub(crate) fn record_forgery(&mut self, node: usize, dot: Dot, key: &CellId) {
         if !self.items_by_id.contains_key(&ItemId::Op(dot)) {
             let about = self.cell_subject(key);
             let what = format!("forge a change to {}", self.names.name(about));

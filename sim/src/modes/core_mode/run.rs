@@ -60,7 +60,7 @@ pub(crate) fn run_measurement(plan: &Plan, observer: &mut dyn Check) -> Verdict 
 }
 
 /// Runs a plan with an additional check and an optional mutant.
-pub fn run_with_check(
+pub(crate) fn run_with_check(
     plan: &Plan,
     mutant: Option<ActiveMutant>,
     name: &'static str,

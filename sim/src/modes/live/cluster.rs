@@ -114,7 +114,7 @@ impl Cluster {
     }
 
     /// Starts these nodes, and waits until they are ready.
-    pub async fn start_nodes(&self, indices: &[usize]) -> Result<()> {
+    pub(crate) async fn start_nodes(&self, indices: &[usize]) -> Result<()> {
         for index in indices {
             self.nodes[*index].launch(ClockTrust::Judged).await?;
         }
@@ -220,7 +220,7 @@ impl Cluster {
     }
 
     /// The end of each node's log.
-    pub fn log_tails(&self) -> String {
+    pub(crate) fn log_tails(&self) -> String {
         self.nodes.iter().map(|node| format!("    {}\n{}", node.name, node.log_tail())).collect()
     }
 }

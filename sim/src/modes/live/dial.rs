@@ -12,16 +12,16 @@ use crate::client::http::{ConnectFuture, HttpClient, HttpConnector, handshake};
 
 /// The TLS settings of a client: either no TLS, or the one certificate authority that it trusts.
 #[derive(Clone)]
-pub struct TlsTrust(Option<TlsConnector>);
+pub(crate) struct TlsTrust(Option<TlsConnector>);
 
 impl TlsTrust {
     /// Connects without TLS, for benchmarks on loopback.
-    pub fn plain() -> TlsTrust {
+    pub(crate) fn plain() -> TlsTrust {
         TlsTrust(None)
     }
 
     /// Connects with TLS, and trusts only this certificate authority.
-    pub fn pinned(ca: CertificateDer<'static>) -> Result<TlsTrust> {
+    pub(crate) fn pinned(ca: CertificateDer<'static>) -> Result<TlsTrust> {
         let mut roots = RootCertStore::empty();
         roots.add(ca)?;
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
@@ -34,7 +34,7 @@ impl TlsTrust {
 }
 
 /// Creates an HTTP client for the server on this port of 127.0.0.1.
-pub fn loopback_client(port: u16, trust: TlsTrust) -> HttpClient {
+pub(crate) fn loopback_client(port: u16, trust: TlsTrust) -> HttpClient {
     HttpClient::new(&format!("127.0.0.1:{port}"), Arc::new(LoopbackConnector { port, trust }))
 }
 

@@ -40,4 +40,4 @@ pub use cluster::{Cluster, ClusterLayout};
 pub use ports::PortSelection;
 pub use run::{ActOutcome, LiveRun};
 pub use support::find_unsupported;
-pub use traffic::{NodeTraffic, Progress, TrafficReport};
+pub use traffic::{NodeTraffic, Progress};

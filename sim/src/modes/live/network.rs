@@ -18,7 +18,7 @@ const LINK_RNG_STREAM: u64 = 300;
 const MAX_CAPTURED_FRAMES: usize = 48;
 
 /// A link from one node to another, by their indices in the plan.
-pub type DirectedLink = (usize, usize);
+pub(crate) type DirectedLink = (usize, usize);
 
 /// The network state of a run, which all proxies share.
 pub struct Network {

@@ -95,7 +95,7 @@ impl LiveNode {
     }
 
     /// The number of times that the node was started.
-    pub fn start_count(&self) -> u64 {
+    pub(crate) fn start_count(&self) -> u64 {
         self.start_count.load(Ordering::SeqCst)
     }
 
@@ -148,7 +148,7 @@ impl LiveNode {
     ///
     /// # Errors
     /// The node ended, or is not ready in time; the error shows the end of its log.
-    pub async fn wait_ready(&self, within: Duration) -> Result<()> {
+    pub(crate) async fn wait_ready(&self, within: Duration) -> Result<()> {
         let begin = Instant::now();
         loop {
             self.ensure_running().await?;
@@ -171,7 +171,7 @@ impl LiveNode {
         self.info.get_or_try_init(|| self.api.kem_info()).await
     }
 
-    pub fn log_tail(&self) -> String {
+    pub(crate) fn log_tail(&self) -> String {
         process::log_tail(&self.files.log)
     }
 

@@ -37,7 +37,7 @@ impl PortSelection {
     ///
     /// # Errors
     /// No port is free below the range for outgoing connections.
-    pub fn find_free_port() -> Result<u16> {
+    pub(crate) fn find_free_port() -> Result<u16> {
         Ok(PortSelection::Auto.find_free_ports(1)?[0])
     }
 

@@ -4,7 +4,7 @@ use std::fs;
 use std::time::Duration;
 
 /// A process that listens on a TCP port.
-pub struct PortOwner {
+pub(crate) struct PortOwner {
     pub pid: u32,
     /// The command line of the process.
     pub command: String,
@@ -14,7 +14,7 @@ pub struct PortOwner {
 const TICKS_PER_S: u64 = 100;
 
 /// The process that listens on this TCP port, as far as this user may see.
-pub fn port_owner(port: u16) -> Option<PortOwner> {
+pub(crate) fn port_owner(port: u16) -> Option<PortOwner> {
     let inode = ["/proc/net/tcp", "/proc/net/tcp6"].iter().find_map(|table| listening_inode(table, port))?;
     let socket = format!("socket:[{inode}]");
     for entry in fs::read_dir("/proc").ok()?.flatten() {
@@ -49,7 +49,7 @@ fn command_line(pid: u32) -> String {
 }
 
 /// Processor time of the process so far, all threads, user and system.
-pub fn cpu_time(pid: u32) -> Option<Duration> {
+pub(crate) fn cpu_time(pid: u32) -> Option<Duration> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     // The command name may contain spaces and parentheses, so fields are counted after it. `state`, field 3, is first.
     let (_, fields) = stat.rsplit_once(") ")?;
@@ -64,7 +64,7 @@ pub fn resident_bytes(pid: u32) -> Option<u64> {
 }
 
 /// The highest resident memory that the process has had, in bytes.
-pub fn peak_resident_bytes(pid: u32) -> Option<u64> {
+pub(crate) fn peak_resident_bytes(pid: u32) -> Option<u64> {
     memory_field_bytes(pid, "VmHWM:")
 }
 

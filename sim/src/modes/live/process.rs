@@ -19,7 +19,7 @@ const TAIL_BYTES: u64 = 8 << 10;
 /// The number of lines from the end of a log that an error shows.
 const TAIL_LINES: usize = 15;
 
-pub struct Process {
+pub(crate) struct Process {
     child: Child,
     pid: u32,
     is_paused: AtomicBool,
@@ -30,7 +30,7 @@ impl Process {
     ///
     /// # Errors
     /// The program or the file cannot be opened.
-    pub fn start(program: &Path, arguments: &[&str], workers: Option<usize>, log: &Path) -> Result<Process> {
+    pub(crate) fn start(program: &Path, arguments: &[&str], workers: Option<usize>, log: &Path) -> Result<Process> {
         let output = OpenOptions::new().create(true).append(true).open(log)?;
         let workers = workers.map(|count| ("TOKIO_WORKER_THREADS", count.to_string()));
         let child = Command::new(program)
@@ -51,22 +51,22 @@ impl Process {
         Ok(Process { child, pid, is_paused: AtomicBool::new(false) })
     }
 
-    pub fn pid(&self) -> u32 {
+    pub(crate) fn pid(&self) -> u32 {
         self.pid
     }
 
     /// The exit status, if the process has ended.
-    pub fn exit_status(&mut self) -> Option<ExitStatus> {
+    pub(crate) fn exit_status(&mut self) -> Option<ExitStatus> {
         self.child.try_wait().ok().flatten()
     }
 
     /// Kills the process, and waits until it is gone.
-    pub async fn kill(mut self) -> Result<()> {
+    pub(crate) async fn kill(mut self) -> Result<()> {
         self.child.kill().await.context("cannot kill the process")
     }
 
     /// Asks the process to end, and kills it if it does not within the grace period.
-    pub async fn stop(mut self) -> Result<()> {
+    pub(crate) async fn stop(mut self) -> Result<()> {
         // A frozen process would not notice SIGTERM, so it gets SIGCONT first. Both fail if the process has ended.
         let signalled = self.send_signal(Signal::CONT).and_then(|()| self.send_signal(Signal::TERM));
         if signalled.is_ok() && tokio::time::timeout(SHUTDOWN_GRACE, self.child.wait()).await.is_ok() {
@@ -75,7 +75,7 @@ impl Process {
         self.kill().await
     }
 
-    pub fn pause(&self) -> Result<()> {
+    pub(crate) fn pause(&self) -> Result<()> {
         self.send_signal(Signal::STOP)?;
         self.is_paused.store(true, Ordering::SeqCst);
 
@@ -87,7 +87,7 @@ impl Process {
         Ok(())
     }
 
-    pub fn resume(&self) -> Result<()> {
+    pub(crate) fn resume(&self) -> Result<()> {
         self.send_signal(Signal::CONT).map(|()| self.is_paused.store(false, Ordering::SeqCst))
     }
 
@@ -122,7 +122,7 @@ pub fn run(program: &Path, arguments: &[&str]) -> Result<()> {
 }
 
 /// The last lines of a log, indented.
-pub fn log_tail(log: &Path) -> String {
+pub(crate) fn log_tail(log: &Path) -> String {
     let read = || -> std::io::Result<String> {
         let mut file = std::fs::File::open(log)?;
         let length = file.metadata()?.len();
@@ -140,7 +140,7 @@ pub fn log_tail(log: &Path) -> String {
 ///
 /// # Errors
 /// The executable is missing; the error names the command that builds it.
-pub fn node_binary() -> Result<PathBuf> {
+pub(crate) fn node_binary() -> Result<PathBuf> {
     let own = std::env::current_exe()?;
     let found = own.ancestors().skip(1).take(2).map(|dir| dir.join("symbolon")).find(|path| path.is_file());
     found.ok_or_else(|| {

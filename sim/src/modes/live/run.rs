@@ -167,12 +167,12 @@ impl LiveRun {
     ///
     /// # Errors
     /// No administrator has signed in to that node.
-    pub fn admin_session(&self, index: usize) -> Result<Session> {
+    pub(crate) fn admin_session(&self, index: usize) -> Result<Session> {
         self.context.admin_session(index)
     }
 
     /// Any confidential client of the plan, for usage examples.
-    pub fn any_client(&self) -> Option<Client> {
+    pub(crate) fn any_client(&self) -> Option<Client> {
         self.context.state().names.clients.values().find(|client| client.secret.is_some()).cloned()
     }
 

@@ -42,7 +42,7 @@ pub struct NodeTraffic {
 
 /// The results of one traffic step, in the order of the plan's nodes.
 #[derive(Clone, Debug)]
-pub struct TrafficReport {
+pub(crate) struct TrafficReport {
     pub nodes: Vec<NodeTraffic>,
     pub elapsed: Duration,
     /// The longest time without a successful response.
@@ -252,7 +252,7 @@ impl NodeTraffic {
     }
 
     /// The latency quantile of the successful attempts, in milliseconds. A `share` of 0.5 gives the median.
-    pub fn quantile_ms(&self, share: f64) -> f64 {
+    pub(crate) fn quantile_ms(&self, share: f64) -> f64 {
         latency_quantile_ms(&self.latencies_us, share).unwrap_or_default()
     }
 

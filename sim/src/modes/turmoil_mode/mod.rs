@@ -34,7 +34,8 @@ mod sqlite;
 mod suspension;
 
 pub use crypto::seeded_crypto;
-pub use run::{Outcome, inspect, run, run_in_mode, run_with_check, run_with_mutant};
+pub(crate) use run::run_with_check;
+pub use run::{Outcome, inspect, run, run_in_mode, run_with_mutant};
 
 use super::UnsupportedPlan;
 use crate::plan::{Plan, StepAction};

@@ -33,7 +33,7 @@ pub fn run_with_mutant(plan: &Plan, mutant: Option<ActiveMutant>) -> Outcome {
 }
 
 /// Runs a plan with an additional check and an optional mutant.
-pub fn run_with_check(
+pub(crate) fn run_with_check(
     plan: &Plan,
     mutant: Option<ActiveMutant>,
     name: &'static str,

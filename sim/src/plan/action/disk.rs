@@ -100,4 +100,4 @@ pub struct TearDisk {
 }
 
 /// The maximum time for which a real database may be locked. SQLite fails a commit that waits longer.
-pub const MAX_DISK_DELAY: Span = Span::from_ms(4_000);
+pub(crate) const MAX_DISK_DELAY: Span = Span::from_ms(4_000);

@@ -248,12 +248,12 @@ impl StepAction {
     }
 
     /// Whether this action is an attack that requires a member's keys.
-    pub fn is_hostile(&self) -> bool {
+    pub(crate) fn is_hostile(&self) -> bool {
         self.kind() == ActionKind::Lie
     }
 
     /// Whether a node may reject this action.
-    pub fn can_be_refused(&self) -> bool {
+    pub(crate) fn can_be_refused(&self) -> bool {
         matches!(self.kind(), ActionKind::Request | ActionKind::Command)
     }
 }

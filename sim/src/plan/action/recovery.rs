@@ -38,7 +38,7 @@ pub struct ResumeNode {
 
 impl StepAction {
     /// Whether a node may start with an empty or an older database after this step.
-    pub fn loses_data(&self) -> bool {
+    pub(crate) fn loses_data(&self) -> bool {
         matches!(
             self,
             StepAction::LoseDisk(_) | StepAction::TearDisk(_) | StepAction::RestoreBackup(_) | StepAction::Restore(_)

@@ -8,7 +8,7 @@ use crate::runner::nodes::Nodes;
 use crate::runner::{conditions, recovery};
 
 /// The reason why live mode does not support clock faults.
-pub const CLOCK_FAULTS_UNSUPPORTED: &str = "real processes use this machine's clock; use a simulated mode";
+pub(crate) const CLOCK_FAULTS_UNSUPPORTED: &str = "real processes use this machine's clock; use a simulated mode";
 
 impl ActionDefinition for StepClock {
     fn action(&self) -> Action<'_> {

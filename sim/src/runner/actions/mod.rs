@@ -32,9 +32,9 @@ mod user;
 
 use std::borrow::Cow;
 
-pub use self::clock::CLOCK_FAULTS_UNSUPPORTED;
+pub(crate) use self::clock::CLOCK_FAULTS_UNSUPPORTED;
 pub(crate) use self::impact::{Impact, no_effect_warning};
-pub use self::network::flip_bit;
+pub(crate) use self::network::flip_bit;
 use super::names::NameBindings;
 use super::nodes::Nodes;
 use super::request::StepRequest;
@@ -159,7 +159,7 @@ impl StepAction {
     }
 
     /// Whether this action requires the replica link.
-    pub fn needs_replica_link(&self) -> bool {
+    pub(crate) fn needs_replica_link(&self) -> bool {
         self.describe().action().names.iter().any(|name| matches!(name, NameRef::Port))
     }
 

@@ -32,7 +32,7 @@ fn cut_links_for(nodes: &mut dyn Nodes, links: Links, lasts: Option<Span>) {
 }
 
 /// Flips one bit.
-pub fn flip_bit(frame: &mut [u8], rng: KeyedRng) {
+pub(crate) fn flip_bit(frame: &mut [u8], rng: KeyedRng) {
     let at = rng.at(8).below(frame.len() as u64) as usize;
     if let Some(byte) = frame.get_mut(at) {
         *byte ^= 1 << rng.at(9).below(8);

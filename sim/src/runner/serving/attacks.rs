@@ -29,7 +29,7 @@ fn extend(periods: &mut BTreeMap<(usize, usize), u64>, node: usize, peers: &[usi
 }
 
 impl Attacks {
-    pub fn record_step(&mut self, plan: &Plan, at_ms: u64, node: usize, action: &StepAction) {
+    pub(crate) fn record_step(&mut self, plan: &Plan, at_ms: u64, node: usize, action: &StepAction) {
         if !action.is_hostile() && !action.needs_replica_link() {
             return;
         }
@@ -57,7 +57,7 @@ impl Attacks {
         }
     }
 
-    pub fn record_secrets(&mut self, node: usize, secrets: LinkSecretState) {
+    pub(crate) fn record_secrets(&mut self, node: usize, secrets: LinkSecretState) {
         self.secrets.insert(node, secrets);
     }
 
@@ -66,7 +66,7 @@ impl Attacks {
     }
 
     /// Whether an attack or different link secrets may make the rounds between two nodes fail.
-    pub fn disrupts(&self, a: usize, b: usize, at_ms: u64) -> bool {
+    pub(crate) fn disrupts(&self, a: usize, b: usize, at_ms: u64) -> bool {
         let accepts = |one: usize, other: usize| match (self.secrets.get(&one), self.secrets.get(&other)) {
             (Some(one), Some(other)) => {
                 one.secrets == other.secrets || other.secrets[0].is_some() && one.secrets.contains(&other.secrets[0])
@@ -78,13 +78,13 @@ impl Attacks {
     }
 
     /// Whether one of two nodes may receive false messages in the other's name, at or after this time.
-    pub fn may_forge(&self, a: usize, b: usize, at_ms: u64) -> bool {
+    pub(crate) fn may_forge(&self, a: usize, b: usize, at_ms: u64) -> bool {
         self.is_cloned(a)
             || self.is_cloned(b)
             || self.forged_until_ms.get(&pair(a, b)).is_some_and(|until_ms| at_ms <= *until_ms)
     }
 
-    pub fn affects(&self, a: usize, b: usize, at_ms: u64) -> bool {
+    pub(crate) fn affects(&self, a: usize, b: usize, at_ms: u64) -> bool {
         self.disrupts(a, b, at_ms) || self.may_forge(a, b, at_ms)
     }
 }

@@ -97,7 +97,7 @@ impl HttpNode {
 
 impl ScriptRunner {
     /// A token has only the grants that it was created with, and never more rights than its owner has now.
-    pub async fn use_api_token(&mut self) -> Result<()> {
+    pub(crate) async fn use_api_token(&mut self) -> Result<()> {
         let node = self.http()?.clone();
         let (owner, user) = (self.add_token_owner("owner").await?, node.unique_name("managed"));
         let plain = self.create_api_token(&owner, TokenRole::Admin, &[]).await?;

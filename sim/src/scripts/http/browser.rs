@@ -55,7 +55,7 @@ pub(super) struct SetCookie<'a> {
 }
 
 impl<'a> SetCookie<'a> {
-    pub fn parse_all(page: &'a Page) -> Result<Vec<SetCookie<'a>>> {
+    pub(crate) fn parse_all(page: &'a Page) -> Result<Vec<SetCookie<'a>>> {
         page.headers.get_all("set-cookie").iter().map(|header| SetCookie::parse(header.to_str()?)).collect()
     }
 
@@ -104,17 +104,17 @@ impl<'a> SetCookie<'a> {
 }
 
 impl Browser {
-    pub fn api_client() -> Browser {
+    pub(crate) fn api_client() -> Browser {
         Browser { is_script: true, ..Browser::default() }
     }
 
-    pub fn with_cookie(mut self, name: &str, value: &str) -> Browser {
+    pub(crate) fn with_cookie(mut self, name: &str, value: &str) -> Browser {
         self.cookies.insert(name.to_owned(), (value.to_owned(), u64::MAX));
         self
     }
 
     /// The same browser after it has lost one cookie.
-    pub fn without_cookie(mut self, name: &str) -> Browser {
+    pub(crate) fn without_cookie(mut self, name: &str) -> Browser {
         self.cookies.remove(name);
         self
     }
@@ -124,7 +124,7 @@ impl Browser {
     }
 
     /// Whether the browser keeps its session cookie when it closes.
-    pub fn keeps_session_after_closing(&self) -> bool {
+    pub(crate) fn keeps_session_after_closing(&self) -> bool {
         self.cookies.get(SESSION_COOKIE).is_some_and(|(_, expires_s)| *expires_s != u64::MAX)
     }
 
@@ -134,7 +134,7 @@ impl Browser {
     }
 
     /// The session with which a browser that has opened a link proves the second factor to the link's page.
-    pub fn link_session(&self, probe: &Probe) -> Option<Session> {
+    pub(crate) fn link_session(&self, probe: &Probe) -> Option<Session> {
         let cookie = self.cookie(LINK_COOKIE).and(self.cookie(SESSION_COOKIE))?.to_owned().into();
         probe.evaluate(OpenLinkSession(OpenSession { cookie })).ok()
     }

@@ -152,7 +152,7 @@ impl ScriptRunner {
 
     /// Two configurations are applied on two sides of a partition. Each creates a user and an app of its own, and both
     /// create a user and a group with the same name.
-    pub async fn apply_concurrently(&mut self) -> Result<()> {
+    pub(crate) async fn apply_concurrently(&mut self) -> Result<()> {
         let pipeline = self.create_pipeline().await?;
         if pipeline.nodes.len() < 2 {
             return self.skip(SINGLE_NODE);
@@ -182,7 +182,7 @@ impl ScriptRunner {
 
     /// A configuration enables what it has disabled itself, but not what an administrator has disabled, even
     /// concurrently.
-    pub async fn apply_after_disabling(&mut self) -> Result<()> {
+    pub(crate) async fn apply_after_disabling(&mut self) -> Result<()> {
         let pipeline = self.create_pipeline().await?;
         let full =
             pipeline.revision("main", &[("user", "user", json!({})), ("app", "app", json!({ "for": "everyone" }))]);

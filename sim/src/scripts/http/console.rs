@@ -145,7 +145,7 @@ impl HttpNode {
 }
 
 impl ScriptRunner {
-    pub async fn exercise_console_forms(&mut self) -> Result<()> {
+    pub(crate) async fn exercise_console_forms(&mut self) -> Result<()> {
         let node = self.http()?;
         let name = node.unique_name("new");
         match node.random_below(6) {

@@ -221,7 +221,7 @@ impl BrowserFlow<'_> {
 }
 
 impl ScriptRunner {
-    pub async fn run_browser_flow(&mut self) -> Result<()> {
+    pub(crate) async fn run_browser_flow(&mut self) -> Result<()> {
         let node = self.http()?;
         let name = node.unique_name("own");
         node.add_test_user(&name, &[]).await?;

@@ -219,7 +219,7 @@ impl ScriptRunner {
         Ok(site)
     }
 
-    pub async fn open_protected_site(&mut self) -> Result<()> {
+    pub(crate) async fn open_protected_site(&mut self) -> Result<()> {
         let node = self.http()?.clone();
         self.prepare_portal().await?;
         let Some(browser) = self.signed_in_browser().await? else { return Ok(()) };

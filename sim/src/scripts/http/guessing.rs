@@ -136,7 +136,7 @@ impl HttpNode {
 }
 
 impl ScriptRunner {
-    pub async fn guess_until_limited(&mut self) -> Result<()> {
+    pub(crate) async fn guess_until_limited(&mut self) -> Result<()> {
         let node = self.http()?;
         let user = node.unique_name("guessed");
         node.add_test_user(&user, &[]).await?;

@@ -22,7 +22,7 @@ pub(crate) fn salted_sha256(password: &str, salt: &str) -> String {
 impl ScriptRunner {
     /// Three imported users first sign in during a partition. On the other side, the first gets a new password, the
     /// second is deleted and created again, and the third signs in too.
-    pub async fn upgrade_imported_hash(&mut self) -> Result<()> {
+    pub(crate) async fn upgrade_imported_hash(&mut self) -> Result<()> {
         if !self.replica.has_peer() {
             return self.skip(SINGLE_NODE);
         }

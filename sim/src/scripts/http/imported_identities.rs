@@ -115,7 +115,7 @@ impl ScriptRunner {
     }
 
     /// Imports users who stay in the ledger. Later scripts must not change the policies or [`App::Wiki`].
-    pub async fn import_identities(&mut self) -> Result<()> {
+    pub(crate) async fn import_identities(&mut self) -> Result<()> {
         self.select_app(App::Wiki).await?;
         let (node, number) = (self.http()?.clone(), self.ledger.script_count);
         let browser = node.console_browser().await?;
@@ -161,7 +161,7 @@ impl ScriptRunner {
     }
 
     /// Both sides of a partition import one `sub`, for different users.
-    pub async fn import_subject_conflict(&mut self) -> Result<()> {
+    pub(crate) async fn import_subject_conflict(&mut self) -> Result<()> {
         if !self.replica.has_peer() {
             return self.skip(SINGLE_NODE);
         }

@@ -84,7 +84,7 @@ impl HttpNode {
 
 impl ScriptRunner {
     /// Imported apps first use their secrets during a partition, before and after each kind of [`ConcurrentChange`] change.
-    pub async fn upgrade_imported_secret(&mut self) -> Result<()> {
+    pub(crate) async fn upgrade_imported_secret(&mut self) -> Result<()> {
         if !self.replica.has_peer() {
             return self.skip(SINGLE_NODE);
         }

@@ -98,7 +98,7 @@ impl HttpNode {
 impl ScriptRunner {
     /// Repeats an import. The first such script in a run imports the records and then changes and deletes them, while
     /// a partitioned peer repeats the import.
-    pub async fn repeat_import(&mut self) -> Result<()> {
+    pub(crate) async fn repeat_import(&mut self) -> Result<()> {
         let node = self.http()?.clone();
         let import =
             async |at: &HttpNode| at.import(json!({ "source": "repeated" }), repeated_export()).await?.json();
@@ -144,7 +144,7 @@ impl ScriptRunner {
     }
 
     /// One import grants roles with the `administrators` option. Later imports on a peer try every way without it.
-    pub async fn import_roles(&mut self) -> Result<()> {
+    pub(crate) async fn import_roles(&mut self) -> Result<()> {
         let node = self.http()?.clone();
         let peer = node.next_node(1);
         let [source, chief, operator, heir] = ["roles", "chief", "operator", "heir"].map(|it| node.unique_name(it));
@@ -200,7 +200,7 @@ impl ScriptRunner {
     }
 
     /// Imports users and apps that must stay blocked, and one of each that must work. Every later script checks them.
-    pub async fn import_closed_records(&mut self) -> Result<()> {
+    pub(crate) async fn import_closed_records(&mut self) -> Result<()> {
         let node = self.http()?.clone();
         let [group, skipped, complete, open] = ["team", "skipped", "complete", "open"].map(|it| node.unique_name(it));
         let totp =

@@ -56,7 +56,7 @@ impl HttpNode {
 }
 
 impl ScriptRunner {
-    pub async fn sign_in_with_kerberos(&mut self) -> Result<()> {
+    pub(crate) async fn sign_in_with_kerberos(&mut self) -> Result<()> {
         let node = self.http()?.clone();
         let set_keytabs = |is_on| {
             (0..node.gateway.node_count()).for_each(|index| node.gateway.external_services(index).set_keytab(is_on))

@@ -74,7 +74,7 @@ impl KeycloakApp {
 
 impl ScriptRunner {
     /// Turns a realm's URLs on, uses them on two nodes, and turns them off.
-    pub async fn use_keycloak_urls(&mut self) -> Result<()> {
+    pub(crate) async fn use_keycloak_urls(&mut self) -> Result<()> {
         let node = &self.http()?.clone();
         node.rejoin().await;
         if (0..node.gateway.node_count()).any(|index| node.gateway.view(index).is_none()) {

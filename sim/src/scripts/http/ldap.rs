@@ -159,7 +159,7 @@ impl LdapFixture {
 }
 
 impl ScriptRunner {
-    pub async fn use_ldap(&mut self) -> Result<()> {
+    pub(crate) async fn use_ldap(&mut self) -> Result<()> {
         let node = self.http()?.clone();
         let [id, member, colleague, outsider] =
             ["postbox", "member", "colleague", "outsider"].map(|prefix| node.unique_name(prefix));

@@ -97,7 +97,7 @@ impl HttpNode {
 }
 
 impl ScriptRunner {
-    pub async fn request_link_by_mail(&mut self) -> Result<()> {
+    pub(crate) async fn request_link_by_mail(&mut self) -> Result<()> {
         let node = self.http()?;
         let user = node.unique_name("reader");
         node.add_test_user(&user, &[]).await?;

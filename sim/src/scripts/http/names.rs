@@ -36,7 +36,7 @@ impl HttpNode {
 }
 
 impl ScriptRunner {
-    pub async fn edit_own_profile(&mut self) -> Result<()> {
+    pub(crate) async fn edit_own_profile(&mut self) -> Result<()> {
         let node = self.http()?;
         let user = node.unique_name("editor");
         let (former, address) = (format!("{user}@example.org"), format!("{user}@new.example"));

@@ -237,7 +237,7 @@ impl HttpNode {
 impl ScriptRunner {
     /// Presents one session cookie and one access token of the ledger over HTTP. Probes have already checked the
     /// core's answers for all credentials.
-    pub async fn present_over_http(&self) -> Result<()> {
+    pub(crate) async fn present_over_http(&self) -> Result<()> {
         let (Some(node), Ledger { sessions, grants, .. }) = (self.replica.http(), &self.ledger) else {
             return Ok(());
         };

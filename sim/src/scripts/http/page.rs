@@ -37,7 +37,7 @@ impl Page {
     }
 
     /// The status and the error message, without any secret from the URL.
-    pub fn redacted_summary(&self) -> String {
+    pub(crate) fn redacted_summary(&self) -> String {
         let body: Value = serde_json::from_str(&self.text).unwrap_or_default();
         let message = body["error_description"]
             .as_str()
@@ -58,7 +58,7 @@ impl Page {
     }
 
     /// The first cookie that the response sets whose name has this prefix, as `name=value`.
-    pub fn cookie_pair(&self, prefix: &str) -> Option<String> {
+    pub(crate) fn cookie_pair(&self, prefix: &str) -> Option<String> {
         self.set_cookies().find(|(key, _)| key.starts_with(prefix)).map(|(key, value)| format!("{key}={value}"))
     }
 
@@ -79,7 +79,7 @@ impl Page {
         self.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
     }
 
-    pub fn is_html(&self) -> bool {
+    pub(crate) fn is_html(&self) -> bool {
         self.header("content-type").starts_with("text/html")
     }
 
@@ -100,7 +100,7 @@ impl Page {
     }
 
     /// The address that the browser opens next, by a redirect or by a page that continues automatically.
-    pub fn next_url(&self) -> Option<String> {
+    pub(crate) fn next_url(&self) -> Option<String> {
         match self.header("location") {
             "" => text_between(&self.text, "http-equiv=\"refresh\" content=\"0;url=", "\"").map(unescape),
             _ if self.status == 201 => None,
@@ -108,17 +108,17 @@ impl Page {
         }
     }
 
-    pub fn leads_to(&self, prefix: &str) -> bool {
+    pub(crate) fn leads_to(&self, prefix: &str) -> bool {
         self.next_url().is_some_and(|address| address.starts_with(prefix))
     }
 
     /// Whether the response redirects to a page that confirms a change.
-    pub fn confirms_change(&self) -> bool {
+    pub(crate) fn confirms_change(&self) -> bool {
         self.status == 303 && self.header("location").contains("?done=")
     }
 
     /// The text between two pieces of HTML.
-    pub fn text_between(&self, before: &str, after: &str) -> Result<String> {
+    pub(crate) fn text_between(&self, before: &str, after: &str) -> Result<String> {
         let found = text_between(&self.text, before, after).map(unescape);
         found.with_context(|| format!("{}, and the page lacks {before}", self.summary()))
     }

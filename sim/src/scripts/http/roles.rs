@@ -401,7 +401,7 @@ impl HttpNode {
 }
 
 impl ScriptRunner {
-    pub async fn try_routes(&mut self) -> Result<()> {
+    pub(crate) async fn try_routes(&mut self) -> Result<()> {
         check_route_table()?;
         let node = &self.http()?.clone();
         let role = match node.choose_role() {

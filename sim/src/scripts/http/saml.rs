@@ -136,7 +136,7 @@ impl ScriptRunner {
     }
 
     /// The user signs in to two apps. They keep one for later operations to end, and are denied the other.
-    pub async fn saml_sign_in(&mut self) -> Result<()> {
+    pub(crate) async fn saml_sign_in(&mut self) -> Result<()> {
         let Some(kept) = self.service_provider("saml").await? else { return self.blocked() };
         ensure!(kept.certificates().await? == [kept.sign_in().await?], "the metadata lists another certificate");
         self.track_saml_access(&kept)?;
@@ -156,7 +156,7 @@ impl ScriptRunner {
     }
 
     /// Replaces an app's certificate twice: step by step, and while a peer deletes the new one as unused.
-    pub async fn saml_rollover(&mut self) -> Result<()> {
+    pub(crate) async fn saml_rollover(&mut self) -> Result<()> {
         let Some(provider) = self.service_provider("rollover").await? else { return self.blocked() };
         let (app, second) = (&provider.app, provider.create_certificate().await?);
         provider.send_admin_change(Method::PUT, &format!("clients/{app}/certificates/{second}")).await?;

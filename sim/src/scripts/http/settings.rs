@@ -130,7 +130,7 @@ impl Administrator {
 
 impl ScriptRunner {
     /// Saves a mail server, which must apply on every node until the next one is saved, also across restarts.
-    pub async fn save_settings(&mut self) -> Result<()> {
+    pub(crate) async fn save_settings(&mut self) -> Result<()> {
         let node = self.http()?.clone();
         let admin = Administrator::sign_in_at(&node).await?;
         if let Some(earlier) = &self.ledger.mail_host {
@@ -161,7 +161,7 @@ impl ScriptRunner {
 
     /// Two sides of a partition save different mail servers, and different trust settings of one provider. The later
     /// provider settings are the laxer ones.
-    pub async fn settings_conflict(&mut self) -> Result<()> {
+    pub(crate) async fn settings_conflict(&mut self) -> Result<()> {
         let node = self.http()?.clone();
         let admin = Administrator::sign_in_at(&node).await?;
         if admin.nodes.len() < 2 {
@@ -204,7 +204,7 @@ impl ScriptRunner {
     }
 
     /// Removes a provider while the other side of a partition edits it and signs its user in.
-    pub async fn remove_provider(&mut self) -> Result<()> {
+    pub(crate) async fn remove_provider(&mut self) -> Result<()> {
         let node = self.http()?.clone();
         let admin = Administrator::sign_in_at(&node).await?;
         let name = node.unique_name("idp");

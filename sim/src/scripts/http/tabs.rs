@@ -116,7 +116,7 @@ impl SharedBrowser<'_> {
 }
 
 impl ScriptRunner {
-    pub async fn share_browser(&mut self) -> Result<()> {
+    pub(crate) async fn share_browser(&mut self) -> Result<()> {
         let node = self.http()?;
         let (first, second) = (node.unique_name("first"), node.unique_name("second"));
         for user in [&first, &second] {

@@ -68,11 +68,11 @@ pub(super) fn api_route(line: impl AsRef<str>, body: Value) -> Route {
 
 impl Route {
     /// Adds a page below `/ui/` that asks for confirmation.
-    pub fn or_console_page(self, path: String) -> Route {
+    pub(crate) fn or_console_page(self, path: String) -> Route {
         Route { form: Some((format!("/ui/{path}"), String::new(), true)), ..self }
     }
 
-    pub fn or_console_button(self, path: String, fields: String) -> Route {
+    pub(crate) fn or_console_button(self, path: String, fields: String) -> Route {
         Route { form: Some((format!("/ui/{path}"), fields, false)), ..self }
     }
 }
@@ -110,11 +110,11 @@ impl Admin<'_> {
     }
 
     /// The caller's session, if the mode has a console.
-    pub fn console_session(&self) -> Option<&Credential> {
+    pub(crate) fn console_session(&self) -> Option<&Credential> {
         self.credential.as_deref().filter(|_| self.cx.is_http() && self.token_role().is_none())
     }
 
-    pub fn token_role(&self) -> Option<TokenRole> {
+    pub(crate) fn token_role(&self) -> Option<TokenRole> {
         self.credential.as_ref().filter(|it| it.of.name == API_TOKEN.name).map(|token| *token.details())
     }
 
@@ -135,17 +135,17 @@ impl Admin<'_> {
     }
 
     /// Begins a request that the help desk may make for a user without a role.
-    pub fn request_for(&self, user: &str) -> Request<'_> {
+    pub(crate) fn request_for(&self, user: &str) -> Request<'_> {
         self.request_requiring(self.is_permitted(has_no_role(user)))
     }
 
-    pub fn request_requiring(&self, is_permitted: Condition) -> Request<'_> {
+    pub(crate) fn request_requiring(&self, is_permitted: Condition) -> Request<'_> {
         let Some(credential) = &self.credential else { return self.cx.request() };
         self.cx.request_with(credential).needs(is_permitted)
     }
 
     /// What revokes the node invitations that this caller creates.
-    pub fn invitation_scopes(&self) -> Vec<RevocationScope> {
+    pub(crate) fn invitation_scopes(&self) -> Vec<RevocationScope> {
         match &self.credential {
             Some(token) if self.token_role().is_some() => token.scopes.clone(),
             Some(session) => vec![cluster_scope(), account(session.user)],
@@ -154,14 +154,14 @@ impl Admin<'_> {
     }
 
     /// What revokes the links that this caller creates.
-    pub fn link_scopes(&self) -> Vec<RevocationScope> {
+    pub(crate) fn link_scopes(&self) -> Vec<RevocationScope> {
         let of_user =
             |user| [created_links(user), membership(user, if user == HELP_DESK { HELPERS } else { ADMINS })];
         self.user().into_iter().flat_map(of_user).chain(self.invitation_scopes()).collect()
     }
 
     /// Sends a change, and ignores the contents of the response.
-    pub async fn send_change<T: Send + 'static>(
+    pub(crate) async fn send_change<T: Send + 'static>(
         &self,
         request: impl Question<Answer = Result<T, Refusal>>,
         route: Route,
@@ -183,7 +183,7 @@ impl Admin<'_> {
         self.call_core(request).await.map(Response::Core)
     }
 
-    pub async fn call_core<T: Send + 'static, Q>(&self, request: impl FnOnce(Actor) -> Q) -> Outcome<T>
+    pub(crate) async fn call_core<T: Send + 'static, Q>(&self, request: impl FnOnce(Actor) -> Q) -> Outcome<T>
     where
         Q: Question<Answer = Result<T, Refusal>>,
     {
@@ -224,7 +224,7 @@ impl Admin<'_> {
         })
     }
 
-    pub async fn send_http(&self, Route { mut api, form }: Route) -> Outcome<Value> {
+    pub(crate) async fn send_http(&self, Route { mut api, form }: Route) -> Outcome<Value> {
         let cx = self.cx;
         match (&self.credential, form.filter(|_| cx.one_in(2))) {
             (None, _) => api.authorization = Some(cx.gateway().sign_with_nonce(cx.node, &api, 0, cx.next_serial())),

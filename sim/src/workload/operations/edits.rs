@@ -216,7 +216,7 @@ impl EditedObject {
     }
 
     /// The fields for one key: several if it is a list.
-    pub fn fields_for_key(self, key: &'static str) -> impl Iterator<Item = Field> {
+    pub(crate) fn fields_for_key(self, key: &'static str) -> impl Iterator<Item = Field> {
         self.possible_edits().into_iter().filter(move |it| it.0 == key).map(move |it| self.field(key, it.1))
     }
 
@@ -244,7 +244,7 @@ impl EditedObject {
 }
 
 impl FieldEdit {
-    pub fn is_present_in(&self, shown: &Value) -> bool {
+    pub(crate) fn is_present_in(&self, shown: &Value) -> bool {
         match (self, shown) {
             (FieldEdit::WithoutItem(item), Value::Array(items)) => !items.contains(&json!(item)),
             (FieldEdit::WithoutItem(item), _) => shown.get(item).is_none(),
@@ -253,7 +253,7 @@ impl FieldEdit {
     }
 
     /// The patch that makes this difference, or reverts it.
-    pub fn toggle_patch(&self, shown: &Value, original: &Value) -> Value {
+    pub(crate) fn toggle_patch(&self, shown: &Value, original: &Value) -> Value {
         let reverts = self.is_present_in(shown);
         match (self, shown) {
             (FieldEdit::WithoutItem(item), Value::Array(items)) => {

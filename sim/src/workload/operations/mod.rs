@@ -144,23 +144,23 @@ impl Operation {
     }
 
     /// The operations from which mixed plans and races choose. The others have plans of their own.
-    pub fn for_mixed_plans() -> impl Iterator<Item = &'static Operation> {
+    pub(crate) fn for_mixed_plans() -> impl Iterator<Item = &'static Operation> {
         FEATURE_OPERATIONS.iter().copied().flatten()
     }
 
     /// The operations that some plans get on top of their own, so that a new one changes no other step.
-    pub fn supplementary() -> impl Iterator<Item = &'static Operation> {
+    pub(crate) fn supplementary() -> impl Iterator<Item = &'static Operation> {
         Operation::for_basic_plans().chain(directory_import::OPERATIONS)
     }
 
     /// The supplementary operations that open no session. Only these suit plans with steps such as `end-everything`,
     /// whose revocations the mixed workload's model does not record.
-    pub fn for_basic_plans() -> impl Iterator<Item = &'static Operation> {
+    pub(crate) fn for_basic_plans() -> impl Iterator<Item = &'static Operation> {
         failover::OPERATIONS.iter().chain(apps::DEFAULT_SCOPE_OPERATIONS)
     }
 
     /// Like [`Operation::supplementary`], for the shared forward auth endpoint.
-    pub fn for_shared_sites() -> impl Iterator<Item = &'static Operation> {
+    pub(crate) fn for_shared_sites() -> impl Iterator<Item = &'static Operation> {
         shared_sites::OPERATIONS.iter()
     }
 
@@ -168,7 +168,7 @@ impl Operation {
         procedures::OPERATIONS
     }
 
-    pub fn integration_procedures() -> &'static [Operation] {
+    pub(crate) fn integration_procedures() -> &'static [Operation] {
         procedures::INTEGRATIONS
     }
 
@@ -176,11 +176,11 @@ impl Operation {
         Operation::procedures().iter().chain(procedures::INTEGRATIONS).any(|it| it.name == self.name)
     }
 
-    pub fn find_by_name(name: &str) -> Option<&'static Operation> {
+    pub(crate) fn find_by_name(name: &str) -> Option<&'static Operation> {
         Operation::all().find(|operation| operation.name == name)
     }
 
-    pub fn has_caller(&self) -> bool {
+    pub(crate) fn has_caller(&self) -> bool {
         self.title.contains("CALLER")
     }
 

@@ -105,7 +105,7 @@ impl PlannedApply {
         Ok(writes.then_some(planned))
     }
 
-    pub fn is_owned(&self) -> bool {
+    pub(crate) fn is_owned(&self) -> bool {
         matches!(self.step["action"].as_str(), Some("update" | "record"))
     }
 

@@ -92,7 +92,7 @@ impl Browser {
     }
 
     /// Continues after the core has accepted a first factor, as the sign-in page does.
-    pub async fn after_first_factor(&self, cx: &Client, passed: FirstFactorResult) -> Outcome<SignInProgress> {
+    pub(crate) async fn after_first_factor(&self, cx: &Client, passed: FirstFactorResult) -> Outcome<SignInProgress> {
         let mut logged_in = match (passed, &self.trusted) {
             (FirstFactorResult::In(logged_in), _) => logged_in,
             (FirstFactorResult::Half(Ticket(ticket)), None) => return Ok(SignInProgress::Ticket(ticket.to_string())),

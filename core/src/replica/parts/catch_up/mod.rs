@@ -11,7 +11,7 @@ mod tests;
 use std::collections::BTreeMap;
 
 use peer_wait::PeerWait;
-pub use peer_wait::{RoundFailure, WaitContext, WaitEvent};
+pub(crate) use peer_wait::{RoundFailure, WaitContext, WaitEvent};
 
 use crate::crdt::NodeId;
 use crate::gossip::{Announcement, ExchangeId, Peer};
@@ -57,7 +57,7 @@ impl AwaitedPeer {
 }
 
 /// The wait after the latest gap.
-pub struct CatchUp {
+pub(crate) struct CatchUp {
     gap: Gap,
     gap_at: Tick,
     /// Exchanges with greater IDs began after the gap.
@@ -71,7 +71,7 @@ pub struct CatchUp {
 }
 
 impl CatchUp {
-    pub fn after(gap: Gap, last_exchange: ExchangeId, now: Tick) -> CatchUp {
+    pub(crate) fn after(gap: Gap, last_exchange: ExchangeId, now: Tick) -> CatchUp {
         CatchUp {
             gap,
             gap_at: now,
@@ -83,7 +83,7 @@ impl CatchUp {
     }
 
     /// Keeps waiting for the transfers that this gap interrupted, so that one lost round cannot end the wait for them.
-    pub fn continue_transfers(&mut self, interrupted: &CatchUp, context: &WaitContext<'_>) {
+    pub(crate) fn continue_transfers(&mut self, interrupted: &CatchUp, context: &WaitContext<'_>) {
         self.last_exchange_before_wait = interrupted.last_exchange_before_wait;
         for (node, peer) in &interrupted.peers {
             if let Some(deadline) = peer.transfer_deadline(context) {
@@ -92,25 +92,25 @@ impl CatchUp {
         }
     }
 
-    pub fn gap(&self) -> Gap {
+    pub(crate) fn gap(&self) -> Gap {
         self.gap
     }
 
-    pub fn gap_at(&self) -> Tick {
+    pub(crate) fn gap_at(&self) -> Tick {
         self.gap_at
     }
 
-    pub fn is_after_gap(&self, exchange: ExchangeId) -> bool {
+    pub(crate) fn is_after_gap(&self, exchange: ExchangeId) -> bool {
         exchange > self.last_exchange
     }
 
     /// Returns true if the exchange began after the first of the gaps that this wait covers.
-    pub fn is_during_wait(&self, exchange: ExchangeId) -> bool {
+    pub(crate) fn is_during_wait(&self, exchange: ExchangeId) -> bool {
         exchange > self.last_exchange_before_wait
     }
 
     /// Applies an event to the wait for one peer.
-    pub fn record(&mut self, node: NodeId, event: WaitEvent<'_>, context: &WaitContext<'_>) {
+    pub(crate) fn record(&mut self, node: NodeId, event: WaitEvent<'_>, context: &WaitContext<'_>) {
         if let Some(peer) = self.peers.get_mut(&node) {
             peer.wait.advance(event, context);
         }
@@ -118,14 +118,14 @@ impl CatchUp {
 
     /// Awaits a peer whose reply is being stored, even if it was given up. Otherwise, the wait could end during the
     /// commit of that peer's revocations.
-    pub fn record_merged_reply(&mut self, node: NodeId, context: &WaitContext<'_>) {
+    pub(crate) fn record_merged_reply(&mut self, node: NodeId, context: &WaitContext<'_>) {
         if let Some(peer) = self.peers.get_mut(&node) {
             peer.reply_deadline = Some(context.now.after(context.config.heartbeat * 2));
         }
     }
 
     /// Begins a new wait for a covered peer if its message announces further changes.
-    pub fn reopen_if_ahead(&mut self, node: NodeId, message: &Announcement, context: &WaitContext<'_>) {
+    pub(crate) fn reopen_if_ahead(&mut self, node: NodeId, message: &Announcement, context: &WaitContext<'_>) {
         let is_ahead = message.has_backlog || !context.durable.covers(&message.vector);
         if let Some(peer) = self.peers.get_mut(&node).filter(|peer| is_ahead && peer.wait == PeerWait::Covered) {
             peer.wait = PeerWait::Asking;
@@ -134,12 +134,12 @@ impl CatchUp {
     }
 
     /// Applies an event to the waits for all peers.
-    pub fn record_for_all(&mut self, event: WaitEvent<'_>, context: &WaitContext<'_>) {
+    pub(crate) fn record_for_all(&mut self, event: WaitEvent<'_>, context: &WaitContext<'_>) {
         self.peers.values_mut().for_each(|peer| peer.wait.advance(event, context));
     }
 
     /// Follows changes of the membership. Returns the peers that are new to this wait.
-    pub fn update_peers(&mut self, peers: &BTreeMap<NodeId, Peer>) -> Vec<NodeId> {
+    pub(crate) fn update_peers(&mut self, peers: &BTreeMap<NodeId, Peer>) -> Vec<NodeId> {
         self.peers.retain(|node, _| peers.contains_key(node));
 
         let added: Vec<NodeId> = peers.keys().copied().filter(|node| !self.peers.contains_key(node)).collect();
@@ -150,17 +150,17 @@ impl CatchUp {
     }
 
     /// Returns true unless the peer is covered or given up.
-    pub fn awaits(&self, node: NodeId, context: &WaitContext<'_>) -> bool {
+    pub(crate) fn awaits(&self, node: NodeId, context: &WaitContext<'_>) -> bool {
         self.peers.get(&node).is_none_or(|peer| peer.is_awaited(context))
     }
 
     /// Returns true if the peer was given up although changes that it had announced are missing.
-    pub fn has_abandoned_changes(&self, node: NodeId, context: &WaitContext<'_>) -> bool {
+    pub(crate) fn has_abandoned_changes(&self, node: NodeId, context: &WaitContext<'_>) -> bool {
         self.peers.get(&node).is_some_and(|peer| peer.wait.lacks_announced_changes() && !peer.is_awaited(context))
     }
 
     /// Returns true if the peer is awaited, and another round with it may begin at once.
-    pub fn take_immediate_retry(&mut self, node: NodeId, context: &WaitContext<'_>) -> bool {
+    pub(crate) fn take_immediate_retry(&mut self, node: NodeId, context: &WaitContext<'_>) -> bool {
         let Some(peer) = self.peers.get_mut(&node) else { return false };
         let may_retry = peer.immediate_retries > 0 && peer.is_awaited(context);
         peer.immediate_retries -= u8::from(may_retry);
@@ -168,7 +168,7 @@ impl CatchUp {
     }
 
     /// Keeps the retry timer running. Returns true if the awaited peers must be asked again now.
-    pub fn take_due_retry(&mut self, context: &WaitContext<'_>) -> bool {
+    pub(crate) fn take_due_retry(&mut self, context: &WaitContext<'_>) -> bool {
         let is_due = self.retry_at.take_if(|at| *at <= context.now).is_some();
         let next = context.now.after(context.config.round_timeout / RETRIES_PER_TIMEOUT);
         self.retry_at.get_or_insert(next.max(Tick(context.now.0.saturating_add(1))));
@@ -176,16 +176,16 @@ impl CatchUp {
     }
 
     /// Stops the retry timer. Returns true if it was running.
-    pub fn stop_retrying(&mut self) -> bool {
+    pub(crate) fn stop_retrying(&mut self) -> bool {
         self.retry_at.take().is_some()
     }
 
-    pub fn deadline(&self) -> Option<Tick> {
+    pub(crate) fn deadline(&self) -> Option<Tick> {
         self.retry_at
     }
 
     /// Discards the state that is not needed after the wait.
-    pub fn end(&mut self) {
+    pub(crate) fn end(&mut self) {
         self.retry_at = None;
         self.peers.retain(|_, peer| peer.wait.lacks_announced_changes());
     }

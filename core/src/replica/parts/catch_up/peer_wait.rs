@@ -53,7 +53,7 @@ pub(super) struct Coverage {
 
 /// How a round failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RoundFailure {
+pub(crate) enum RoundFailure {
     /// It timed out or could not connect.
     NoResponse,
     /// It was rejected as `busy` or `replayed`.
@@ -64,7 +64,7 @@ pub enum RoundFailure {
 
 /// Something that can change the wait for a peer.
 #[derive(Clone, Copy, Debug)]
-pub enum WaitEvent<'a> {
+pub(crate) enum WaitEvent<'a> {
     /// A round that began after the gap has failed.
     Failed(RoundFailure),
     /// The reply to a request from after the gap is durable.
@@ -80,7 +80,7 @@ pub enum WaitEvent<'a> {
 }
 
 /// The state of this node at an event.
-pub struct WaitContext<'a> {
+pub(crate) struct WaitContext<'a> {
     pub now: Tick,
     pub config: &'a GossipConfig,
     /// The cells on disk.

@@ -17,12 +17,12 @@ pub type RowStream = Box<dyn Iterator<Item = Row> + Send>;
 
 impl Journal {
     /// Makes later large writes stream the rows of their cells.
-    pub fn enable_row_streams(&mut self) {
+    pub(crate) fn enable_row_streams(&mut self) {
         self.streams_rows = true;
     }
 
     /// Takes the rows that belong to this write in addition to its batch.
-    pub fn take_row_stream(&mut self, id: WriteId) -> Option<RowStream> {
+    pub(crate) fn take_row_stream(&mut self, id: WriteId) -> Option<RowStream> {
         let (changed, cells) = self.streamed_cells.remove(&id)?;
         let (keys, crypto) = (self.keys.clone(), self.crypto.clone());
         Some(Box::new(changed.into_iter().map(move |key| cell_row(&key, &cells, &keys, &crypto))))

@@ -20,11 +20,11 @@ use crate::wire::mark::Mark;
 use crate::wire::row;
 
 /// The longest time for which an expiring entry is kept. Entries that end later are refused.
-pub const MAX_ENTRY_AHEAD: Duration = Duration::from_secs(400 * 24 * 3600);
+pub(crate) const MAX_ENTRY_AHEAD: Duration = Duration::from_secs(400 * 24 * 3600);
 
 impl Journal {
     /// Writes a cell in this replica's name. One that peers would refuse is reported instead.
-    pub fn write(&mut self, key: CellId, value: Value, stamp: Hlc) {
+    pub(crate) fn write(&mut self, key: CellId, value: Value, stamp: Hlc) {
         if check_cell_limits(&key, &value).is_err() {
             self.head.record_oversized_cell(key);
             return self.mark_meta_dirty();
@@ -35,7 +35,7 @@ impl Journal {
     }
 
     /// Removes a cell in this replica's name; false if nothing was live.
-    pub fn remove(&mut self, key: CellId, stamp: Hlc) -> bool {
+    pub(crate) fn remove(&mut self, key: CellId, stamp: Hlc) -> bool {
         let id = self.replica_id();
         let removed = self.head.cells.remove(id, &key, stamp).is_some();
         if removed {
@@ -61,12 +61,12 @@ impl Journal {
     }
 
     /// Merges a delta that was checked. The caller then records its changes with [`Journal::mark_merged_dirty`].
-    pub fn merge(&mut self, delta: Delta<CellId, Value>) -> Result<Changes<CellId>, Reject> {
+    pub(crate) fn merge(&mut self, delta: Delta<CellId, Value>) -> Result<Changes<CellId>, Reject> {
         self.head.cells.merge(delta).map_err(|_| Reject::Forged)
     }
 
     /// Records the cells and vector entries that a merge changed, so that they are written.
-    pub fn mark_merged_dirty(&mut self, cells: &[CellId], before: &VersionVector) {
+    pub(crate) fn mark_merged_dirty(&mut self, cells: &[CellId], before: &VersionVector) {
         cells.iter().for_each(|key| self.invalidate_dependents(key));
         perform!(SettingsAppliedOnlyLocally, {
             cells.iter().for_each(|key| self.head.update_settings_index(key));
@@ -94,7 +94,7 @@ impl Journal {
     }
 
     /// Closes this node's incarnation `last`, and all before it.
-    pub fn close_incarnations(&mut self, last: ReplicaId) {
+    pub(crate) fn close_incarnations(&mut self, last: ReplicaId) {
         let before = self.head.cells.vector().clone();
         self.head.cells.close(last);
         self.mark_vector_dirty(&before, true);
@@ -102,7 +102,7 @@ impl Journal {
 
     /// Drops the tombstones that are older than `horizon`, and those covered by the given vector, which all nodes
     /// have reached. Returns their number, which is at most `limit`.
-    pub fn drop_tombstones(&mut self, horizon: Hlc, held: Option<&VersionVector>, limit: usize) -> usize {
+    pub(crate) fn drop_tombstones(&mut self, horizon: Hlc, held: Option<&VersionVector>, limit: usize) -> usize {
         let dropped = self.head.cells.drop_empty_batch(horizon, held, limit);
         let count = dropped.len();
         if count > 0 {
@@ -114,13 +114,13 @@ impl Journal {
 
     /// Records a revocation. Returns false if it is already recorded, or if its expiry is outside the retained
     /// period.
-    pub fn revoke(&mut self, entry: EntryId, expiry: Wall, now: Wall) -> bool {
+    pub(crate) fn revoke(&mut self, entry: EntryId, expiry: Wall, now: Wall) -> bool {
         // Peers refuse entries that end too late, so this node makes none. Everything that can be revoked ends much earlier.
         expiry <= now.after(MAX_ENTRY_AHEAD / 2) && self.add_entry(expiry, entry, EntryValue::default(), true)
     }
 
     /// Adds an expiring entry, or joins it to the one that is held; false if that changes nothing.
-    pub fn add_entry(&mut self, expiry: Wall, id: EntryId, value: EntryValue, local: bool) -> bool {
+    pub(crate) fn add_entry(&mut self, expiry: Wall, id: EntryId, value: EntryValue, local: bool) -> bool {
         let added = self.head.entries.insert(expiry, id, value);
         if let Some(expiry) = self.head.entries.expiry(&id).filter(|_| added) {
             self.purged.entries.remove(&id);
@@ -142,7 +142,7 @@ impl Journal {
 
     /// Merges an expiring entry from a peer. This build cannot join values of an unknown kind, so it keeps those that
     /// expire last.
-    pub fn merge_entry(&mut self, kind: EntryKind, id: [u8; 16], expiry: Wall, value: EntryValue) -> bool {
+    pub(crate) fn merge_entry(&mut self, kind: EntryKind, id: [u8; 16], expiry: Wall, value: EntryValue) -> bool {
         let known = self.head.entry_kinds() & kind.bit() != 0;
         let id = EntryId::for_received(kind, id, &value, known);
         let added = self.add_entry(expiry, id, value, false);
@@ -167,7 +167,7 @@ impl Journal {
     /// Handles the entries that expire after `latest`, which only a wrong clock can have made, and which peers refuse.
     /// Cutoffs, membership statements and app sessions also cover what existed before, so they get an earlier expiry.
     /// The others are removed.
-    pub fn limit_expiries(&mut self, latest: Wall) {
+    pub(crate) fn limit_expiries(&mut self, latest: Wall) {
         for id in self.head.entries.expiring_after(latest) {
             let is_kept = matches!(id.kind, EntryKind::CUTOFF | EntryKind::STATEMENT | EntryKind::APP_SESSIONS);
             let value = self.head.entries.get(&id).filter(|_| is_kept).cloned();
@@ -179,7 +179,7 @@ impl Journal {
     }
 
     /// Puts the record of a node in place of the one that is known.
-    pub fn put_record(&mut self, record: Arc<NodeRecord>, now: Wall) {
+    pub(crate) fn put_record(&mut self, record: Arc<NodeRecord>, now: Wall) {
         self.put_row(Table::Records, row::record_key(record.node), Some(row::encode_record(&record)));
         self.pending.records = true;
         let node = record.node;
@@ -194,7 +194,7 @@ impl Journal {
     }
 
     /// Puts this node's own record, as it has just been signed.
-    pub fn put_own_record(&mut self, record: NodeRecord, is_urgent: bool, now: Wall) {
+    pub(crate) fn put_own_record(&mut self, record: NodeRecord, is_urgent: bool, now: Wall) {
         self.put_record(Arc::new(record), now);
         let triggers = &mut self.pending.triggers;
         *(if is_urgent { &mut triggers.local } else { &mut triggers.lazy }) = true;
@@ -202,43 +202,43 @@ impl Journal {
 
     /// Schedules this node's record to be signed again at the end of this event, with a version above both `after_version`
     /// and its current one. The new record is pushed to peers soon.
-    pub fn rewrite_record(&mut self, after_version: u64) {
+    pub(crate) fn rewrite_record(&mut self, after_version: u64) {
         let known = self.pending.rewrite.unwrap_or_default();
         self.pending.rewrite =
             Some(RecordRewrite { after_version: known.after_version.max(after_version), is_urgent: true });
     }
 
     /// Schedules this node's record to be signed again, for a change that is not urgent.
-    pub fn rewrite_record_lazily(&mut self) {
+    pub(crate) fn rewrite_record_lazily(&mut self) {
         self.pending.rewrite.get_or_insert_default();
     }
 
     /// Requests that the roster is applied to the pinned peers before this event's write.
-    pub fn mark_roster_dirty(&mut self) {
+    pub(crate) fn mark_roster_dirty(&mut self) {
         self.pending.roster_dirty = true;
     }
 
     /// Pins a peer.
-    pub fn put_pinned(&mut self, peer: Arc<PinnedPeer>) {
+    pub(crate) fn put_pinned(&mut self, peer: Arc<PinnedPeer>) {
         self.put_row(Table::Pinned, peer.node.0.to_vec(), Some(row::encode_pinned(&peer)));
         self.head.pinned.insert(peer.node, peer);
     }
 
     /// Unpins a peer; `None` if the node was not pinned.
-    pub fn drop_pinned(&mut self, node: NodeId) -> Option<Arc<PinnedPeer>> {
+    pub(crate) fn drop_pinned(&mut self, node: NodeId) -> Option<Arc<PinnedPeer>> {
         let peer = self.head.pinned.remove(&node)?;
         self.put_row(Table::Pinned, node.0.to_vec(), None);
         Some(peer)
     }
 
     /// Keeps the signed mark of another node, which counts for an entry of the version vector.
-    pub fn store_high_water_mark(&mut self, mark: Mark) {
+    pub(crate) fn store_high_water_mark(&mut self, mark: Mark) {
         self.pending.vector.insert(mark.replica);
         self.marks.insert(mark.replica, mark);
     }
 
     /// Stores a private key in encrypted form. `None` deletes it.
-    pub fn put_secret(&mut self, key: Vec<u8>, secret: Option<&[u8]>) {
+    pub(crate) fn put_secret(&mut self, key: Vec<u8>, secret: Option<&[u8]>) {
         let mut sealed = secret.map(|secret| self.keys.encrypt_row(&self.crypto, &key, secret));
         mutate!(SecretInRow, {
             sealed = secret.map(<[u8]>::to_vec);
@@ -247,7 +247,7 @@ impl Journal {
     }
 
     /// Adds an audit entry in the same write as the change. The replica never reads it back.
-    pub fn append_audit(&mut self, line: &AuditEntry, now: Wall) {
+    pub(crate) fn append_audit(&mut self, line: &AuditEntry, now: Wall) {
         let bytes = line.to_bytes();
         let replicated = line.entry_id.as_ref().and_then(|_| AuditKey::from_encoded(now.0 as i64, &bytes));
         // Peers would ignore a larger entry, and it could fill a frame.
@@ -260,31 +260,31 @@ impl Journal {
     }
 
     /// Stores a peer's audit entry, unless it is invalid.
-    pub fn copy_audit_entry(&mut self, at: Wall, line: &[u8]) {
+    pub(crate) fn copy_audit_entry(&mut self, at: Wall, line: &[u8]) {
         if let Some((key, line)) = stored_form(at.0 as i64, line, self.head.identity.node) {
             self.put_row(Table::Audit, key.to_bytes(), Some(line));
         }
     }
 
     /// Forces a write of the meta row, even if no cell changed.
-    pub fn mark_meta_dirty(&mut self) {
+    pub(crate) fn mark_meta_dirty(&mut self) {
         self.pending.meta_dirty = true;
     }
 
     /// Has the token keys determined again although no cell changed, for example after a change of the allowlist.
-    pub fn mark_keys_dirty(&mut self) {
+    pub(crate) fn mark_keys_dirty(&mut self) {
         self.pending.keys = true;
         self.pending.meta_dirty = true;
     }
 
     /// Defers an effect until this event's write is durable. If the event changes nothing, the effect waits for the
     /// last pending write, if any.
-    pub fn defer(&mut self, held: DeferredEffect) {
+    pub(crate) fn defer(&mut self, held: DeferredEffect) {
         self.pending.deferred.push(held);
     }
 
     /// Puts a row; without a value it is deleted.
-    pub fn put_row(&mut self, table: Table, key: Vec<u8>, value: Option<Vec<u8>>) {
+    pub(crate) fn put_row(&mut self, table: Table, key: Vec<u8>, value: Option<Vec<u8>>) {
         self.pending.rows.push(Row { table, key, value });
     }
 }

@@ -15,7 +15,7 @@ use crate::time::{Now, Wall};
 
 impl Journal {
     /// Publishes the view of a write that is durable. The parts that are not stored are brought up to date first.
-    pub fn publish(&mut self, id: WriteId, mut view: Arc<View>, now: Now) {
+    pub(crate) fn publish(&mut self, id: WriteId, mut view: Arc<View>, now: Now) {
         debug_assert_eq!(id.0, self.view_number + 1, "views are published in order, without gaps");
         debug_assert!(!self.has_failed(), "nothing becomes durable after a failed write");
         debug_assert!(view.cells.vector().covers(self.durable.cells.vector()), "a durable change was lost");
@@ -42,29 +42,29 @@ impl Journal {
     }
 
     /// Adds the keys that were loaded from disk to the first view. Without them, it would reject valid credentials.
-    pub fn publish_loaded_keys(&mut self) {
+    pub(crate) fn publish_loaded_keys(&mut self) {
         let durable = Arc::make_mut(&mut self.durable);
         (durable.wrapping.keys, durable.token_keys) = (self.head.wrapping.keys.clone(), self.head.token_keys.clone());
     }
 
     /// Publishes the durable view again, with the current clock readings.
-    pub fn republish(&mut self, now: Now) {
+    pub(crate) fn republish(&mut self, now: Now) {
         Arc::make_mut(&mut self.durable).read = now;
         self.needs_republish = true;
     }
 
     /// The durable view, once, if it has to be published again.
-    pub fn take_republished(&mut self) -> Option<Arc<View>> {
+    pub(crate) fn take_republished(&mut self) -> Option<Arc<View>> {
         std::mem::take(&mut self.needs_republish).then(|| self.durable.clone())
     }
 
     /// Sets the clock readings by which the pending state is judged.
-    pub fn set_clock_reading(&mut self, now: Now) {
+    pub(crate) fn set_clock_reading(&mut self, now: Now) {
         self.head.read = now;
     }
 
     /// Updates whether this node may serve. Returns the former readiness, or `None` if nothing changed.
-    pub fn set_readiness(&mut self, readiness: &Readiness, now: Now) -> Option<Readiness> {
+    pub(crate) fn set_readiness(&mut self, readiness: &Readiness, now: Now) -> Option<Readiness> {
         if *readiness == self.durable.readiness {
             return None;
         }
@@ -75,41 +75,41 @@ impl Journal {
     }
 
     /// Records that this node has received the changes that it missed while it was away.
-    pub fn mark_caught_up(&mut self, now: Now) {
+    pub(crate) fn mark_caught_up(&mut self, now: Now) {
         self.head.is_caught_up = true;
         Arc::make_mut(&mut self.durable).is_caught_up = true;
         self.republish(now);
     }
 
     /// Corrects the boot time that a wrong clock gave.
-    pub fn correct_boot_time(&mut self, booted: Wall, now: Now) {
+    pub(crate) fn correct_boot_time(&mut self, booted: Wall, now: Now) {
         self.head.booted = booted;
         Arc::make_mut(&mut self.durable).booted = booted;
         self.republish(now);
     }
 
     /// Records that this node may have lost data that peers still have.
-    pub fn mark_behind(&mut self, now: Now) {
+    pub(crate) fn mark_behind(&mut self, now: Now) {
         self.head.is_caught_up = false;
         Arc::make_mut(&mut self.durable).is_caught_up = false;
         self.republish(now);
     }
 
     /// Continues under another incarnation.
-    pub fn begin_incarnation(&mut self, incarnation: Incarnation) {
+    pub(crate) fn begin_incarnation(&mut self, incarnation: Incarnation) {
         self.head.identity.incarnation = incarnation;
         self.pending.meta_dirty = true;
     }
 
     /// Replaces the configuration.
-    pub fn reconfigure(&mut self, config: Arc<Config>) {
+    pub(crate) fn reconfigure(&mut self, config: Arc<Config>) {
         self.head.identity.name = config.name.as_str().into();
         self.head.config = config;
     }
 
     /// Sets the roster that was loaded from disk. The process may have stopped after a node was expelled, but before it was removed
     /// from the pinned peers. So such nodes and their invitees are ignored from the start.
-    pub fn init_roster(&mut self, roster: Arc<Roster>) {
+    pub(crate) fn init_roster(&mut self, roster: Arc<Roster>) {
         let durable = Arc::make_mut(&mut self.durable);
         for node in self.head.pinned.keys().filter(|node| roster.is_removed(**node)) {
             durable.pinned.remove(node);
@@ -122,28 +122,28 @@ impl Journal {
     }
 
     /// Replaces the roster after a membership change.
-    pub fn set_roster(&mut self, roster: Arc<Roster>) {
+    pub(crate) fn set_roster(&mut self, roster: Arc<Roster>) {
         self.head.roster = roster;
     }
 
     /// Sets the keys that verify tokens.
-    pub fn set_token_keys(&mut self, keys: OrdMap<Arc<str>, Arc<TokenKey>>) {
+    pub(crate) fn set_token_keys(&mut self, keys: OrdMap<Arc<str>, Arc<TokenKey>>) {
         self.head.token_keys = keys;
     }
 
     /// Sets the keys with which this node signs.
-    pub fn set_signers(&mut self, signer: Option<Signer>, further: Arc<[JwsSigner]>) {
+    pub(crate) fn set_signers(&mut self, signer: Option<Signer>, further: Arc<[JwsSigner]>) {
         self.head.signer = signer;
         self.head.further_signers = further;
     }
 
     /// Sets the wrapping keys that this node can use, newest first.
-    pub fn set_wrapping_keys(&mut self, keys: Vec<WrappingKey>) {
+    pub(crate) fn set_wrapping_keys(&mut self, keys: Vec<WrappingKey>) {
         self.head.wrapping.keys = Arc::new(keys);
     }
 
     /// Chooses the wrapping key that encrypts new cookies, by its index. The published view uses it at once if it has the key already.
-    pub fn choose_sealing_key(&mut self, sealing: Option<usize>) {
+    pub(crate) fn choose_sealing_key(&mut self, sealing: Option<usize>) {
         self.head.wrapping.sealing = sealing;
         let chosen = sealing.and_then(|index| self.head.wrapping.keys.get(index)).map(|key| key.id);
         // A key that is not durable yet could be lost in a crash, with everything encrypted under it.

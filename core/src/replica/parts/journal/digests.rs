@@ -37,7 +37,7 @@ impl ViewDigests {
 
     /// The digest of the expiring entries whose kinds this build knows, made from the digests of their epochs. `view` is the one that these
     /// digests belong to.
-    pub fn expiring_entries_digest(&self, view: &View) -> Digest {
+    pub(crate) fn expiring_entries_digest(&self, view: &View) -> Digest {
         *self.expiring.get_or_init(|| expiring_digest(view, view.entry_kinds()))
     }
 }

@@ -12,11 +12,13 @@ mod stall;
 mod write_queue;
 
 pub use cell_rows::RowStream;
-pub use changes::MAX_ENTRY_AHEAD;
-pub use previous_records::{former_records_of, is_retired_in, is_unretired, last_token_expiry_of};
-pub use purged::PurgedEntries;
+pub(crate) use changes::MAX_ENTRY_AHEAD;
+pub use previous_records::is_unretired;
+pub(crate) use previous_records::{former_records_of, is_retired_in, last_token_expiry_of};
+pub(crate) use purged::PurgedEntries;
 pub use stall::Stall;
-pub use write_queue::{AckRequirement, ChangeScope, Continuation, DeferredEffect, PendingWrite, WaitingCaller};
+pub(crate) use write_queue::{AckRequirement, PendingWrite, WaitingCaller};
+pub use write_queue::{ChangeScope, Continuation, DeferredEffect};
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -37,7 +39,7 @@ use digests::ViewDigests;
 use write_queue::{WriteQueue, WriteTriggers};
 
 /// The state of a replica, and the writes that make it durable.
-pub struct Journal {
+pub(crate) struct Journal {
     crypto: Crypto,
     keys: IdentityKeys,
     cluster: [u8; 16],
@@ -94,7 +96,7 @@ struct PendingChanges {
 
 /// How to sign this node's record again.
 #[derive(Clone, Copy, Default)]
-pub struct RecordRewrite {
+pub(crate) struct RecordRewrite {
     /// The new version must be greater than this one.
     pub after_version: u64,
     /// True if the new record must be pushed to peers soon.
@@ -102,7 +104,7 @@ pub struct RecordRewrite {
 }
 
 /// The result of [`Journal::finish_batch`].
-pub enum BatchOutcome {
+pub(crate) enum BatchOutcome {
     /// Nothing changed. Contains the deferred effects, unless they must wait for an earlier write.
     Unchanged(Vec<DeferredEffect>),
     /// The disk has failed, so the deferred effects will never happen.
@@ -112,7 +114,7 @@ pub enum BatchOutcome {
 }
 
 /// A write whose view is not complete yet.
-pub struct DraftWrite {
+pub(crate) struct DraftWrite {
     batch: Vec<Row>,
     /// The changed cells, if their rows are not in the batch.
     streamed: Option<Vec<CellId>>,
@@ -128,7 +130,7 @@ pub struct DraftWrite {
 
 impl Journal {
     /// The journal of a replica that begins on this state. Nothing of it counts as published before the first write.
-    pub fn new(
+    pub(crate) fn new(
         head: View,
         marks: OrdMap<ReplicaId, Mark>,
         purged: PurgedEntries,
@@ -160,91 +162,91 @@ impl Journal {
     }
 
     /// The newest state, including pending changes.
-    pub fn head(&self) -> &View {
+    pub(crate) fn head(&self) -> &View {
         &self.head
     }
 
     /// The state that is on disk.
-    pub fn durable(&self) -> &Arc<View> {
+    pub(crate) fn durable(&self) -> &Arc<View> {
         &self.durable
     }
 
     /// The number of the durable view: 0 before the first write.
-    pub fn view_number(&self) -> u64 {
+    pub(crate) fn view_number(&self) -> u64 {
         self.view_number
     }
 
     /// The digest over (node, version) of all durable records, those of other incarnations too.
-    pub fn record_digest(&self) -> Digest {
+    pub(crate) fn record_digest(&self) -> Digest {
         self.digests.records
     }
 
     /// The digest of the durable expiring entries that this build knows.
-    pub fn expiring_digest(&self) -> Digest {
+    pub(crate) fn expiring_digest(&self) -> Digest {
         self.digests.expiring_entries_digest(&self.durable)
     }
 
     /// The replica ID under which this node writes.
-    pub fn replica_id(&self) -> ReplicaId {
+    pub(crate) fn replica_id(&self) -> ReplicaId {
         ReplicaId { node: self.head.identity.node, incarnation: self.head.identity.incarnation }
     }
 
     /// A unique key for a replicated audit entry.
-    pub fn new_audit_key(&mut self, at: Wall) -> AuditKey {
+    pub(crate) fn new_audit_key(&mut self, at: Wall) -> AuditKey {
         let ReplicaId { node, incarnation } = self.replica_id();
         self.audit_id_count += 1;
         AuditKey::numbered(at.0 as i64, audit_stream(node, incarnation), self.audit_id_count as u32)
     }
 
     /// The time of the node's last activity, according to the last write.
-    pub fn active_at(&self) -> Option<Wall> {
+    pub(crate) fn active_at(&self) -> Option<Wall> {
         self.active_at
     }
 
     /// This node's record.
-    pub fn own_record(&self) -> Option<&Arc<NodeRecord>> {
+    pub(crate) fn own_record(&self) -> Option<&Arc<NodeRecord>> {
         self.head.nodes.get(&self.head.identity.node)
     }
 
     /// The reason for the disk failure, if there was one.
-    pub fn failure(&self) -> Option<&Arc<str>> {
+    pub(crate) fn failure(&self) -> Option<&Arc<str>> {
         self.disk_failure.as_ref()
     }
 
     /// Returns true after a disk failure. Then nothing is written any more.
-    pub fn has_failed(&self) -> bool {
+    pub(crate) fn has_failed(&self) -> bool {
         self.disk_failure.is_some()
     }
 
     /// Returns true if no more callers can wait for writes.
-    pub fn is_full(&self) -> bool {
+    pub(crate) fn is_full(&self) -> bool {
         // Nothing waits for a stalled disk, and the announcements of peers must still be read.
         self.writes.is_full() && !self.is_stalled()
     }
 
     /// Returns true if something waits for the write of this event.
-    pub fn has_deferred(&self) -> bool {
+    pub(crate) fn has_deferred(&self) -> bool {
         !self.pending.deferred.is_empty()
     }
 
     /// Returns true if this event changed which wrapping keys are named.
-    pub fn wrapping_keys_changed(&self) -> bool {
+    pub(crate) fn wrapping_keys_changed(&self) -> bool {
         self.pending.wrapping
     }
 
     /// Returns true once if this event changed statements about members, or brought the record of one.
-    pub fn take_roster_changed(&mut self) -> bool {
+    pub(crate) fn take_roster_changed(&mut self) -> bool {
         std::mem::take(&mut self.pending.roster_dirty)
     }
 
     /// Returns how to sign this node's record again, if that is necessary. Clears the request.
-    pub fn take_record_rewrite(&mut self) -> Option<RecordRewrite> {
+    pub(crate) fn take_record_rewrite(&mut self) -> Option<RecordRewrite> {
         self.pending.rewrite.take()
     }
 
     /// Combines all changes of this event into one write, for which everything that depends on them waits.
     /// `local` has the fields of the meta row that the journal does not know.
-    pub fn finish_batch(&mut self, local: MetaRow) -> BatchOutcome {
+    pub(crate) fn finish_batch(&mut self, local: MetaRow) -> BatchOutcome {
         let PendingChanges {
             cells,
             vector,
@@ -288,7 +290,7 @@ impl Journal {
     }
 
     /// Issues a write, once its view is complete.
-    pub fn submit(&mut self, DraftWrite { batch, streamed, triggers, deferred, .. }: DraftWrite) -> Effect {
+    pub(crate) fn submit(&mut self, DraftWrite { batch, streamed, triggers, deferred, .. }: DraftWrite) -> Effect {
         debug_assert!(!self.has_failed(), "a write follows a failed one, on which it may depend");
         debug_assert!(batch.last().is_some_and(|row| row.table == Table::Meta), "a batch lacks its meta row");
         debug_assert!(self.pending.cells.is_empty(), "the view of a write has cells that its batch lacks");
@@ -299,7 +301,7 @@ impl Journal {
     }
 
     /// Removes and returns the writes up to this one, because they are durable.
-    pub fn take_durable(&mut self, id: WriteId) -> Vec<PendingWrite> {
+    pub(crate) fn take_durable(&mut self, id: WriteId) -> Vec<PendingWrite> {
         self.commit_timer = None;
         self.stall = None;
         self.writes.take_durable(id)
@@ -307,7 +309,7 @@ impl Journal {
 
     /// Records a disk failure, after which nothing is written any more. Returns everything that waited, or `None` if the failure was
     /// known.
-    pub fn record_disk_failure(&mut self, reason: &str) -> Option<Vec<DeferredEffect>> {
+    pub(crate) fn record_disk_failure(&mut self, reason: &str) -> Option<Vec<DeferredEffect>> {
         if self.disk_failure.is_some() {
             return None;
         }
@@ -318,7 +320,7 @@ impl Journal {
     }
 
     /// The signed marks of all entries of the durable version vector.
-    pub fn marks(&mut self) -> OrdMap<ReplicaId, Mark> {
+    pub(crate) fn marks(&mut self) -> OrdMap<ReplicaId, Mark> {
         let own = self.head.identity.node;
         // Sign only durable sequence numbers, so that a mark never covers a write that a crash could lose.
         for (replica, seq) in self.durable.cells.vector().iter().filter(|(replica, _)| replica.node == own) {

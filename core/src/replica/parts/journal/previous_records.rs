@@ -22,7 +22,7 @@ use crate::wire::row;
 impl Journal {
     /// Keeps a record that is not the current one of its node, if it belongs to another incarnation and is still
     /// needed.
-    pub fn retain_previous_record(&mut self, record: Arc<NodeRecord>, now: Wall) {
+    pub(crate) fn retain_previous_record(&mut self, record: Arc<NodeRecord>, now: Wall) {
         let incarnation = (record.node, record.incarnation);
         let is_later = self.head.former.get(&incarnation).is_none_or(|known| known.version < record.version);
         if is_later && self.is_record_needed(&record, now) {
@@ -50,7 +50,7 @@ impl Journal {
 
     /// Drops records that are no longer needed, for one node or for all. For one node, it also drops the oldest
     /// beyond [`MAX_FORMER_INCARNATIONS`].
-    pub fn prune_previous_records(&mut self, node: Option<NodeId>, now: Wall) {
+    pub(crate) fn prune_previous_records(&mut self, node: Option<NodeId>, now: Wall) {
         let (first, last) = (node.unwrap_or(NodeId([0; 16])), node.unwrap_or(NodeId([0xff; 16])));
         let kept = self.head.former.range((first, Incarnation(0))..=(last, Incarnation(u64::MAX)));
         let obsolete =
@@ -80,7 +80,7 @@ impl Journal {
 }
 
 /// The records of other incarnations of a node.
-pub fn former_records_of(view: &View, node: NodeId) -> impl Iterator<Item = &Arc<NodeRecord>> {
+pub(crate) fn former_records_of(view: &View, node: NodeId) -> impl Iterator<Item = &Arc<NodeRecord>> {
     let incarnations = (node, Incarnation(0))..=(node, Incarnation(u64::MAX));
     view.former.range(incarnations).map(|(_, record)| record)
 }
@@ -88,7 +88,7 @@ pub fn former_records_of(view: &View, node: NodeId) -> impl Iterator<Item = &Arc
 /// The time when the last token of a key expires, for a key in a record of another incarnation. The later stages
 /// of that key are unknown: an upcoming key may have become active, and an active key may have signed until the
 /// record's lease ended.
-pub fn last_token_expiry_of(view: &View, record: &NodeRecord, key: &PublishedKey) -> Wall {
+pub(crate) fn last_token_expiry_of(view: &View, record: &NodeRecord, key: &PublishedKey) -> Wall {
     let slack: Duration = view.config.gossip.max_clock_drift * 2;
     let end = record.signed.after(RECORD_LEASE).after(MAX_ACCESS_TTL).after(slack);
     match key.stage {
@@ -109,7 +109,7 @@ pub fn is_unretired(key: &PublishedKey) -> bool {
 /// Returns true if a record of another incarnation shows that this key was retired or forgotten. No key is forgotten
 /// within [`MAX_ACCESS_TTL`] of its publication, so a record that was signed before that and does not name the key
 /// proves nothing.
-pub fn is_retired_in(record: &NodeRecord, key: &PublishedKey) -> bool {
+pub(crate) fn is_retired_in(record: &NodeRecord, key: &PublishedKey) -> bool {
     match record.token_key(&key.kid) {
         Some(known) => !is_unretired(known),
         None => key.published.after(MAX_ACCESS_TTL) <= record.signed,

@@ -15,7 +15,7 @@ use crate::wire::row;
 
 /// The purged entries whose rows are still on disk.
 #[derive(Default)]
-pub struct PurgedEntries {
+pub(crate) struct PurgedEntries {
     /// Each entry's expiry and value.
     pub entries: BTreeMap<EntryId, (Wall, EntryValue)>,
     /// Entries that expire at or before this time cannot be restored.
@@ -24,12 +24,12 @@ pub struct PurgedEntries {
 
 impl Journal {
     /// Entries that expire at or before this time cannot be restored.
-    pub fn deleted_until(&self) -> Wall {
+    pub(crate) fn deleted_until(&self) -> Wall {
         self.purged.deleted_until
     }
 
     /// Purges the entries that expire at or before `mark`, and deletes those that were purged long enough ago.
-    pub fn purge_entries(&mut self, mark: Wall) {
+    pub(crate) fn purge_entries(&mut self, mark: Wall) {
         if mark <= self.head.entries.purge_mark() {
             return;
         }
@@ -50,7 +50,7 @@ impl Journal {
 
     /// Lowers the purge mark, and restores the entries above it. Below [`Journal::deleted_until`], the caller must make
     /// up for the deleted revocations.
-    pub fn lower_purge_mark(&mut self, to: Wall) {
+    pub(crate) fn lower_purge_mark(&mut self, to: Wall) {
         self.head.entries.lower_mark(to);
         self.purged.deleted_until = self.purged.deleted_until.min(to);
         for (id, (expiry, value)) in self.purged.entries.extract_if(.., |_, entry| entry.0 > to).collect::<Vec<_>>() {

@@ -15,46 +15,46 @@ pub enum Stall {
 
 impl Journal {
     /// `None` unless a commit is overdue.
-    pub fn stall(&self) -> Option<Stall> {
+    pub(crate) fn stall(&self) -> Option<Stall> {
         self.stall
     }
 
     /// Returns true while a commit is overdue.
-    pub fn is_stalled(&self) -> bool {
+    pub(crate) fn is_stalled(&self) -> bool {
         self.stall.is_some()
     }
 
     /// Records that a commit is overdue. A view that is behind stays so until the commit completes.
-    pub fn record_stall(&mut self, stall: Stall) {
+    pub(crate) fn record_stall(&mut self, stall: Stall) {
         debug_assert!(!self.writes.is_empty(), "only a pending write can be overdue");
         self.stall = self.stall.max(Some(stall));
     }
 
     /// Restarts the timeout, because the disk is working through a large transaction.
-    pub fn record_write_progress(&mut self) {
+    pub(crate) fn record_write_progress(&mut self) {
         if !self.is_stalled() {
             self.commit_timer = None;
         }
     }
 
     /// Runs the timer of the pending writes. Returns true at each periodic check that finds them overdue.
-    pub fn check_commit_timer(&mut self, now: Tick) -> bool {
+    pub(crate) fn check_commit_timer(&mut self, now: Tick) -> bool {
         let timeout = self.head.config.gossip.commit_timeout;
         !self.writes.is_empty() && self.commit_timer.get_or_insert(CommitTimer::start(now)).check(timeout, now)
     }
 
     /// When [`Journal::check_commit_timer`] is due, if a write is pending.
-    pub fn commit_deadline(&self) -> Option<Tick> {
+    pub(crate) fn commit_deadline(&self) -> Option<Tick> {
         self.commit_timer.map(|timer| timer.next_check(self.head.config.gossip.commit_timeout))
     }
 
     /// Returns true if changes from a peer have been merged, but are not durable.
-    pub fn has_pending_peer_changes(&self) -> bool {
+    pub(crate) fn has_pending_peer_changes(&self) -> bool {
         self.writes.has_peer_changes()
     }
 
     /// Removes and returns the requests and rounds that wait for the disk. The writes remain pending.
-    pub fn take_waiters(&mut self) -> Vec<DeferredEffect> {
+    pub(crate) fn take_waiters(&mut self) -> Vec<DeferredEffect> {
         self.writes.take_waiters()
     }
 }

@@ -52,7 +52,7 @@ pub struct WriteTriggers {
 }
 
 /// A write that is under way, and what waits for it.
-pub struct PendingWrite {
+pub(crate) struct PendingWrite {
     pub id: WriteId,
     pub view: Arc<View>,
     pub triggers: WriteTriggers,
@@ -83,7 +83,7 @@ impl WriteQueue {
 
     /// Lets answers wait for the last open write, because they were decided on data that is not durable yet. If no write is
     /// open, it returns them.
-    pub fn attach_to_last(&mut self, deferred: Vec<DeferredEffect>) -> Vec<DeferredEffect> {
+    pub(crate) fn attach_to_last(&mut self, deferred: Vec<DeferredEffect>) -> Vec<DeferredEffect> {
         match self.in_flight.back_mut() {
             Some(entry) => {
                 self.deferred_count += deferred.len();
@@ -98,7 +98,7 @@ impl WriteQueue {
     ///
     /// # Panics
     /// If this write was never asked for.
-    pub fn take_durable(&mut self, id: WriteId) -> Vec<PendingWrite> {
+    pub(crate) fn take_durable(&mut self, id: WriteId) -> Vec<PendingWrite> {
         assert!(id <= self.last_id, "a write is reported that was never asked for");
         let mut done = Vec::new();
         while let Some(entry) = self.in_flight.pop_front_if(|entry| entry.id <= id) {
@@ -113,13 +113,13 @@ impl WriteQueue {
         self.in_flight.is_empty()
     }
 
-    pub fn has_peer_changes(&self) -> bool {
+    pub(crate) fn has_peer_changes(&self) -> bool {
         self.in_flight.iter().any(|write| write.triggers.peer_changes)
     }
 
     /// Removes and returns the effects for which a caller or a peer waits. The others are still due once their
     /// writes are durable.
-    pub fn take_waiters(&mut self) -> Vec<DeferredEffect> {
+    pub(crate) fn take_waiters(&mut self) -> Vec<DeferredEffect> {
         let mut waiters = Vec::new();
         for write in &mut self.in_flight {
             waiters.extend(write.deferred.extract_if(.., |effect| {
@@ -175,7 +175,7 @@ impl ChangeScope {
 }
 
 /// A caller that waits for its change to be replicated.
-pub struct WaitingCaller {
+pub(crate) struct WaitingCaller {
     pub call: CallId,
     pub answer: Continuation,
     pub last_cutoff: u64,
@@ -192,14 +192,14 @@ pub struct WaitingCaller {
 
 impl WaitingCaller {
     /// Returns true if the acknowledgments of these peers meet the write concern.
-    pub fn is_concern_met(&self, acked: &[NodeId], peer_count: usize) -> bool {
+    pub(crate) fn is_concern_met(&self, acked: &[NodeId], peer_count: usize) -> bool {
         let required_acks = if self.requires_new_peers { peer_count } else { self.required_acks };
         acked.len() >= required_acks && self.required_peers.iter().all(|peer| acked.contains(peer))
     }
 }
 
 /// The data that a peer must acknowledge before a change counts as replicated to it.
-pub struct AckRequirement {
+pub(crate) struct AckRequirement {
     /// These operations.
     pub vector: VersionVector,
     /// The peer must hold the expiring entries up to this cursor.
@@ -214,7 +214,7 @@ pub struct AckRequirement {
 
 impl AckRequirement {
     /// The peers that acknowledged all of the needed data.
-    pub fn acked_peers(&self, gossip: &Gossip) -> Vec<NodeId> {
+    pub(crate) fn acked_peers(&self, gossip: &Gossip) -> Vec<NodeId> {
         let has_acked = |peer: &&Peer| {
             let has_acked = peer.has_acknowledged(&self.vector, self.arrivals) && peer.our_record() >= self.record;
             has_acked && peer.has_audit_entries(self.audit) && !(self.needs_peer_entries && peer.has_more_arrivals())

@@ -4,7 +4,7 @@
 mod pulls;
 mod quota;
 
-pub use pulls::{PendingPull, PullResult};
+pub(crate) use pulls::{PendingPull, PullResult};
 
 use std::collections::BTreeMap;
 
@@ -25,7 +25,7 @@ const MAX_AWAITING_WORK: usize = 1024;
 
 /// All pending requests.
 #[derive(Default)]
-pub struct PendingRequests {
+pub(crate) struct PendingRequests {
     /// Requests whose slow work is in progress.
     awaiting_work: BTreeMap<CallId, UndecidedRequest>,
     /// Requests that wait for peers.
@@ -37,33 +37,33 @@ pub struct PendingRequests {
 
 impl PendingRequests {
     /// Returns true if no more callers can wait.
-    pub fn is_full(&self) -> bool {
+    pub(crate) fn is_full(&self) -> bool {
         self.awaiting_acks.len() >= MAX_WAITING || self.awaiting_work.len() >= MAX_AWAITING_WORK
     }
 
     /// Records that a request's slow work has started.
-    pub fn begin_work(&mut self, call: CallId, pending: UndecidedRequest) {
+    pub(crate) fn begin_work(&mut self, call: CallId, pending: UndecidedRequest) {
         self.awaiting_work.insert(call, pending);
     }
 
     /// Returns the request whose slow work has finished.
-    pub fn end_work(&mut self, call: CallId) -> Option<UndecidedRequest> {
+    pub(crate) fn end_work(&mut self, call: CallId) -> Option<UndecidedRequest> {
         self.awaiting_work.remove(&call)
     }
 
     /// Counts one more entry against an owner's quota; false if it is beyond the quota.
-    pub fn try_consume_quota(&mut self, owner: EntryId, quota: u32, now: Tick) -> bool {
+    pub(crate) fn try_consume_quota(&mut self, owner: EntryId, quota: u32, now: Tick) -> bool {
         self.quotas.try_consume(owner, quota, now)
     }
 
     /// Defers a response until its changes are replicated.
-    pub fn defer_response(&mut self, waiting: WaitingCaller) {
+    pub(crate) fn defer_response(&mut self, waiting: WaitingCaller) {
         self.awaiting_acks.push(waiting);
     }
 
     /// Stops waiting for the acknowledgments of former peers, and returns true if there were any. Required counts
     /// and quorums stay the same.
-    pub fn retain_required_peers(&mut self, is_peer: impl Fn(&NodeId) -> bool) -> bool {
+    pub(crate) fn retain_required_peers(&mut self, is_peer: impl Fn(&NodeId) -> bool) -> bool {
         let mut has_changed = false;
         for waiting in &mut self.awaiting_acks {
             let count = waiting.required_peers.len();
@@ -74,17 +74,17 @@ impl PendingRequests {
     }
 
     /// Returns true if a response is waiting for replication.
-    pub fn awaits_acks(&self) -> bool {
+    pub(crate) fn awaits_acks(&self) -> bool {
         !self.awaiting_acks.is_empty()
     }
 
     /// Returns true if an answer has waited for as long as it may.
-    pub fn has_overdue_response(&self, now: Tick) -> bool {
+    pub(crate) fn has_overdue_response(&self, now: Tick) -> bool {
         self.awaiting_acks.iter().any(|waiting| waiting.deadline <= now)
     }
 
     /// Removes and returns the responses whose changes have replicated to enough peers, or that have timed out.
-    pub fn take_ready_responses(&mut self, gossip: &Gossip, now: Tick) -> Vec<WaitingCaller> {
+    pub(crate) fn take_ready_responses(&mut self, gossip: &Gossip, now: Tick) -> Vec<WaitingCaller> {
         let is_done = |waiting: &WaitingCaller| {
             waiting.deadline <= now
                 || waiting.is_concern_met(&waiting.requirement.acked_peers(gossip), gossip.peers.len())
@@ -95,12 +95,12 @@ impl PendingRequests {
     }
 
     /// Removes and returns all responses that wait for peers.
-    pub fn take_deferred_responses(&mut self) -> Vec<WaitingCaller> {
+    pub(crate) fn take_deferred_responses(&mut self) -> Vec<WaitingCaller> {
         std::mem::take(&mut self.awaiting_acks)
     }
 
     /// The times at which waiting requests must resume, each with the reason.
-    pub fn deadlines(&self) -> impl Iterator<Item = (Tick, WakeReason)> {
+    pub(crate) fn deadlines(&self) -> impl Iterator<Item = (Tick, WakeReason)> {
         let concerns = self.awaiting_acks.iter().map(|waiting| (waiting.deadline, WakeReason::ConcernTimeout));
         concerns.chain(self.pulls.deadline().map(|at| (at, WakeReason::PullTimeout)))
     }

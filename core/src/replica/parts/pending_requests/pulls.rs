@@ -14,7 +14,7 @@ use crate::state::{CellId, DataKey, LookupQuorum, MissingData, View, WrappingKey
 use crate::time::Tick;
 
 /// A request that waits for data from peers.
-pub struct PendingPull {
+pub(crate) struct PendingPull {
     /// Its caller.
     pub call: CallId,
     /// The waiting request.
@@ -35,7 +35,7 @@ pub struct PendingPull {
 
 /// The result of a peer lookup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PullResult {
+pub(crate) enum PullResult {
     /// Something newer is here now.
     Newer,
     /// No peer knows more.
@@ -58,7 +58,7 @@ pub(super) struct PullTracker {
 
 impl PendingPull {
     /// Creates a pull that starts now and waits for these peers.
-    pub fn new(
+    pub(crate) fn new(
         call: CallId,
         pending: UndecidedRequest,
         wanted: MissingData,
@@ -92,7 +92,7 @@ impl PendingPull {
     }
 
     /// Does not wait for these unreachable peers, unless the lookup cannot succeed without them.
-    pub fn skip_peers(&mut self, peers: &[NodeId]) {
+    pub(crate) fn skip_peers(&mut self, peers: &[NodeId]) {
         let leaves_no_response = self.response_count == 0 && peers.len() == self.awaited_peers.len();
         let is_required = self.wanted.of_all || (self.needs_peer_response() && leaves_no_response);
         if trigger(Mutant::DeadPeerAwaited, !is_required) {
@@ -101,12 +101,12 @@ impl PendingPull {
     }
 
     /// The peers that have not answered by the deadline.
-    pub fn overdue_peers(&self, now: Tick) -> impl Iterator<Item = NodeId> {
+    pub(crate) fn overdue_peers(&self, now: Tick) -> impl Iterator<Item = NodeId> {
         self.awaited_peers.iter().copied().filter(move |_| self.deadline <= now)
     }
 
     /// The result of the lookup on this view, or `None` if peers may still answer.
-    pub fn result(&self, view: &View, now: Tick) -> Option<PullResult> {
+    pub(crate) fn result(&self, view: &View, now: Tick) -> Option<PullResult> {
         if view.has_newer(&self.wanted) {
             return Some(PullResult::Newer);
         }
@@ -157,19 +157,19 @@ impl PullTracker {
 
 impl PendingRequests {
     /// Returns true if peers may be queried for another request from this actor.
-    pub fn may_query_peers(&mut self, actor: &Actor, is_gossiped: bool, now: Tick) -> bool {
+    pub(crate) fn may_query_peers(&mut self, actor: &Actor, is_gossiped: bool, now: Tick) -> bool {
         self.pulls.pending.len() < MAX_PULLS && (!is_gossiped || self.pulls.try_consume_lookup(actor, now))
     }
 
     /// Registers a request that waits for peers.
-    pub fn add_pull(&mut self, pull: PendingPull) {
+    pub(crate) fn add_pull(&mut self, pull: PendingPull) {
         self.pulls.pending.push(pull);
         self.pulls.may_progress = true;
     }
 
     /// Removes and returns all waiting requests if one of them may be able to resume. The caller returns those that
     /// must wait longer with [`PendingRequests::requeue_pull`].
-    pub fn take_due_pulls(&mut self, now: Tick) -> Vec<PendingPull> {
+    pub(crate) fn take_due_pulls(&mut self, now: Tick) -> Vec<PendingPull> {
         let is_due = self.pulls.deadline().is_some_and(|at| at <= now);
         if std::mem::take(&mut self.pulls.may_progress) || is_due {
             std::mem::take(&mut self.pulls.pending)
@@ -179,13 +179,13 @@ impl PendingRequests {
     }
 
     /// Requeues a request that must keep waiting for peers.
-    pub fn requeue_pull(&mut self, pull: PendingPull) {
+    pub(crate) fn requeue_pull(&mut self, pull: PendingPull) {
         self.pulls.pending.push(pull);
     }
 
     /// Records that this peer has sent all of its data, in a round that started at `sent`. This counts as its
     /// response to all earlier requests.
-    pub fn record_peer_synced(&mut self, node: NodeId, sent: Tick) {
+    pub(crate) fn record_peer_synced(&mut self, node: NodeId, sent: Tick) {
         // A round that started before the lookup may lack a write that the peer made in between.
         for pull in self.pulls.pending.iter_mut().filter(|pull| pull.started_at <= sent) {
             pull.response_count += usize::from(pull.awaited_peers.remove(&node));
@@ -194,19 +194,19 @@ impl PendingRequests {
     }
 
     /// Returns true if a lookup waits for this peer's response.
-    pub fn has_lookup_awaiting(&self, node: NodeId) -> bool {
+    pub(crate) fn has_lookup_awaiting(&self, node: NodeId) -> bool {
         self.pulls.pending.iter().any(|pull| pull.awaited_peers.contains(&node))
     }
 
     /// Records that a round with this peer failed. `was_ahead` is true if the peer had data that is still missing
     /// here.
-    pub fn note_round_failed(&mut self, node: NodeId, was_ahead: bool) {
+    pub(crate) fn note_round_failed(&mut self, node: NodeId, was_ahead: bool) {
         self.pulls.pending.iter_mut().for_each(|pull| pull.stop_waiting_for(node, was_ahead));
         self.pulls.may_progress = true;
     }
 
     /// Records that the search for this wrapping key is over, whether or not the key was found.
-    pub fn end_wrapping_key_lookup(&mut self, id: WrappingKeyId) {
+    pub(crate) fn end_wrapping_key_lookup(&mut self, id: WrappingKeyId) {
         let key = DataKey::WrappingKey(id);
         let pulls = self.pulls.pending.iter_mut().filter(|pull| pull.wanted.thing == key);
         pulls.for_each(|pull| pull.awaited_peers.clear());
@@ -214,20 +214,20 @@ impl PendingRequests {
     }
 
     /// Returns true if no peer had the wanted item a moment ago.
-    pub fn is_cached_miss(&mut self, wanted: &MissingData, now: Tick) -> bool {
+    pub(crate) fn is_cached_miss(&mut self, wanted: &MissingData, now: Tick) -> bool {
         self.pulls.negative_cache.retain(|_, until| *until > now);
         self.pulls.negative_cache.contains_key(wanted)
     }
 
     /// Caches the result that no peer has this item.
-    pub fn record_cache_miss(&mut self, wanted: MissingData, now: Tick) {
+    pub(crate) fn record_cache_miss(&mut self, wanted: MissingData, now: Tick) {
         if self.pulls.negative_cache.len() < MAX_PULLS * 16 {
             self.pulls.negative_cache.insert(wanted, now.after(PULL_NEGATIVE_TTL));
         }
     }
 
     /// Forgets the negative results for cells that a merge has just brought.
-    pub fn invalidate_misses(&mut self, created: &[CellId]) {
+    pub(crate) fn invalidate_misses(&mut self, created: &[CellId]) {
         if !created.is_empty() {
             self.pulls.negative_cache.retain(|wanted, _| match &wanted.thing {
                 DataKey::Client(id)

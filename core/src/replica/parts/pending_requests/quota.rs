@@ -19,7 +19,7 @@ type PeriodCount = (u32, Tick);
 
 /// The counts of all owners.
 #[derive(Default)]
-pub struct Quotas {
+pub(crate) struct Quotas {
     per_owner: BTreeMap<EntryId, PeriodCount>,
     /// The counts of owners that did not fit into `per_owner`, by the first two bytes of their IDs, which are hashes.
     shared: BTreeMap<[u8; 2], PeriodCount>,
@@ -28,7 +28,7 @@ pub struct Quotas {
 
 impl Quotas {
     /// Counts one more entry against an owner's quota; false if it is beyond the quota.
-    pub fn try_consume(&mut self, owner: EntryId, quota: u32, now: Tick) -> bool {
+    pub(crate) fn try_consume(&mut self, owner: EntryId, quota: u32, now: Tick) -> bool {
         if self.per_owner.len() >= MAX_TRACKED_OWNERS
             && self.last_pruned_at.is_none_or(|pruned| now.since(pruned) >= PRUNE_INTERVAL)
         {

@@ -105,7 +105,7 @@ impl Link {
     }
 
     /// Closes the link once all requests are answered, so that no frame is lost. Neither side sends new requests.
-    pub fn close_gracefully(&self) {
+    pub(crate) fn close_gracefully(&self) {
         let mut open = self.lock_exchanges();
         if !std::mem::replace(&mut open.is_closing, true) {
             self.closing.notify_one();
@@ -183,7 +183,7 @@ impl Link {
     }
 
     /// Waits for the first message of the other side.
-    pub async fn first_message(&self) {
+    pub(crate) async fn first_message(&self) {
         self.received.notified().await;
     }
 

@@ -74,7 +74,7 @@ impl LinkContext {
 
     /// Performs the responder's side of the handshake. An error includes the peer's ID if TLS has authenticated the
     /// peer.
-    pub async fn accept_handshake(
+    pub(crate) async fn accept_handshake(
         &self,
         stream: Box<dyn Stream>,
         address: IpAddr,
@@ -111,7 +111,7 @@ impl LinkContext {
     }
 
     /// Registers an established link and runs it until it closes.
-    pub async fn run_link(&self, side: HandshakeRole, opened: EstablishedLink) {
+    pub(crate) async fn run_link(&self, side: HandshakeRole, opened: EstablishedLink) {
         let EstablishedLink { peer, authenticated, address, stream } = opened;
         let (link, outbox) = Link::new(peer, authenticated.proof, address);
         self.links.register(link.clone());
@@ -204,7 +204,7 @@ impl HandshakeLog {
         }
     }
 
-    pub fn set_open_links(&self, open: usize) {
+    pub(crate) fn set_open_links(&self, open: usize) {
         self.metrics.set_open_links(open);
     }
 

@@ -32,7 +32,7 @@ use crate::telemetry::Metrics;
 pub use self::connection::{HEAD_BYTES, Link, MAX_IN_FLIGHT, Outbox};
 pub use self::session::{Session, Sessions, TlsSessions};
 pub use self::slots::{HandshakeSlots, MAX_HANDSHAKES, MAX_PER_ADDRESS, MemberAddresses};
-pub use self::tls::{ALPN, Identity, exporter_secret, is_member};
+pub use self::tls::{Identity, exporter_secret, is_member};
 
 /// The pause between two log lines about requests that do not prove the link secret.
 const REFUSAL_LOG_INTERVAL: Duration = Duration::from_secs(60);

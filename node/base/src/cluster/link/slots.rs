@@ -72,8 +72,8 @@ impl<End> HandshakeSlots<End> {
         self.occupied.remove(&slot);
     }
 
-    /// Handshakes in flight.
-    pub fn len(&self) -> usize {
+    /// The number of handshakes in progress.
+    pub fn in_progress(&self) -> usize {
         self.occupied.len()
     }
 

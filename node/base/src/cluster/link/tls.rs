@@ -25,7 +25,7 @@ use symbolon_core::state::View;
 use crate::runtime::handle::Handle;
 
 /// The ALPN name of the replica link protocol (RFC 7301).
-pub const ALPN: &[u8] = b"symbolon-link/1";
+pub(crate) const ALPN: &[u8] = b"symbolon-link/1";
 const EXPORTER_LABEL: &[u8] = b"EXPORTER-symbolon-link-v1";
 const SIGNATURE_SCHEME: SignatureScheme = SignatureScheme::ECDSA_NISTP256_SHA256;
 
@@ -40,7 +40,7 @@ impl Identity {
     }
 
     /// The TLS server configuration for incoming connections from members.
-    pub fn server_config(&self, members: Handle) -> Arc<ServerConfig> {
+    pub(crate) fn server_config(&self, members: Handle) -> Arc<ServerConfig> {
         let mut config = ServerConfig::builder_with_provider(crypto_provider())
             .with_protocol_versions(&[&TLS13])
             .expect("the provider speaks TLS 1.3")

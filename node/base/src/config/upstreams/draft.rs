@@ -72,7 +72,7 @@ impl UpstreamDraft {
     }
 
     /// Adds the provider to the settings, and returns its problems.
-    pub fn add_to_settings(self, settings: &mut Settings) -> Vec<ConfigProblem> {
+    pub(crate) fn add_to_settings(self, settings: &mut Settings) -> Vec<ConfigProblem> {
         let invalid = self.missing_fields().into_iter().chain(self.find_conflicts());
         let mut messages = Vec::from_iter(invalid.map(|invalid| format!("{} {}", invalid.field, invalid.problem)));
         messages.extend(self.find_open_sign_up().map(str::to_owned));

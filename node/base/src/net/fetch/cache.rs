@@ -34,7 +34,7 @@ impl TtlBounds {
     pub const PROVIDER: TtlBounds =
         TtlBounds { min: Duration::from_secs(1), default: Duration::ZERO, max: Duration::from_secs(24 * 3600) };
 
-    pub fn at_most(max: Duration) -> TtlBounds {
+    pub(crate) fn at_most(max: Duration) -> TtlBounds {
         TtlBounds { min: MIN_FETCH_INTERVAL, default: max, max }
     }
 
@@ -62,19 +62,19 @@ struct Document {
 
 impl DocumentCache {
     /// The copy, unless it has expired.
-    pub fn get_fresh(&self, url: &str, lifetime: TtlBounds, now: Instant) -> Option<Arc<str>> {
+    pub(crate) fn get_fresh(&self, url: &str, lifetime: TtlBounds, now: Instant) -> Option<Arc<str>> {
         self.get_if_usable(url, |document| now - document.fetched_at < lifetime.ttl_for(document))
     }
 
     /// The copy to use after a failed refresh.
-    pub fn get_stale(&self, url: &str, lifetime: TtlBounds, now: Instant) -> Option<Arc<str>> {
+    pub(crate) fn get_stale(&self, url: &str, lifetime: TtlBounds, now: Instant) -> Option<Arc<str>> {
         self.get_if_usable(url, |document| {
             (now - document.fetched_at).saturating_sub(lifetime.ttl_for(document)) < document.max_stale
         })
     }
 
     /// Whether to request the URL now.
-    pub fn try_begin_fetch(&self, url: &str, now: Instant) -> bool {
+    pub(crate) fn try_begin_fetch(&self, url: &str, now: Instant) -> bool {
         let mut entries = self.entries();
         let Some(entry) = entries.get_mut(url).filter(|entry| entry.has_failed) else { return true };
         let is_due = now - entry.last_attempt_at >= MIN_FETCH_INTERVAL;

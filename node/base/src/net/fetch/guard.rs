@@ -17,7 +17,11 @@ pub(super) struct SsrfGuard {
 
 impl SsrfGuard {
     /// Those of a host's addresses that may be used; at least one.
-    pub fn allowed_addresses(self, source: UrlSource, resolved: &[IpAddr]) -> Result<Vec<IpAddr>, &'static str> {
+    pub(crate) fn allowed_addresses(
+        self,
+        source: UrlSource,
+        resolved: &[IpAddr],
+    ) -> Result<Vec<IpAddr>, &'static str> {
         let may_be_private = source == UrlSource::Administrator || self.allows_private;
         let is_allowed = |address: &IpAddr| !is_link_local(*address) && (may_be_private || is_public(*address));
         let allowed: Vec<IpAddr> = resolved.iter().copied().filter(is_allowed).collect();
@@ -33,7 +37,12 @@ impl SsrfGuard {
     ///
     /// A self-registered client controls its DNS, and could give the proxy another address than this node. The proxy
     /// therefore gets a checked address. It gets an administrator's host by name, since proxy rules list names.
-    pub fn host_for_proxy(self, source: UrlSource, host: &str, resolved: &[IpAddr]) -> Result<String, &'static str> {
+    pub(crate) fn host_for_proxy(
+        self,
+        source: UrlSource,
+        host: &str,
+        resolved: &[IpAddr],
+    ) -> Result<String, &'static str> {
         match source {
             UrlSource::SelfRegistered => {
                 // Many proxies have no IPv6 route.

@@ -47,7 +47,7 @@ impl OpenConnection {
     }
 
     /// Whether the server has kept the connection open after the previous response.
-    pub async fn is_reusable(&mut self) -> bool {
+    pub(crate) async fn is_reusable(&mut self) -> bool {
         self.sender.ready().await.is_ok()
     }
 }

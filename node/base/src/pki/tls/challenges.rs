@@ -19,7 +19,7 @@ use crate::config::acme::MAX_NAMES;
 use crate::pki::authority;
 
 /// How long challenges are answered if their member does not withdraw them.
-pub const CHALLENGE_LIFETIME: Duration = Duration::from_secs(120);
+pub(crate) const CHALLENGE_LIFETIME: Duration = Duration::from_secs(120);
 /// The maximum number of members with open challenges. Further members are asked to wait.
 const MAX_MEMBERS: usize = 64;
 /// Tokens and thumbprints usually have 43 characters each.
@@ -89,7 +89,7 @@ impl Challenges {
     }
 
     /// The response body for an HTTP-01 request.
-    pub fn key_authorization(&self, name: &str, token: &str) -> Option<String> {
+    pub(crate) fn key_authorization(&self, name: &str, token: &str) -> Option<String> {
         self.find(name, |challenge, _| {
             let is_match = !challenge.is_tls_alpn && challenge.key_authorization.split('.').next() == Some(token);
             is_match.then(|| challenge.key_authorization.clone())

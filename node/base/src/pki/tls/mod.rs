@@ -30,7 +30,8 @@ use x509_cert::Certificate;
 use x509_cert::der::Decode;
 
 pub use self::acme_state::{ACME_TLS_ALPN, AcmeCertificate, AcmeState, AcmeStatus};
-pub use self::challenges::{AnnounceOutcome, CHALLENGE_LIFETIME, Challenge, Challenges};
+pub(crate) use self::challenges::CHALLENGE_LIFETIME;
+pub use self::challenges::{AnnounceOutcome, Challenge, Challenges};
 use self::hints::CaHintVerifier;
 pub use self::inspection::bare_host;
 pub use self::inspection::{
@@ -104,7 +105,7 @@ impl ServerTls {
 
 /// The certificates that a caller presented. The handshake proved that the caller has the key of the first one, and no
 /// more.
-pub struct ClientChain {
+pub(crate) struct ClientChain {
     certificates: Vec<CertificateDer<'static>>,
     server_tls: Arc<ArcSwap<ServerTls>>,
     /// The client certificate as it was last checked, and the configuration that it was checked by.
@@ -113,7 +114,10 @@ pub struct ClientChain {
 
 impl ClientChain {
     /// The certificates that the client of a connection presented; `None` if there are none.
-    pub fn from_connection(connection: &ServerConnection, serving: &Arc<ArcSwap<ServerTls>>) -> Option<ClientChain> {
+    pub(crate) fn from_connection(
+        connection: &ServerConnection,
+        serving: &Arc<ArcSwap<ServerTls>>,
+    ) -> Option<ClientChain> {
         let certificates: Vec<_> =
             connection.peer_certificates()?.iter().map(|each| each.clone().into_owned()).collect();
         let tls = serving.load_full();
@@ -123,7 +127,7 @@ impl ClientChain {
 
     /// The client certificate, validated against the current CAs. It is checked again when the CAs or their
     /// revocation lists change, even on an open connection.
-    pub fn certificate(&self) -> Option<Arc<ClientCertificate>> {
+    pub(crate) fn certificate(&self) -> Option<Arc<ClientCertificate>> {
         let mut cached = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
         let tls = self.server_tls.load();
         if !Arc::ptr_eq(&tls, &cached.0) {
@@ -244,7 +248,7 @@ pub(crate) fn acme_client_config(ca: Option<&Path>) -> Result<Arc<ClientConfig>,
     third_party_client_config("acme.ca", ca).map(Arc::new)
 }
 
-pub fn directory_client_config(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
+pub(crate) fn directory_client_config(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
     third_party_client_config("directory.ca", ca).map(Arc::new)
 }
 
@@ -254,12 +258,12 @@ pub fn for_api_token(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
 }
 
 /// The TLS configuration for the mail server.
-pub fn mail_client_config(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
+pub(crate) fn mail_client_config(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
     third_party_client_config("mail.ca", ca).map(Arc::new)
 }
 
 /// The TLS configuration for upstream providers, and for the URLs in apps' metadata.
-pub fn outgoing_client_config(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
+pub(crate) fn outgoing_client_config(ca: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
     let mut config = third_party_client_config("outgoing.ca", ca)?;
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
     Ok(Arc::new(config))

@@ -15,7 +15,6 @@ use symbolon_server::settings::{self, SectionField, UploadKind};
 
 use crate::cli::live::edit::ReadMode;
 use crate::cli::live::fields::FieldSchema;
-use crate::cli::live::rejection;
 use crate::cli::{Failure, prompt_for_password};
 
 /// The largest image that is read. The node applies the exact limit, which is lower.

@@ -56,23 +56,23 @@ impl<'a> MappingOwner<'a> {
         }
     }
 
-    pub fn accepts_source(self, source: ClaimSource) -> bool {
+    pub(crate) fn accepts_source(self, source: ClaimSource) -> bool {
         matches!(self, Self::App(_)) || Scope::accepts_source(source)
     }
 
-    pub fn accepts_field(self, source: ClaimSource, field: &str) -> bool {
+    pub(crate) fn accepts_field(self, source: ClaimSource, field: &str) -> bool {
         source.accepts(field) && (matches!(self, Self::App(_)) || field != "scope")
     }
 
     /// The path of the page that lists the mappings.
-    pub fn list_path(self) -> String {
+    pub(crate) fn list_path(self) -> String {
         match self {
             Self::App(id) => claims_path(id),
             Self::Scope(name) => format!("/ui/advanced/scopes/{}/claims", path_segment(name)),
         }
     }
 
-    pub fn menu_item(self) -> MenuItem {
+    pub(crate) fn menu_item(self) -> MenuItem {
         match self {
             Self::App(_) => MenuItem::Apps,
             Self::Scope(_) => MenuItem::Advanced,
@@ -86,7 +86,7 @@ impl<'a> MappingOwner<'a> {
         }
     }
 
-    pub fn edit_target(self) -> Result<EditTarget, ApiError> {
+    pub(crate) fn edit_target(self) -> Result<EditTarget, ApiError> {
         Ok(match self {
             Self::App(id) => EditTarget::App(id.to_owned()),
             Self::Scope(name) => EditTarget::Plain(scope_collection()?, name.to_owned()),

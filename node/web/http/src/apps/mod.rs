@@ -25,7 +25,7 @@ pub fn connection(app: &App, view: &View, id: &str, client: &Client) -> AppConne
 
 /// The details of the cluster that the proxy configuration for all forward auth apps contains.
 pub(crate) fn proxy_connection(app: &App, view: &View) -> AppConnection {
-    cluster_details(app, view, AppProtocol::ForwardAuth, forward_auth::node_recipe_values(view))
+    cluster_details(app, view, AppProtocol::ForwardAuth, RecipeValues::new())
 }
 
 fn cluster_details(app: &App, view: &View, protocol: AppProtocol, facts: RecipeValues) -> AppConnection {

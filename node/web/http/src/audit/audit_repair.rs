@@ -30,10 +30,8 @@ use crate::limit::BucketHashKey;
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause between two transactions, in which the replica can commit.
 const TRANSACTION_PAUSE: Duration = Duration::from_millis(10);
-/// A query ends with the entry that exceeds this size, so that it fits its limit after escaping.
-const QUERY_BYTES: usize = 24 << 10;
-/// The same for a peer that accepts compression, which offsets the escaping.
-const COMPRESSED_QUERY_BYTES: usize = 64 << 10;
+/// A query ends with the entry that exceeds this size. Compression offsets the escaping, so the query fits its limit.
+const QUERY_BYTES: usize = 64 << 10;
 /// A smaller query is not worth compressing.
 const MIN_COMPRESSED_BYTES: usize = 4 << 10;
 /// How long one request to leave works on the handover.
@@ -165,14 +163,13 @@ async fn send_entries(app: &App, peer: NodeId, keys: Vec<AuditKey>) -> Result<Op
     if keys.is_empty() {
         return Ok(None);
     }
-    let max_bytes = if accepts_compression(app, peer) { COMPRESSED_QUERY_BYTES } else { QUERY_BYTES };
     let read = move |log: &dyn AuditLog| {
         let (mut entries, mut bytes, mut reached) = (Vec::new(), 0, None);
         for key in keys {
             let entry = log.entry(key)?.filter(|entry| entry.len() < 2 * MAX_ENTRY_BYTES).unwrap_or_default();
             (bytes, reached) = (bytes + entry.len(), Some(key));
             entries.extend(String::from_utf8(entry).map(|entry| (key.0, entry)));
-            if bytes > max_bytes {
+            if bytes > QUERY_BYTES {
                 break;
             }
         }

@@ -12,7 +12,7 @@ use symbolon_api::audit::{AuditGap, GapKind, SilentNode};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::query::MAX_ANSWER_BYTES;
 use symbolon_core::state::NodeRecord;
-use symbolon_server_base::ports::{AuditPosition, AuditSearch, OriginFilter, SearchableEntry};
+use symbolon_server_base::ports::{AuditPosition, AuditSearch, OriginFilter};
 use tokio::task::JoinSet;
 
 use super::audit_gaps::{self, AuditCoverage, unbounded_gap};

@@ -211,7 +211,7 @@ impl Snapshot {
     }
 
     /// Brings the changes since the page was loaded into the form. A field in conflict keeps the user's input.
-    pub fn rebase(&self, form: &mut FormFields, text: &Texts) -> Result<FormBaseline, ApiError> {
+    pub(crate) fn rebase(&self, form: &mut FormFields, text: &Texts) -> Result<FormBaseline, ApiError> {
         let mut basis = self.baseline();
         let Some(mut shown) = ShownValues::from_form(form)? else { return Ok(basis) };
         // A confirmation page shows no notes, so its error gives the reason.

@@ -25,9 +25,9 @@ use zeroize::Zeroizing;
 
 use self::cookies::{OpenedLinks, is_link_char, is_link_token, link_id};
 use super::pending::ReturnTarget;
+use super::second_factor;
 use super::sign_in::{SignInContext, SignInStep};
 use super::sign_in_pages::{redirect_page, retry_page};
-use super::{second_factor, shown_user};
 use crate::i18n::sentence::SafeHtml;
 use crate::login::{new_password, pending};
 use crate::middleware::error::{ApiError, no_store};

@@ -117,7 +117,7 @@ pub async fn upload(request: Request) -> Result<(FormFields, Option<Bytes>), Api
 pub type Files = BTreeMap<String, Bytes>;
 
 /// Like [`upload`], for a form with several files.
-pub async fn uploads(request: Request) -> Result<(FormFields, Files), ApiError> {
+pub(crate) async fn uploads(request: Request) -> Result<(FormFields, Files), ApiError> {
     let read = read_multipart(request, MAX_UPLOAD_BYTES as u64, MAX_UPLOAD_BYTES);
     tokio::time::timeout(BODY_TIMEOUT, read).await.map_err(|_| BodyError::TooSlow)?
 }

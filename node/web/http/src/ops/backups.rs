@@ -75,7 +75,7 @@ pub fn localize_line(text: &Texts, line: &str) -> SafeHtml<'static> {
 }
 
 /// The warning for a single node whose backups omit its identity. [`super::redundancy`] covers clusters.
-pub fn rebuild_warning(app: &App) -> Option<String> {
+pub(crate) fn rebuild_warning(app: &App) -> Option<String> {
     let settings = app.settings.node_settings().filter(|_| app.members.other_members().is_empty())?;
     (!destination::is_identity_backed_up(&settings)).then(|| cannot_rebuild().text)
 }

@@ -26,7 +26,6 @@ use hyper::header::CONTENT_TYPE;
 use serde_json::json;
 use symbolon_api::readiness::{Condition, Readiness};
 use symbolon_core::fault::Message;
-use symbolon_core::gossip::audit_repair;
 use symbolon_core::state::{COLLECTIONS, View};
 use symbolon_core::time::{Now, Tick, Wall};
 use symbolon_server_base::net::issuer_probe::RESPONDER_HEADER;

@@ -23,7 +23,7 @@ impl Element {
         self.name.namespace.as_deref() == Some(namespace) && self.name.local_name == name
     }
 
-    pub fn local_name(&self) -> &str {
+    pub(crate) fn local_name(&self) -> &str {
         &self.name.local_name
     }
 
@@ -38,7 +38,7 @@ impl Element {
         self.text.trim()
     }
 
-    pub fn children<'a>(&'a self, namespace: &'a str, name: &'a str) -> impl Iterator<Item = &'a Element> {
+    pub(crate) fn children<'a>(&'a self, namespace: &'a str, name: &'a str) -> impl Iterator<Item = &'a Element> {
         self.children.iter().filter(move |child| child.has_name(namespace, name))
     }
 }

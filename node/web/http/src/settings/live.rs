@@ -108,7 +108,7 @@ impl LiveSettings {
     ///
     /// # Errors
     /// A file cannot be read, or the section is not valid as a cluster-wide setting.
-    pub fn local_candidate(&self, section: &SectionName) -> Result<Option<SectionCandidate>, Invalid> {
+    pub(crate) fn local_candidate(&self, section: &SectionName) -> Result<Option<SectionCandidate>, Invalid> {
         let local = self.node_settings().and_then(|node| node.local_sections().remove(section));
         let candidate = local.map(|local| SectionCandidate::from_local(section, local)).transpose()?;
         Ok(candidate.map(|candidate| candidate.replacing_current(&self.handle.view())))

@@ -8,14 +8,14 @@ use serde_json::Value;
 use symbolon_api::readiness::Condition;
 use symbolon_api::settings::SettingsSection;
 use symbolon_core::config::Policies;
-use symbolon_core::state::{ApiToken, SectionName, SectionSettings, View, WebhookOptions};
+use symbolon_core::state::{ApiToken, SectionName, SectionSettings, View};
 use symbolon_server_base::config::fields::{fields, to_json};
 
 use super::LiveSettings;
 
 impl LiveSettings {
     /// The sections of all providers: this node's own, and the cluster's.
-    pub fn provider_sections(&self) -> BTreeSet<SectionName> {
+    pub(crate) fn provider_sections(&self) -> BTreeSet<SectionName> {
         let view = self.handle.view();
         let own = view.config.upstreams.iter().map(|upstream| SectionName::Upstream(upstream.name.clone()));
         let stored = view.sections().map(|(name, _)| name.clone());
@@ -23,7 +23,7 @@ impl LiveSettings {
     }
 
     /// A section as it applies on this node; `None` for a provider or an integration that does not exist.
-    pub fn describe_section(&self, name: &SectionName) -> Option<SettingsSection> {
+    pub(crate) fn describe_section(&self, name: &SectionName) -> Option<SettingsSection> {
         self.describe_section_in(&self.handle.view(), name)
     }
 

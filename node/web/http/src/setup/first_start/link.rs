@@ -16,7 +16,7 @@ use zeroize::Zeroizing;
 pub const KEY_FILE: &str = "setup.key";
 pub const PATH: &str = "/ui/setup";
 /// The lifetime of a link, in seconds.
-pub const LINK_LIFETIME_S: u64 = 3600;
+pub(crate) const LINK_LIFETIME_S: u64 = 3600;
 /// The length of the proof in a token, in characters. The time at which the link expires precedes the proof.
 const PROOF_CHARS: usize = 32;
 
