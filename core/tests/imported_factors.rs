@@ -236,7 +236,8 @@ fn unusable_factors_are_reported_and_store_nothing() {
     }
     let twice = imported::import_passkeys(&on, "eva", sub, &[key, key]);
     assert!(twice.skipped.len() == 1 && !twice.lost_second_factor);
-    assert_eq!(twice.changes.len(), 1, "the user's own handle is not stored");
+    let is_handle = |change: &Change| change.cell().is_some_and(|cell| cell.collection == PasskeyHandle::COLLECTION);
+    assert!(!twice.changes.iter().any(is_handle), "the user's own handle is not stored");
     let ids: Vec<String> = (0..=MAX_PASSKEYS).map(|number| base64url(&number.to_be_bytes())).collect();
     let many: Vec<SourcePasskey<'_>> = ids.iter().map(|id| SourcePasskey { credential_id: id, ..key }).collect();
     assert_eq!(imported::import_passkeys(&on, "eva", sub, &many).credentials.len(), MAX_PASSKEYS);

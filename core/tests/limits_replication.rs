@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use serde_json::{Value as Json, json};
-use symbolon_core::admin::{EditClient, EndSessions, SetWrappingKey};
+use symbolon_core::admin::{EditClient, EditUser, EndSessions, SetWrappingKey};
 use symbolon_core::config::{MAX_APP_ORIGINS, MAX_CELL_ID_BYTES, MAX_MCP_CLIENT_ENTRIES, MAX_SAML_ACS_URLS};
 use symbolon_core::config::{MAX_SAML_ATTRIBUTES, MAX_SESSION_CLIENTS, MAX_VALUE_BYTES, MAX_WRAPPING_KEYS};
 use symbolon_core::crdt::{Digest, EPOCH_MS, Hlc, Incarnation, ReplicaId};
@@ -17,7 +17,7 @@ use symbolon_core::testkit::{PASSWORD, USER};
 use symbolon_core::wire::row;
 
 use crate::common::cluster::{Cluster, RevokeAll, Write, shop_client};
-use crate::common::requests::invalid_field;
+use crate::common::requests::{invalid_field, plain, user_with_hash};
 
 const HOUR: Duration = Duration::from_secs(3600);
 
@@ -224,7 +224,11 @@ fn wrapping_keys_beyond_the_limit_are_refused_but_merged_ones_are_used() {
 fn merged_list_above_its_limit_can_be_kept_or_shortened_but_not_lengthened() {
     let site = json!({ "protect": true, "origins": ["https://site.example.org"] });
     let saml = json!({ "saml_entity_id": "urn:crm", "saml_acs_urls": ["https://crm.example/acs"], "saml_attributes": ["a=sub"] });
-    let mcp = json!({ "mcp_resource": "https://tools.example/mcp", "mcp_blocked_clients": ["a.example"] });
+    let mcp = json!({
+        "mcp_resource": "https://tools.example/mcp",
+        "mcp_blocked_clients": ["a.example"],
+        "token_endpoint_auth_method": "none",
+    });
     for (profile, field, limit, pattern) in [
         (&site, "origins", MAX_APP_ORIGINS, "https://#.example.org"),
         (&saml, "saml_acs_urls", MAX_SAML_ACS_URLS, "https://crm.example/#"),
@@ -256,6 +260,25 @@ fn merged_list_above_its_limit_can_be_kept_or_shortened_but_not_lengthened() {
         assert_eq!(edit(&mut cluster, 0, json!({ field: merged[1..] })), None);
         assert_eq!(edit(&mut cluster, 0, json!({ field: merged })).as_deref(), Some(field));
     }
+}
+
+#[test]
+fn profile_that_a_merge_made_too_large_refuses_edits_but_not_a_new_password() {
+    let mut cluster = Cluster::with_nodes(2);
+    cluster.expect_ok(0, user_with_hash("eva", &[]));
+    cluster.run_ms(1_000);
+    let edit = |profile, password| EditUser { name: "eva".into(), profile, password };
+
+    cluster.set_partitioned(0, 1, true);
+    for index in 0..2 {
+        let attributes = Json::from_iter((0..40).map(|n| (format!("n{index}_{n}"), json!(["x".repeat(1_000)]))));
+        cluster.expect_ok(index, edit(json!({ "attributes": attributes }), None));
+    }
+    cluster.heal(0, 1, 40_000);
+
+    assert_eq!(invalid_field(cluster.ask(0, edit(json!({ "name": "Eva" }), None))).as_deref(), Some("conflict"));
+    cluster.expect_ok(0, edit(json!({}), plain("correct horse battery")));
+    assert_eq!(cluster.view(0).conflicts().count(), 1);
 }
 
 fn with_name(profile: &Json) -> Json {

@@ -164,8 +164,9 @@ fn pause_and_new_url_keep_the_age_of_a_removal() {
     let alarm = it.alarm_after_s(238);
     assert!(alarm.contains("\"u1\"") && alarm.contains("approval") && !alarm.contains("\"u0\""), "{alarm}");
 
+    it.store_removals();
     it.tracker = StatusTracker::new(it.view(), it.target());
-    assert!(it.alarm_after_s(240).starts_with("removal_unconfirmed_others"));
+    assert!(it.alarm_after_s(240).contains("\"u1\""));
     it.approve(0);
     assert!(it.alarm_after_s(240).contains("majority"));
     it.compare();

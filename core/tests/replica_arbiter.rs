@@ -3,6 +3,7 @@
 
 use symbolon_core::admin::{CreateClient, NewClientCredentials};
 use symbolon_core::config::{CLAIM_TIMEOUT, Config, MAX_FORWARDED_CLAIMS};
+use symbolon_core::fault::Reject;
 use symbolon_core::oauth::{Authorization, Authorize, ClientRequest, Form, IssueToken, UserInfo};
 use symbolon_core::replica::CallId;
 use symbolon_core::request::{Unavailable, downcast_answer, try_from_view};
@@ -201,6 +202,18 @@ fn three_connected_nodes_use_the_majority_so_a_code_outlives_its_issuer() {
     let code = forge.code(1);
     forge.restart(1, |_| ());
     assert_eq!(forge.redeem(1, &code), Ok(()), "two of three are still a majority");
+}
+
+#[test]
+fn issuing_node_arbitrates_while_a_peer_has_another_version() {
+    let mut forge = Fixture::with_nodes(3);
+    forge.cluster.kill(2);
+    forge.cluster.rejecting.insert(2, Reject::Version);
+    forge.cluster.run_ms(60_000);
+
+    let code = forge.code(0);
+    forge.cluster.kill(1);
+    assert_eq!(forge.redeem(0, &code), Ok(()), "the code requires no quorum");
 }
 
 #[test]

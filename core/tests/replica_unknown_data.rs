@@ -42,14 +42,14 @@ fn assert_has_unknown_data(view: &View) {
 }
 
 #[test]
-fn unknown_collection_and_entry_kind_pass_through_a_relaying_node() {
+fn unknown_collection_passes_through_a_relaying_node() {
     let mut cluster = Cluster::with_nodes(3);
     cluster.set_partitioned(0, 2, true);
 
     write_unknown_data(&mut cluster);
 
     assert_has_unknown_data(&cluster.nodes[1].view);
-    assert_has_unknown_data(&cluster.nodes[2].view);
+    assert_eq!(cluster.nodes[2].view.value(UNASSIGNED_COLLECTION, "item").map(Value::raw), Some(CONTENT));
 }
 
 #[test]

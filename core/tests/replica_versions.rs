@@ -1,9 +1,12 @@
 //! Tests peers of another wire version. To both sides, an upgrade is a partition.
 
+use symbolon_core::admin::Leave;
 use symbolon_core::fault::Reject;
 use symbolon_core::wire::message;
 
 use crate::common::cluster::Cluster;
+use crate::common::requests::invalid_field;
+use crate::members_common::World;
 
 const ALARM: &str = "version_mismatch";
 
@@ -94,4 +97,18 @@ fn lost_database_is_not_confirmed_by_a_peer_of_another_version() {
 
     cluster.run_ms(300_000);
     assert!(cluster.unready_reasons(0).contains(&"unconfirmed"));
+}
+
+#[test]
+fn node_cannot_leave_until_its_peer_is_upgraded() {
+    let mut world = World::of(2);
+    world.cluster.kill(1);
+    world.cluster.rejecting.insert(1, Reject::Version);
+    world.cluster.run_ms(60_000);
+    assert_eq!(invalid_field(world.cluster.ask(0, Leave)).as_deref(), Some("node"));
+
+    world.cluster.rejecting.clear();
+    world.cluster.boot(1).expect("its disk is intact");
+    world.settle();
+    assert!(world.leave(0));
 }

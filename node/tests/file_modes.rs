@@ -55,7 +55,8 @@ fn serve(dir: &TempDir, environment: &[(&str, &str)]) -> ChildGuard {
 fn serve_tightens_and_logs_every_private_file_that_was_widened() {
     let dir = stopped_node();
     let node = dir.path().join("node");
-    for name in ["link.secret", "mail.token", "identity.key.before-restore", "data/symbolon.db.before-restore"] {
+    let copies = ["identity.key.before-restore", "data/symbolon.db.before-restore", "data/symbolon.db.version-2"];
+    for name in ["link.secret", "mail.token"].into_iter().chain(copies) {
         fs::write(node.join(name), SECRET).expect("our directory");
     }
     let private = [
@@ -72,6 +73,7 @@ fn serve_tightens_and_logs_every_private_file_that_was_widened() {
         "data/symbolon.db-wal",
         "data/symbolon.db-shm",
         "data/symbolon.db.before-restore",
+        "data/symbolon.db.version-2",
         "data/symbolon.lock",
     ];
     let environment = [

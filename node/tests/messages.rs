@@ -37,10 +37,11 @@ const MESSAGE_SOURCES: &[&str] = &[
 ];
 /// The crate with the routes. All of it is a source of messages, except [`NON_ROUTE_MODULES`].
 const ROUTES_CRATE: &str = "node/web/http/src/";
-const NON_ROUTE_MODULES: &[&str] = &["compat.rs", "i18n/", "recipes/", "settings/", "setup/"];
+const NON_ROUTE_MODULES: &[&str] = &["i18n/", "recipes/", "settings/", "setup/"];
 /// Sources whose sentences may have translations: the console shows those that validate settings and CSV files.
 const PARTLY_TRANSLATED_SOURCES: &[&str] = &[
     "core/src/replica/readiness/one_way_links.rs",
+    "core/src/text.rs",
     "node/import/src/",
     "node/base/src/config/",
     "node/base/src/formats/mail_message.rs",
@@ -118,6 +119,7 @@ const IGNORED_PREFIXES: &[&str] = &[
     "GET ",
     "by SCIM",
     "app sessions/",
+    "delivered logout/",
     "Authorization: ",
     "Basic realm=",
     "Bearer realm=",

@@ -99,7 +99,10 @@ fn every_format_has_all_nodes_sites_and_public_paths() {
 fn middleware_checks_every_request_and_leaves_routing_to_the_operator() {
     for proxy in FORMATS {
         let text = ProxyTestApp::wiki().text(&format!("{proxy}-middleware"));
-        for expected in ["10.0.0.1", "n2.example", "-all", "symbolon/", CA].iter().chain(failover_directives(proxy)) {
+        for expected in ["10.0.0.1", "n2.example", "/forward-auth/wiki/", "symbolon/", CA]
+            .iter()
+            .chain(failover_directives(proxy))
+        {
             assert!(text.contains(expected), "{proxy} lacks {expected}");
         }
         assert!(["<<", "wiki-app", "/share/"].iter().all(|part| !text.contains(part)), "{proxy}: {text}");
@@ -229,7 +232,7 @@ fn tunnel_option_fixes_the_scheme_and_replaces_all_listeners_with_one() {
         ("nginx", "listen 80;"),
         ("nginx-middleware", "/wiki/subrequest-https;"),
         ("haproxy", "bind :80\n"),
-        ("haproxy-middleware", "/wiki/relay-https?"),
+        ("haproxy-middleware", "/wiki/relay-https unless"),
         ("envoy", r#"domains: ["wiki.example.org", "*.home.example:8443"]"#),
         ("envoy-middleware", "/wiki/envoy-https\n"),
         ("envoy-gateway", "/wiki/envoy-https\n"),

@@ -61,7 +61,7 @@ async fn partitioned_nodes_sync_through_a_bridge_and_deletion_wins() {
     assert_passes(
         r#"
         nodes = 4
-        weather = { latency = { min = "1ms", max = "10ms" } }
+        faults = { latency = { min = "1ms", max = "10ms" } }
         [[step]]
         on = "n1"
         do = { create-client = "shop" }
@@ -267,7 +267,7 @@ async fn key_session_and_forged_frame_steps_pass_in_live_mode() {
         r#"
         nodes = 3
         absent = ["n3"]
-        weather = { lost-requests = 100, lost-replies = 100, silent = 500, twice = 200, corrupt = 100, truncated = 50, bandwidth = 256 }
+        faults = { lost-requests = 100, lost-replies = 100, silent = 500, twice = 200, corrupt = 100, truncated = 50, bandwidth = 256 }
         [[step]]
         on = "n1"
         do = { create-client = "shop", auth = "client_secret_post" }

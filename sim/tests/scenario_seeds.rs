@@ -117,7 +117,7 @@ fn fuzz_rejects_a_scenario_that_it_cannot_run() {
 fn a_few_skipped_steps_are_listed_and_many_are_counted() {
     let plan = |steps| {
         let step = "[[step]]\non = \"n1\"\ndo = { revoke = \"t\" }\n";
-        directory("p.toml", &format!("story = \"s\"\nnodes = 1\nforgiving = true\n{}", step.repeat(steps)))
+        directory("p.toml", &format!("story = \"s\"\nnodes = 1\nlenient = true\n{}", step.repeat(steps)))
     };
     let (few, many) = (plan(1), plan(4));
     for command in ["symbolon-sim timeline p.toml", "symbolon-sim run p.toml --world core"] {

@@ -146,7 +146,7 @@ fn another_process_gives_the_same_traces() {
 const CRASH_PLAN: &str = r#"
 story = "Nodes with many open connections crash and shut down."
 nodes = 3
-weather = { latency = { min = "1ms", max = "30ms" } }
+faults = { latency = { min = "1ms", max = "30ms" } }
 step = [
     { at = "1s", on = "n1", do = { create-client = "a" } },
     { at = "1s", on = "n1", do = { create-client = "b" } },
@@ -250,9 +250,9 @@ fn core_and_turmoil_modes_reach_the_same_state() {
         let plan = generate_race_free(seed);
         let (verdict, core) = core_mode::run_with_outcome(&plan);
         assert_eq!(verdict.failure, None, "seed {seed} in core mode");
-        let turmoil = run(&plan);
-        assert_eq!(turmoil.verdict.failure, None, "seed {seed} in turmoil mode");
-        assert_eq!(core.difference(&turmoil.sense), None, "symbolon-sim compare --seeds {seed}..{}", seed + 1);
+        let report = run(&plan);
+        assert_eq!(report.verdict.failure, None, "seed {seed} in turmoil mode");
+        assert_eq!(core.difference(&report.sense), None, "symbolon-sim compare --seeds {seed}..{}", seed + 1);
         judged += core.judgements.len();
     }
     assert!(judged > 20, "{judged} tokens were judged");

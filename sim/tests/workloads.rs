@@ -66,7 +66,7 @@ fn shrinking_never_leaves_nodes_running_through_a_long_wait() {
     let outage =
         |span| format!("[[step]]\ndo = {{ kill = true, for = '{span}' }}\n[[step]]\ndo = {{ wait = '{span}' }}\n");
     let steps = outage("400s") + &outage("10d");
-    let plan = parse(&format!("story = \"s\"\nnodes = 2\nforgiving = true\n{steps}"));
+    let plan = parse(&format!("story = \"s\"\nnodes = 2\nlenient = true\n{steps}"));
     let failure = Failure { check: "promises", at_ms: 0, node: None, what: String::new() };
     let is_tried_without = |acts| {
         let mut smaller = plan.clone();
@@ -84,7 +84,7 @@ fn token_requests(head: &str) -> Plan {
     let create = |name| step(&format!("create-client = \"{name}\", auth = \"client_secret_post\""));
     let setup = ["c0", "c1", "other"].map(create).concat() + &step("delete-client = \"c1\"");
     let requests = step("token = \"t\", client = \"c*\"").repeat(100);
-    parse(&format!("story = \"s\"\nnodes = 1\nforgiving = true\n{head}\n{}{setup}{requests}", step("wait = \"1s\"")))
+    parse(&format!("story = \"s\"\nnodes = 1\nlenient = true\n{head}\n{}{setup}{requests}", step("wait = \"1s\"")))
 }
 
 #[test]

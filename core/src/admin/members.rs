@@ -9,11 +9,13 @@ use super::{PeerInfo, PinPeer};
 use crate::config::{Config, INVITATION_TTL, MAX_INVITATIONS, MAX_MEMBERS, MAX_OUT, MAX_STATEMENTS_AT_ONCE, host_of};
 use crate::crdt::NodeId;
 use crate::crypto::{Crypto, PublicPoint, Signature, SigningKey, hkdf32};
+use crate::fault::{Invalid, Message};
 use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit, Refusal};
 use crate::state::{
     Activity, CredentialRejection, DataKey, EntryId, EntryKind, Roster, Statement, StatementKind, View, WriteKind,
 };
 use crate::time::Wall;
+use crate::wire::message;
 
 const SEED_BYTES: usize = 16;
 
@@ -88,9 +90,11 @@ pub fn fingerprint(cluster_key: &PublicPoint, inviter: &PublicPoint) -> [u8; 16]
     std::array::from_fn(|at| hash[at])
 }
 
-/// Returns the bytes that a joining node signs.
+/// Returns the bytes that a joining node signs. They include the wire version, so that no member admits a node with
+/// which it cannot replicate.
 pub fn join_message(node: &PeerInfo) -> Vec<u8> {
-    [b"symbolon join v1\0", &node.gossip_key[..], &node.kem_key[..], node.address.as_bytes()].concat()
+    let domain = format!("symbolon join v{}\0", message::VERSION);
+    [domain.as_bytes(), &node.gossip_key[..], &node.kem_key[..], node.address.as_bytes()].concat()
 }
 
 /// Returns the bytes that the inviting member signs in its response to a joining node.
@@ -253,7 +257,7 @@ impl Decision for Join {
             );
         }
         if !self.has_valid_signatures(on) {
-            return refuse("the signatures do not match the invitation");
+            return refuse("the signatures do not match the invitation: check that both nodes run the same release");
         }
         if roster.is_removed(self.node.node) {
             return refuse("this node was expelled or has left the cluster: it can only rejoin with a new identity");
@@ -331,6 +335,15 @@ impl Decision for Leave {
             let problem = "the last member cannot leave the cluster: to delete the cluster, stop the node and remove \
                  its directory";
             return Err(Refusal::invalid("cluster", problem).into());
+        }
+        if !on.state.readiness.peers_with_other_version.is_empty() {
+            let problem = Message::new(
+                "leave_version_mismatch",
+                "a member runs another version, and would not receive this node's latest changes: finish the upgrade \
+                 first",
+                &[],
+            );
+            return Err(Invalid::with_message("node", problem).into());
         }
         // Leaving invalidates this node's signatures, so members that were admitted only through it would drop out
         // too.

@@ -142,15 +142,15 @@ impl Peer {
         self.receive_acknowledgement(&message, now);
         self.known.purge_mark = vector.as_ref().map(|_| message.purge_mark);
         let root = vector.clone().map(|vector| (vector, message.digest));
-        let complete = match (message.part, vector) {
-            (Some(part), Some(vector)) => self.stage_delta_part(message.number, &vector, part, thresholds, now)?,
-            // A part cannot be staged without its vector. In that case our next message asks for the full vector.
-            (Some(_), None) | (None, Some(_)) | (None, None) => None,
+        let complete = match message.part.zip(vector) {
+            Some((part, vector)) => self.stage_delta_part(message.number, &vector, part, thresholds, now)?,
+            None => None, // If a part lacks its vector, our next message asks for the full vector.
         };
         if !carries_part && self.known.incoming.as_ref().is_some_and(|staging| staging.number <= message.number) {
             self.discard_staged_delta(); // The sender has abandoned the staged delta.
         }
         let is_redemption = |arrival: &&WireEntry| arrival.kind == EntryKind::REDEMPTION && message.answers.is_none();
+        let range = message.epoch_range.unwrap_or(ALL_SPANS);
         let after = PeerDigests {
             incarnation,
             audit: message.audit_entries.last().map(|(number, _)| *number),
@@ -167,9 +167,7 @@ impl Peer {
             requests_resync: (message.resync || is_new_incarnation) && message.answers.is_none(),
             is_absent: message.is_absent,
             purge_mark: message.purge_mark,
-            epochs: message
-                .epochs
-                .map(|digests| EpochPage { digests, range: message.epoch_range.unwrap_or(ALL_SPANS) }),
+            epochs: message.epochs.map(|digests| EpochPage { digests, range }),
         };
         Ok(ReceivedData { complete, records: message.records, arrivals: message.arrivals, audit_entries, after })
     }

@@ -10,7 +10,7 @@ use crate::mutants::mutate;
 use crate::state::{
     AppHost, AppSessions, CellId, Collection, CollectionValue, EntryId, EntryKind, EntryValue, GrantId, Membership,
     Namespace, ObjectKind, Ownership, PinnedPeer, Profile, ScimMark, Statement, StatementKind, Value, View,
-    check_cell_limits, check_entry_limit, status,
+    check_cell_limits, check_entry_limit, status, suspension_error,
 };
 use crate::time::Wall;
 
@@ -165,6 +165,10 @@ impl Change {
         // The latest stored value may equal `profile` while a concurrent one makes the address unverified. Writing that
         // value again replaces both.
         let differs = state.user(user).is_some_and(|known| known.profile != profile);
+        if differs && state.is_suspended(Profile::COLLECTION, user) {
+            // The merged profile lacks all claims and attributes, and an edit would make that loss permanent.
+            return Err(suspension_error().into());
+        }
         let stored = state.value(Profile::COLLECTION, user).filter(|_| differs);
         let rewrite = || Some(Change::Put(CellId::of::<Profile>(user), stored?.clone()));
         Ok(Change::edit(state, user, profile)?.or_else(rewrite))

@@ -172,7 +172,7 @@ pub(crate) use mcp::{MCP_REGISTRATION_PREFIX, McpClientOrigin, is_mcp_client_key
 pub(crate) use mcp::{McpClientKind, canonical_mcp_resource};
 pub use mcp::{McpServerMark, mcp_client_key};
 pub use merge::{ConflictVersion, EditConflict, MergeIndex};
-pub(crate) use merge::{Editable, keep_stricter_changes};
+pub(crate) use merge::{Editable, keep_stricter_changes, suspension_error};
 pub use missing_data::{DataKey, LookupQuorum, MissingData};
 pub use naming::{NameClaimError, NameClaimant, NameCollision};
 pub use node::{KeyStage, NodeRecord, PinnedPeer, PublishedKey};

@@ -119,6 +119,8 @@ pub struct Readiness {
     pub alarms: Vec<(&'static str, String)>,
     /// The nodes that cause the `invitee_rejected` alarm.
     pub rejected_invitees: Vec<RejectedInvitee>,
+    /// The peers that cause the `version_mismatch` alarm.
+    pub peers_with_other_version: Vec<NodeId>,
 }
 
 /// A running node that this one rejects, because only former members admitted it.

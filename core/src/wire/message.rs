@@ -279,7 +279,7 @@ fn decode_versioned<T>(
 }
 
 /// Checks the version of a body. Every body is an array whose first item is its version.
-fn check_version(bytes: &[u8]) -> Result<(), Reject> {
+pub(crate) fn check_version(bytes: &[u8]) -> Result<(), Reject> {
     let mut head = Decoder::new(bytes);
     match (head.array(), head.u8()) {
         (Ok(Some(_)), Ok(VERSION)) => Ok(()),
@@ -393,8 +393,7 @@ fn write_optional(
     compresses_part: bool,
     replicas: &mut ReplicaTable,
 ) -> EncodeResult {
-    let Message { resync, changes, buckets, part, want, records, record_versions, arrivals, epochs, answers, .. } =
-        message;
+    let Message { resync, changes, buckets, part, want, records, record_versions, arrivals, answers, .. } = message;
     if *resync {
         e.u8(9)?.bool(true)?;
     }
@@ -426,15 +425,7 @@ fn write_optional(
         e.u8(16)?.array(arrivals.len() as u64)?;
         arrivals.iter().try_for_each(|arrival| write_expiring_entry(e, arrival))?;
     }
-    if let Some(epochs) = epochs {
-        e.u8(17)?.array(epochs.len() as u64)?;
-        epochs
-            .iter()
-            .try_for_each(|((kind, epoch), digest)| e.array(3)?.u8(*kind)?.u64(epoch.0)?.bytes(&digest.0)?.ok())?;
-    }
-    if let Some(Range { start, end }) = &message.epoch_range {
-        e.u8(28)?.array(4)?.u8(start.0)?.u64(start.1.0)?.u8(end.0)?.u64(end.1.0)?;
-    }
+    write_epochs(e, message)?;
     if let Some(nonce) = answers {
         e.u8(18)?.bytes(nonce)?;
     }
@@ -470,6 +461,19 @@ fn refusal_code(reason: Reject) -> u8 {
         Reject::Stale => 2,
         _ => 0,
     }
+}
+
+fn write_epochs(e: &mut VecEncoder<'_>, message: &Message) -> EncodeResult {
+    if let Some(epochs) = &message.epochs {
+        e.u8(17)?.array(epochs.len() as u64)?;
+        for ((kind, epoch), digest) in epochs {
+            e.array(3)?.u8(*kind)?.u64(epoch.0)?.bytes(&digest.0)?;
+        }
+    }
+    if let Some(Range { start, end }) = &message.epoch_range {
+        e.u8(28)?.array(4)?.u8(start.0)?.u64(start.1.0)?.u8(end.0)?.u64(end.1.0)?;
+    }
+    Ok(())
 }
 
 fn write_part(e: &mut VecEncoder<'_>, part: &DeltaPart, replicas: &mut ReplicaTable) -> EncodeResult {

@@ -136,6 +136,24 @@ def code_flows(cluster: Cluster, apps: Apps, new: list[Host], old: list[Host]) -
     return tokens
 
 
+def members(cluster: Cluster) -> None:
+    new, old = cluster.hosts
+    cluster.prepare()
+    cluster.upgrade(new)
+    expect_named(cluster, [new], [old])
+
+    for inviter, binary in ((new, old.binary), (old, new.binary)):
+        newcomer = Host(cluster.directory, f"invited-by-{inviter.name}", cluster.released)
+        newcomer.execute(binary, "init", newcomer.home, "--listen", f"127.0.0.1:{newcomer.port}", "--issuer", new.url)
+        assert "signatures do not match" in newcomer.refusal(binary, "serve", "--join", inviter.invitation())
+        assert len(inviter.command("node", "list")) == len(cluster.hosts), f"{inviter.name} admitted a node of another version"
+    cluster.check("a node of another version is not admitted")
+
+    assert "finish the upgrade" in new.refusal(new.binary, "node", "leave", "--yes")
+    assert "keep it running" in old.run(old.binary, "node", "leave", "--yes")
+    cluster.check("no node is told to delete changes that only it has")
+
+
 def canceled_upgrade(cluster: Cluster, apps: Apps) -> None:
     *upgraded, left_behind = cluster.hosts
     ida = apps.add_user(left_behind, "ida")
@@ -201,6 +219,7 @@ CASES = {
     "rolling": Case(3, rolling),
     "mixed-2": Case(2, mixed),
     "mixed-3": Case(3, mixed),
+    "members": Case(2, members),
     "downgrade": Case(3, downgrade),
     "single": Case(1, downgrade),
 }

@@ -2,6 +2,7 @@
 
 import re
 import shlex
+import subprocess
 import time
 from pathlib import Path
 
@@ -83,6 +84,13 @@ class Host(Node):
             case ["restore", _]:
                 return self.run(self.binary, "restore", self.backup, "--key-file", self.key_file, "--force")
         return self.run(self.binary, *arguments)
+
+    def refusal(self, binary: Path, *arguments: str) -> str:
+        """Runs a command that must fail, and returns its error."""
+        command: list[str | Path] = [binary, "--config", self.config, *arguments]
+        done = subprocess.run(command, check=False, capture_output=True, text=True, timeout=PATIENCE_S, env=self.environment)
+        assert done.returncode, f"`{shlex.join(arguments)}` succeeded on {self.name}: {done.stdout}"
+        return done.stderr
 
     def install(self, binary: Path) -> None:
         self.stop()

@@ -27,6 +27,9 @@ pub(super) fn prompt_for_password(prompt: &str) -> Result<Zeroizing<String>, Fai
             "standard input is UTF-16 or another unsupported encoding: convert it to UTF-8".into(),
         ));
     };
+    if line.starts_with('\u{feff}') {
+        return Err(Failure::Failed("standard input starts with two byte order marks: remove them".into()));
+    }
     Ok(Zeroizing::new(line.trim_end_matches(['\r', '\n']).to_owned()))
 }
 

@@ -88,8 +88,8 @@ fn conversion_note(settings: &Settings) -> Option<String> {
     let version = EarlierVersion::of_file(&path)?;
     Some(format!(
         "note: the next start converts {path} from store version {from} to {STORE_VERSION}, and keeps a copy as \
-         {path}.{suffix}. The previous release cannot open the converted database, so a downgrade needs the \
-         backups: back up every node first\n",
+         {path}.{suffix}, which needs as much free space. The previous release cannot open the converted database, \
+         so a downgrade needs the backups: back up every node first\n",
         path = path.display(),
         from = version as u32,
         suffix = version.suffix(),

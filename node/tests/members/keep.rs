@@ -20,7 +20,7 @@ fn local_member_is_not_kept_if_its_database_is_unconfirmed_or_unknown() {
     };
 
     // This mock lists the members, but fails the request for the database's state.
-    let list = json!({ "cluster_key": null, "members": members, "left": [] }).to_string();
+    let list = json!({ "cluster_key": null, "members": members, "left": [], "expelled": [] }).to_string();
     let list_members = axum::routing::get(move || std::future::ready(list.clone()));
     let router = axum::Router::new().route("/api/admin/members", list_members);
     let runtime = tokio::runtime::Runtime::new().unwrap();

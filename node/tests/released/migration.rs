@@ -13,8 +13,7 @@ use tempfile::TempDir;
 use tokio::sync::mpsc;
 
 use super::{V1_STORE_COMMIT, copy_of_release, rows};
-use crate::common::process::symbolon_ok;
-use crate::common::symbolon;
+use crate::common::process::{bounded_command, output_with_input, stdout_text};
 
 const V2_STORE_COMMIT: &str = "73f66e8a8";
 /// A release of each earlier store version, and the suffix under which its database is kept.
@@ -131,12 +130,18 @@ async fn config_check_announces_the_conversion_and_a_backup_keeps_the_old_versio
     let path = database(&dir);
     let config = dir.path().join("node/symbolon.toml").display().to_string();
     let archive = dir.path().join("backup.tar");
-    let check = || symbolon_ok(&["--config", &config, "config", "check"]);
+    // The recorded node has no TLS key.
+    let run = |arguments: &[&str]| {
+        let mut command = bounded_command(&[&["--config", &config], arguments].concat());
+        let output = output_with_input(command.env("SYMBOLON_HTTP__PLAIN", "true"), b"");
+        assert!(output.status.success(), "{arguments:?}: {output:?}");
+        stdout_text(&output)
+    };
+    let check = || run(&["config", "check"]);
 
     let report = check();
     assert!(report.contains("from store version 2 to 3") && report.contains("a downgrade needs"), "{report}");
-    let backup = symbolon(&["--config", &config, "backup", &archive.display().to_string(), "--without-identity"]);
-    assert!(backup.status.success(), "{backup:?}");
+    run(&["backup", &archive.display().to_string(), "--without-identity"]);
     assert_eq!(EarlierVersion::of_file(&path), Some(EarlierVersion::Two));
 
     // The archive is not compressed, and SQLite's header has `user_version` at offset 60.

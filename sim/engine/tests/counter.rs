@@ -65,7 +65,7 @@ fn failure_is_explained_with_the_time_it_became_inevitable() {
         .expect("only a crash loses a write");
     let history = world.run(&plan, RunMode::WithHistory).history.expect("it was asked for");
     let text = timeline(&history, DetailLevel::Usual);
-    let positions = ["Add(", "crash for", "heal", "FAILS end: the counter is"].map(|needle| text.find(needle));
+    let positions = ["Add(", "write lost", "heal", "FAILS end: the counter is"].map(|needle| text.find(needle));
     assert!(positions.iter().all(Option::is_some) && positions.is_sorted(), "{text}");
     let explanation = explain_failure(&history);
     assert!(explanation.iter().any(|sentence| sentence.text.contains("crash for")), "{explanation:?}");
@@ -93,10 +93,10 @@ fn invalid_plan_is_rejected_with_its_location() {
         "nodes = [\"n1\"]\nuntil = \"1s\"\n[[step]]\nat = \"100ms\"\non = \"n1\"\ndo = { call = { add = 1 } }\n";
     assert!(Plan::read("plan.toml", plan).is_ok());
     for (from, to, why) in [
-        ("on = \"n1\"", "on = \"n9\"", "there is no node \"n9\"; there are n1"),
+        ("on = \"n1\"", "on = \"n9\"", "unknown node \"n9\"; the nodes are n1"),
         ("100ms", "soon", "is not a time span"),
         ("add = 1", "take = 1", "unknown variant `take`"),
-        ("[\"n1\"]", "[]", "a plan needs a node"),
+        ("[\"n1\"]", "[]", "a plan requires at least one node"),
     ] {
         let refused = Plan::read("plan.toml", &plan.replace(from, to)).expect_err(to);
         assert!(refused.starts_with("plan.toml: ") && refused.contains(why), "{refused}");

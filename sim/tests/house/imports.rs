@@ -10,28 +10,6 @@ use crate::{Finding, lines, uphold};
 /// Each module of the core with all modules that it may import. A module may import only modules that are further
 /// down. `compact` and `hex` extend the standard library, so every module may import them.
 const CORE: &[(&str, &[&str])] = &[
-    (
-        "compat",
-        &[
-            "replica",
-            "query",
-            "admin",
-            "apps",
-            "oauth",
-            "characters",
-            "crypto",
-            "fault",
-            "login",
-            "request",
-            "gossip",
-            "link",
-            "wire",
-            "state",
-            "crdt",
-            "config",
-            "time",
-        ],
-    ),
     ("testkit", &["replica", "admin", "request", "wire", "state", "config"]),
     (
         "replica",
@@ -61,7 +39,7 @@ const CORE: &[(&str, &[&str])] = &[
     (
         "admin",
         &[
-            "apps", "oauth", "login", "request", "state", "crdt", "config", "crypto", "fault", "time", "uri",
+            "apps", "oauth", "login", "request", "wire", "state", "crdt", "config", "crypto", "fault", "time", "uri",
             "mutants",
         ],
     ),
@@ -118,7 +96,6 @@ const LAYERED: &[(&str, Layers)] = &[
 ];
 
 const TESTBED: Layers = &[
-    &["compat"],
     &["cli"],
     &["bench", "lab", "mutant_search", "measure", "scope"],
     &["report", "simulation"],
@@ -137,7 +114,6 @@ const TESTBED: Layers = &[
 ];
 
 const ENGINE_LAYERS: Layers = &[
-    &["compat"],
     &["cli", "cluster", "testing"],
     &["scope", "search"],
     &["debugger", "explain", "seed_runner", "mutant_search"],
@@ -148,8 +124,7 @@ const ENGINE_LAYERS: Layers = &[
     &["event_queue", "rng", "history", "panics", "span", "text"],
 ];
 
-const SERVER: Layers =
-    &[&["compat"], &["join", "node"], &["blocking_pool", "driver", "failure_delay", "storage", "systemd"]];
+const SERVER: Layers = &[&["join", "node"], &["blocking_pool", "driver", "failure_delay", "storage", "systemd"]];
 
 const WEB: Layers = &[
     &["http"],
@@ -158,7 +133,7 @@ const WEB: Layers = &[
 ];
 
 const HTTP: Layers = &[
-    &["compat", "openapi"],
+    &["openapi"],
     // Routes.
     &["account", "admin"],
     &["apps", "oauth", "peer", "scim"],
@@ -183,7 +158,6 @@ const HTTP: Layers = &[
 ];
 
 const BASE: Layers = &[
-    &["compat"],
     &["acme", "certificate"],
     &["backup", "cluster", "directory", "ldap", "mail"],
     &["net"],

@@ -33,7 +33,7 @@ const RULES: &[Rule] = &[
             "::has_cutoff_after",
         ],
         // Recovery compares acceptances, which concern the node's keys and not a credential.
-        permitted: &["compat.rs", "state/validity.rs", "replica/readiness/recovery.rs"],
+        permitted: &["state/validity.rs", "replica/readiness/recovery.rs"],
         remedy: VALIDATION_REMEDY,
     },
     Rule {
@@ -63,9 +63,7 @@ const RULES: &[Rule] = &[
     Rule {
         patterns: &[
             "Change::cut_off",
-            "::end_all_of",
             "::end_app_passwords",
-            "::end_api_tokens_of",
             "::end_all_api_tokens",
             "::mark_cell(",
             "::reset_cell(),",
@@ -86,8 +84,9 @@ const RULES: &[Rule] = &[
             "CutoffVector::one(",
             "CutoffVector::singleton(",
         ],
-        // Authorization only classifies changes.
+        // Authorization only classifies changes, and a join may saturate a cutoff.
         permitted: &[
+            "state/entry.rs",
             "admin/authorize.rs",
             "request/revoke.rs",
             "request/classify.rs",

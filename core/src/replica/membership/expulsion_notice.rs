@@ -47,6 +47,10 @@ impl Replica {
         let (view, was_notified) = (self.journal.durable(), |node| self.members.was_notified(node));
         let opened = self.frames.open_from_former_member(bytes, view, was_notified, self.clock.wall());
         let Some((record, packet)) = opened else { return false };
+        // A node of another version cannot read the notice. Uninterrupted rejections make it report that it is not ready.
+        if message::check_version(&packet.body).is_err() {
+            return false;
+        }
         let frame = self.expulsion_notice(record.node, &record.kem_key, Purpose::SyncReply, Some(packet.nonce));
         let Some(frame) = mutate!(LastWordUnsaid, frame, { None }) else { return false };
         self.members.record_notified(record.node, now);

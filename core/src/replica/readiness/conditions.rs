@@ -327,6 +327,7 @@ impl Replica {
             apart: flags.isolation_reason(),
             alarms: flags.alarms(),
             rejected_invitees: flags.rejected_invitees.clone(),
+            peers_with_other_version: self.peers_with_other_version().collect(),
         };
         let Some(former) = self.journal.set_readiness(&readiness, self.clock.now()) else { return };
         self.log_one_way_links(&former, flags.one_way_links);

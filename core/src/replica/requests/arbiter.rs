@@ -57,6 +57,11 @@ impl Replica {
     /// Whether the cluster is large enough for a majority, and this node currently reaches one. A wrong estimate can
     /// make one sign-in fail, but never lets a code be redeemed twice.
     fn can_use_majority(&self) -> bool {
+        // A node of another version reaches no quorum here, but it can send a claim to the issuing node.
+        if self.peers_with_other_version().next().is_some() {
+            return false;
+        }
+
         let (peers, now) = (&self.gossip.peers, self.clock.tick());
         let members = peers.len() + 1;
         let reached = peers.values().filter(|peer| peer.is_responsive(CLAIM_TIMEOUT / 2, now)).count() + 1;

@@ -50,7 +50,8 @@ mod tests {
     }
 
     fn app() -> Client {
-        Client { bypass: vec!["/a".into(), "/b".into()], trust_own_origins: Some(true), ..Client::default() }
+        let bypass = vec!["/a".into(), "/b".into()];
+        Client { name: "Wiki".into(), bypass, trust_own_origins: Some(true), ..Client::default() }
     }
 
     /// The app as earlier releases stored it with the first write, and its history.

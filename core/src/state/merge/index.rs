@@ -86,6 +86,14 @@ fn editable_kind(collection: Collection) -> Option<&'static EditableKind> {
     EDITABLE_KINDS.iter().find(|kind| kind.collection == collection)
 }
 
+/// The error for an edit of a suspended object.
+pub(crate) fn suspension_error() -> Invalid {
+    Invalid::new(
+        "conflict",
+        "conflicting changes have suspended this object: choose a version in the console, or delete it",
+    )
+}
+
 impl View {
     /// Builds the index for all cells.
     pub(crate) fn index_merges(&mut self) {
@@ -169,9 +177,7 @@ impl View {
     /// Refuses an edit of a suspended object, which would make the loss of its grants permanent.
     pub(crate) fn check_not_suspended(&self, collection: Collection, id: &str) -> Result<(), Invalid> {
         if self.is_suspended(collection, id) && editable_kind(collection).is_some_and(|kind| kind.needs_resolution) {
-            let problem =
-                "conflicting changes have suspended this object: choose a version in the console, or delete it";
-            return Err(Invalid::new("conflict", problem));
+            return Err(suspension_error());
         }
         Ok(())
     }

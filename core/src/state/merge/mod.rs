@@ -27,6 +27,7 @@ use serde_json::Value as Json;
 pub(super) use self::copied_grants::COLLECTIONS_WITH_COPIED_GRANTS;
 use self::history::{MergeUnit, MergeUnitSet};
 pub(super) use self::index::is_deleted;
+pub(crate) use self::index::suspension_error;
 pub use self::index::{ConflictVersion, EditConflict, MergeIndex};
 use self::rules::{ChangedSide, ConflictPolicy, Merger};
 pub(super) use self::siblings::merge_section;

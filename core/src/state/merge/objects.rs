@@ -122,7 +122,7 @@ impl Editable for Profile {
         }
     }
 
-    /// A profile is never suspended, so its merged fields stay.
+    /// The user can still sign in, so the other merged fields stay.
     fn remove_grants(&mut self) {
         (self.claims, self.claim_types, self.attributes) = (None, None, None);
     }

@@ -408,7 +408,7 @@ fn print_expel_advice(node: &RemoteNode, address_advice: &str) -> Result<(), Fai
         return Ok(());
     }
     show::line(&format!(
-        "{address_advice} An expelled node issues no tokens, and its /readyz returns 503.\n\
+        "{address_advice} An expelled node keeps issuing tokens until it reaches a member of its own version.\n\
          If the node may have been compromised, run this command again with --compromised."
     ))
 }

@@ -487,7 +487,9 @@ mod tests {
             let report = summarize_readiness(&readiness, is_behind);
             assert_eq!(report.details.len(), usize::from(table.contains("clock_behind")));
             assert_eq!(status_text(&report), table);
-            assert_eq!(json!(report), json!({ "state": state, "health": health, "version": "1", "store": null }));
+            let expected =
+                json!({ "state": state, "health": health, "version": "1", "store": null, "version_mismatch": false });
+            assert_eq!(json!(report), expected);
         }
     }
 }

@@ -13,7 +13,8 @@ use symbolon_server::storage::permissions::{
 };
 
 /// What follows a file's name in the names of its journals and copies, which are equally private.
-const SIDECAR_SUFFIXES: [&str; 6] = ["-wal", "-shm", ".snapshot", ".before-restore", ".version-1", ".unsound-"];
+const SIDECAR_SUFFIXES: [&str; 7] =
+    ["-wal", "-shm", ".snapshot", ".before-restore", ".version-", ".unfinished", ".unsound-"];
 /// The endings of the options that name a file with a secret.
 const SECRET_OPTIONS: [&str; 3] = ["secret_file", "password_file", "refresh_token_file"];
 

@@ -81,7 +81,7 @@ mod tests {
     fn former(name: &str, admitted_at_ms: Option<u64>) -> Member {
         let member = json!({
             "node_id": name, "name": name, "address": null, "self": false, "member": false, "brought_in_by": [],
-            "by_cluster_key": false, "admitted_at_ms": admitted_at_ms,
+            "status": "left", "by_cluster_key": false, "admitted_at_ms": admitted_at_ms,
         });
         serde_json::from_value(member).unwrap()
     }

@@ -40,6 +40,11 @@ impl App {
 const UNAVAILABLE: &str = "the node's store is unavailable";
 
 pub(crate) async fn handle_query(app: &App, query: &Query) -> Result<Vec<u8>, String> {
+    // A leaving node concludes from a complete handover that its changes have replicated, too.
+    if app.handle.view().readiness.peers_with_other_version.contains(&query.from) {
+        return Err("the nodes run different versions".to_owned());
+    }
+
     let request = match &*query.kind {
         COMPRESSED_KIND => decompress(&query.question).map_err(|e| format!("invalid request: {e}"))?,
         _ => query.question.to_vec(),
