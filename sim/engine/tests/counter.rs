@@ -6,7 +6,7 @@ mod output;
 use std::time::Duration;
 
 use symbolon_engine::cli::{CommandStatus, FuzzCommand};
-use symbolon_engine::cluster::{Action, Simulation};
+use symbolon_engine::cluster::Simulation;
 use symbolon_engine::explain::{ExplainBudget, explain};
 use symbolon_engine::mutant_search::{Detection, find_mutant};
 use symbolon_engine::report::html::{Page, render_page};
@@ -58,11 +58,6 @@ fn failure_is_explained_with_the_time_it_became_inevitable() {
     let world = with_bug("answer-too-early");
     let catch = find_mutant(&world, 0, Duration::from_secs(60)).catch.expect("it is noticed");
     let plan = shrink(&world, &catch.plan, ShrinkLimits::QUICK).expect("it fails again").plan;
-    let crash = plan
-        .steps
-        .iter()
-        .find(|step| matches!(step.action, Action::Crash(_) | Action::CrashAfter { .. }))
-        .expect("only a crash loses a write");
     let history = world.run(&plan, RunMode::WithHistory).history.expect("it was asked for");
     let text = timeline(&history, DetailLevel::Usual);
     let positions = ["Add(", "write lost", "heal", "FAILS end: the counter is"].map(|needle| text.find(needle));
@@ -80,10 +75,9 @@ fn failure_is_explained_with_the_time_it_became_inevitable() {
     assert!(shown.contains("crash for"));
     let explained = explain(&world, &plan, ExplainBudget { points: 20, salts: 8 }).expect("it fails again");
     let certain_ms = explained.certain_ms.unwrap_or(explained.failure.at_ms);
-    assert!(
-        explained.open_ms.is_some_and(|open_ms| open_ms <= crash.at.ms()) && certain_ms >= crash.at.ms(),
-        "{explained:?}"
-    );
+    let lost = text.lines().find(|line| line.contains("write lost")).and_then(|line| line.split_whitespace().next());
+    let lost_ms: u64 = lost.expect("only a crash loses a write").replace('.', "").parse().expect("a time");
+    assert!(explained.open_ms.is_some_and(|open_ms| open_ms <= lost_ms) && certain_ms >= lost_ms, "{explained:?}");
 }
 
 #[test]
