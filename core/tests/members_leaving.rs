@@ -1,10 +1,11 @@
-//! Tests which signing keys of a former member still verify tokens, and for how long.
+//! Tests what remains of a former member: its last changes, and the signing keys that still verify tokens.
 
 use std::time::Duration;
 
+use symbolon_core::admin::{Leave, LeaveOutcome};
 use symbolon_core::keys::MAX_ACCESS_TTL;
 use symbolon_core::oauth::jwks;
-use symbolon_core::state::{Statement, StatementKind};
+use symbolon_core::state::{Scope, Statement, StatementKind};
 
 use crate::members_common::{PublishStatements, World};
 
@@ -72,4 +73,34 @@ fn key_published_after_the_first_departure_statement_does_not_verify() {
     world.cluster.ask(0, PublishStatements(statements.to_vec()));
     let view = &world.cluster.nodes[0].view;
     assert!(view.roster.has_left(world.id(2)) && !view.token_keys.contains_key(&kid));
+}
+
+#[test]
+fn changes_of_a_node_that_left_while_its_peers_were_down_arrive_before_its_departure() {
+    const SCOPES: usize = 40;
+    for (part_cells, restarts) in [(1_000, true), (4, true), (4, false)] {
+        let mut world = World::of(3);
+        world.cluster.edit_config(2, |config| config.gossip.part_cells = part_cells);
+        world.settle();
+        (0..2).for_each(|index| world.cluster.kill(index));
+        (0..SCOPES).for_each(|number| world.cluster.define_scope(2, &format!("late-{number}")));
+        assert_eq!(world.cluster.ask(2, Leave), Ok(LeaveOutcome::Left));
+
+        if restarts {
+            world.cluster.kill(2);
+        }
+        (0..2).for_each(|index| world.cluster.boot(index).expect("its disk is intact"));
+        if restarts {
+            world.cluster.run_ms(5_000);
+            world.cluster.boot(2).expect("its disk is intact");
+        }
+        world.cluster.run_ms(30_000);
+
+        for index in 0..2 {
+            let view = world.cluster.view(index);
+            assert!(view.roster.has_left(world.id(2)), "{part_cells}, {restarts}");
+            let received = (0..SCOPES).filter(|number| view.get::<Scope>(&format!("late-{number}")).is_some());
+            assert_eq!(received.count(), SCOPES, "{part_cells}, {restarts}");
+        }
+    }
 }

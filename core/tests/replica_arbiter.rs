@@ -217,6 +217,24 @@ fn issuing_node_arbitrates_while_a_peer_has_another_version() {
 }
 
 #[test]
+fn code_stays_unused_if_the_quorum_has_another_version() {
+    let mut forge = Fixture::with_nodes(3);
+    let code = forge.code(1);
+    for index in 1..3 {
+        forge.cluster.kill(index);
+        forge.cluster.rejecting.insert(index, Reject::Version);
+    }
+    forge.cluster.define_scope(0, "starts-a-round");
+    forge.cluster.run_ms(5_000);
+    assert_eq!(forge.redeem(0, &code), UNAVAILABLE);
+
+    forge.cluster.rejecting.clear();
+    forge.cluster.boot(1).expect("its disk is intact");
+    forge.cluster.run_ms(5_000);
+    assert_eq!(forge.redeem(0, &code), Ok(()));
+}
+
+#[test]
 fn isolated_node_of_three_fails_one_sign_in_and_then_arbitrates_alone() {
     let mut forge = Fixture::with_nodes(3);
     forge.cluster.drop_traffic(0);

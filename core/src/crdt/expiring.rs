@@ -286,20 +286,21 @@ impl<T: Entry> ExpiringMap<T> {
     /// The entries that were added or changed since the cursor, at most [`MAX_ARRIVALS_AT_ONCE`], and the new cursor. A reader that
     /// fell behind by more than [`MAX_ARRIVALS`] misses some of them here, and finds them by comparing epochs.
     pub fn arrivals_since(&self, cursor: ArrivalCursor) -> (Vec<(Wall, T, T::Value)>, ArrivalCursor) {
-        self.arrivals_up_to_bytes(cursor, MAX_ARRIVAL_BYTES)
+        self.arrivals_up_to(cursor, MAX_ARRIVAL_BYTES, None)
     }
 
-    /// Like [`arrivals_since`](Self::arrivals_since), with another limit on bytes.
-    pub(crate) fn arrivals_up_to_bytes(
+    /// Like [`arrivals_since`](Self::arrivals_since), with another limit on bytes, and ending before the entry `end`.
+    pub(crate) fn arrivals_up_to(
         &self,
         cursor: ArrivalCursor,
         max_bytes: usize,
+        end: Option<&T>,
     ) -> (Vec<(Wall, T, T::Value)>, ArrivalCursor) {
         let mut next =
             ArrivalCursor(cursor.0.max(self.next_arrival.saturating_sub(MAX_ARRIVALS as u64)).min(self.next_arrival));
         let (mut items, mut bytes) = (Vec::new(), 0);
         for (at, key) in self.arrivals.range(next.0..) {
-            if items.len() == MAX_ARRIVALS_AT_ONCE || bytes >= max_bytes {
+            if items.len() == MAX_ARRIVALS_AT_ONCE || bytes >= max_bytes || end == Some(key) {
                 break;
             }
             next = ArrivalCursor(at + 1);
@@ -310,6 +311,11 @@ impl<T: Entry> ExpiringMap<T> {
             }
         }
         (items, next)
+    }
+
+    /// The entry that a reader with this cursor receives next.
+    pub(crate) fn next_arrival(&self, cursor: ArrivalCursor) -> Option<&T> {
+        self.arrivals.range(cursor.0..).next().map(|(_, key)| key)
     }
 
     /// The cursor of a reader who has followed all arrivals.

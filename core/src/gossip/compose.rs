@@ -129,9 +129,11 @@ impl Peer {
         let (base, changes) = self.vector_changes(number, &vector);
         self.record_sent_vector(number, vector);
         let since = self.known.arrivals;
-        let (items, arrivals) = self.compose_arrivals(local);
+        let departure = self.postponed_departure(local.view);
+        let (items, arrivals) = self.compose_arrivals(local, departure.as_ref());
         let (records, record_versions, sent) = self.compose_records(local);
-        let has_more_arrivals = arrivals < local.view.entries.arrivals_end();
+        let is_postponed = departure.is_some() && local.view.entries.next_arrival(arrivals) == departure.as_ref();
+        let has_more_arrivals = arrivals < local.view.entries.arrivals_end() && !is_postponed;
         // Only a message that filled the send window measures the link's capacity, so only such a message can enlarge
         // the window.
         if has_more_arrivals || !self.known.pending_epochs.is_empty() || part.as_ref().is_some_and(|part| !part.last)
@@ -302,12 +304,33 @@ impl Peer {
         }
     }
 
+    /// The statement by which this node has left, while the peer lacks some of this node's writes. The peer accepts
+    /// nothing after that statement, so it must arrive last.
+    fn postponed_departure(&self, view: &View) -> Option<EntryId> {
+        let own = view.identity.node;
+        if !view.roster.has_left(own) {
+            return None;
+        }
+
+        let mut written = view.cells.vector().iter().filter(|(replica, _)| replica.node == own);
+        if self.vector().is_some_and(|theirs| written.all(|(replica, seq)| theirs.get(replica) >= seq)) {
+            return None;
+        }
+        let departure = view.roster.statements().find(|it| it.is_departure() && it.subject() == own)?;
+        Some(departure.entry().0)
+    }
+
     /// The expiring entries that arrived since the peer's cursor, and those of the epochs in which the peer differs.
-    fn compose_arrivals(&mut self, local: &LocalState<'_>) -> (Vec<WireEntry>, ArrivalCursor) {
+    /// They exclude `postponed`, which the cursor does not pass.
+    fn compose_arrivals(
+        &mut self,
+        local: &LocalState<'_>,
+        postponed: Option<&EntryId>,
+    ) -> (Vec<WireEntry>, ArrivalCursor) {
         let entries = &local.view.entries;
         let limit = MAX_ARRIVAL_BYTES.min(local.view.config.gossip.thresholds.entry_bytes);
         let max_bytes = self.known.window.bytes().min(limit);
-        let (items, cursor) = entries.arrivals_up_to_bytes(self.known.arrivals, max_bytes);
+        let (items, cursor) = entries.arrivals_up_to(self.known.arrivals, max_bytes, postponed);
         if cursor > self.known.arrivals {
             self.rounds_without_progress = 0; // New arrivals are finite; entries owed by epoch may be refused for ever.
         }
@@ -321,7 +344,7 @@ impl Peer {
             contested.iter().filter_map(|id| Some(to_wire_entry(entries.expiry(id)?, id, entries.get(id)?)));
         arrivals.extend(contested.take(MAX_ARRIVALS_PER_FRAME - items.len()));
         while let Some((span, after)) = self.known.pending_epochs.pop_front() {
-            let unsent = entries.epoch_items(span);
+            let unsent = entries.epoch_items(span).filter(|(_, name, _)| Some(*name) != postponed);
             let mut unsent =
                 unsent.filter(|(expiry, name, _)| after.is_none_or(|after| (*expiry, **name) > after)).peekable();
             let mut last = after;

@@ -134,6 +134,11 @@ impl Statement {
         NodeId(self.subject)
     }
 
+    /// Whether a node removes itself with this statement.
+    pub(crate) fn is_departure(&self) -> bool {
+        self.word == StatementKind::Remove && self.subject == node_id(&self.author)
+    }
+
     /// The node that made the statement, or `None` for the cluster key.
     pub fn author(&self, cluster_key: &PublicPoint) -> Option<NodeId> {
         (self.author != *cluster_key).then(|| NodeId(node_id(&self.author)))

@@ -15,7 +15,7 @@ use super::{Grant, GrantRequest, access_token, refresh_token};
 use crate::fault::Message;
 use crate::mutants::{mutate, perform};
 use crate::request::{ArbiterReply, ArbiterRequest, Change, DecisionResult, EarlyExit, Work};
-use crate::state::{ClaimStatus, CodeClaim, CutoffSubject, EntryValue, GrantId};
+use crate::state::{ClaimStatus, CodeClaim, CutoffSubject, EntryValue, GrantId, View};
 use crate::time::Wall;
 
 /// This grant's entry in the grant table.
@@ -135,8 +135,10 @@ fn redeem_code(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAut
         // Without PKCE an attacker can pass a stolen code to the honest app, which redeems it. So an arbiter has to
         // accept the redemption before there are tokens.
         None if on.state.config.tokens.strict_codes || code.challenge.is_none() => match has_quorum {
-            None => perform!(StrictCodeHasty, { return Err(EarlyExit::Work(Work::Settle(changes))) }),
-            Some(false) => {
+            None if can_reach_quorum(on.state) => {
+                perform!(StrictCodeHasty, { return Err(EarlyExit::Work(Work::Settle(changes))) })
+            }
+            None | Some(false) => {
                 let error = "cannot reach a quorum to confirm that the authorization code is unused: sign in again";
                 return Err(OAuthError::temporarily_unavailable(error).into());
             }
@@ -148,6 +150,12 @@ fn redeem_code(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAut
     issued.refresh_token = refresh_token::initial_token(request, grant, &code.sign_in, tag);
     // A request that waited for a quorum has already written its changes.
     Ok((issued, if has_quorum.is_some() { Vec::new() } else { changes }))
+}
+
+/// Whether enough members run this node's version. If not, no use is recorded, so the app can retry on another node.
+fn can_reach_quorum(state: &View) -> bool {
+    let members = state.pinned.len() + 1;
+    state.readiness.peers_with_other_version.len() * 2 < members
 }
 
 /// Succeeds once the issuing node has granted the code to this request.

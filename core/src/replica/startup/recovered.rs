@@ -14,7 +14,7 @@ use crate::crdt::{
 use crate::crypto::{Crypto, Signature};
 use crate::replica::parts::PurgedEntries;
 use crate::replica::{IdentityKeys, Row, Table};
-use crate::state::{CellId, EntryId, EntryKind, EntryValue, NodeRecord, PinnedPeer, Value};
+use crate::state::{CellId, EntryId, EntryKind, EntryValue, NodeRecord, PinnedPeer, Statement, Value};
 use crate::time::Wall;
 use crate::wire::imports::ImportRecord;
 use crate::wire::mark::Mark;
@@ -253,7 +253,11 @@ impl RecoveredRows {
         let mut entries = ExpiringMap::new(meta.purge_mark);
         let deleted_until = meta.deleted_until.unwrap_or(meta.purge_mark);
         let mut purged = PurgedEntries { deleted_until, ..PurgedEntries::default() };
-        for (kind, id, expiry, value) in self.entries {
+        // Peers receive the entries in this order, and accept nothing from a node after its departure.
+        let (departures, others): (Vec<_>, Vec<_>) = self.entries.into_iter().partition(|(kind, id, _, value)| {
+            *kind == EntryKind::STATEMENT && Statement::from_entry(*id, value).is_some_and(|it| it.is_departure())
+        });
+        for (kind, id, expiry, value) in others.into_iter().chain(departures) {
             let id = EntryId::for_received(kind, id, &value, kinds & kind.bit() != 0);
             if entries.is_permanently_expired(expiry) {
                 // Purged entries are kept aside, so that they can be restored if a fast clock purged them too early.

@@ -237,7 +237,7 @@ async fn join_if_invited(settings: &Settings, given: Option<&str>) -> Result<(),
         Err(problem) => {
             return Err(format!(
                 "{}: {problem}\n\
-                 This node was created to join a cluster, and cannot start on its own. If its invitation \
+                 This node was created to join a cluster, and must run the same release as its members. If its invitation \
                  has expired, run `symbolon node invite` on a member, and start this node once with \
                  --join INVITATION",
                 settings.invitation_file().display()
