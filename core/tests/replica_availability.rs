@@ -1,7 +1,9 @@
 //! The availability guarantee: a node that knows that it is missing changes validates nothing, and every other node
 //! serves.
 
-use symbolon_core::admin::{AcceptDatabase, OnBehalfOf, PutItem, ResumeWithoutPeers, SetDisabled, SetMembership};
+use symbolon_core::admin::{
+    AcceptDatabase, Leave, LeaveOutcome, OnBehalfOf, PutItem, ResumeWithoutPeers, SetDisabled, SetMembership,
+};
 use symbolon_core::config::{Config, MAX_SHORT_STOP};
 use symbolon_core::fault::Reject;
 use symbolon_core::login::{FirstFactorResult, LoginFault, OpenSession, SessionFault};
@@ -66,6 +68,24 @@ fn restore_on_new_machine(cluster: &mut Cluster, index: usize, mut backup: Disk)
     testkit::write(&mut backup, vec![meta.expect("a meta row")]);
     cluster.nodes[index].disk = backup;
     cluster.reboot(index);
+}
+
+#[test]
+fn restored_node_learns_of_a_departure_only_with_the_changes_before_it() {
+    let mut world = three_members();
+    let backup = world.cluster.nodes[0].disk.clone();
+    (0..2).for_each(|index| world.cluster.kill(index));
+    world.cluster.define_scope(2, "late");
+    assert_eq!(world.cluster.ask(2, Leave), Ok(LeaveOutcome::Left));
+
+    restore_on_new_machine(&mut world.cluster, 0, backup);
+    world.cluster.run_ms(30_000);
+    assert!(!world.cluster.view(0).roster.has_left(world.id(2)));
+
+    world.cluster.boot(1).expect("its disk is intact");
+    world.cluster.run_ms(30_000);
+    let view = world.cluster.view(0);
+    assert!(view.roster.has_left(world.id(2)) && view.get::<Scope>("late").is_some());
 }
 
 #[test]

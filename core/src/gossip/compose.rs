@@ -307,17 +307,10 @@ impl Peer {
     /// The statement by which this node has left, while the peer lacks some of this node's writes. The peer accepts
     /// nothing after that statement, so it must arrive last.
     fn postponed_departure(&self, view: &View) -> Option<EntryId> {
-        let own = view.identity.node;
-        if !view.roster.has_left(own) {
-            return None;
-        }
-
-        let mut written = view.cells.vector().iter().filter(|(replica, _)| replica.node == own);
-        if self.vector().is_some_and(|theirs| written.all(|(replica, seq)| theirs.get(replica) >= seq)) {
-            return None;
-        }
-        let departure = view.roster.statements().find(|it| it.is_departure() && it.subject() == own)?;
-        Some(departure.entry().0)
+        let departure = view.own_departure()?;
+        let mut written = view.cells.vector().iter().filter(|(replica, _)| replica.node == view.identity.node);
+        let has_all = self.vector().is_some_and(|theirs| written.all(|(replica, seq)| theirs.get(replica) >= seq));
+        (!has_all).then_some(departure)
     }
 
     /// The expiring entries that arrived since the peer's cursor, and those of the epochs in which the peer differs.

@@ -50,6 +50,13 @@ impl View {
         self.roster.is_removed(own) || (self.roster.key().is_some() && !self.roster.is_member(own))
     }
 
+    /// The entry of the statement by which this node has left the cluster, unless it was also expelled.
+    pub(crate) fn own_departure(&self) -> Option<super::EntryId> {
+        let own = self.identity.node;
+        let mut statements = self.roster.has_left(own).then(|| self.roster.statements())?;
+        statements.find(|it| it.is_departure() && it.subject() == own).map(|departure| departure.entry().0)
+    }
+
     /// Returns true if this node's data may be arbitrarily old, so that it accepts at most restrictions.
     pub(crate) fn has_stale_data(&self) -> bool {
         self.readiness

@@ -17,8 +17,12 @@ fn is_statement(kind: u8) -> bool {
 impl Replica {
     /// A message with this node's membership statements. Its digests show whether a truncated list omits any.
     pub(in crate::replica) fn membership_message(&self, answers: Option<Nonce>) -> Message {
-        let entries = &self.journal.durable().entries;
-        let arrivals = entries.range(statement_id_range()).filter_map(|(id, _)| {
+        let view = self.journal.durable();
+        let entries = &view.entries;
+        // This node's departure must follow its changes, which only an ordinary round carries.
+        let departure = view.own_departure();
+        let ids = entries.range(statement_id_range()).filter(|(id, _)| Some(**id) != departure);
+        let arrivals = ids.filter_map(|(id, _)| {
             let (expiry, value) = entries.replicated(id)?.clone();
             Some(WireEntry { kind: id.kind, id: id.id, expiry, value })
         });
