@@ -104,3 +104,21 @@ fn changes_of_a_node_that_left_while_its_peers_were_down_arrive_before_its_depar
         }
     }
 }
+
+#[test]
+fn changes_that_only_a_leaving_node_has_received_arrive_before_its_departure() {
+    let mut world = World::of(3);
+    world.cluster.edit_config(2, |config| config.gossip.part_cells = 4);
+    world.settle();
+    world.cluster.kill(0);
+    (0..40).for_each(|number| world.cluster.define_scope(1, &format!("relayed-{number}")));
+    world.cluster.run_ms(5_000);
+    world.cluster.kill(1);
+    assert_eq!(world.cluster.ask(2, Leave), Ok(LeaveOutcome::Left));
+
+    world.cluster.boot(0).expect("its disk is intact");
+    world.cluster.run_ms(30_000);
+
+    let view = world.cluster.view(0);
+    assert!(view.roster.has_left(world.id(2)) && view.get::<Scope>("relayed-39").is_some());
+}

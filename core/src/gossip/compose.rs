@@ -304,12 +304,13 @@ impl Peer {
         }
     }
 
-    /// The statement by which this node has left, while the peer lacks some of this node's writes. The peer accepts
+    /// The statement by which this node has left, while the peer lacks changes that this node had then. The peer accepts
     /// nothing after that statement, so it must arrive last.
-    fn postponed_departure(&self, view: &View) -> Option<EntryId> {
+    fn postponed_departure(&mut self, view: &View) -> Option<EntryId> {
         let departure = view.own_departure()?;
-        let mut written = view.cells.vector().iter().filter(|(replica, _)| replica.node == view.identity.node);
-        let has_all = self.vector().is_some_and(|theirs| written.all(|(replica, seq)| theirs.get(replica) >= seq));
+        let current = view.cells.vector();
+        let required = self.known.vector_at_departure.get_or_insert_with(|| current.clone()).clone();
+        let has_all = self.vector().is_some_and(|theirs| theirs.covers(&required) || theirs.covers(current));
         (!has_all).then_some(departure)
     }
 

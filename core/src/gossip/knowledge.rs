@@ -58,6 +58,8 @@ pub(super) struct PeerKnowledge {
     pub our_record_version: u64,
     /// True if the peer may have been restored since its last message, from a backup that lacks this node's address.
     pub may_lack_address: bool,
+    /// This node's vector at its first message after it left. Later writes of other nodes do not postpone the departure.
+    pub vector_at_departure: Option<VersionVector>,
     /// The peer has received our expiring sets up to this cursor, if our last reply has arrived.
     pub arrivals: ArrivalCursor,
     /// The peer has certainly received our expiring sets up to this point.
