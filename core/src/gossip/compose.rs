@@ -62,6 +62,15 @@ pub struct SentSummary {
     pub is_bulk: bool,
 }
 
+/// The expiring entries of one message.
+struct ComposedArrivals {
+    items: Vec<WireEntry>,
+    /// The peer's position in the log of arrivals once it has received them.
+    cursor: ArrivalCursor,
+    /// True if further entries did not fit.
+    has_more: bool,
+}
+
 impl Peer {
     /// The next request. Cells must not overtake the revocations that precede them, so a request with cells repeats the
     /// entries whose delivery is only presumed.
@@ -129,11 +138,8 @@ impl Peer {
         let (base, changes) = self.vector_changes(number, &vector);
         self.record_sent_vector(number, vector);
         let since = self.known.arrivals;
-        let departure = self.postponed_departure(local.view);
-        let (items, arrivals) = self.compose_arrivals(local, departure.as_ref());
+        let ComposedArrivals { items, cursor: arrivals, has_more: has_more_arrivals } = self.compose_arrivals(local);
         let (records, record_versions, sent) = self.compose_records(local);
-        let is_postponed = departure.is_some() && local.view.entries.next_arrival(arrivals) == departure.as_ref();
-        let has_more_arrivals = arrivals < local.view.entries.arrivals_end() && !is_postponed;
         // Only a message that filled the send window measures the link's capacity, so only such a message can enlarge
         // the window.
         if has_more_arrivals || !self.known.pending_epochs.is_empty() || part.as_ref().is_some_and(|part| !part.last)
@@ -315,12 +321,10 @@ impl Peer {
     }
 
     /// The expiring entries that arrived since the peer's cursor, and those of the epochs in which the peer differs.
-    /// They exclude `postponed`, which the cursor does not pass.
-    fn compose_arrivals(
-        &mut self,
-        local: &LocalState<'_>,
-        postponed: Option<&EntryId>,
-    ) -> (Vec<WireEntry>, ArrivalCursor) {
+    /// They exclude a postponed departure, which the cursor does not pass.
+    fn compose_arrivals(&mut self, local: &LocalState<'_>) -> ComposedArrivals {
+        let departure = self.postponed_departure(local.view);
+        let postponed = departure.as_ref();
         let entries = &local.view.entries;
         let limit = MAX_ARRIVAL_BYTES.min(local.view.config.gossip.thresholds.entry_bytes);
         let max_bytes = self.known.window.bytes().min(limit);
@@ -356,7 +360,8 @@ impl Peer {
                 break;
             }
         }
-        (arrivals, cursor)
+        let is_postponed = postponed.is_some() && entries.next_arrival(cursor) == postponed;
+        ComposedArrivals { items: arrivals, cursor, has_more: cursor < entries.arrivals_end() && !is_postponed }
     }
 
     /// Returns the records that the peer lacks. Other nodes' records are sent only after the peer has listed its own,

@@ -135,13 +135,9 @@ fn redeem_code(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAut
         // Without PKCE an attacker can pass a stolen code to the honest app, which redeems it. So an arbiter has to
         // accept the redemption before there are tokens.
         None if on.state.config.tokens.strict_codes || code.challenge.is_none() => match has_quorum {
-            None if can_reach_quorum(on.state) => {
-                perform!(StrictCodeHasty, { return Err(EarlyExit::Work(Work::Settle(changes))) })
-            }
-            None | Some(false) => {
-                let error = "cannot reach a quorum to confirm that the authorization code is unused: sign in again";
-                return Err(OAuthError::temporarily_unavailable(error).into());
-            }
+            None if !can_reach_quorum(on.state) => return Err(no_quorum().into()),
+            None => perform!(StrictCodeHasty, { return Err(EarlyExit::Work(Work::Settle(changes))) }),
+            Some(false) => return Err(no_quorum().into()),
             Some(true) => {}
         },
         None => {}
@@ -150,6 +146,11 @@ fn redeem_code(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAut
     issued.refresh_token = refresh_token::initial_token(request, grant, &code.sign_in, tag);
     // A request that waited for a quorum has already written its changes.
     Ok((issued, if has_quorum.is_some() { Vec::new() } else { changes }))
+}
+
+fn no_quorum() -> OAuthError {
+    let error = "cannot reach a quorum to confirm that the authorization code is unused: sign in again";
+    OAuthError::temporarily_unavailable(error)
 }
 
 /// Whether enough members run this node's version. If not, no use is recorded, so the app can retry on another node.
