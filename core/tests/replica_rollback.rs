@@ -3,7 +3,8 @@
 use symbolon_core::admin::{AcceptDatabase, ClearClone, CompleteReview, MarkRolledBack};
 use symbolon_core::crdt::Incarnation;
 use symbolon_core::replica::{Fact, Table};
-use symbolon_core::state::{Activity, DataLoss, RecoveryMark, Scope};
+use symbolon_core::request::{Change, Context, Outcome, Question};
+use symbolon_core::state::{Activity, PendingReview, RecoveryMark, Scope};
 use symbolon_core::testkit;
 use symbolon_core::wire::position::WritePosition;
 use symbolon_core::wire::row::{self, META_KEY, MetaRow};
@@ -29,8 +30,22 @@ fn copy_before_change(cluster: &mut Cluster, index: usize) -> Disk {
     copy
 }
 
-fn pending_review(cluster: &Cluster) -> Option<DataLoss> {
-    cluster.nodes[0].view.pending_review().map(|(loss, _)| loss)
+fn has_pending_review(cluster: &Cluster) -> bool {
+    cluster.nodes[0].view.pending_review().is_some()
+}
+
+/// Stores what releases before 0.2.0 stored when a single node detected a rollback.
+struct StoreRollbackReview;
+
+impl Question for StoreRollbackReview {
+    type Answer = ();
+
+    const NAME: &'static str = "store_rollback_review";
+
+    fn decide(&self, _: &Context<'_>) -> Outcome<()> {
+        let change = Change::put("rolled_back", &PendingReview::default()).expect("a valid review");
+        Outcome::Done { answer: (), changes: vec![change] }
+    }
 }
 
 #[test]
@@ -45,28 +60,58 @@ fn rolled_back_member_serves_only_after_a_peer_has_confirmed_it() {
     cluster.reboot(1);
     cluster.run_ms(60_000);
     assert!(cluster.nodes[0].view.readiness.is_ready() && cluster.nodes[0].view.get::<Scope>("later").is_some());
-    assert_eq!((cluster.alarms(0), pending_review(&cluster)), (vec![], None));
+    assert_eq!((cluster.alarms(0), has_pending_review(&cluster)), (vec![], false));
 }
 
 #[test]
-fn rolled_back_single_node_serves_with_an_alarm_until_it_is_accepted() {
-    let mut cluster = Cluster::with_nodes(1);
-    let copy = copy_before_change(&mut cluster, 0);
-    // The evidence stays ahead of the clock, and is never written again.
-    cluster.nodes[0].skew_ms = 5_000;
-    cluster.reboot(0);
-    cluster.nodes[0].skew_ms = 0;
-    boot_on(&mut cluster, 0, copy);
-    cluster.reboot(0);
-    cluster.run_ms(2_000);
-    assert_eq!((cluster.unready_reasons(0), cluster.alarms(0)), (vec![], vec!["rolled_back"]));
-    cluster.ask(0, AcceptDatabase).expect("it was rolled back");
-    cluster.reboot(0);
-    cluster.run_ms(2_000);
-    assert_eq!((cluster.alarms(0), pending_review(&cluster)), (vec![], Some(DataLoss::Restored)));
-    assert!(cluster.ask(0, AcceptDatabase).is_err());
+fn rolled_back_single_node_serves_only_after_it_is_accepted() {
+    let copy_back: fn(&mut Cluster) = |cluster| {
+        let copy = copy_before_change(cluster, 0);
+        // The evidence stays ahead of the clock, and is never written again.
+        cluster.nodes[0].skew_ms = 5_000;
+        cluster.reboot(0);
+        cluster.nodes[0].skew_ms = 0;
+        boot_on(cluster, 0, copy);
+    };
+    let report: fn(&mut Cluster) = |cluster| cluster.ask(0, MarkRolledBack).expect("it is unmarked");
+    let upgrade: fn(&mut Cluster) = |cluster| {
+        cluster.ask(0, StoreRollbackReview);
+        cluster.reboot(0);
+    };
+
+    for (source, roll_back) in [("position file", copy_back), ("operator", report), ("stored review", upgrade)] {
+        let mut cluster = Cluster::with_nodes(1);
+        roll_back(&mut cluster);
+        assert!(!cluster.nodes[0].view.may(Activity::Validate), "{source}");
+
+        cluster.reboot(0);
+        cluster.run_ms(60_000);
+        assert!(!cluster.nodes[0].view.may(Activity::Validate), "{source}");
+        assert_eq!(cluster.alarms(0), ["unconfirmed"], "{source}");
+        assert!(!matches!(cluster.try_ask(0, CompleteReview), Ok(Ok(()))), "{source}");
+
+        cluster.ask(0, AcceptDatabase).expect("it was rolled back");
+        cluster.reboot(0);
+        cluster.run_ms(2_000);
+        assert_eq!((cluster.unready_reasons(0), cluster.alarms(0)), (vec![], vec![]), "{source}");
+        assert!(has_pending_review(&cluster) && cluster.ask(0, AcceptDatabase).is_err(), "{source}");
+
+        cluster.ask(0, CompleteReview).expect("a review is pending");
+        assert!(!has_pending_review(&cluster), "{source}");
+    }
+}
+
+#[test]
+fn stored_rollback_review_of_a_cluster_is_an_ordinary_review() {
+    let mut cluster = Cluster::with_nodes(2);
+    cluster.ask(0, StoreRollbackReview);
+    cluster.run_ms(3_000);
+    (0..2).for_each(|index| cluster.reboot(index));
+    cluster.run_ms(60_000);
+    assert!(cluster.nodes[0].view.readiness.is_ready() && has_pending_review(&cluster));
+
     cluster.ask(0, CompleteReview).expect("a review is pending");
-    assert_eq!(pending_review(&cluster), None);
+    assert!(!has_pending_review(&cluster));
 }
 
 #[test]
@@ -87,14 +132,14 @@ fn restart_restore_and_write_of_an_older_build_are_not_rollbacks() {
     boot_on(&mut cluster, 0, backup);
     cluster.reboot(0);
     assert!(!cluster.nodes[0].facts.iter().any(|fact| matches!(fact, Fact::RolledBack { .. })));
-    assert_eq!(pending_review(&cluster), Some(DataLoss::Restored));
+    assert!(has_pending_review(&cluster));
 }
 
 #[test]
 fn operator_can_mark_a_running_member_as_rolled_back() {
     let mut cluster = Cluster::with_nodes(2);
     cluster.set_partitioned(0, 1, true);
-    assert_eq!(cluster.ask(0, MarkRolledBack), Ok(false));
+    assert_eq!(cluster.ask(0, MarkRolledBack), Ok(()));
     assert_eq!(cluster.nodes[0].view.own_recovery_mark(), Some(RecoveryMark::Restored));
     assert_eq!(cluster.nodes[1].view.own_recovery_mark(), None);
     cluster.run_ms(30_000);

@@ -349,15 +349,26 @@ async fn saving_reports_replication_status() {
 
 #[tokio::test]
 #[allow(clippy::disallowed_methods, reason = "the node runs in real time")]
-async fn overview_shows_a_rollback_until_it_is_reviewed() {
+async fn error_page_and_overview_show_a_rollback_until_it_is_reviewed() {
     let world = TestNode::start_proxied(&[]).await;
     let mut alice = world.browser_for("alice").await;
     let has_notice = |page: &str| page.contains("data-restore-notice");
     assert!(!has_notice(&html(&alice.get("/ui/overview").await)));
     let (operator, request) = (symbolon_core::request::Actor::Operator, symbolon_core::admin::MarkRolledBack);
     world.node.handle.request(operator, request, None).await.expect("the node is up").0.expect("it is unmarked");
-    // Recent changes come from a sample that readers share, so they can lag.
+    let page = html(&alice.get("/ui/overview").await.expect(503));
+    assert!(page.contains("symbolon restore") && page.contains("symbolon node accept-database"), "{page}");
+
+    let (operator, request) = (symbolon_core::request::Actor::Operator, symbolon_core::admin::AcceptDatabase);
+    world.node.handle.request(operator, request, None).await.expect("the node is up").0.expect("it is marked");
     let deadline = Instant::now() + TEST_TIMEOUT;
+    while !world.node.handle.view().readiness.is_ready() {
+        assert!(Instant::now() < deadline, "the node is not ready after the acceptance");
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+
+    let mut alice = world.browser_for("alice").await;
+    // Recent changes come from a sample that readers share, so they can lag.
     loop {
         let page = html(&alice.get("/ui/overview").await);
         assert!(has_notice(&page) && !page.contains('`') && Instant::now() < deadline, "{page}");

@@ -15,14 +15,16 @@ use crate::settings_general::first_backup;
 /// The command that shows that a node has started. It succeeds even if the database is unconfirmed.
 const LIST_USERS: &[&str] = &["user", "list"];
 
-/// Restarts the node after `change`, and returns true if it then reports a rollback.
+/// Restarts the node after `change`, and returns true if its database is then unconfirmed.
 fn is_rolled_back_after(node: &mut NodeProcess, change: impl FnOnce(&NodeProcess)) -> bool {
     node.stop();
     change(node);
     node.serve_until(LIST_USERS);
-    node.wait_until_ready();
-    let ready = node.request(("GET", "/readyz"), None, None);
-    ready.body["alarms"].as_array().is_some_and(|alarms| alarms.iter().any(|it| it["name"] == "rolled_back"))
+
+    let readiness = || node.request(("GET", "/readyz"), None, None);
+    let is_unconfirmed = || readiness().body["alarms"][0]["name"] == "unconfirmed";
+    eventually("the node is ready or unconfirmed", || readiness().status == 200 || is_unconfirmed());
+    is_unconfirmed()
 }
 
 #[track_caller]
@@ -31,7 +33,7 @@ fn assert_unconfirmed(node: &NodeProcess) {
     assert_eq!((ready.status, &ready.body["alarms"][0]["name"]), (503, &json!("unconfirmed")));
     assert_eq!(node.login("alice", "alice123").status, 503);
     let status = node.try_json(&["status"]).expect("the node reports its status").to_string();
-    assert!(status.contains("symbolon node accept-database"), "{status}");
+    assert!(status.contains("symbolon restore") && status.contains("symbolon node accept-database"), "{status}");
     let realm_paths = ["/realms/acme/protocol/openid-connect/certs", "/realms/acme/.well-known/openid-configuration"];
     for path in realm_paths.into_iter().chain(["/jwks"]) {
         assert_eq!(node.request(("GET", path), None, None).status, 503, "{path}");
@@ -89,6 +91,7 @@ fn lone_node_detects_a_rollback_by_its_position_file() {
         |node: &NodeProcess| fs::write(node.home.join("identity.position"), "x".repeat(300)).expect("our file");
     assert!(!is_rolled_back_after(&mut node, damage));
     assert!(is_rolled_back_after(&mut node, copy_back));
+    assert_unconfirmed(&node);
     node.try_json(&["node", "accept-database"]).expect("the database was rolled back");
     assert!(!is_rolled_back_after(&mut node, |_| ()));
 }
@@ -146,7 +149,7 @@ fn late_backup_disk_reveals_a_rollback_and_keeps_the_newer_backup() {
     }));
     eventually("the missing disk is reported", || has_alarm(&node, "backup_failed"));
     fs::rename(&unmounted, &disk).expect("our directory");
-    eventually("backups are paused", || has_alarm(&node, "rolled_back") && !has_alarm(&node, "backup_failed"));
+    eventually("backups are paused", || has_alarm(&node, "unconfirmed") && !has_alarm(&node, "backup_failed"));
     let count = || {
         fs::read_dir(&disk)
             .expect("our directory")
@@ -159,7 +162,7 @@ fn late_backup_disk_reveals_a_rollback_and_keeps_the_newer_backup() {
     node.try_json(&["node", "accept-database"]).expect("the database was rolled back");
     eventually("backups resume", || count() == 2);
     assert!(node.try_json(&["settings", "test", "backups"]).is_some());
-    assert!(newer.exists() && !has_alarm(&node, "rolled_back"));
+    assert!(newer.exists() && !has_alarm(&node, "unconfirmed"));
 }
 
 #[test]

@@ -64,10 +64,7 @@ const COVERAGE_EXEMPTIONS: &[(&str, &str)] = &[
     ("route /api/admin/role-groups PUT", "not covered: changing the role groups"),
     ("collection role_groups", "not covered: changing the role groups"),
     ("collection file_policy_starts", "simulated nodes have no policy in their own configuration"),
-    (
-        "collection pending_reviews",
-        "only an acceptance or the rollback of a single node writes it, which few seeds reach",
-    ),
+    ("collection pending_reviews", "only an acceptance writes it, which few seeds reach"),
 ];
 
 /// Seeds to run: few, but enough for the situations that random plans often reach.

@@ -8,7 +8,7 @@ use super::import_users;
 use crate::crdt::{Hlc, NodeId, ReplicaId};
 use crate::fault::{Invalid, Message};
 use crate::request::{Change, Context, Decision, DecisionResult, Outcome, Question, Refusal};
-use crate::state::{DataLoss, PendingReview, RecoveryMark, View, WriteKind};
+use crate::state::{PendingReview, RecoveryMark, View, WriteKind};
 
 /// Accepts an unconfirmed database as the truth. Because revocations may be missing from it, everything that could
 /// have been revoked is ended: sessions, grants, consents, links, API tokens, node invitations, signing keys and
@@ -49,7 +49,7 @@ impl Decision for AcceptDatabase {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<RecoveryReview> {
-        if on.state.own_recovery_mark().is_none() && !on.state.is_rolled_back() {
+        if on.state.own_recovery_mark().is_none() {
             let problem = "this node's database is already confirmed, so there is nothing to accept";
             return Err(Refusal::invalid("database", problem).into());
         }
@@ -62,8 +62,7 @@ impl Decision for AcceptDatabase {
 pub struct MarkRolledBack;
 
 impl Decision for MarkRolledBack {
-    /// True if the node has no peers, and therefore keeps serving.
-    type Value = bool;
+    type Value = ();
     type Fault = Refusal;
 
     const NAME: &'static str = "mark_rolled_back";
@@ -72,7 +71,7 @@ impl Decision for MarkRolledBack {
         WriteKind::Recovery
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<bool> {
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         if on.state.own_recovery_mark().is_some() {
             let message = Message::new(
                 "database_already_unconfirmed",
@@ -81,7 +80,7 @@ impl Decision for MarkRolledBack {
             );
             return Err(Refusal::Invalid(Invalid::with_message("database", message)).into());
         }
-        Ok((on.state.pinned.is_empty(), vec![Change::MarkRolledBack]))
+        Ok(((), vec![Change::MarkRolledBack]))
     }
 }
 
@@ -123,8 +122,8 @@ impl Decision for CompleteReview {
     const NAME: &'static str = "review_restore";
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
-        let remove = |loss: DataLoss| Change::remove_if_present::<PendingReview>(on.state, loss.id());
-        Ok(((), DataLoss::ALL.into_iter().filter_map(remove).collect()))
+        let remove = |id: &str| Change::remove_if_present::<PendingReview>(on.state, id);
+        Ok(((), PendingReview::IDS.into_iter().filter_map(remove).collect()))
     }
 }
 

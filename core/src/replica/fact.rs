@@ -170,7 +170,7 @@ pub enum Fact {
     },
     /// The database was replaced by an older copy, according to evidence outside it or to the operator.
     RolledBack {
-        /// True if the node has no peers, and therefore keeps serving.
+        /// True if the node has no peer that could confirm it.
         is_alone: bool,
     },
     /// The replica started with a database that is marked as unconfirmed.

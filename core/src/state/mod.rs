@@ -187,7 +187,7 @@ pub use provisioning::{ProvisionedGroup, ProvisionedUser, ProvisioningMark};
 pub use proxy_target::{ProxyOrigin, is_public_path};
 pub use read::{TokenKey, User};
 pub use recent_audit::{RecentAuditEntries, TimedAuditEntry};
-pub use recovery::{DataLoss, PendingReview, RecoveryMark};
+pub use recovery::{PendingReview, RecoveryMark};
 pub use replay_cache::{ReplayCache, ReplayStatus};
 pub(crate) use roles::RoleGroupConflict;
 pub use roles::RoleGroups;

@@ -16,7 +16,7 @@ use crate::time::Wall;
 pub enum RecoveryMark {
     /// The database was lost or damaged, and the node started with an empty one.
     Lost,
-    /// The database was restored from a backup.
+    /// The database was restored from a backup, or replaced by an older copy.
     Restored,
     /// The node was created to join an existing cluster, and has not synchronized with a member yet.
     Joining,
@@ -30,35 +30,22 @@ impl RecoveryMark {
     }
 }
 
-/// How a cluster came to serve from data that may lack changes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DataLoss {
-    /// A single node's database was replaced by an older copy, and nothing was revoked.
-    RolledBack,
-    /// A restored or otherwise incomplete database was accepted, which revoked all sessions and tokens.
-    Restored,
-}
-
-impl DataLoss {
-    /// All kinds, the most urgent first.
-    pub(crate) const ALL: [DataLoss; 2] = [DataLoss::RolledBack, DataLoss::Restored];
-
-    /// The ID of its [`PendingReview`].
-    pub(crate) fn id(self) -> &'static str {
-        match self {
-            DataLoss::RolledBack => "rolled_back",
-            DataLoss::Restored => "restored",
-        }
-    }
-}
-
-/// A [`DataLoss`] whose effects no administrator has reviewed yet.
+/// An accepted database whose contents no administrator has reviewed yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct PendingReview {
-    /// When the database was accepted, or its rollback was detected.
+    /// When the database was accepted.
     #[n(0)]
     pub(crate) since: Wall,
+}
+
+impl PendingReview {
+    /// The ID of the review that an acceptance requests.
+    pub(crate) const RESTORED: &'static str = "restored";
+    /// The ID under which releases before 0.2.0 recorded the rollback of a single node, without revoking anything.
+    pub(crate) const ROLLED_BACK: &'static str = "rolled_back";
+    /// Every ID that can be stored.
+    pub(crate) const IDS: [&'static str; 2] = [Self::RESTORED, Self::ROLLED_BACK];
 }
 
 impl CollectionValue for PendingReview {
@@ -71,14 +58,14 @@ impl CollectionValue for PendingReview {
 }
 
 impl View {
-    /// The most urgent loss of data that awaits a review, and since when.
-    pub fn pending_review(&self) -> Option<(DataLoss, Wall)> {
-        DataLoss::ALL.into_iter().find_map(|loss| Some((loss, self.get::<PendingReview>(loss.id())?.since)))
+    /// Since when a loss of data has awaited a review, if one does.
+    pub fn pending_review(&self) -> Option<Wall> {
+        PendingReview::IDS.into_iter().filter_map(|id| Some(self.get::<PendingReview>(id)?.since)).max()
     }
 
-    /// Whether the database of a single node was rolled back, and has been neither accepted nor reviewed.
-    pub(crate) fn is_rolled_back(&self) -> bool {
-        self.get::<PendingReview>(DataLoss::RolledBack.id()).is_some()
+    /// Whether an earlier release recorded a rollback that has been neither accepted nor reviewed.
+    pub(crate) fn has_stored_rollback(&self) -> bool {
+        self.get::<PendingReview>(PendingReview::ROLLED_BACK).is_some()
     }
 
     /// Whether this node is isolated because another process has its identity.

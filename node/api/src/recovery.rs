@@ -20,10 +20,3 @@ pub struct ResumeRequest {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub peer: Option<String>,
 }
-
-/// The effect of reporting a rollback.
-#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-pub struct RollbackResult {
-    /// True if the node has no peers, and keeps serving. Otherwise it waits for a peer to confirm its database.
-    pub serving: bool,
-}

@@ -3,7 +3,8 @@
 //! * A node never imports a user of the users file that it has known before.
 //! * After such a loss, the node neither serves nor vouches for others until it has all the changes of a node that
 //!   lost nothing, unless the operator accepts its database.
-//! * The same applies after a rollback that the position file reveals. No other event is reported as a rollback.
+//! * The same applies after a rollback that the position file reveals, even on a single node. No other event is
+//!   reported as a rollback.
 //! * A peer confirms a database only once that database has the peer's revocations.
 //! * Accepting a database revokes all keys that it contained, and keeps other nodes from importing its users again.
 
@@ -39,8 +40,8 @@ struct NodeHistory {
     peers: BTreeMap<NodeId, Arc<View>>,
     /// The users of the users file that the node has ever had.
     known_users: BTreeSet<String>,
-    /// True if the latest replacement of the database was made by `symbolon restore`, or is a detectable rollback.
-    is_restored: bool,
+    /// How the database was last replaced with an older copy.
+    replacement: Option<RecoveryStep>,
     /// True from a replacement of the database until the node's next durable write.
     is_replaced: bool,
     /// The incarnation that made that write.
@@ -74,10 +75,14 @@ impl RecoveryCheck {
         node.is_replaced |= disk == DiskContinuity::Broken;
         if disk == DiskContinuity::Broken {
             let is_empty = view.nodes.is_empty();
-            let is_detectable = if is_empty { node.published.is_some() } else { node.is_restored };
-            // Restoring a lone node implies accepting its database.
-            let is_accepted = !is_empty && view.pinned.is_empty();
-            node.loss = is_detectable.then_some(DatabaseLoss { sources, is_accepted, is_restoring: !is_empty });
+            let is_restoring = !is_empty && node.replacement == Some(RecoveryStep::Restored);
+            let is_detectable = match is_empty {
+                true => node.published.is_some(),
+                false => is_restoring || node.replacement == Some(RecoveryStep::RolledBack),
+            };
+            // Restoring a lone node implies accepting its database. A rollback does not.
+            let is_accepted = is_restoring && view.pinned.is_empty();
+            node.loss = is_detectable.then_some(DatabaseLoss { sources, is_accepted, is_restoring });
         }
         node.booted = Some(view.clone());
         if node.loss.is_none() {
@@ -211,7 +216,7 @@ impl Check for RecoveryCheck {
                 node.loss.iter_mut().for_each(|loss| loss.is_accepted = true)
             }
             Observation::Recovery(RecoveryStep::AcceptingClock) => {}
-            Observation::Recovery(step) => node.is_restored = *step != RecoveryStep::Copied,
+            Observation::Recovery(step) => node.replacement = Some(*step),
             Observation::Noted(Fact::RolledBack { .. }) => {
                 let incarnation = node.published.as_ref().map(|view| view.identity.incarnation);
                 ensure!(

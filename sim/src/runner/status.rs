@@ -9,7 +9,7 @@ use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::JwsAlgorithm;
 use symbolon_core::oauth;
 use symbolon_core::replica::Table;
-use symbolon_core::state::{Activity, DataLoss, EntryKind, KeyStage, View, WriteKind};
+use symbolon_core::state::{Activity, EntryKind, KeyStage, View, WriteKind};
 use symbolon_core::time::Now;
 
 use super::RunState;
@@ -119,8 +119,7 @@ impl RunState {
                 keys.map(|key| if Some(key.id) == active { "active" } else { "standby" }).collect()
             }
             StatusField::Review => match view.pending_review() {
-                Some((DataLoss::Restored, _)) => "restored".into(),
-                Some((DataLoss::RolledBack, _)) => "rolled_back".into(),
+                Some(_) => "restored".into(),
                 None => "none".into(),
             },
             StatusField::Log => logs().map(|logs| logs.events.clone()).unwrap_or_default().into(),

@@ -82,10 +82,7 @@ impl Model {
     pub(crate) fn observe_integrations(&mut self, node: usize, observation: &Observation<'_>) {
         match observation {
             Observation::Booted { disk: DiskContinuity::Broken, .. } => self.integrations.lost_disks += 1,
-            Observation::Recovery(RecoveryStep::Accepting)
-            | Observation::Noted(symbolon_core::replica::Fact::RolledBack { is_alone: true }) => {
-                self.integrations.has_accepted_database = true
-            }
+            Observation::Recovery(RecoveryStep::Accepting) => self.integrations.has_accepted_database = true,
             Observation::Landed(rows) => {
                 for webhook in self.nodes[node].view.iter().flat_map(|view| view.webhooks()) {
                     let lines = rows.iter().filter(|it| it.table == Table::Audit).filter_map(|it| it.value.as_ref());

@@ -42,7 +42,6 @@ pub fn condition_message(name: &str) -> Option<Message> {
         "cloned" => Some(cloned_message()),
         "store_stalled" => Some(store_stalled_message()),
         "store_behind" => Some(store_behind_message()),
-        "rolled_back" => Some(rolled_back_message()),
         "no_administrator" => Some(no_administrator_message()),
         "invitee_rejected" => Some(invitee_rejected_message()),
         "issuer_mismatch" => Some(issuer_mismatch_message()),
@@ -75,16 +74,6 @@ fn cloned_message() -> Message {
         "another process uses this node's identity, so this one has stopped serving and replicating. It may be the \
          original. Permanently stop one of the two and, if you keep this one, run `symbolon node clear-clone` on its \
          host",
-        &[],
-    )
-}
-
-fn rolled_back_message() -> Message {
-    Message::new(
-        "alarm_rolled_back",
-        "the database was replaced with an older copy, so revoked sessions and tokens may work again, and \
-         provisioning activates no accounts: restore a newer backup, or revoke them with `symbolon node \
-         accept-database`",
         &[],
     )
 }
@@ -149,7 +138,6 @@ pub(in crate::replica) struct HealthFlags {
     never_synced: bool,
     impersonated: bool,
     cloned: bool,
-    rolled_back: bool,
     invitation_reused: bool,
     rejected_invitees: Vec<RejectedInvitee>,
     role_groups: Option<RoleGroupConflict>,
@@ -168,7 +156,6 @@ pub(in crate::replica) struct HealthFlags {
 /// The flags that depend only on the durable view. Readiness is updated far more often than that changes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::replica) struct DataFlags {
-    rolled_back: bool,
     role_groups: Option<RoleGroupConflict>,
     lacks_administrator: bool,
     issuer_mismatch: bool,
@@ -177,7 +164,6 @@ pub(in crate::replica) struct DataFlags {
 impl DataFlags {
     fn of(view: &View) -> DataFlags {
         DataFlags {
-            rolled_back: view.is_rolled_back(),
             role_groups: view.role_group_conflict(),
             lacks_administrator: view.is_caught_up && view.lacks_administrator(),
             issuer_mismatch: view.has_peer_with_other_issuer(),
@@ -263,7 +249,7 @@ impl HealthFlags {
         );
         let unconfirmed = self.describe_unconfirmed();
         let invitee_rejected = invitee_rejected_message().text;
-        let (cloned, rolled_back) = (cloned_message().text, rolled_back_message().text);
+        let cloned = cloned_message().text;
         let (no_administrator, issuer_mismatch) = (no_administrator_message().text, issuer_mismatch_message().text);
         let store_stalled = store_stalled_message().text;
         let version_mismatch = format!("({}) {}", self.peers_with_other_version, version_mismatch_message().text);
@@ -271,7 +257,6 @@ impl HealthFlags {
             (self.stall.is_some(), "store_stalled", store_stalled.as_str()),
             (self.cloned, "cloned", cloned.as_str()),
             (self.impersonated, "impersonated", copied),
-            (self.rolled_back, "rolled_back", rolled_back.as_str()),
             (self.invitation_reused, "invitation_used_twice", reused),
             (!self.rejected_invitees.is_empty(), "invitee_rejected", invitee_rejected.as_str()),
             (self.unconfirmed, "unconfirmed", unconfirmed.as_str()),
@@ -363,7 +348,6 @@ impl Replica {
                 && !self.clock.is_doubtful()
                 && !self.recovery.is_verifying_members(),
             cloned: self.recovery.is_cloned(),
-            rolled_back: data.rolled_back,
             impersonated: self.gossip.stats.impersonations > 0,
             invitation_reused: self.journal.head().roster.duplicate_invitees().is_some(),
             rejected_invitees: self.presentations.rejected.list(),

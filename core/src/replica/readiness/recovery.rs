@@ -1,6 +1,6 @@
 //! Recovery from a lost, damaged or restored database. Such a database may lack revocations, so it is marked as
 //! unconfirmed. The node does not serve until a peer with an intact database has confirmed its state, or the operator
-//! has accepted it. A node without peers keeps serving after a rollback, and raises an alarm instead.
+//! has accepted it. The same applies to a database that was rolled back.
 
 use crate::gossip::Peer;
 use crate::mutants::{mutate, perform};
@@ -8,7 +8,7 @@ use crate::provisioning::hold_activations;
 use crate::replica::parts::{DeferredEffect, RestoredKeys};
 use crate::replica::{Fact, Replica};
 use crate::request::{Change, Revocation};
-use crate::state::{CellId, CutoffSubject, DataLoss, PendingReview, RecoveryMark, status};
+use crate::state::{CellId, CutoffSubject, PendingReview, RecoveryMark, status};
 use crate::time::Wall;
 use crate::wire::audit::AuditEntry;
 
@@ -21,6 +21,8 @@ impl Replica {
         }
         if self.recovery.was_rolled_back() {
             self.handle_rollback();
+        } else if is_alone && self.journal.head().has_stored_rollback() && !self.is_recovering() {
+            self.mark_as_unconfirmed();
         }
         if let Some(cause) = self.recovery.recovery_mark() {
             // Only the first boot after the loss finds no record of this node.
@@ -32,22 +34,17 @@ impl Replica {
         }
     }
 
-    /// Treats the database as an older copy. A single node has no peer to wait for, and must not sign everyone out
-    /// without the operator's decision, so it only keeps the stale data from spreading to apps.
+    /// Treats the database as an older copy. A single node waits for the operator, because accepting the database
+    /// signs out all users, and a newer backup may exist.
     pub(in crate::replica) fn handle_rollback(&mut self) {
         let is_alone = self.journal.head().pinned.is_empty();
-        if is_alone {
-            self.hold_provisioning();
-            self.request_review(DataLoss::RolledBack);
-        } else {
-            self.mark_as_unconfirmed();
-        }
+        self.mark_as_unconfirmed();
         self.record_audit_gap("detect_rollback");
         self.journal.mark_meta_dirty();
         self.journal.defer(DeferredEffect::LogEvent(Fact::RolledBack { is_alone }));
     }
 
-    /// Stops serving until a peer has confirmed the database.
+    /// Stops serving until a peer has confirmed the database, or the operator has accepted it.
     pub(in crate::replica) fn mark_as_unconfirmed(&mut self) {
         if self.recovery.recovery_mark().is_none() {
             self.recovery.record_restored_keys(RestoredKeys::from_view(self.journal.head()));
@@ -55,10 +52,14 @@ impl Replica {
         self.recovery.mark_as_restored(self.clock.tick());
         self.journal.rewrite_record(0);
         self.require_resync();
+        // A node without peers has no catch-up to begin, but its data is outdated too.
+        if self.journal.head().is_caught_up {
+            self.journal.mark_behind(self.clock.now());
+        }
     }
 
-    fn request_review(&mut self, loss: DataLoss) {
-        if let Ok(change) = Change::put(loss.id(), &PendingReview { since: self.clock.wall() }) {
+    fn request_review(&mut self) {
+        if let Ok(change) = Change::put(PendingReview::RESTORED, &PendingReview { since: self.clock.wall() }) {
             self.apply_change(change, &mut Default::default());
         }
     }
@@ -131,9 +132,9 @@ impl Replica {
     pub(in crate::replica) fn accept_database(&mut self, now: Wall) {
         // A joining node that starts a new cluster has lost nothing.
         if self.recovery.recovery_mark() != Some(RecoveryMark::Joining) {
-            self.request_review(DataLoss::Restored);
+            self.request_review();
         }
-        self.remove(CellId::of::<PendingReview>(DataLoss::RolledBack.id()));
+        self.remove(CellId::of::<PendingReview>(PendingReview::ROLLED_BACK));
         self.absence.end(self.clock.now());
         self.recovery.clear_mark();
         self.recovery.stop_waiting();

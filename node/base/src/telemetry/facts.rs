@@ -195,9 +195,10 @@ fn log_superseded(by: u64, is_clone: bool) {
 }
 
 fn log_rollback(is_alone: bool) {
-    let remedy = "restore a newer backup, or run `symbolon node accept-database`";
+    let remedy =
+        "stop the node and run `symbolon restore` with a newer backup, or run `symbolon node accept-database`";
     match is_alone {
-        true => error!(remedy, "the database was rolled back: revoked users, sessions and tokens may be valid again"),
+        true => error!(remedy, "the database was rolled back and may lack revocations, so this node does not serve"),
         false => warn!("the database was rolled back: waiting for a peer with an intact database"),
     }
 }

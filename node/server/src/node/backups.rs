@@ -9,7 +9,7 @@ use std::time::{Duration, SystemTime};
 use symbolon_core::admin::MarkRolledBack;
 use symbolon_core::replica::IdentityKeys;
 use symbolon_core::request::Actor;
-use symbolon_core::state::{Activity, BackupSchedule, DataLoss};
+use symbolon_core::state::{Activity, BackupSchedule};
 use symbolon_core::time::Wall;
 use symbolon_core::wire::position::WritePosition;
 use symbolon_server_base::backup::Backup;
@@ -159,12 +159,11 @@ impl BackupScheduler {
         loop {
             sleep(POLL_INTERVAL).await;
             let review = handle.view().pending_review();
-            // The operator is advised to restore a newer backup, so the directory must stay as it is.
-            let is_rolled_back = matches!(review, Some((DataLoss::RolledBack, _)));
-            if is_rolled_back {
+            // The database is already in doubt. Newer backups must not mark it again after its acceptance.
+            if handle.view().is_recovering() {
                 uncompared = None;
             }
-            let schedule = handle.view().backup_schedule().filter(|_| !is_rolled_back);
+            let schedule = handle.view().backup_schedule().filter(|_| !handle.view().is_recovering());
             let Some((schedule, settings)) = schedule.zip(live.node_settings()) else {
                 live.backup_failure.store(None);
                 next_check = None;
@@ -196,7 +195,7 @@ impl BackupScheduler {
                 }
             }
             let ready_at = ready_at.get_or_insert(now.wall).before(Duration::from_secs(1));
-            let (this, restored) = (self.clone(), review.map(|(_, since)| since.max(ready_at)));
+            let (this, restored) = (self.clone(), review.map(|since| since.max(ready_at)));
             let job = move || {
                 let outcome = this.back_up_if_due(&settings, schedule, now.wall, restored, &mut verifier);
                 (outcome, verifier)

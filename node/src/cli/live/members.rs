@@ -106,8 +106,8 @@ pub(in crate::cli) enum NodeCommand {
     AcceptDatabase(WaitArgs),
     /// Report that this node's database is an older copy, such as after reverting its machine to a snapshot.
     ///
-    /// A node with peers stops serving until one has confirmed its database. A single node holds activations in
-    /// provisioned apps, and raises an alarm. Run it on the node's host, if possible before you start the node.
+    /// The node stops serving until a peer confirms its database, or you restore a backup or accept the database. Run
+    /// it on the node's host, if possible before you start the node.
     MarkRolledBack,
     /// Return this node to the cluster after it detected a clone of itself.
     ///

@@ -1,9 +1,9 @@
 //! The recovery commands of `symbolon node`: `accept-database`, `resume`, `mark-rolled-back` and `clear-clone`.
 
 use serde_json::json;
-use symbolon_api::recovery::{DatabaseReview, ResumeRequest, RollbackResult};
+use symbolon_api::recovery::{DatabaseReview, ResumeRequest};
 use symbolon_server::runtime::ports::StoreError;
-use symbolon_server::storage::store::{self, LockedDatabase};
+use symbolon_server::storage::store::LockedDatabase;
 
 use super::connection::{GlobalArgs, RemoteNode};
 use super::{WaitArgs, apply_change, show};
@@ -53,7 +53,7 @@ pub(super) fn mark_stopped_node(globals: &GlobalArgs) -> Result<bool, Failure> {
         return Err(Failure::Failed(format!("{} does not exist, so there is nothing to mark", database.display())));
     }
     match LockedDatabase::acquire(&database).and_then(|stopped| stopped.mark_rolled_back(&peers)) {
-        Ok(()) => report_rollback(!store::has_peers(&peers), globals.json()).map(|()| true),
+        Ok(()) => report_rollback(globals.json()).map(|()| true),
         Err(StoreError::Locked(_)) => Ok(false),
         Err(problem) => Err(Failure::Failed(problem.to_string())),
     }
@@ -61,19 +61,17 @@ pub(super) fn mark_stopped_node(globals: &GlobalArgs) -> Result<bool, Failure> {
 
 /// Marks the database of a running node.
 pub(super) async fn mark_rolled_back(node: &RemoteNode) -> Result<(), Failure> {
-    let reply = node.call(("POST", "/api/admin/database/mark-rolled-back"), None).await?;
-    report_rollback(reply.decode::<RollbackResult>()?.serving, node.json)
+    node.call(("POST", "/api/admin/database/mark-rolled-back"), None).await?;
+    report_rollback(node.json)
 }
 
-fn report_rollback(serving: bool, is_json: bool) -> Result<(), Failure> {
-    match serving {
-        _ if is_json => show::json(&json!(RollbackResult { serving })),
-        true => show::line(
-            "Marked the database as rolled back. Provisioning activates no accounts until you approve its plan. \
-             Sessions and tokens that were revoked may work again: revoke them all with `symbolon node \
-             accept-database`.",
+fn report_rollback(is_json: bool) -> Result<(), Failure> {
+    match is_json {
+        true => show::json(&json!({ "marked": true })),
+        false => show::line(
+            "Marked the database as rolled back. The node serves once a peer has confirmed it. If it has no peers, \
+             run `symbolon restore` with a newer backup, or `symbolon node accept-database`.",
         ),
-        false => show::line("Marked the database as rolled back. The node serves once a peer has confirmed it."),
     }
 }
 

@@ -407,7 +407,6 @@ const EXPLAINED_CONDITIONS: &[&str] = &[
     "store_stalled",
     "store_behind",
     "unconfirmed",
-    "rolled_back",
     "cloned",
     "long_absence",
     "clock_behind",

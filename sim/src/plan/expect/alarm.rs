@@ -21,7 +21,6 @@ const CORE_ALARMS: &[&str] = &[
     "no_administrator",
     "one_way_link",
     "role_groups",
-    "rolled_back",
     "store_stalled",
     "unconfirmed",
 ];

@@ -29,7 +29,7 @@ pub(crate) enum StatusField {
     Jwks,
     /// For each wrapping key, oldest first, `active` if it encrypts, and otherwise `standby`.
     Wrapping,
-    /// The loss of data that awaits a review: `restored`, `rolled_back` or `none`.
+    /// The loss of data that awaits a review: `restored` or `none`.
     Review,
     /// The latest log event of each kind since the scene began.
     Log,

@@ -192,7 +192,7 @@ fn current_problems(app: &App) -> Vec<symbolon_api::readiness::Condition> {
 
 /// Whether the overview shows an alarm once for the whole cluster.
 fn has_own_notice(alarm: &symbolon_api::readiness::Condition) -> bool {
-    matches!(&*alarm.name, "edit_conflict" | "rolled_back")
+    &*alarm.name == "edit_conflict"
 }
 
 /// Samples the cluster for a page, and keeps sampling for a while.

@@ -1,11 +1,10 @@
-//! The overview's notice after a restore or a rollback. It stays until an administrator has reviewed the data.
+//! The overview's notice after a database was accepted. It stays until an administrator has reviewed the data.
 
 use axum::response::Response;
 use symbolon_core::admin::CompleteReview;
 use symbolon_core::provisioning::TargetMark;
-use symbolon_core::state::{DataLoss, View};
+use symbolon_core::state::View;
 use symbolon_core::time::Wall;
-use symbolon_server_http::i18n::sentence::SafeHtml;
 use symbolon_server_http::middleware::error::ApiError;
 use symbolon_server_http::middleware::read::WaitParams;
 
@@ -18,8 +17,6 @@ pub(super) fn routes() -> Routes {
 }
 
 pub(super) struct RestoreNotice {
-    /// True if nothing was revoked, unlike after a restore.
-    pub(super) is_rollback: bool,
     pub(super) since: Wall,
     /// The apps whose activations wait for an approval.
     pub(super) held_apps: Vec<DeliveryLink>,
@@ -27,15 +24,10 @@ pub(super) struct RestoreNotice {
 
 impl RestoreNotice {
     pub(super) fn from_view(view: &View) -> Option<RestoreNotice> {
-        let (loss, since) = view.pending_review()?;
+        let since = view.pending_review()?;
         let held = view.provisioning_targets().filter(|it| TargetMark::ActivationsHeld.get(view, it).is_some());
         let held_apps = held.map(|target| DeliveryLink::to_provisioning(view, &target.app)).collect();
-        Some(RestoreNotice { is_rollback: loss == DataLoss::RolledBack, since, held_apps })
-    }
-
-    /// The command that revokes all credentials. The console has no such action.
-    pub(super) fn accept_command(&self) -> SafeHtml<'static> {
-        SafeHtml::with_code("`symbolon node accept-database`")
+        Some(RestoreNotice { since, held_apps })
     }
 }
 

@@ -6,7 +6,7 @@ use axum::extract::{FromRequestParts, State};
 use axum::response::Response;
 use hyper::http::request::Parts;
 use serde_json::json;
-use symbolon_api::recovery::{DatabaseReview, ResumeRequest, RollbackResult};
+use symbolon_api::recovery::{DatabaseReview, ResumeRequest};
 use symbolon_core::admin::{AcceptDatabase, ClearClone, MarkRolledBack, RecoveryReview, ResumeWithoutPeers};
 use symbolon_core::fault::Message;
 use symbolon_core::request::Actor;
@@ -41,8 +41,8 @@ pub(super) fn routes() -> Routes {
         })
         .at("/api/admin/database/mark-rolled-back")
         .post(mark_rolled_back, Requirement::NO_API_TOKEN, |op| {
-            op.summary("Marks this node's database as an older copy. Available only on the node's host.")
-                .returns::<RollbackResult>(200)
+            op.summary("Marks this node's database as an unconfirmed, older copy. Available only on the node's host.")
+                .responds_empty(&[204])
         })
         .at("/api/admin/database/clear-clone")
         .post(clear_clone, Requirement::NO_API_TOKEN, |op| {
@@ -62,8 +62,7 @@ fn require_operator(admin: &Admin) -> Result<(), ApiError> {
 
 async fn mark_rolled_back(State(app): State<Arc<App>>, admin: Admin) -> Result<Response, ApiError> {
     require_operator(&admin)?;
-    let (serving, receipt) = commit_change(&app, admin, MarkRolledBack, &WaitParams::default()).await?;
-    Ok(with_receipt(RollbackResult { serving }, &receipt))
+    apply_change(&app, admin, MarkRolledBack, &WaitParams::default()).await
 }
 
 async fn clear_clone(State(app): State<Arc<App>>, admin: Admin) -> Result<Response, ApiError> {

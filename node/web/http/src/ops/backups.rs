@@ -1,7 +1,6 @@
 //! Reports on this node's backups. Alarms are public, so only the test for administrators names paths and causes.
 
 use symbolon_core::fault::Message;
-use symbolon_core::state::DataLoss;
 use symbolon_core::time::Wall;
 use symbolon_server_base::backup::destination::{self, Destination};
 use symbolon_server_base::backup::destination_changed;
@@ -56,8 +55,7 @@ fn replacement_due() -> Message {
 fn paused() -> Message {
     Message::new(
         "backup_paused",
-        "scheduled backups are paused, because the database is an older copy: restore a newer backup, or run \
-         `symbolon node accept-database`",
+        "scheduled backups are paused, because the database is unconfirmed: `symbolon status` shows the remedy",
         &[],
     )
 }
@@ -126,7 +124,7 @@ pub(crate) async fn test_backup_setup(app: &App) -> Option<ProbeReport> {
         }
         None => "this node has no recorded backup".to_owned(),
     }));
-    if is_scheduled && matches!(app.handle.view().pending_review(), Some((DataLoss::RolledBack, _))) {
+    if is_scheduled && app.handle.view().is_recovering() {
         report.add(Err(paused().text));
     }
     if let Some(problem) = app.settings.backup_failure.load_full() {

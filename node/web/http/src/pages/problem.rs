@@ -86,12 +86,20 @@ pub fn unavailable_page(app: &PageContext, detail: &str) -> Response {
 
 /// The page that asks the user to try again later. It shows `detail` as a detail for operators.
 pub(crate) fn try_later_page(app: &PageContext, lead: SafeHtml<'_>, detail: &str) -> Response {
+    let unconfirmed = unconfirmed_reason(app);
     let page = ProblemPage {
-        problem: detail,
+        problem: unconfirmed.as_deref().unwrap_or(detail),
         offers_reload: true,
         ..ProblemPage::new(app.site(), app.text.problem.not_now(), lead)
     };
     (StatusCode::SERVICE_UNAVAILABLE, render(&page)).into_response()
+}
+
+/// The reason and its remedies, while the database is unconfirmed. Waiting may not end this condition, so error pages
+/// show it in place of the request's own error.
+fn unconfirmed_reason(app: &PageContext) -> Option<String> {
+    let view = app.handle.view();
+    view.readiness.reasons.iter().find(|(name, _)| *name == "unconfirmed").map(|(_, reason)| reason.clone())
 }
 
 /// A page with a message and no form.
@@ -118,10 +126,11 @@ pub(crate) fn https_required_page(app: &PageContext, query: &str) -> Response {
 pub fn error_as_page(error: &Response, content: &ErrorContent, app: &PageContext) -> Response {
     let (site, text) = (app.site(), &app.text.problem);
     let account = site.url_for("/ui/account");
+    let unconfirmed = unconfirmed_reason(app).filter(|_| error.status() == StatusCode::SERVICE_UNAVAILABLE);
     let (headline, lead, problem) = match (error.status(), content.error) {
         (StatusCode::NOT_FOUND, "not_found") => (text.no_page(), text.no_page_lead(account), ""),
         (StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS, _) => {
-            (text.not_now(), text.not_now_lead(), &*content.message)
+            (text.not_now(), text.not_now_lead(), unconfirmed.as_deref().unwrap_or(&*content.message))
         }
         (_, FOREIGN_ORIGIN_ERROR) => (text.foreign_form(), text.foreign_form_lead(), &*content.message),
         _ => (text.failed(), text.failed_lead(account), &*content.message),
