@@ -1,15 +1,16 @@
-//! Tests a node whose cluster key file is missing or wrong: it recovers the key from its own disk, or refuses to
-//! start.
+//! Tests a node whose cluster key file is missing or wrong: it recovers the key from its own disk or from a peer
+//! that it admitted, or refuses to start.
 
 use std::sync::Arc;
 
 use symbolon_core::config::Config;
 use symbolon_core::crypto::PublicPoint;
 use symbolon_core::replica::{BootError, ClusterKeyError, Table};
-use symbolon_core::state::{Statement, StatementKind};
+use symbolon_core::state::{Activity, Scope, Statement, StatementKind};
+use symbolon_core::testkit;
 use symbolon_core::wire::row;
 
-use crate::common::cluster::fast_crypto;
+use crate::common::cluster::{Cluster, Disk, fast_crypto};
 use crate::members_common::World;
 
 /// Restarts a node with the given configuration of its cluster.
@@ -100,8 +101,83 @@ fn node_with_inconsistent_cluster_keys_does_not_start() {
 
 #[test]
 fn node_that_never_had_a_cluster_key_starts_without_one() {
-    let mut cluster = crate::common::cluster::Cluster::with_nodes(2);
+    let mut cluster = Cluster::with_nodes(2);
     cluster.reboot(0);
     cluster.run_ms(5_000);
     assert!(cluster.nodes[0].view.roster.key().is_none() && cluster.converged());
+}
+
+/// A founder, and the backup that it made before it had a cluster key, as `symbolon restore` installs it.
+fn founder_with_first_backup() -> (World, Disk) {
+    let mut cluster = Cluster::unpinned(1);
+    cluster.run_ms(3_000);
+
+    let mut backup = cluster.nodes[0].disk.clone();
+    let meta = testkit::disk_rows(&backup).find(|row| row.table == Table::Meta).expect("the node has booted");
+    testkit::write(&mut backup, vec![meta.mark_restored(cluster.now(0).wall).expect("a meta row")]);
+    (World::from_nodes(cluster), backup)
+}
+
+fn restore_founder(world: &mut World, backup: Disk) {
+    world.cluster.kill(0);
+    world.cluster.run_ms(1_000);
+    world.cluster.nodes[0].disk = backup;
+    restart_with(world, 0, None).expect("the backup is sound");
+}
+
+#[test]
+fn founder_restored_without_its_cluster_key_catches_up_from_any_member() {
+    for is_invitee_lost in [false, true] {
+        let (mut world, backup) = founder_with_first_backup();
+        let invitee = world.add_member(0);
+        world.settle();
+        let other = world.add_member(invitee);
+        world.settle();
+        world.cluster.define_scope(other, "later");
+        world.settle();
+
+        world.cluster.kill(if is_invitee_lost { invitee } else { other });
+        restore_founder(&mut world, backup);
+        for _ in 0..1_200 {
+            world.cluster.run_ms(50);
+            let view = &world.cluster.nodes[0].view;
+            assert!(view.pinned.is_empty() || view.get::<Scope>("later").is_some() || !view.may(Activity::Validate));
+        }
+        assert!(world.cluster.unready_reasons(0).is_empty());
+        assert!(world.cluster.nodes[0].view.get::<Scope>("later").is_some());
+
+        restart_with(&mut world, 0, None).expect("its disk names the key");
+        assert_eq!(world.members(0), world.members(invitee));
+    }
+}
+
+#[test]
+fn founder_restored_without_its_cluster_key_stays_unconfirmed_if_its_peer_fails() {
+    let (mut world, backup) = founder_with_first_backup();
+    let peer = world.add_member(0);
+    world.settle();
+    // A peer that lost its database can prove the founder's membership, but cannot confirm its data.
+    world.cluster.kill(peer);
+    world.cluster.lose_disk(peer);
+    restore_founder(&mut world, backup);
+    world.cluster.boot(peer).expect("an empty disk is sound");
+    world.cluster.run_ms(60_000);
+
+    world.cluster.kill(peer);
+    world.cluster.reboot(0);
+    world.cluster.run_ms(120_000);
+    assert_eq!(world.cluster.unready_reasons(0).first(), Some(&"unconfirmed"));
+}
+
+#[test]
+fn node_without_a_cluster_key_rejects_a_cluster_for_which_it_signed_nothing() {
+    // The cluster key admits both nodes, as any key could.
+    let cluster = Cluster::unpinned(2);
+    let standalone = cluster.nodes[0].disk.clone();
+    let mut world = World::from_nodes(cluster);
+
+    restore_founder(&mut world, standalone);
+    world.cluster.run_ms(120_000);
+    let view = &world.cluster.nodes[0].view;
+    assert!(view.roster.key().is_none() && view.pinned.is_empty() && view.readiness.is_ready());
 }

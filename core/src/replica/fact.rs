@@ -173,7 +173,7 @@ pub enum Fact {
         /// True if the node has no peer that could confirm it.
         is_alone: bool,
     },
-    /// The replica started with a database that is marked as unconfirmed.
+    /// The replica started with a database that is marked as unconfirmed, or found that it predates its cluster.
     Unconfirmed {
         /// Why it is marked.
         cause: RecoveryMark,

@@ -48,9 +48,15 @@ impl Question for PublishStatements {
 impl World {
     /// A cluster of `count` members, each admitted by the cluster key.
     pub fn of(count: usize) -> World {
+        World::from_nodes(Cluster::unpinned(count))
+    }
+
+    /// Creates a cluster key for nodes that have none, and admits them all with it.
+    pub fn from_nodes(cluster: Cluster) -> World {
+        let count = cluster.nodes.len();
         let key = fast_crypto(99).generate_signing_key().1;
         let mut world = World {
-            cluster: Cluster::unpinned(count),
+            cluster,
             key,
             gone: BTreeSet::new(),
             stolen: None,

@@ -90,6 +90,9 @@ pub struct Plan {
     /// Whether the cluster has a cluster key even if no step admits or expels a node.
     #[serde(default, skip_serializing_if = "is_default")]
     pub cluster_key: bool,
+    /// Whether the first node starts without the cluster key, as after the setup page, until a step supplies the file.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub late_cluster_key: bool,
     /// Nodes that do not run until a step starts them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub absent: Vec<String>,
@@ -178,6 +181,7 @@ impl Plan {
             nodes: names::numbered_names(nodes),
             start: InitialMembership::default(),
             cluster_key: false,
+            late_cluster_key: false,
             absent: Vec::new(),
             newcomers: Vec::new(),
             uninvited: Vec::new(),

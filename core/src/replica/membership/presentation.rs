@@ -4,6 +4,9 @@
 //! These statements prove admission, not continued membership: an expelled node would omit its expulsion. The receiver
 //! therefore first asks its known peers for their statements. Having missed a member, it has probably missed other
 //! changes too, so it stops validating until it has caught up.
+//!
+//! A node that was restored from a backup that predates its cluster key has no key to verify statements with. It
+//! recognizes its cluster by an admission that it signed itself, because that signature covers the cluster key.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,14 +16,14 @@ use super::roster::statement_id_range;
 use crate::admission;
 use crate::config::{MAX_ARRIVALS_PER_FRAME, MAX_FRAME_BYTES};
 use crate::crdt::NodeId;
-use crate::crypto::KemPublicKey;
+use crate::crypto::{KemPublicKey, PublicPoint};
 use crate::envelope::Purpose;
 use crate::fault::Reject;
 use crate::mutants::mutate;
-use crate::replica::parts::{Gap, Presenter, RejectedFrame, SentRequest};
-use crate::replica::{CallId, Destination, Effect, Endpoint, Replica};
+use crate::replica::parts::{DeferredEffect, Gap, Presenter, RejectedFrame, SentRequest};
+use crate::replica::{CallId, Destination, Effect, Endpoint, Fact, Replica};
 use crate::request::Change;
-use crate::state::{EntryId, EntryKind, RejectedInvitee, Roster, Statement, StatementKind};
+use crate::state::{EntryId, EntryKind, RecoveryMark, RejectedInvitee, Roster, Statement, StatementKind};
 use crate::wire::message::{self, Body, Message, WireEntry};
 use crate::wire::presentation;
 
@@ -104,9 +107,6 @@ impl Replica {
         if bytes.len() > MAX_FRAME_BYTES {
             return Err(Reject::Oversized);
         }
-        if self.journal.head().roster.key().is_none() {
-            return Err(Reject::UnknownSender);
-        }
         if !self.presentations.try_begin(self.clock.tick()) {
             return Err(Reject::Unavailable);
         }
@@ -118,17 +118,32 @@ impl Replica {
         }
         let packet = self.frames.open_from_presenter(frame, &record, self.clock.wall())?;
         let Body::Message(message) = message::decode(&packet.body)? else { return Err(Reject::Mismatched) };
-        let statements = self.verify_statements(message.arrivals)?;
+        let known_key = self.journal.head().roster.key().copied();
+        let cluster_key =
+            known_key.or_else(|| self.find_own_cluster_key(&message.arrivals)).ok_or(Reject::UnknownSender)?;
+        let statements = self.verify_statements(message.arrivals, &cluster_key)?;
         let was_member = self.journal.head().roster.is_member(record.node);
-        let presenter = Presenter { record, statements, was_member };
+        let presenter = Presenter { record, statements, cluster_key, was_member };
         if self.review_presenter(&presenter) { Ok(presenter) } else { Err(Reject::NotAdmitted) }
+    }
+
+    /// Returns the key that admits this node, if this node has itself admitted another under that key. Anyone can
+    /// create a key that admits this node, so only its own signature is evidence. One signature is verified at most.
+    fn find_own_cluster_key(&mut self, entries: &[WireEntry]) -> Option<PublicPoint> {
+        let statements = entries.iter().filter(|entry| entry.kind == EntryKind::STATEMENT);
+        let statements = statements.filter_map(|entry| Statement::from_entry(entry.id, &entry.value));
+        let admissions: Vec<Statement> = statements.filter(|it| it.word == StatementKind::Admit).collect();
+
+        let key = admissions.iter().find(|it| it.subject() == self.keys.node())?.author;
+        let evidence = admissions.iter().find(|it| it.author == self.keys.gossip_key())?;
+        self.presentations.charge_statement();
+        evidence.is_signed(&self.crypto, &key).then_some(key)
     }
 
     /// Returns the new statements whose authors a chain connects with the cluster key. The first invalid signature ends
     /// the work, so a sender can cause no more of it than the cluster has statements.
-    fn verify_statements(&mut self, entries: Vec<WireEntry>) -> Result<Vec<WireEntry>, Reject> {
+    fn verify_statements(&mut self, entries: Vec<WireEntry>, key: &PublicPoint) -> Result<Vec<WireEntry>, Reject> {
         let roster = self.journal.head().roster.clone();
-        let key = roster.key().ok_or(Reject::UnknownSender)?;
         let mut by_author: BTreeMap<Option<NodeId>, BTreeMap<[u8; 16], (Statement, WireEntry)>> = BTreeMap::new();
         for entry in entries.into_iter().filter(|it| it.kind == EntryKind::STATEMENT && !roster.has_statement(it.id))
         {
@@ -154,13 +169,13 @@ impl Replica {
 
     /// Returns true if the allowlist admits the presenter, and this node's statements and its own make it a member.
     /// A presenter that fails only because its inviter is no longer a member is reported to the operator.
-    fn review_presenter(&mut self, Presenter { record, statements, .. }: &Presenter) -> bool {
+    fn review_presenter(&mut self, Presenter { record, statements, cluster_key, .. }: &Presenter) -> bool {
         let node = record.node;
         if !admission::is_allowed(&self.journal.head().config, node, &record.name, &record.address) {
             return false;
         }
 
-        let roster = self.roster_with(statements);
+        let roster = self.roster_with(statements, cluster_key);
         if roster.orphaned().any(|orphan| orphan == node) {
             let admissions = roster.statements().filter(|it| it.word == StatementKind::Admit && it.subject() == node);
             let invitee = RejectedInvitee {
@@ -174,13 +189,16 @@ impl Replica {
         roster.is_member(node)
     }
 
-    /// The roster that would result from storing these statements.
-    fn roster_with(&self, statements: &[WireEntry]) -> Roster {
+    /// The roster that would result from storing these statements. `cluster_key` applies only if this node has none.
+    fn roster_with(&self, statements: &[WireEntry], cluster_key: &PublicPoint) -> Roster {
         let view = self.journal.head();
         let ids: Vec<EntryId> = statements.iter().map(|it| EntryId::new(it.kind, it.id)).collect();
         let presented = ids.iter().zip(statements.iter().map(|it| &it.value));
         let stored = view.entries.range(statement_id_range()).filter_map(|(id, _)| Some((id, view.entries.get(id)?)));
-        view.roster.read(stored.chain(presented), &self.crypto)
+        match view.roster.key() {
+            Some(_) => view.roster.read(stored.chain(presented), &self.crypto),
+            None => Roster::new(Some(*cluster_key)).read(stored.chain(presented), &self.crypto),
+        }
     }
 
     pub(in crate::replica) fn prune_rejected_invitees(&mut self) {
@@ -198,6 +216,9 @@ impl Replica {
             if is_known || !self.speaks() || !self.review_presenter(&presenter) {
                 continue;
             }
+            if self.journal.head().roster.key().is_none() {
+                self.adopt_cluster_key(presenter.cluster_key);
+            }
             self.merge_entries(node, presenter.statements);
             self.refresh_roster();
             self.merge_records(node, vec![Arc::clone(&presenter.record)]);
@@ -211,5 +232,15 @@ impl Replica {
             self.begin_catch_up(Gap::Interruption);
             self.update_readiness();
         }
+    }
+
+    /// Rejoins the cluster that this node founded after its backup. The database is certainly outdated, so the node
+    /// must not serve again even if the presenter becomes unreachable. The key is stored with its statements.
+    fn adopt_cluster_key(&mut self, key: PublicPoint) {
+        self.journal.set_roster(Arc::new(Roster::new(Some(key))));
+        self.mark_as_unconfirmed();
+
+        let fact = Fact::Unconfirmed { cause: RecoveryMark::Restored, is_alone: false };
+        self.journal.defer(DeferredEffect::LogEvent(fact));
     }
 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use super::rejected_invitees::RejectedInvitees;
 use crate::config::MAX_MEMBERS;
 use crate::crdt::NodeId;
+use crate::crypto::PublicPoint;
 use crate::fault::Reject;
 use crate::gossip::ExchangeId;
 use crate::replica::membership::expulsion_notice::ExpelledPeer;
@@ -25,6 +26,8 @@ const STATEMENT_COST: Duration = Duration::from_millis(5);
 pub(crate) struct Presenter {
     pub record: Arc<NodeRecord>,
     pub statements: Vec<WireEntry>,
+    /// The key with which the statements were verified.
+    pub cluster_key: PublicPoint,
     /// True if this node knew of the admission, and lacked only the record.
     pub was_member: bool,
 }

@@ -383,8 +383,9 @@ fn print_summary(
                  started, name a current member with `symbolon node resume --from NODE`.\n";
     }
     if plan.is_new && !has_peers {
-        text += "If other nodes joined after this backup, do not start this node yet: it would serve stale data and \
-                 reject those nodes. First restore a backup that was made after they joined.\n";
+        text += "If other nodes joined after this backup, this node serves its old data until one of them contacts \
+                 it, and all their users are signed out too. To avoid that, first restore a backup that was made \
+                 after they joined.\n";
     }
     if let Some(path) = plan.settings.backup_key_file.as_ref().filter(|path| !path.exists()) {
         text += &format!("Scheduled backups fail until you put their passphrase back in {}.\n", path.display());

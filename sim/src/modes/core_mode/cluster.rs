@@ -305,7 +305,9 @@ impl SimulatedCluster for CoreWorld<'_> {
     }
 
     fn restore_members(&mut self, node: usize, backup: &str) {
-        self.nodes[node].disk.stored.restore_members(backup);
+        let host = &mut self.nodes[node];
+        host.disk.stored.restore_members(backup);
+        host.lacks_cluster_key |= self.run.plan.late_cluster_key && !host.disk.stored.names_cluster_key();
     }
 
     fn edit_config(&mut self, node: usize, edit: ConfigEdit) {

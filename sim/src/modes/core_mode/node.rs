@@ -78,7 +78,7 @@ impl CoreNode {
             disk: CoreDisk::default(),
             clock: Clock::new(plan, index),
             paused: Pause::default(),
-            lacks_cluster_key: false,
+            lacks_cluster_key: plan.late_cluster_key && index == 0,
             continuity: DiskContinuity::Kept,
             tick_at: None,
             ticked_at: 0,

@@ -444,6 +444,8 @@ impl SimulatedCluster for TurmoilWorld {
 
     fn restore_members(&mut self, node: usize, backup: &str) {
         self.hosts[node].disk().stored.restore_members(backup);
+        let is_named = self.hosts[node].disk().stored.names_cluster_key();
+        self.hosts[node].incarnation().lacks_cluster_key |= self.run.plan.late_cluster_key && !is_named;
     }
 
     fn edit_config(&mut self, node: usize, edit: ConfigEdit) {

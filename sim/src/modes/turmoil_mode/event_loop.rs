@@ -120,6 +120,7 @@ impl TurmoilWorld {
         hosts.iter_mut().for_each(|host| host.app_outages = run.app_outages.clone());
         hosts.iter_mut().for_each(|host| host.receivers = run.names.workload.receivers());
         hosts.iter_mut().for_each(|host| host.tally = run.tally.clone());
+        hosts[0].incarnation().lacks_cluster_key = plan.late_cluster_key;
         let crypto = hosts[0].crypto.clone();
         let configs = hosts.iter_mut().map(|host| (host.keys().node(), &mut host.config));
         simulated::install_cluster_key(plan, &crypto, configs, &mut run.names);
