@@ -91,7 +91,7 @@ fn token_works_on_any_node_until_it_expires_and_only_its_hash_is_stored() {
         assert_eq!(cluster.ask(0, AuthenticateApiToken { token: wrong.into() }), Err(ApiTokenFault::Unknown));
     }
     cluster.ask(0, EndSessions { user: "ada".into() }).expect("she exists");
-    assert!(access(&mut cluster, 0, &token).is_ok(), "signing out does not end a token");
+    assert!(access(&mut cluster, 0, &token).is_ok(), "a token from a host has no creator");
     assert!(access_after(&cluster, &token, YEAR - Duration::from_secs(60)).is_ok());
     assert_eq!(access_after(&cluster, &token, YEAR), Err(ApiTokenFault::Expired));
 }
@@ -127,6 +127,55 @@ fn token_that_is_created_and_transferred_across_a_partition_ends_too() {
         cluster.ask(1, transfer(&token, "ben")).expect("it is active on this side");
         cluster.heal(0, 1, 20_000);
         assert_eq!(access_after(&cluster, &token, 2 * CUTOFF_TTL), Err(ApiTokenFault::Revoked), "{event}");
+    }
+}
+
+fn create_as_ada(cluster: &mut Cluster, index: usize, name: &str) -> CreatedApiToken {
+    cluster.expect_ok(index, CreateApiToken { creator: Actor::User("ada".into()), ..creation_request(name) })
+}
+
+#[test]
+fn each_recovery_revokes_only_the_tokens_created_before_it() {
+    let mut cluster = cluster(1);
+    for round in 0..3 {
+        let token = create_as_ada(&mut cluster, 0, "deploy");
+        // The first record is like those of earlier releases, which lack this field.
+        let record = cluster.nodes[0].view.get::<ApiToken>(&token.id).expect("it exists");
+        assert_eq!(record.recoveries.is_none(), round == 0);
+
+        cluster.expect_ok(0, EndSessions { user: "ben".into() });
+        assert!(access(&mut cluster, 0, &token).is_ok(), "round {round}");
+        cluster.expect_ok(0, EndSessions { user: "ada".into() });
+        assert_eq!(access(&mut cluster, 0, &token), Err(ApiTokenFault::Revoked), "round {round}");
+    }
+}
+
+#[test]
+fn repeated_recovery_revokes_a_token_that_the_node_has_not_received() {
+    let mut cluster = cluster(2);
+    cluster.expect_ok(0, EndSessions { user: "ada".into() });
+    cluster.run_ms(2_000);
+
+    cluster.set_partitioned(0, 1, true);
+    cluster.expect_ok(0, EndSessions { user: "ada".into() });
+    let concurrent = create_as_ada(&mut cluster, 1, "concurrent");
+    let later = create_as_ada(&mut cluster, 0, "later");
+    cluster.heal(0, 1, 20_000);
+
+    for index in 0..2 {
+        assert_eq!(access(&mut cluster, index, &concurrent), Err(ApiTokenFault::Revoked));
+        assert!(access(&mut cluster, index, &later).is_ok());
+    }
+}
+
+#[test]
+fn token_survives_its_creators_recovery_only_if_another_administrator_transferred_it() {
+    for (by, survives) in [("ada", false), ("ben", true)] {
+        let mut cluster = cluster(1);
+        let token = create_as_ada(&mut cluster, 0, "deploy");
+        cluster.expect_ok(0, TransferApiToken { by: Actor::User(by.into()), ..transfer(&token, "ben") });
+        cluster.expect_ok(0, ResetFactors { name: "ada".into() });
+        assert_eq!(access(&mut cluster, 0, &token).is_ok(), survives, "transferred by {by}");
     }
 }
 

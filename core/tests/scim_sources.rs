@@ -340,6 +340,20 @@ fn new_group_does_not_take_a_name_that_is_referenced_elsewhere() {
 }
 
 #[test]
+fn token_ends_with_the_recovery_of_its_creator_but_not_with_their_disabling() {
+    let mut f = Fixture::new(1);
+    f.ask(crate::common::requests::user_with_hash("ada", &[ADMINS])).expect("a new user");
+    let creator = Actor::User("ada".into());
+    let token = CreateApiToken { name: "by-ada".into(), creator, ..token_request(TokenRole::Scim) };
+    let token = f.ask(CreateScimToken { source: SOURCE.into(), token }).expect("valid").token;
+
+    f.ask(SetDisabled { name: "ada".into(), disabled: true }).expect("she exists");
+    assert!(f.ask(AuthenticateApiToken { token: token.clone() }).is_ok());
+    f.ask(EndSessions { user: "ada".into() }).expect("she exists");
+    assert_eq!(f.ask(AuthenticateApiToken { token }).err(), Some(ApiTokenFault::Revoked));
+}
+
+#[test]
 fn token_is_confined_and_ends_with_its_source() {
     let mut f = Fixture::new(1);
     let (id, token) = (f.hire().id, f.token.clone());

@@ -64,6 +64,37 @@ async fn each_role_and_grant_opens_only_its_routes() {
 }
 
 #[tokio::test]
+async fn recovery_routes_name_the_tokens_and_node_invitations_that_they_revoke() {
+    let requests = [
+        ("PATCH", "", Some(json!({ "password": "amber meadow lantern 73" }))),
+        ("DELETE", "/factors", None),
+        ("DELETE", "/sessions", None),
+    ];
+    for (method, path, body) in requests {
+        let world = TestNode::start_member().await;
+        let token = create(&world, json!({ "name": "nightly-export", "role": "read-only" })).await;
+        world.json("POST", "/api/admin/members/invite", None).await.expect(201);
+        for page in ["/ui/account", "/ui/people/alice/sessions", "/ui/people/alice/factors", "/ui/people/alice/link"]
+        {
+            assert!(html(&world.json("GET", page, None).await.expect(200)).contains("nightly-export"), "{page}");
+        }
+
+        // Neither an edit of the profile nor an unused reset link revokes anything.
+        let edit = world.json("PATCH", "/api/admin/users/alice?wait=0", Some(json!({ "name": "Alice" }))).await;
+        assert!(edit.expect(200).json()["warning"].is_null());
+        let link = world.json("POST", "/api/admin/users/alice/reset", None).await.expect(201).json();
+        assert!(link["warning"].as_str().is_some_and(|text| text.contains("nightly-export")), "{link}");
+        call(&world, &token, "GET", "/api/admin/users", &Value::Null).await.expect(200);
+
+        let receipt =
+            world.json(method, &format!("/api/admin/users/alice{path}?wait=0"), body).await.expect(200).json();
+        let warning = receipt["warning"].as_str().unwrap_or_default();
+        assert!(warning.contains("nightly-export") && warning.contains("node invitations"), "{path}: {receipt}");
+        call(&world, &token, "GET", "/api/admin/users", &Value::Null).await.expect_error(401, "invalid_token");
+    }
+}
+
+#[tokio::test]
 async fn rejected_tokens_are_rate_limited_without_blocking_valid_ones() {
     let world = TestNode::start_with_admin(&[]).await;
     let token = create(&world, json!({ "name": "reader", "role": "read-only" })).await;

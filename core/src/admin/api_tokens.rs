@@ -307,6 +307,7 @@ impl CreateApiToken {
             expires: now.after(self.lifetime),
             owner,
             former_owners,
+            recoveries: creator.as_ref().and_then(|creator| state.known_recoveries(&creator.user)),
             creator: mutate!(ApiTokenOutlivesCreator, creator, { None }),
             outlives_owner: source.as_ref().map(|_| true),
             source,

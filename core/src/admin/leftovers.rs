@@ -10,7 +10,7 @@ use crate::state::{Client, Group, View};
 const MAX_LISTED: usize = 20;
 
 /// Joins the first names. `None` if there are none.
-fn list<'a>(names: impl Iterator<Item = &'a str>) -> Option<String> {
+pub(super) fn list<'a>(names: impl Iterator<Item = &'a str>) -> Option<String> {
     let mut names = Vec::from_iter(names.take(MAX_LISTED + 1));
     if let Some(excess) = names.get_mut(MAX_LISTED) {
         *excess = "…";

@@ -2,6 +2,7 @@
 //! commands are derived from its entry in the collection table of [`crate::state`].
 
 mod access;
+pub mod account_recovery;
 mod api_tokens;
 mod app_roles;
 pub mod apply;
@@ -84,7 +85,7 @@ pub use recovery::{
 pub use register::{ManageRegistration, Register, RegistrationAction};
 pub use rename::{RenameGroup, RenameUser};
 pub use roles::SetRoleGroups;
-pub use sessions::{EndAppAccess, EndListedSession, EndSession, EndSessions, RevokeEverything};
+pub use sessions::{EndAppAccess, EndListedSession, EndOwnSessions, EndSession, EndSessions, RevokeEverything};
 pub use settings::{RemoveSettings, SaveSettings, SectionUpdate};
 pub use site_hosts::{ReleaseHost, shared_host_warnings};
 pub use user_status::UserStatus;

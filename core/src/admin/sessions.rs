@@ -27,9 +27,17 @@ pub struct EndListedSession {
     pub sid: [u8; 16],
 }
 
-/// Ends all sessions of a user, also those that were opened on nodes that have not received this change yet.
+/// Revokes all sessions of a user, and the API tokens and node invitations that they created, including those from
+/// nodes that have not received this change yet.
 #[derive(Debug)]
 pub struct EndSessions {
+    /// The login name.
+    pub user: String,
+}
+
+/// Like [`EndSessions`], at the user's own request. The API tokens and node invitations that they created stay valid.
+#[derive(Debug)]
+pub struct EndOwnSessions {
     /// The login name.
     pub user: String,
 }
@@ -114,6 +122,27 @@ impl Decision for EndSessions {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
         check_name("user", &self.user)?;
+        let mut changes = Change::revoke(Revocation::User(&self.user), on.state);
+        changes.extend(Change::revoke(Revocation::Recovery(&self.user, on.now.wall), on.state));
+        Ok(((), changes))
+    }
+}
+
+impl Decision for EndOwnSessions {
+    type Value = ();
+    type Fault = Refusal;
+
+    const NAME: &'static str = EndSessions::NAME;
+
+    fn write_kind(&self) -> WriteKind {
+        WriteKind::Restriction
+    }
+
+    fn subject(&self) -> String {
+        self.user.clone()
+    }
+
+    fn judge(&self, on: &Context<'_>) -> DecisionResult {
         Ok(((), Change::revoke(Revocation::User(&self.user), on.state)))
     }
 }

@@ -41,8 +41,8 @@ pub struct AddUser {
     pub password: Option<Password>,
 }
 
-/// Changes the named fields of a profile, or the password. A new password ends all sessions; the current one changes
-/// nothing.
+/// Changes the named fields of a profile, or the password. A new password revokes the user's sessions, and the API
+/// tokens and node invitations that they created; the current one changes nothing.
 #[derive(Debug)]
 pub struct EditUser {
     /// The login name.
@@ -142,6 +142,7 @@ impl Decision for EditUser {
             changes.push(Change::put(self.name.as_str(), &credential)?);
             changes.extend(Change::remove_if_present::<ImportedPassword>(on.state, &self.name));
             changes.extend(Change::revoke(Revocation::User(&self.name), on.state));
+            changes.extend(Change::revoke(Revocation::Recovery(&self.name, on.now.wall), on.state));
         }
         Ok(((), changes))
     }

@@ -29,7 +29,7 @@ use super::session::{Session, amr};
 use super::webauthn::PublicKeyCredential;
 use crate::codec;
 use crate::mutants::{Mutant, enforce, mutate};
-use crate::request::{Actor, Change, Context, Decision, DecisionResult, EarlyExit, Refusal};
+use crate::request::{Actor, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation};
 use crate::state::{
     Activity, Credential, CredentialRejection, CutoffSubject, CutoffVector, DataKey, KnownCutoffs, Permission,
     Profile, Sub, View,
@@ -590,6 +590,10 @@ fn with_link_session<T>(
     // A request without changes only views the link, and may come from a mail scanner.
     if !changes.is_empty() {
         changes.extend(payload.confirm_address(on));
+        // Creating the link would be too early, because the old password can create tokens until it is replaced here.
+        if payload.purpose == LinkPurpose::Reset {
+            changes.extend(Change::revoke(Revocation::Recovery(user, on.now.wall), on.state));
+        }
         let channel = payload.credential_channel(on.state);
         channel.record_exposure(on.state, &mut changes);
         if matches!(

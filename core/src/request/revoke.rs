@@ -28,6 +28,9 @@ pub(crate) enum Revocation<'a> {
     FirstFactor(&'a str),
     /// The API tokens and node invitations that depend on an account, which is disabled or deleted at this time.
     Delegations(&'a str, Wall),
+    /// The API tokens and node invitations that a user created, whose account is recovered at this time. An attacker
+    /// may have created them. It accompanies `User`, which alone applies when users secure their own account.
+    Recovery(&'a str, Wall),
     /// The names of a deleted user, which visitors and other accounts at providers can no longer claim.
     UserNames(&'a str),
     /// All app passwords of a user.
@@ -69,6 +72,7 @@ impl Change {
             }
             Revocation::User(user) => revoke_user(Change::cut_off(CutoffSubject::User(user)), user, state),
             Revocation::Delegations(user, now) => revoke_delegations(user, state, now),
+            Revocation::Recovery(user, now) => revoke_created_credentials(user, state, now),
             Revocation::UserNames(user) => revoke_names(user, state),
             Revocation::AppPasswords(user) => vec![Change::end_app_passwords(user, None, state)],
             Revocation::UserAppAccess { user, client } => revoke_access(user, client, state),
@@ -131,8 +135,12 @@ fn revoke_user(cutoff: Change, user: &str, state: &View) -> Vec<Change> {
 fn revoke_names(user: &str, state: &View) -> Vec<Change> {
     let aliases = state.aliases_of(Namespace::Users, user).into_iter().map(|alias| name::normalize_name(&alias.name));
     let names: BTreeSet<String> = aliases.chain([name::normalize_name(user)]).collect_tree();
-    let marks = names.iter().map(|it| RevocationMark::FormerName(it).cell());
-    marks.map(|(collection, id)| Change::Put(CellId::new(collection, &*id), status::denied_value())).collect()
+    names.iter().map(|name| write_mark(RevocationMark::FormerName(name))).collect()
+}
+
+fn write_mark(mark: RevocationMark<'_>) -> Change {
+    let (collection, id) = mark.cell();
+    Change::Put(CellId::new(collection, &*id), status::denied_value())
 }
 
 fn revoke_access(user: &str, client: &str, state: &View) -> Vec<Change> {
@@ -176,6 +184,15 @@ fn revoke_delegations(user: &str, state: &View, now: Wall) -> Vec<Change> {
         }
     }
     changes.extend(revoke_invitations(state, |inviter| inviter.account.user == user));
+    changes
+}
+
+/// The mark covers what this node has not received. The rest is also revoked individually, so that the audit log
+/// and webhooks report it, and a concurrent transfer cannot release it.
+fn revoke_created_credentials(user: &str, state: &View, now: Wall) -> Vec<Change> {
+    let mut changes = vec![write_mark(RevocationMark::Recovery(user))];
+    changes.extend(state.tokens_created_by(user, now).map(|(id, _)| Change::deny(status::API_TOKENS, id)));
+    changes.extend(state.node_invitations_created_by(user, now).into_iter().filter_map(revoke_invitation));
     changes
 }
 

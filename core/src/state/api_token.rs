@@ -1,9 +1,9 @@
 //! API tokens as they are stored, and the conditions under which one is valid.
 //!
 //! Bulk revocations (cutoffs) expire sooner than a token may, so a token instead records the permanent writes that
-//! were known at its creation: those to its owners' status, and those that revoked all tokens. A node rejects the
-//! token if it knows any further such write. A revocation is stored separately from the token, so a concurrent edit
-//! cannot undo it.
+//! were known at its creation: those to its owners' status, the recoveries of its creator's account, and those that
+//! revoked all tokens. A node rejects the token if it knows any further such write. A revocation is stored separately
+//! from the token, so a concurrent edit cannot undo it.
 
 use std::collections::BTreeSet;
 
@@ -66,6 +66,9 @@ pub struct ApiToken {
     /// their account, until another administrator transfers it.
     #[n(10)]
     pub creator: Option<TokenOwner>,
+    /// The recoveries of the creator's account that were known at creation. `None` if there were none.
+    #[n(11)]
+    pub recoveries: Option<KnownWrites>,
     /// The name and the generation of the source, for the role [`TokenRole::Scim`].
     #[n(87)]
     pub source: Option<(String, u64)>,
@@ -102,7 +105,7 @@ pub enum TokenStatus {
     Active,
     /// The token has reached its expiry time.
     Expired,
-    /// The token was revoked, alone or with all others, or its owner was disabled or deleted.
+    /// The token was revoked, alone, with all others, or by an event that affects its owner or creator.
     Revoked,
 }
 
@@ -233,6 +236,10 @@ impl Revocable for StoredToken<'_> {
         for token in self.versions.iter().filter(|token| token.depends_on_owner()) {
             token.owners().chain(&token.creator).try_for_each(|owner| require.owner_never_disabled(owner))?;
         }
+        // This includes a SCIM source's token, which an attacker with the creator's password could have created too.
+        for creator in self.versions.iter().filter_map(|token| token.creator.as_ref()) {
+            require.creator_not_recovered(&creator.user, self.latest.recoveries.as_ref())?;
+        }
         if let Some((name, generation)) = &self.latest.source {
             require.scim_source_not_removed(name, *generation)?;
         }
@@ -272,6 +279,23 @@ impl View {
     pub fn tokens_of<'a>(&'a self, user: &'a str, now: Wall) -> impl Iterator<Item = (&'a str, &'a ApiToken)> {
         self.active_tokens(now)
             .filter(move |(id, _)| self.token_versions(id).any(|token| token.is_revoked_with(user)))
+    }
+
+    /// The active tokens that end if this user's account is recovered.
+    pub fn tokens_created_by<'a>(
+        &'a self,
+        user: &'a str,
+        now: Wall,
+    ) -> impl Iterator<Item = (&'a str, &'a ApiToken)> {
+        let all = self.all::<ApiToken>("").map(|(id, token)| (&**id, token));
+        all.filter(move |(id, _)| {
+            self.is_token_creator(id, user) && self.token_status(id, now) == Some(TokenStatus::Active)
+        })
+    }
+
+    /// Whether this user created the token, and no other administrator has transferred it since.
+    pub(super) fn is_token_creator(&self, id: &str, user: &str) -> bool {
+        self.token_versions(id).filter_map(|token| token.creator.as_ref()).any(|creator| creator.user == user)
     }
 
     /// The owner or creator who may know a token that outlives them, and is no longer an active administrator.

@@ -16,6 +16,9 @@ use crate::time::Wall;
 /// The maximum number of replaced writes that a credential records, which limits the size of cookies.
 const MAX_REPLACED_WRITES: usize = 8;
 
+/// Takes the place of the app's ID in the cell of [`RevocationMark::Recovery`]. No app's ID has a control character.
+const RECOVERY_SUFFIX: &str = "\u{1f}recovery";
+
 /// What the writes of a mark record.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum RevocationMark<'a> {
@@ -29,6 +32,8 @@ pub(crate) enum RevocationMark<'a> {
     Access { user: &'a str, client: &'a str },
     /// A user with this normalized name or alias was deleted.
     FormerName(&'a str),
+    /// A user's account was recovered from a possible theft.
+    Recovery(&'a str),
     /// A user was disabled or enabled.
     UserStatus(&'a str),
     /// An app was deleted, or everything that was issued for it was revoked.
@@ -65,6 +70,7 @@ impl<'a> RevocationMark<'a> {
             }
             // No app has an empty ID, so this revokes nothing of a user who is concurrently created with the name.
             RevocationMark::FormerName(user) => RevocationMark::Access { user, client: "" }.cell(),
+            RevocationMark::Recovery(user) => RevocationMark::Access { user, client: RECOVERY_SUFFIX }.cell(),
             RevocationMark::UserStatus(user) => (status::USERS, user.into()),
             RevocationMark::App(id) => (status::CLIENTS, id.into()),
             RevocationMark::ApiToken(id) => (status::API_TOKENS, id.into()),
@@ -84,6 +90,11 @@ impl View {
     /// The writes of a mark that a new credential records.
     pub(crate) fn current_mark_writes(&self, mark: RevocationMark<'_>) -> KnownWrites {
         KnownWrites::from_dots(self.mark_values(mark).flat_map(|sibling| mark.recorded_writes(sibling)))
+    }
+
+    /// The recoveries of an account that a credential records when this user creates it. `None` if there are none.
+    pub(crate) fn known_recoveries(&self, user: &str) -> Option<KnownWrites> {
+        Some(self.current_mark_writes(RevocationMark::Recovery(user))).filter(|writes| !writes.as_bytes().is_empty())
     }
 
     /// Like [`View::current_mark_writes`], for several marks.

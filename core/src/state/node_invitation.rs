@@ -1,5 +1,5 @@
 //! Stores the invitations with which new nodes join the cluster. An unused invitation becomes invalid when the
-//! administrator who created it is disabled or deleted.
+//! administrator who created it is disabled or deleted, or their account is recovered.
 //!
 //! A revocation replaces the invitation's entry with the same bytes behind a marker. It wins every merge, because the
 //! greater of two values is kept. The creator's record is a second entry of the same kind.
@@ -28,6 +28,9 @@ pub(crate) struct NodeInviter {
     /// The known writes of [`RevocationMark::Cluster`].
     #[n(2)]
     pub resets: KnownWrites,
+    /// The known writes of the account's [`RevocationMark::Recovery`]. `None` if there were none.
+    #[n(3)]
+    pub recoveries: Option<KnownWrites>,
 }
 
 /// The entries of a node invitation.
@@ -77,9 +80,11 @@ impl Revocable for NodeInvitation<'_> {
         }
         // A creator record that cannot be decoded invalidates the invitation, because its conditions cannot be
         // checked.
-        let NodeInviter { account, api_token, resets } = self.inviter().ok_or(CredentialRejection::CreatorChanged)?;
+        let NodeInviter { account, api_token, resets, recoveries } =
+            self.inviter().ok_or(CredentialRejection::CreatorChanged)?;
         require.unchanged_mark(RevocationMark::Cluster, &resets)?;
         require.owner_never_disabled(&account)?;
+        require.creator_not_recovered(&account.user, recoveries.as_ref())?;
         api_token.map_or(Ok(()), |id| require.creator_token_not_revoked(&id))
     }
 }
@@ -98,6 +103,18 @@ impl View {
             statement: revoked.unwrap_or(value),
             inviter: inviter.map(EntryValue::bytes),
         })
+    }
+
+    /// The usable node invitations that end if this user's account is recovered.
+    pub(crate) fn node_invitations_created_by(&self, user: &str, now: Wall) -> Vec<NodeInvitation<'_>> {
+        let is_by_user = |inviter: NodeInviter| {
+            inviter.account.user == user || inviter.api_token.is_some_and(|id| self.is_token_creator(&id, user))
+        };
+        self.stored_node_invitations()
+            .filter(|invitation| invitation.inviter().is_some_and(is_by_user))
+            .filter(|invitation| !self.has_expired(invitation.expiry, now))
+            .filter(|invitation| self.recorded_validity(invitation, now).is_ok())
+            .collect()
     }
 
     /// All entries that may be node invitations.

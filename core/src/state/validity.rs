@@ -248,6 +248,11 @@ impl Requirements<'_> {
         self.enabled_user(&owner.user, owner.sub)
     }
 
+    /// The account of the credential's creator has had no recoveries but those that were `known` at its creation.
+    pub(crate) fn creator_not_recovered(&mut self, user: &str, known: Option<&KnownWrites>) -> Validity {
+        self.unchanged_mark(RevocationMark::Recovery(user), known.unwrap_or(&KnownWrites::default()))
+    }
+
     /// The SCIM source exists, and was not removed and added again.
     pub(crate) fn scim_source_not_removed(&self, name: &str, generation: u64) -> Validity {
         let source = self.view.scim_source(name);

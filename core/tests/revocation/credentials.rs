@@ -9,7 +9,7 @@ use symbolon_core::login::*;
 use symbolon_core::oauth::*;
 use symbolon_core::replica::IdentityKeys;
 use symbolon_core::request::{Actor, Refusal};
-use symbolon_core::state::Activity;
+use symbolon_core::state::{Activity, TokenRole};
 use symbolon_core::testkit;
 use zeroize::Zeroizing;
 
@@ -39,7 +39,7 @@ fn oauth_response<T>(result: Result<T, OAuthError>) -> Response {
     response(result.map_err(|error| error.error), "temporarily_unavailable")
 }
 
-fn secret_of(url: &str) -> Zeroizing<String> {
+pub fn secret_of(url: &str) -> Zeroizing<String> {
     url.rsplit('/').next().expect("a path").to_owned().into()
 }
 
@@ -138,7 +138,23 @@ pub fn ldap_binding(fixture: &mut Fixture) -> CredentialPresenter {
 }
 
 pub fn api_token(fixture: &mut Fixture, owner: &str) -> CredentialPresenter {
-    let token = fixture.api_token(owner, 366).token;
+    present_api_token(fixture.api_token(owner, 366).token)
+}
+
+/// A token that eva owns, but whose secret her account never received.
+pub fn api_token_from_host(fixture: &mut Fixture) -> CredentialPresenter {
+    let request = CreateApiToken {
+        name: "host".into(),
+        role: TokenRole::Admin,
+        grants: [].into(),
+        lifetime: Duration::from_millis(366 * DAY_MS),
+        owner: Some("eva".into()),
+        creator: Actor::Operator,
+    };
+    present_api_token(fixture.expect_ok(request).token)
+}
+
+fn present_api_token(token: Zeroizing<String>) -> CredentialPresenter {
     Box::new(move |node| response(node.ask(AuthenticateApiToken { token: token.clone() }), ApiTokenFault::NotReady))
 }
 
@@ -170,6 +186,16 @@ pub fn node_invitation(fixture: &mut Fixture, creator: Actor) -> CredentialPrese
     let (by_invitation, by_newcomer) = (key.sign(&join_message(&node)), newcomer.signer().sign(&join_message(&node)));
     let join = Join { node, invitation: key.public(), by_invitation, by_newcomer };
     Box::new(move |node| response(node.ask(join.clone()), Refusal::Unavailable))
+}
+
+/// Issues a credential with an API token that eva created for another owner.
+pub fn via_foreign_api_token(
+    fixture: &mut Fixture,
+    issue: fn(&mut Fixture, Actor) -> CredentialPresenter,
+) -> CredentialPresenter {
+    let token = fixture.api_token(testkit::USER, 1).token;
+    let script = Actor::ApiToken(fixture.expect_ok(AuthenticateApiToken { token }).into());
+    issue(fixture, script)
 }
 
 /// Issues a credential with an API token of eva's.

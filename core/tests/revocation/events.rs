@@ -3,16 +3,23 @@
 use data_encoding::BASE32_NOPAD;
 use serde_json::json;
 use symbolon_core::admin::*;
-use symbolon_core::login::{ConfirmAuthenticator, RevokeAppPasswords, SetUpAuthenticator, totp};
+use symbolon_core::login::{
+    self, ConfirmAuthenticator, LinkPurpose, MakeLink, RevokeAppPasswords, SetPasswordByLink, SetUpAuthenticator,
+    totp,
+};
 use symbolon_core::oauth::RevokeConsent;
 use symbolon_core::replica::{self, Table};
+use symbolon_core::request::Actor;
 use symbolon_core::state::UserInvitation;
 use symbolon_core::testkit::{self, ADMINS};
 
 use self::Event::*;
 use self::NodeCondition::*;
+use super::credentials::secret_of;
 use super::fixture::*;
 use crate::common::cluster::{Cluster, scope};
+
+const NEW_PASSWORD: &str = "amber meadow lantern 73";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Event {
@@ -22,6 +29,9 @@ pub enum Event {
     SignOutEverywhere,
     ChangePassword,
     FactorReset,
+    UseResetLink,
+    OwnSignOutEverywhere,
+    OwnPasswordChange,
     FirstFactor,
     Disable,
     Delete,
@@ -58,6 +68,9 @@ impl Event {
         SignOutEverywhere,
         ChangePassword,
         FactorReset,
+        UseResetLink,
+        OwnSignOutEverywhere,
+        OwnPasswordChange,
         FirstFactor,
         Disable,
         Delete,
@@ -88,6 +101,9 @@ impl Event {
             SignOutEverywhere => fixture.expect_ok(EndSessions { user: name() }),
             ChangePassword => set_password(fixture, "another password"),
             FactorReset => fixture.expect_ok(ResetFactors { name: name() }),
+            UseResetLink => use_reset_link(fixture),
+            OwnSignOutEverywhere => fixture.expect_ok(EndOwnSessions { user: name() }),
+            OwnPasswordChange => change_own_password(fixture),
             FirstFactor => add_authenticator(fixture),
             Disable => fixture.expect_ok(SetDisabled { name: name(), disabled: true }),
             Delete => fixture.expect_ok(DeleteUser { name: name() }),
@@ -149,6 +165,19 @@ fn set_password(fixture: &mut Fixture, password: &str) {
         profile: json!({}),
         password: Some(Password::Hash(password.into())),
     });
+}
+
+fn use_reset_link(fixture: &mut Fixture) {
+    let link =
+        fixture.expect_ok(MakeLink { user: "eva".into(), purpose: LinkPurpose::Reset, maker: Actor::Operator });
+    let link = secret_of(&link.expect("a wrapping key").address);
+    let password = NEW_PASSWORD.to_owned().into();
+    fixture.expect_ok(SetPasswordByLink { link, user: "eva".into(), session: None, password });
+}
+
+fn change_own_password(fixture: &mut Fixture) {
+    let session = fixture.sign_in().session;
+    fixture.expect_ok(login::ChangePassword { session, password: NEW_PASSWORD.to_owned().into() });
 }
 
 fn set_email(fixture: &mut Fixture, address: &str) {

@@ -12,7 +12,9 @@ use super::fixture::{Fixture, ViewProbe, eva};
 
 const CLUSTER_EVENTS: &[Event] = &[EndAllSessions, AcceptBackup, AcceptClock];
 const ACCOUNT_EVENTS: &[Event] = &[Disable, Delete];
-const SESSION_EVENTS: &[Event] = &[SignOutEverywhere, ChangePassword, FactorReset];
+const RECOVERY_EVENTS: &[Event] = &[SignOutEverywhere, ChangePassword, FactorReset, UseResetLink];
+const SESSION_EVENTS: &[Event] =
+    &[SignOutEverywhere, ChangePassword, FactorReset, UseResetLink, OwnSignOutEverywhere, OwnPasswordChange];
 const APP_EVENTS: &[Event] = &[Deny, RevokeAccess, DeleteApp];
 /// Lifetimes, in days. `SHORT_DAYS` stands for any that ends before a cutoff does.
 const SHORT_DAYS: u64 = 30;
@@ -25,14 +27,33 @@ struct Row {
     present: CredentialPresenter,
 }
 
+fn row(name: &'static str, lifetime_days: u64, events: &[&[Event]], present: CredentialPresenter) -> Row {
+    Row { name, lifetime_days, revoked_by: events.concat(), present }
+}
+
+/// API tokens, and the credentials that depend on eva only because she created the token that issued them.
+fn api_token_rows(f: &mut Fixture) -> Vec<Row> {
+    let owned: &[Event] = &[CLUSTER_EVENTS, ACCOUNT_EVENTS, &[RevokeTokens]].concat();
+    let created: &[Event] = &[owned, RECOVERY_EVENTS].concat();
+    let listed: &[Event] = &[created, &[RevokeInvitations]].concat();
+    let reset_link = via_foreign_api_token(f, |f, script| link(f, "jan", script));
+    vec![
+        row("own API token", 366, &[created], api_token(f, "eva")),
+        row("API token for another owner", 366, &[created], api_token(f, USER)),
+        row("API token from a host", 366, &[owned], api_token_from_host(f)),
+        row("link by another owner's script", SHORT_DAYS, &[created], reset_link),
+        row("invitation by another owner's script", SHORT_DAYS, &[listed], via_foreign_api_token(f, user_invitation)),
+        row(
+            "node invitation by another owner's script",
+            SHORT_DAYS,
+            &[listed],
+            via_foreign_api_token(f, node_invitation),
+        ),
+    ]
+}
+
 /// Issues the credentials of one kind. The match is exhaustive, so a new kind does not compile without a row.
 fn rows(kind: CredentialKind, f: &mut Fixture) -> Vec<Row> {
-    let row = |name, lifetime_days, events: &[&[Event]], present| Row {
-        name,
-        lifetime_days,
-        revoked_by: events.concat(),
-        present,
-    };
     let owned: &[Event] = &[CLUSTER_EVENTS, ACCOUNT_EVENTS].concat();
     let user: &[Event] = &[owned, SESSION_EVENTS, &[FirstFactor]].concat();
     let created: &[Event] = &[owned, SESSION_EVENTS, &[LoseRole]].concat();
@@ -62,10 +83,7 @@ fn rows(kind: CredentialKind, f: &mut Fixture) -> Vec<Row> {
             vec![row("app password", UNLIMITED, &[user, APP_EVENTS, &[RevokePasswords]], app_password(f))]
         }
         CredentialKind::LdapBinding => vec![row("LDAP binding", UNLIMITED, &[user, APP_EVENTS], ldap_binding(f))],
-        CredentialKind::ApiToken => vec![
-            row("own API token", 366, &[owned, token], api_token(f, "eva")),
-            row("API token for another owner", 366, &[owned, token], api_token(f, USER)),
-        ],
+        CredentialKind::ApiToken => api_token_rows(f),
         CredentialKind::Link => vec![
             row("link for eva", SHORT_DAYS, &[user], link(f, "eva", Actor::Operator)),
             row("link by eva", SHORT_DAYS, &[created], link(f, "jan", eva())),
@@ -88,8 +106,8 @@ fn rows(kind: CredentialKind, f: &mut Fixture) -> Vec<Row> {
             let (by_eva, by_script) = (node_invitation(f, eva()), via_api_token(f, node_invitation));
             let from_host = node_invitation(f, Actor::Operator);
             vec![
-                row("node invitation by eva", SHORT_DAYS, &[owned, listed], by_eva),
-                row("node invitation by a script", SHORT_DAYS, &[owned, listed, token], by_script),
+                row("node invitation by eva", SHORT_DAYS, &[owned, RECOVERY_EVENTS, listed], by_eva),
+                row("node invitation by a script", SHORT_DAYS, &[owned, RECOVERY_EVENTS, listed, token], by_script),
                 row("node invitation from a host", SHORT_DAYS, &[recovery, listed], from_host),
             ]
         }
@@ -192,7 +210,8 @@ fn deviations_after_isolation(event: Event, days: u64) -> Vec<String> {
 
 #[test]
 fn revocation_covers_credentials_from_a_node_that_returns_later() {
-    let events = [ACCOUNT_EVENTS, APP_EVENTS, &[SignOutEverywhere, RevokePasswords, EndAllSessions]].concat();
+    let events =
+        [ACCOUNT_EVENTS, APP_EVENTS, RECOVERY_EVENTS, &[OwnPasswordChange, RevokePasswords, EndAllSessions]].concat();
     // After 90 days cutoffs are gone, but so are short-lived credentials, which only an immediate return tests.
     let cases = events.into_iter().flat_map(|event| [(event, 0), (event, 90)]);
     let found: Vec<String> = cases.flat_map(|(event, days)| deviations_after_isolation(event, days)).collect();

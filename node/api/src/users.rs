@@ -116,4 +116,7 @@ pub struct PasswordLink {
     /// The address to which the link was emailed.
     #[serde(deserialize_with = "Option::deserialize")]
     pub mailed_to: Option<String>,
+    /// Names the API tokens that are revoked when the link is used.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
 }

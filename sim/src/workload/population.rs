@@ -80,6 +80,7 @@ vocabulary! { RevocationScope, RevocationScope:
     address(user) "the email address of {user}",
     app_passwords(user) "the app passwords of {user}",
     delegations(user) "the API tokens and node invitations that depend on {user}",
+    recovery(user) "the API tokens and node invitations that {user} created",
     membership(user, group) "the membership of {user} in {group}",
     whole_app(app) "everything for {app}",
     access(user, app) "the access of {app} to {user}",

@@ -73,7 +73,8 @@ pub(in crate::cli) enum UserCommand {
     },
     /// Print a password reset link for a user.
     ///
-    /// The link is single-use and valid for one day. The current password remains valid until the link is used.
+    /// The link is single-use and valid for one day. The current password remains valid until the link is used, which
+    /// also revokes the user's sessions, and the API tokens and node invitations that they created.
     Reset {
         /// The username.
         name: String,
@@ -88,7 +89,9 @@ pub(in crate::cli) enum UserCommand {
         /// The username.
         name: String,
     },
-    /// Change a user's fields or password. A different password revokes the user's sessions.
+    /// Change a user's fields or password.
+    ///
+    /// A different password revokes the user's sessions, and the API tokens and node invitations that they created.
     Set {
         /// The username.
         name: String,
@@ -140,6 +143,8 @@ pub(in crate::cli) enum UserCommand {
     /// Disable a user now or on a date, and list what ended and which apps to clean up.
     Offboard(super::offboarding::OffboardArgs),
     /// Revoke all of a user's sessions and app passwords.
+    ///
+    /// The API tokens and node invitations that the user created are revoked too.
     RevokeSessions {
         /// The username.
         name: String,
@@ -150,6 +155,8 @@ pub(in crate::cli) enum UserCommand {
     #[command(subcommand)]
     AppPasswords(AppPasswordCommand),
     /// Remove a user's TOTP secret, passkeys and recovery codes, and revoke their sessions.
+    ///
+    /// The API tokens and node invitations that the user created are revoked too.
     ResetFactors {
         /// The username.
         name: String,
@@ -378,9 +385,12 @@ async fn print_link(node: &RemoteNode, endpoint: &str, note: &str, no_mail: bool
         false => endpoint.to_owned(),
     };
     let reply = node.call(("POST", &endpoint), None).await?;
-    let PasswordLink { username: user, link, expires, mailed_to } = reply.decode()?;
+    let PasswordLink { username: user, link, expires, mailed_to, warning } = reply.decode()?;
     if node.json {
         return show::json(&reply.json);
+    }
+    if let Some(warning) = warning {
+        eprintln!("symbolon: warning: {}", show::printable(&warning));
     }
     let until = format_date(expires);
     let Some(link) = link else {

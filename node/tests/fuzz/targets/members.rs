@@ -356,6 +356,7 @@ fn api_token(sub: Sub) -> ApiToken {
         expires: Wall(9),
         former_owners: vec![owner.clone()],
         creator: Some(owner.clone()),
+        recoveries: None,
         source: None,
         outlives_owner: None,
         owner,

@@ -257,3 +257,21 @@ pub(crate) fn owner_warning<'a>(console: &'a Console, view: &View, user: &str) -
     let text = &console.app.text.api_tokens;
     (!names.is_empty()).then(|| text.owner_warning(names.join(", "), console.app.site().url_for(LIST_PATH)))
 }
+
+/// The warning that a sign-out everywhere or a factor reset revokes the tokens that a user created, if there are any.
+pub(crate) fn recovery_warning<'a>(console: &'a Console, view: &View, user: &str) -> Option<SafeHtml<'a>> {
+    let names = created_token_names(console, view, user)?;
+    Some(console.app.text.api_tokens.owner_warning(names, console.app.site().url_for(LIST_PATH)))
+}
+
+/// Like [`recovery_warning`], for a reset link. The help desk may not list tokens, and gets no warning.
+pub(crate) fn reset_link_warning<'a>(console: &'a Console, view: &View, user: &str) -> Option<SafeHtml<'a>> {
+    let names = created_token_names(console, view, user).filter(|_| view.is_admin(&console.session.user))?;
+    Some(console.app.text.api_tokens.link_warning(names))
+}
+
+fn created_token_names(console: &Console, view: &View, user: &str) -> Option<String> {
+    let tokens = view.tokens_created_by(user, console.app.now());
+    let names: Vec<&str> = tokens.map(|(_, token)| token.name.as_str()).collect();
+    (!names.is_empty()).then(|| names.join(", "))
+}

@@ -67,7 +67,7 @@ pub(super) async fn create_with_grants(
     let token = Credential { is_limited, ..API_TOKEN.issued_to(owner, token) }
         .with_details(role)
         .revoked_with([cluster_scope(), account(owner), delegations(owner)])
-        .revoked_with(admin.user().into_iter().flat_map(|user| [account(user), delegations(user)]));
+        .revoked_with(admin.user().into_iter().flat_map(|user| [account(user), delegations(user), recovery(user)]));
     // The token of an owner without a role authenticates, but is permitted nothing.
     Ok(cx.record_issued(
         token.requires(is_active(owner) & (!has_no_role(owner) | UNKNOWN)).with_lifetime(lifetime.as_secs()),

@@ -96,6 +96,7 @@ async fn invite_node(cx: &Client) -> Outcome {
     let credential =
         NODE_INVITATION.issued_to("", invitation.id(&cx.snapshot().crypto)).with_details((invitation, cx.node));
     let credential = credential.revoked_with([database_scope()]).revoked_with(admin.user().map(delegations));
+    let credential = credential.revoked_with(admin.user().map(recovery));
     cx.record_issued(credential.revoked_with(admin.invitation_scopes()).with_lifetime(HOUR_S));
     Ok(())
 }

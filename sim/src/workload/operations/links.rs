@@ -60,7 +60,8 @@ async fn set_password(cx: &Client) -> Outcome {
         let page = cx.send(with_link_cookie(&link, form.submit("/ui/link", &[("new", &secret)]))).await?;
         page.cookie("symbolon_session").map(drop).ok_or_else(|| OperationError::Inconclusive(page.redacted_summary()))
     };
-    cx.request_with(&link).needs(!has_factor(link.user)).sets_password(link.user).send(send).await?;
+    let request = cx.request_with(&link).needs(!has_factor(link.user));
+    request.sets_password(link.user).revokes([recovery(link.user)]).send(send).await?;
     cx.issue_password(link.user, &secret);
     Ok(())
 }

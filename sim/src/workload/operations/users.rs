@@ -150,7 +150,8 @@ pub(super) async fn set_password(cx: &Client) -> Outcome {
     let question =
         EditUser { name: user.into(), profile: json!({}), password: Some(Password::Plain(secret.clone().into())) };
     let route = api_route(format!("PATCH users/{user}"), json!({ "password": secret }));
-    admin.request().sets(is_edited(user), true).sets_password(user).send(admin.send_change(question, route)).await?;
+    let request = admin.request().sets(is_edited(user), true).sets_password(user).revokes([recovery(user)]);
+    request.send(admin.send_change(question, route)).await?;
     cx.issue_password(user, &secret);
     Ok(())
 }
@@ -162,6 +163,7 @@ async fn end_sessions(cx: &Client) -> Outcome {
     admin
         .request()
         .revokes(sign_out_scopes(user))
+        .revokes([recovery(user)])
         .send(admin.send_change(EndSessions { user: user.into() }, route))
         .await
 }

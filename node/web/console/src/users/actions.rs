@@ -179,6 +179,9 @@ fn confirmation_page(
     if matches!(action, UserAction::Disable | UserAction::Delete) {
         points.extend(super::super::api_tokens::owner_warning(console, &view, user));
     }
+    if matches!(action, UserAction::EndSessions | UserAction::ResetFactors) {
+        points.extend(super::super::api_tokens::recovery_warning(console, &view, user));
+    }
     if action.ends_admin_access()
         && let Some(warning) = last_administrator_warning(console, &view, user)
     {

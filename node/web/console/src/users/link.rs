@@ -23,7 +23,7 @@ use symbolon_server_http::pages::response::{reject_form, render, see_other};
 use super::super::confirmation::ConfirmActionPage;
 use super::super::frame::{Frame, MenuItem};
 use super::super::replication_status::{self, ReplicationStatus};
-use super::super::{Console, address};
+use super::super::{Console, address, api_tokens};
 use super::actions::user_confirmation;
 use super::wording::console_message;
 use super::{display_name, sign_in_methods, user_page_path};
@@ -160,7 +160,11 @@ fn confirmation_page<'a>(
         }
         LinkKind::Password => ("link", text.link(name), text.link_lead(), text.link_end()),
     };
-    user_confirmation(console, &view, user, action, (headline, vec![lead], last, text.make_link()), problem)
+    let mut points = vec![lead];
+    if kind == LinkKind::Password && !sign_in_methods(console, &view, user).is_empty() {
+        points.extend(api_tokens::reset_link_warning(console, &view, user));
+    }
+    user_confirmation(console, &view, user, action, (headline, points, last, text.make_link()), problem)
 }
 
 fn show_link(

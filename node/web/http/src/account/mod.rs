@@ -22,7 +22,7 @@ use hyper::header::HeaderMap;
 use qrcode::QrCode;
 use qrcode::render::svg;
 use serde_json::json;
-use symbolon_core::admin::{Conditional, EndListedSession, EndSessions, Precondition};
+use symbolon_core::admin::{Conditional, EndListedSession, EndOwnSessions, Precondition};
 use symbolon_core::config::Upstream;
 use symbolon_core::login::{
     AccountFault, AddPasskey, AuthenticatorSetup, BeginPasskeyRegistration, ChangePassword, ConfirmAuthenticator,
@@ -114,6 +114,8 @@ struct AccountPage<'a> {
     /// Whether the password is managed in the organisation's directory, where users also change it.
     has_directory_password: bool,
     min_password_chars: usize,
+    /// Names the API tokens that the user created, which their own password change does not revoke.
+    kept_tokens: Option<SafeHtml<'a>>,
     has_app: bool,
     /// Whether a policy requires two-factor authentication of the user.
     is_required: bool,
@@ -352,6 +354,7 @@ impl AccountOwner {
             is_synced: key.is_synced,
             is_usable: view.is_usable_passkey(key),
         };
+        let tokens: Vec<&str> = view.tokens_created_by(user, now).map(|(_, token)| token.name.as_str()).collect();
         let page = AccountPage {
             site: self.app.site(),
             origin: &self.app.origin,
@@ -376,6 +379,7 @@ impl AccountOwner {
             upstreams: view.upstreams().collect(),
             accounts: upstream_account_rows(text, &view, user),
             min_password_chars: view.min_password_chars(),
+            kept_tokens: (!tokens.is_empty()).then(|| text.password.tokens_kept(tokens.join(", "))),
             has_app: view.authenticator(user).is_some(),
             is_required: view.requires_two_factors(user),
             // An imported authenticator app comes without recovery codes.
@@ -490,7 +494,7 @@ async fn show_page(
 async fn sign_out_everywhere(
     AccountForm(AccountOwner { app, session, .. }, _): AccountForm,
 ) -> Result<Response, EarlyResponse> {
-    let request = EndSessions { user: session.user.clone() };
+    let request = EndOwnSessions { user: session.user.clone() };
     match app.revoke_own_access(&session.user, request).await {
         Ok((Ok(()), _)) => {
             app.notify_user_logout(&session.user);

@@ -36,7 +36,7 @@ async fn create(
 ) -> Result<Response, ApiError> {
     let username = resolve_user(&app, name);
     let IssuedLink { address, expires, mailed_to } = enrolment_link_for(&app, admin, &username).await?;
-    let link = PasswordLink { username, link: address, expires: expires.seconds(), mailed_to };
+    let link = PasswordLink { username, link: address, expires: expires.seconds(), mailed_to, warning: None };
     let mut response = (StatusCode::CREATED, to_json(link)).into_response();
     no_store(response.headers_mut());
     Ok(response)

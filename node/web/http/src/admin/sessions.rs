@@ -11,6 +11,7 @@ use symbolon_core::oauth::RevokeConsent;
 use symbolon_core::state::{ListedApp, ListedSession, MAX_LISTED_PER_USER};
 
 use super::routing::{Routes, describe_action};
+use super::users::recovery_warning;
 use super::{apply_change, not_found, receipt_response, with_receipt};
 use crate::api_schema::response;
 use crate::app::App;
@@ -40,7 +41,13 @@ pub(super) fn routes() -> Routes {
                 .errors(&[404])
                 .returns::<SessionList>(200)
         })
-        .delete(end_user_sessions, Requirement::CHANGE, describe_action("Ends all sessions of a user."))
+        .delete(
+            end_user_sessions,
+            Requirement::CHANGE,
+            describe_action(
+                "Revokes all sessions of a user, and the API tokens and node invitations that they created.",
+            ),
+        )
         .at("/api/admin/users/{user}/sessions/{sid}")
         .delete(
             end_listed_session,
@@ -128,11 +135,13 @@ async fn end_user_sessions(
     Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     let (user, wait) = (resolve_user(&app, user), wait.or_brief_wait());
+    let before = app.handle.view();
     let ((), receipt) = commit_change(&app, admin, EndSessions { user: user.clone() }, &wait).await?;
     app.notify_user_logout(&user);
     // This is not an error, because the user may have been added on a node whose changes have not arrived yet.
     let is_unknown = app.handle.view().user(&user).is_none();
-    let warning = is_unknown.then(|| format!("this node has no user named {user:?}: check the spelling"));
+    let unknown = is_unknown.then(|| format!("this node has no user named {user:?}: check the spelling"));
+    let warning = recovery_warning(&app, &before, &user).or(unknown);
     Ok(receipt_response(&receipt, &wait, warning))
 }
 

@@ -9,6 +9,7 @@ use serde_json::{Map, Value, json};
 use symbolon_api::users::{CreatedUser, LinkQuery, PasswordLink, UserBody, UserResponse};
 use symbolon_core::admin::{
     AddUser, DeleteUser, EditTarget, EditUser, Password, ResetFactors, SetDisabled, SetMembership, UpdateUser,
+    account_recovery,
 };
 use symbolon_core::login::{LinkPurpose, LoginFault, MakeLink, PasswordWeakness, RecordInvitation, foreign_hash};
 use symbolon_core::request::{Actor, Question, Receipt, Refusal, UserDenial};
@@ -100,7 +101,10 @@ pub(super) fn routes() -> Routes {
         .delete(
             reset_factors,
             Requirement::CHANGE,
-            describe_action("Removes a user's second factors and passkeys, for example after a device is lost."),
+            describe_action(
+                "Removes a user's second factors and passkeys, for example after a device is lost. Revokes their \
+                 sessions, and the API tokens and node invitations that they created.",
+            ),
         )
         .at("/api/admin/users/{name}/groups/{group}")
         .put(add_to_group, Requirement::CHANGE, describe_action("Adds a user to a group."))
@@ -239,9 +243,10 @@ async fn edit_user(
     }
     let edit = EditUser { name: id.clone(), password, profile: body.profile.into() };
     let groups = body.groups.map(|groups| group_keys(&app, &groups));
+    let before = app.handle.view();
     let (receipt, warning) = change_rights(&app, admin, UpdateUser { edit, groups }, &id, &wait).await?;
-    let warnings =
-        warning.into_iter().chain(password_warning(&app, &id, body.password.as_ref().filter(|_| receipt.changed)));
+    let warning = warning.into_iter().chain(recovery_warning(&app, &before, &id));
+    let warnings = warning.chain(password_warning(&app, &id, body.password.as_ref().filter(|_| receipt.changed)));
     let warning = warnings.reduce(|first, second| format!("{first}; {second}"));
     Ok(match outdated {
         None => receipt_response(&receipt, &wait, warning),
@@ -287,7 +292,20 @@ async fn reset_factors(
     PathParams(name): PathParams,
     Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
-    apply_change(&app, admin, ResetFactors { name: resolve_user(&app, name) }, &wait.or_brief_wait()).await
+    let name = resolve_user(&app, name);
+    let wait = wait.or_brief_wait();
+    let before = app.handle.view();
+    let ((), receipt) = commit_change(&app, admin, ResetFactors { name: name.clone() }, &wait).await?;
+    Ok(receipt_response(&receipt, &wait, recovery_warning(&app, &before, &name)))
+}
+
+/// Names the API tokens and node invitations that a user created, and that were revoked since the state `before`.
+pub(super) fn recovery_warning(app: &App, before: &View, user: &str) -> Option<String> {
+    let after = app.handle.view();
+    let tokens = account_recovery::revoked_tokens(before, &after, user, app.now());
+    let invitations = account_recovery::revoked_node_invitations(before, &after, user, app.now());
+    let texts = tokens.into_iter().chain(invitations).map(|message| message.text);
+    texts.reduce(|first, second| format!("{first}; {second}"))
 }
 
 async fn invite_user(
@@ -316,9 +334,16 @@ async fn make_link(
     by_mail: &LinkQuery,
 ) -> Result<Response, ApiError> {
     let user = resolve_user(app, name.to_owned());
+    let view = app.handle.view();
+    // The help desk may not list API tokens.
+    let may_list_tokens = admin.principal().require(&view, app.now(), &[Permission::View]).is_ok();
+    let warning = account_recovery::tokens_revoked_by_link(&view, &user, app.now())
+        .filter(|_| purpose == LinkPurpose::Reset && may_list_tokens)
+        .map(|message| message.text);
+
     let IssuedLink { address, expires, mailed_to } =
         create_password_link(app, admin, &user, purpose, by_mail.mail != Some(false)).await?;
-    let link = PasswordLink { username: user, link: address, expires: expires.seconds(), mailed_to };
+    let link = PasswordLink { username: user, link: address, expires: expires.seconds(), mailed_to, warning };
     let mut response = (StatusCode::CREATED, to_json(link)).into_response();
     // The link grants access to the account, so it must not be cached.
     no_store(response.headers_mut());
