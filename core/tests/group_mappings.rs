@@ -7,10 +7,11 @@ use serde_json::{Value, json};
 use symbolon_core::admin::apply::{self, ApplyRun, DesiredObject, Plan};
 use symbolon_core::admin::scim::{CreateScimResource, MemberEdit, ScimInput};
 use symbolon_core::admin::*;
-use symbolon_core::login::{LogInFromUpstream, Session, session};
+use symbolon_core::login::{LinkUpstream, LogInFromUpstream, Session, UnlinkUpstream, session};
 use symbolon_core::request::{Actor, Refusal, UserDenial};
 use symbolon_core::state::{
     Namespace, ObjectKind, SectionName, SectionSettings, SettingValue, TokenDenial, TokenGrant, TokenRole,
+    UpstreamIdentity,
 };
 use symbolon_core::testkit::{ADMINS, USER};
 
@@ -155,6 +156,57 @@ fn sign_in_concurrent_with_the_mappings_removal_leaves_no_role() {
     cluster.run_ms(2_000);
     cluster.set_partitioned(0, 1, true);
     save_mappings(cluster, provider(), &[]);
+    assert!(sign_in(cluster, 1, &["it"]));
+    cluster.heal(0, 1, 30_000);
+    assert!(!cluster.view(0).is_admin("eva"));
+}
+
+fn session_of_eva(cluster: &Cluster) -> Session {
+    cluster.read(0, |on| session::issue_session(on, "eva", on.state.user("eva")?.sub, &["pwd"])).expect("a user").1
+}
+
+/// Gives eva a password, and unlinks the account with which she signs in at the provider.
+fn unlink(cluster: &mut Cluster) {
+    cluster.expect_ok(
+        0,
+        EditUser { name: "eva".into(), profile: json!({}), password: Some(Password::Hash("a".into())) },
+    );
+    let account = UpstreamIdentity::id("https://work.example", "e1");
+    cluster.expect_ok(0, UnlinkUpstream { session: session_of_eva(cluster), account });
+}
+
+#[test]
+fn unlinking_an_account_withdraws_only_what_its_provider_granted() {
+    for (other_basis, remains) in [("none", false), ("second account", false), ("manual", true), ("source", true)] {
+        let cluster = &mut cluster_with_eva(1);
+        save_mappings(cluster, provider(), &["IT = admins"]);
+        if other_basis == "manual" {
+            cluster.expect_ok(0, membership(ADMINS, true));
+        }
+        assert!(sign_in(cluster, 0, &["IT"]));
+        if other_basis == "source" {
+            save_mappings(cluster, source(), &["IT = admins"]);
+        }
+        if other_basis == "second account" {
+            let who = work_identity("e2", &json!({}));
+            cluster.expect_ok(0, LinkUpstream { who, session: session_of_eva(cluster) });
+        }
+
+        unlink(cluster);
+        assert_eq!(cluster.view(0).is_admin("eva"), remains, "{other_basis}");
+        cluster.run_ms(10_000);
+        assert_eq!(cluster.view(0).is_admin("eva"), remains, "{other_basis}");
+    }
+}
+
+#[test]
+fn sign_in_concurrent_with_unlinking_leaves_no_role() {
+    let cluster = &mut cluster_with_eva(2);
+    save_mappings(cluster, provider(), &["it = admins"]);
+    assert!(!sign_in(cluster, 0, &[]));
+    cluster.run_ms(2_000);
+    cluster.set_partitioned(0, 1, true);
+    unlink(cluster);
     assert!(sign_in(cluster, 1, &["it"]));
     cluster.heal(0, 1, 30_000);
     assert!(!cluster.view(0).is_admin("eva"));

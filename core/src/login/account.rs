@@ -10,6 +10,7 @@ use zeroize::Zeroizing;
 
 use super::encrypted;
 use super::enrolment;
+use super::membership_origin::Origins;
 use super::passkey::{self, Ceremony};
 use super::password::{IssuedSession, LoginFault};
 use super::second_factor::consume_totp_code;
@@ -144,7 +145,8 @@ pub struct RemovePasskey {
     pub credential: Vec<u8>,
 }
 
-/// Unlinks an upstream account, so that it can no longer sign this user in.
+/// Unlinks an upstream account, so that it can no longer sign this user in, and withdraws the groups that its
+/// provider has granted.
 pub struct UnlinkUpstream {
     /// The session of the user.
     pub session: Session,
@@ -638,6 +640,7 @@ impl Decision for UnlinkUpstream {
         check_not_last_method(on.state, user, "account")?;
         let mut changes = self.session.with_revocation(on, Vec::new());
         changes.extend(unlink_changes(account, identity)?);
+        changes.extend(Origins::read(on.state, user, identity.sub).withdraw_provider_grants(&identity.issuer));
         Ok(((), changes))
     }
 }

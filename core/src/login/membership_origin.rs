@@ -61,6 +61,13 @@ pub(super) fn stored_mappings<'a>(state: &'a View, section: &SectionName) -> &'a
     state.section(section).and_then(|it| it.provider.as_ref()).map_or(&[], |provider| &provider.groups)
 }
 
+/// Whether the grantor is a provider at which an account can have this issuer. A provider that this node does not have
+/// may be in another node's configuration, with any issuer.
+fn is_provider_of(state: &View, grantor: &str, issuer: &str) -> bool {
+    let Some(SectionName::Upstream(name)) = SectionName::parse(grantor) else { return false };
+    state.upstreams().find(|provider| provider.name == name).is_none_or(|it| it.account_issuer() == issuer)
+}
+
 impl OriginMark {
     /// The mark of the mapping `value = group`.
     pub fn grant(state: &View, grantor: &SectionName, value: &str, group: &str) -> OriginMark {
@@ -130,7 +137,22 @@ impl<'a> Origins<'a> {
 
     /// Whether a current mapping of a provider or the directory has granted this membership.
     pub(crate) fn is_granted_upstream(&self, group: &str) -> bool {
-        self.marks.iter().any(|mark| mark.group == group && !mark.is_removal() && !mark.is_obsolete(self.state))
+        self.marks.iter().any(|mark| mark.group == group && !mark.is_removal() && !self.has_lapsed(mark))
+    }
+
+    /// Whether a grant has lost its mapping, or the user no longer has an account at its provider. A sign-in on one
+    /// node can grant a group while another node unlinks the account.
+    fn has_lapsed(&self, mark: &OriginMark) -> bool {
+        let state = self.state;
+        let is_linked = |account: &String| {
+            state.last_upstream_identity(account).is_some_and(|link| {
+                !link.is_removed && link.user == self.user && is_provider_of(state, &mark.grantor, &link.issuer)
+            })
+        };
+        let needs_account =
+            !mark.is_removal() && matches!(SectionName::parse(&mark.grantor), Some(SectionName::Upstream(_)));
+
+        mark.is_obsolete(state) || needs_account && !state.listed_accounts(self.user).iter().any(is_linked)
     }
 
     /// Whether a mapping of the user's SCIM source has granted this membership.
@@ -139,11 +161,11 @@ impl<'a> Origins<'a> {
         record.is_some_and(|it| self.state.has_scim_mark(&ScimFact::Granted.id(&it.source, &it.id, group)))
     }
 
-    /// The changes that withdraw what the removed mappings of providers and the directory have granted, unless another
-    /// mapping has granted it too.
+    /// The changes that withdraw what removed mappings and unlinked accounts have granted, unless another mapping has
+    /// granted it too.
     pub(crate) fn withdraw_obsolete(&self) -> Vec<Change> {
         let mut changes = Vec::new();
-        for mark in self.marks.iter().filter(|mark| mark.is_obsolete(self.state)) {
+        for mark in self.marks.iter().filter(|mark| self.has_lapsed(mark)) {
             let group = &mark.group;
             if !self.is_granted_upstream(group) && !self.is_granted_by_source(group) {
                 changes
@@ -152,6 +174,26 @@ impl<'a> Origins<'a> {
             changes.push(self.remove(mark));
         }
         changes
+    }
+
+    /// The changes that withdraw what the provider with this issuer has granted.
+    pub(super) fn withdraw_provider_grants(&self, issuer: &str) -> Vec<Change> {
+        self.withdraw_grants(|grantor| is_provider_of(self.state, grantor, issuer))
+    }
+
+    /// The changes that withdraw the grants of the matching grantors. As after leaving an upstream group, only the
+    /// user's SCIM source keeps such a membership: another account must grant it again at its next sign-in.
+    fn withdraw_grants(&self, matches: impl Fn(&str) -> bool) -> Vec<Change> {
+        let grants = self.marks.iter().filter(|mark| !mark.is_removal() && matches(&mark.grantor));
+        let groups: BTreeSet<&str> = grants.clone().map(|mark| mark.group.as_str()).collect_tree();
+
+        let memberships = groups.into_iter().filter_map(|group| self.withdraw_membership(group));
+        memberships.chain(grants.map(|mark| self.remove(mark))).collect()
+    }
+
+    fn withdraw_membership(&self, group: &str) -> Option<Change> {
+        Change::remove_if_present::<Membership>(self.state, &Membership::id(self.user, group))
+            .filter(|_| !self.is_granted_by_source(group))
     }
 
     /// The grantors that could restore this membership.

@@ -211,8 +211,8 @@ const MAPPING_UPDATES: [fn(&View, &str) -> Vec<Change>; 2] = [
     },
 ];
 
-/// Removes the memberships that no mapping grants any longer, because nodes changed mappings or memberships
-/// concurrently. It checks these users and all users with a role.
+/// Removes the memberships that no mapping grants any longer, because nodes changed mappings, memberships or
+/// linked accounts concurrently. It checks these users and all users with a role.
 ///
 /// While `awaits_merge`, a grant without its membership may be that of a copy, so it stays. Removing it would undo the
 /// merge on other nodes.
