@@ -4,7 +4,6 @@
 //! one SHA-256 hash protects it, and a check is cheap enough for every request.
 
 mod manage;
-pub(super) mod provider;
 
 use std::sync::Arc;
 

@@ -20,6 +20,7 @@ use self::dependencies::LinkDependencies;
 use self::forgot_password::allows_self_reset;
 pub use self::forgot_password::{ForgotPassword, ForgotPasswordForApp, RequestedResetLink};
 use super::account::{AccountFault, AddPasskey, BeginPasskeyRegistration, set_password};
+use super::confirmation::check_confirmation;
 use super::encrypted::{self, DecryptError};
 use super::exposure::{self, CredentialChannel};
 use super::passkey;
@@ -213,7 +214,7 @@ pub enum LinkFault {
     /// This node does not yet have the state that it needs to check the link.
     #[error("this node is not ready")]
     NotReady,
-    /// The new password or the passkey is refused.
+    /// The sign-in, the new password or the passkey is refused.
     #[error(transparent)]
     Account(AccountFault),
 }
@@ -371,6 +372,7 @@ impl LinkPayload {
         on: &Context<'_>,
         presented: Option<&Session>,
     ) -> Result<Result<Session, Ticket>, EarlyExit<LinkFault>> {
+        check_confirmation(on, &self.user).map_err(|fault| LinkFault::Account(AccountFault::Login(fault)))?;
         let is_same_user = |session: &&Session| session.user == self.user && session.sub == self.sub;
         let first_factor = second_factor::complete_without_enrolment(on, &self.user, self.sub, amr::LINK);
         match first_factor.map_err(|_| LinkFault::NotReady)? {

@@ -5,6 +5,7 @@ mod account;
 mod app_password;
 mod audit_names;
 mod browser;
+mod confirmation;
 mod directory;
 pub(crate) mod encrypted;
 mod enrolment;

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
+use super::confirmation::check_confirmation;
 use super::directory::{DirectoryStatus, directory_status};
 use super::encrypted::{self, DecryptError};
 use super::password::{IssuedSession, LoginFault};
@@ -189,8 +190,9 @@ impl Decision for LogInWithPasskey {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<IssuedSession, LoginFault> {
         let (logged_in, mut changes) = self.log_in(on)?;
-        // After a first factor, the directory account has already been checked.
+        // After a first factor, the user's external account has already been checked.
         if PendingLogin::from_ticket(on, &self.browser).is_err() {
+            check_confirmation(on, &logged_in.session.user)?;
             match directory_status(on, &logged_in.session.user) {
                 DirectoryStatus::Unmanaged => {}
                 DirectoryStatus::Active(groups) => changes.extend(groups),

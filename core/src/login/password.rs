@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use zeroize::Zeroizing;
 
+use super::confirmation::check_confirmation;
 use super::directory::clear_revocation;
 use super::second_factor::{self, FirstFactorResult};
 use super::session::{Session, amr};
@@ -62,6 +63,8 @@ pub enum LoginFault {
     MustChange,
     /// The password is correct, but the directory account is locked or has expired.
     Ended,
+    /// The credential is correct, but the provider that created the user must confirm their account first.
+    ProviderSignInRequired,
     /// This node is not ready to open sessions.
     NotReady,
 }
@@ -99,6 +102,11 @@ impl LoginFault {
             LoginFault::Ended => Message::new(
                 "sign_in_directory_account_locked",
                 "your directory account is locked or has expired",
+                &[],
+            ),
+            LoginFault::ProviderSignInRequired => Message::new(
+                "sign_in_provider_required",
+                "the identity provider that created your account must confirm it: sign in through that provider first",
                 &[],
             ),
             LoginFault::NotReady => Message::new("node_not_ready", "this node is not ready", &[]),
@@ -150,10 +158,11 @@ impl LogIn {
             (user, _) => user.as_deref().unwrap_or_default(),
         };
         match (self.verify_password(on, name)?, directory) {
-            (Some(sub), _) => Ok((
-                second_factor::complete_first_factor(on, name, sub, amr::PASSWORD)?,
-                self.upgrade_hash(on, name, sub)?,
-            )),
+            (Some(sub), _) => {
+                check_confirmation(on, name)?;
+                let result = second_factor::complete_first_factor(on, name, sub, amr::PASSWORD)?;
+                Ok((result, self.upgrade_hash(on, name, sub)?))
+            }
             // The email address matched a local user, but a directory user may have the same address.
             (None, Some(directory)) => self.check_in_directory(on, directory),
             (None, None) => Err(self.reject_unless_stale(on, LoginFault::BadCredentials)),
@@ -258,6 +267,7 @@ impl LogIn {
                 UpstreamFault::NotReady => LoginFault::NotReady,
                 UpstreamFault::MustChange => LoginFault::MustChange,
                 UpstreamFault::Ended => LoginFault::Ended,
+                UpstreamFault::ProviderSignInRequired => LoginFault::ProviderSignInRequired,
                 // Other reasons, such as a disabled user, must look the same as an incorrect password.
                 _ => LoginFault::BadCredentials,
             })

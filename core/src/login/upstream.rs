@@ -9,7 +9,8 @@ mod profile;
 
 use serde_json::{Map, Value};
 
-use super::app_password::provider::record_sign_in;
+use super::LoginFault;
+use super::confirmation::{confirm_user, record_sign_in, revoke_refused_user};
 use super::directory::{DirectoryStatus, directory_status};
 use super::provisioned::{ProvisionedAccount, sync_mapped_groups};
 use super::second_factor::{self, FirstFactorResult};
@@ -97,6 +98,9 @@ pub enum UpstreamFault {
          Use another sign-in method."
     )]
     Unproven,
+    /// The user must first sign in with the account that created them.
+    #[error("{}", LoginFault::ProviderSignInRequired)]
+    ProviderSignInRequired,
     /// The account is already linked to another user.
     #[error("That account is already linked to another user.")]
     Taken,
@@ -145,7 +149,7 @@ pub(super) fn sign_in(
     }
     let id = UpstreamIdentity::id(upstream.account_issuer(), &identity.subject);
     if !identity.is_in_allowed_group(upstream) {
-        let changes = identity.withdraw_mapped_groups(on.state, upstream, &id);
+        let changes = identity.withdraw_access(on, upstream, &id);
         return Err(EarlyExit::Punished(UpstreamFault::NotAllowed, changes));
     }
     if on.state.is_upstream_disabled(&id) {
@@ -162,6 +166,7 @@ pub(super) fn sign_in(
         changes.insert(0, Change::deny(status::USERS, &user));
         return Err(EarlyExit::Punished(UpstreamFault::Disabled, changes));
     }
+    changes.extend(confirm_user(on, &id, &user)?);
     if let Some(removal) = remove_exposed_password(identity, upstream, on.state, &user) {
         // The removal revokes all sessions, so it must be written before this sign-in opens one.
         return Err(EarlyExit::Work(crate::request::Work::Settle(removal)));
@@ -335,9 +340,10 @@ impl ExternalIdentity {
         changes
     }
 
-    /// The changes that remove the owner of a refused account from the provider's mapped groups. The owner could
-    /// otherwise keep using their role with a password or a passkey.
-    fn withdraw_mapped_groups(&self, state: &View, upstream: &Upstream, account: &str) -> Vec<Change> {
+    /// The changes that remove the owner of a refused account from the provider's mapped groups, and revoke a user
+    /// whom the account created. The owner could otherwise keep their access with a password or a passkey.
+    fn withdraw_access(&self, on: &Context<'_>, upstream: &Upstream, account: &str) -> Vec<Change> {
+        let state = on.state;
         let Some(owner) = state.upstream_identity(account) else { return Vec::new() };
         // An incomplete claim does not show that the user has left, and a directory user's groups are the directory's.
         if self.has_group_overage(upstream) || state.credential(&owner.user).is_some_and(Credential::is_in_directory)
@@ -348,6 +354,7 @@ impl ExternalIdentity {
         let without_groups = ExternalIdentity { claims: Map::new(), ..self.clone() };
         let mut changes = without_groups.membership_changes(state, upstream, &owner.user, Some(owner.sub));
         sync_mapped_groups(state, &owner.user, &mut changes);
+        changes.extend(revoke_refused_user(on, account, owner));
         changes
     }
 

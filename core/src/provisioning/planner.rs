@@ -322,7 +322,7 @@ impl Planner {
         self.guard.note(view, id, record, account.desired.is_none() && differences.is_empty());
         if let Some((user, sub)) = ProvisionedUser::parse_id(id).filter(|_| account.desired.is_none()) {
             let denial = CellId::of::<AppDenial>(AppDenial::id(sub, &self.scope.target.app));
-            if view.cells.get(&denial).is_some_and(Cell::is_live) || view.is_inactive_in_directory(user) {
+            if view.cells.get(&denial).is_some_and(Cell::is_live) || view.has_lost_external_account(user) {
                 self.excluded.insert(id.clone());
             }
         }

@@ -253,7 +253,7 @@ impl View {
     /// Also consults the last recheck. A sign-in asks the directory instead, so that a returning user need not wait.
     fn require_active_user(&self, user: &str) -> Result<Sub, DenialReason> {
         let sub = self.require_enabled_user(user)?;
-        if self.is_inactive_in_directory(user) { Err(DenialReason::Ended) } else { Ok(sub) }
+        if self.has_lost_external_account(user) { Err(DenialReason::Ended) } else { Ok(sub) }
     }
 
     fn check_access_rules(&self, user: &str, client: &str, is_mfa: bool) -> Result<(), DenialReason> {

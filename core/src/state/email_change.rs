@@ -120,7 +120,7 @@ impl View {
     }
 
     /// The linked account whose first sign-in created a user, with its ID.
-    pub(super) fn creating_account(&self, name: &str) -> Option<(String, &super::UpstreamIdentity)> {
+    pub(crate) fn creating_account(&self, name: &str) -> Option<(String, &super::UpstreamIdentity)> {
         let sub = self.user(name)?.sub;
         // Older builds wrote no source record, but the subject derives from the account that created the user.
         let is_source = |account: &str| {

@@ -9,9 +9,25 @@ use crate::codec;
 use crate::mutants::{Mutant, trigger};
 
 impl View {
-    /// Whether a user exists, is not disabled, and has not left the directory.
+    /// Whether a user exists, is not disabled, and has not lost the external account on which they depend.
     pub fn is_active_user(&self, name: &str) -> bool {
         self.peek_enabled_user(name).is_some()
+    }
+
+    /// Whether the directory or the provider that created a user no longer admits them.
+    pub(crate) fn has_lost_external_account(&self, user: &str) -> bool {
+        self.is_inactive_in_directory(user) || self.is_refused_by_provider(user)
+    }
+
+    /// Whether the account that created a user was in none of the provider's allowed groups at its last sign-in.
+    pub fn is_refused_by_provider(&self, user: &str) -> bool {
+        self.listed_accounts(user).iter().any(|account| self.has_revocation_record(account, user))
+    }
+
+    fn has_revocation_record(&self, account: &str, user: &str) -> bool {
+        // Compare subject IDs, so that the record does not apply to a later user with the same name.
+        let record = self.get::<UpstreamIdentity>(&UpstreamIdentity::revocation_cell_id(account));
+        record.is_some_and(|record| self.get::<Sub>(user) == Some(&record.sub))
     }
 
     /// Whether the last recheck found the user's directory account locked or removed. The next successful lookup or
@@ -23,16 +39,14 @@ impl View {
             return false;
         }
         let Some(subject) = self.credential(user).and_then(Credential::directory_subject) else { return false };
-        let id = UpstreamIdentity::revocation_cell_id(&UpstreamIdentity::id(DIRECTORY_SOURCE_NAME, subject));
-        // Compare subject IDs, so that the record does not apply to a later user with the same name.
-        self.get::<UpstreamIdentity>(&id).is_some_and(|record| self.get::<Sub>(user) == Some(&record.sub))
+        self.has_revocation_record(&UpstreamIdentity::id(DIRECTORY_SOURCE_NAME, subject), user)
     }
 
     /// The subject identifier and the profile that [`View::user`] returns, if the user is
     /// [active](View::is_active_user).
     pub(crate) fn peek_enabled_user(&self, name: &str) -> Option<(Sub, Box<Cow<'_, Profile>>)> {
         let sub = *self.get::<Sub>(name).filter(|_| !self.is_denied(status::USERS, name))?;
-        if trigger(Mutant::LdapListsEndedAccounts, self.is_inactive_in_directory(name)) {
+        if trigger(Mutant::LdapListsEndedAccounts, self.has_lost_external_account(name)) {
             return None;
         }
         if self.contested_subject(name, sub).is_some() {

@@ -66,7 +66,8 @@ pub struct PolicyAuthor {
 }
 
 /// When a configuration file first required two-factor authentication for an audience, which is the id of the cell. It
-/// is replicated so that a restart does not begin a new grace period.
+/// is replicated so that a restart does not begin a new grace period. One further cell has the ID
+/// [`FilePolicyStart::PROVIDER_CONFIRMATION`].
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct FilePolicyStart {
@@ -160,6 +161,12 @@ impl CollectionValue for ClusterPolicies {
     fn check(&self) -> Result<(), Invalid> {
         self.policies.check()
     }
+}
+
+impl FilePolicyStart {
+    /// The ID of the time from which the users of upstream providers must sign in there regularly. Earlier releases did
+    /// not require that, so a user's last such sign-in may be long before the upgrade.
+    pub const PROVIDER_CONFIRMATION: &str = "provider_confirmation";
 }
 
 impl CollectionValue for FilePolicyStart {

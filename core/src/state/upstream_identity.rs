@@ -85,6 +85,11 @@ impl UpstreamIdentity {
         hash.finalize().to_hex().to_string()
     }
 
+    /// Whether this is an account in the directory, and not at a provider.
+    pub(crate) fn is_in_directory(&self) -> bool {
+        self.issuer == super::settings_merge::DIRECTORY_SOURCE_NAME
+    }
+
     /// The display name of the account, cut to a length that can be stored.
     pub fn short_name(name: &str) -> String {
         name[..name.floor_char_boundary(MAX_ACCOUNT_NAME_BYTES)].to_owned()
@@ -110,7 +115,8 @@ impl UpstreamIdentity {
         format!("{SEPARATOR}sign-in{SEPARATOR}{account}")
     }
 
-    /// The id of the cell that records that a recheck revoked the access of a directory account's owner.
+    /// The id of the cell that records that a directory recheck or a provider's refusal revoked the access of an
+    /// account's owner.
     pub fn revocation_cell_id(account: &str) -> String {
         format!("{SEPARATOR}revoked{SEPARATOR}{account}")
     }

@@ -193,6 +193,9 @@ pub(super) fn admitted_users(view: &View, app: &str) -> BTreeMap<String, String>
     let (rules, denied) = (view.app_rules(app), view.denied_users(app));
     let admit = |name: &str| {
         let user = view.user(name).filter(|user| !user.is_disabled && !denied.contains(&name))?;
+        if view.is_refused_by_provider(name) {
+            return None;
+        }
         let mut required = rules.iter().flatten().filter_map(|rule| rule.groups.as_ref());
         required
             .all(|groups| groups.iter().any(|it| view.is_member(name, it)))

@@ -129,8 +129,8 @@ fn current_name_field(view: &View, alias: &str) -> Option<AuditFields> {
         .map(|_| AuditFields::new(Group::NAME, key).with_public(NAME_FIELDS[1], json!(view.group_name(key))))
 }
 
-/// Whether a cell records that a user's directory account was locked or removed.
-pub(super) fn is_directory_revocation(cell: &CellId) -> bool {
+/// Whether a cell records that the directory or a provider no longer admits a user's account.
+pub(super) fn is_account_revocation(cell: &CellId) -> bool {
     cell.collection == UpstreamIdentity::COLLECTION && cell.id.starts_with(&UpstreamIdentity::revocation_cell_id(""))
 }
 
@@ -152,7 +152,10 @@ fn user_fields(view: &View, cell: &CellId, value: &Value) -> Option<AuditFields>
         AppDenial::COLLECTION => user.with_public("blocked_app", json!(second_part)),
         AppPassword::COLLECTION => user.with_public("app_password", json!(value.read::<AppPassword>()?.name)),
         EmailChange::COLLECTION => user.with_public("pending_email", json!(value.read::<EmailChange>()?.address)),
-        _ if is_directory_revocation(cell) => user.with_public("inactive_in_directory", json!(true)),
+        _ if is_account_revocation(cell) => match value.read::<UpstreamIdentity>()?.is_in_directory() {
+            true => user.with_public("inactive_in_directory", json!(true)),
+            false => user.with_public("refused_by_provider", json!(true)),
+        },
         // Passkeys and linked accounts have several cells. Only the one that lists them for their user is recorded.
         Passkey::COLLECTION | UpstreamIdentity::COLLECTION
             if cell.id.find(CELL_ID_SEPARATOR).is_none_or(|at| at == 0) =>

@@ -4,7 +4,7 @@
 //! A rate limit bounds the replicated entries for users' changes to their own accounts. Changes by administrators, and
 //! those that a sign-in copies from a directory or an upstream provider, have no limit.
 
-use super::fields::is_directory_revocation;
+use super::fields::is_account_revocation;
 use crate::config::Registration;
 use crate::mutants::mutate;
 use crate::state::{
@@ -63,7 +63,7 @@ pub(super) fn is_routine(state: &View, entry: &AuditEntry, cells: &[CellId]) -> 
             let is_routine = ROUTINE_ACTIONS.contains(&action)
                 && cells
                     .iter()
-                    .all(|cell| ROUTINE_COLLECTIONS.contains(&cell.collection) && !is_directory_revocation(cell));
+                    .all(|cell| ROUTINE_COLLECTIONS.contains(&cell.collection) && !is_account_revocation(cell));
             mutate!(SyncedUserAuditedLocally, is_routine, { is_routine || entry.actor.starts_with("anonymous") })
         }
     }

@@ -37,6 +37,7 @@ pub(super) async fn create(cx: &Client) -> Outcome {
     // The help desk does not see a link that can be emailed.
     let Some(url) = url else { return Ok(()) };
     let link = LINK.issued_to(user, last_segment(&url)).ends_with_sessions().revoked_with(admin.link_scopes());
+    let link = link.requires(providers::is_confirmed(user));
     let has_grant = Condition::from(admin.credential.as_ref().is_none_or(|it| !it.is_limited_token()));
     cx.record_issued(
         link.requires(admin.is_permitted(has_no_role(user)) & (has_grant | has_no_role(user))).with_lifetime(DAY_S),

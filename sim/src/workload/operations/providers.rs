@@ -34,6 +34,12 @@ pub(super) fn has_recent_sign_in() -> Condition {
     Condition::Recent("the last sign-in at the provider is recent".into(), 29 * DAY_S..30 * DAY_S)
 }
 
+/// The provider's user needs a recent sign-in there. The 30 days start no earlier than a record that a node writes in
+/// the background, so the model cannot tell when they end.
+pub(super) fn is_confirmed(user: &str) -> Condition {
+    if user == UPSTREAM_USER { has_recent_sign_in() | UNKNOWN } else { true.into() }
+}
+
 pub(super) async fn sign_in_at_provider(
     cx: &Client,
     browser: &mut Browser,

@@ -41,9 +41,8 @@ impl Client {
     }
 
     pub(super) fn issue_password(&self, user: &'static str, secret: &str) {
-        self.record_issued(
-            PASSWORD.issued_to(user, secret).revoked_with([identity(user), password(user)]).requires(is_active(user)),
-        );
+        let issued = PASSWORD.issued_to(user, secret).revoked_with([identity(user), password(user)]);
+        self.record_issued(issued.requires(is_active(user)).requires(providers::is_confirmed(user)));
     }
 
     /// Authenticates the caller, and chooses the value for a switch: usually the opposite of its present one. The

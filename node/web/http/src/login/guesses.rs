@@ -317,7 +317,7 @@ impl<T: Send + 'static, Q: Question<Answer = Result<T, LoginFault>>> Question fo
 fn is_wrong_guess(fault: LoginFault) -> bool {
     match fault {
         LoginFault::NotReady | LoginFault::TooLate | LoginFault::DirectorySilent => false,
-        LoginFault::MustChange | LoginFault::Ended => false,
+        LoginFault::MustChange | LoginFault::Ended | LoginFault::ProviderSignInRequired => false,
         LoginFault::BadCredentials | LoginFault::WrongCode | LoginFault::Passkey(_) => true,
     }
 }

@@ -14,7 +14,7 @@ use serde::Deserialize;
 use serde_json::json;
 use symbolon_core::login::webauthn::PublicKeyCredential;
 use symbolon_core::login::{
-    AccountFault, AddPasskeyByLink, DemandSecondFactor, LinkFault, LinkInfo, LinkPurpose, NewPasskeyByLink,
+    AccountFault, AddPasskeyByLink, DemandSecondFactor, LinkFault, LinkInfo, LinkPurpose, LoginFault, NewPasskeyByLink,
     OpenLinkSession, OpenSession, ReadLink, ReadLinkOwner, ReissueSession, Session, SetPasswordByLink,
 };
 use symbolon_core::mutants::mutate;
@@ -252,6 +252,9 @@ fn invalid_link_page(app: &PageContext, fault: &LinkFault) -> Response {
         LinkFault::NotReady => return retry_page(app, &fault.to_string()),
         LinkFault::Damaged => (StatusCode::BAD_REQUEST, text.damaged(), text.damaged_lead()),
         LinkFault::Ended => (StatusCode::GONE, text.ended(), text.ended_lead()),
+        LinkFault::Account(AccountFault::Login(LoginFault::ProviderSignInRequired)) => {
+            (StatusCode::FORBIDDEN, app.text.upstreams.failed(), app.text.upstreams.unconfirmed())
+        }
         LinkFault::Void | LinkFault::SecondFactorFirst | LinkFault::Account(_) => {
             (StatusCode::GONE, text.used(), text.used_lead(site.url_for("/ui/account")))
         }

@@ -318,6 +318,7 @@ async fn sign_in(
         Ok(Err(LoginFault::BadCredentials)) => return Ok(show_error(text.wrong()).await),
         Ok(Err(LoginFault::MustChange)) => return Ok(show_error(app.text.upstreams.must_change()).await),
         Ok(Err(LoginFault::Ended)) => return Ok(show_error(app.text.upstreams.ended()).await),
+        Ok(Err(LoginFault::ProviderSignInRequired)) => return Ok(show_error(app.text.upstreams.unconfirmed()).await),
         Ok(Err(fault @ LoginFault::DirectorySilent)) => {
             return Ok(try_later_page(&app, text.no_directory(), &fault.to_string()));
         }

@@ -151,6 +151,7 @@ impl From<LoginFault> for ApiError {
             LoginFault::DirectorySilent => ApiError::with_message(503, "directory_silent", message).retryable(),
             LoginFault::MustChange => ApiError::with_message(403, "password_must_change", message),
             LoginFault::Ended => ApiError::with_message(403, "account_ended", message),
+            LoginFault::ProviderSignInRequired => ApiError::with_message(403, "provider_sign_in_required", message),
             LoginFault::NotReady => ApiError::with_message(503, "unavailable", message).retryable(),
         }
     }
