@@ -331,8 +331,13 @@ pub struct Upstream {
     pub groups: Vec<(String, String)>,
     /// Further groups whose members the provider decides, although concurrent edits have left them no mapping.
     pub managed_groups: BTreeSet<String>,
-    /// Values of the groups claim, of which a user needs at least one to sign in. Empty admits all users.
+    /// Values of the groups claim, of which a user needs at least one to sign in. Empty admits all users, unless
+    /// `admits_no_one` is set.
     pub allowed_groups: Vec<String>,
+    /// Whether the key `allowed_groups` is set to an empty list.
+    pub admits_no_one: bool,
+    /// Whether a node's configuration sets neither `allowed_groups` nor `new_users`. The provider then adds no users.
+    pub lacks_admission_rule: bool,
     /// The protocol that the provider implements.
     pub protocol: UpstreamProtocol,
     /// The authorization endpoint of a plain OAuth 2.0 provider.

@@ -57,7 +57,9 @@ fn mapping_request(cluster: &Cluster, section: SectionName, mappings: &[&str]) -
     };
     let groups = ("groups".to_owned(), SettingValue::List(mappings.iter().map(|it| (*it).to_owned()).collect()));
     let texts = texts.iter().map(|(key, text)| ((*key).to_owned(), SettingValue::Text((*text).to_owned())));
-    let settings = SectionSettings { values: texts.chain([groups]).collect(), ..SectionSettings::default() };
+    let rule = (section == provider()).then(|| ("new_users".to_owned(), SettingValue::Flag(true)));
+    let settings =
+        SectionSettings { values: texts.chain([groups]).chain(rule).collect(), ..SectionSettings::default() };
     SaveSettings::section(cluster.view(0), section, settings)
 }
 

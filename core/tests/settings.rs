@@ -4,11 +4,11 @@ use serde_json::{Value, json};
 use symbolon_core::admin::{RemoveSettings, SaveSettings, SetMembership};
 use symbolon_core::config::{Config, MAX_LOCAL_SECTIONS, Upstream};
 use symbolon_core::login::{IssuedSession, LogInFromUpstream, UpstreamFault};
-use symbolon_core::request::Refusal;
-use symbolon_core::state::{MAX_PROVIDERS, SectionName, SectionSettings, SettingValue};
+use symbolon_core::request::{Change, Refusal};
+use symbolon_core::state::{MAX_PROVIDERS, SectionName, SectionSettings, SettingValue, StoredSection};
 use symbolon_core::testkit;
 
-use crate::common::cluster::Cluster;
+use crate::common::cluster::{Cluster, Write};
 use crate::common::requests::work_identity;
 
 const SECRET: &str = "the provider's client secret";
@@ -29,9 +29,18 @@ fn settings(values: Value) -> SectionSettings {
 
 /// A provider with these further keys.
 fn provider(values: Value) -> SectionSettings {
-    let mut provider = settings(json!({ "issuer": "https://work.example", "client_id": "symbolon" }));
+    let mut provider =
+        settings(json!({ "issuer": "https://work.example", "client_id": "symbolon", "new_users": true }));
     provider.values.extend(settings(values).values);
     provider.secrets.insert("client_secret".into(), SECRET.into());
+    provider
+}
+
+/// A provider with these further keys, and no other that states who may join.
+fn provider_with_rule(values: Value) -> SectionSettings {
+    let mut provider = provider(json!({}));
+    provider.values.remove("new_users");
+    provider.values.extend(settings(values).values);
     provider
 }
 
@@ -109,6 +118,7 @@ fn concurrently_created_values_combine_to_the_stricter_result_in_either_order() 
             json!({ "allowed_groups": ["b"] }),
         ),
         (json!({ "allowed_groups": ["a"] }), json!({ "trust_email": true }), json!({ "allowed_groups": ["a"] })),
+        (json!({ "allowed_groups": [] }), json!({ "trust_email": true }), json!({ "allowed_groups": [] })),
     ];
     for (one, other, expected) in cases {
         for (first, second) in [(&one, &other), (&other, &one)] {
@@ -141,6 +151,86 @@ fn provider_removes_members_after_concurrent_removals_of_all_mappings() {
     cluster.heal(0, 1, 60_000);
     sign_in(&mut cluster, 0, "bob").unwrap();
     assert!(offered_providers(&cluster, 0)[0].groups.is_empty() && !cluster.nodes[0].view.is_admin("bob"));
+}
+
+/// Whether an account in the provider's group `staff` can sign in.
+fn admits(cluster: &mut Cluster, name: &str) -> bool {
+    let who = work_identity(name, &json!({ "preferred_username": name, "groups": ["staff"] }));
+    cluster.ask(0, LogInFromUpstream(who)).is_ok()
+}
+
+#[test]
+fn provider_of_any_type_must_state_who_may_join() {
+    let mut cluster = with_provider();
+    for protocol in ["oidc", "oauth2", "github"] {
+        for section in [work_section(), SectionName::Upstream("new".into())] {
+            let request = request(&cluster, 0, section, provider_with_rule(json!({ "type": protocol })));
+            assert_eq!(refused_field(&mut cluster, request), "allowed_groups", "{protocol}");
+        }
+    }
+}
+
+#[test]
+fn provider_admits_only_the_accounts_that_its_rule_names() {
+    // The rule, and whether it admits a linked and an unknown account.
+    for (rule, expected) in [
+        (json!({ "new_users": true }), [true, true]),
+        (json!({ "new_users": false }), [true, false]),
+        (json!({ "allowed_groups": ["staff"] }), [true, true]),
+        (json!({ "allowed_groups": ["other"] }), [false, false]),
+        (json!({ "allowed_groups": [] }), [false, false]),
+        (json!({ "allowed_groups": [], "new_users": true }), [false, false]),
+        (json!({ "allowed_groups": [], "new_users": false }), [false, false]),
+    ] {
+        let mut cluster = with_provider();
+        assert!(admits(&mut cluster, "linked"));
+
+        save(&mut cluster, 0, provider_with_rule(rule.clone()));
+        assert_eq!(["linked", "unknown"].map(|name| admits(&mut cluster, name)), expected, "{rule}");
+    }
+}
+
+#[test]
+fn provider_stored_without_a_rule_stays_open_and_editable_but_cannot_move() {
+    let mut cluster = with_provider();
+    let stored = StoredSection { settings: provider_with_rule(json!({})), ..StoredSection::default() };
+    cluster.ask(0, Write(vec![Change::put("upstream.work", &stored).expect("a valid value")]));
+
+    save(&mut cluster, 0, provider_with_rule(json!({ "title": "Work" })));
+    assert!(admits(&mut cluster, "unknown"));
+
+    let moved =
+        request(&cluster, 0, work_section(), provider_with_rule(json!({ "issuer": "https://other.example" })));
+    assert_eq!(refused_field(&mut cluster, moved), "allowed_groups");
+}
+
+#[test]
+fn concurrent_edits_never_open_a_provider_that_neither_opened() {
+    let closed = json!({ "allowed_groups": ["other"], "new_users": false });
+    for (initial, one, other) in [
+        (&closed, json!({ "new_users": false }), json!({ "allowed_groups": ["other"] })),
+        (&closed, json!({ "new_users": true }), json!({ "allowed_groups": [] })),
+        (
+            &json!({ "allowed_groups": ["staff"] }),
+            json!({ "allowed_groups": [] }),
+            json!({ "allowed_groups": ["staff"], "title": "Work" }),
+        ),
+    ] {
+        for edits in [[&one, &other], [&other, &one]] {
+            let mut cluster = with_provider();
+            save(&mut cluster, 0, provider_with_rule(initial.clone()));
+            cluster.run_ms(5_000);
+
+            cluster.set_partitioned(0, 1, true);
+            for (node, edit) in edits.into_iter().enumerate() {
+                save(&mut cluster, node, provider_with_rule(edit.clone()));
+            }
+            cluster.heal(0, 1, 60_000);
+
+            assert!(!admits(&mut cluster, "unknown"), "{edits:?}");
+            assert_eq!(offered_providers(&cluster, 1).len(), 1, "{edits:?}");
+        }
+    }
 }
 
 #[test]

@@ -179,7 +179,8 @@ fn upstream_providers_are_tables_of_their_own() {
     let [upstream] = &settings.upstreams[..] else { panic!("{settings:?}") };
     assert_eq!(upstream.client_secret.as_str(), "hush");
     assert_eq!(upstream.groups, [("cn=it".to_owned(), "admins".to_owned())]);
-    assert!(upstream.adds_users && !upstream.trusts_email && upstream.label() == "work");
+    assert!(!upstream.adds_users && upstream.lacks_admission_rule);
+    assert!(!upstream.trusts_email && upstream.label() == "work");
     assert!(!format!("{settings:?}").contains("hush"), "no secret is shown");
     let (after, kept) = parse_config("", &[]).expect("right").after_reload(&settings);
     assert_eq!((after.upstreams, kept), (settings.upstreams, vec![]));

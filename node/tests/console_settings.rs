@@ -201,6 +201,27 @@ async fn provider_is_added_edited_and_removed() {
 }
 
 #[tokio::test]
+async fn provider_admits_all_accounts_only_with_the_checkbox() {
+    let world = TestNode::start_proxied(&[]).await;
+    let mut alice = admin_browser(&world).await;
+    let form = [("name", "work"), ("issuer", "https://sso.example"), ("client_id", "a"), ("new_users", "on")];
+    let form = with_fields(&form, &[("client_secret", "provider-secret")]);
+    assert_eq!(invalid_field(&alice.post(PROVIDERS, &form).await.expect(400)), "allowed_groups");
+
+    let path = format!("{PROVIDERS}/work");
+    for (path, field, expected) in [
+        (PROVIDERS, ("allowed_groups", "staff"), json!([["staff"], null])),
+        (path.as_str(), ("allowed_groups", ""), json!([[], null])),
+        (path.as_str(), ("all_accounts", "on"), json!([null, true])),
+        (path.as_str(), ("title", "Work"), json!([null, true])),
+    ] {
+        alice.post(path, &with_fields(&form, &[field])).await.expect(303);
+        let saved = get_section(&world, "upstream.work").await;
+        assert_eq!(json!([saved["values"]["allowed_groups"], saved["values"]["new_users"]]), expected, "{field:?}");
+    }
+}
+
+#[tokio::test]
 async fn changing_directory_servers_requires_confirmation() {
     let world = TestNode::start_proxied(&[]).await;
     let mut alice = admin_browser(&world).await;

@@ -120,6 +120,7 @@ async fn provider_reasons_are_audited_and_only_its_own_failures_raise_the_alarm(
     for endpoint in ["authorization_endpoint", "token_endpoint", "userinfo_endpoint"] {
         values[endpoint] = json!(format!("{}/{endpoint}", provider.url));
     }
+    values["new_users"] = json!(true);
     save(&node, "upstream.work", values).await;
 
     let forged = format!("error=invalid_scope&error_description=Not%0Aallowed{}", "x".repeat(500));

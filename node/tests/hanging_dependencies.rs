@@ -148,7 +148,8 @@ impl Dependency {
             }
             Dependency::Provider => {
                 let (hang, url) = Hang::silent_receiver().await;
-                let values = json!({ "issuer": url, "client_id": "id", "client_secret": "secret" });
+                let values =
+                    json!({ "issuer": url, "client_id": "id", "client_secret": "secret", "new_users": true });
                 let sign_in = |_| ("GET", "/ui/upstream/office?to=/ui/account".into(), Value::Null);
                 hang.with_section("upstream.office", values).with_load(BLOCKED_REQUESTS, sign_in)
             }

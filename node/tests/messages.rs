@@ -291,6 +291,7 @@ fn each_sentence_of_a_recipe_has_its_translations() {
 /// Messages that the code no longer produces. They stay in the catalog, because audit entries and language files may
 /// name their IDs.
 const RETIRED_MESSAGES: &[&str] = &[
+    "every GitHub user could create an account: list your organization in allowed_groups, or set new_users explicitly",
     "the sign-in could not be completed",
     "The configuration for Envoy was not tested with Envoy.",
     "only administrators can revoke the app passwords of administrators and help desk members",

@@ -364,7 +364,8 @@ async fn ask<Q: Question>(node: &TestNode, question: Q) -> Q::Answer {
 async fn leavers_duplicate_with_a_role_raises_an_alarm_until_it_is_disabled() {
     let mut source = Source::start().await;
     let node = &source.nodes[0];
-    let provider = json!({ "issuer": format!("https://{}", free_address()), "client_id": "a", "client_secret": "b" });
+    let issuer = format!("https://{}", free_address());
+    let provider = json!({ "issuer": issuer, "client_id": "a", "client_secret": "b", "new_users": true });
     for (section, values) in [("upstream.work", provider), ("scim.other", json!({ "provider": "work" }))] {
         node.json("PUT", &format!("/api/admin/settings/{section}"), Some(json!({ "values": values })))
             .await

@@ -44,7 +44,7 @@ fn ldap() -> Value {
 }
 
 fn provider() -> Value {
-    json!({ "issuer": "https://work.example", "client_id": "symbolon", "client_secret": SECRET })
+    json!({ "issuer": "https://work.example", "client_id": "symbolon", "client_secret": SECRET, "new_users": true })
 }
 
 fn png(length: usize) -> Vec<u8> {
@@ -76,6 +76,7 @@ async fn invalid_change_names_its_key_and_leaves_the_stored_value() {
         ("upstream.work", json!({ "client_id": "other" }), "client_secret"),
         ("upstream.work", json!({ "client_secret_file": "secret.txt" }), "client_secret_file"),
         ("upstream.work", json!({ "userinfo_endpoint": "https://work.example/me" }), "userinfo_endpoint"),
+        ("upstream.work", json!({ "new_users": null }), "allowed_groups"),
         ("upstream.new", json!({ "client_id": "a", "client_secret": "b" }), "issuer"),
         ("upstream.new", json!({ "type": "github", "client_id": "a", "client_secret": "b" }), "allowed_groups"),
         ("pages", json!({ "accent": "#ffffff" }), "accent"),
@@ -262,7 +263,8 @@ async fn change_requires_a_recent_sign_in_of_a_script_too() {
 async fn provider_is_the_same_from_the_file_the_api_and_a_query() {
     let world = TestNode::start_plain().await;
     let providers = [
-        json!({ "issuer": " https://work.example " }),
+        json!({ "issuer": " https://work.example ", "new_users": true }),
+        json!({ "issuer": "https://work.example", "allowed_groups": [] }),
         json!({
             "issuer": "https://work.example", "title": "Work", "scopes": ["openid groups"], "new_users": false,
             "trust_email": true, "groups_claim": "roles", "groups": ["a=b=staff"], "allowed_groups": ["all"],
@@ -272,6 +274,7 @@ async fn provider_is_the_same_from_the_file_the_api_and_a_query() {
         json!({
             "type": "oauth2", "issuer": "https://a.example", "authorization_endpoint": "https://a.example/authorize",
             "token_endpoint": "https://a.example/token", "userinfo_endpoint": "https://a.example/me",
+            "new_users": false,
         }),
         json!({ "type": "github", "new_users": true }),
         json!({ "type": "github", "base_url": "https://GitHub.example.com/", "allowed_groups": ["kestrel"] }),
@@ -290,6 +293,26 @@ async fn provider_is_the_same_from_the_file_the_api_and_a_query() {
             SectionCandidate::from_bytes(&candidate.to_bytes()).expect("valid").upstream() == from_file,
             "{text}"
         );
+    }
+}
+
+#[tokio::test]
+async fn provider_in_the_configuration_without_a_rule_creates_no_users_and_raises_an_alarm() {
+    for (key, value, adds_users) in
+        [("TITLE", "Work", false), ("NEW_USERS", "true", true), ("ALLOWED_GROUPS", "staff", true)]
+    {
+        let variable = format!("SYMBOLON_UPSTREAM__WORK__{key}");
+        let own = [
+            ("SYMBOLON_UPSTREAM__WORK__CLIENT_ID", "symbolon"),
+            ("SYMBOLON_UPSTREAM__WORK__CLIENT_SECRET", SECRET),
+            ("SYMBOLON_UPSTREAM__WORK__ISSUER", "https://work.example"),
+            (variable.as_str(), value),
+        ];
+        let world = start(init_node_dir(), &own).await;
+
+        assert_eq!(world.node.handle.view().upstreams().next().map(|it| it.adds_users), Some(adds_users), "{key}");
+        let status = world.admin_get("status").await.to_string();
+        assert_eq!(status.contains("provider_rule_missing"), !adds_users, "{status}");
     }
 }
 

@@ -265,6 +265,30 @@ fn arguments_become_typed_values_and_secrets_are_never_printed() {
 }
 
 #[test]
+fn emptied_allowed_groups_admit_no_one_until_the_list_is_lifted_explicitly() {
+    let solo = SingleNode::start("");
+    let set = |values: &[&str]| {
+        let saved = solo.run_json(&[&["settings", "set", "upstream.work"], values].concat(), "");
+        saved["values"]["allowed_groups"].clone()
+    };
+    let is_reported = || solo.run_json(&["status"], "").to_string().contains("provider_admission");
+    let provider = ["issuer=https://work.example", "client_id=a", "client_secret=b"];
+
+    let refused = solo.run_failing(&[&["settings", "set", "upstream.work"][..], &provider].concat());
+    assert!(refused.contains("allowed_groups") && refused.contains("new_users"), "{refused}");
+    assert_eq!(set(&[&provider[..], &["allowed_groups=staff"]].concat()), json!(["staff"]));
+    assert!(!is_reported());
+
+    assert_eq!(set(&["allowed_groups-=staff"]), json!([]));
+    assert!(is_reported());
+    solo.run_failing(&["settings", "unset", "upstream.work", "allowed_groups"]);
+
+    assert_eq!(set(&["allowed_groups=null", "new_users=yes"]), Value::Null);
+    assert_eq!(set(&["allowed_groups-=staff"]), Value::Null);
+    assert_eq!(set(&["allowed_groups="]), json!([]));
+}
+
+#[test]
 fn every_preset_yields_valid_settings_and_has_translated_hints() {
     let solo = SingleNode::start("");
     let listed: Value = serde_json::from_slice(&symbolon(&["--json", "settings", "presets"]).stdout).expect("JSON");
@@ -275,6 +299,8 @@ fn every_preset_yields_valid_settings_and_has_translated_hints() {
         let mut arguments = vec![section, format!("--preset={}", preset.name), "--same-users".into()];
         arguments.extend(preset.parameter.map(|parameter| format!("{}={}", parameter.name, parameter.example)));
         arguments.extend(preset.required_keys.iter().map(|key| format!("{key}=a-value")));
+        // A tenant includes its guests, so this preset leaves the choice of users to the administrator.
+        arguments.extend((preset.name == "entra").then(|| "allowed_groups=staff".to_owned()));
         // The presets name servers that must not be contacted.
         arguments.extend((preset.section == "directory").then(|| format!("urls=ldaps://{}", free_address())));
         assert_eq!(solo.run_json(&with_prefix(&["settings", "set"], &arguments), "")["source"], "cluster");

@@ -78,7 +78,11 @@ fn apply_orders_integrations_around_their_references_and_export_round_trips() {
         provisioning."crm.example" = { url = "https://crm.example/v2/", token.file = "secret", paused = true }
         webhook.hr = { url = "https://hr.example", secret.file = "secret", paused = true }
         scim.work = { provider = "work", groups = ["Sales=staff"] }
-        upstream.work = { issuer = "https://work.example", client_id = "a", client_secret.file = "secret" }
+        [settings.upstream.work]
+        issuer = "https://work.example"
+        client_id = "a"
+        client_secret.file = "secret"
+        allowed_groups = []
         [apps."crm.example"]
         for = ["staff"]
         client_secret.file = "secret"

@@ -68,7 +68,7 @@ async fn servers() -> (TestNode, TestNode, String) {
     // The provider needs this server's redirect URI, and this server needs the client id from the provider.
     let TestApp { id, secret, .. } = register_app(&there, "http://127.0.0.1:1/ui/upstream/head-office/back").await;
     let here = server(&format!(
-        "\n[[upstream]]\nname = \"head-office\"\ntitle = \"Head <office>\"\nissuer = \"{}\"\nclient_id = \"{id}\"\nclient_secret = \"{secret}\"\n",
+        "\n[[upstream]]\nname = \"head-office\"\ntitle = \"Head <office>\"\nnew_users = true\nissuer = \"{}\"\nclient_id = \"{id}\"\nclient_secret = \"{secret}\"\n",
         there.settings.issuer
     ))
     .await;

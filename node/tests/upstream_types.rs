@@ -150,7 +150,7 @@ async fn posted_response_signs_in_only_the_browser_that_started() {
     let fields = "type = \"oauth2\"\nissuer = \"URL\"\nauthorization_endpoint = \"URL/authorize\"\n\
                   token_endpoint = \"URL/login/oauth/access_token\"\nuserinfo_endpoint = \"URL/api/v3/user\"\n\
                   token_endpoint_auth_method = \"client_secret_post\"\nresponse_mode = \"form_post\"\n\
-                  claims = [\"sub = id\", \"preferred_username = login\"]\n";
+                  claims = [\"sub = id\", \"preferred_username = login\"]\nnew_users = true\n";
     let (world, _) = start(fields, &account).await;
     let (mut browser, mut other) = (Browser::new(&world), Browser::new(&world));
     let request = start_sign_in(&mut browser).await;
@@ -200,7 +200,7 @@ fn fields_that_cannot_work_together_are_refused() {
         (github, "", None),
         (github, "issuer = 'https://github.com'", Some("issuer")),
         (github, "base_url = 'https://github.example/api/v3'", Some("base_url")),
-        ("type = 'github'", "", Some("allowed_groups")),
+        ("type = 'github'", "", None),
         ("type = 'github'", "new_users = true", None),
     ];
     for (base, more, key) in cases {

@@ -168,6 +168,7 @@ impl SectionUpdate {
         }
         self.check_integration(state)?;
         self.check_hbac_group(state)?;
+        self.check_admission_rule()?;
         if !same_users && (self.may_change_users(state) || self.changes_subject_source(state)) {
             let problem = "this change could give existing accounts to other people: confirm that the new server \
                            has the same users with the same IDs";
@@ -235,6 +236,28 @@ impl SectionUpdate {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Refuses a provider whose settings do not state who may join.
+    fn check_admission_rule(&self) -> Result<(), Refusal> {
+        if !matches!(self.section, SectionName::Upstream(_)) || self.settings.has_admission_rule() {
+            return Ok(());
+        }
+
+        // A provider that was stored without a rule stays editable, so that its secret can be replaced.
+        let is_same_server =
+            |current| self.settings.first_difference(current, self.section.identity_keys()).is_none();
+        if self.based_on.as_ref().is_some_and(|current| !current.has_admission_rule() && is_same_server(current)) {
+            return Ok(());
+        }
+
+        let problem = Message::new(
+            "provider_rule_required",
+            "list the provider's groups that may sign in, or set new_users: true creates a user for every account at \
+             the provider, and false admits only linked accounts",
+            &[],
+        );
+        Err(Invalid::with_message("allowed_groups", problem).into())
     }
 
     /// Refuses an HBAC group that grants a role.

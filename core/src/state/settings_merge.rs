@@ -83,6 +83,11 @@ impl MergedSection {
                 settings.values.extend(strictest.values.get(key.name).map(|it| (key.name.to_owned(), it.clone())));
             }
         }
+        // One side may have lifted `allowed_groups` while the other enabled `new_users`, and neither chose both.
+        let is_opened_by_merge = matches!(name, SectionName::Upstream(_))
+            && settings.is_open_to_all()
+            && !versions.iter().any(|version| version.settings.is_open_to_all());
+        settings.values.extend(is_opened_by_merge.then(|| ("new_users".to_owned(), SettingValue::Flag(false))));
         // If every version manages a group, the provider must still remove its members when no mapping is left.
         let mapped = |version: &&StoredSection| {
             version.settings.group_mappings().into_iter().map(|(_, group)| group).collect_tree::<BTreeSet<_>>()
@@ -103,7 +108,7 @@ impl MergedSection {
         let is_reset = matches!(name, SectionName::General(_)) && settings.values.is_empty() && !is_contested;
         (!is_reset).then_some(MergedSection {
             settings,
-            is_contested,
+            is_contested: is_contested || is_opened_by_merge,
             is_suspended,
             provider,
             removals,
@@ -114,8 +119,8 @@ impl MergedSection {
 }
 
 impl SectionSettings {
-    /// Removes every permission that `other` does not grant. Returns false if no allowed group remains, which an empty
-    /// list cannot express.
+    /// Removes every permission that `other` does not grant. Returns false if both allow some groups, but none in
+    /// common.
     fn intersect_permissions(&mut self, other: &SectionSettings) -> bool {
         for (key, default, stricter) in TRUST_FLAGS {
             if other.flag(key).unwrap_or(default) != stricter {
@@ -137,13 +142,33 @@ impl SectionSettings {
         };
         let (groups, allowed) = (common("groups"), common("allowed_groups"));
         self.set_list("groups", groups);
-        match (self.list("allowed_groups"), other.list("allowed_groups")) {
-            (_, []) => {}
-            ([], theirs) => self.set_list("allowed_groups", theirs.to_vec()),
-            _ if allowed.is_empty() => return false,
-            _ => self.set_list("allowed_groups", allowed),
+        match (self.allowed_groups(), other.allowed_groups()) {
+            (_, None) => {}
+            (None, Some(theirs)) => self.set_allowed_groups(theirs.to_vec()),
+            (Some([_, ..]), Some([_, ..])) if allowed.is_empty() => return false,
+            _ => self.set_allowed_groups(allowed),
         }
         true
+    }
+
+    /// The provider's groups that may sign in; `None` if sign-in is not restricted. An empty list admits no one.
+    pub fn allowed_groups(&self) -> Option<&[String]> {
+        self.values.contains_key("allowed_groups").then(|| self.list("allowed_groups"))
+    }
+
+    pub(super) fn set_allowed_groups(&mut self, groups: Vec<String>) {
+        self.values.insert("allowed_groups".to_owned(), SettingValue::List(groups));
+    }
+
+    /// Whether a provider's settings state who may join. Only a provider that was stored before 0.2.0 can lack such a
+    /// rule, and it creates a user for every account.
+    pub fn has_admission_rule(&self) -> bool {
+        self.allowed_groups().is_some() || self.flag("new_users").is_some()
+    }
+
+    /// Whether a provider creates a user for every account.
+    fn is_open_to_all(&self) -> bool {
+        self.allowed_groups().is_none() && self.flag("new_users") != Some(false)
     }
 
     pub(super) fn set_list(&mut self, key: &str, items: Vec<String>) {
@@ -200,6 +225,7 @@ impl SectionSettings {
             client_id: text("client_id"),
             client_secret: Zeroizing::new(self.secrets.get("client_secret").cloned().unwrap_or_default()),
             allowed_groups: self.list("allowed_groups").to_vec(),
+            admits_no_one: self.allowed_groups().is_some_and(<[String]>::is_empty),
             protocol,
             authorization_endpoint: text("authorization_endpoint"),
             token_endpoint: text("token_endpoint"),

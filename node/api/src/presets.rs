@@ -121,7 +121,7 @@ pub const PRESETS: &[Preset] = &[
             json!({
                 "title": "GitHub",
                 "type": "github",
-                "allowed_groups": Vec::from_iter(Some(organization).filter(|name| !name.is_empty())),
+                "allowed_groups": (!organization.is_empty()).then_some([organization]),
                 "new_users": !organization.is_empty(),
                 "trust_email": true,
             })
@@ -231,6 +231,7 @@ mod tests {
             ("entra", tenant, "claims", json!(["email_verified=xms_edov"])),
             ("google", "", "new_users", json!(false)),
             ("github", "", "new_users", json!(false)),
+            ("github", "", "allowed_groups", Value::Null),
             ("github", "Acme", "allowed_groups", json!(["acme"])),
             ("active-directory", " Corp.Example.org. ", "people", json!("DC=corp,DC=example,DC=org")),
             ("active-directory", "example.org", "urls", json!(["ldaps://example.org"])),

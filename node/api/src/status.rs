@@ -25,6 +25,7 @@ pub struct ClusterStatus {
     /// names differ only in case as `similar_groups`. `backup_incomplete` means that the scheduled backups cannot
     /// rebuild the cluster, and `ca_key_on_one_node` that only one member has the CA key.
     /// `duplicate_users`, `scim_users_unmanaged` and `users_file_collision` name users who need a decision.
+    /// `provider_admission` names a provider that admits no one, or everyone without confirmation.
     /// `shared_role_claim` means that a role in one app applies to another.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<Condition>,

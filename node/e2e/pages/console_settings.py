@@ -95,6 +95,7 @@ def add_provider(admin: Person, office: Node) -> None:
     admin.fill("Issuer URL", office.origin)
     admin.fill("Client ID", client["client_id"])
     admin.fill("Client secret", client["client_secret"])
+    admin.page.get_by_label("Allow all accounts at this provider").check()
     run_test(admin, passed=3)
     assert client["client_secret"] not in admin.page.content(), "the secret is in the page"
     admin.page.locator("main details > summary").last.click()

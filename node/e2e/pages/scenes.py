@@ -548,7 +548,7 @@ def helped(stage, person):
 def elsewhere(stage, person):
     there = stage.begin_node("office", host="127.0.0.1")
     client = there.run("client", "add", "Here", 'redirect_uris=["http://localhost:1/back"]')
-    provider = {"name": "office", "title": "Kestrel Supply", "issuer": there.origin} | {key: client[key] for key in ("client_id", "client_secret")}
+    provider = {"name": "office", "title": "Kestrel Supply", "issuer": there.origin, "new_users": True} | {key: client[key] for key in ("client_id", "client_secret")}
     fields = "".join(f"{key} = {json.dumps(value)}\n" for key, value in provider.items())
     here = stage.begin_node("n3", {"OUTGOING__PRIVATE_ADDRESSES": "true"}, more=f"\n[[upstream]]\n{fields}")
     there.run("client", "set", client["client_id"], f'redirect_uris=["{here.origin}/ui/upstream/office/back"]')

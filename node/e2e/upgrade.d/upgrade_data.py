@@ -120,7 +120,7 @@ class Integrations:
     def __init__(self, node: Node, receiver: Receiver, owner: str) -> None:
         self.receiver = receiver
         self.created: list[str] = []
-        node.change("settings", "set", "upstream.work", "title=Work", f"issuer={receiver.url}", "client_id=c", "client_secret=-", typed="secret\n")
+        node.change("settings", "set", "upstream.work", "title=Work", f"issuer={receiver.url}", "client_id=c", "new_users=yes", "client_secret=-", typed="secret\n")
         node.change("settings", "set", "scim.work", "provider=work")
         node.change("webhook", "add", "hr", f"url={receiver.url}/hooks", "events+=user.created")
         node.change("app", "add", "desk", BACK)

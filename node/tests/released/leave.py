@@ -166,7 +166,7 @@ def fill_more(node, url, left, top):
     node("app", "deny", "crm", "eva")
     node("settings", "set", "pages", "name=Example Org", "accent=#0b6a5c")
     node("settings", "set", "policies", "min_password_length=14")
-    node("settings", "set", "upstream.work", "title=Work", "issuer=https://work.example", "client_id=c", "client_secret=-", typed="secret\n")
+    node("settings", "set", "upstream.work", "title=Work", "issuer=https://work.example", "client_id=c", "new_users=yes", "client_secret=-", typed="secret\n")
     node("invitation", "create", "open", "--uses", "5", "--group", "staff")
     node("invitation", "revoke", json.loads(node("--json", "invitation", "create", "revoked"))["id"])
 

@@ -16,6 +16,7 @@ tokens = { password_login = "wiki" }
 name = "sso"
 issuer = "https://sso.example"
 client_id = "symbolon"
+new_users = true
 trust_email = true
 groups = ["support = helpers", "operators = admins"]
 "#;

@@ -111,6 +111,10 @@ impl ExternalIdentity {
 
     /// Whether this account is in one of the provider's allowed groups, if there are any.
     pub(super) fn is_in_allowed_group(&self, upstream: &Upstream) -> bool {
+        if upstream.admits_no_one {
+            return false;
+        }
+
         let claimed = self.list_claim(&upstream.groups_claim);
         upstream.allowed_groups.is_empty()
             || enforce(

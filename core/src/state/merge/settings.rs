@@ -47,6 +47,23 @@ fn merge_keys(
     ours.values
 }
 
+/// Merges a provider's allowed groups. An absent list admits all accounts, and an empty one none.
+fn merge_allowed_groups(ours: &mut SectionSettings, theirs: &SectionSettings, merger: &mut Merger<'_>) {
+    let [mut list, other] = [&*ours, theirs].map(|side| side.allowed_groups().map(<[String]>::to_vec));
+    let was_emptied = list.iter().chain(&other).any(Vec::is_empty);
+
+    merger.merge_allowlist("allowed_groups", &mut list, &other);
+    match list {
+        // Neither side meant to deny all accounts, so an administrator must review the provider.
+        Some(list) if list.is_empty() && !was_emptied => {
+            merger.has_unsafe_conflict = true;
+            merger.conflicts.insert("allowed_groups".to_owned());
+        }
+        Some(list) => ours.set_allowed_groups(list),
+        None => _ = ours.values.remove("allowed_groups"),
+    }
+}
+
 /// Merges a webhook's event filter, in which an empty list selects all events.
 fn merge_events(ours: &mut SectionSettings, theirs: &SectionSettings, merger: &mut Merger<'_>) {
     let [mut list, other] =
@@ -109,19 +126,8 @@ impl Editable for StoredSection {
                 ours.set_list(key, list);
             }));
         }
-        let key = "allowed_groups";
-        merged.extend(merge_keys(&mut sides, &[key], |ours, theirs| {
-            let [mut list, other] =
-                [&*ours, theirs].map(|side| Some(side.list(key).to_vec()).filter(|it| !it.is_empty()));
-            merger.merge_allowlist(key, &mut list, &other);
-            match list {
-                // An empty list would allow everyone.
-                Some(list) if list.is_empty() => {
-                    merger.has_unsafe_conflict = true;
-                    merger.conflicts.insert(key.to_owned());
-                }
-                list => ours.set_list(key, list.unwrap_or_default()),
-            }
+        merged.extend(merge_keys(&mut sides, &["allowed_groups"], |ours, theirs| {
+            merge_allowed_groups(ours, theirs, merger);
         }));
         merged.extend(merge_keys(&mut sides, &["events"], |ours, theirs| merge_events(ours, theirs, merger)));
         *created = created.iter().chain(&theirs.created).min().copied();

@@ -40,6 +40,8 @@ pub fn markdown() -> String {
 fn table_row(name: &str, kind: OptionKind, default: Option<&str>, description: &str) -> String {
     let default = match default.map(|text| kind.parse(text).expect("every default is valid")) {
         None => "required".to_owned(),
+        // An empty list differs from an absent one here.
+        Some(_) if name == "allowed_groups" => "not set".to_owned(),
         Some(OptionValue::Flag(flag)) => format!("`{flag}`"),
         Some(OptionValue::Number(number)) => format!("`{number}`"),
         Some(OptionValue::Text(text)) => format!("`{text:?}`"),

@@ -56,7 +56,7 @@ pub fn normalize(section: &SectionName, settings: &mut SectionSettings) -> Resul
         SettingValue::List(items) => items.is_empty(),
         SettingValue::Flag(_) | SettingValue::Number(_) => false,
     };
-    settings.values.retain(|_, value| !is_empty(value));
+    settings.values.retain(|key, value| key == "allowed_groups" || !is_empty(value));
     match section {
         SectionName::Upstream(_) => normalize_upstream(section, settings)?,
         SectionName::Directory => {
@@ -100,9 +100,9 @@ fn normalize_upstream(section: &SectionName, settings: &mut SectionSettings) -> 
 }
 
 fn remove_defaults(section: &SectionName, settings: &mut SectionSettings) {
-    // Without allowed groups, GitHub requires an explicit choice.
-    let is_open_github = settings.text("type") == "github" && settings.list("allowed_groups").is_empty();
-    for field in fields(section).into_iter().filter(|field| !(is_open_github && field.key == "new_users")) {
+    // This key states who may join through a provider, even if it has its default value.
+    let admission_key = if settings.allowed_groups().is_some() { "allowed_groups" } else { "new_users" };
+    for field in fields(section).into_iter().filter(|field| field.key != admission_key) {
         let is_github_url = field.key == "base_url" && matches!(section, SectionName::Upstream(_));
         let default = is_github_url.then(|| OptionValue::Text(GITHUB_URL.to_owned()));
         let is_default =
@@ -281,6 +281,9 @@ impl Settings {
             let mut local = LocalSection::default();
             local.settings.values = upstream_values(upstream);
             local.settings.values.retain(|key, _| key != "issuer" || upstream.protocol != UpstreamProtocol::GitHub);
+            if upstream.allowed_groups.is_empty() && !upstream.admits_no_one {
+                local.settings.values.remove("allowed_groups");
+            }
             remove_defaults(&name, &mut local.settings);
             match self.upstream_secret_files.get(&upstream.name).filter(|_| upstream.client_secret.is_empty()) {
                 Some(path) => drop(local.files.insert("client_secret", path.clone())),

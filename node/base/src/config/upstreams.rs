@@ -159,8 +159,9 @@ pub const FIELDS: &[UpstreamField] = &[
         key: "new_users",
         kind: OptionKind::Flag,
         default: Some("true"),
-        meaning: "Whether to create an account when an unknown user signs in. Disable this if the provider allows \
-                  public sign-up.",
+        meaning: "Whether to create a user when an unknown account signs in. Required unless `allowed_groups` is \
+                  set. A provider in a node's configuration that has neither key creates no users, and raises an \
+                  alarm.",
         set: |upstream, given| {
             upstream.adds_users = given.into_bool();
             Ok(())
@@ -204,11 +205,13 @@ pub const FIELDS: &[UpstreamField] = &[
         key: "allowed_groups",
         kind: OptionKind::List,
         default: Some(""),
-        meaning: "Groups at the provider, of which a user must belong to at least one. If empty, all of the \
-                  provider's users may sign in. For `github`, a group is `ORGANIZATION` or `ORGANIZATION/TEAM`.",
+        meaning: "Groups at the provider, of which a user must belong to at least one. An empty list admits no \
+                  one. If the key is not set, groups do not restrict sign-in. For `github`, a group is \
+                  `ORGANIZATION` or `ORGANIZATION/TEAM`.",
         set: |upstream, given| {
             let groups = given.into_list().into_iter().map(|group| require_non_empty(trim_pasted(&group).to_owned()));
             upstream.allowed_groups = groups.collect::<Result<_, String>>()?;
+            upstream.admits_no_one = upstream.allowed_groups.is_empty();
             Ok(())
         },
     },

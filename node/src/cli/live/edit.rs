@@ -13,9 +13,7 @@ const CREATE_ONLY_HEADER: (&str, &str) = ("if-none-match", "*");
 
 /// The list of this object that allows more when it is empty, and the effect.
 fn permissive_when_empty(stored: &Value) -> Option<(&'static str, &'static str)> {
-    if stored["section"].is_string() {
-        Some(("allowed_groups", "everyone with an account at this provider can sign in"))
-    } else if stored["mcp_resource"].is_string() {
+    if stored["mcp_resource"].is_string() {
         Some(("scope", "registered apps can use all of their scopes at this MCP server"))
     } else if stored["client_id"].is_string() {
         Some(("audience", "the app's tokens are valid at every API that accepts the default audience"))
@@ -43,7 +41,7 @@ impl EmptiedListGuard {
             return Ok(None);
         }
         let is_empty = |object: &Value| {
-            let list = &object.get("values").unwrap_or(object)[field];
+            let list = &object[field];
             list.as_array().map(Vec::is_empty).or(list.as_str().map(str::is_empty))
         };
         let empties = is_empty(stored) == Some(false) && is_empty(body) == Some(true);
@@ -136,9 +134,9 @@ mod tests {
     use super::EmptiedListGuard;
 
     #[test]
-    fn emptying_allowed_groups_warns_at_first_and_fails_after_a_concurrent_removal() {
-        let [both, one, none] = [&["x", "y"][..], &["x"], &[]]
-            .map(|list| json!({ "section": "upstream.a", "values": { "allowed_groups": list } }));
+    fn emptying_the_audience_warns_at_first_and_fails_after_a_concurrent_removal() {
+        let [both, one, none] =
+            [&["x", "y"][..], &["x"], &[]].map(|list| json!({ "client_id": "a", "audience": list }));
         let mut raced = EmptiedListGuard::default();
         assert!(matches!(EmptiedListGuard::default().check(&one, &none), Ok(Some(_))));
         assert!(matches!(raced.check(&both, &one), Ok(None)));

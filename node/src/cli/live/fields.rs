@@ -263,8 +263,7 @@ impl FieldSchema {
     /// would deny all users.
     fn apply_op(name: &str, list: &Value, op: FieldOp, values: &[Value]) -> Option<Value> {
         let is_unrestricted = match name {
-            ACCESS_FIELD | "default_scopes" | "mcp_clients" | "token_groups" => list.is_null(),
-            "allowed_groups" => list_values(list).is_empty(),
+            ACCESS_FIELD | "default_scopes" | "mcp_clients" | "token_groups" | "allowed_groups" => list.is_null(),
             _ => false,
         };
         if op == FieldOp::Remove && is_unrestricted {

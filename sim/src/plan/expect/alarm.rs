@@ -55,6 +55,7 @@ const SERVER_ALARMS: &[&str] = &[
     "notification_failing",
     "oversized_value",
     "provider_failing",
+    "provider_rule_missing",
     "provisioning_incomplete",
     "removal_unconfirmed",
     "saml_certificate_compromised",

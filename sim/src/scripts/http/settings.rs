@@ -24,7 +24,12 @@ fn mail_settings(host: &str) -> Value {
 }
 
 fn provider_settings(host: &str) -> Value {
-    json!({ "issuer": format!("https://{host}"), "client_id": "symbolon", "client_secret": secret_for_host(host) })
+    json!({
+        "issuer": format!("https://{host}"),
+        "client_id": "symbolon",
+        "client_secret": secret_for_host(host),
+        "new_users": true,
+    })
 }
 
 /// An administrator who has just signed in, with access to every node.

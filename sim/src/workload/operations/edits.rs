@@ -126,6 +126,7 @@ impl EditedObject {
                 "issuer": "https://work.example",
                 "client_id": "symbolon",
                 "client_secret": "a secret",
+                "new_users": true,
                 "groups": GROUP_MAPPINGS,
             }),
             TRUSTED_ISSUER => json!({

@@ -67,16 +67,19 @@ impl UpstreamDraft {
 
     /// The first field that is missing or contradicts another.
     pub(in crate::config) fn find_invalid_field(&self) -> Option<Invalid> {
-        let first = self.missing_fields().into_iter().chain(self.find_conflicts()).next();
-        first.or_else(|| Some(Invalid::new("allowed_groups", self.find_open_sign_up()?)))
+        self.missing_fields().into_iter().chain(self.find_conflicts()).next()
     }
 
     /// Adds the provider to the settings, and returns its problems.
     pub(crate) fn add_to_settings(self, settings: &mut Settings) -> Vec<ConfigProblem> {
         let invalid = self.missing_fields().into_iter().chain(self.find_conflicts());
         let mut messages = Vec::from_iter(invalid.map(|invalid| format!("{} {}", invalid.field, invalid.problem)));
-        messages.extend(self.find_open_sign_up().map(str::to_owned));
-        let UpstreamDraft { location, mut upstream, secret_file, .. } = self;
+        let UpstreamDraft { location, mut upstream, secret_file, configured_keys } = self;
+        // The node still starts, so that the provider's existing users can sign in.
+        if !configured_keys.contains("allowed_groups") && !configured_keys.contains("new_users") {
+            upstream.adds_users = false;
+            upstream.lacks_admission_rule = true;
+        }
         if !upstream.name.is_empty() && settings.upstreams.iter().any(|other| other.name == upstream.name) {
             messages.push(format!("the name {:?} is used by more than one provider", upstream.name));
         }
@@ -131,14 +134,6 @@ impl UpstreamDraft {
                 .push(Invalid::new("claims", "cannot map sub for the type oidc, whose ID token identifies the user"));
         }
         conflicts
-    }
-
-    fn find_open_sign_up(&self) -> Option<&'static str> {
-        let is_open = self.upstream.allowed_groups.is_empty() && !self.configured_keys.contains("new_users");
-        (is_open && self.upstream.protocol == UpstreamProtocol::GitHub).then_some(
-            "every GitHub user could create an account: list your organization in allowed_groups, or set \
-             new_users explicitly",
-        )
     }
 
     fn endpoints(&self) -> [(&'static str, &str); 3] {

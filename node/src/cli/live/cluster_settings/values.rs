@@ -28,7 +28,8 @@ type SectionValues = BTreeMap<String, Value>;
 #[derive(clap::Args)]
 pub(in crate::cli) struct SectionChanges {
     /// Keys as KEY=VALUE. KEY=@FILE reads a certificate, a logo or a secret from a file, and KEY=- reads a secret from
-    /// standard input or a prompt. Change a list with KEY+=VALUE or KEY-=VALUE. `KEY=` restores the default.
+    /// standard input or a prompt. Change a list with KEY+=VALUE or KEY-=VALUE. `KEY=` restores the default,
+    /// except that `allowed_groups=` admits no one.
     #[arg(value_name = "KEY=VALUE")]
     arguments: Vec<String>,
     /// Start from the values of a preset. `symbolon settings presets` lists them.
@@ -99,7 +100,9 @@ impl SectionChanges {
             let operators: Vec<_> = parsed.iter().filter(|it| it.key == field.key).map(|it| it.operator).collect();
             if !operators.is_empty() && !operators.contains(&"=") {
                 let list = values.get(field.key).or(stored.get(field.key)).cloned();
-                typed.push(format!("{}={}", field.key, list.unwrap_or_else(|| field.default_value())));
+                // An absent `allowed_groups` differs from an empty one, which admits no one.
+                let default = if field.key == "allowed_groups" { Value::Null } else { field.default_value() };
+                typed.push(format!("{}={}", field.key, list.unwrap_or(default)));
             }
         }
         values.extend(keys.parser().parse_new(&typed)?);
@@ -206,7 +209,9 @@ impl SectionKeys {
     /// separate values. A distinguished name contains commas too, so it is never split.
     fn normalize_argument(&self, KeyValueArgument { key, operator, value }: &KeyValueArgument<'_>) -> String {
         let is_list = self.find(key).is_some_and(|field| field.kind == OptionKind::List);
-        if !is_list || value.trim_start().starts_with('[') || ["", "null"].contains(value) {
+        // Like `for=`, `allowed_groups=` admits no one.
+        let restores_default = *value == "null" || value.is_empty() && key != "allowed_groups";
+        if !is_list || value.trim_start().starts_with('[') || restores_default {
             return format!("{key}{operator}{value}");
         }
         let items: Vec<&str> = match key == "groups" && self.find("bind_dn").is_some() {

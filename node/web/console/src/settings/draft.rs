@@ -22,6 +22,8 @@ use crate::users::unknown_group_error;
 
 /// The name of the field for a test email's recipient, or for a username to look up.
 pub(super) const TEST_INPUT: &str = "test_input";
+/// The name of the checkbox that lets a provider do without allowed groups.
+pub(super) const ALL_ACCOUNTS: &str = "all_accounts";
 
 /// The state of a form.
 #[derive(Default)]
@@ -38,6 +40,8 @@ pub(super) struct SettingsDraft {
     pub(super) rejected_groups: BTreeMap<&'static str, String>,
     /// The state of the same-users confirmation; `None` until it is required.
     pub(super) same_users: Option<bool>,
+    /// Whether [`ALL_ACCOUNTS`] is checked.
+    pub(super) allows_all_accounts: bool,
     pub(super) test_input: String,
     pub(super) basis: FormBaseline,
 }
@@ -57,6 +61,7 @@ impl SettingsDraft {
         let text = |name: &str| fields.get(name).unwrap_or_default().trim();
         let mut draft = SettingsDraft {
             same_users: fields.get("same_users").map(|_| true),
+            allows_all_accounts: !text(ALL_ACCOUNTS).is_empty(),
             test_input: text(TEST_INPUT).to_owned(),
             ..SettingsDraft::default()
         };
@@ -147,6 +152,7 @@ impl SettingsDraft {
 
     /// Assigns an error to its field.
     pub(super) fn set_error(&mut self, console: &Console, form: &SettingsForm, error: ApiError) {
+        let is_rule_missing = error.reason.id == Some("provider_rule_required");
         let error = console.translate_error(error);
         let specs = form.field_specs();
         let field_of = |key: &str| match key {
@@ -160,6 +166,8 @@ impl SettingsDraft {
         let (field, problem) = if error.error == "same_users_required" {
             self.same_users = Some(false);
             ("same_users", console.app.text.settings.same_users_required().to_plain_text())
+        } else if is_rule_missing {
+            (field, console.app.text.settings_provider.allowed_groups_required().to_plain_text())
         } else {
             (field, problem.to_owned())
         };

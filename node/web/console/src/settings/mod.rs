@@ -206,6 +206,9 @@ async fn save(
         let unchanged = page::snapshot(&console.app.text, form, section).unchanged_fields(&edit.form);
         body.values.retain(|key, _| !unchanged.contains(&key.as_str()));
     }
+    if form.area == SettingsArea::Provider {
+        providers::resolve_blank_groups(section, draft, &mut body.values);
+    }
     // The confirmation applies only to the number that the form showed.
     let deletion = admin::deletions::preview(&console.app, &form.section(), &body.values, UpdateMode::Patch).await?;
     let confirmed_count = edit.form.get("confirm_deletion").and_then(|count| count.parse::<u64>().ok());

@@ -10,9 +10,10 @@ use symbolon_server_http::i18n::Texts;
 use symbolon_server_http::i18n::sentence::SafeHtml;
 use symbolon_server_http::ops::backups::localize_line;
 use symbolon_server_http::ops::dependencies::section_failures;
+use symbolon_server_http::ops::provider_admission::admission_warning;
 use symbolon_server_http::pages::{Site, response};
 
-use super::draft::{SettingsDraft, TEST_INPUT};
+use super::draft::{ALL_ACCOUNTS, SettingsDraft, TEST_INPUT};
 use super::form::{Control, FieldSpec, Integration, SettingsArea, SettingsForm};
 use super::presets::{self, PresetCard};
 use super::topics::{self, Topic};
@@ -212,10 +213,32 @@ fn warnings(text: &Texts, section: &SettingsSection, outcome: &SubmitOutcome) ->
     deletion.into_iter().chain(section.warnings.iter().chain(tested).map(|line| localize_line(text, line))).collect()
 }
 
-/// The current failures of the servers that the form configures.
+/// The checkbox that lets a provider do without allowed groups, unless an administrator has already chosen that.
+fn all_accounts_input<'a>(
+    site: &'a Site,
+    form: &SettingsForm,
+    section: &SettingsSection,
+    draft: &'a SettingsDraft,
+) -> Option<FormInput<'a>> {
+    let is_chosen = section.values.contains_key("new_users") && !section.values.contains_key("allowed_groups");
+    let is_suspended = section.suspended == Some(true);
+    if form.area != SettingsArea::Provider || section.source == "file" || is_chosen && !is_suspended {
+        return None;
+    }
+
+    let captions = [site.text.settings_provider.all_accounts(), site.text.settings_provider.all_accounts_help()];
+    let input = FormInput::new(site, draft, ALL_ACCOUNTS, captions, display_value(&draft.allows_all_accounts.into()));
+    Some(FormInput { control: Control::Checkbox, ..input })
+}
+
+/// The current failures of the servers that the form configures, and the warning about whom a provider admits.
 fn failures(console: &Console, form: &SettingsForm) -> Vec<SafeHtml<'static>> {
     let messages = form.section_name().into_iter().flat_map(|section| section_failures(&console.app, &section));
-    messages.map(|message| crate::message_html::render_sentence(&console.app.text, &message)).collect()
+    let admission = form.section_name().and_then(|section| admission_warning(&console.view(), &section));
+    messages
+        .chain(admission)
+        .map(|message| crate::message_html::render_sentence(&console.app.text, &message))
+        .collect()
 }
 
 /// Sorts the inputs into the form's topics, and omits those that remain empty.
@@ -265,6 +288,8 @@ pub(super) fn render(
     let (specs, settings_text) = (form.field_specs(), &text.settings);
     let name = labels::field_texts(text, form.area, "name");
     let name = form.is_new.then(|| FormInput::new(site, draft, "name", name, form.name.clone()));
+    let inputs =
+        name.into_iter().chain(specs.iter().map(input)).chain(all_accounts_input(site, form, section, draft));
     let same_users = draft.same_users.map(|is_checked| {
         let captions = [settings_text.same_users(), settings_text.same_users_help()];
         let input = FormInput::new(site, draft, "same_users", captions, display_value(&is_checked.into()));
@@ -291,7 +316,7 @@ pub(super) fn render(
             && (form.area.is_list() || matches!(form.area, SettingsArea::Mail | SettingsArea::Directory)),
         alarm_webhooks: view.webhooks().filter(|it| it.options.sends_alarms).map(|it| it.name).collect(),
         redirect_base: providers::redirect_base(console),
-        cards: cards(text, form, name.into_iter().chain(specs.iter().map(input)).collect()),
+        cards: cards(text, form, inputs.collect()),
         test_input: test_input
             .map(|captions| FormInput::new(site, draft, TEST_INPUT, captions, draft.test_input.clone())),
         same_users,

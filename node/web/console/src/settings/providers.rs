@@ -64,6 +64,29 @@ pub(super) fn name_problem(console: &Console, form: &SettingsForm) -> Option<Str
     }
 }
 
+/// Gives a blank list of allowed groups its meaning in the changes that a provider's form saves. Only the checkbox
+/// for all accounts lifts the restriction.
+pub(super) fn resolve_blank_groups(
+    stored: &SettingsSection,
+    draft: &SettingsDraft,
+    changes: &mut BTreeMap<String, Value>,
+) {
+    if draft.values.get("allowed_groups").is_some_and(|groups| !groups.is_null()) {
+        return;
+    }
+
+    let new_users = draft.values.get("new_users").cloned().unwrap_or_default();
+    if draft.allows_all_accounts {
+        changes.insert("allowed_groups".to_owned(), Value::Null);
+        changes.insert("new_users".to_owned(), new_users);
+    } else if stored.values.contains_key("allowed_groups") {
+        changes.insert("allowed_groups".to_owned(), Value::Array(Vec::new()));
+    } else if new_users == true && !stored.values.contains_key("new_users") {
+        // The form starts with this box checked, so it is not an explicit choice.
+        changes.remove("new_users");
+    }
+}
+
 fn provider_protocol(values: &BTreeMap<String, Value>) -> &str {
     values.get("type").and_then(Value::as_str).unwrap_or("oidc")
 }

@@ -54,7 +54,7 @@ pub(super) fn topics<'a>(text: &'a Texts, form: &SettingsForm) -> Vec<Topic<'a>>
                 "github" => "name title client_id client_secret",
                 _ => "name title issuer client_id client_secret",
             };
-            vec![connection(keys), users("new_users trust_email allowed_groups"), advanced]
+            vec![connection(keys), users("new_users trust_email allowed_groups all_accounts"), advanced]
         }
         SettingsArea::Policies => vec![
             card(icons::LuSmartphone, text.two_factor(), "two_factor two_factor_groups two_factor_grace_days"),

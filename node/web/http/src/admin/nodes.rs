@@ -116,6 +116,7 @@ async fn status(State(app): State<Arc<App>>, _: Admin) -> Response {
             .collect(),
         warnings: [
             crate::settings::report::cluster_warnings(&view),
+            ops::provider_admission::warnings(&app, &view),
             ops::conflicts::conflict_warnings(&view),
             role_warnings(&view),
             crate::recipes::role_claims::shared_claim_warnings(&view),

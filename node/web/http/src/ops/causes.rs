@@ -15,6 +15,7 @@ const SOURCES: &[CauseSource] = &[
     crate::delivery::logout::causes,
     super::dependencies::causes,
     super::oversized::causes,
+    super::provider_admission::causes,
     crate::delivery::refused_changes::causes,
 ];
 

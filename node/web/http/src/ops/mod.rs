@@ -10,6 +10,7 @@ pub(crate) mod names;
 mod oversized;
 pub(crate) mod peers;
 mod protocol_alarms;
+pub mod provider_admission;
 pub mod readiness_query;
 pub mod redundancy;
 pub mod scim_health;
