@@ -5,7 +5,7 @@ use symbolon_core::admin::EditClient;
 use symbolon_core::apps::forward_auth::{CheckScope, ProxyCheck, ProxyDecision};
 use symbolon_core::config::{MAX_BYPASS_ENTRIES, MAX_BYPASS_ENTRY_BYTES};
 use symbolon_core::request::Refusal;
-use symbolon_core::state::{Client, parse_bypass_entries};
+use symbolon_core::state::{BypassAddress, Client, parse_bypass_entries};
 
 use crate::common::cluster::Cluster;
 use crate::oauth_fixture::basic;
@@ -30,7 +30,7 @@ fn edit(cluster: &mut Cluster, node: usize, profile: Value) -> Result<Client, Re
     cluster.ask(node, EditClient { id: "wiki".into(), profile })
 }
 
-/// The last node's result for `METHOD [HOST]PATH [ADDRESS]`.
+/// The last node's result for `METHOD [HOST]PATH [ADDRESS]`. A gateway's address starts with `via:`.
 fn decide(cluster: &mut Cluster, request: &str, headers: &[(&str, &str)]) -> &'static str {
     let words: Vec<&str> = request.split(' ').collect();
     let (host, path) = words[1].split_at(words[1].find('/').expect("a path"));
@@ -43,7 +43,10 @@ fn decide(cluster: &mut Cluster, request: &str, headers: &[(&str, &str)]) -> &'s
     let check = ProxyCheck {
         app: None,
         scope: CheckScope::WholeSite,
-        address: words.get(2).map(|address| address.parse().expect("an address")),
+        address: words.get(2).map(|address| match address.strip_prefix("via:") {
+            Some(gateway) => BypassAddress::Gateway(gateway.parse().expect("an address")),
+            None => BypassAddress::Client(address.parse().expect("an address")),
+        }),
         headers: forwarded.iter().chain(headers).copied().collect(),
     };
 
@@ -115,6 +118,24 @@ fn request_is_admitted_only_if_all_parts_of_one_entry_match() {
     assert_eq!(decide(cluster, "POST /a fd00::1", &[OWN_PAGE]), "cross_origin");
     assert_eq!(decide(cluster, "GET /a fd00::1", &[OWN_PAGE, WEBSOCKET]), "cross_origin");
     assert_eq!(decide(cluster, "GET /.symbolon/logout fd00::1", &[]), "site_path");
+}
+
+#[test]
+fn gateway_matches_only_an_item_that_names_it_alone() {
+    let entries = ["/wide 10.0.0.0/31,10.0.0.0/8,fd00::/8", "/named 10.0.0.1,192.0.2.0/24,fd00::1", "/any"];
+    let cluster = &mut start(1, json!({ "bypass": entries }));
+    for (request, expected) in [
+        ("GET /wide 10.0.0.1", "bypass"),
+        ("GET /wide via:10.0.0.1", "unauthenticated"),
+        ("GET /wide via:10.0.0.0", "unauthenticated"),
+        ("GET /wide via:fd00::1", "unauthenticated"),
+        ("GET /named via:10.0.0.1", "bypass"),
+        ("GET /named via:fd00::1", "bypass"),
+        ("GET /named via:192.0.2.1", "unauthenticated"),
+        ("GET /any via:10.0.0.1", "bypass"),
+    ] {
+        assert_eq!(decide(cluster, request, &[]), expected, "{request}");
+    }
 }
 
 #[test]

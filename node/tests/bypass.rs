@@ -4,9 +4,10 @@ use http_body_util::Full;
 use hyper::Request;
 use serde_json::{Value, json};
 
+use crate::client_addresses::start_in_container;
+use crate::common::TestNode;
 use crate::common::browser::{ISSUER, html};
 use crate::common::solo::SingleNode;
-use crate::common::{TestNode, init_node_dir};
 
 const RELAY: &str = "/forward-auth-shared/relay";
 const TUNNEL: &str = "/forward-auth-shared/relay-https";
@@ -14,10 +15,7 @@ const TRAEFIK_TUNNEL: &str = "/forward-auth-shared/relay-https?check=symbolon";
 
 /// A node whose app admits a network that also contains the proxies.
 async fn start_node(proxies: &str) -> TestNode {
-    let options =
-        [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER), ("SYMBOLON_HTTP__PROXIES", proxies)];
-    let node = TestNode::start_in(init_node_dir(), &options).await;
-    node.login("alice", "alice123").await.expect(200);
+    let node = start_in_container(&[("SYMBOLON_CLUSTER__ISSUER", ISSUER), ("SYMBOLON_HTTP__PROXIES", proxies)]).await;
 
     let app = json!({
         "client_id": "wiki", "client_name": "Wiki", "protect": true, "origins": ["wiki.example"], "bypass": ["10.0.0.0/8"],
@@ -50,6 +48,9 @@ async fn client_address_is_the_last_unlisted_hop_and_never_a_proxy_or_tunnel() {
         (RELAY, "10.1.1.1", "200 known 10.1.1.1"),
         (RELAY, "10.1.1.1, 203.0.113.9", "401 known 203.0.113.9"),
         (RELAY, "[::ffff:10.1.1.1]:4711, 10.0.0.2", "200 known 10.1.1.1"),
+        (RELAY, "10.9.0.1", "401 gateway 10.9.0.1"),
+        (RELAY, "10.1.1.1, ::ffff:10.9.0.1", "401 gateway 10.9.0.1"),
+        (RELAY, "10.9.0.2", "401 gateway 10.9.0.2"),
         (RELAY, "10.0.0.2", "401 not_forwarded -"),
         (RELAY, "10.1.1.1, unknown", "401 not_forwarded -"),
         (RELAY, "", "401 not_forwarded -"),
@@ -66,6 +67,17 @@ async fn client_address_is_the_last_unlisted_hop_and_never_a_proxy_or_tunnel() {
     ] {
         assert_eq!(check(&node, endpoint, hops).await, expected, "{endpoint} {hops}");
     }
+}
+
+#[tokio::test]
+async fn explanation_names_a_gateway_until_an_entry_names_it_alone() {
+    let node = start_node("127.0.0.1").await;
+    let verdict = node.admin_get("forward-auth/decision?url=https://wiki.example&address=10.9.0.1").await;
+    assert_eq!(json!([verdict["admitted"], verdict["bypass"][0]["mismatch"]]), json!([false, "gateway_address"]));
+
+    let form = [("name", "Wiki"), ("origins", "https://wiki.example"), ("bypass", "10.9.0.1")];
+    node.browser_for("alice").await.post("/ui/apps/wiki", &form).await.expect(303);
+    assert_eq!(check(&node, RELAY, "10.9.0.1").await, "200 gateway 10.9.0.1");
 }
 
 #[tokio::test]
@@ -111,14 +123,17 @@ fn commands_keep_an_entry_whole_and_explain_requests() {
     assert_eq!(entries(), json!(["GET,POST /api/ 10.0.0.0/8,fd00::/8"]));
 
     for (arguments, expected) in [
-        ("https://wiki.example/api/a#b --method post --address 10.1.1.1", json!([0, "bypass", null])),
+        ("https://wiki.example/api/a#b --method post --address 10.211.73.19", json!([0, "bypass", null])),
         ("https://wiki.example/api/a --app wiki", json!([4, "unauthenticated", "unknown_address"])),
-        ("https://wiki.example/api/a --address 192.0.2.1", json!([4, "unauthenticated", "network"])),
+        ("https://wiki.example/api/a --address 192.0.2.219", json!([4, "unauthenticated", "network"])),
         ("https://wiki.example/api/a --address 10.0.0.2", json!([4, "unauthenticated", "proxy_address"])),
         ("https://wiki.example/api/../a", json!([4, "unauthenticated", "ambiguous_path"])),
         ("https://wiki.example?/api/", json!([4, "unauthenticated", "path"])),
         ("https://wiki.example/api/ --method PUT", json!([4, "unauthenticated", "method"])),
-        ("wss://wiki.example/api/ --address 10.1.1.1 --origin https://a.example", json!([4, "cross_origin", null])),
+        (
+            "wss://wiki.example/api/ --address 10.211.73.19 --origin https://a.example",
+            json!([4, "cross_origin", null]),
+        ),
         ("https://other.example/", json!([4, "unknown_host", null])),
         ("ftp://wiki.example/", json!([1, null, null])),
         ("eva", json!([2, null, null])),

@@ -36,6 +36,7 @@ mod certificate_profile;
 mod certificate_year;
 mod check;
 mod cli_conventions;
+mod client_addresses;
 mod cluster;
 mod commands;
 mod config;

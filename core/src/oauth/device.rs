@@ -39,7 +39,7 @@ const MAX_CODE_ATTEMPTS: usize = 8;
 pub struct AuthorizeDevice {
     /// The client's request and credentials.
     pub presentation: ClientRequest,
-    /// The device's network address, which the approval page shows.
+    /// The device's network address, which the approval page shows. Empty if it is unknown.
     pub address: String,
 }
 
@@ -80,7 +80,7 @@ pub struct PendingDeviceInfo {
     pub resources: Vec<String>,
     /// When the device sent its request.
     pub asked: Wall,
-    /// The device's network address.
+    /// The device's network address. Empty if it is unknown.
     pub address: String,
 }
 

@@ -44,12 +44,30 @@ impl BypassPart {
     }
 }
 
+/// The address from which a request reached the proxy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BypassAddress {
+    /// A client's own address. It matches every network that contains it.
+    Client(IpAddr),
+    /// The address of a gateway, which stands for clients from any network. It matches only an item that names it alone.
+    Gateway(IpAddr),
+}
+
+impl BypassAddress {
+    fn is_in(self, network: IpNetwork) -> bool {
+        match self {
+            BypassAddress::Client(address) => network.contains(address),
+            BypassAddress::Gateway(address) => network.is_one_address() && network.contains(address),
+        }
+    }
+}
+
 /// The properties of a request that entries match. One that is unknown or ambiguous is `None`, and matches only entries
 /// that do not restrict it.
 pub(crate) struct BypassRequest<'a> {
     pub method: Option<&'a [u8]>,
     pub path: Option<&'a [u8]>,
-    pub address: Option<IpAddr>,
+    pub address: Option<BypassAddress>,
 }
 
 impl BypassRequest<'_> {
@@ -64,7 +82,7 @@ impl BypassRequest<'_> {
             BypassPart::Method => self.method == Some(item.as_bytes()),
             BypassPart::Path => item == WHOLE_SITE || self.path.is_some_and(|path| covers_path(item, path)),
             BypassPart::Network => {
-                self.address.is_some_and(|address| IpNetwork::parse(item).is_some_and(|it| it.contains(address)))
+                self.address.is_some_and(|address| IpNetwork::parse(item).is_some_and(|it| address.is_in(it)))
             }
         }
     }

@@ -25,6 +25,10 @@ impl IpNetwork {
         self.0.contains(&address.to_canonical())
     }
 
+    pub(super) fn is_one_address(self) -> bool {
+        self.0.prefix_len() == self.0.max_prefix_len()
+    }
+
     /// The same network, written with its first address.
     pub(super) fn truncated(self) -> IpNetwork {
         IpNetwork(self.0.trunc())
@@ -39,8 +43,7 @@ impl IpNetwork {
 
 impl fmt::Display for IpNetwork {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let is_one_address = self.0.prefix_len() == self.0.max_prefix_len();
-        if is_one_address { write!(f, "{}", self.0.addr()) } else { write!(f, "{}", self.0) }
+        if self.is_one_address() { write!(f, "{}", self.0.addr()) } else { write!(f, "{}", self.0) }
     }
 }
 

@@ -60,7 +60,8 @@ pub struct BypassComparison {
     /// The first reason why the entry does not match. Absent if it matches.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(extend("enum" = [
-        "method", "path", "ambiguous_path", "network", "unknown_address", "no_proxies", "proxy_address"
+        "method", "path", "ambiguous_path", "network", "unknown_address", "no_proxies", "proxy_address",
+        "gateway_address"
     ]))]
     pub mismatch: Option<String>,
 }
@@ -69,9 +70,11 @@ pub struct BypassComparison {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct SeenAddress {
     /// `known`, or why the client's address was unknown.
-    #[schemars(extend("enum" = ["known", "unlisted_proxy", "unlisted_tunnel", "not_forwarded", "unsupported_format"]))]
+    #[schemars(extend("enum" = [
+        "known", "unlisted_proxy", "unlisted_tunnel", "not_forwarded", "unsupported_format", "gateway"
+    ]))]
     pub status: String,
-    /// The address of the client, or of the unlisted proxy or tunnel.
+    /// The address of the client, of the gateway, or of the unlisted proxy or tunnel.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub address: Option<String>,
     /// The time of the latest such check, in Unix seconds.

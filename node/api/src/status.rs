@@ -26,6 +26,7 @@ pub struct ClusterStatus {
     /// rebuild the cluster, and `ca_key_on_one_node` that only one member has the CA key.
     /// `duplicate_users`, `scim_users_unmanaged` and `users_file_collision` name users who need a decision.
     /// `provider_admission` names a provider that admits no one, or everyone without confirmation.
+    /// `gateway_address` means that requests arrive from the node's gateway, which hides their clients' addresses.
     /// `shared_role_claim` means that a role in one app applies to another.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<Condition>,

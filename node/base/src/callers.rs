@@ -34,6 +34,13 @@ pub struct TrustedProxies {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Network(IpNetwork);
 
+/// A peer that may be a proxy or load balancer, although the configuration does not list it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct UnlistedPeer {
+    /// The last hop in the request's `X-Forwarded-For`. A client can forge it, so it only separates rate limits.
+    pub last_hop: Option<IpAddr>,
+}
+
 impl TrustedProxies {
     /// Whether the addresses that this node sees are those of real clients, and not of an unconfigured proxy.
     pub fn sees_real_addresses(&self) -> bool {
@@ -65,6 +72,13 @@ impl TrustedProxies {
             caller = next;
         }
         caller
+    }
+
+    /// Describes the other end of a request's connection if it could be an undeclared proxy: its address is private and
+    /// not listed, and the configuration does not rule out proxies.
+    pub(crate) fn unlisted_peer(&self, peer: IpAddr, headers: &HeaderMap) -> Option<UnlistedPeer> {
+        let may_be_proxy = !self.are_direct && is_private_address(peer) && !self.is_balancer_or_proxy(peer);
+        may_be_proxy.then(|| UnlistedPeer { last_hop: forwarded_hops(headers).next().map(|hop| hop.ip()) })
     }
 
     /// The caller behind a new connection. For a connection that a load balancer opened for itself, such as a health check, it is the balancer.
@@ -179,6 +193,18 @@ fn parse_v2(header: &[u8]) -> Option<Option<SocketAddr>> {
     }
 }
 
+/// Whether an address is a loopback, link-local or private one. That includes the shared range of RFC 6598, which
+/// overlay networks use.
+fn is_private_address(address: IpAddr) -> bool {
+    match address.to_canonical() {
+        IpAddr::V4(address) => {
+            let is_shared = matches!(address.octets(), [100, 64..=127, _, _]);
+            address.is_loopback() || address.is_link_local() || address.is_private() || is_shared
+        }
+        IpAddr::V6(address) => address.is_loopback() || address.is_unicast_link_local() || address.is_unique_local(),
+    }
+}
+
 /// The network that belongs to one caller: an IPv4 address, or the first 64 bits of an IPv6 address.
 pub fn client_network(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
@@ -192,6 +218,23 @@ mod tests {
     use hyper::header::HeaderValue;
 
     use super::*;
+
+    #[test]
+    fn only_an_unlisted_private_peer_may_be_a_proxy() {
+        let networks = |text| vec![Network::parse(text).unwrap()];
+        let trusted =
+            TrustedProxies { proxies: networks("10.0.0.1"), balancers: networks("10.0.0.2"), are_direct: false };
+        let mut headers = HeaderMap::new();
+        headers.insert("x-forwarded-for", HeaderValue::from_static("192.0.2.1, 192.0.2.2"));
+        let unlisted = UnlistedPeer { last_hop: Some([192, 0, 2, 2].into()) };
+
+        for peer in ["127.0.0.1", "::1", "10.0.0.3", "::ffff:172.16.0.1", "100.64.0.1", "fd00::1", "fe80::1"] {
+            assert_eq!(trusted.unlisted_peer(peer.parse().unwrap(), &headers), Some(unlisted), "{peer}");
+        }
+        for peer in ["10.0.0.1", "10.0.0.2", "203.0.113.9", "100.128.0.1", "2001:db8::1"] {
+            assert_eq!(trusted.unlisted_peer(peer.parse().unwrap(), &headers), None, "{peer}");
+        }
+    }
 
     #[test]
     fn non_ascii_hop_hides_only_the_hops_before_it() {

@@ -2,6 +2,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
+use std::net::Ipv4Addr;
 use std::pin::Pin;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -94,7 +95,19 @@ impl Gateway {
         self.send_within(node, request, TIMEOUT).await
     }
 
-    pub(crate) async fn send_within(&self, node: usize, request: HttpRequest, timeout: Duration) -> Result<Reply> {
+    pub(crate) async fn send_within(
+        &self,
+        node: usize,
+        mut request: HttpRequest,
+        timeout: Duration,
+    ) -> Result<Reply> {
+        // One host sends the requests of all simulated users. It reports other addresses for them, as a proxy would, so
+        // that they do not share the limits on guesses.
+        if request.headers.iter().all(|(name, _)| *name != "x-forwarded-for") {
+            let [.., high, low] = self.0.at_ms.get().to_be_bytes();
+            request.headers.push(("x-forwarded-for", Ipv4Addr::new(198, 18, high, low).to_string()));
+        }
+
         let (api, line) = (self.0.apis[node].clone(), format!("{} {}", request.method, request.path));
         let reply = self.on_client_host(async move { api.http().send_within(&request, timeout).await }).await??;
         // The metrics include the memory use of the real process.

@@ -1,7 +1,6 @@
 //! Decides whether a reverse proxy may forward a request to a protected site. The check is read-only, so a node
 //! serves it from its published view.
 
-use core::net::IpAddr;
 use std::sync::Arc;
 
 use super::cookie_cache::{CookieCacheKey, ValidCookieCache};
@@ -14,7 +13,9 @@ use super::request::{Headers, ProxyRequest, SitePath};
 use crate::login::{AppPasswordDenial, SiteBinding, SiteSession, SiteSessionFault, audit_user_name};
 use crate::mutants::{self, Mutant, mutate, trigger};
 use crate::request::{Context, EarlyExit, Outcome, Question};
-use crate::state::{Activity, AppProtocol, Client, DataKey, HostLookupError, SiteLookupError, SiteOrigin};
+use crate::state::{
+    Activity, AppProtocol, BypassAddress, Client, DataKey, HostLookupError, SiteLookupError, SiteOrigin,
+};
 
 /// The inputs of a check besides its headers.
 #[derive(Clone, Copy, Debug)]
@@ -24,7 +25,7 @@ pub struct CheckOptions<'a> {
     /// The decisions that the proxy leaves to the node.
     pub scope: CheckScope,
     /// The client's address, if trusted proxies have reported it.
-    pub address: Option<IpAddr>,
+    pub address: Option<BypassAddress>,
 }
 
 /// [`check_request`] as a request to the replica, for the rare case that needs data from peers.
@@ -35,7 +36,7 @@ pub struct ProxyCheck {
     /// See [`CheckOptions::scope`].
     pub scope: CheckScope,
     /// See [`CheckOptions::address`].
-    pub address: Option<IpAddr>,
+    pub address: Option<BypassAddress>,
     /// The headers that the proxy sent, with the original request in `X-Forwarded-*`.
     pub headers: Headers,
 }

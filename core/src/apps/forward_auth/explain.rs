@@ -1,7 +1,5 @@
 //! Explains the decision for a request without credentials, by running the check on the headers that a proxy would send.
 
-use core::net::IpAddr;
-
 use super::check::{CheckOptions, ProxyDecision, check_request};
 use super::cookie_cache::ValidCookieCache;
 use super::endpoint::CheckScope;
@@ -9,7 +7,7 @@ use super::public::{bypass_request, is_disabled};
 use super::request::{Headers, ProxyRequest};
 use crate::fault::{Invalid, Message};
 use crate::request::{Context, Outcome};
-use crate::state::{BypassPart, Client, SiteOrigin};
+use crate::state::{BypassAddress, BypassPart, Client, SiteOrigin};
 use crate::uri;
 
 /// A request to a protected site, as an administrator describes it.
@@ -20,7 +18,7 @@ pub struct DescribedRequest<'a> {
     /// The HTTP method, in any case.
     pub method: &'a str,
     /// The client's address, if it is known.
-    pub address: Option<IpAddr>,
+    pub address: Option<BypassAddress>,
     /// The URL or origin of the page that sends the request, if any.
     pub origin: Option<&'a str>,
     /// The app whose own endpoint the proxy calls. `None` for the shared endpoint.
@@ -70,8 +68,11 @@ impl DescribedRequest<'_> {
             BypassPart::Method => "method",
             BypassPart::Path if request.path.is_none() => "ambiguous_path",
             BypassPart::Path => "path",
-            BypassPart::Network if request.address.is_none() => "unknown_address",
-            BypassPart::Network => "network",
+            BypassPart::Network => match request.address {
+                Some(BypassAddress::Client(_)) => "network",
+                Some(BypassAddress::Gateway(_)) => "gateway_address",
+                None => "unknown_address",
+            },
         };
 
         Ok(RequestExplanation {

@@ -1,14 +1,12 @@
 //! Decides which requests require no sign-in: those for public paths, those that match a bypass entry, and preflights
 //! between an app's origins. This is for proxies that check every request.
 
-use core::net::IpAddr;
-
 use super::check::site_of_app;
 use super::own_origins::{is_own_preflight, is_refused_write};
 use super::request::ProxyRequest;
 use crate::mutants::{Mutant, enforce};
 use crate::request::Context;
-use crate::state::{AppRule, BypassRequest, Client, SiteOrigin, View, covers_path};
+use crate::state::{AppRule, BypassAddress, BypassRequest, Client, SiteOrigin, View, covers_path};
 
 /// An app may resolve a path that contains one of these, in any case, to another path than the proxy sees. Such a path
 /// is never public, and neither is one with a control character.
@@ -50,7 +48,7 @@ pub(super) fn exemption(
     (app, client): (&str, &Client),
     site: &SiteOrigin,
     request: &ProxyRequest<'_>,
-    address: Option<IpAddr>,
+    address: Option<BypassAddress>,
 ) -> Option<Exemption> {
     let path = request_path(request).filter(|_| !request.has_identity_header)?;
     if client.public_paths.iter().any(|public| covers_path(public, path)) && is_unambiguous_path(path) {
@@ -74,7 +72,7 @@ pub(super) fn exemption(
     applies.then_some(exemption)
 }
 
-fn matches_bypass_entry(client: &Client, request: &ProxyRequest<'_>, address: Option<IpAddr>) -> bool {
+fn matches_bypass_entry(client: &Client, request: &ProxyRequest<'_>, address: Option<BypassAddress>) -> bool {
     // Most apps have no entries, and their checks need not scan the path.
     if client.bypass.is_empty() {
         return false;
@@ -85,7 +83,7 @@ fn matches_bypass_entry(client: &Client, request: &ProxyRequest<'_>, address: Op
 }
 
 /// The properties of a request on which the proxy and the app certainly agree.
-pub(super) fn bypass_request<'a>(request: &ProxyRequest<'a>, address: Option<IpAddr>) -> BypassRequest<'a> {
+pub(super) fn bypass_request<'a>(request: &ProxyRequest<'a>, address: Option<BypassAddress>) -> BypassRequest<'a> {
     BypassRequest {
         method: request.method.filter(|_| !request.overrides_method),
         path: request_path(request).filter(|path| is_unambiguous_path(path)),

@@ -347,9 +347,8 @@ const OPTIONS: &[ConfigOption] = &[
         key: "http.direct",
         kind: OptionKind::Flag,
         default: Some("false"),
-        meaning: "Whether all clients connect to this node directly, without a proxy. If this option is enabled, or \
-                  if `http.balancers` or `http.proxies` is set, failed password attempts are also rate-limited by \
-                  client address.",
+        meaning: "Whether all clients connect to this node directly, without a proxy. If so, clients on private \
+                  networks cannot evade rate limits with `X-Forwarded-For`, and session lists show addresses.",
         set: |s, v| {
             s.callers.are_direct = v.into_bool();
             Ok(())

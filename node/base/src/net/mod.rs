@@ -4,6 +4,7 @@ pub mod client;
 pub(crate) mod connection_limits;
 pub mod dial;
 pub mod fetch;
+pub mod host_addresses;
 pub mod issuer_probe;
 pub mod listeners;
 pub mod resolver;

@@ -277,11 +277,12 @@ impl InboundConnection {
             if let Some(certificate) = chain.as_ref().and_then(ClientChain::certificate) {
                 request.extensions_mut().insert(certificate);
             }
+            let unlisted_peer = callers.unlisted_peer(peer.ip(), request.headers());
             let (responder, slot) = (responder.clone(), slot.clone());
             let drain = drain.clone();
             async move {
                 slot.begin_request();
-                let mut response = responder.answer(request).await;
+                let mut response = task::UNLISTED_PEER.scope(unlisted_peer, responder.answer(request)).await;
                 slot.end_request();
                 if drain.is_stopped() {
                     response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));

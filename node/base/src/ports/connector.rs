@@ -26,6 +26,11 @@ pub trait Connector: Send + Sync {
         false
     }
 
+    /// What this machine's routes and interfaces show about a client's address. It is called for each request.
+    fn address_role(&self, _address: IpAddr) -> AddressRole {
+        AddressRole::Other
+    }
+
     /// The IP addresses of a host; none if the name cannot be resolved.
     fn resolve(&self, _host: &str) -> BoxFuture<Vec<IpAddr>> {
         Box::pin(std::future::ready(Vec::new()))
@@ -46,6 +51,17 @@ pub trait Connector: Send + Sync {
     fn directory(&self, _directory: &DirectorySettings) -> Result<Option<Arc<dyn Directory>>, String> {
         Ok(None)
     }
+}
+
+/// The relation of an IP address to the machine or container in which the node runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AddressRole {
+    /// The next hop of one of its routes.
+    Gateway,
+    /// The address of one of its interfaces, including secondary and floating addresses.
+    Interface,
+    /// Any other address.
+    Other,
 }
 
 /// The result of one request to the issuer URL.

@@ -36,7 +36,7 @@ pub use self::acceptor::{AcceptError, Acceptor, VerifiedTicket};
 pub use self::audit_extent::AuditExtent;
 pub use self::audit_extent::AuditPosition;
 pub use self::audit_log::AuditLog;
-pub use self::connector::{Connector, IssuerAnswer, NoopConnector};
+pub use self::connector::{AddressRole, Connector, IssuerAnswer, NoopConnector};
 pub use self::directory_scan::{DirectoryScan, PendingBatch};
 pub use self::probe::ProbeReport;
 pub use self::searchable_entry::{AuditEntryKind, SearchableEntry};

@@ -6,7 +6,13 @@ use std::pin::Pin;
 use tokio::task::JoinHandle;
 use tracing::{Instrument, Level};
 
+use crate::callers::UnlistedPeer;
 use crate::telemetry::{REQUEST_CONTEXT, RequestId, request_span};
+
+tokio::task_local! {
+    /// The peer of the HTTP request that the current task serves, if it could be an undeclared proxy.
+    pub(crate) static UNLISTED_PEER: Option<UnlistedPeer>;
+}
 
 /// Runs the work for a client's request, so that its audit entries have the client's address. They and its log lines
 /// also get the request's ID, if it has one.
@@ -23,6 +29,11 @@ pub fn with_request_context<F: Future>(
 /// The address of the client whose request the current task serves.
 pub fn client_address() -> Option<IpAddr> {
     REQUEST_CONTEXT.try_with(|(address, _)| *address).ok().flatten()
+}
+
+/// The peer of the current HTTP request, if it could be an undeclared proxy. Spawned tasks do not inherit it.
+pub fn unlisted_peer() -> Option<UnlistedPeer> {
+    UNLISTED_PEER.try_with(|peer| *peer).ok().flatten()
 }
 
 /// The ID of the HTTP request that the current task serves.

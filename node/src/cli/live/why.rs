@@ -88,6 +88,9 @@ fn describe(verdict: &RequestVerdict) -> Vec<String> {
             Some("unknown_address") => "the address is unknown; pass --address",
             Some("no_proxies") => "this node sees no client addresses; add your proxy to http.proxies",
             Some("proxy_address") => "the address is in http.proxies or http.balancers, so it is never a client's",
+            Some("gateway_address") => {
+                "the address is this node's gateway or its own machine, so an entry must name it alone"
+            }
             Some(other) => other,
         };
         lines.push(format!("  {}  ({comparison})", entry.entry));
@@ -149,6 +152,9 @@ fn describe_address(seen: &SeenAddress) -> String {
         }
         "unlisted_tunnel" => {
             format!("unknown: the proxy was called by {address}; if that is your tunnel, add it to http.proxies")
+        }
+        "gateway" => {
+            format!("unknown: {address} is this node's gateway or its own machine, and can stand for any client")
         }
         "not_forwarded" => "unknown: X-Forwarded-For names no client outside http.proxies".to_owned(),
         "unsupported_format" => "unknown: this proxy configuration does not report it; use the shared one".to_owned(),

@@ -68,6 +68,11 @@ impl<Caller: Hash> Limiter<Caller> {
         allowed
     }
 
+    /// Like [`Limiter::try_acquire`], but an unknown caller has no limit.
+    pub(crate) fn try_acquire_if_known(&self, caller: Option<Caller>, refill_ms: u64, now: Tick) -> bool {
+        caller.is_none_or(|caller| self.try_acquire(caller, refill_ms, now))
+    }
+
     /// Returns a token to the bucket, for an attempt that should not count.
     pub(crate) fn refund(&self, caller: &Caller, refill_ms: u64) {
         let (bucket, mut table) = self.lock_bucket(caller);

@@ -64,6 +64,7 @@ const SERVER_ALARMS: &[&str] = &[
     "scim_requests_refused",
     "scim_token_expiring",
     "scim_token_rotation_due",
+    "unlisted_proxy",
 ];
 
 /// Whether a node raises an alarm.

@@ -8,7 +8,7 @@ use symbolon_core::admin::{
     ClientOptions, CreateClientWithOptions, DeleteClient, EditClient, ReleaseHost, new_client,
 };
 use symbolon_core::apps::forward_auth::{CheckScope, ProxyCheck, ProxyDecision, ProxyVerdict};
-use symbolon_core::state::{self, View};
+use symbolon_core::state::{self, BypassAddress, View};
 
 use super::admin::Admin;
 use super::*;
@@ -68,6 +68,7 @@ fn forwarded_headers(host: &str, method: &str, path: &str) -> Vec<(&'static str,
 }
 
 fn shared_check(headers: Vec<(&'static str, String)>, address: Option<IpAddr>) -> ProxyCheck {
+    let address = address.map(BypassAddress::Client);
     ProxyCheck { app: None, scope: CheckScope::WholeSite, address, headers: headers.into_iter().collect() }
 }
 

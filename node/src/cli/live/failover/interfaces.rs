@@ -4,6 +4,8 @@ use std::cmp::Reverse;
 use std::net::{IpAddr, Ipv6Addr};
 
 use symbolon_server::net::callers::Network;
+use symbolon_server::net::host_addresses::HostAddresses;
+use symbolon_server::runtime::ports::AddressRole;
 
 /// A route without a gateway.
 pub(crate) struct LinkRoute {
@@ -20,24 +22,13 @@ pub(crate) fn find_route(address: IpAddr, interface: Option<&str>) -> Option<Lin
 
 /// Whether this machine uses `address` as a router. Taking that address would disconnect the whole network.
 pub(super) fn is_gateway(address: IpAddr) -> bool {
-    let table = read_table(address).unwrap_or_default();
-    table.lines().any(|line| parse_gateway(line) == Some(address))
+    HostAddresses::read().is_ok_and(|host| host.role(address) == AddressRole::Gateway)
 }
 
 /// The routing table of the address's family.
 fn read_table(address: IpAddr) -> Option<String> {
     let path = if address.is_ipv4() { "/proc/net/route" } else { "/proc/net/ipv6_route" };
     std::fs::read_to_string(path).ok()
-}
-
-fn parse_gateway(line: &str) -> Option<IpAddr> {
-    let fields = Vec::from_iter(line.split_whitespace());
-    let gateway = match fields.len() {
-        11 => IpAddr::from(u32::from_str_radix(fields[2], 16).ok()?.to_ne_bytes()),
-        10 => IpAddr::from(u128::from_str_radix(fields[4], 16).ok()?.to_be_bytes()),
-        _ => return None,
-    };
-    (!gateway.is_unspecified()).then_some(gateway)
 }
 
 fn best_route(table: &str, address: IpAddr, interface: Option<&str>) -> Option<LinkRoute> {
@@ -78,16 +69,6 @@ fn parse_route(line: &str) -> Option<LinkRoute> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn only_routes_through_a_router_have_a_gateway() {
-        let table = "Iface Destination Gateway Flags RefCnt Use Metric Mask MTU Window IRTT
-            eth0 00000000 010200C0 0003 0 0 0 00000000 0 0 0
-            eth0 000200C0 00000000 0001 0 0 100 00FFFFFF 0 0 0
-            00000000000000000000000000000000 00 0 00 fd000000000000000000000000000001 00000400 1 0 3 eth1";
-        let gateways = Vec::from_iter(table.lines().filter_map(parse_gateway).map(|ip| ip.to_string()));
-        assert_eq!(gateways, ["192.0.2.1", "fd00::1"]);
-    }
 
     #[test]
     fn preferred_route_without_a_gateway_gives_the_interface_and_prefix() {

@@ -20,6 +20,7 @@ use symbolon_core::state::{AppRule, DenialReason, Group, SecondFactor, View};
 use super::apply_change;
 use super::routing::{Routes, describe_action};
 use crate::app::App;
+use crate::app::client_address::bypass_address;
 use crate::apps::forward_auth::recent_addresses;
 use crate::commit::Admin;
 use crate::commit::requirement::Requirement;
@@ -167,10 +168,11 @@ async fn explain_request(
     Params(params): Params<RequestParams>,
 ) -> Result<Response, ApiError> {
     let address_problem = params.address.and_then(|address| unusable_address_reason(&app, address));
+    let address = params.address.filter(|_| address_problem.is_none());
     let request = DescribedRequest {
         url: &params.url,
         method: params.method.as_deref().unwrap_or("GET"),
-        address: params.address.filter(|_| address_problem.is_none()),
+        address: address.map(|address| bypass_address(address, app.settings.connector().address_role(address))),
         origin: params.origin.as_deref(),
         app: params.app.as_deref(),
     };

@@ -124,6 +124,7 @@ async fn status(State(app): State<Arc<App>>, _: Admin) -> Response {
             super::names::warnings(&view),
             super::duplicates::warnings(&view),
             super::site_hosts::warnings(&view),
+            Vec::from_iter(app.gateway_warning()),
         ]
         .concat(),
         name_conflicts: super::names::conflicts(&view),

@@ -1,6 +1,7 @@
 //! The state that all handlers share, and the execution of their requests on the core.
 
 pub mod audit_events;
+pub(crate) mod client_address;
 pub mod component;
 pub(crate) mod cookies;
 mod health;

@@ -12,7 +12,6 @@ use hyper::http::request::Parts;
 use symbolon_core::admin::{API_TOKEN_PREFIX, ApiTokenFault, AuthenticateApiToken, api_token_id};
 use symbolon_core::request::{Actor, Question, try_from_view};
 use symbolon_core::state::TokenAccess;
-use symbolon_server_base::callers::client_network;
 use zeroize::Zeroizing;
 
 use crate::app::App;
@@ -79,8 +78,8 @@ async fn authenticate(app: &App, token: Zeroizing<String>, address: IpAddr) -> R
         Some(Err(fault @ ApiTokenFault::NotReady)) => return Err(fault.into()),
         Some(Err(_)) | None => {}
     }
-    let (caller, refill_ms) = (client_network(address), FAILURE_REFILL_MS * app.node_count());
-    if !app.component::<TokenFailureLimiter>().0.try_acquire(caller, refill_ms, now.tick) {
+    let (caller, refill_ms) = (app.known_network(address), FAILURE_REFILL_MS * app.node_count());
+    if !app.component::<TokenFailureLimiter>().0.try_acquire_if_known(caller, refill_ms, now.tick) {
         let message = "too many invalid API tokens were sent from this address: try again later";
         return Err(ApiError::new(429, "too_many_guesses", message).retryable());
     }
@@ -92,7 +91,11 @@ async fn authenticate(app: &App, token: Zeroizing<String>, address: IpAddr) -> R
     };
     match &result {
         // Only invalid tokens count against the rate limit.
-        Ok(_) | Err(ApiTokenFault::NotReady) => app.component::<TokenFailureLimiter>().0.refund(&caller, refill_ms),
+        Ok(_) | Err(ApiTokenFault::NotReady) => {
+            if let Some(caller) = &caller {
+                app.component::<TokenFailureLimiter>().0.refund(caller, refill_ms);
+            }
+        }
         Err(fault) => {
             // The ID is recorded only if it is known to be one, and not a part of some other secret.
             let subject = if *fault == ApiTokenFault::Unknown { String::new() } else { id };

@@ -86,12 +86,12 @@ fn user_agent_code(headers: &HeaderMap) -> u8 {
 }
 
 impl App {
-    /// The browser and the network address of a request. The address is left out where it may be that of a proxy,
-    /// which would mislead users.
+    /// The browser and the network address of a request. The address is left out where it may be that of a proxy or
+    /// gateway, which would mislead users.
     pub(crate) fn sign_in_source(&self, address: IpAddr, headers: &HeaderMap) -> SignInSource {
         SignInSource {
             browser: user_agent_code(headers),
-            address: self.trusted_proxies.sees_real_addresses().then_some(address),
+            address: self.known_address(address).filter(|_| self.trusted_proxies.sees_real_addresses()),
         }
     }
 

@@ -12,7 +12,6 @@ use hyper::StatusCode;
 use symbolon_core::login::{ForgotPassword, ForgotPasswordForApp, RequestedResetLink};
 use symbolon_core::request::{Actor, Question};
 use symbolon_core::state::Activity;
-use symbolon_server_base::callers::client_network;
 use symbolon_server_base::formats::date::Zone;
 use symbolon_server_base::runtime::task;
 
@@ -20,6 +19,7 @@ use super::pending;
 use super::session::MAX_USERNAME_BYTES;
 use super::sign_in_pages::query_or_default;
 use crate::app::App;
+use crate::app::client_address::GuessSource;
 use crate::app::component::Component;
 use crate::i18n::sentence::SafeHtml;
 use crate::limit::{BucketHashKey, Limiter};
@@ -37,7 +37,7 @@ use crate::pages::{PageContext, Site};
 const MAIL_BURST: u64 = 3;
 /// The time until one more mail is allowed. It is multiplied by the number of nodes, since each counts separately.
 const MAIL_REFILL_MS: u64 = 20 * 60 * 1000;
-/// Requests in one burst from one network address, for any names. They are counted only where the addresses of callers are known.
+/// Requests in one burst from one network address, for any names.
 const ADDRESS_BURST: u64 = 20;
 const ADDRESS_REFILL_MS: u64 = 60 * 1000;
 
@@ -51,7 +51,7 @@ pub(crate) struct ResetMailLimits {
     /// one user.
     to_user: Limiter<String>,
     /// The limit per network address. A request counts whether or not the name exists.
-    from_address: Limiter<IpAddr>,
+    from_address: Limiter<GuessSource>,
 }
 
 impl Component for ResetMailLimits {
@@ -114,9 +114,7 @@ async fn submit(
     }
     let refill_ms = ADDRESS_REFILL_MS * app.node_count();
     let ResetMailLimits { from_address, .. } = app.component::<ResetMailLimits>();
-    if app.trusted_proxies.sees_real_addresses()
-        && !from_address.try_acquire(client_network(peer.ip()), refill_ms, app.clock.now().tick)
-    {
+    if !app.charge_guess(from_address, app.guess_source(peer.ip()), refill_ms) {
         let reason = "too many password reset requests from this IP address";
         app.audit_refusal(&Actor::Anonymous(peer.ip().to_string()), ForgotPassword::NAME, String::new(), reason);
         return Ok((StatusCode::TOO_MANY_REQUESTS, reject(app.text.forgot.too_many())).into_response());

@@ -12,10 +12,10 @@ use symbolon_core::login::LoginFault;
 use symbolon_core::request::{AuditDetails, Context, Outcome, Question, Unavailable};
 use symbolon_core::state::{CutoffSubject, KnownCutoffs, View};
 use symbolon_core::time::{Tick, Wall};
-use symbolon_server_base::callers::client_network;
 use tokio::sync::Notify;
 
 use crate::app::App;
+use crate::app::client_address::GuessSource;
 use crate::app::component::Component;
 use crate::limit::{BucketHashKey, Limiter};
 
@@ -23,7 +23,7 @@ use crate::limit::{BucketHashKey, Limiter};
 pub(crate) const GUESS_BURST: u64 = 10;
 /// The time until one more guess is allowed. It is multiplied by the number of nodes, since each counts separately.
 pub(crate) const GUESS_REFILL_MS: u64 = 5 * 60 * 1000;
-/// Wrong guesses in one burst from one network address for all accounts, if the addresses of callers are known.
+/// Wrong guesses in one burst from one network address for all accounts.
 const ADDRESS_GUESS_BURST: u64 = 50;
 const ADDRESS_GUESS_REFILL_MS: u64 = 10_000;
 /// The most attempts that wait for reserved tokens, and their longest wait.
@@ -41,7 +41,7 @@ pub(crate) struct GuessLimits {
     /// that the limit does not reveal which users exist.
     by_name: Limiter<String>,
     /// By network address, for the same browsers.
-    by_address: Limiter<IpAddr>,
+    by_address: Limiter<GuessSource>,
     /// By cookie, for browsers in which the user signed in before. Guesses from elsewhere never reach this table.
     by_browser: Limiter<String>,
     /// How long one of a user's known browsers has to wait, by [`known_browsers_key`]. It is only shown to administrators.
@@ -106,7 +106,7 @@ impl GuessLimits {
                 return if reserved.contains_key(bucket) {
                     ReserveOutcome::MustWait
                 } else {
-                    ReserveOutcome::RateLimited
+                    ReserveOutcome::RateLimited(bucket.clone())
                 };
             }
         }
@@ -156,7 +156,8 @@ enum ReserveOutcome {
     Reserved,
     /// A bucket is empty, but unfinished attempts may still return tokens to it.
     MustWait,
-    RateLimited,
+    /// Wrong guesses have emptied this bucket.
+    RateLimited(BucketId),
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -165,13 +166,13 @@ enum BucketId {
     KnownBrowsers(String),
     Browser(String),
     Name(String),
-    Network(IpAddr),
+    Network(GuessSource),
 }
 
 /// Selects the token buckets that an attempt is charged to.
 enum AttemptSource {
     KnownBrowser { cookie: String, all: (String, String) },
-    Unknown { name: String, network: Option<IpAddr> },
+    Unknown { name: String, network: Option<GuessSource> },
 }
 
 impl AttemptSource {
@@ -222,7 +223,7 @@ impl App {
             None => AttemptSource::Unknown {
                 // A directory ignores the case of names, so all spellings count as one.
                 name: user.to_lowercase(),
-                network: self.trusted_proxies.sees_real_addresses().then(|| client_network(address)),
+                network: self.guess_source(address),
             },
         };
         let (guesses, nodes) = (self.component::<Arc<GuessLimits>>(), self.node_count());
@@ -234,7 +235,12 @@ impl App {
             let attempt_finished = guesses.attempt_finished.notified();
             match guesses.try_reserve(&source, nodes, self.clock.now().tick) {
                 ReserveOutcome::Reserved => break,
-                ReserveOutcome::RateLimited => return Ok(None),
+                ReserveOutcome::RateLimited(bucket) => {
+                    if let BucketId::Network(network) = bucket {
+                        self.report_limited_source(network);
+                    }
+                    return Ok(None);
+                }
                 ReserveOutcome::MustWait => {
                     if place.is_none() {
                         place = Some(guesses.join_waiting_list(&source).ok_or(Unavailable::Busy)?);

@@ -9,7 +9,6 @@ use hyper::{HeaderMap, StatusCode};
 use symbolon_core::admin::{INVITATION_PATH, InvitationFault, ReadInvitation, UseInvitation};
 use symbolon_core::request::Question;
 use symbolon_core::state::{InvitationStatus, UserInvitation};
-use symbolon_server_base::callers::client_network;
 use symbolon_server_base::crypto::password::MAX_PASSWORD_BYTES;
 use zeroize::Zeroizing;
 
@@ -37,8 +36,8 @@ pub fn routes() -> Routes {
 }
 
 /// A network, and the ID of the invitation that it presents. Unknown links share one bucket per network, so that they
-/// cannot block invited visitors behind the same proxy.
-type AttemptKey = (IpAddr, Option<String>);
+/// cannot block invited visitors behind the same proxy. An unknown network has no limit.
+type AttemptKey = (Option<IpAddr>, Option<String>);
 
 /// Limits requests with unknown links, and rejected forms, which reveal whether a name is taken.
 pub(crate) struct InvitationAttempts(Limiter<AttemptKey>);
@@ -50,13 +49,14 @@ impl Component for InvitationAttempts {
 }
 
 fn attempt_key(app: &PageContext, address: IpAddr, secret: &str) -> AttemptKey {
-    (client_network(address), app.handle.view().find_invitation(secret).map(|(id, _)| id))
+    (app.known_network(address), app.handle.view().find_invitation(secret).map(|(id, _)| id))
 }
 
 /// Counts an attempt. Returns the page to show instead if there were too many.
 fn rate_limit(app: &PageContext, caller: &AttemptKey) -> Option<Response> {
+    let caller = caller.0.is_some().then(|| caller.clone());
     let is_allowed =
-        app.component::<InvitationAttempts>().0.try_acquire(caller.clone(), REFILL_MS, app.clock.now().tick);
+        app.component::<InvitationAttempts>().0.try_acquire_if_known(caller, REFILL_MS, app.clock.now().tick);
     let text = &app.text.join;
     (!is_allowed).then(|| problem_page(app, StatusCode::TOO_MANY_REQUESTS, text.too_many(), text.too_many_lead()))
 }

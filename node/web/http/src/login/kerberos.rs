@@ -1,7 +1,7 @@
 //! Sign-in with `Authorization: Negotiate` (RFC 4559). The challenge has the ordinary sign-in form as its body, which a
 //! browser without a ticket displays.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use axum::extract::{ConnectInfo, RawQuery};
@@ -15,7 +15,6 @@ use symbolon_core::login::{
 };
 use symbolon_core::oauth::NeedsFreshSignIn;
 use symbolon_core::request::{Actor, Question};
-use symbolon_server_base::callers::client_network;
 use symbolon_server_base::ports::{AcceptError, Acceptor, VerifiedTicket};
 use symbolon_server_base::telemetry::SignInMethod;
 use zeroize::Zeroizing;
@@ -25,6 +24,7 @@ use super::sign_in_pages::{
     local_return_path, query_or_default, redirect_page, render_sign_in, show_sign_in, signed_in_page,
 };
 use crate::app::App;
+use crate::app::client_address::GuessSource;
 use crate::app::component::Component;
 use crate::limit::{BucketHashKey, Limiter};
 use crate::middleware::error::ApiError;
@@ -49,7 +49,7 @@ pub fn routes() -> Routes {
 
 /// The rate limits in front of the acceptor and behind it.
 struct TicketLimits {
-    failures: Limiter<IpAddr>,
+    failures: Limiter<GuessSource>,
     /// Each sign-in replicates an entry, and costs its client nothing.
     sign_ins: Limiter<String>,
 }
@@ -215,11 +215,9 @@ async fn handle_token(
 async fn verify(visitor: SignInContext<'_>, token: &NegotiateToken) -> Result<VerifiedTicket, NegotiateFailure> {
     let (app, TicketLimits { failures, .. }) = (visitor.app, visitor.app.component::<TicketLimits>());
     let acceptor = app.acceptor.as_ref().ok_or(NegotiateFailure::Refused(KerberosFault::Off))?;
-    let (address, refill_ms) = (
-        app.trusted_proxies.sees_real_addresses().then(|| client_network(visitor.address)),
-        REFILL_MS * app.node_count(),
-    );
-    if address.is_some_and(|address| !failures.try_acquire(address, refill_ms, app.clock.now().tick)) {
+    let source = app.guess_source(visitor.address);
+    let refill_ms = REFILL_MS * app.node_count();
+    if !app.charge_guess(failures, source, refill_ms) {
         return Err(NegotiateFailure::RateLimited);
     }
     let verified = match acceptor.verify(token.for_acceptor()).await {
@@ -228,7 +226,7 @@ async fn verify(visitor: SignInContext<'_>, token: &NegotiateToken) -> Result<Ve
         Err(AcceptError::Unavailable(problem)) => Err(NegotiateFailure::Unavailable(problem)),
         Ok(ticket) => Ok(ticket),
     };
-    address.iter().for_each(|address| failures.refund(address, refill_ms));
+    source.iter().for_each(|source| failures.refund(source, refill_ms));
     verified
 }
 

@@ -15,10 +15,10 @@ use symbolon_core::oauth::{
     OAuthError, POLL_INTERVAL_S, PendingDeviceInfo,
 };
 use symbolon_core::request::Actor;
-use symbolon_server_base::callers::client_network;
 
 use super::public;
 use crate::app::App;
+use crate::app::client_address::GuessSource;
 use crate::app::component::Component;
 use crate::i18n::Texts;
 use crate::i18n::sentence::SafeHtml;
@@ -57,10 +57,10 @@ pub fn routes() -> Routes {
 
 /// Rate limits for authorization requests, polls and user code guesses.
 pub(crate) struct DeviceLimits {
-    requests: Limiter<IpAddr>,
+    requests: Limiter<GuessSource>,
     polls: Limiter<[u8; 32]>,
     guesses: Limiter<String>,
-    guesses_from_address: Limiter<IpAddr>,
+    guesses_from_address: Limiter<GuessSource>,
 }
 
 impl Component for DeviceLimits {
@@ -110,22 +110,15 @@ struct DonePage<'a> {
 
 async fn authorize_device(State(app): State<Arc<App>>, peer: ConnectInfo<SocketAddr>, request: Request) -> Response {
     let address = peer.0.ip();
-    // Behind a proxy that is not configured as trusted, all devices appear to share one address.
-    let is_allowed = || {
-        app.component::<DeviceLimits>().requests.try_acquire(
-            client_network(address),
-            REQUEST_REFILL_MS,
-            app.clock.now().tick,
-        )
-    };
-    if app.trusted_proxies.sees_real_addresses() && !is_allowed() {
+    if !app.charge_guess(&app.component::<DeviceLimits>().requests, app.guess_source(address), REQUEST_REFILL_MS) {
         let message = "too many device authorization requests from this IP address: try again in a few seconds";
         return public::error_response(
             &app,
             OAuthError { status: 429, ..OAuthError::temporarily_unavailable(message) },
         );
     }
-    let question = |presentation| AuthorizeDevice { presentation, address: address.to_canonical().to_string() };
+    let shown_address = || app.known_address(address).map(|it| it.to_canonical().to_string()).unwrap_or_default();
+    let question = |presentation| AuthorizeDevice { presentation, address: shown_address() };
     match public::handle_request(&app, peer, request, question).await {
         Ok(reply) => public::render(&reply),
         Err(error) => public::error_response(&app, error),
@@ -205,9 +198,8 @@ async fn find_device(
     typed: &str,
 ) -> Result<Result<PendingDeviceInfo, DeviceFault>, ApiError> {
     let (now, nodes) = (app.clock.now().tick, app.handle.view().nodes.len().max(1) as u64);
-    // Behind a proxy that is not configured as trusted, all users appear to share one address.
-    let (user, network) =
-        (session.user.clone(), app.trusted_proxies.sees_real_addresses().then(|| client_network(address)));
+    let user = session.user.clone();
+    let source = app.guess_source(address);
     let (refill_ms, address_refill_ms) = (GUESS_REFILL_MS * nodes, GUESS_FROM_ADDRESS_REFILL_MS * nodes);
     let DeviceLimits { guesses, guesses_from_address, .. } = app.component::<DeviceLimits>();
     let too_many =
@@ -216,7 +208,7 @@ async fn find_device(
     if !guesses.try_acquire(user.clone(), refill_ms, now) {
         return too_many();
     }
-    if network.is_some_and(|network| !guesses_from_address.try_acquire(network, address_refill_ms, now)) {
+    if !app.charge_guess(guesses_from_address, source, address_refill_ms) {
         guesses.refund(&user, refill_ms);
         return too_many();
     }
@@ -224,8 +216,8 @@ async fn find_device(
     let (found, _) = app.execute(Actor::User(user.clone()), question, None).await?;
     if found.is_ok() {
         guesses.refund(&user, refill_ms);
-        if let Some(network) = &network {
-            guesses_from_address.refund(network, address_refill_ms);
+        if let Some(source) = &source {
+            guesses_from_address.refund(source, address_refill_ms);
         }
     }
     Ok(found)

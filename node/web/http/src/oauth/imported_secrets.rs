@@ -5,7 +5,6 @@ use std::net::IpAddr;
 
 use symbolon_core::oauth::{ClientRequest, UpgradeSecret};
 use symbolon_core::request::{Actor, Question, Unavailable};
-use symbolon_server_base::callers::client_network;
 use tokio::sync::Semaphore;
 
 use crate::app::App;
@@ -48,7 +47,8 @@ pub(super) async fn upgrade_secret_hash(
     // An earlier request may have upgraded the hash meanwhile.
     let checks = needed();
     let Some(id) = checks.first().map(Question::subject) else { return Ok(()) };
-    if !limits.attempts.try_acquire((id, client_network(address)), ATTEMPT_REFILL_MS, app.clock.now().tick) {
+    let caller = app.known_network(address).map(|network| (id, network));
+    if !limits.attempts.try_acquire_if_known(caller, ATTEMPT_REFILL_MS, app.clock.now().tick) {
         return Err(Unavailable::Busy);
     }
     for check in checks {

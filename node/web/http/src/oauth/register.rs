@@ -12,7 +12,6 @@ use serde_json::Value;
 use symbolon_core::admin::{ManageRegistration, Register, RegistrationAction};
 use symbolon_core::oauth::OAuthError;
 use symbolon_core::request::Actor;
-use symbolon_server_base::callers::client_network;
 use zeroize::Zeroizing;
 
 use super::public::{error_response, render};
@@ -51,8 +50,8 @@ async fn register(
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     request: Request,
 ) -> Response {
-    if !app.component::<RegistrationLimiter>().0.try_acquire(
-        client_network(peer.ip()),
+    if !app.component::<RegistrationLimiter>().0.try_acquire_if_known(
+        app.known_network(peer.ip()),
         REFILL_MS,
         app.clock.now().tick,
     ) {

@@ -12,6 +12,7 @@ type CauseSource = fn(&App, &View) -> Vec<AlarmCause>;
 
 const SOURCES: &[CauseSource] = &[
     // One line for each source.
+    crate::app::client_address::causes,
     crate::delivery::logout::causes,
     super::dependencies::causes,
     super::oversized::causes,

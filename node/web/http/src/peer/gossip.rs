@@ -73,7 +73,8 @@ async fn handle_sync(
 ) -> Result<Response, ApiError> {
     require_frame(request.headers())?;
     let mut received = app.component::<UploadTracker>().receive_frame(peer.ip(), request.into_body()).await?;
-    // The replica's limit on presentations is shared by all senders, so one address must not exhaust it.
+    // The replica's limit on presentations is shared by all senders, so one address must not exhaust it, not even a
+    // gateway.
     if is_presentation(&received.frame)
         && !app.component::<KemInfoLimiter>().0.try_acquire(
             client_network(peer.ip()),
@@ -111,8 +112,8 @@ async fn exchange_frame(app: &App, frame: Vec<u8>) -> Result<Response, ApiError>
 }
 
 async fn kem_info(State(app): State<Arc<App>>, ConnectInfo(peer): ConnectInfo<SocketAddr>) -> Response {
-    if !app.component::<KemInfoLimiter>().0.try_acquire(
-        client_network(peer.ip()),
+    if !app.component::<KemInfoLimiter>().0.try_acquire_if_known(
+        app.known_network(peer.ip()),
         KEM_INFO_REFILL_MS,
         app.clock.now().tick,
     ) {

@@ -13,7 +13,6 @@ use symbolon_core::admin::{self, Invitation, Join, PeerInfo, welcome_message};
 use symbolon_core::link::RequestTarget;
 use symbolon_core::request::{Actor, Question};
 use symbolon_server_base::acme::AcmeSection;
-use symbolon_server_base::callers::client_network;
 use symbolon_server_base::certificate::{
     CertificateOwner, IssuedCertificate, SignedCertificateRequest, request_signing_input,
 };
@@ -61,7 +60,11 @@ struct JoinRequest {
 
 /// Counts a request against its address's limit, which all ways of joining share.
 pub(super) fn check_rate_limit(app: &App, peer: SocketAddr) -> Result<(), ApiError> {
-    if app.component::<JoinLimiter>().0.try_acquire(client_network(peer.ip()), REFILL_MS, app.clock.now().tick) {
+    if app.component::<JoinLimiter>().0.try_acquire_if_known(
+        app.known_network(peer.ip()),
+        REFILL_MS,
+        app.clock.now().tick,
+    ) {
         return Ok(());
     }
     let message = "too many requests from this IP address: try again later";

@@ -9,9 +9,10 @@ use symbolon_server_base::config::{DirectorySettings, MailSettings, Settings};
 use symbolon_server_base::directory::Ldap;
 use symbolon_server_base::mail::SmtpRelay;
 use symbolon_server_base::net::fetch::DeliveryClient;
+use symbolon_server_base::net::host_addresses::HostAddressCache;
 use symbolon_server_base::net::issuer_probe::IssuerProbe;
 use symbolon_server_base::net::resolver;
-use symbolon_server_base::ports::{BoxFuture, Connector, Directory, IssuerAnswer, Relay};
+use symbolon_server_base::ports::{AddressRole, BoxFuture, Connector, Directory, IssuerAnswer, Relay};
 
 /// Creates clients that use the real network.
 pub struct NetworkConnector {
@@ -19,6 +20,7 @@ pub struct NetworkConnector {
     node_settings: Settings,
     deliveries: Arc<DeliveryClient>,
     issuer_probe: IssuerProbe,
+    host_addresses: HostAddressCache,
 }
 
 impl NetworkConnector {
@@ -29,6 +31,7 @@ impl NetworkConnector {
             node_settings: Settings { issuer, outgoing_ca, proxies, ..Settings::blank() },
             deliveries: Arc::new(DeliveryClient::new(node)),
             issuer_probe: IssuerProbe::new(node),
+            host_addresses: HostAddressCache::load(),
         }
     }
 }
@@ -51,6 +54,10 @@ impl Connector for NetworkConnector {
         let source =
             UdpSocket::bind((any, 0)).and_then(|socket| socket.connect((address, 9)).and(socket.local_addr()));
         source.is_ok_and(|source| source.ip() == address)
+    }
+
+    fn address_role(&self, address: IpAddr) -> AddressRole {
+        self.host_addresses.role(address)
     }
 
     fn resolve(&self, host: &str) -> BoxFuture<Vec<IpAddr>> {

@@ -12,10 +12,12 @@ use hyper::Uri;
 use hyper::http::request::Parts;
 use symbolon_api::access::SeenAddress;
 use symbolon_core::apps::forward_auth::{CheckEndpoint, EndpointKind};
+use symbolon_core::state::BypassAddress;
 use symbolon_core::time::Wall;
 use symbolon_server_base::callers::{TrustedProxies, forwarded_hops};
 
 use crate::app::App;
+use crate::app::client_address::bypass_address;
 use crate::app::component::Component;
 use crate::limit::BucketHashKey;
 
@@ -38,7 +40,8 @@ pub(super) enum AddressSource {
 /// The client's address, or why it is unknown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum CheckAddress {
-    Known(IpAddr),
+    /// The address that trusted proxies reported.
+    Reported(BypassAddress),
     /// The check came from this address, which is not in `http.proxies`.
     UnlistedProxy(IpAddr),
     /// The request reached the proxy from this address, which is not in `http.proxies`.
@@ -50,16 +53,16 @@ pub(super) enum CheckAddress {
 }
 
 impl CheckAddress {
-    pub(super) fn known(self) -> Option<IpAddr> {
+    pub(super) fn reported(self) -> Option<BypassAddress> {
         match self {
-            CheckAddress::Known(address) => Some(address),
+            CheckAddress::Reported(address) => Some(address),
             _ => None,
         }
     }
 }
 
 /// The last hop of a check's `X-Forwarded-For` that is not a trusted proxy. The client can write any earlier one.
-pub(super) fn client_address(request: &Parts, source: AddressSource) -> CheckAddress {
+pub(super) fn client_address(app: &App, request: &Parts, source: AddressSource) -> CheckAddress {
     if source == AddressSource::Untrusted {
         return CheckAddress::UnsupportedFormat;
     }
@@ -77,7 +80,9 @@ pub(super) fn client_address(request: &Parts, source: AddressSource) -> CheckAdd
     match hops.enumerate().find(|(_, hop)| !trusted.is_proxy(*hop)) {
         Some((0, hop)) if source == AddressSource::Tunnel => CheckAddress::UnlistedTunnel(hop),
         Some((_, hop)) if hop.is_loopback() => CheckAddress::UnlistedTunnel(hop),
-        Some((_, hop)) if !trusted.is_balancer(hop) => CheckAddress::Known(hop),
+        Some((_, hop)) if !trusted.is_balancer(hop) => {
+            CheckAddress::Reported(bypass_address(hop, app.classify_address(hop)))
+        }
         Some(_) | None => CheckAddress::NotForwarded,
     }
 }
@@ -126,7 +131,8 @@ pub(super) fn record(app: &App, id: &str, address: CheckAddress) {
 pub(crate) fn recent_addresses(app: &App, id: &str) -> Vec<SeenAddress> {
     let describe = |(address, at): &(CheckAddress, Wall)| {
         let (status, address) = match address {
-            CheckAddress::Known(address) => ("known", Some(address)),
+            CheckAddress::Reported(BypassAddress::Client(address)) => ("known", Some(address)),
+            CheckAddress::Reported(BypassAddress::Gateway(address)) => ("gateway", Some(address)),
             CheckAddress::UnlistedProxy(address) => ("unlisted_proxy", Some(address)),
             CheckAddress::UnlistedTunnel(address) => ("unlisted_tunnel", Some(address)),
             CheckAddress::NotForwarded => ("not_forwarded", None),
@@ -146,7 +152,7 @@ mod tests {
     #[test]
     fn recent_addresses_are_bounded_and_keep_the_newest() {
         let recent = RecentAddresses::default();
-        let address = |number: usize| CheckAddress::Known(Ipv4Addr::from(number as u32).into());
+        let address = |number: usize| CheckAddress::UnlistedProxy(Ipv4Addr::from(number as u32).into());
         for number in 0..=MAX_RECORDED_APPS {
             recent.insert(&number.to_string(), address(number), Wall(0));
             recent.insert("wiki", address(number), Wall(0));

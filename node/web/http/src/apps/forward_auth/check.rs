@@ -1,6 +1,6 @@
 //! The check endpoints, which a proxy calls for every request to a protected site.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock, Weak};
 
 use arc_swap::{ArcSwap, Guard};
@@ -16,7 +16,7 @@ use symbolon_core::apps::forward_auth::{
 use symbolon_core::login::{AppPasswordDenial, LogIn};
 use symbolon_core::oauth::Authorize;
 use symbolon_core::request::{Actor, Context, Outcome, Question, WorkResults};
-use symbolon_core::state::{AppProtocol, Client, View};
+use symbolon_core::state::{AppProtocol, BypassAddress, Client, View};
 use symbolon_core::time::Tick;
 
 use super::address::{self, AddressSource};
@@ -75,8 +75,8 @@ pub async fn handle_check(app: &App, request: Parts) -> Response {
     };
     let relays_redirects = endpoint.kind.relays_redirects();
 
-    let client = address_source(&endpoint, &request).map(|source| address::client_address(&request, source));
-    let checked = decide(app, &endpoint, &request, client.and_then(|client| client.known())).await;
+    let client = address_source(&endpoint, &request).map(|source| address::client_address(app, &request, source));
+    let checked = decide(app, &endpoint, &request, client.and_then(|client| client.reported())).await;
     if let (Some(id), Some(client)) = (&checked.app, client) {
         address::record(app, id, client);
     }
@@ -103,7 +103,12 @@ pub async fn handle_check(app: &App, request: Parts) -> Response {
 }
 
 /// Decides from the published view, unless that lacks data. Only the replica can query peers.
-async fn decide(app: &App, endpoint: &CheckEndpoint<'_>, request: &Parts, address: Option<IpAddr>) -> CheckedRequest {
+async fn decide(
+    app: &App,
+    endpoint: &CheckEndpoint<'_>,
+    request: &Parts,
+    address: Option<BypassAddress>,
+) -> CheckedRequest {
     let options = CheckOptions { app: endpoint.app.as_deref(), scope: endpoint.kind.scope(), address };
     {
         let view = app.handle.view();
