@@ -638,7 +638,7 @@ fn suspended_provider_is_skipped() {
     cluster.set_partitioned(0, 1, false);
     cluster.run_ms(60_000);
     let node = &cluster.nodes[0];
-    let on = Context { state: &node.view, known: &WorkResults::default(), now: cluster.now(0), crypto: &node.crypto };
+    let on = Context::new(&node.view, WorkResults::none(), cluster.now(0), &node.crypto);
     let files = objects(&json!({ "settings/upstream.work": { "title": "New" } }));
     let step = &apply::plan(&on, &run_with_flags("adopt"), &files).unwrap().steps[0].1;
     assert_eq!((step.action, step.notes[0].0), (Action::None, "suspended"));

@@ -55,7 +55,7 @@ fn decide<D: Decision>(
 ) -> DecisionResult<D::Value, D::Fault> {
     let (node, mut now) = (&cluster.nodes[0], cluster.now(0));
     now.wall = now.wall.after(after);
-    request.judge(&Context { state: &node.view, known: &WorkResults::from(known), now, crypto: &node.crypto })
+    request.judge(&Context::new(&node.view, &WorkResults::from(known), now, &node.crypto))
 }
 
 #[test]

@@ -262,6 +262,6 @@ fn known_browser_cookie_ends_with_a_cutoff_and_stays_invalid_after_a_new_passwor
     edit(&mut cluster, 0, json!({}), plain("a new password"));
     let (node, now) = (&cluster.nodes[0], cluster.now(0));
     let without_cutoffs = View { entries: ExpiringMap::new(now.wall.after(CUTOFF_TTL)), ..View::clone(&node.view) };
-    let on = Context { state: &without_cutoffs, known: &WorkResults::default(), now, crypto: &node.crypto };
+    let on = Context::new(&without_cutoffs, WorkResults::none(), now, &node.crypto);
     assert!(matches!(second("eva").decide(&on), Outcome::Done { answer: false, .. }));
 }

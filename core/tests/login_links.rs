@@ -209,7 +209,7 @@ fn link_is_invalid_after_creator_loses_role_or_user_is_replaced() {
 fn decide_locally<Q: Question>(cluster: &Cluster, index: usize, question: &Q, later_ms: u64) -> Outcome<Q::Answer> {
     let (node, now) = (&cluster.nodes[index], cluster.now(index));
     let now = Now { wall: Wall(now.wall.0 + later_ms), tick: symbolon_core::time::Tick(now.tick.0 + later_ms) };
-    question.decide(&Context { state: &node.view, known: &WorkResults::default(), now, crypto: &node.crypto })
+    question.decide(&Context::new(&node.view, WorkResults::none(), now, &node.crypto))
 }
 
 #[test]

@@ -119,7 +119,7 @@ fn outvoted_clock_offboards_no_user() {
 fn session_is_rejected_from_the_scheduled_time_without_a_write() {
     let cluster = cluster_with_schedule(1);
     let node = &cluster.nodes[0];
-    let on = Context { state: &node.view, known: &WorkResults::default(), now: cluster.now(0), crypto: &node.crypto };
+    let on = Context::new(&node.view, WorkResults::none(), cluster.now(0), &node.crypto);
     let schedule = node.view.offboarding_schedule("eva").unwrap();
     let eva = Principal::Session(session::issue_session(&on, "eva", schedule.sub, &["pwd"]).unwrap().1.into());
     let accepted = [schedule.at.0 - 1, schedule.at.0].map(|ms| eva.require(&node.view, Wall(ms), &[]).is_ok());
@@ -173,7 +173,7 @@ fn due_or_completed_offboarding_cannot_be_canceled_or_postponed() {
     for (wall, is_accepted) in [(Wall(due.0 - 1), true), (due, false)] {
         let mut now = cluster.now(0);
         now.wall = wall;
-        let on = Context { state: &node.view, known: &WorkResults::default(), now, crypto: &node.crypto };
+        let on = Context::new(&node.view, WorkResults::none(), now, &node.crypto);
         assert_eq!([cancel().judge(&on).is_ok(), postpone.judge(&on).is_ok()], [is_accepted; 2]);
     }
     cluster.run_ms(70_000);

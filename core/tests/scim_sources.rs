@@ -466,7 +466,7 @@ fn user_disabled_by_source_and_files_is_enabled_by_neither() {
         let user =
             || DesiredObject::new(ObjectKind::User, "eva", json!({ "disabled": disabled }).as_object().cloned());
         let (known, now) = (WorkResults::default(), world.clock_reading());
-        let on = Context { state: f.view(), known: &known, now, crypto: &world.crypto };
+        let on = Context::new(f.view(), &known, now, &world.crypto);
         let digest = apply::plan(&on, &run, &[user()]).unwrap().steps.remove(0).1.digest;
         f.ask(ApplySteps { run, steps: vec![(user(), digest)] }).unwrap();
         assert_eq!(f.set_active(&id, true), Err(Refusal::Forbidden(TokenDenial::DisabledByAdministrator)));

@@ -131,7 +131,7 @@ fn proof_expiry(on: &Context<'_>, jws: &Jws<'_>) -> Result<u64, DpopError> {
 /// Creates a nonce for a client's next DPoP proofs, valid on every node. `None` while there is no key to encrypt it
 /// with.
 pub fn fresh_nonce(state: &View, now: Now, crypto: &Crypto) -> Option<String> {
-    let on = Context { state, known: &WorkResults::default(), now, crypto };
+    let on = Context::new(state, WorkResults::none(), now, crypto);
     sealed::encrypt(&on, PayloadKind::DpopNonce, &now.wall.seconds().to_be_bytes())
 }
 

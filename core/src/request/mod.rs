@@ -9,10 +9,12 @@
 mod arbiter;
 mod change;
 mod classify;
+mod confirmed;
 mod decision;
 mod outcome;
 mod receipt;
 mod revoke;
+mod side_effect;
 
 use std::any::Any;
 use std::fmt;
@@ -23,6 +25,7 @@ use serde_json::{Map, Value};
 pub use arbiter::{ArbiterReply, ArbiterRequest};
 pub use change::Change;
 pub use classify::{is_revocation, overrides_wildcard};
+pub use confirmed::Confirmed;
 pub use decision::{Decision, DecisionResult, EarlyExit};
 pub use outcome::{
     Context, DirectoryQuery, DirectoryResponse, FailedCall, Outcome, Unavailable, UpstreamRequest, UrlSource, Work,
@@ -30,6 +33,7 @@ pub use outcome::{
 };
 pub use receipt::{Receipt, RequiredAcks, WriteConcern};
 pub(crate) use revoke::Revocation;
+pub use side_effect::{Confirmations, MissingConfirmation, SideEffect};
 
 use crate::crypto::Crypto;
 use crate::fault::{Invalid, Message};
@@ -162,6 +166,8 @@ pub enum Refusal {
     /// The name could be mistaken for another.
     #[error(transparent)]
     Collision(NameCollision),
+    /// The request has a side effect that its caller has not confirmed.
+    ConfirmationRequired(Box<MissingConfirmation>),
 }
 
 /// Why a user may not make an administrative request.
@@ -250,6 +256,7 @@ impl Refusal {
             }
             Refusal::Denied(inner) => inner.message(),
             Refusal::Collision(inner) => inner.message(),
+            Refusal::ConfirmationRequired(inner) => inner.message(),
         }
     }
 
@@ -341,7 +348,7 @@ pub fn downcast_answer<Q: Question>(answer: AnyResponse) -> Q::Answer {
 
 /// Answers a request from the published view alone. Returns `None` if it needs data from peers, slow work or a write.
 pub fn try_from_view<Q: Question>(question: &Q, state: &View, now: Now, crypto: &Crypto) -> Option<Q::Answer> {
-    match question.decide(&Context { state, known: &WorkResults::default(), now, crypto }) {
+    match question.decide(&Context::new(state, WorkResults::none(), now, crypto)) {
         Outcome::Done { answer, changes } if changes.is_empty() => Some(answer),
         Outcome::Done { .. } | Outcome::Missing(..) | Outcome::Work(_) => None,
     }

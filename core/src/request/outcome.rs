@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::{Map, Value};
 use zeroize::Zeroizing;
 
-use super::{ArbiterReply, ArbiterRequest, Change};
+use super::{ArbiterReply, ArbiterRequest, Change, Confirmations};
 use crate::crypto::Crypto;
 use crate::state::{Client, JwsSigner, MissingData, View};
 use crate::time::{Now, Wall};
@@ -21,6 +21,15 @@ pub struct Context<'a> {
     pub now: Now,
     /// Cryptography, randomness included.
     pub crypto: &'a Crypto,
+    /// The side effects that the caller has confirmed.
+    pub confirmed: Confirmations,
+}
+
+impl<'a> Context<'a> {
+    /// The context of a request whose caller has confirmed no side effects.
+    pub fn new(state: &'a View, known: &'a WorkResults, now: Now, crypto: &'a Crypto) -> Context<'a> {
+        Context { state, known, now, crypto, confirmed: Confirmations::NONE }
+    }
 }
 
 /// The results of the slow work and peer lookups performed for one request.
@@ -266,6 +275,13 @@ impl From<Vec<WorkResult>> for WorkResults {
 }
 
 impl WorkResults {
+    /// The results of a request for which no work has been done.
+    pub fn none() -> &'static WorkResults {
+        static NONE: WorkResults =
+            WorkResults { results: Vec::new(), not_found: Vec::new(), waits_since: None, was_hashing_refused: false };
+        &NONE
+    }
+
     /// Records the result of slow work.
     pub fn record_result(&mut self, result: WorkResult) {
         self.results.push(result);

@@ -44,8 +44,7 @@ impl ViewProbe {
     pub fn ask<Q: Question>(&self, question: Q) -> Q::Answer {
         let mut known = WorkResults::default();
         loop {
-            match question.decide(&Context { state: &self.view, known: &known, now: self.now, crypto: &self.crypto })
-            {
+            match question.decide(&Context::new(&self.view, &known, self.now, &self.crypto)) {
                 Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => return answer,
                 Outcome::Work(Work::AskDirectory(_)) => {
                     known.record_result(WorkResult::Attested(self.directory.clone()))
@@ -57,7 +56,7 @@ impl ViewProbe {
 
     /// A new session under eva's name, whatever her credentials are.
     pub fn session(&self) -> IssuedSession {
-        let on = Context { state: &self.view, known: &WorkResults::default(), now: self.now, crypto: &self.crypto };
+        let on = Context::new(&self.view, WorkResults::none(), self.now, &self.crypto);
         let sub = self.view.user("eva").map_or(Sub([0; 16]), |user| user.sub);
         let (cookie, session) = session::issue_session(&on, "eva", sub, &["pwd"]).expect("a wrapping key");
         IssuedSession { cookie, session }

@@ -5,6 +5,9 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+/// The request header that lists the side effects which the caller confirms, separated by commas.
+pub const CONFIRM_HEADER: &str = "symbolon-confirm";
+
 /// An error of the admin API. The OAuth endpoints use the format of RFC 6749 instead.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ErrorBody {

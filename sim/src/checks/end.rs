@@ -71,7 +71,7 @@ impl FinalState<'_> {
 
     fn decide<Q: Question>(&self, request: &Q) -> Outcome<Q::Answer> {
         let known = WorkResults::default();
-        request.decide(&Context { state: self.view, known: &known, now: self.now(), crypto: self.crypto })
+        request.decide(&Context::new(self.view, &known, self.now(), self.crypto))
     }
 
     /// Whether this node accepts the cookie of this session.
@@ -121,7 +121,7 @@ impl PasswordLink {
         };
         let mut known = WorkResults::default();
         loop {
-            match request.decide(&Context { state, known: &known, now, crypto }) {
+            match request.decide(&Context::new(state, &known, now, crypto)) {
                 Outcome::Done { answer, .. } => return answer.is_ok(),
                 Outcome::Missing(..) => return false,
                 Outcome::Work(work) => known.record_result(jobs::run_job(work)),

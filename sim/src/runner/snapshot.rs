@@ -94,8 +94,7 @@ impl ViewSnapshot<'_> {
     /// The response of the introspection endpoint. Missing data is not fetched from peers, which would change the run.
     pub(super) fn introspect(&self, caller: &api::Client, token: &MintedToken) -> Result<bool, String> {
         let request = Introspect::new(client_request(caller, vec![("token", &token.token)]));
-        let context =
-            Context { state: self.view, known: &WorkResults::default(), now: self.now, crypto: self.crypto };
+        let context = Context::new(self.view, WorkResults::none(), self.now, self.crypto);
 
         match request.decide(&context) {
             Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => {

@@ -137,12 +137,7 @@ impl Probe {
 
     /// Calls a function of the core that takes a context.
     pub(crate) fn call_core<T>(&self, read: impl FnOnce(&request::Context<'_>) -> T) -> T {
-        read(&request::Context {
-            state: &self.view,
-            known: &WorkResults::default(),
-            now: self.now,
-            crypto: &self.crypto,
-        })
+        read(&request::Context::new(&self.view, WorkResults::none(), self.now, &self.crypto))
     }
 
     pub(crate) fn evaluate<Q: Question>(&self, question: Q) -> Q::Answer {
@@ -166,7 +161,7 @@ impl Probe {
     fn decide(&self, question: &dyn AnyQuestion, outside: &mut dyn FnMut(Work) -> WorkResult) -> AnyResponse {
         let mut known = WorkResults::default();
         loop {
-            let on = request::Context { state: &self.view, known: &known, now: self.now, crypto: &self.crypto };
+            let on = request::Context::new(&self.view, &known, self.now, &self.crypto);
             match question.decide_any(&on) {
                 Outcome::Done { answer, .. } => return answer,
                 Outcome::Missing(wanted, answer) if known.is_not_found(&wanted) => return answer,

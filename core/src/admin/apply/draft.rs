@@ -45,7 +45,7 @@ pub(super) struct Draft<'a> {
 
 impl Draft<'_> {
     pub fn context(&self) -> Context<'_> {
-        Context { state: &self.state, known: self.on.known, now: self.on.now, crypto: self.on.crypto }
+        Context { state: &self.state, ..*self.on }
     }
 
     pub fn decide(&mut self, decision: &impl Decision<Fault = Refusal>) -> DraftResult {

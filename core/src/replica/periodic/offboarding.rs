@@ -36,8 +36,7 @@ impl Replica {
 
     fn offboard_user(&mut self, user: String, schedule: OffboardingSchedule) {
         let (state, request) = (self.newest_view(), OffboardUser { name: user.clone(), by: schedule.by.clone() });
-        let on =
-            Context { state: &state, known: &WorkResults::default(), now: self.clock.now(), crypto: &self.crypto };
+        let on = Context::new(&state, WorkResults::none(), self.clock.now(), &self.crypto);
         let Ok(((), changes)) = request.judge(&on) else { return };
         let mut draft = self.draft_operator_audit(OffboardUser::NAME, &changes);
         let entry = &mut draft.entry;

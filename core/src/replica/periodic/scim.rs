@@ -23,7 +23,7 @@ impl Replica {
         let mut is_done = false;
         for _ in 0..MAX_MERGED_RESOURCES {
             let state = self.journal.head();
-            let on = Context { state, known: &WorkResults::default(), now: self.clock.now(), crypto: &self.crypto };
+            let on = Context::new(state, WorkResults::none(), self.clock.now(), &self.crypto);
             let mut changes = if is_receiving { Vec::new() } else { merge_next_copies(&on) };
             if changes.is_empty() && !is_receiving {
                 changes = inherit_next_restrictions(&on);

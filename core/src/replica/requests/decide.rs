@@ -132,8 +132,7 @@ impl Replica {
             );
         }
         let state = self.newest_view();
-        let context =
-            Context { state: &state, known: &pending.work_results, now: self.clock.now(), crypto: &self.crypto };
+        let context = Context::new(&state, &pending.work_results, self.clock.now(), &self.crypto);
         let outcome = pending.question.decide_any(&context);
         pending.deferrals += 1;
         pending.work_results.record_arrival_time(self.clock.wall());

@@ -11,13 +11,14 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use symbolon_api::error::ErrorBody;
+use symbolon_api::error::{CONFIRM_HEADER, ErrorBody};
 use symbolon_api::nodes::NodeList;
 use symbolon_core::admin::{API_TOKEN_PREFIX, api_token_id};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::link::{RequestTarget, Secrets};
 use symbolon_core::login::operator::{self, Request};
 use symbolon_core::replica::IdentityKeys;
+use symbolon_core::request::{Confirmations, SideEffect};
 use symbolon_core::time::Wall;
 use symbolon_core::uri;
 use tokio::time::Instant;
@@ -57,6 +58,14 @@ pub(in crate::cli) struct GlobalArgs {
     /// Print the output as JSON.
     #[arg(long, global = true)]
     pub(super) json: bool,
+    /// Permit a side effect for which the command was refused. The error gives its name. Can be repeated.
+    #[arg(long, global = true, value_name = "EFFECT", value_delimiter = ',', value_parser = parse_side_effect)]
+    confirm: Vec<SideEffect>,
+}
+
+fn parse_side_effect(name: &str) -> Result<SideEffect, String> {
+    let known = || Vec::from_iter(SideEffect::ALL.iter().map(|effect| effect.name())).join(", ");
+    SideEffect::parse(name).ok_or_else(|| format!("use one of: {}", known()))
 }
 
 /// A node's origin, with the client and credentials for requests to it.
@@ -67,6 +76,8 @@ pub(super) struct RemoteNode {
     pub(super) peer_client: Arc<Client>,
     pub(super) origin: String,
     pub(super) json: bool,
+    /// The side effects that every request confirms.
+    confirmed: Confirmations,
     auth: NodeAuth,
 }
 
@@ -106,7 +117,7 @@ impl GlobalArgs {
             let SavedSession { origin, ca, cookie } = SavedSession::read(&self.url)?;
             let client = Arc::new(Client::new(ca.as_deref()).map_err(Failure::Usage)?);
             let peer_client = client.clone();
-            return Ok(RemoteNode { client, peer_client, origin, json: self.json, auth: NodeAuth::Session(cookie) });
+            return Ok(self.remote_node(client, peer_client, origin, NodeAuth::Session(cookie)));
         }
         let settings = with_identity_key(load_settings(&self.config_path()?)?)?;
         let keys = identity::load(&settings.identity_file, settings.identity_key.as_ref(), &crypto::production());
@@ -128,7 +139,18 @@ impl GlobalArgs {
             None => Arc::new(Client::with_trust(ServerTrust::Anybody, None).map_err(Failure::Usage)?),
         };
         let (origin, auth) = (format!("{scheme}://{address}"), NodeAuth::Identity(keys, secrets, cluster_file));
-        Ok(RemoteNode { client, peer_client, origin, json: self.json, auth })
+        Ok(self.remote_node(client, peer_client, origin, auth))
+    }
+
+    fn remote_node(
+        &self,
+        client: Arc<Client>,
+        peer_client: Arc<Client>,
+        origin: String,
+        auth: NodeAuth,
+    ) -> RemoteNode {
+        let confirmed = self.confirm.iter().copied().collect();
+        RemoteNode { client, peer_client, origin, json: self.json, confirmed, auth }
     }
 
     /// The first node that `--url` names. The client follows no redirects, and uses plain HTTP only on loopback.
@@ -143,7 +165,7 @@ impl GlobalArgs {
         let origins: Vec<String> = self.url.iter().map(|url| url.trim_end_matches('/').to_owned()).collect();
         origins.iter().try_for_each(|origin| client.check_origin(origin).map(drop)).map_err(Failure::Usage)?;
         let (origin, auth) = (origins[0].clone(), NodeAuth::Token(["Bearer ", token].concat().into(), origins));
-        Ok(RemoteNode { peer_client: client.clone(), client, origin, json: self.json, auth })
+        Ok(self.remote_node(client.clone(), client, origin, auth))
     }
 
     /// A probe of the issuer URL that trusts the system's CAs, and those that this command trusts for its node.
@@ -320,6 +342,8 @@ impl RemoteNode {
         };
         let mut auth = vec![(header, value.as_str())];
         auth.extend(condition);
+        let confirmed = Vec::from_iter(self.confirmed.iter().map(SideEffect::name)).join(",");
+        auth.extend((!confirmed.is_empty()).then_some((CONFIRM_HEADER, confirmed.as_str())));
         auth.extend(secret.as_deref().map(|secret| (SECRET_HEADER, secret)));
         auth.extend(preflight.as_deref().map(|preflight| (operator::PREFLIGHT_HEADER, preflight)));
         auth.extend(media_type.map(|media_type| ("content-type", media_type)));

@@ -74,12 +74,7 @@ impl Provider {
     pub fn decide_on<Q: Question>(&self, view: &View, question: &Q) -> Outcome<Q::Answer> {
         let world = &self.flow.world;
         let state = View { replay_cache: Default::default(), ..view.clone() };
-        question.decide(&Context {
-            state: &state,
-            known: &WorkResults::default(),
-            now: world.clock_reading(),
-            crypto: &self.crypto(),
-        })
+        question.decide(&Context::new(&state, WorkResults::none(), world.clock_reading(), &self.crypto()))
     }
 
     /// The result of a token request, if it has one without asking peers or doing slow work.

@@ -61,7 +61,7 @@ fn decide<Q: Question>(state: &View, question: &Q, respond: impl Fn(&str) -> Opt
     let world = &PROVIDER.flow.world;
     let (mut known, crypto) = (WorkResults::default(), PROVIDER.crypto());
     for _ in 0..MAX_CALLS {
-        let on = Context { state, known: &known, now: world.clock_reading(), crypto: &crypto };
+        let on = Context::new(state, &known, world.clock_reading(), &crypto);
         match question.decide(&on) {
             Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => return Some(answer),
             Outcome::Work(Work::Call(call)) => {

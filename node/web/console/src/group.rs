@@ -9,7 +9,6 @@ use serde_json::json;
 use symbolon_core::admin::{EditGroup, EditTarget, SetMembership};
 use symbolon_core::state::{CustomClaims, Group, View};
 use symbolon_server_http::admin::delete_group;
-use symbolon_server_http::commit::Admin;
 use symbolon_server_http::edit_form::{self, FormBaseline, SaveAttempt, Snapshot};
 use symbolon_server_http::i18n::sentence::SafeHtml;
 use symbolon_server_http::middleware::error::ApiError;
@@ -222,7 +221,7 @@ async fn confirm_delete(console: Console, PathParams(name): PathParams) -> Resul
 async fn delete(console: Console, PathParams(name): PathParams, request: Request) -> Result<Response, Response> {
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let wait = WaitParams::from_form(form.get("wait")).or_brief_wait().or_page_default();
-    match delete_group(&console.app, Admin::from_session(&console.session), name.clone(), wait).await {
+    match delete_group(&console.app, console.admin(), name.clone(), wait).await {
         Ok(receipt) => Ok(console.redirect_with_notice("/ui/groups", "deleted", &receipt)),
         Err(error) => Ok(reject_form(&deletion_page(&console, &name, console.translate_error(error).message)?)),
     }

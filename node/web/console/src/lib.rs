@@ -50,6 +50,7 @@ use symbolon_core::oauth::RevokeConsent;
 use symbolon_core::request::{Actor, Question, Receipt, Refusal};
 use symbolon_core::state::View;
 use symbolon_server_http::app::App;
+use symbolon_server_http::commit::confirmation::RequestConfirmations;
 use symbolon_server_http::commit::requirement::Requirement;
 use symbolon_server_http::commit::{self, Admin};
 use symbolon_server_http::edit_form::SaveAttempt;
@@ -100,6 +101,7 @@ pub(crate) struct ConsoleUser {
     /// The requested path with its query string, to return to after a sign-in.
     address: String,
     unavailability: Unavailability,
+    confirmations: RequestConfirmations,
 }
 
 /// A signed-in user on a page for administrators or the help desk.
@@ -135,7 +137,8 @@ impl FromRequestParts<Arc<App>> for ConsoleUser {
                     app.component::<users::UserSearchIndex>().prepare(app);
                 }
                 let unavailability = parts.extensions.get().cloned().unwrap_or_default();
-                let viewer = ConsoleUser { app: pages, session, path, address, unavailability };
+                let confirmations = parts.extensions.get().cloned().unwrap_or_default();
+                let viewer = ConsoleUser { app: pages, session, path, address, unavailability, confirmations };
                 // A route that declares no requirement fails closed: it needs an administrator who signed in
                 // recently.
                 viewer
@@ -159,6 +162,16 @@ impl FromRequestParts<Arc<App>> for Console {
 impl ConsoleUser {
     pub(crate) fn view(&self) -> Guard<Arc<View>> {
         self.app.handle.view()
+    }
+
+    /// The user as the caller of a change, with the side effects that their form confirms.
+    fn admin(&self) -> Admin {
+        Admin::from_session(&self.session).with_confirmations(self.confirmations.clone())
+    }
+
+    /// Like [`ConsoleUser::admin`], if the user is an administrator now.
+    fn authorized_admin(&self, path: &str) -> Result<Admin, error::ApiError> {
+        Ok(Admin::authorize(&self.app, &self.session, path)?.with_confirmations(self.confirmations.clone()))
     }
 
     fn is_admin(&self) -> bool {
@@ -237,9 +250,7 @@ impl Console {
         Q: Question<Answer = Result<T, Refusal>>,
         T: Send + 'static,
     {
-        let changed =
-            commit::commit_change(&self.app, Admin::from_session(&self.session), request, &wait.or_page_default())
-                .await;
+        let changed = commit::commit_change(&self.app, self.admin(), request, &wait.or_page_default()).await;
         changed.map_err(|error| self.translate_error(error))
     }
 
@@ -249,13 +260,7 @@ impl Console {
         Q: Question<Answer = Result<T, Refusal>>,
         T: Send + 'static,
     {
-        self.save_with(
-            edit,
-            Admin::from_session(&self.session),
-            request,
-            &WaitParams::from_form(edit.form.get("wait")),
-        )
-        .await
+        self.save_with(edit, self.admin(), request, &WaitParams::from_form(edit.form.get("wait"))).await
     }
 
     /// Like [`Console::save`], with the preconditions of `admin` and another wait.
@@ -282,7 +287,7 @@ impl Console {
 
     /// Changes a membership that needs no confirmation in `view`. A role is granted only if that is still true.
     async fn set_membership(&self, view: &View, change: SetMembership) -> Result<((), Receipt), error::ApiError> {
-        let mut admin = Admin::from_session(&self.session);
+        let mut admin = self.admin();
         if change.belongs && view.confers_role(&change.group) {
             admin = admin.with_precondition(Precondition::unchanged(EditTarget::User(change.user.clone()), view));
         }
@@ -299,14 +304,7 @@ impl Console {
     /// Revokes an app's access to a user's account.
     async fn revoke_access(&self, user: String, client: String) -> Result<Receipt, Response> {
         let request = EndAppAccess(RevokeConsent { user, client });
-        match commit::commit_change(
-            &self.app,
-            Admin::from_session(&self.session),
-            request,
-            &WaitParams::default().or_brief_wait(),
-        )
-        .await
-        {
+        match commit::commit_change(&self.app, self.admin(), request, &WaitParams::default().or_brief_wait()).await {
             Ok(((), receipt)) => Ok(receipt),
             Err(error) if error.status == 403 => Err(error.into_response()),
             Err(error) => Err(unavailable_page(&self.app, &error.message)),

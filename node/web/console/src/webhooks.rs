@@ -9,7 +9,6 @@ use hyper::StatusCode;
 use symbolon_api::webhooks::WebhookStatus;
 use symbolon_core::state::{Webhook, WebhookAttempt};
 use symbolon_server_http::admin::webhooks;
-use symbolon_server_http::commit::Admin;
 use symbolon_server_http::i18n::sentence::SafeHtml;
 use symbolon_server_http::middleware::read::{PathParams, WaitParams};
 use symbolon_server_http::pages::problem::problem_page;
@@ -115,8 +114,7 @@ async fn redeliver(
     console: Console,
     PathParams((name, id)): PathParams<(String, String)>,
 ) -> Result<Response, Response> {
-    let admin =
-        Admin::authorize(&console.app, &console.session, &console.path).map_err(IntoResponse::into_response)?;
+    let admin = console.authorized_admin(&console.path).map_err(IntoResponse::into_response)?;
     let Err(error) = webhooks::redeliver(&console.app, admin, &name, &id).await else {
         // The result is now the first row of the log.
         return Ok(Redirect::to(&page_url(&console, &name, "deliveries")).into_response());
@@ -139,8 +137,7 @@ async fn confirm_rotation(console: Console, PathParams(name): PathParams) -> Res
 }
 
 async fn rotate(console: Console, PathParams(name): PathParams) -> Result<Response, Response> {
-    let admin =
-        Admin::authorize(&console.app, &console.session, &console.path).map_err(IntoResponse::into_response)?;
+    let admin = console.authorized_admin(&console.path).map_err(IntoResponse::into_response)?;
     Ok(match webhooks::rotate_secret(&console.app, admin, &name, &WaitParams::default().or_page_default()).await {
         Ok((new, _)) => secret_page(&console, &name, &new.secret),
         Err(error) => reject_form(&rotation_page(&console, &name, console.translate_error(error).message)?),

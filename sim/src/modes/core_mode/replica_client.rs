@@ -83,7 +83,7 @@ impl CoreWorld<'_> {
                 .view
                 .as_ref()
                 .filter(|_| concern.is_none()) // Only the replica can wait for peers.
-                .map(|state| request.decide_any(&request::Context { state, known, now, crypto: &host.crypto }));
+                .map(|state| request.decide_any(&request::Context::new(state, known, now, &host.crypto)));
             if let Some(Outcome::Done { answer: response, changes }) = decided
                 && changes.is_empty()
             {

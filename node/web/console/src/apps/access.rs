@@ -13,7 +13,6 @@ use symbolon_core::mutants::mutate;
 use symbolon_core::request::{Actor, Receipt};
 use symbolon_core::state::{Client, CollectionValue, DenialReason, Group, View};
 use symbolon_server_http::admin::effective_rule;
-use symbolon_server_http::commit::Admin;
 use symbolon_server_http::edit_form::{self, FieldKind, FormBaseline, SaveAttempt, ShownValues, Snapshot};
 use symbolon_server_http::i18n::Texts;
 use symbolon_server_http::i18n::sentence::SafeHtml;
@@ -384,14 +383,7 @@ async fn set_rule(
     for other in additional_clients(&edit.view, id, client) {
         let unchanged = Precondition::unchanged(EditTarget::App(other.clone()), &edit.view);
         let change = EditClient { profile: additional_rule(&edit.view, id, &other, rule), id: other };
-        console
-            .save_with(
-                edit,
-                Admin::from_session(&console.session).with_precondition(unchanged),
-                change,
-                &WaitParams::default(),
-            )
-            .await?;
+        console.save_with(edit, console.admin().with_precondition(unchanged), change, &WaitParams::default()).await?;
     }
     Ok(console.save(edit, EditClient { id: id.to_owned(), profile: rule.clone() }).await?.1)
 }

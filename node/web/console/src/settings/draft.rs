@@ -109,7 +109,7 @@ impl SettingsDraft {
 
     fn read_secret(&mut self, console: &Console, form: &SettingsForm, key: &'static str, fields: &FormFields) {
         let (view, app, known) = (console.view(), &console.app, WorkResults::default());
-        let on = Context { state: &view, known: &known, now: app.clock.now(), crypto: &app.crypto };
+        let on = Context::new(&view, &known, app.clock.now(), &app.crypto);
         let purpose = format!("{}#{key}", form.submit_path());
         let (secret, encrypted) = match (fields.get(key), fields.get(&format!("{key}-carried"))) {
             (Some(typed), _) => {

@@ -21,7 +21,6 @@ use symbolon_api::settings::{SettingsBody, SettingsSection, SettingsTestBody};
 use symbolon_core::admin::EditTarget;
 use symbolon_core::state::{GeneralSection, MAX_SITE_LOGO_BYTES, View, Webhook};
 use symbolon_server_http::admin;
-use symbolon_server_http::commit::Admin;
 use symbolon_server_http::edit_form::{self, SaveAttempt};
 use symbolon_server_http::middleware::error::ApiError;
 use symbolon_server_http::middleware::read::{self, Files, FormFields, WaitParams};
@@ -199,7 +198,7 @@ async fn save(
     draft: &SettingsDraft,
     edit: &SaveAttempt,
 ) -> Result<Response, ApiError> {
-    let admin = Admin::authorize(&console.app, &console.session, &console.path)?;
+    let admin = console.authorized_admin(&console.path)?;
     let mut body = SettingsBody { values: draft.changes(), same_users: draft.same_users == Some(true) };
     if edit.form.get(edit_form::BASELINE_FIELD).is_some() {
         // A control cannot represent every value: an empty list, for example, would be saved as the default.
@@ -255,7 +254,7 @@ async fn test_settings(
     section: &SettingsSection,
     draft: &SettingsDraft,
 ) -> Result<Response, ApiError> {
-    let admin = Admin::authorize(&console.app, &console.session, &console.path)?;
+    let admin = console.authorized_admin(&console.path)?;
     let input = |area| Some(draft.test_input.clone()).filter(|input| form.area == area && !input.is_empty());
     // Without values, each node tests the section that is in effect there.
     let values = if section.source == "file" { Default::default() } else { draft.changes() };

@@ -3,7 +3,6 @@
 use axum::response::IntoResponse;
 use hyper::Method;
 use symbolon_server_http::admin;
-use symbolon_server_http::commit::Admin;
 use symbolon_server_http::middleware::read::{PathParams, WaitParams};
 use symbolon_server_http::pages::response::{reject_form, render};
 
@@ -38,8 +37,7 @@ pub(super) async fn remove(console: Console, method: Method, form: SettingsForm)
     if method != Method::POST {
         return Ok(render(&confirmation_page(&console, &form, String::new())));
     }
-    let admin =
-        Admin::authorize(&console.app, &console.session, &console.path).map_err(IntoResponse::into_response)?;
+    let admin = console.authorized_admin(&console.path).map_err(IntoResponse::into_response)?;
     Ok(
         match admin::settings::remove(&console.app, admin, &form.section(), &WaitParams::default().or_page_default())
             .await

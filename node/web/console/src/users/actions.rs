@@ -9,7 +9,6 @@ use symbolon_core::admin::{
     CancelOffboarding, DeleteUser, EditTarget, EndSessions, ResetFactors, SetDisabled, SetMembership,
 };
 use symbolon_core::state::{AppSessionEnd, View};
-use symbolon_server_http::commit::Admin;
 use symbolon_server_http::edit_form::{self, SaveAttempt, Snapshot};
 use symbolon_server_http::i18n::sentence::SafeHtml;
 use symbolon_server_http::middleware::read::{self, PathParams, WaitParams};
@@ -239,7 +238,7 @@ async fn save(
     edit: Arc<SaveAttempt>,
 ) -> Result<Response, Response> {
     let (wait, user) = (WaitParams::from_form(edit.form.get("wait")).or_brief_wait(), name.to_owned());
-    let admin = Admin::from_session(&console.session);
+    let admin = console.admin();
     let membership =
         |belongs| SetMembership { user: name.to_owned(), group: action.role_group(&edit.view).to_owned(), belongs };
     let result = match action {

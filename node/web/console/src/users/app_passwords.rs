@@ -4,7 +4,6 @@ use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use symbolon_core::login::RevokeAppPasswords;
 use symbolon_server_http::admin::app_passwords;
-use symbolon_server_http::commit::Admin;
 use symbolon_server_http::middleware::read::{self, PathParams, WaitParams};
 use symbolon_server_http::pages::response::see_other;
 
@@ -18,7 +17,7 @@ pub(super) async fn revoke(
 ) -> Result<Response, Response> {
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let id = form.get("all").is_none().then(|| form.get("revoke").unwrap_or_default().to_owned());
-    let (admin, question) = (Admin::from_session(&console.session), RevokeAppPasswords { user: name.clone(), id });
+    let (admin, question) = (console.admin(), RevokeAppPasswords { user: name.clone(), id });
     match app_passwords::revoke(&console.app, admin, question, &WaitParams::default().or_page_default()).await {
         Ok(receipt) => Ok(console.redirect_with_notice(&user_page_path(&name), "saved", &receipt)),
         // It was revoked already.

@@ -15,7 +15,6 @@ use symbolon_core::admin::UserStatus;
 use symbolon_core::login::PendingInvitation;
 use symbolon_core::state::View;
 use symbolon_server_http::admin::bulk::{apply_action, strip_error_prefix, user_summary};
-use symbolon_server_http::commit::Admin;
 use symbolon_server_http::middleware::error::{ApiError, to_api_reason};
 use symbolon_server_http::middleware::read::{self, FormFields, WaitParams};
 use symbolon_server_http::pages::response::see_other;
@@ -88,27 +87,21 @@ impl BulkJob {
                 continue;
             }
             let was_deferred = item.is_deferred();
-            item.result = match apply_action(
-                &console.app,
-                Admin::from_session(&console.session),
-                &item.request,
-                WaitParams::default(),
-            )
-            .await
-            {
-                // A deferred email is retried only once, so that the job always ends.
-                Ok((result, _)) if was_deferred && result.outcome == "deferred" => {
-                    BulkResult::new("failed", &result.detail)
-                }
-                Ok((result, receipt)) => {
-                    self.has_unreplicated_revocation |= receipt.is_unreplicated_revocation();
-                    result
-                }
-                Err(error) => {
-                    let message = strip_error_prefix(*error.reason);
-                    BulkResult { reason: to_api_reason(&message), ..BulkResult::new("failed", &message.text) }
-                }
-            };
+            item.result =
+                match apply_action(&console.app, console.admin(), &item.request, WaitParams::default()).await {
+                    // A deferred email is retried only once, so that the job always ends.
+                    Ok((result, _)) if was_deferred && result.outcome == "deferred" => {
+                        BulkResult::new("failed", &result.detail)
+                    }
+                    Ok((result, receipt)) => {
+                        self.has_unreplicated_revocation |= receipt.is_unreplicated_revocation();
+                        result
+                    }
+                    Err(error) => {
+                        let message = strip_error_prefix(*error.reason);
+                        BulkResult { reason: to_api_reason(&message), ..BulkResult::new("failed", &message.text) }
+                    }
+                };
             if item.is_deferred() || started.elapsed() >= TIME_SLICE {
                 break;
             }

@@ -17,7 +17,6 @@ use symbolon_core::request::{Context, Unavailable, WorkResults};
 use symbolon_import::csv::{self, Column};
 use symbolon_import::{InputFile, ParseResult};
 use symbolon_server_http::admin::{bulk, import};
-use symbolon_server_http::commit::Admin;
 use symbolon_server_http::middleware::error::ApiError;
 use symbolon_server_http::middleware::read::{self, FormFields};
 use symbolon_server_http::pages::response::render;
@@ -138,7 +137,7 @@ async fn show_preview(console: &Console, file: &[u8], choices: ImportChoices) ->
             }
             page.fill_from_source(&source, trusts_email);
             let source = source.with_email_trust(trusts_email);
-            let admin = Admin::authorize(&console.app, &console.session, PAGE_PATH)?;
+            let admin = console.authorized_admin(PAGE_PATH)?;
             let groups = Records { groups: source.records.groups.clone(), ..Records::default() };
             page.existing_groups =
                 import::plan(&console.app, &admin, groups, &import_options([])).await?.joinable_groups;
@@ -182,7 +181,7 @@ async fn confirm_import(console: &Console, request: Request) -> Result<Response,
     // Users join only the existing groups that the administrator saw and accepted.
     let accepted: BTreeSet<String> =
         form.all("group").filter(|_| form.get("join").is_some()).map(str::to_owned).collect();
-    let admin = Admin::authorize(&console.app, &console.session, PAGE_PATH)?;
+    let admin = console.authorized_admin(PAGE_PATH)?;
     let report = import::run(&console.app, &admin, source.records, &import_options(accepted)).await?;
     if !report.errors.is_empty() {
         let mut page = show_preview(console, &file, choices).await?;
@@ -245,5 +244,5 @@ pub(super) fn decrypt_form_state<T: DeserializeOwned>(
 
 fn with_context<T>(console: &Console, action: impl FnOnce(&Context<'_>) -> T) -> T {
     let (view, app, known) = (console.view(), &console.app, WorkResults::default());
-    action(&Context { state: &view, known: &known, now: app.clock.now(), crypto: &app.crypto })
+    action(&Context::new(&view, &known, app.clock.now(), &app.crypto))
 }

@@ -12,7 +12,6 @@ use symbolon_core::login::LinkPurpose;
 use symbolon_core::request::Receipt;
 use symbolon_server_http::admin::enrolment::enrolment_link_for;
 use symbolon_server_http::admin::{IssuedLink, create_password_link};
-use symbolon_server_http::commit::Admin;
 use symbolon_server_http::edit_form::{self, SaveAttempt, Snapshot};
 use symbolon_server_http::i18n::sentence::SafeHtml;
 use symbolon_server_http::middleware::read::{self, PathParams};
@@ -78,7 +77,7 @@ async fn submit_form(console: &Console, name: &str, kind: LinkKind, request: Req
 }
 
 async fn create(console: &Console, name: &str, kind: LinkKind, edit: Arc<SaveAttempt>) -> Result<Response, Response> {
-    let (app, admin) = (&console.app, Admin::from_session(&console.session));
+    let (app, admin) = (&console.app, console.admin());
     let is_new = sign_in_methods(console, &console.view(), name).is_empty();
     let purpose = if is_new { LinkPurpose::Invitation } else { LinkPurpose::Reset };
     let issued = match kind {
@@ -101,15 +100,7 @@ async fn create(console: &Console, name: &str, kind: LinkKind, edit: Arc<SaveAtt
 
 /// Creates the invitation link for a user who has just been added.
 pub(super) async fn invite_new_user(console: &Console, user: &str, receipt: &Receipt) -> Response {
-    match create_password_link(
-        &console.app,
-        Admin::from_session(&console.session),
-        user,
-        LinkPurpose::Invitation,
-        true,
-    )
-    .await
-    {
+    match create_password_link(&console.app, console.admin(), user, LinkPurpose::Invitation, true).await {
         Ok(issued) => show_link(console, user, &issued, Some(receipt)),
         // The user was created anyway, and their page has a button that makes another link.
         Err(error) => {

@@ -14,7 +14,6 @@ use symbolon_core::state::{
 };
 use symbolon_core::time::Wall;
 use symbolon_server_base::formats::date::Zone;
-use symbolon_server_http::commit::Admin;
 use symbolon_server_http::edit_form::{self, FormBaseline, SaveAttempt, Snapshot};
 use symbolon_server_http::i18n::Texts;
 use symbolon_server_http::i18n::sentence::SafeHtml;
@@ -215,7 +214,7 @@ pub(super) async fn submit(
 
 async fn save(console: &Console, user: &str, zone: &Zone, edit: Arc<SaveAttempt>) -> Result<Response, Response> {
     let (name, by) = (user.to_owned(), Actor::User(console.session.user.clone()));
-    let (admin, wait) = (Admin::from_session(&console.session), WaitParams::default().or_brief_wait());
+    let (admin, wait) = (console.admin(), WaitParams::default().or_brief_wait());
     let typed = edit.form.get("at").unwrap_or_default();
     let postpones = |at: Wall| edit.view.offboarding_schedule(user).is_some_and(|pending| pending.at < at);
     let describe = |error: ApiError| error.field_message(&["at", "user"]).unwrap_or(&error.message).to_owned();

@@ -177,7 +177,7 @@ async fn explain_request(
         app: params.app.as_deref(),
     };
     let view = app.handle.view();
-    let on = Context { state: &view, known: &WorkResults::default(), now: app.clock.now(), crypto: &app.crypto };
+    let on = Context::new(&view, WorkResults::none(), app.clock.now(), &app.crypto);
     let explanation = request.explain(&on).map_err(Refusal::from)?;
 
     let result = match &explanation.decision {

@@ -109,13 +109,14 @@ async fn plan(State(app): State<Arc<App>>, admin: Admin, request: Request) -> Re
     let PlanBody { name, options, objects } = read::json(request, MAX_BODY_BYTES).await?;
     let (view, now, crypto, run) =
         (require_current_view(&app)?, app.clock.now(), app.crypto.clone(), to_apply_run(name, options, &admin));
+    let confirmed = admin.confirmed();
     let compute = move || {
         let objects = objects.into_iter().map(|object| validate_object(&view, &run.actor, object));
         let objects = objects.collect::<Result<Vec<_>, _>>()?;
         if objects.iter().any(|object| object.fields.is_none()) {
             return Err(Refusal::invalid("fields", "every object in a plan request must have this field"));
         }
-        let on = Context { state: &view, known: &WorkResults::default(), now, crypto: &crypto };
+        let on = Context { confirmed, ..Context::new(&view, WorkResults::none(), now, &crypto) };
         Ok(render(apply::plan(&on, &run, &objects)?))
     };
     let mut plan = app.blocking_pool.compute(compute).await.ok_or(Unavailable::Busy)??;

@@ -11,7 +11,7 @@ use symbolon_core::admin::import::{Import, Report};
 use symbolon_core::config::MAX_IMPORT_BATCH;
 use symbolon_core::fault::{Invalid, Message};
 use symbolon_core::request::{
-    Actor, Context, Question, Receipt, Refusal, Unavailable, Work, WorkResult, WorkResults,
+    Actor, Confirmed, Context, Question, Receipt, Refusal, Unavailable, Work, WorkResult, WorkResults,
 };
 use symbolon_core::state::{Permission, TokenGrant};
 
@@ -129,8 +129,9 @@ async fn plan_batch(app: &App, admin: &Admin, mut import: Import) -> Result<(Imp
     }
     look_up_directory_users(app, &mut import).await?;
     let (view, now, crypto) = (require_current_view(app)?, app.clock.now(), app.crypto.clone());
+    let confirmed = admin.confirmed();
     let planned = app.blocking_pool.compute(move || {
-        let report = import.plan(&Context { state: &view, known: &WorkResults::default(), now, crypto: &crypto });
+        let report = import.plan(&Context { confirmed, ..Context::new(&view, WorkResults::none(), now, &crypto) });
         report.map(|report| (import, report))
     });
     Ok(planned.await.ok_or(Unavailable::Busy)?.map_err(Refusal::from)?)
@@ -176,8 +177,8 @@ async fn write_batch(
         }
     }
     let (actor, source) = (&admin.0, import.subject());
-    let (answer, receipt) =
-        app.execute_on_replica(actor.clone(), OnBehalfOf(admin.principal(), import), wait.write_concern()).await?;
+    let request = Confirmed(admin.confirmed(), OnBehalfOf(admin.principal(), import));
+    let (answer, receipt) = app.execute_on_replica(actor.clone(), request, wait.write_concern()).await?;
     Ok((to_api_report(answer.map_err(|refusal| audit_import_refusal(app, actor, source, refusal))?), receipt))
 }
 

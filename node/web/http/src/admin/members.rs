@@ -200,12 +200,8 @@ async fn list(State(app): State<Arc<App>>, _: Admin) -> axum::Json<Value> {
 
 /// Whether the node would leave now.
 fn can_leave(app: &App) -> bool {
-    let on = Context {
-        state: &app.handle.view(),
-        known: &WorkResults::default(),
-        now: app.clock.now(),
-        crypto: &app.crypto,
-    };
+    let view = app.handle.view();
+    let on = Context::new(&view, WorkResults::none(), app.clock.now(), &app.crypto);
     matches!(Leave.judge(&on), Ok((LeaveOutcome::Left, _)))
 }
 

@@ -306,6 +306,17 @@ impl<const IS_COMPLETE: bool> Operation<IS_COMPLETE> {
         if has_etag(&self.path) {
             self.describe_etag(&mut operation);
         }
+        if self.parameters.iter().any(|parameter| parameter["name"] == "wait")
+            && let Some(parameters) = operation["parameters"].as_array_mut()
+        {
+            parameters.push(json!({
+                "name": "Symbolon-Confirm",
+                "in": "header",
+                "required": false,
+                "description": "Header. The side effects to permit, as the error `confirmation_required` names them.",
+                "schema": infer_schema(&json!("")),
+            }));
+        }
         if let Some((content_type, shape, example)) = &self.takes {
             let schema = if *content_type == JSON { closed_schema(shape) } else { infer_schema(shape) };
             let content = json!({ "schema": schema, "example": example });

@@ -2,6 +2,7 @@
 
 pub mod bearer;
 pub(crate) mod conditional;
+pub mod confirmation;
 mod own_account;
 pub mod requirement;
 pub(crate) mod target;
@@ -13,10 +14,11 @@ use hyper::http::request::Parts;
 use symbolon_core::admin::{Conditional, OnBehalfOf, Precondition, Principal};
 use symbolon_core::fault::Message;
 use symbolon_core::login::{AccountFault, Session};
-use symbolon_core::request::{Actor, Question, Receipt, Refusal, UserDenial};
+use symbolon_core::request::{Actor, Confirmations, Confirmed, Question, Receipt, Refusal, UserDenial};
 use symbolon_core::state::Permission;
 
 use self::bearer::AuthenticatedToken;
+use self::confirmation::RequestConfirmations;
 use self::requirement::{BROWSER_REAUTH_MESSAGE, Requirement};
 use crate::app::App;
 use crate::middleware::error::ApiError;
@@ -24,16 +26,16 @@ use crate::middleware::read::WaitParams;
 use crate::session::CallerSession;
 
 /// A caller who meets the [`Requirement`] of an admin route: the operator, an API token, or a user with their session.
-/// The request's preconditions apply to each of its changes.
+/// The request's preconditions and confirmations apply to each of its changes.
 #[derive(Clone)]
-pub struct Admin(pub(crate) Actor, Option<Arc<Session>>, Vec<Precondition>);
+pub struct Admin(pub(crate) Actor, Option<Arc<Session>>, Vec<Precondition>, RequestConfirmations);
 
 impl FromRequestParts<Arc<App>> for Admin {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Admin, ApiError> {
         let admin = match actor_without_session(parts) {
-            Some(actor) => Admin(actor, None, Vec::new()),
+            Some(actor) => Admin::without_session(actor),
             None => Admin::from_session(&CallerSession::from_request_parts(parts, app).await?.0),
         };
         let parameters = RawPathParams::from_request_parts(parts, &()).await.ok();
@@ -50,7 +52,8 @@ impl FromRequestParts<Arc<App>> for Admin {
         }
         // Input is checked after authorization, so that an unauthorized caller always gets the authorization error.
         reject_unexpected(parts)?;
-        Ok(Admin(admin.0, admin.1, conditional::preconditions(app, parts, target)?))
+        let confirmations = RequestConfirmations::from_headers(&parts.headers)?;
+        Ok(Admin(admin.0, admin.1, conditional::preconditions(app, parts, target)?, confirmations))
     }
 }
 
@@ -69,12 +72,26 @@ impl Admin {
 
     /// The user of this session. The core authorizes each of their changes.
     pub fn from_session(session: &Session) -> Admin {
-        Admin(Actor::User(session.user.clone()), Some(Arc::new(session.clone())), Vec::new())
+        Admin(Actor::User(session.user.clone()), Some(Arc::new(session.clone())), Vec::new(), Default::default())
+    }
+
+    fn without_session(actor: Actor) -> Admin {
+        Admin(actor, None, Vec::new(), RequestConfirmations::default())
+    }
+
+    /// Replaces the side effects that the caller confirms.
+    pub fn with_confirmations(self, confirmations: RequestConfirmations) -> Admin {
+        Admin(self.0, self.1, self.2, confirmations)
+    }
+
+    /// The side effects that the caller confirms.
+    pub fn confirmed(&self) -> Confirmations {
+        self.3.given
     }
 
     /// A SCIM source's token, if it may provision now.
     pub(crate) fn for_provisioning(app: &App, token: Actor, path: &str) -> Result<Admin, ApiError> {
-        let admin = Admin(token, None, Vec::new());
+        let admin = Admin::without_session(token);
         admin.require(app, path, &[Permission::Provision]).map(|()| admin)
     }
 
@@ -119,9 +136,12 @@ where
     T: Send + 'static,
 {
     let (actor, subject) = (admin.0.clone(), request.subject());
-    let request = OnBehalfOf(admin.principal(), request);
+    let request = Confirmed(admin.confirmed(), OnBehalfOf(admin.principal(), request));
     let (answer, receipt) = app.execute(actor.clone(), Conditional(admin.2, request), wait.write_concern()).await?;
     let answer = answer?;
+    if let Err(Refusal::ConfirmationRequired(missing)) = &answer {
+        admin.3.record_missing(missing);
+    }
     if let Err(refusal) = &answer
         && Q::is_worth_a_line(&answer)
     {

@@ -1,8 +1,11 @@
-//! Preserves any console or account form that is refused until its user signs in again.
+//! Preserves any console or account form that is refused until its user signs in again, or confirms a side effect.
 //!
 //! A handler only returns [`sign_in_and_return`]. This middleware then puts the encrypted form into the return URL,
 //! whose page offers to submit it. A form that cannot travel in a URL stays in the browser: the user signs in in another
 //! tab, and reloads this one.
+//!
+//! A form whose change lacks a confirmation is replaced by a page that asks for it, unless the form has a file or may
+//! have a secret. Such a form must have a checkbox of its own.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -22,9 +25,10 @@ use symbolon_core::request::{Context, WorkResults};
 
 use super::shown_user::SHOWN_USER_FIELD;
 use crate::app::App;
+use crate::commit::confirmation::RequestConfirmations;
 use crate::edit_form::BASELINE_FIELD;
 use crate::middleware::error::{ApiError, accepts_html};
-use crate::middleware::read::{self, FormFields};
+use crate::middleware::read::{self, FormFields, MAX_FORM_BYTES};
 use crate::middleware::routing::{Routes, get};
 use crate::pages::problem::{problem_page, reloadable_page, success_page, unavailable_page};
 use crate::pages::response::render;
@@ -36,8 +40,6 @@ const PAGE_PATH: &str = "/ui/resume";
 pub(crate) const UNSAVED_PASSWORD_QUERY: &str = "unsaved=password";
 /// The cookie with the secret that binds forms to the browser.
 const COOKIE: &str = "symbolon_form";
-/// Larger bodies are not copied. This leaves room for the boundaries of a multipart form.
-const MAX_BODY_BYTES: usize = 16 << 10;
 /// The return URL must fit in a proxy's header buffer, and in the cookie of a sign-in at an upstream provider.
 const MAX_ENCRYPTED_CHARS: usize = 2000;
 
@@ -50,6 +52,15 @@ pub fn routes() -> Routes {
 struct ResumePage {
     site: Site,
     form: InterruptedForm,
+}
+
+#[derive(Template)]
+#[template(path = "confirm-effect.html")]
+struct ConfirmEffectPage {
+    site: Site,
+    form: InterruptedForm,
+    effect: &'static str,
+    consequence: String,
 }
 
 impl ResumePage {
@@ -66,10 +77,10 @@ pub async fn preserve(State(app): State<Arc<App>>, request: Request, next: Next)
         return next.run(request).await;
     }
 
-    let (parts, body) = request.into_parts();
-    let is_small = body.size_hint().upper().is_some_and(|bytes| bytes <= MAX_BODY_BYTES as u64);
+    let (mut parts, body) = request.into_parts();
+    let is_small = body.size_hint().upper().is_some_and(|bytes| bytes <= MAX_FORM_BYTES as u64);
     let (body, copy) = if is_small {
-        match read::body(body, MAX_BODY_BYTES).await {
+        match read::body(body, MAX_FORM_BYTES).await {
             Ok(bytes) => (Body::from(bytes.clone()), Some(bytes)),
             Err(error) => return ApiError::from(error).into_response(),
         }
@@ -77,17 +88,29 @@ pub async fn preserve(State(app): State<Arc<App>>, request: Request, next: Next)
         (body, None)
     };
 
+    let submitted = parse_form(&parts, copy).await;
+    let confirmations =
+        submitted.as_ref().map(|(fields, _)| RequestConfirmations::from_form(fields)).unwrap_or_default();
+    parts.extensions.insert(confirmations.clone());
+
     let response = next.run(Request::from_parts(parts.clone(), body)).await;
+    let form = || submitted.and_then(|(fields, files)| portable_form(&parts, &fields, &files));
     if response.extensions().get::<SignInRequired>().is_none() {
-        return response;
+        let Some(missing) = confirmations.missing().filter(|_| response.status().is_client_error()) else {
+            return response;
+        };
+        let Some(form) = form() else { return response };
+        let app = PageContext::new(&app, &parts.headers, &parts.uri);
+        let consequence = app.text.localize_sentence(&missing.consequence);
+        let page = ConfirmEffectPage { site: app.site(), form, effect: missing.effect.name(), consequence };
+        return (StatusCode::CONFLICT, render(&page)).into_response();
     }
 
     let app = PageContext::new(&app, &parts.headers, &parts.uri);
     if parts.uri.path() == "/ui/account/password" {
         return sign_in_and_return(&app, &format!("/ui/account?{UNSAVED_PASSWORD_QUERY}"));
     }
-    let form = portable_form(&parts, copy).await;
-    match form.and_then(|form| sign_in_with_form(&app, &parts.headers, &form)) {
+    match form().and_then(|form| sign_in_with_form(&app, &parts.headers, &form)) {
         Some(redirect) => redirect,
         None if accepts_html(&parts.headers) => {
             let text = &app.text.resume;
@@ -98,9 +121,12 @@ pub async fn preserve(State(app): State<Arc<App>>, request: Request, next: Next)
     }
 }
 
-/// Parses a form, unless it has a file or may have a secret. Resuming without those would save something else.
-async fn portable_form(parts: &Parts, body: Option<Bytes>) -> Option<InterruptedForm> {
-    let (fields, files) = read::uploads(Request::from_parts(parts.clone(), Body::from(body?))).await.ok()?;
+async fn parse_form(parts: &Parts, body: Option<Bytes>) -> Option<(FormFields, read::Files)> {
+    read::uploads(Request::from_parts(parts.clone(), Body::from(body?))).await.ok()
+}
+
+/// Copies a form, unless it has a file or may have a secret. Resuming without those would save something else.
+fn portable_form(parts: &Parts, fields: &FormFields, files: &read::Files) -> Option<InterruptedForm> {
     let action = parts.uri.path_and_query()?.to_string();
     if !files.is_empty() || (may_have_secrets(parts.uri.path()) && !fields.is_empty()) {
         return None;
@@ -159,5 +185,5 @@ async fn show(
 
 fn with_context<T>(app: &App, run: impl FnOnce(&Context<'_>) -> T) -> T {
     let view = app.handle.view();
-    run(&Context { state: &view, known: &WorkResults::default(), now: app.clock.now(), crypto: &app.crypto })
+    run(&Context::new(&view, WorkResults::none(), app.clock.now(), &app.crypto))
 }

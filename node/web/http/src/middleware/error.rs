@@ -8,7 +8,7 @@ use symbolon_api::error::{ErrorBody, ErrorReason};
 use symbolon_core::fault::{Message, Reject};
 use symbolon_core::login::{AccountFault, LoginFault, SessionFault};
 use symbolon_core::oauth::OAuthError;
-use symbolon_core::request::{Refusal, Unavailable, UserDenial};
+use symbolon_core::request::{MissingConfirmation, Refusal, Unavailable, UserDenial};
 use symbolon_server_base::formats::headers::split_header;
 
 use crate::i18n::Texts;
@@ -28,6 +28,8 @@ pub struct ApiError {
     pub reason: Box<Message>,
     /// The sentence to show at the field, once the error is translated.
     at_field: Option<String>,
+    /// The side effect that the caller must confirm, if that is the error.
+    pub missing_confirmation: Option<Box<MissingConfirmation>>,
     retry: bool,
 }
 
@@ -58,6 +60,7 @@ impl ApiError {
             message: message.text.clone(),
             reason: Box::new(message),
             at_field: None,
+            missing_confirmation: None,
             retry: false,
         }
     }
@@ -79,6 +82,11 @@ impl ApiError {
 
     /// Words the error for a page, as a sentence in the user's language without the `field: ` prefix.
     pub fn translated(mut self, texts: &Texts) -> ApiError {
+        // A page has a checkbox in place of the flag that the message names.
+        if let Some(missing) = &self.missing_confirmation {
+            *self.reason = missing.consequence.clone();
+        }
+
         let text = self.reason.strip_field(&self.reason.text).to_owned();
         let lacks_subject = PREDICATES.iter().any(|verb| text.starts_with(verb));
         let problem = Message { field: None, text, ..Message::clone(&self.reason) };
@@ -126,6 +134,10 @@ impl From<Refusal> for ApiError {
             ) => ApiError::with_message(403, "sign_in_again", message),
             Refusal::Unavailable => ApiError::with_message(503, "unavailable", message).retryable(),
             Refusal::Invalid(_) => ApiError::with_message(400, "invalid", message),
+            Refusal::ConfirmationRequired(missing) => ApiError {
+                missing_confirmation: Some(missing),
+                ..ApiError::with_message(409, "confirmation_required", message)
+            },
         }
     }
 }

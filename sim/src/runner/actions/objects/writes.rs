@@ -303,7 +303,7 @@ impl Writer<'_> {
         let objects = listed.iter().map(|(path, value)| self.desired_object(path, value));
         let (objects, bodies): (Vec<_>, Vec<_>) = objects.collect::<Result<_>>()?;
         let crypto = &fake_crypto(Arc::new(SeededRandom::new(self.now.tick.0)));
-        let on = Context { state: self.view, known: &WorkResults::default(), now: self.now, crypto };
+        let on = Context::new(self.view, WorkResults::none(), self.now, crypto);
         let plan = apply::plan(&on, &run, &objects)?;
         if let Some(problem) = plan.problems.first() {
             bail!("{}: {}", problem.name, problem.refusal);

@@ -113,7 +113,7 @@ async fn decide(
     {
         let view = app.handle.view();
         let known = WorkResults::default();
-        let on = Context { state: &view, known: &known, now: app.clock.now(), crypto: &app.crypto };
+        let on = Context::new(&view, &known, app.clock.now(), &app.crypto);
         let cache = app.component::<CheckState>().admission_cache(&view);
         let outcome = forward_auth::check_request(&on, &cache.1, options, forwarded_headers(endpoint, request));
         if let Outcome::Done { answer, .. } = outcome {

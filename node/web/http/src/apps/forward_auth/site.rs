@@ -45,7 +45,7 @@ pub(super) async fn sign_in(State(app): State<Arc<App>>, RawQuery(query): RawQue
 
 fn begin_sign_in(app: &App, query: &str, headers: &Headers) -> Response {
     let (view, known) = (app.handle.view(), WorkResults::default());
-    let on = Context { state: &view, known: &known, now: app.clock.now(), crypto: &app.crypto };
+    let on = Context::new(&view, &known, app.clock.now(), &app.crypto);
     let started = start_sign_in(&on, query, headers);
     started.map_or_else(deny_response, |verdict| check_response(verdict, true, &HeaderMap::new()))
 }

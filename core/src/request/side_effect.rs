@@ -1,0 +1,113 @@
+//! Refuses a request that would do more than it names, unless its caller has confirmed that side effect.
+
+use super::{Context, Refusal};
+use crate::fault::Message;
+
+macro_rules! side_effects {
+    ($($(#[$doc:meta])* $variant:ident = $name:literal,)*) => {
+        /// Something that a request does beyond what it names, such as granting the access of a deleted group.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum SideEffect {
+            $($(#[$doc])* $variant,)*
+        }
+
+        impl SideEffect {
+            /// All side effects.
+            pub const ALL: &[SideEffect] = &[$(SideEffect::$variant),*];
+
+            /// The stable name by which a caller confirms it.
+            pub fn name(self) -> &'static str {
+                match self {
+                    $(SideEffect::$variant => $name,)*
+                }
+            }
+        }
+    };
+}
+
+side_effects! {
+    /// A user gets a role, although a less privileged role could have chosen their credentials.
+    ExposedCredentials = "exposed-credentials",
+    /// An object takes the name of a deleted or renamed one, by which apps may still know that one.
+    ReusedName = "reused-name",
+}
+
+impl SideEffect {
+    /// The side effect with this name.
+    pub fn parse(name: &str) -> Option<SideEffect> {
+        SideEffect::ALL.iter().copied().find(|effect| effect.name() == name)
+    }
+}
+
+/// The side effects that the caller of a request has confirmed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Confirmations(u64);
+
+const _: () = assert!(SideEffect::ALL.len() <= u64::BITS as usize);
+
+impl Confirmations {
+    /// Confirms nothing.
+    pub const NONE: Confirmations = Confirmations(0);
+
+    /// Adds a side effect.
+    #[must_use]
+    pub fn with(self, effect: SideEffect) -> Confirmations {
+        Confirmations(self.0 | 1 << effect as u32)
+    }
+
+    /// Whether a side effect is confirmed.
+    pub fn contains(self, effect: SideEffect) -> bool {
+        self.with(effect) == self
+    }
+
+    /// The confirmed side effects.
+    pub fn iter(self) -> impl Iterator<Item = SideEffect> {
+        SideEffect::ALL.iter().copied().filter(move |effect| self.contains(*effect))
+    }
+}
+
+impl From<SideEffect> for Confirmations {
+    fn from(effect: SideEffect) -> Confirmations {
+        Confirmations::NONE.with(effect)
+    }
+}
+
+impl FromIterator<SideEffect> for Confirmations {
+    fn from_iter<I: IntoIterator<Item = SideEffect>>(effects: I) -> Confirmations {
+        effects.into_iter().fold(Confirmations::NONE, Confirmations::with)
+    }
+}
+
+/// A side effect that the caller has not confirmed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MissingConfirmation {
+    /// Its kind.
+    pub effect: SideEffect,
+    /// What would happen, and to which objects. It does not say how to confirm, which differs between interfaces.
+    pub consequence: Message,
+}
+
+impl MissingConfirmation {
+    /// The error's message for the CLI and the API.
+    pub fn message(&self) -> Message {
+        let name = self.effect.name();
+        Message::new(
+            "confirmation_required",
+            "{problem}. To confirm this, pass `--confirm {flag}`, or send the header `Symbolon-Confirm: {header}`",
+            &[&self.consequence.text, &name, &name],
+        )
+    }
+}
+
+impl Context<'_> {
+    /// Permits a side effect that the request has.
+    ///
+    /// # Errors
+    /// [`Refusal::ConfirmationRequired`], unless the caller has confirmed it.
+    pub fn require_confirmation(&self, effect: SideEffect, consequence: Message) -> Result<(), Refusal> {
+        match self.confirmed.contains(effect) {
+            true => Ok(()),
+            false => Err(Refusal::ConfirmationRequired(Box::new(MissingConfirmation { effect, consequence }))),
+        }
+    }
+}
