@@ -222,6 +222,8 @@ pub struct Config {
     pub link_address: String,
     /// The URL at which apps reach this node's LDAP server; empty if it has none.
     pub ldap_url: String,
+    /// Whether this node trusts no proxy to report client addresses, so that a bypass entry's networks match nothing.
+    pub trusts_no_proxy: bool,
     /// The issuer identifier (RFC 8414): the same on every node of the cluster.
     pub issuer: String,
     /// The nodes whose frames are accepted, by their ids, their names, or the hosts of their addresses; empty admits every pinned peer.

@@ -10,7 +10,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::message::Message;
+pub use self::message::{Message, list_names};
 
 /// A value in a request that is refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -12,7 +12,7 @@ use crate::admin::PeerInfo;
 use crate::compact::CollectTree;
 use crate::config::{Config, StaticUser};
 use crate::replica::{IdentityKeys, Row, Table};
-use crate::request::{ArbiterReply, ArbiterRequest, DirectoryResponse, Work, WorkResult};
+use crate::request::{ArbiterReply, ArbiterRequest, Confirmations, DirectoryResponse, SideEffect, Work, WorkResult};
 use crate::state::{ClaimStatus, PinnedPeer};
 use crate::wire::row;
 
@@ -101,4 +101,9 @@ pub fn disk_with_pins(peers: impl IntoIterator<Item = PeerInfo>) -> Disk {
         ((Table::Pinned, node.0.to_vec()), row::encode_pinned(&peer))
     };
     peers.into_iter().map(row).collect_tree()
+}
+
+/// What the administrators of tests confirm: every side effect, except that a removed provider's users are disabled.
+pub fn confirmations() -> Confirmations {
+    SideEffect::ALL.iter().copied().filter(|effect| *effect != SideEffect::DisabledUsers).collect()
 }

@@ -141,8 +141,9 @@ fn deleted_group_grants_no_access_and_is_empty_when_recreated() {
     let mut world = Fixture::new();
     world.edit_app(0, json!({ "for": ["staff"] })).expect("all nodes obey");
     world.cluster.ask(0, DeleteGroup { name: "staff".into() }).expect("it is there");
-    assert_eq!(world.denial(), in_no_group(&["staff"]));
+    assert_eq!(world.denial(), in_no_group(&[]));
     world.cluster.add_group(0, "staff");
+    world.edit_app(0, json!({ "for": ["staff"] })).expect("a valid rule");
     assert_eq!(world.denial(), in_no_group(&["staff"]), "those of last year stay out");
 }
 
@@ -156,6 +157,7 @@ fn member_added_during_concurrent_deletion_is_not_in_recreated_group() {
         world.cluster.ask(1, join).expect("both are there");
     });
     world.cluster.add_group(0, "family");
+    world.edit_app(0, json!({ "for": ["family"] })).expect("a valid rule");
     assert_eq!(world.denial(), in_no_group(&["family"]));
     assert!(world.cluster.nodes[0].view.is_member("eva", "staff"), "her other group stays");
 }

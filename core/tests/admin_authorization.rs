@@ -147,25 +147,17 @@ fn help_desk_changes_only_links_and_app_passwords_of_users_without_a_role() {
 }
 
 #[test]
-fn old_session_of_a_script_makes_privileged_changes_only_without_the_policy() {
+fn old_session_of_a_script_makes_no_privileged_changes() {
     let cluster = &mut cluster_with_roles();
     let (recent, old) = (session_of(cluster, "ada", 14), session_of(cluster, "ada", 16));
     assert_eq!(request_as(cluster, &recent, user_with_hash("first", &[ADMINS])), Ok(()));
     assert_eq!(request_as(cluster, &old, user_with_hash("ordinary", &[])), Ok(()));
     assert_eq!(request_as(cluster, &old, SetDisabled { name: "first".into(), disabled: true }), Ok(()));
-    for expected in [Err(UserDenial::NotRecent.into()), Ok(())] {
-        assert_eq!(request_as(cluster, &old, user_with_hash("second", &[ADMINS])), expected);
-        assert_eq!(
-            request_as(
-                cluster,
-                &old,
-                MakeLink { user: USER.into(), purpose: LinkPurpose::Reset, maker: old.actor() }
-            ),
-            expected
-        );
-        assert_eq!(request_as(cluster, &old, MakeEnrolmentLink { user: USER.into(), maker: old.actor() }), expected);
-        cluster.expect_ok(0, policies(json!({ "require_recent_sign_in": false })));
-    }
+    let refused = Err(UserDenial::NotRecent.into());
+    assert_eq!(request_as(cluster, &old, user_with_hash("second", &[ADMINS])), refused);
+    let reset = MakeLink { user: USER.into(), purpose: LinkPurpose::Reset, maker: old.actor() };
+    assert_eq!(request_as(cluster, &old, reset), refused);
+    assert_eq!(request_as(cluster, &old, MakeEnrolmentLink { user: USER.into(), maker: old.actor() }), refused);
 }
 
 #[test]

@@ -159,7 +159,7 @@ fn mapped_group_is_joined_and_skipped_group_closes_its_app() {
 
     cluster.ask(0, DeleteGroup { name: "staff".into() }).expect("it exists");
     let namesake = with_options(import(&["staff"], Vec::new(), Vec::new()), |options| options.source = "ldif".into());
-    assert_eq!(notice_codes(&plan(&cluster, &namesake), "staff"), ["group_opens_app"]);
+    assert_eq!(notice_codes(&plan(&cluster, &namesake), "staff"), [""; 0]);
 }
 
 #[test]
@@ -259,14 +259,14 @@ fn user_who_loses_a_factor_has_no_password_and_no_reset_link() {
 fn plain_password_is_written_only_as_a_hash() {
     let mut cluster = cluster(1);
     let records = |own_hash: Option<&str>| {
-        let (password, own_hash) = (Some("secret".to_owned().into()), own_hash.map(str::to_owned));
+        let (password, own_hash) = (Some("quiet maple harbor".to_owned().into()), own_hash.map(str::to_owned));
         import(&[], vec![UserRecord { password, own_hash, password_hash: None, ..user("eva", &[]) }], Vec::new())
     };
     assert_eq!(plan(&cluster, &records(None)).unhashed, [0]);
     assert!(cluster.ask(0, records(None)).is_err());
     // The test kit uses a password as its own hash.
-    cluster.ask(0, records(Some("secret"))).expect("a valid record");
-    assert!(cluster.ask(0, login("eva", "secret")).is_ok());
+    cluster.ask(0, records(Some("quiet maple harbor"))).expect("a valid record");
+    assert!(cluster.ask(0, login("eva", "quiet maple harbor")).is_ok());
     assert!(plan(&cluster, &records(None)).unhashed.is_empty());
 }
 

@@ -13,7 +13,7 @@ const PASSWORD_FORMS: [fn(&str) -> Password; 2] =
 
 fn cluster(nodes: usize) -> Cluster {
     let mut cluster = Cluster::with_nodes(nodes);
-    let password = Some(Password::Hash("first".into()));
+    let password = Some(Password::Hash("first quiet maple harbor".into()));
     cluster.ask(0, new_user("eva", &[], password)).expect("she is new");
     cluster.run_ms(2_000);
     cluster
@@ -33,11 +33,17 @@ fn signs_in(cluster: &mut Cluster, password: &str) -> bool {
 
 #[test]
 fn current_password_is_written_only_to_resolve_a_conflict() {
-    for (form, chosen) in PASSWORD_FORMS.into_iter().flat_map(|form| [(form, "second"), (form, "third")]) {
+    for (form, chosen) in PASSWORD_FORMS
+        .into_iter()
+        .flat_map(|form| [(form, "second quiet maple harbor"), (form, "third quiet maple harbor")])
+    {
         let mut cluster = cluster(2);
-        assert!(!set_password(&mut cluster, 0, form("first")));
+        assert!(!set_password(&mut cluster, 0, form("first quiet maple harbor")));
         cluster.set_partitioned(0, 1, true);
-        assert!(set_password(&mut cluster, 0, form("second")) && set_password(&mut cluster, 1, form("third")));
+        assert!(
+            set_password(&mut cluster, 0, form("second quiet maple harbor"))
+                && set_password(&mut cluster, 1, form("third quiet maple harbor"))
+        );
         cluster.set_partitioned(0, 1, false);
         cluster.run_ms(20_000);
         assert!(!signs_in(&mut cluster, chosen));

@@ -153,7 +153,7 @@ fn reverting_a_removal_restores_the_objects() {
 }
 
 #[test]
-fn app_whose_rule_names_a_deleted_group_can_be_restored() {
+fn app_is_restored_without_its_deleted_group() {
     for flags in ["", "delete"] {
         let mut world = applied_world();
         apply_request(&mut world, &DeleteGroup { name: "guests".into() });
@@ -161,6 +161,7 @@ fn app_whose_rule_names_a_deleted_group_can_be_restored() {
         let wiki = files.as_object_mut().expect("objects").remove("app/wiki").expect("the app");
         apply(&mut world, &files, flags);
         files["app/wiki"] = wiki;
+        files["app/wiki"]["for"] = json!(["staff"]);
         apply(&mut world, &files, "");
         assert_eq!(world.view.may_use("ada", "wiki"), Ok(()), "{flags}");
     }
@@ -617,6 +618,21 @@ fn related_edit_restores_neither_a_claim_value_nor_an_address() {
     let result = export(&world);
     assert_eq!(result["group/ops"]["claims"]["roles"], json!(["read", "print"]));
     assert!(result["user/eva"]["email"] == "new@example.org" && result["user/eva"]["email_verified"] != true);
+}
+
+#[test]
+fn provider_admits_no_one_while_it_is_missing_from_the_files() {
+    let mut world = World::new();
+    let provider = json!({ "issuer": "https://work.example", "client_id": "id", "allowed_groups": ["staff"] });
+    let (with, without) =
+        (json!({ "group/ops": {}, "settings/upstream.work": provider }), json!({ "group/ops": {} }));
+
+    for (files, allowed) in [(&with, vec!["staff"]), (&without, vec![]), (&with, vec!["staff"])] {
+        apply(&mut world, files, "");
+        let stored = world.view.section(&SectionName::Upstream("work".into())).unwrap();
+        let allowed = SettingValue::List(allowed.into_iter().map(str::to_owned).collect());
+        assert_eq!(stored.settings.values["allowed_groups"], allowed);
+    }
 }
 
 #[test]

@@ -266,21 +266,19 @@ fn plan_shows_demotions_and_refuses_the_last_one() {
 }
 
 #[test]
-fn copying_an_administrators_address_needs_the_grant_under_the_policy() {
+fn copying_an_administrators_address_needs_the_grant() {
     let cluster = &mut cluster_with_eva(1);
     let edit = |name: &str, profile| EditUser { name: name.into(), profile, password: None };
-    let protect =
-        |is_on| SetPolicies { values: json!({ "protect_admin_addresses": is_on }), replaces: false, author: None };
     cluster.expect_ok(0, edit(USER, json!({ "email": "boss@example.org" })));
     let token = cluster.api_token_actor("plain", TokenRole::Admin, &[]);
-    for (is_on, profile, expected) in [
-        (true, json!({ "email": "Boss@example.org" }), NEEDS_GRANT),
-        (true, json!({ "email": "eva@example.org" }), Ok(())),
-        (false, json!({ "email": "boss@example.org" }), Ok(())),
-        (true, json!({ "name": "Eva" }), Ok(())),
-        (true, json!({ "email_verified": true }), NEEDS_GRANT),
-    ] {
-        cluster.expect_ok(0, protect(is_on));
+    for (profile, expected) in
+        [(json!({ "email": "Boss@example.org" }), NEEDS_GRANT), (json!({ "email": "eva@example.org" }), Ok(()))]
+    {
+        assert_eq!(cluster.ask(0, OnBehalfOf(token.clone(), edit("eva", profile))).map(drop), expected);
+    }
+    cluster.expect_ok(0, edit("eva", json!({ "email": "boss@example.org" })));
+    for (profile, expected) in [(json!({ "name": "Eva" }), Ok(())), (json!({ "email_verified": true }), NEEDS_GRANT)]
+    {
         assert_eq!(cluster.ask(0, OnBehalfOf(token.clone(), edit("eva", profile))).map(drop), expected);
     }
 }

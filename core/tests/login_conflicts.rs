@@ -64,6 +64,26 @@ fn sign_in(cluster: &mut Cluster, index: usize, code: &str) -> Option<Session> {
     }
 }
 
+/// Like [`enrol`], on the first node after a reset.
+fn enrol_with_link(cluster: &mut Cluster) -> (Vec<u8>, PlainRecoveryCodes) {
+    let Some(FirstFactorResult::Half(Ticket(ticket))) = submit_password(cluster, 0, LEAKED) else {
+        panic!("the password alone must not sign in")
+    };
+    let mut proof = EnrolmentProof { ticket, link: None };
+    assert_eq!(cluster.ask(0, BeginAuthenticatorEnrolment(proof.clone())).err(), Some(AccountFault::LinkRequired));
+
+    let link = cluster.expect_ok(0, MakeEnrolmentLink { user: "eva".into(), maker: Actor::Operator });
+    proof.link = link.as_ref().map(crate::common::requests::link_token);
+    let started = cluster.expect_ok(0, BeginAuthenticatorEnrolment(proof.clone()));
+    let secret = data_encoding::BASE32_NOPAD.decode(started.secret.as_bytes()).expect("base32");
+    let factor =
+        FactorToEnrol::Authenticator { hidden: started.hidden, code: totp::code(&secret, cluster.now(0).wall) };
+    let codes = cluster.expect_ok(0, Enrol { proof, user: "eva".into(), factor }).codes;
+    cluster.run_ms(31_000);
+    assert!(!cluster.view(0).requires_two_factors("eva"), "she may turn it off again");
+    (secret, codes)
+}
+
 /// Sets up an authenticator app, and returns its secret and the new recovery codes.
 fn enrol(cluster: &mut Cluster, index: usize, code: &str) -> (Vec<u8>, PlainRecoveryCodes) {
     let session = sign_in(cluster, index, code).expect("valid credentials");
@@ -152,7 +172,7 @@ fn factors_enrolled_after_a_reset_beat_those_that_did_not_know_of_it() {
     let mut own = Default::default();
     let recover = |cluster: &mut Cluster| {
         reset_factors(cluster);
-        own = enrol(cluster, 0, "");
+        own = enrol_with_link(cluster);
     };
     let (stolen, _) = partitioned(&mut cluster, recover, |cluster| enrol(cluster, 1, &old_codes[0]));
     assert!(!accepts_totp_secret(&mut cluster, 1, &stolen) && sign_in(&mut cluster, 1, &old_codes[1]).is_none());

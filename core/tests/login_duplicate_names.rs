@@ -11,12 +11,12 @@ use crate::common::cluster::*;
 fn add_user(cluster: &mut Cluster, index: usize, typed: &str, surname: &str, groups: &[&str]) -> Sub {
     let profile = json!({ "name": surname, "email": format!("{surname}@example.org"), "email_verified": true });
     let groups = groups.iter().map(|&group| group.to_owned()).collect();
-    let password = Some(Password::Plain(format!("of {surname}").into()));
+    let password = Some(Password::Plain(format!("quiet maple harbor of {surname}").into()));
     cluster.ask(index, AddUser { name: typed.into(), profile, groups, password }).expect("nobody has the name here")
 }
 
 fn signs_in(cluster: &mut Cluster, index: usize, typed: &str, surname: &str) -> Option<String> {
-    let question = LogIn { username: typed.into(), password: format!("of {surname}").into() };
+    let question = LogIn { username: typed.into(), password: format!("quiet maple harbor of {surname}").into() };
     cluster.ask(index, question).ok()?.signed_in().map(|logged_in| logged_in.session.user)
 }
 

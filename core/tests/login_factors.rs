@@ -25,14 +25,14 @@ fn secret_text(text: &str) -> Zeroizing<String> {
 fn two_nodes() -> Cluster {
     let mut cluster = Cluster::with_nodes(2);
     for name in ["eva", "adam"] {
-        cluster.expect_ok(0, new_user(name, &[], plain("secret")));
+        cluster.expect_ok(0, new_user(name, &[], plain("quiet maple harbor")));
     }
     cluster.run_ms(5_000);
     cluster
 }
 
 fn submit_password(cluster: &mut Cluster, index: usize, user: &str) -> FirstFactorResult {
-    cluster.expect_ok(index, login(user, "secret"))
+    cluster.expect_ok(index, login(user, "quiet maple harbor"))
 }
 
 fn pending_ticket(cluster: &mut Cluster, index: usize, user: &str) -> Zeroizing<String> {
@@ -88,7 +88,7 @@ fn codes_are_those_of_rfc_6238() {
 #[test]
 fn any_node_accepts_second_factor_after_password() {
     let mut cluster = two_nodes();
-    let session = cluster.sign_in(0, "eva", "secret").session;
+    let session = cluster.sign_in(0, "eva", "quiet maple harbor").session;
     let (app, codes) = set_up_totp(&mut cluster, 0, &session);
     assert_eq!(codes.len(), 8);
 
@@ -111,7 +111,7 @@ fn any_node_accepts_second_factor_after_password() {
             "on node {index}"
         );
     }
-    let adam = cluster.sign_in(0, "adam", "secret").session;
+    let adam = cluster.sign_in(0, "adam", "quiet maple harbor").session;
     let (adams, _) = set_up_totp(&mut cluster, 0, &adam);
     let (evas, code) = (pending_ticket(&mut cluster, 0, "eva"), adams.code(&cluster, 0));
     assert_eq!(submit_code(&mut cluster, 0, &evas, &code).err(), Some(LoginFault::WrongCode));
@@ -127,7 +127,7 @@ fn any_node_accepts_second_factor_after_password() {
 #[test]
 fn recovery_codes_stay_used_after_a_partition() {
     let mut cluster = two_nodes();
-    let session = cluster.sign_in(0, "eva", "secret").session;
+    let session = cluster.sign_in(0, "eva", "quiet maple harbor").session;
     let (_, codes) = set_up_totp(&mut cluster, 0, &session);
     let ticket = pending_ticket(&mut cluster, 0, "eva");
     assert!(submit_code(&mut cluster, 0, &ticket, &codes[0].to_uppercase()).is_ok(), "however it is typed");
@@ -153,7 +153,7 @@ fn recovery_codes_stay_used_after_a_partition() {
 fn factor_change_revokes_all_but_the_current_session() {
     let mut cluster = two_nodes();
     let elsewhere = submit_password(&mut cluster, 1, "eva").signed_in().expect("no second factor").cookie;
-    let session = cluster.sign_in(0, "eva", "secret").session;
+    let session = cluster.sign_in(0, "eva", "quiet maple harbor").session;
     set_up_totp(&mut cluster, 0, &session);
     assert!(!cluster.is_session_valid(1, &elsewhere));
     let goes_on = cluster.ask(0, ContinueSession { session: session.clone() }).expect("she made the change");
@@ -174,7 +174,7 @@ fn factor_change_revokes_all_but_the_current_session() {
 fn revocation_between_a_change_and_its_response_ends_the_continued_session() {
     for is_revoked in [false, true] {
         let mut cluster = two_nodes();
-        let session = cluster.sign_in(0, "eva", "secret").session;
+        let session = cluster.sign_in(0, "eva", "quiet maple harbor").session;
         let started = cluster.ask(0, SetUpAuthenticator { session: session.clone() }).unwrap();
         let code = TotpApp(BASE32_NOPAD.decode(started.secret.as_bytes()).unwrap()).code(&cluster, 0);
         let call = cluster.begin_request(
@@ -196,7 +196,7 @@ fn revocation_between_a_change_and_its_response_ends_the_continued_session() {
 #[test]
 fn factor_changes_require_a_recent_full_sign_in() {
     let mut cluster = two_nodes();
-    let session = cluster.sign_in(0, "eva", "secret").session;
+    let session = cluster.sign_in(0, "eva", "quiet maple harbor").session;
     let new = |password: &str, session: &Session| ChangePassword {
         session: session.clone(),
         password: secret_text(password),
@@ -205,10 +205,10 @@ fn factor_changes_require_a_recent_full_sign_in() {
     assert!(short.to_string().contains("at least 12 characters"), "{short}");
     cluster.run_ms(5 * 60_000);
     assert_eq!(cluster.ask(0, new("a much longer one", &session)), Err(AccountFault::SignInAgain));
-    let session = cluster.sign_in(0, "eva", "secret").session;
+    let session = cluster.sign_in(0, "eva", "quiet maple harbor").session;
     cluster.ask(0, new("a much longer one", &session)).expect("a fresh session");
     cluster.run_ms(100);
-    let former = cluster.ask(1, LogIn { username: "eva".into(), password: secret_text("secret") });
+    let former = cluster.ask(1, LogIn { username: "eva".into(), password: secret_text("quiet maple harbor") });
     assert_eq!(former.err(), Some(LoginFault::BadCredentials));
     let password = secret_text("a much longer one");
     assert!(cluster.ask(1, LogIn { username: "eva".into(), password }).is_ok());
@@ -218,7 +218,7 @@ fn factor_changes_require_a_recent_full_sign_in() {
 fn a_trusted_browser_is_trusted_for_one_user_until_something_changes() {
     let mut cluster = two_nodes();
     for name in ["eva", "adam"] {
-        let session = cluster.sign_in(0, name, "secret").session;
+        let session = cluster.sign_in(0, name, "quiet maple harbor").session;
         set_up_totp(&mut cluster, 0, &session);
     }
     let cookie = cluster.ask(0, TrustBrowser { user: "eva".into() }).expect("there is a wrapping key");
@@ -262,7 +262,7 @@ fn passkey_login(
 #[test]
 fn a_passkey_signs_its_owner_in() {
     let mut cluster = two_nodes();
-    let session = cluster.sign_in(0, "eva", "secret").session;
+    let session = cluster.sign_in(0, "eva", "quiet maple harbor").session;
     let mut key = SoftwareKey::new(7, SITE);
     add_passkey(&mut cluster, 0, &session, &mut key).expect("a fresh session");
     cluster.run_ms(100);
@@ -332,7 +332,7 @@ const BACKED_UP: u8 = 0x10;
 #[test]
 fn registration_checks_backup_flags_and_stores_valid_transports() {
     let mut cluster = two_nodes();
-    let session = cluster.sign_in(0, "eva", "secret").session;
+    let session = cluster.sign_in(0, "eva", "quiet maple harbor").session;
     let mut register = |fill, flags, transports: &[&str]| {
         let begin = || BeginPasskeyRegistration { session: session.clone() };
         let mut key = SoftwareKey::new(fill, SITE);
@@ -363,13 +363,13 @@ fn two_nodes_with_fake_jws() -> Cluster {
 #[test]
 fn a_passkey_may_have_a_key_for_ed25519_or_rsa() {
     let mut cluster = two_nodes_with_fake_jws();
-    let session = cluster.sign_in(0, "eva", "secret").session;
+    let session = cluster.sign_in(0, "eva", "quiet maple harbor").session;
     let options = cluster.ask(0, BeginPasskeyRegistration { session }).expect("a fresh session");
     let offered = options["pubKeyCredParams"].as_array().expect("a list").iter().map(|one| one["alg"].as_i64());
     assert_eq!(offered.collect::<Vec<_>>(), [Some(-7), Some(-8), Some(-257)]);
     for (fill, algorithm) in [(1, JwsAlgorithm::EdDsa), (2, JwsAlgorithm::Rs256)] {
         let toy = |seed| ToyJws::default().signing_key(algorithm, &[seed; 40]).expect("toys are easily made");
-        let session = cluster.sign_in(0, "eva", "secret").session;
+        let session = cluster.sign_in(0, "eva", "quiet maple harbor").session;
         let mut key = SoftwareKey::with_key(fill, SITE, toy(fill));
         add_passkey(&mut cluster, 0, &session, &mut key).expect("a key that is known here");
         cluster.run_ms(100);
@@ -387,7 +387,7 @@ fn a_passkey_may_have_a_key_for_ed25519_or_rsa() {
 #[test]
 fn passkey_with_mismatched_algorithm_is_rejected() {
     let mut cluster = two_nodes_with_fake_jws();
-    let session = cluster.sign_in(0, "eva", "secret").session;
+    let session = cluster.sign_in(0, "eva", "quiet maple harbor").session;
     let (x, odd, e) = (&[7; 32][..], &[7; 31][..], &[1, 0, 1][..]);
     let rsa = |bytes: usize, exponent: &[u8]| cose(3, -257, None, &[(-1, &vec![0xc1; bytes]), (-2, exponent)]);
     let leading_zero = [&[0][..], &[0xc1; 256]].concat();
@@ -420,7 +420,7 @@ fn passkey_with_mismatched_algorithm_is_rejected() {
     assert!(fault.contains("public key is invalid"), "{fault}");
     for (fill, bytes) in [(1, 256), (2, 512)] {
         let mut key = SoftwareKey::with_cose_key(fill, SITE, rsa(bytes, e));
-        let session = cluster.sign_in(0, "eva", "secret").session;
+        let session = cluster.sign_in(0, "eva", "quiet maple harbor").session;
         add_passkey(&mut cluster, 0, &session, &mut key).expect("2048 and 4096 bits are right");
     }
 }
@@ -428,7 +428,7 @@ fn passkey_with_mismatched_algorithm_is_rejected() {
 #[test]
 fn a_passkey_can_be_the_second_factor() {
     let mut cluster = two_nodes();
-    let session = cluster.sign_in(0, "eva", "secret").session;
+    let session = cluster.sign_in(0, "eva", "quiet maple harbor").session;
     let codes = cluster.ask(0, NewRecoveryCodes { session: session.clone() });
     assert!(codes.expect_err("there is nothing to recover").to_string().contains("require a second factor"));
     let mut key = SoftwareKey::new(7, SITE);
@@ -446,14 +446,14 @@ fn a_passkey_can_be_the_second_factor() {
     assert_eq!(opened.session.amr, ["pwd", "hwk", "mfa"]);
 
     // Another user's passkey is not accepted.
-    let adam = cluster.sign_in(0, "adam", "secret").session;
+    let adam = cluster.sign_in(0, "adam", "quiet maple harbor").session;
     let mut adams = SoftwareKey::new(8, SITE);
     add_passkey(&mut cluster, 0, &adam, &mut adams).expect("a fresh session");
     cluster.run_ms(100);
     let fault = passkey_login(&mut cluster, 0, &ticket, &adams).expect_err("she has another");
     assert!(fault.to_string().contains("another user"), "{fault}");
     // Nor can adam take over eva's passkey.
-    let adam = cluster.sign_in(0, "adam", "secret").session;
+    let adam = cluster.sign_in(0, "adam", "quiet maple harbor").session;
     assert!(add_passkey(&mut cluster, 0, &adam, &mut SoftwareKey::new(7, SITE)).is_err());
 
     // Removing the last passkey turns the second factor off.
@@ -469,7 +469,7 @@ fn factors_are_removed_by_user_deletion_or_administrator_reset() {
     let mut cluster = two_nodes();
     let mut key = SoftwareKey::new(7, SITE);
     for end in ["reset", "delete"] {
-        let session = cluster.sign_in(0, "eva", "secret").session;
+        let session = cluster.sign_in(0, "eva", "quiet maple harbor").session;
         add_passkey(&mut cluster, 0, &session, &mut key).expect("a fresh session");
         let session = cluster.ask(0, ContinueSession { session }).expect("it seals").session;
         set_up_totp(&mut cluster, 0, &session);
@@ -478,7 +478,7 @@ fn factors_are_removed_by_user_deletion_or_administrator_reset() {
             "reset" => cluster.ask(1, ResetFactors { name: "eva".into() }).expect("a user"),
             _ => {
                 cluster.ask(1, DeleteUser { name: "eva".into() }).expect("a user");
-                let password = Some(Password::Plain(secret_text("secret")));
+                let password = Some(Password::Plain(secret_text("quiet maple harbor")));
                 let profile = Value::Object(Default::default());
                 let eva = AddUser { name: "eva".into(), profile, groups: Default::default(), password };
                 cluster.ask(1, eva).map(drop).expect("the name is free");
@@ -495,7 +495,7 @@ fn factors_are_removed_by_user_deletion_or_administrator_reset() {
 fn totp_secret_is_stored_encrypted_and_survives_restart() {
     let mut cluster = two_nodes();
     cluster.frames.clear();
-    let session = cluster.sign_in(0, "eva", "secret").session;
+    let session = cluster.sign_in(0, "eva", "quiet maple harbor").session;
     let (app, _) = set_up_totp(&mut cluster, 0, &session);
     let shows = |bytes: &[u8]| bytes.windows(app.0.len()).any(|part| part == app.0);
     assert!(!cluster.frames.is_empty() && !cluster.frames.iter().any(|(_, _, frame)| shows(frame)));
@@ -525,8 +525,8 @@ fn passkeys_belong_to_the_issuer_whatever_its_address_looks_like() {
 #[test]
 fn authenticator_setup_lasts_15_minutes_in_the_session_that_began_it() {
     let mut cluster = two_nodes();
-    let session = cluster.sign_in(0, "eva", "secret").session;
-    let other_session = cluster.sign_in(0, "eva", "secret").session;
+    let session = cluster.sign_in(0, "eva", "quiet maple harbor").session;
+    let other_session = cluster.sign_in(0, "eva", "quiet maple harbor").session;
     let started = cluster.expect_ok(0, SetUpAuthenticator { session: session.clone() });
     let secret = BASE32_NOPAD.decode(started.secret.as_bytes()).expect("base32");
 

@@ -10,12 +10,13 @@ use zeroize::Zeroizing;
 
 use crate::common::cluster::Cluster;
 use crate::common::requests::login;
+use crate::software_key::SoftwareKey;
 
 const VALID_PASSWORD: &str = "a long new password";
 const DAY_MS: u64 = 24 * 3600 * 1000;
 
 fn add_user(cluster: &mut Cluster, name: &str, password: Option<&str>, profile: Value, groups: &[&str]) {
-    let password = password.map(|password| Password::Plain(password.to_owned().into()));
+    let password = password.map(|password| Password::Hash(password.to_owned()));
     let groups = groups.iter().map(|&group| group.to_owned()).collect();
     cluster.ask(0, AddUser { name: name.into(), profile, groups, password }).expect("they are new");
 }
@@ -255,6 +256,33 @@ fn stale_node_does_not_report_a_link_as_invalid() {
     cluster.set_partitioned(0, 1, false);
     cluster.run_ms(5_000);
     assert!(read_link(&mut cluster, 1, &link).is_ok());
+}
+
+#[test]
+fn passkey_from_an_invitation_is_invalid_if_the_invitation_was_also_used_elsewhere() {
+    let add_passkey = |cluster: &mut Cluster, index: usize, link: &Zeroizing<String>| {
+        let options =
+            cluster.expect_ok(index, NewPasskeyByLink { link: link.clone(), user: "eva".into(), session: None });
+        let answer = SoftwareKey::new(index as u8 + 1, "issuer.example").create(&options);
+        let (link, user) = (link.clone(), "eva".into());
+        cluster.expect_ok(index, AddPasskeyByLink { link, user, session: None, name: String::new(), answer });
+    };
+
+    for (other_use, valid) in [("none", 1), ("password", 0), ("passkey", 0)] {
+        let mut cluster = two_nodes();
+        let link = make_link(&mut cluster, 0, LinkPurpose::Invitation, "").expect("she has no password");
+        cluster.run_ms(1_000);
+        cluster.set_partitioned(0, 1, true);
+        add_passkey(&mut cluster, 1, &link);
+        match other_use {
+            "password" => drop(set_password(&mut cluster, 0, &link, VALID_PASSWORD).expect("it is unused here")),
+            "passkey" => add_passkey(&mut cluster, 0, &link),
+            _ => {}
+        }
+
+        cluster.heal(0, 1, 10_000);
+        assert_eq!([0, 1].map(|index| cluster.view(index).passkeys("eva").len()), [valid; 2], "{other_use}");
+    }
 }
 
 #[test]

@@ -180,7 +180,7 @@ impl Users {
     }
 
     fn add_user(&mut self, typed: &str, profile: Json) -> Result<Sub, Refusal> {
-        let password = Some(Password::Plain(format!("of {typed}").into()));
+        let password = Some(Password::Plain(format!("quiet maple harbor of {typed}").into()));
         self.ask(&AddUser { name: typed.into(), profile, groups: BTreeSet::new(), password }).0
     }
 }

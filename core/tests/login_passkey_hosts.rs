@@ -195,13 +195,13 @@ fn unusable_second_factor_requires_a_recovery_code_even_after_its_removal() {
 }
 
 #[test]
-fn resetting_an_unusable_second_factor_closes_apps_that_require_one() {
+fn user_needs_a_link_after_an_unusable_second_factor_is_reset() {
     let (mut world, _) = Fixture::with_second_factor();
     world.change_issuer("https://new.example");
     world.cluster.ask(0, ResetFactors { name: "eva".into() }).expect("she exists");
-    assert!(world.log_in().signed_in().is_some());
-    let AccessExplanation { barred, lockout, .. } = world.explain_access();
-    assert_eq!((barred, lockout), (Some(DenialReason::NoSecondFactor), None));
+    let (view, now) = (world.cluster.view(0), world.cluster.now(0).wall);
+    assert_eq!(view.enrolment("eva", now), Some(symbolon_core::state::Enrolment::AfterReset));
+    assert_eq!(world.explain_access().barred, Some(DenialReason::NoSecondFactor));
 }
 
 #[test]

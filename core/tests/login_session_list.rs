@@ -66,7 +66,7 @@ fn ending_a_listed_session_on_any_node_keeps_the_others() {
 #[test]
 fn user_cannot_end_another_users_session() {
     let mut cluster = Cluster::with_nodes(1);
-    cluster.ask(0, new_user("eva", &[], plain("secret"))).expect("she is new");
+    cluster.ask(0, new_user("eva", &[], plain("quiet maple harbor"))).expect("she is new");
     let alice = sign_in(&mut cluster, 0);
     let refused = cluster.ask(0, EndListedSession { user: "eva".into(), sid: alice.session.sid });
     assert!(matches!(refused, Err(Refusal::NotFound { what: "session", .. })), "{refused:?}");

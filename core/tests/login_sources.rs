@@ -217,7 +217,11 @@ fn users_without_a_source_record_follow_their_source_too() {
 fn user_who_is_created_again_follows_the_source() {
     let mut server = Server::new();
     let first = server.sign_in(Source::Provider, &ada_claims("a@x"));
-    server.ask(DeleteUser { name: first.user }).expect("the user exists");
+    server.ask(DeleteUser { name: first.user.clone() }).expect("the user exists");
+    server
+        .ask(LogInFromUpstream(crate::common::requests::work_identity("1", &ada_claims("a@x"))))
+        .expect_err("it awaits approval");
+    server.ask(symbolon_core::admin::SetDisabled { name: first.user, disabled: false }).expect("the user exists");
     let second = server.sign_in(Source::Provider, &ada_claims("a@x"));
     assert_ne!(second.sub, first.sub);
     server.sign_in(Source::Provider, &ada_claims("b@x"));

@@ -38,6 +38,22 @@ fn sign_in_bob(cluster: &mut Cluster, index: usize) -> IssuedSession {
     expect_session(answer)
 }
 
+/// Lets the account sign in again after its user has ceased to exist.
+fn approve_bob(cluster: &mut Cluster, index: usize) {
+    assert_eq!(cluster.ask(index, bob_login()).map(drop), Err(UpstreamFault::Disabled));
+    let name = cluster.view(index).users_awaiting_approval().next().expect("the new user").to_owned();
+    cluster.expect_ok(index, SetDisabled { name, disabled: false });
+}
+
+/// A user can unlink the account that created them only while its provider is not configured.
+fn without_provider<T>(cluster: &mut Cluster, index: usize, act: impl FnOnce(&mut Cluster) -> T) -> T {
+    let mut providers = Vec::new();
+    cluster.edit_config(index, |config| providers = std::mem::take(&mut config.upstreams));
+    let result = act(cluster);
+    cluster.edit_config(index, |config| config.upstreams = providers);
+    result
+}
+
 #[test]
 fn upstream_user_does_not_take_over_concurrently_created_user() {
     // Bob is signed in after 40 ms, once the other node has replied that it has no such user. Its writes take 20 ms.
@@ -61,6 +77,7 @@ fn upstream_user_does_not_take_over_concurrently_created_user() {
             assert_eq!(cluster.nodes[index].view.user("bob").expect("he is there").sub, given);
             assert!(!cluster.is_session_valid(index, &newcomer.cookie), "the name belongs to somebody else");
         }
+        approve_bob(&mut cluster, 1);
         let again = sign_in_bob(&mut cluster, 1).session;
         assert_eq!(again.user, "bob-2");
         assert!(again.sub != given && again.sub != newcomer.session.sub);
@@ -100,6 +117,7 @@ fn deleted_upstream_user_returns_as_a_new_user() {
         let before = sign_in_bob(&mut cluster, index).session;
         cluster.ask(index, DeleteUser { name: before.user.clone() }).expect("he is there");
         cluster.run_ms(1_000);
+        approve_bob(&mut cluster, 1 - index);
         let after = sign_in_bob(&mut cluster, 1 - index).session;
         assert!(after.sub != before.sub && after.sub != first.sub, "apps would take him for whom they knew");
         cluster.run_ms(1_000);
@@ -124,7 +142,8 @@ fn unlinked_account_is_treated_as_unknown() {
     let session = sign_in_bob(&mut cluster, 0);
     cluster.ask(0, removes(&session.session, "somebody else's")).expect("nothing is to be done");
     assert_eq!(account(&cluster), Some(own.clone()));
-    cluster.ask(0, removes(&session.session, &own)).expect("he has a password");
+    without_provider(&mut cluster, 0, |cluster| cluster.ask(0, removes(&session.session, &own)))
+        .expect("he has a password");
     cluster.run_ms(1_000);
     assert_eq!(account(&cluster), None);
     assert!(!cluster.is_session_valid(1, &session.cookie), "what the account had opened is over");
@@ -154,7 +173,10 @@ fn unlink_account(cluster: &mut Cluster, index: usize) -> Session {
     cluster.ask(index, ChangePassword { session, password: "one of his own".to_owned().into() }).expect("he is new");
     let session = sign_in_bob(cluster, index).session;
     let account = cluster.nodes[index].view.upstream_identities(&session.user)[0].0.clone();
-    cluster.ask(index, UnlinkUpstream { session: session.clone(), account }).expect("he has a password");
+    without_provider(cluster, index, |cluster| {
+        cluster.ask(index, UnlinkUpstream { session: session.clone(), account })
+    })
+    .expect("he has a password");
     session
 }
 
@@ -168,7 +190,8 @@ fn relinked_account_never_gives_two_users_one_subject() {
     let session = back.expect("his password").signed_in().expect("one factor").session;
     cluster.ask(0, LinkUpstream { who: bob_login().0, session: session.clone() }).expect("nobody has it");
     let account = cluster.nodes[0].view.upstream_identities("bob")[0].0.clone();
-    cluster.ask(0, UnlinkUpstream { session, account }).expect("he has a password");
+    without_provider(&mut cluster, 0, |cluster| cluster.ask(0, UnlinkUpstream { session, account }))
+        .expect("he has a password");
     let third = sign_in_bob(&mut cluster, 0).session;
     assert_eq!([&first.user, &second.user, &third.user], ["bob", "bob-2", "bob-3"]);
     assert!(third.sub != first.sub && third.sub != second.sub);

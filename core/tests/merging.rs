@@ -318,7 +318,9 @@ fn every_field_of_an_object_survives_and_no_removed_grant_returns() {
 #[test]
 fn every_setting_survives_and_no_removed_grant_returns() {
     let policies = |value: &Value| ClusterPolicies { policies: parse(value), since: [].into(), author: None };
-    check_merges(&cases(&schema_of::<Policies>(), &json!({}), "check_passwords"), policies, |it| json!(it.policies));
+    check_merges(&cases(&schema_of::<Policies>(), &json!({}), "min_password_length"), policies, |it| {
+        json!(it.policies)
+    });
     // The reference is generated from the node's table of options, which ends with the sections of the settings.
     let reference = include_str!("../../docs/reference/configuration.md").split_once("## [pages]").unwrap().1;
     let rows = reference.lines().filter_map(|line| line.strip_prefix("| `")?.split_once("` | "));

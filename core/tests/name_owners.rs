@@ -18,7 +18,7 @@ use symbolon_core::state::{
 use symbolon_core::testkit::{ADMINS, PASSWORD, USER};
 
 use crate::common::cluster::Cluster;
-use crate::common::requests::{WithDirectoryResponse, invalid_field, login, new_user, plain, work_identity};
+use crate::common::requests::{WithDirectoryResponse, invalid_field, login, new_user, work_identity};
 
 const ADDRESS: &str = "e.berg@example.org";
 
@@ -229,7 +229,7 @@ fn shared_address_is_reported_unless_one_provider_knows_both_users() {
 #[test]
 fn merge_moves_the_account_and_keeps_the_restrictions_of_both_users() {
     for (source, _) in SOURCES.into_iter().filter(|(_, adds_suffix)| *adds_suffix) {
-        let mut cluster = cluster_with_eva(plain(PASSWORD));
+        let mut cluster = cluster_with_eva(Some(Password::Hash(PASSWORD.into())));
         let sub = cluster.view(0).user("eva").unwrap().sub;
         sign_in(&mut cluster, source, "eva");
         let client = cluster.create_client(0);
@@ -315,7 +315,7 @@ fn partitioned_cluster_with_linked_users() -> Cluster {
     cluster.edit_configs(|config| config.upstreams = vec![upstream.clone()]);
     cluster.run_ms(5_000);
     for name in ["eva", "kim", "tom"] {
-        cluster.expect_ok(0, new_user(name, &[], plain(PASSWORD)));
+        cluster.expect_ok(0, new_user(name, &[], Some(Password::Hash(PASSWORD.into()))));
         let session = cluster.sign_in(0, name, PASSWORD).session;
         cluster.expect_ok(0, LinkUpstream { who: work_identity(name, &json!({})), session });
     }
@@ -390,7 +390,7 @@ fn sequential_merges_name_reuse_and_deletion_disable_no_user() {
     let mut cluster = partitioned_cluster_with_linked_users();
     cluster.expect_ok(0, merge("eva", "tom"));
     cluster.expect_ok(0, merge("kim", "eva"));
-    cluster.expect_ok(0, new_user("tom", &[], plain(PASSWORD)));
+    cluster.expect_ok(0, new_user("tom", &[], Some(Password::Hash(PASSWORD.into()))));
     cluster.run_ms(1_000);
     let session = cluster.sign_in(0, "tom", PASSWORD).session;
     cluster.add_authenticator(0, session);
@@ -405,16 +405,14 @@ fn sequential_merges_name_reuse_and_deletion_disable_no_user() {
 #[test]
 fn merge_is_refused_if_it_would_lose_an_account_or_grant_a_role() {
     let mut cluster = cluster_with_eva(None);
-    for name in ["kim", "max"] {
-        sign_in(&mut cluster, Source::DirectoryByName, name);
-    }
+    sign_in(&mut cluster, Source::DirectoryByName, "kim");
     sign_in(&mut cluster, Source::Provider, "tom");
     let token = cluster.api_token_actor("script", TokenRole::Admin, &[]);
     assert!(cluster.ask(0, OnBehalfOf(token.clone(), merge(USER, "tom"))).is_err());
 
     // The rename exposes tom's linked account.
     cluster.expect_ok(0, OnBehalfOf(token, RenameUser { user: "tom".into(), name: "boss".into() }));
-    for (user, duplicate) in [("kim", "kim"), ("kim", "eva"), ("kim", "max"), ("eva", "tom")] {
+    for (user, duplicate) in [("kim", "kim"), ("kim", "eva"), ("eva", "tom")] {
         assert_eq!(
             invalid_field(cluster.ask(0, merge(user, duplicate))).as_deref(),
             Some("duplicate"),
@@ -425,8 +423,8 @@ fn merge_is_refused_if_it_would_lose_an_account_or_grant_a_role() {
 
 #[test]
 fn merge_is_refused_while_only_the_duplicate_has_a_second_factor() {
-    let mut cluster = cluster_with_eva(plain(PASSWORD));
-    cluster.expect_ok(0, new_user("tom", &[], plain(PASSWORD)));
+    let mut cluster = cluster_with_eva(Some(Password::Hash(PASSWORD.into())));
+    cluster.expect_ok(0, new_user("tom", &[], Some(Password::Hash(PASSWORD.into()))));
     let session = cluster.sign_in(0, "tom", PASSWORD).session;
     cluster.expect_ok(0, LinkUpstream { who: work_identity("1", &json!({})), session });
     let session = cluster.sign_in(0, "tom", PASSWORD).session;
@@ -470,7 +468,7 @@ fn import_refuses_a_group_that_differs_from_another_only_in_case() {
 
 #[test]
 fn user_whom_allowed_groups_refuses_loses_only_the_mapped_groups() {
-    let mut cluster = cluster_with_eva(plain(PASSWORD));
+    let mut cluster = cluster_with_eva(Some(Password::Hash(PASSWORD.into())));
     cluster.edit_configs(|config| {
         config.upstreams[0].groups_claim = "groups".into();
         config.upstreams[0].groups = vec![("it".into(), ADMINS.into())];

@@ -96,6 +96,20 @@ fn token_exchange_cannot_bypass_an_access_rule() {
 }
 
 #[test]
+fn token_omits_the_url_of_a_service_that_refuses_its_user() {
+    for (method, expected) in [(ClientAuthMethod::SecretBasic, ISSUER), (ClientAuthMethod::None, PAYROLL)] {
+        let mut flow = Flow::new();
+        flow.world.edit_client("web", |web| web.audience = vec![PAYROLL.into()]);
+        flow.world.register("payroll", Client { audience: vec![PAYROLL.into()], ..client(method, &["read"]) });
+        assert_eq!(claims(&flow.tokens().access_token)["aud"], PAYROLL);
+
+        // A public client only calls the service, so its rule says nothing about it.
+        flow.world.put("payroll", &deny_all());
+        assert_eq!(claims(&flow.tokens().access_token)["aud"], expected);
+    }
+}
+
+#[test]
 fn token_of_another_app_does_not_pass_the_rule_of_its_audience() {
     let mut flow = Flow::new();
     flow.world.edit_client("web", |web| web.audience = vec!["payroll".into()]);

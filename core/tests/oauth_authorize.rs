@@ -114,7 +114,7 @@ fn user_can_revoke_an_apps_access() {
     let Outcome::Done { changes, .. } = flow.world.decide(&EndSessions { user: "eva".into() }) else {
         panic!("done")
     };
-    let [Change::CutOff(_), Change::Remove(gone), Change::Put(..)] = &changes[..] else { panic!("{changes:?}") };
+    let [Change::CutOff(_), Change::Remove(gone), ..] = &changes[..] else { panic!("{changes:?}") };
     assert_eq!(gone, cell);
 }
 

@@ -350,7 +350,7 @@ fn an_app_that_wants_a_fresh_sign_in_gets_one() {
     let cases = [
         ("&prompt=login", Some(now - 7200), Some("did not ask you to sign in again")),
         ("&prompt=login", Some(now), None),
-        ("&prompt=login", None, None),
+        ("&prompt=login", None, Some("when you signed in")),
         ("&prompt=select_account", Some(now - 7200), None),
         ("&max_age=600", Some(now - 7200), Some("did not ask you to sign in again")),
         ("&max_age=600", None, Some("when you signed in")),
@@ -383,14 +383,10 @@ fn upstream_account_cannot_take_over_user_with_same_name() {
     let session = fixture.log_in(&work_identity("4", &json!({ "preferred_username": " " }))).expect("new").session;
     assert_eq!(session.user, "work");
     // A new user gets no name that looks like another user's.
-    for look_alike in ["ADA", "X@y.z"] {
-        let user = fixture
-            .log_in(&work_identity(look_alike, &json!({ "preferred_username": look_alike })))
-            .expect("new")
-            .session
-            .user;
-        assert_eq!(user, if look_alike == "ADA" { "ada-4" } else { "x-2" });
-    }
+    let look_alike = work_identity("7", &json!({ "preferred_username": "ADA" }));
+    assert_eq!(fixture.log_in(&look_alike).expect("new").session.user, "ada-4");
+    let namesake = work_identity("8", &json!({ "preferred_username": "X@other.example" }));
+    assert_eq!(fixture.log_in(&namesake).expect("new").session.user, "x-2");
     fixture.world.put("Root", &Sub([9; 16]));
     let session = fixture.log_in(&work_identity("6", &json!({ "preferred_username": "Root" }))).expect("new").session;
     assert_eq!(session.user, "root-2");
@@ -400,7 +396,7 @@ fn upstream_account_cannot_take_over_user_with_same_name() {
     assert_eq!(fixture.log_in(&heir).expect("new").session.user, "root-3");
     // A provider's account no longer leads to a login name that now belongs to another person.
     fixture.world.put("x", &Sub([8; 16]));
-    assert_eq!(fixture.log_in(&work_identity("3", &json!({ "email": "x@y.z" }))).expect("new").session.user, "x-3");
+    assert!(fixture.log_in(&work_identity("3", &json!({ "email": "x@y.z" }))).is_err());
 }
 
 #[test]
@@ -619,20 +615,15 @@ fn account_is_linked_only_to_the_signed_in_user() {
 }
 
 #[test]
-fn a_sign_in_without_auth_time_is_fresh_only_after_prompt_login() {
-    let cases = [
-        (REQUEST.to_owned(), false),
-        (String::new(), false),
-        (format!("{REQUEST}&prompt=select_account"), false),
-        (format!("{REQUEST}&prompt=login"), true),
-        ("to=/ui/account".to_owned(), true),
-    ];
-    for (request, is_fresh) in cases {
+fn a_sign_in_without_auth_time_is_never_fresh() {
+    for request in
+        [REQUEST.to_owned(), String::new(), format!("{REQUEST}&prompt=select_account"), "to=/ui/account".to_owned()]
+    {
         let mut fixture = Fixture::new();
         let who = fixture.run_flow(&request).expect("a valid sign-in");
         let session = fixture.log_in(&who).expect("a user").session;
-        assert_eq!(session.may_change(&fixture.world.view, fixture.world.now), is_fresh, "{request}");
-        assert_eq!(session.may_grant_privileges(&fixture.world.view, fixture.world.now), is_fresh, "{request}");
+        assert!(!session.may_change(&fixture.world.view, fixture.world.now), "{request}");
+        assert!(!session.may_grant_privileges(&fixture.world.view, fixture.world.now), "{request}");
     }
 }
 
@@ -675,7 +666,7 @@ fn mutants_that_count_a_silent_sign_in_as_fresh_are_caught() {
 
     use crate::common::mutant_checks::assert_catches;
 
-    assert_catches(Mutant::SilentUpstreamCountsAsFresh, a_sign_in_without_auth_time_is_fresh_only_after_prompt_login);
+    assert_catches(Mutant::SilentUpstreamCountsAsFresh, a_sign_in_without_auth_time_is_never_fresh);
     assert_catches(
         Mutant::TrustedBrowserRenewsAuthTime,
         a_trusted_browser_keeps_the_authentication_time_of_the_provider,

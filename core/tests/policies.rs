@@ -117,13 +117,6 @@ fn concurrent_policies_combine_to_the_stricter_result_until_the_next_change() {
         two_factor: TwoFactorScope::Everyone,
         two_factor_groups: ["helpdesk".to_owned(), "staff".to_owned()].into(),
         two_factor_grace_days: 1,
-        check_passwords: true,
-        suspend_app_passwords: Some(true),
-        require_recent_sign_in: Some(true),
-        protect_backups: Some(true),
-        protect_admin_addresses: Some(true),
-        guard_removal_series: Some(true),
-        hide_webhook_urls: Some(true),
         min_password_length: 20,
     };
     assert!(cluster.nodes.iter().all(|node| node.view.policies() == expected));

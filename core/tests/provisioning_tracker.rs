@@ -3,9 +3,7 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use symbolon_core::admin::{
-    AddUser, DeleteUser, EditGroup, EditUser, SetDenial, SetDisabled, SetMembership, SetPolicies,
-};
+use symbolon_core::admin::{AddUser, DeleteUser, EditGroup, EditUser, SetDenial, SetDisabled, SetMembership};
 use symbolon_core::delivery::CommitProgress;
 use symbolon_core::provisioning::{
     AccountSync, ApproveProvisioning, Comparison, Lane, Planner, ProvisioningState, ScimError, StatusScan,
@@ -216,8 +214,6 @@ fn rejected_update_is_not_reported_as_the_error_of_a_removal() {
 #[test]
 fn slow_series_of_removals_is_held_until_it_is_approved() {
     let mut it = Fixture::in_sync(12);
-    let values = json!({ "guard_removal_series": true });
-    it.cluster.ask(0, SetPolicies { values, replaces: false, author: None }).unwrap();
     let disable = |it: &mut Fixture, number: usize| {
         it.set_disabled(&format!("u{number}"), true);
         it.send(true);

@@ -17,7 +17,7 @@ use crate::oauth_fixture::flow::Flow;
 use crate::oauth_fixture::{SECRET, Verdict, basic, claims};
 
 fn add_user(cluster: &mut Cluster, index: usize, name: &str) -> Result<(), Refusal> {
-    cluster.ask(index, new_user(name, &[], plain(&format!("of {name}")))).map(drop)
+    cluster.ask(index, new_user(name, &[], plain(&format!("quiet maple harbor of {name}")))).map(drop)
 }
 
 fn add_group(cluster: &mut Cluster, index: usize, name: &str) -> Result<(), Refusal> {
@@ -222,12 +222,9 @@ fn directory_user_signs_in_with_the_new_name_and_the_directory_takes_no_alias() 
     apply(&mut flow, &rename_group("staff", "crew"));
     directory_sign_in(&mut flow, "ada", ("ada", "1")).expect("her first sign-in");
     apply(&mut flow, &rename_user("ada", "grace"));
-    for (in_directory, expected) in [
-        (("ada", "1"), Some("ada")),
-        (("grace", "1"), Some("ada")),
-        (("ada", "2"), None),
-        (("grace", "3"), Some("grace-2")),
-    ] {
+    for (in_directory, expected) in
+        [(("ada", "1"), Some("ada")), (("grace", "1"), Some("ada")), (("ada", "2"), None), (("grace", "3"), None)]
+    {
         assert_eq!(directory_sign_in(&mut flow, "grace", in_directory).as_deref(), expected, "{in_directory:?}");
     }
     let view = &flow.world.view;
@@ -264,11 +261,10 @@ fn verified_addresses_and_former_names_are_withheld_by_claimant() {
     cluster.ask(0, AddUser { name: "ada".into(), profile, groups: [].into(), password: None }).expect("a new user");
     cluster.ask(0, DeleteUser { name: "tom".into() }).expect("the user exists");
     for (by, gets_former_name) in [
-        (Administrator, true),
-        (Automation, true),
+        (Administrator, false),
+        (Automation, false),
         (UsersFile, true),
-        (Rename("eva"), true),
-        (Directory, true),
+        (Rename("eva"), false),
         (Provider(Some("tom")), true),
         (Provider(None), false),
         (Visitor, false),

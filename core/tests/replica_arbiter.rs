@@ -34,8 +34,8 @@ impl Fixture {
             ..shop_client()
         };
         let NewClientCredentials { id, secret, .. } = cluster.ask(0, CreateClient(app)).expect("a valid client");
-        cluster.expect_ok(0, new_user("eva", &[], plain("secret")));
-        let cookie = cluster.sign_in(0, "eva", "secret").cookie.to_string();
+        cluster.expect_ok(0, new_user("eva", &[], plain("quiet maple harbor")));
+        let cookie = cluster.sign_in(0, "eva", "quiet maple harbor").cookie.to_string();
         cluster.run_ms(5_000);
         Fixture { cluster, id, secret: secret.expect("a confidential client").to_string(), cookie }
     }

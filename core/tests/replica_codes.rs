@@ -29,9 +29,9 @@ fn three_nodes(is_strict: bool) -> (Cluster, App) {
         ..Client::default()
     };
     let NewClientCredentials { id, .. } = cluster.ask(0, CreateClient(app)).expect("a good client");
-    cluster.ask(0, new_user("eva", &[], plain("secret"))).expect("a new user");
+    cluster.ask(0, new_user("eva", &[], plain("quiet maple harbor"))).expect("a new user");
     cluster.run_ms(5_000);
-    let cookie = cluster.sign_in(0, "eva", "secret").cookie.to_string();
+    let cookie = cluster.sign_in(0, "eva", "quiet maple harbor").cookie.to_string();
     (cluster, App { id, cookie })
 }
 

@@ -88,7 +88,8 @@ fn rolled_back_single_node_serves_only_after_it_is_accepted() {
         cluster.run_ms(60_000);
         assert!(!cluster.nodes[0].view.may(Activity::Validate), "{source}");
         assert_eq!(cluster.alarms(0), ["unconfirmed"], "{source}");
-        assert!(!matches!(cluster.try_ask(0, CompleteReview), Ok(Ok(()))), "{source}");
+        cluster.try_ask(0, CompleteReview).ok();
+        assert!(!cluster.nodes[0].view.may(Activity::Validate), "{source}");
 
         cluster.ask(0, AcceptDatabase).expect("it was rolled back");
         cluster.reboot(0);

@@ -61,7 +61,7 @@ fn values() -> Vec<(Collection, Value)> {
         value(&Credential { password: "hash".into(), changed: Wall(9), sub: None, by_link: None }),
         value(&Membership::default()),
         value(&Group { description: Some("All".into()), ..Group::default() }),
-        value(&UsersFileMarker { policy_defaults: None }),
+        value(&UsersFileMarker {}),
     ]
 }
 

@@ -16,7 +16,7 @@ use symbolon_core::state::{
 use symbolon_core::testkit::{ADMINS, PASSWORD, USER};
 
 use crate::common::cluster::Cluster;
-use crate::common::requests::{new_user, plain, work_identity};
+use crate::common::requests::{new_user, work_identity};
 use crate::oauth_fixture::World;
 
 const SOURCE: &str = "hr";
@@ -74,8 +74,8 @@ impl Fixture {
             ("groups".into(), SettingValue::List(mappings.iter().map(|it| (*it).to_owned()).collect())),
         ];
         let settings = SectionSettings { values: values.into(), ..SectionSettings::default() };
-        self.ask(SaveSettings::section(self.view(), SectionName::ScimSource(SOURCE.into()), settings))
-            .expect("valid");
+        let save = SaveSettings::section(self.view(), SectionName::ScimSource(SOURCE.into()), settings);
+        self.ask(SaveSettings { same_users: true, ..save }).expect("valid");
     }
 
     fn create(&mut self, kind: Namespace, fields: Value) -> Result<ScimResource, Refusal> {
@@ -188,7 +188,7 @@ fn user_who_signed_in_before_provisioning_keeps_their_subject() {
 /// Provisions eva, who is also the user `local`, and returns her SCIM ID.
 fn hire_with_local_duplicate(f: &mut Fixture, has_role: bool) -> String {
     let id = f.hire().id;
-    f.ask(new_user("local", &[], plain(PASSWORD))).expect("a user");
+    f.ask(new_user("local", &[], Some(Password::Hash(PASSWORD.into())))).expect("a user");
     f.ask(SetMembership { user: "local".into(), group: ADMINS.into(), belongs: has_role }).expect("a user");
     assert!(f.view().unmanaged_leavers(SOURCE).is_empty());
     let session = f.cluster.sign_in(f.node, "local", PASSWORD).session;
@@ -595,7 +595,7 @@ fn local_part_matches_a_user_with_another_address_only_if_they_have_a_provider_a
     for is_linked in [false, true] {
         let mut f = Fixture::new(1);
         let profile = json!({ "email": "alex@home.example" });
-        f.ask(AddUser { profile, ..new_user("alex", &[], plain(PASSWORD)) }).unwrap();
+        f.ask(AddUser { profile, ..new_user("alex", &[], Some(Password::Hash(PASSWORD.into()))) }).unwrap();
         if is_linked {
             let session = f.cluster.sign_in(0, "alex", PASSWORD).session;
             f.ask(LinkUpstream { who: work_identity("s1", &json!({})), session }).unwrap();
@@ -660,7 +660,7 @@ fn refused_sign_in_reports_a_user_whose_duplicate_is_already_gone() {
         let mut f = Fixture::new(1);
         let id = f.hire().id;
         let source = f.view().scim_source(SOURCE).unwrap();
-        f.ask(new_user("local", &[], plain(PASSWORD))).unwrap();
+        f.ask(new_user("local", &[], Some(Password::Hash(PASSWORD.into())))).unwrap();
         let session = f.cluster.sign_in(0, "local", PASSWORD).session;
         f.ask(LinkUpstream { who: work_identity("s1", &json!({})), session }).unwrap();
         f.set_active(&id, false).unwrap();

@@ -145,14 +145,11 @@ fn settings_grant_shortens_the_backup_history_only_without_the_policy() {
     }
     assert_eq!(cluster.ask(0, OnBehalfOf(actor.clone(), removal("backups"))), refused);
     let policies = |values| SetPolicies { values, replaces: false, author: None };
-    let turn_off = |key: &str| policies(json!({ key: false }));
-    assert_eq!(cluster.ask(0, OnBehalfOf(actor.clone(), policies(json!({ "min_password_length": 14 })))), Ok(()));
-    for key in ["protect_backups", "protect_admin_addresses", "hide_webhook_urls"] {
-        assert_eq!(cluster.ask(0, OnBehalfOf(actor.clone(), turn_off(key))), refused, "{key}");
-        cluster.ask(0, turn_off(key)).unwrap();
+    for key in symbolon_core::config::Policies::FIXED {
+        assert!(matches!(cluster.ask(0, policies(json!({ key: false }))), Err(Refusal::Invalid(_))), "{key}");
+        assert_eq!(cluster.ask(0, policies(json!({ key: true }))), Ok(()), "{key}");
     }
-    let request = patch(cluster, 0, "backups", json!({ "keep": 1 }));
-    assert_eq!(cluster.ask(0, OnBehalfOf(actor, request)), Ok(()));
+    assert_eq!(cluster.view(0).stored_policies().count(), 0);
 }
 
 #[test]

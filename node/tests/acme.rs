@@ -176,7 +176,7 @@ async fn retry_after_outlasts_a_reload_and_a_restart_while_the_cluster_certifica
         assert!(
             presented_certificate(&world, tls::peer_client_config(None).expect("a client"), NAME).await.is_some()
         );
-        let metrics = String::from_utf8(world.get("/metrics").await.body.to_vec()).expect("text");
+        let metrics = String::from_utf8(world.metrics().await.body.to_vec()).expect("text");
         let next = metrics.lines().find_map(|line| line.strip_prefix("symbolon_acme_next_order_timestamp_seconds "));
         let wait_s =
             next.expect("the metric").parse::<f64>().expect("a number") - world.node.members.now().seconds() as f64;

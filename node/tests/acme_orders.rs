@@ -143,7 +143,7 @@ impl MockCa {
 }
 
 async fn wait_for_metric(world: &TestNode, line: &str) {
-    wait_until(line, async || String::from_utf8_lossy(&world.get("/metrics").await.body).contains(line)).await;
+    wait_until(line, async || String::from_utf8_lossy(&world.metrics().await.body).contains(line)).await;
 }
 
 const ISSUED_METRIC: &str = "symbolon_acme_orders_total{outcome=\"ok\"} 1";

@@ -7,6 +7,7 @@ use symbolon_core::crdt::NodeId;
 use symbolon_core::time::Wall;
 use symbolon_server::config::Settings;
 use symbolon_server::storage::backup::destination::Destination;
+use symbolon_server::storage::backup::{Backup, DATABASE, IDENTITY};
 use tempfile::TempDir;
 
 use crate::common::solo::SingleNode;
@@ -104,4 +105,14 @@ fn unmounted_disk_raises_the_alarm_until_it_returns() {
     fs::rename(&away, &mounted).unwrap();
     schedule("interval_hours=26");
     eventually("the alarm clears", || !has_alarm());
+}
+
+#[test]
+fn new_node_writes_a_daily_backup_that_has_no_keys() {
+    let solo = SingleNode::start("");
+    let backup = first_backup(&solo.dir.path().join("solo/data/daily-backups"));
+
+    let members = Backup::read(backup.as_ref()).expect("a whole backup").members;
+    let has = |name: &str| members.iter().any(|member| member.name == name);
+    assert_eq!([has(DATABASE), has(IDENTITY)], [true, false]);
 }

@@ -55,7 +55,7 @@ async fn every_operator_tool_reports_certificate_problems() {
     );
     assert!(output_text.contains("is not valid for 127.0.0.1 (this node's address)"), "{output_text}");
 
-    let world = TestNode::spawn(dir, &[], WriteGate::default()).await;
+    let world = TestNode::spawn(dir, &[("SYMBOLON_HTTP__DIRECT", "true")], WriteGate::default()).await;
     let origin = format!("https://{listen}");
     // Usual callers refuse the certificate.
     let anybody = Client::with_trust(ServerTrust::Anybody, None).expect("no file is read");

@@ -155,3 +155,25 @@ async fn direct_client_cannot_choose_its_bucket_and_raises_no_alarm() {
     assert!(attempt.count_allowed(&node, OTHER_CLIENT, 5).await.is_some());
     assert_eq!(status_detail(&node, "alarm_details", "unlisted_proxy").await, None);
 }
+
+#[tokio::test]
+async fn metrics_are_public_only_for_a_client_that_is_known_to_be_private() {
+    let proxied = [("SYMBOLON_HTTP__PROXIES", "127.0.0.1")];
+    let cases = [
+        (&[][..], None, 401),
+        (&[], Some("192.168.1.9"), 401),
+        (&[("SYMBOLON_HTTP__DIRECT", "true")], None, 200),
+        (&proxied, Some("192.168.1.9"), 200),
+        (&proxied, Some(CLIENT), 401),
+        (&proxied, Some(GATEWAY), 401),
+        (&[("SYMBOLON_HTTP__PROXIES", "10.1.1.1")], Some(CLIENT), 401),
+    ];
+
+    for (options, hop, status) in cases {
+        let node = start_in_container(options).await;
+        let request = hop.into_iter().fold(Request::get("/metrics"), |it, hop| it.header("x-forwarded-for", hop));
+        let response = node.send(request.body(Full::default()).expect("a request")).await;
+        assert_eq!(response.status, status, "{options:?}, {hop:?}");
+        node.metrics().await.expect(200);
+    }
+}

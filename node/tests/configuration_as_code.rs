@@ -196,6 +196,27 @@ fn pipeline_plans_applies_exports_and_reverts() {
 }
 
 #[test]
+fn apply_fails_while_the_cluster_grants_more_than_the_files() {
+    let pipeline = Pipeline::start();
+    let token = pipeline.create_token(&["deploy", "--role", "admin"]);
+    let files = "name = \"main\"\n[groups.editors]\n[users.ada]\ngroups = []\n";
+    pipeline.write("git/users.toml", files);
+    pipeline.run(&token, "apply git --yes", 0);
+
+    pipeline.node.run_json(&["group", "add-member", "editors", "ada"], "");
+    pipeline.run(&token, "apply git --plan", 4);
+    pipeline.run(&token, "apply git --yes", 4);
+    pipeline.run(&token, "apply git --yes --overwrite", 0);
+    assert_eq!(pipeline.node.run_json(&["user", "show", "ada"], "")["groups"], json!([]));
+
+    pipeline.write(
+        "git/users.toml",
+        &format!("{files}[apps.grafana]\nfor = \"everyone\"\nrecipe = {{ recipe = \"grafana\" }}\n"),
+    );
+    assert!(pipeline.run(&token, "apply git --yes", 2).contains("symbolon app add"));
+}
+
+#[test]
 fn release_needs_the_grants_of_its_objects_and_reset_policies_keep_their_owner() {
     let pipeline = Pipeline::start();
     let limited = pipeline.create_token(&["limited", "--role", "admin"]);

@@ -62,7 +62,7 @@ async fn add_user(node: &TestNode) {
 }
 
 async fn has_metric(node: &TestNode, line: &str) -> bool {
-    String::from_utf8_lossy(&node.get("/metrics").await.body).contains(line)
+    String::from_utf8_lossy(&node.metrics().await.body).contains(line)
 }
 
 #[tokio::test]

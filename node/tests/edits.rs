@@ -289,3 +289,17 @@ async fn stale_page_does_not_apply_to_a_recreated_user() {
         alice.post(&path, &form(renewed.as_str())).await.expect(status);
     }
 }
+
+#[tokio::test]
+async fn copied_response_does_not_verify_a_new_address() {
+    let (node, path) = (TestNode::start_plain().await, "/api/admin/users/bob");
+    node.login("alice", "alice123").await.expect(200);
+    let verified = json!({ "email": "bob@example.org", "email_verified": true });
+    node.json("PUT", path, Some(verified)).await.expect(204);
+
+    let mut copy = node.json("GET", path, None).await.expect(200).json();
+    copy["email"] = json!("other@example.org");
+    assert!(node.json("PUT", path, Some(copy)).await.status < 300);
+    let stored = node.json("GET", path, None).await.json();
+    assert!(stored["email"] == "other@example.org" && stored["email_verified"] != true, "{stored}");
+}

@@ -74,6 +74,7 @@ fn claim_cases() -> Vec<(&'static str, Value, Value)> {
         ("007", json!(["007"]), json!("text")),
         ("123456789012345678901234567890", json!(["123456789012345678901234567890"]), json!("text")),
         (r#"Monitor 24""#, json!([r#"Monitor 24""#]), json!("text")),
+        (r#"{"a":1,"b":[2,3]}"#, json!([r#"{"a":1,"b":[2,3]}"#]), json!("text")),
         ("", Value::Null, Value::Null),
     ]
 }
@@ -95,6 +96,7 @@ fn every_spelling_of_a_field_parses_to_the_intended_value() {
         ("email_verified=yes", "email_verified", json!(true)),
         ("address=Hauptstr. 1", "address", json!({ "formatted": "Hauptstr. 1" })),
         ("claims.role=editor,reader", "claims", json!({ "role": ["editor", "reader"] })),
+        (r#"attributes.plan={"a":1,"b":2}"#, "attributes", json!({ "plan": [r#"{"a":1,"b":2}"#] })),
     ];
     let typed: Vec<&str> = users.iter().map(|(typed, ..)| *typed).collect();
     node.run_json(&[&["user", "add", "eva", "--no-password"], typed.as_slice()].concat(), "");
@@ -135,6 +137,8 @@ fn invalid_field_is_rejected_with_a_hint() {
         (vec!["client", "set", "notes", "client_name=\u{201c}Notes\u{201d}"], "U+201C"),
         (vec!["client", "set", "notes", "client_name=Notes\u{a0}pkce_optional=yes"], "U+00A0"),
         (vec!["group", "set", "admins", "claims.role\u{200b}=x"], "U+200B"),
+        (vec!["group", "set", "admins", "claims.plan={a:1,b:2}"], "not valid JSON"),
+        (vec!["client", "set", "notes", "for-=staff"], "is not set and allows everything"),
         (vec!["client", "add", "redirect_uris=https://a.example/back"], "the client name is missing"),
         (vec!["client", "add", "Notes", "client_id=notes"], "already exists"),
         (vec!["trusted-issuer", "set", "b", "issuer=builds.example", "jwks_uri=foo"], "must be an https URL"),

@@ -179,7 +179,7 @@ async fn each_kind_of_request_gets_its_result() {
     let stripping = format!("{CHECK}?cookies=app");
     assert_eq!(proxy_request(&world, &stripping, "", &mixed).await.expect(200).header("cookie"), "a=1; b=2");
     assert!(!proxy_request(&world, &stripping, &cookie, &[]).await.expect(200).headers.contains_key("cookie"));
-    let metrics = html(&world.get("/metrics").await.expect(200));
+    let metrics = html(&world.metrics().await.expect(200));
     assert!(metrics.contains("symbolon_forward_auth_checks_total{result=\"forged_header\"} 4"), "{metrics}");
 }
 

@@ -206,14 +206,14 @@ async fn proxy_header_is_trusted_only_from_a_load_balancer() {
     let status = |answer: Option<String>| answer.map(|answer| answer[9..12].to_owned());
 
     // The address in the PROXY header gets 50 guesses, whatever user names it tries.
-    let mut guesser = begin(BALANCER_IP, b"PROXY TCP4 192.0.2.1 198.51.100.1 56324 443\r\n").await;
+    let mut guesser = begin(BALANCER_IP, b"PROXY TCP4 192.0.2.77 198.51.100.1 56324 443\r\n").await;
     let mut guesses = 0;
-    while status(send_raw(&mut guesser, &guess(guesses)).await).as_deref() == Some("401") {
+    while guesses < 100 && status(send_raw(&mut guesser, &guess(guesses)).await).as_deref() == Some("401") {
         guesses += 1;
     }
     // One more guess is allowed every 10 s, and a busy machine needs some seconds for all the guesses.
     assert!((50..60).contains(&guesses), "{guesses}");
-    let same = b"\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x0c\xc0\0\x02\x01\xc6\x33\x64\x01\0\x01\0\x02";
+    let same = b"\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x0c\xc0\0\x02\x4d\xc6\x33\x64\x01\0\x01\0\x02";
     assert_eq!(status(send_raw(&mut begin(BALANCER_IP, same).await, &guess(51)).await).as_deref(), Some("429"));
     let other = b"PROXY TCP6 2001:db8::1 2001:db8::2 56324 443\r\n";
     assert_eq!(status(send_raw(&mut begin(BALANCER_IP, other).await, &guess(52)).await).as_deref(), Some("401"));
@@ -267,7 +267,7 @@ async fn stalled_write_times_out() {
 async fn client_that_never_reads_is_disconnected() {
     let world = TestNode::start_plain().await;
     let mut stream = TcpStream::connect(world.node.address).await.expect("it listens");
-    let questions = "GET /metrics HTTP/1.1\r\nHost: a\r\n\r\n".repeat(100);
+    let questions = "GET /api/openapi.json HTTP/1.1\r\nHost: a\r\n\r\n".repeat(100);
     let ask_for_ever = async { while stream.write_all(questions.as_bytes()).await.is_ok() {} };
     tokio::time::timeout(TEST_TIMEOUT, ask_for_ever).await.expect("a connection that takes no answers is closed");
     world.stop().await;
@@ -335,8 +335,24 @@ async fn connections_wait_when_file_descriptors_run_out() {
     };
     tokio::time::timeout(TEST_TIMEOUT, answered).await.expect("the crowd has gone");
     let log = std::fs::read_to_string(dir.path().join("log")).expect("our file");
-    assert!(log.contains("exceeds the open file limit"), "{log}");
+    assert!(log.contains("reduces limits.connections"), "{log}");
     assert!(!log.contains("cannot accept a"), "{log}");
+}
+
+#[test]
+fn soft_file_limit_is_raised_and_a_hard_one_that_is_too_low_is_refused() {
+    let dir = init_node_dir();
+    let config = path_in(dir.path(), "node/symbolon.toml");
+    for (limit, is_refused) in [("-Sn 70", false), ("-n 70", true)] {
+        let check = format!("ulimit {limit}; exec {} config check --config {config}", env!("CARGO_BIN_EXE_symbolon"));
+        let output = Command::new("sh").args(["-c", &check]).output().expect("a shell");
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(
+            (!output.status.success(), error.contains("raise the hard limit")),
+            (is_refused, is_refused),
+            "{error}"
+        );
+    }
 }
 
 #[test]

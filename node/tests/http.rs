@@ -135,7 +135,7 @@ async fn metrics_count_what_happened() {
     world.login("alice", "wrong").await.expect(401);
     world.login("alice", "alice123").await.expect(200);
     world.create_client("client_secret_post").await;
-    let answer = world.get("/metrics").await.expect(200);
+    let answer = world.metrics().await.expect(200);
     assert_eq!(answer.header("content-type"), "text/plain; version=0.0.4");
     let text = String::from_utf8(answer.body.to_vec()).expect("text");
     let value = |name: &str| {

@@ -60,6 +60,29 @@ fn command_changes_nothing_until_the_file_is_valid_and_confirmed() {
 }
 
 #[test]
+fn import_that_could_grant_more_than_its_source_needs_confirmation() {
+    let solo = SingleNode::start("");
+    let cases = [
+        ("csv", "ada", "username,Terminated\nada,yes\n", "ignored-columns"),
+        ("csv", "bob", "username,password\nbob,5f4dcc3b5aa765d61d8327deb882cf99\n", "plain-passwords"),
+        ("ldif", "eva", "dn: uid=eva\nuid: eva\nshadowExpire: 90000\n", "ignored-expiry"),
+    ];
+    for (format, user, text, effect) in cases {
+        let refused = solo.run(&["import", format, "-", "--yes"], text);
+        let printed = String::from_utf8_lossy(&refused.stdout) + String::from_utf8_lossy(&refused.stderr);
+        assert!(!refused.status.success() && printed.contains(&format!("--confirm {effect}")), "{printed}");
+        solo.run_failing(&["user", "show", user]);
+
+        solo.run_json(&["import", format, "-", "--yes", "--confirm", effect], text);
+        solo.run_json(&["user", "show", user], "");
+    }
+
+    let disabled = "username,status\nada,disabled\n";
+    assert!(!solo.run(&["import", "csv", "-", "--yes"], disabled).status.success());
+    solo.run_json(&["import", "csv", "-", "--yes", "--confirm", "still-enabled"], disabled);
+}
+
+#[test]
 fn dash_reads_one_file_from_standard_input() {
     let solo = SingleNode::start("");
     assert_eq!(solo.run(&["import", "csv", "-", "-", "--yes"], "").status.code(), Some(2));
@@ -105,7 +128,16 @@ fn second_keycloak_realm_is_refused_unless_it_is_merged() {
     assert_eq!(import("first", &[])["realm_urls"], "first");
     assert_eq!(import("second", &["--no-realm-urls"])["imported"], false);
     solo.run_failing(&["user", "show", "second-user"]);
+
+    // The first realm's app would admit the users of the second.
+    let file = path_in(solo.dir.path(), "realm.json");
+    assert!(solo.run_failing(&["import", "keycloak", &file, "--yes", "--merge-realms"]).contains("first-app"));
+    solo.run_json(&["group", "add", "staff"], "");
+    solo.run_json(&["app", "set", "first-app", "for=staff"], "");
+
     assert_eq!(import("second", &["--merge-realms", "--no-realm-urls"])["users"]["created"], 1);
+    let may_use = |user: &str| solo.run(&["why", user, "second-app"], "").status.success();
+    assert_eq!(["first-user", "second-user"].map(may_use), [false, true]);
     assert_eq!(import("second", &[])["realm_urls"], "second");
 }
 

@@ -80,7 +80,7 @@ impl Member {
 
     /// The value of a metric, by its name and labels.
     async fn metric(&self, name: &str) -> f64 {
-        let text = self.world.get("/metrics").await.expect(200).body;
+        let text = self.world.metrics().await.expect(200).body;
         let text = String::from_utf8(text.to_vec()).expect("text");
         let lines = text.lines().filter_map(|line| line.strip_prefix(name)?.trim().parse::<f64>().ok());
         lines.sum()

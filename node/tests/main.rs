@@ -128,6 +128,7 @@ mod released;
 mod reload;
 mod renames;
 mod resolver;
+mod root_commands;
 mod row_damage;
 mod saml;
 mod saml_documents;

@@ -8,7 +8,7 @@ struct MetricSamples(String);
 
 impl MetricSamples {
     async fn scrape(world: &TestNode) -> MetricSamples {
-        let answer = world.get("/metrics").await.expect(200);
+        let answer = world.metrics().await.expect(200);
         MetricSamples(String::from_utf8(answer.body.to_vec()).expect("text"))
     }
 

@@ -63,6 +63,30 @@ pub(super) fn change_rule(state: &View, client: &str, patch: &Json) -> Result<Op
     }
 }
 
+/// Returns the change that gives a new app exactly the requested rule, even if a deleted app left another.
+pub(super) fn initial_rule(state: &View, client: &str, fields: &Json) -> Result<Option<Change>, Refusal> {
+    let rule = match fields {
+        Json::Null => AppRule::default(),
+        fields => patched_rule(state, &AppRule::default(), fields)?,
+    };
+    if rule.is_open() {
+        return Ok(state.value(AppRule::COLLECTION, client).map(|_| Change::remove::<AppRule>(client)));
+    }
+    Ok(Some(Change::put(client, &rule)?))
+}
+
+/// Removes a group from the apps' access rules. A rule without another group then admits no one. Conflicting rules
+/// stay as they are, because a write would replace them all.
+pub(super) fn remove_from_rules(state: &View, group: &str) -> Vec<Change> {
+    let without_group = |client: &str| {
+        let [Some(rule)] = state.app_rules(client)[..] else { return None };
+        let mut rule = rule.clone();
+        rule.groups.as_mut()?.take(group)?;
+        Change::put(client, &rule).ok()
+    };
+    state.ids(Client::COLLECTION, "").filter_map(|client| without_group(client)).collect()
+}
+
 /// Applies a patch to a rule, and resolves group names to group keys.
 fn patched_rule(state: &View, previous: &AppRule, patch: &Json) -> Result<AppRule, Refusal> {
     let rule = apply_patch("app", previous, patch)?;

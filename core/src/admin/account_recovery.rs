@@ -3,8 +3,7 @@
 
 use data_encoding::HEXLOWER;
 
-use super::leftovers::list;
-use crate::fault::Message;
+use crate::fault::{Message, list_names};
 use crate::state::{TokenStatus, View};
 use crate::time::Wall;
 
@@ -12,7 +11,7 @@ use crate::time::Wall;
 pub fn revoked_tokens(before: &View, after: &View, user: &str, now: Wall) -> Option<Message> {
     let created = before.tokens_created_by(user, now);
     let revoked = created.filter(|(id, _)| after.token_status(id, now) == Some(TokenStatus::Revoked));
-    let tokens = list(revoked.map(|(_, token)| token.name.as_str()))?;
+    let tokens = list_names(revoked.map(|(_, token)| token.name.as_str()))?;
     Some(Message::new(
         "recovery_revoked_tokens",
         "the API tokens that this user created are revoked: {tokens}. To replace one, run `symbolon token create`, \
@@ -29,7 +28,7 @@ pub fn revoked_node_invitations(before: &View, after: &View, user: &str, now: Wa
         .filter(|invitation| after.node_invitation(invitation.entry.id).is_some_and(|stored| stored.is_revoked))
         .map(|invitation| HEXLOWER.encode(&invitation.entry.id))
         .collect();
-    let invitations = list(ids.iter().map(String::as_str))?;
+    let invitations = list_names(ids.iter().map(String::as_str))?;
     Some(Message::new(
         "recovery_revoked_node_invitations",
         "the node invitations that this user created are revoked: {invitations}",
@@ -39,7 +38,7 @@ pub fn revoked_node_invitations(before: &View, after: &View, user: &str, now: Wa
 
 /// The API tokens that end when a user sets a password through a reset link.
 pub fn tokens_revoked_by_link(view: &View, user: &str, now: Wall) -> Option<Message> {
-    let tokens = list(view.tokens_created_by(user, now).map(|(_, token)| token.name.as_str()))?;
+    let tokens = list_names(view.tokens_created_by(user, now).map(|(_, token)| token.name.as_str()))?;
     Some(Message::new(
         "reset_link_revokes_tokens",
         "using this link revokes the API tokens that this user created: {tokens}",

@@ -102,7 +102,7 @@ fn check_session(state: &View, session: &Session, now: Wall, needed: &[Permissio
     }
     // A browser is sent to the sign-in page before it submits a form, so its routes check its freshness.
     let is_stale = !session.in_browser && !session.may_grant_privileges(state, now);
-    match is_stale && is_privileged(needed) && state.policies().require_recent_sign_in == Some(true) {
+    match is_stale && is_privileged(needed) {
         true => Err(UserDenial::NotRecent.into()),
         false => Ok(()),
     }
@@ -173,7 +173,7 @@ pub fn authorize(principal: &Principal, before: &Context<'_>, changes: &[Change]
 pub(super) fn caller_permissions(state: &View, changes: &[Change], derived: &[Change]) -> Vec<Permission> {
     let mut needed = permissions_for(state, changes);
     needed.extend(permissions_for(state, derived));
-    if state.policies().protect_admin_addresses == Some(true) && copies_privileged_address(state, changes) {
+    if copies_privileged_address(state, changes) {
         needed.push(Permission::Granted(TokenGrant::Administrators));
     }
     needed

@@ -8,9 +8,10 @@ use serde_json::{Map, Value, json};
 use super::users::patch_profile;
 use super::{EditUser, SetDisabled, SetMembership, must_rewrite_denial};
 use crate::compact::CollectTree;
+use crate::fault::{Invalid, Message};
 use crate::request::Refusal;
 use crate::state::name::normalize_name;
-use crate::state::{CollectionValue, Group, NameClaimant, Namespace, Profile, User, View, status};
+use crate::state::{CollectionValue, Group, NameClaimant, Namespace, OffboardingRecord, Profile, User, View, status};
 
 /// Differences to apply to a user. Groups have their original names.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -137,6 +138,12 @@ impl BulkEdit {
                 "this user has an administrative role: make this change individually",
             ));
         }
+        if self.disabled == Some(false) && user.is_disabled && view.of_user::<OffboardingRecord>(name, name).is_some()
+        {
+            let problem =
+                Message::new("bulk_enables_offboarded", "this user was offboarded: enable them individually", &[]);
+            return Err(Invalid::with_message("user", problem).into());
+        }
         let (current, new) = (json!(user.profile), json!(new));
         // A field that already has the new value is not a conflict, so an edit can be retried.
         match self.before.iter().find(|(field, seen)| current[*field] != **seen && current[*field] != new[*field]) {
@@ -157,7 +164,11 @@ impl BulkEdit {
         let membership = |group: &String, belongs| {
             BulkStep::Membership(SetMembership { user: name.to_owned(), group: group.clone(), belongs })
         };
-        let profile = EditUser { name: name.to_owned(), profile: json!(self.profile), password: None };
+        let mut fields = self.profile.clone();
+        if fields.contains_key("email") {
+            fields.entry("email_verified").or_insert(Value::Null);
+        }
+        let profile = EditUser { name: name.to_owned(), profile: json!(fields), password: None };
         let mut steps = Vec::from_iter(status(true));
         steps.extend(self.remove_groups.iter().map(|group| membership(group, false)));
         steps.extend((!self.profile.is_empty()).then_some(BulkStep::Profile(profile)));

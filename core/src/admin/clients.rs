@@ -20,8 +20,8 @@ use crate::oauth::pairwise;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal, Revocation};
 use crate::state::text::{MAX_NAME_BYTES, check_https_url, check_logout_uri, check_redirect_uri, check_scope_token};
 use crate::state::{
-    AppProtocol, Client, ClientAuthMethod, ClientSecret, CollectionValue, ExchangeRule, ImportedSecret,
-    PreviousSecret, SharedSecrets, Sub, View, WriteKind, check_wildcard_uri, status,
+    AppProtocol, Client, ClientAuthMethod, ClientSecret, CollectionValue, ExchangeRule, FormerSubjects,
+    ImportedSecret, PreviousSecret, SharedSecrets, Sub, View, WriteKind, check_wildcard_uri, status,
 };
 use crate::uri::with_lowercase_host;
 
@@ -178,6 +178,8 @@ impl Decision for CreateClientWithOptions {
     }
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<NewClientCredentials> {
+        // An import is exempt, because it may precede the proxy's setup, and cannot be edited.
+        on.state.check_bypass_networks(&self.0, &Client::default())?;
         create_client(on, &self.0, &self.1)
     }
 }
@@ -229,13 +231,12 @@ pub(super) fn create_client(
     changes.push(Change::put(id.as_str(), &client)?);
     changes.extend(pairwise::ensure_salt(on, &client)?);
     changes.extend(apps::saml::assign_certificate(on, &id, &client)?);
-    // The access rule of a deleted app with this ID also applies to the new one, unless the request changes it.
-    changes.extend(access::change_rule(on.state, &id, &supplied.rule)?);
+    changes.extend(access::initial_rule(on.state, &id, &supplied.rule)?);
     Ok((NewClientCredentials { id, secret: secret.map(|(secret, _)| secret) }, changes))
 }
 
 /// Checks that a chosen client ID is valid and free. If a deleted client had it, the returned changes revoke that
-/// client's tokens and remove its token exchange rule.
+/// client's tokens, and remove its token exchange rule and the subjects that were imported for it.
 fn reserve_client_id(on: &Context<'_>, id: &str) -> Result<Vec<Change>, Refusal> {
     check_scope_token("client_id", id)?;
     if id.len() > MAX_NAME_BYTES {
@@ -252,7 +253,14 @@ fn reserve_client_id(on: &Context<'_>, id: &str) -> Result<Vec<Change>, Refusal>
         };
     }
     let rule = on.state.get::<ExchangeRule>(id).map(|_| Change::remove::<ExchangeRule>(id));
-    Ok(Change::revoke(Revocation::App(id), on.state).into_iter().chain(rule).collect())
+    let mut changes = Vec::from_iter(Change::revoke(Revocation::App(id), on.state).into_iter().chain(rule));
+
+    for (user, former) in on.state.all::<FormerSubjects>("").filter(|(_, it)| it.by_app.contains_key(id)) {
+        let mut former = former.clone();
+        former.by_app.remove(id);
+        changes.push(Change::put(&**user, &former)?);
+    }
+    Ok(changes)
 }
 
 /// Validates and hashes a secret supplied by an administrator.
@@ -313,6 +321,7 @@ impl Decision for EditClient {
         validate_profile(&client, stored)?;
         check_scim_attributes(on.state, &client, stored)?;
         check_node_support(on, &client, stored)?;
+        on.state.check_bypass_networks(&client, stored)?;
         if client.auth_method.has_secret() && on.state.client_secret(&self.id).is_none() {
             let problem = "this method requires a client secret, and the app has none: create a new app instead";
             return Err(Refusal::invalid("token_endpoint_auth_method", problem).into());

@@ -4,9 +4,9 @@ use serde_json::Value as Json;
 
 use super::key_set::with_key_set;
 use super::{check_patch, merge_patch};
-use crate::request::{Change, Context, Decision, DecisionResult, Refusal};
+use crate::request::{Change, Context, Decision, DecisionResult, Refusal, SideEffect};
 use crate::state::text::check_https_url;
-use crate::state::{CellId, CollectionInfo, CollectionValue, CrudOperations, Scope, Value};
+use crate::state::{CellId, CollectionInfo, CollectionValue, CrudOperations, ScimMark, Scope, Value};
 
 /// Creates an item in a CRUD collection, or patches an existing one.
 #[derive(Debug)]
@@ -57,6 +57,9 @@ impl Decision for PutItem {
             && let Some(scope) = value.read::<Scope>()
         {
             on.state.check_scope(&self.id, scope)?;
+            if let Some(consequence) = previous.is_none().then(|| on.state.scope_inheritance(&self.id)).flatten() {
+                on.require_confirmation(SideEffect::ReusedName, consequence)?;
+            }
         }
         let value = match previous {
             Some(previous) => (crud.edit)(&value, previous)?,
@@ -85,7 +88,11 @@ impl Decision for RemoveItem {
         let crud = crud_operations(self.kind)?;
         let found: Option<&Value> = on.state.value(self.kind.collection, &self.id);
         found.ok_or_else(|| Refusal::not_found(crud.noun, self.id.as_str()))?;
-        Ok(((), vec![Change::Remove(CellId::new(self.kind.collection, self.id.as_str()))]))
+        let mut changes = vec![Change::Remove(CellId::new(self.kind.collection, self.id.as_str()))];
+        if self.kind.collection == Scope::COLLECTION {
+            changes.push(Change::scim_mark(ScimMark::deleted_scope_id(&self.id)));
+        }
+        Ok(((), changes))
     }
 }
 

@@ -6,8 +6,11 @@ use super::merged_users::{MergedUser, record_merge};
 use super::{DeleteUser, SetDisabled, scim};
 use crate::compact::CollectTree;
 use crate::fault::{Invalid, Message};
-use crate::login::MAX_LINKED_ACCOUNTS;
-use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal, Revocation};
+use crate::login::{MAX_LINKED_ACCOUNTS, unlink_changes};
+use crate::request::{
+    AuditDetails, Change, Context, Decision, DecisionResult, DirectoryQuery, DirectoryResponse, EarlyExit, Refusal,
+    Revocation, Work,
+};
 use crate::state::{
     AppDenial, Credential, Exposure, ImportedPassword, Namespace, OffboardingSchedule, ScimMark, Sub,
     UpstreamIdentity, View, status,
@@ -28,7 +31,7 @@ pub struct MergeUsers {
 pub struct SeparateUser {
     /// The user's key.
     pub user: String,
-    /// The other user's key. `None` dismisses the current reports that a SCIM source should manage the user.
+    /// The other user's key. `None` dismisses the current reports that no external system manages the user.
     pub other: Option<String>,
 }
 
@@ -46,6 +49,15 @@ fn check_different(field: &'static str, user: &str, other: &str) -> Result<(), I
 
 fn directory_subject<'a>(state: &'a View, user: &str) -> Option<&'a str> {
     state.credential(user).and_then(Credential::directory_subject)
+}
+
+fn too_many_accounts() -> Message {
+    Message::new(
+        "merge_too_many_accounts",
+        "a user can have only one directory account, one SCIM source and {count} linked accounts: delete one of the \
+         users, or mark them as separate",
+        &[&MAX_LINKED_ACCOUNTS],
+    )
 }
 
 impl Decision for MergeUsers {
@@ -70,6 +82,7 @@ impl Decision for MergeUsers {
         if let Some(message) = self.obstacle(state) {
             return Err(Invalid::with_message("duplicate", message).into());
         }
+        self.check_directory_account_is_gone(on)?;
 
         // Restrictions come first, so that a peer with only a part of the changes grants no more than before.
         let mut changes = Vec::new();
@@ -88,6 +101,7 @@ impl Decision for MergeUsers {
             changes.push(Change::put(id.as_str(), &moved)?);
             changes.push(Change::put(UpstreamIdentity::listing_cell_id(&self.user, &id).id, &moved)?);
         }
+        changes.extend(self.replace_creating_account(state, sub)?);
         changes.extend(self.move_directory_account(on, sub)?);
 
         let user = MergedUser { key: &self.user, sub };
@@ -100,11 +114,10 @@ impl MergeUsers {
     /// Why the duplicate's accounts cannot move to the user.
     fn obstacle(&self, state: &View) -> Option<Message> {
         let both = [self.user.as_str(), self.duplicate.as_str()];
-        let in_directory = both.map(|user| directory_subject(state, user).is_some());
         let managed = both.map(|user| !state.is_unmanaged(user));
         let [own_accounts, moved_accounts] = both.map(|user| state.upstream_identities(user));
 
-        if !in_directory[1] && !managed[1] && moved_accounts.is_empty() {
+        if directory_subject(state, &self.duplicate).is_none() && !managed[1] && moved_accounts.is_empty() {
             return Some(Message::new(
                 "merge_nothing_to_move",
                 "{name:?} has no account in a directory, provider or SCIM source: swap the two names, or delete this \
@@ -113,13 +126,8 @@ impl MergeUsers {
             ));
         }
         let account_count = own_accounts.len() + moved_accounts.len();
-        if in_directory == [true; 2] || managed == [true; 2] || account_count > MAX_LINKED_ACCOUNTS {
-            return Some(Message::new(
-                "merge_too_many_accounts",
-                "a user can have only one directory account, one SCIM source and {count} linked accounts: delete one \
-                 of the users, or mark them as separate",
-                &[&MAX_LINKED_ACCOUNTS],
-            ));
+        if managed == [true; 2] || account_count > MAX_LINKED_ACCOUNTS {
+            return Some(too_many_accounts());
         }
 
         // The duplicate's factors are deleted, so its accounts would then sign in without one.
@@ -144,10 +152,38 @@ impl MergeUsers {
         })
     }
 
+    /// Lets the duplicate's directory account replace the user's only if the directory no longer has that one.
+    fn check_directory_account_is_gone(&self, on: &Context<'_>) -> Result<(), EarlyExit<Refusal>> {
+        let replaced = directory_subject(on.state, &self.duplicate).and(directory_subject(on.state, &self.user));
+        let Some(subject) = replaced.map(str::to_owned) else { return Ok(()) };
+        match on.known.directory_response() {
+            None => Err(EarlyExit::Work(Work::AskDirectory(DirectoryQuery::Person { subject }))),
+            Some(DirectoryResponse::Nobody) => Ok(()),
+            Some(DirectoryResponse::Silent) => Err(Refusal::Unavailable.into()),
+            Some(DirectoryResponse::Person { .. }) => {
+                Err(Invalid::with_message("duplicate", too_many_accounts()).into())
+            }
+        }
+    }
+
+    /// Makes the user depend on the duplicate's account, if that has replaced their own at the same provider.
+    fn replace_creating_account(&self, state: &View, sub: Sub) -> Result<Vec<Change>, Invalid> {
+        let accounts = state.creating_account(&self.user).zip(state.creating_account(&self.duplicate));
+        let Some(((old_id, old), (new_id, new))) = accounts else { return Ok(Vec::new()) };
+        if old.issuer != new.issuer || !state.is_awaiting_approval(&self.duplicate) {
+            return Ok(Vec::new());
+        }
+
+        let mut changes = Vec::from(unlink_changes(&old_id, old)?);
+        let source = UpstreamIdentity::new(&self.user, sub, &new.issuer);
+        changes.push(Change::put(UpstreamIdentity::profile_source_cell_id(&new_id), &source)?);
+        Ok(changes)
+    }
+
     /// Deletes a duplicate that no source manages, and passes on its disabling and its scheduled offboarding.
     fn delete_unmanaged_duplicate(&self, on: &Context<'_>, sub: Sub) -> DecisionResult {
         let mut changes = Vec::new();
-        if on.state.is_denied(status::USERS, &self.duplicate) {
+        if on.state.is_denied(status::USERS, &self.duplicate) && !on.state.is_awaiting_approval(&self.duplicate) {
             changes.extend(SetDisabled { name: self.user.clone(), disabled: true }.judge(on)?.1);
         }
         if let Some(schedule) = on.state.offboarding_schedule(&self.duplicate)
@@ -177,6 +213,13 @@ impl MergeUsers {
         changes.push(Change::put(self.user.as_str(), &Credential::in_directory(subject, sub, on.now.wall))?);
         changes.extend(Change::remove_if_present::<ImportedPassword>(state, &self.user));
         changes.push(Change::put(id, &self.moved_account(account, sub))?);
+        // The replaced entry may be restored from a backup of the directory.
+        let replaced = directory_subject(state, &self.user).filter(|own| *own != subject);
+        if let Some(id) = replaced.map(|own| UpstreamIdentity::id(directory.account_issuer(), own))
+            && let Some(account) = state.upstream_identity(&id)
+        {
+            changes.extend(unlink_changes(&id, account)?);
+        }
         Ok(changes)
     }
 }

@@ -247,7 +247,9 @@ impl AccessExplanation {
             DenialReason::Disabled => {
                 format!("no: {user} is disabled; to enable the account, run `symbolon user enable {user}`")
             }
-            DenialReason::Ended => format!("no: the external account for {user} is locked, has expired or was refused"),
+            DenialReason::Ended => {
+                format!("no: the external account for {user} is locked, has expired or was refused")
+            }
             DenialReason::DirectorySilent => {
                 format!("unknown: {user} cannot sign in while the directory is unreachable; try again later")
             }

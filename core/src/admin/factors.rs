@@ -2,10 +2,11 @@
 
 use crate::login::exposure::remove_factors;
 use crate::request::{Change, Context, Decision, DecisionResult, Refusal, Revocation};
+use crate::state::FactorResets;
 
-/// Removes a user's authenticator app, passkeys and recovery codes, and ends all their sessions and tokens. Their
-/// password is enough then, unless a policy requires a second factor. Factors that another node writes concurrently are invalid too.
-/// The API tokens and node invitations that the user created are revoked.
+/// Removes a user's authenticator app, passkeys and recovery codes, including those that another node writes
+/// concurrently. It revokes their sessions and tokens, and the API tokens and node invitations that they created. A user
+/// who had two-factor authentication then needs an enrollment link, because their password may be stolen too.
 #[derive(Debug)]
 pub struct ResetFactors {
     /// The login name.
@@ -27,6 +28,12 @@ impl Decision for ResetFactors {
         let mut changes = Change::revoke(Revocation::User(&self.name), on.state);
         changes.extend(Change::revoke(Revocation::Recovery(&self.name, on.now.wall), on.state));
         remove_factors(on.state, &self.name, user.sub, &mut changes)?;
+        if on.state.asks_second_factor(&self.name) {
+            let resets = on.state.incremented_resets(&self.name, user.sub);
+            let reset = Change::put(self.name.as_str(), &FactorResets { requires_enrolment: Some(true), ..resets })?;
+            changes.retain(|change| change.cell() != reset.cell());
+            changes.push(reset);
+        }
         Ok(((), changes))
     }
 }

@@ -4,13 +4,17 @@ use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
 
+use super::access::remove_from_rules;
 use super::apply_patch;
 use crate::compact::CollectTree;
+use crate::fault::Message;
 use crate::login::exposure;
 use crate::login::membership_origin::record_manual_change;
 use crate::mutants::mutate;
-use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal, Revocation};
-use crate::state::{CollectionValue, CutoffSubject, Group, Membership, NameClaimant, Namespace, View, WriteKind};
+use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal, Revocation, SideEffect};
+use crate::state::{
+    CollectionValue, CutoffSubject, Group, Membership, NameClaimant, Namespace, ScimMark, View, WriteKind,
+};
 
 /// The most memberships that one step of a group's deletion removes. All other writes wait for the step.
 const DELETION_BATCH: usize = 500;
@@ -28,7 +32,8 @@ pub struct EditGroup {
 #[derive(Debug)]
 pub struct AddGroup(pub EditGroup);
 
-/// Deletes a group with all its memberships, so that a later group of the same name begins without members.
+/// Deletes a group with all its memberships, and removes it from access rules, so that a later group of the same name
+/// begins without members and without access.
 #[derive(Debug)]
 pub struct DeleteGroup {
     /// The group name.
@@ -100,7 +105,7 @@ impl EditGroup {
             let change = Change::edit(on.state, &self.name, &group)?;
             return Ok((group, change.into_iter().collect()));
         }
-        on.state.claim_name(Namespace::Groups, &self.name, by).map_err(Refusal::from)?;
+        on.claim_name(Namespace::Groups, &self.name, by).map_err(Refusal::from)?;
         let mut changes = vec![Change::put(self.name.as_str(), &group)?];
         changes.extend(Change::clear_previous_groups(on.state, &[&self.name]));
         changes.extend(super::scim::forget_resource(on.state, Namespace::Groups, &self.name));
@@ -125,6 +130,8 @@ impl Decision for DeleteGroup {
         changes.extend(on.state.memberships_in(&[&self.name]).map(Change::remove::<Membership>));
         changes.extend(super::scim::forget_resource(on.state, Namespace::Groups, &self.name));
         changes.extend(Change::revoke(Revocation::Group(&self.name), on.state));
+        changes.extend(remove_from_rules(on.state, &self.name));
+        changes.push(Change::scim_mark(ScimMark::deleted_group_id(&self.name)));
         Ok(((), changes))
     }
 }
@@ -254,6 +261,15 @@ impl Decision for SetMembership {
             changes.extend(record_manual_change(on.state, &self.user, user.sub, &self.group, self.belongs));
         }
         if self.belongs && !changes.is_empty() {
+            if is_withheld {
+                let consequence = Message::new(
+                    "promotion_accepts_exposed",
+                    "the help desk or a restricted API token could have chosen the credentials of {name:?}, and \
+                     would gain this role. To replace them first, run `symbolon user reset` on a node's host",
+                    &[&on.state.user_name(&self.user)],
+                );
+                on.require_confirmation(SideEffect::ExposedCredentials, consequence)?;
+            }
             exposure::record_accepted_group(on.state, &self.user, &self.group, &mut changes);
         }
         Ok(((), changes))

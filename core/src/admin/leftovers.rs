@@ -1,22 +1,10 @@
-//! Describes what outlasts a revoked token or a deleted object, so that an administrator can review it. Access rules,
-//! denials and linked accounts belong to a name, and therefore apply to a new object with that name.
+//! Describes what outlasts a revoked token or a deleted object, so that an administrator can review it. Denials and
+//! linked accounts belong to a name, and therefore apply to a new object with that name.
 
 use super::SectionUpdate;
 use crate::compact::CollectTree;
-use crate::fault::Message;
+use crate::fault::{Message, list_names};
 use crate::state::{Client, Group, View};
-
-/// The most names that a message lists.
-const MAX_LISTED: usize = 20;
-
-/// Joins the first names. `None` if there are none.
-pub(super) fn list<'a>(names: impl Iterator<Item = &'a str>) -> Option<String> {
-    let mut names = Vec::from_iter(names.take(MAX_LISTED + 1));
-    if let Some(excess) = names.get_mut(MAX_LISTED) {
-        *excess = "…";
-    }
-    (!names.is_empty()).then(|| names.join(", "))
-}
 
 /// The pending offboardings that an API token has scheduled. Revoking it does not cancel them, because rotating an
 /// HR system's token would otherwise keep departing users active.
@@ -24,7 +12,7 @@ pub fn token_offboardings(view: &View, id: &str) -> Option<Message> {
     let suffix = format!(" ({id})");
     let is_by_token = |actor: &str| actor.starts_with("token ") && actor.ends_with(&suffix);
     let scheduled = view.offboarding_schedules("").filter(|(_, schedule)| is_by_token(&schedule.by));
-    let users = list(scheduled.map(|(user, _)| view.user_name(user)))?;
+    let users = list_names(scheduled.map(|(user, _)| view.user_name(user)))?;
     Some(Message::new(
         "token_offboardings_remain",
         "revoking this token does not cancel the offboardings that it scheduled: {users}. To cancel one, run \
@@ -35,7 +23,7 @@ pub fn token_offboardings(view: &View, id: &str) -> Option<Message> {
 
 /// The denials that a new app has inherited, given the names of the denied users.
 pub fn inherited_denials<'a>(users: impl Iterator<Item = &'a str>) -> Option<Message> {
-    let users = list(users)?;
+    let users = list_names(users)?;
     Some(Message::new(
         "app_inherits_denials",
         "a deleted app had the same client ID, so these users are still denied access: {users}",
@@ -43,18 +31,10 @@ pub fn inherited_denials<'a>(users: impl Iterator<Item = &'a str>) -> Option<Mes
     ))
 }
 
-/// The apps whose access rules name a group, whether or not it exists.
-pub fn apps_naming_group(view: &View, group: &str) -> Option<String> {
-    let names_group = |client: &&str| {
-        let rules = view.app_rules(client);
-        rules.into_iter().flatten().any(|rule| rule.groups.as_ref().is_some_and(|groups| groups.contains(group)))
-    };
-    list(view.all::<Client>("").map(|(id, _)| &**id).filter(names_group))
-}
-
 /// The access that a group with this name would grant at once. `None` if the group exists.
 pub fn inherited_by_group(view: &View, name: &str) -> Option<Message> {
-    let apps = view.get::<Group>(name).is_none().then(|| apps_naming_group(view, name))??;
+    let apps = view.all::<Client>("").map(|(id, _)| &**id).filter(|id| view.rule_names_group(id, name));
+    let apps = view.get::<Group>(name).is_none().then(|| list_names(apps))??;
     Some(Message::new(
         "group_inherits_rules",
         "the access rules of these apps already name this group, so its members can use them: {apps}",
@@ -71,7 +51,7 @@ pub fn inherited_by_provider(view: &View, update: &SectionUpdate) -> Option<Mess
     let same = removed
         .filter(|former| update.settings.first_difference(&former.settings, section.identity_keys()).is_none());
     let issuers = same.filter_map(|former| former.original_issuer.clone()).chain([issuer]).collect_tree();
-    let users = list(view.users_with_account(&issuers).into_iter().map(|user| view.user_name(user)))?;
+    let users = list_names(view.users_with_account(&issuers).into_iter().map(|user| view.user_name(user)))?;
     Some(Message::new(
         "provider_inherits_accounts",
         "these users still have accounts that were linked through the same issuer or an earlier directory, and can \

@@ -12,6 +12,7 @@ mod clients;
 mod conflicts;
 mod crud;
 mod default_scopes;
+mod detachment;
 mod duplicates;
 mod explain_access;
 mod factors;

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use super::apply_patch;
 use crate::compact::CollectTree;
 use crate::config::Policies;
+use crate::fault::{Invalid, Message};
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal};
 use crate::state::{ClusterPolicies, CollectionValue, PolicyAuthor, View};
 
@@ -31,7 +32,7 @@ impl SetPolicies {
     /// If a key is unknown, or its value is invalid.
     pub fn resulting_policies(&self, state: &View) -> Result<Policies, Refusal> {
         let base = if self.replaces { Policies::default() } else { state.cluster_policies() };
-        let mut policies = state.with_defaults(apply_patch("policies", &base, &self.values)?);
+        let mut policies = apply_patch("policies", &base, &without_fixed_keys(&self.values)?)?;
         let keys = policies.two_factor_groups.iter().map(|group| state.group_key(group).to_owned());
         policies.two_factor_groups = keys.collect_tree();
         policies.check()?;
@@ -48,6 +49,18 @@ impl SetPolicies {
             resets: Some(state.known_resets(user, sub)),
         })
     }
+}
+
+fn without_fixed_keys(values: &Value) -> Result<Value, Invalid> {
+    let mut values = values.clone();
+    for key in Policies::FIXED {
+        let value = values.as_object_mut().and_then(|values| values.remove(key));
+        if !matches!(value, None | Some(Value::Null | Value::Bool(true))) {
+            let problem = Message::new("policy_fixed", "this safeguard is always on: remove the key", &[]);
+            return Err(Invalid::with_message(key, problem));
+        }
+    }
+    Ok(values)
 }
 
 impl Decision for SetPolicies {
@@ -76,7 +89,7 @@ impl Decision for SetPolicies {
         if policies == former && stored.len() <= 1 && !state.has_conflict(ClusterPolicies::COLLECTION, id) {
             return Ok(((), Vec::new()));
         }
-        if policies == state.default_policies() {
+        if policies == Policies::default() {
             return Ok(((), vec![Change::remove::<ClusterPolicies>(id)]));
         }
         let since = |audience: String| {

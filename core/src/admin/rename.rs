@@ -39,7 +39,7 @@ impl Decision for RenameUser {
     fn details(&self, before: &View) -> AuditDetails {
         let claimed = before.claim_name(Namespace::Users, &self.name, NameClaimant::Rename(&self.user));
         let name = match claimed {
-            Ok(name) | Err(NameClaimError::Taken(_, name)) => name,
+            Ok(name) | Err(NameClaimError::Taken(_, name) | NameClaimError::Reused(name, _)) => name,
             Err(NameClaimError::Collision(_)) => normalize_name(&self.name),
             Err(NameClaimError::Invalid(_)) => String::new(),
         };
@@ -76,7 +76,7 @@ impl Decision for RenameGroup {
 
 /// Makes a free name the current one, and releases the owner's aliases that are in conflict with other names.
 fn rename(on: &Context<'_>, namespace: Namespace, key: &str, sub: Option<Sub>, raw_name: &str) -> DecisionResult {
-    let name = on.state.claim_name(namespace, raw_name, NameClaimant::Rename(key)).map_err(Refusal::from)?;
+    let name = on.claim_name(namespace, raw_name, NameClaimant::Rename(key)).map_err(Refusal::from)?;
     let aliases = on.state.aliases_of(namespace, key);
     let number = aliases.iter().map(|alias| alias.number).max().unwrap_or_default().saturating_add(1);
     let (kept, released): (Vec<&Alias>, Vec<&Alias>) =

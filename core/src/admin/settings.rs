@@ -8,6 +8,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::json;
 
+use super::detachment::settle_provider_users;
 use super::roles::check_administrator_remains;
 use crate::compact::CollectTree;
 use crate::fault::{Invalid, Message};
@@ -15,8 +16,8 @@ use crate::login::provisioned::derive_mapped_changes;
 use crate::mutants::{Mutant, trigger};
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation};
 use crate::state::{
-    Client, CollectionValue, MAX_INTEGRATIONS, MAX_PROVIDERS, PreviousSigningSecret, SectionName, SectionSettings,
-    SettingValue, SiteLogo, StoredSection, View, Webhook,
+    Client, CollectionValue, MAX_INTEGRATIONS, MAX_PROVIDERS, Namespace, PreviousSigningSecret, SectionName,
+    SectionSettings, SettingValue, SiteLogo, StoredSection, View, Webhook,
 };
 
 /// Saves sections, either all of them or none.
@@ -275,9 +276,11 @@ impl SectionUpdate {
         if let Some(current) = &self.based_on {
             return differs(current);
         }
-        if let SectionName::ScimSource(_) = self.section {
-            // A new source manages the users of a removed one with its name.
-            return state.stored_sections(&self.section).iter().any(|former| differs(&former.settings));
+        if let SectionName::ScimSource(name) = &self.section {
+            // A new source manages the users and groups of a removed one with its name.
+            return [Namespace::Users, Namespace::Groups]
+                .iter()
+                .any(|kind| !state.scim_entries(name, *kind).is_empty());
         }
         // All directories share one issuer, so a new one inherits the accounts of a removed or local one.
         let Some(directory) =
@@ -378,7 +381,8 @@ impl Decision for RemoveSettings {
             original_issuer: current.provider.as_ref().and_then(|provider| provider.original_issuer.clone()),
             ..StoredSection::default()
         };
-        let mut changes = vec![Change::put(section.to_string(), &removal)?];
+        let removal = Change::put(section.to_string(), &removal)?;
+        let mut changes = Vec::new();
         if *section == SectionName::Pages {
             changes.extend(SiteLogo::CELLS.map(|(_, id)| Change::remove::<SiteLogo>(id)));
         }
@@ -386,8 +390,10 @@ impl Decision for RemoveSettings {
             let stored = state.stored_sections(section);
             let issuers = stored.iter().filter_map(|value| value.account_issuer(section)).collect_tree();
             let users = state.users_with_account(&issuers);
+            changes.extend(settle_provider_users(on, &removal, users.iter().copied())?);
             changes.extend(users.into_iter().flat_map(|user| Change::revoke(Revocation::User(user), state)));
         }
+        changes.insert(0, removal);
         Ok(((), changes))
     }
 }

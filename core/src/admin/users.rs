@@ -5,13 +5,16 @@ use std::collections::BTreeSet;
 use serde_json::{Value as Json, json};
 use zeroize::Zeroizing;
 
+use super::detachment::detach_from_directory;
 use super::{SetMembership, apply_patch, must_rewrite_denial};
 use crate::compact::CollectTree;
 use crate::config::StaticUser;
-use crate::fault::Invalid;
+use crate::fault::{Invalid, Message};
 use crate::login::{exposure, foreign_hash};
 use crate::mutants::{Mutant, mutate, trigger};
-use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation, Work};
+use crate::request::{
+    AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation, SideEffect, Work,
+};
 use crate::state::text::check_name;
 use crate::state::{
     AppPassword, CollectionValue, Credential, EmailChange, Enrolments, FactorResets, FormerSubjects, Group,
@@ -96,7 +99,7 @@ impl Decision for AddUser {
 impl AddUser {
     /// Adds the user, whose names were chosen by this claimant.
     pub(super) fn add_user(&self, on: &Context<'_>, claimant: NameClaimant<'_>) -> DecisionResult<Sub> {
-        let login_name = on.state.claim_name(Namespace::Users, &self.name, claimant).map_err(Refusal::from)?;
+        let login_name = on.claim_name(Namespace::Users, &self.name, claimant).map_err(Refusal::from)?;
         let mut profile = patch_profile(&Profile::default(), &self.profile)?;
         let hash = hash_password(self.password.as_ref(), &login_name, &profile, on)?;
         let display = name::display_form(&self.name);
@@ -127,6 +130,17 @@ impl Decision for EditUser {
     fn judge(&self, on: &Context<'_>) -> DecisionResult {
         let user = on.state.user(&self.name).ok_or_else(|| not_found(&self.name))?;
         let mut profile = patch_profile(user.profile, &self.profile)?;
+        if user.profile.verified_address().is_some_and(|old| profile.email.as_deref().is_some_and(|new| new != old))
+            && self.profile.get("email_verified").is_none()
+        {
+            let consequence = Message::new(
+                "new_address_unverified",
+                "the new address of {name:?} would be unverified, so many apps and password resets would have none \
+                 until the user verifies it. If you know that it is theirs, also set email_verified",
+                &[&on.state.user_name(&self.name)],
+            );
+            on.require_confirmation(SideEffect::UnverifiedAddress, consequence)?;
+        }
         if profile != *user.profile {
             profile.sub = Some(user.sub);
         }
@@ -134,6 +148,9 @@ impl Decision for EditUser {
         if invalidates_email(user.profile, &profile) {
             // Links that were sent to the previous address must stop working.
             changes.extend(Change::revoke(Revocation::Mailbox(&self.name), on.state));
+        }
+        if self.password.is_some() {
+            changes.extend(detach_from_directory(on, &self.name, user.sub)?);
         }
         if let Some(password) =
             hash_password(password_if_changed(self.password.as_ref(), &self.name, on)?, &self.name, &profile, on)?
@@ -237,6 +254,8 @@ impl Decision for SetDisabled {
                 false => Change::remove_if_present::<ScimMark>(on.state, &mark),
             });
         }
+        let approval = ScimMark::awaiting_approval_id(&self.name, user.sub);
+        changes.extend(Change::remove_if_present::<ScimMark>(on.state, &approval));
         // An earlier release left the record behind when it enabled a user.
         if is_disabled != self.disabled {
             changes.extend(Change::remove_if_present::<OffboardingRecord>(on.state, &self.name));
@@ -292,6 +311,8 @@ impl Decision for DeleteUser {
         changes.extend(Change::revoke(Revocation::Delegations(&self.name, on.now.wall), on.state));
         changes.extend(Change::remove_if_present::<OffboardingSchedule>(on.state, &self.name));
         changes.extend(Change::remove_if_present::<OffboardingRecord>(on.state, &self.name));
+        let approval = ScimMark::awaiting_approval_id(&self.name, user.sub);
+        changes.extend(Change::remove_if_present::<ScimMark>(on.state, &approval));
         changes.extend(super::scim::forget_resource(on.state, Namespace::Users, &self.name));
         let has_former_subjects = on.state.value(FormerSubjects::COLLECTION, &self.name).is_some();
         if trigger(Mutant::FormerSubjectInherited, has_former_subjects) {
@@ -316,14 +337,13 @@ pub fn import_users_file(state: &View, now: Wall) -> Vec<Change> {
 
 /// Like [`import_users_file`], for a selection of the users file.
 pub(crate) fn import_users<'a>(state: &View, users: impl Iterator<Item = &'a StaticUser>, now: Wall) -> Vec<Change> {
-    let marker = UsersFileMarker { policy_defaults: state.initial_defaults_version() };
     let mut changes = Vec::new();
     // Each entry's names are also checked against those of the entries before it.
     let mut after = state.clone();
 
     for user in users.filter(|user| state.get::<UsersFileMarker>(&user.name).is_none()) {
         // An entry that collides, or exceeds the state's size limits, gets no marker, so it can be corrected.
-        let own = import_user(&after, user, marker, now).unwrap_or_default();
+        let own = import_user(&after, user, now).unwrap_or_default();
         let names = [Profile::COLLECTION, Sub::COLLECTION, Group::COLLECTION];
         for change in own.iter().filter(|change| change.cell().is_some_and(|cell| names.contains(&cell.collection))) {
             change.preview(&mut after);
@@ -334,9 +354,9 @@ pub(crate) fn import_users<'a>(state: &View, users: impl Iterator<Item = &'a Sta
 }
 
 /// The changes that import one entry of the users file, with all of its groups.
-fn import_user(state: &View, user: &StaticUser, marker: UsersFileMarker, now: Wall) -> Result<Vec<Change>, Refusal> {
+fn import_user(state: &View, user: &StaticUser, now: Wall) -> Result<Vec<Change>, Refusal> {
     check_name("user", &user.name)?;
-    let mut changes = vec![Change::put(user.name.as_str(), &marker)?];
+    let mut changes = vec![Change::put(user.name.as_str(), &UsersFileMarker {})?];
     match state.claim_name(Namespace::Users, &user.name, NameClaimant::UsersFile) {
         Ok(_) => {}
         Err(NameClaimError::Collision(collision)) => return Err(Refusal::Collision(collision)),

@@ -54,3 +54,15 @@ impl From<String> for Message {
         Message { text, ..Message::default() }
     }
 }
+
+/// The most names that a message lists.
+const MAX_LISTED: usize = 20;
+
+/// Joins the first names. `None` if there are none.
+pub fn list_names<'a>(names: impl Iterator<Item = &'a str>) -> Option<String> {
+    let mut names = Vec::from_iter(names.take(MAX_LISTED + 1));
+    if let Some(excess) = names.get_mut(MAX_LISTED) {
+        *excess = "…";
+    }
+    (!names.is_empty()).then(|| names.join(", "))
+}

@@ -511,18 +511,22 @@ impl Decision for AddPasskey {
 
     fn judge(&self, on: &Context<'_>) -> DecisionResult<(), AccountFault> {
         self.session.require_enrolled(on.state)?;
-        self.register_passkey(on).map(|(_, changes)| ((), changes))
+        self.register_passkey(on, on.state.must_enrol(&self.session.user)).map(|(_, changes)| ((), changes))
     }
 }
 
 impl AddPasskey {
-    /// Verifies the browser's response, and stores the passkey.
-    pub(super) fn register_passkey(&self, on: &Context<'_>) -> DecisionResult<RegisteredCredential, AccountFault> {
+    /// Verifies the browser's response, and stores the passkey. A first enrolment invalidates concurrent ones.
+    pub(super) fn register_passkey(
+        &self,
+        on: &Context<'_>,
+        is_first_enrolment: bool,
+    ) -> DecisionResult<RegisteredCredential, AccountFault> {
         self.session.require_recent_sign_in(on)?;
         let Session { sid, user, sub, .. } = &self.session;
         let (registration, mut passkey, consumed) = verify_passkey(on, user, *sub, sid, &self.name, &self.answer)?;
         let mut changes = vec![consumed];
-        if on.state.must_enrol(user) {
+        if is_first_enrolment {
             passkey.resets = enrolment::record_enrolment(on, user, *sub, &mut changes)?;
         }
         store_passkey(&passkey, &mut changes)?;
@@ -638,6 +642,14 @@ impl Decision for UnlinkUpstream {
             return Ok(((), Vec::new()));
         };
         check_not_last_method(on.state, user, "account")?;
+        if on.state.depends_on_account(user, account) {
+            let problem = Message::new(
+                "unlink_creating_account",
+                "your user was created by this account and depends on it, so you cannot unlink it",
+                &[],
+            );
+            return Err(Invalid::with_message("account", problem).into());
+        }
         let mut changes = self.session.with_revocation(on, Vec::new());
         changes.extend(unlink_changes(account, identity)?);
         changes.extend(Origins::read(on.state, user, identity.sub).withdraw_provider_grants(&identity.issuer));
@@ -646,7 +658,7 @@ impl Decision for UnlinkUpstream {
 }
 
 /// The changes that remove the link to an upstream account.
-pub(super) fn unlink_changes(id: &str, account: &UpstreamIdentity) -> Result<[Change; 2], Invalid> {
+pub(crate) fn unlink_changes(id: &str, account: &UpstreamIdentity) -> Result<[Change; 2], Invalid> {
     let removed =
         UpstreamIdentity { is_removed: true, changes: account.changes.saturating_add(1), ..account.clone() };
     Ok([Change::put(id, &removed)?, Change::Remove(UpstreamIdentity::listing_cell_id(&account.user, id))])

@@ -64,6 +64,16 @@ impl View {
         self.creating_account(user).is_some_and(|(own, _)| own == account)
     }
 
+    /// Whether a configured provider created a user, and can still end their access.
+    pub(crate) fn depends_on_provider(&self, user: &str) -> bool {
+        self.confirmation_expiry(user).is_some()
+    }
+
+    /// Whether this is the account on which a user depends.
+    pub(super) fn depends_on_account(&self, user: &str, account: &str) -> bool {
+        self.is_creating_account(user, account) && self.depends_on_provider(user)
+    }
+
     /// When a user must next sign in through their provider. `None` if they depend on none, or it was removed.
     fn confirmation_expiry(&self, user: &str) -> Option<Wall> {
         let (account, owner) = self.creating_account(user)?;
@@ -80,7 +90,7 @@ impl View {
         Some(signed_in.max(start.unwrap_or_default()).after(MAX_SIGN_IN_AGE))
     }
 
-    /// Whether the policy suspends an app password until its user signs in through a provider. It applies to users whom
+    /// Whether an app password is suspended until its user signs in through a provider. This applies to users whom
     /// a provider created, and to users with a linked account and no password.
     pub(super) fn needs_provider_sign_in(&self, user: &str, password: &AppPassword, now: Wall) -> bool {
         // Older builds record no sign-ins, but creating the password required one.
@@ -90,6 +100,6 @@ impl View {
         sign_ins.max().is_some_and(|last| last.after(MAX_SIGN_IN_AGE) <= now)
             && (self.credential(user).is_none()
                 || matches!(self.profile_source(user), Some(ProfileSource::Provider(_))))
-            && trigger(Mutant::AppPasswordOutlivesProvider, self.policies().suspend_app_passwords == Some(true))
+            && trigger(Mutant::AppPasswordOutlivesProvider, true)
     }
 }

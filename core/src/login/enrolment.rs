@@ -17,7 +17,9 @@ use super::{encrypted, passkey};
 use crate::fault::Invalid;
 use crate::mutants::mutate;
 use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit, Outcome, Revocation};
-use crate::state::{Authenticator, CollectionValue, Enrolment, Passkey, PasskeyHandle, ResetCounts, Sub, TotpKey};
+use crate::state::{
+    Authenticator, CollectionValue, Enrolment, Enrolments, Passkey, PasskeyHandle, ResetCounts, Sub, TotpKey, View,
+};
 
 /// The lifetime of an enrolment ticket, which leaves time to install an authenticator app.
 pub const ENROLMENT_TTL_MS: u64 = 15 * 60 * 1000;
@@ -288,4 +290,23 @@ impl Decision for ResumeEnrolment {
         }
         DemandSecondFactor { session, is_permitted: false }.judge(on)
     }
+}
+
+/// Records that an invitation was accepted without a factor. That invalidates a passkey which the same invitation has
+/// added on another node, because either use may be an attacker's.
+pub(super) fn record_password_only(
+    state: &View,
+    user: &str,
+    sub: Sub,
+    changes: &mut Vec<Change>,
+) -> Result<(), Invalid> {
+    let has_enrolled = changes.iter().filter_map(Change::cell).any(|cell| cell.collection == Enrolments::COLLECTION);
+    if has_enrolled || state.is_enrolled(user) || state.must_enrol(user) {
+        return Ok(());
+    }
+
+    let mut enrolments = state.incremented_enrolments(user, sub);
+    enrolments.0.is_password_only = Some(!state.has_factor_resets(user, sub));
+    changes.push(Change::put(user, &enrolments)?);
+    Ok(())
 }

@@ -554,8 +554,8 @@ impl Decision for AddPasskeyByLink {
         enrolment::check_invitation_may_enrol(on, &self.link)?;
         let add = |session: &Session| {
             let (name, answer) = (self.name.clone(), self.answer.clone());
-            let (registration, changes) =
-                AddPasskey { session: session.clone(), name, answer }.register_passkey(on)?;
+            let (registration, changes) = AddPasskey { session: session.clone(), name, answer }
+                .register_passkey(on, !on.state.is_enrolled(&session.user))?;
             // The browser can alter the options, so user verification is checked in the response.
             if !registration.is_user_verified {
                 return Err(passkey::USER_NOT_VERIFIED.into());
@@ -595,6 +595,10 @@ fn with_link_session<T>(
         // Creating the link would be too early, because the old password can create tokens until it is replaced here.
         if payload.purpose == LinkPurpose::Reset {
             changes.extend(Change::revoke(Revocation::Recovery(user, on.now.wall), on.state));
+        }
+        if payload.purpose == LinkPurpose::Invitation {
+            super::enrolment::record_password_only(on.state, user, payload.sub, &mut changes)
+                .map_err(|invalid| LinkFault::Account(invalid.into()))?;
         }
         let channel = payload.credential_channel(on.state);
         channel.record_exposure(on.state, &mut changes);

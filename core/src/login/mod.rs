@@ -35,6 +35,7 @@ pub mod totp;
 mod upstream;
 pub mod webauthn;
 
+pub(crate) use account::unlink_changes;
 pub use account::{
     AccountFault, AddPasskey, AuthenticatorSetup, BeginPasskeyRegistration, ChangePassword, ConfirmAuthenticator,
     ContinueSession, DisableSecondFactor, MIN_PASSWORD_CHARS, NewRecoveryCodes, PlainRecoveryCodes, ReissueSession,

@@ -8,7 +8,7 @@ use zeroize::Zeroizing;
 
 use super::MIN_PASSWORD_CHARS;
 use crate::fault::{Invalid, Message};
-use crate::mutants::{Mutant, trigger};
+use crate::mutants::{Mutant, enforce};
 use crate::state::name::normalize_password;
 use crate::state::{Namespace, Profile, View};
 
@@ -104,18 +104,14 @@ impl View {
         check_password(password, self.min_password_chars(), &names)
     }
 
-    /// Checks a password that an administrator sets. Without a password policy, any password is accepted.
+    /// Checks a password that an administrator sets.
     pub(crate) fn check_assigned_password(
         &self,
         user: &str,
         profile: &Profile,
         password: &str,
     ) -> Result<(), PasswordWeakness> {
-        let has_policy = self.policies().check_passwords || self.min_password_chars() > MIN_PASSWORD_CHARS;
-        match trigger(Mutant::PasswordPolicyIgnored, has_policy) {
-            true => self.check_new_password(user, profile, password),
-            false => Ok(()),
-        }
+        enforce(Mutant::PasswordPolicyIgnored, self.check_new_password(user, profile, password))
     }
 }
 

@@ -5,6 +5,7 @@
 
 mod claims;
 mod groups;
+mod login_name;
 mod profile;
 
 use serde_json::{Map, Value};
@@ -18,16 +19,11 @@ use super::session::{Session, amr};
 use crate::config::Upstream;
 use crate::fault::Invalid;
 use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit};
-use crate::state::name::{new_login_name, normalize_name};
-use crate::state::{Activity, Credential, DataKey, NameClaimant, Namespace, Sub, UpstreamIdentity, View, status};
+use crate::state::{Activity, Credential, DataKey, Namespace, ScimMark, Sub, UpstreamIdentity, View, status};
 use crate::time::Wall;
 
-/// The maximum length of a generated login name, not counting its numeric suffix.
-const MAX_BASE_NAME_BYTES: usize = 100;
 /// The maximum number of upstream accounts that one user may link.
 pub const MAX_LINKED_ACCOUNTS: usize = 20;
-/// The highest numeric suffix that is tried when a login name is taken.
-const MAX_NAME_SUFFIX: u32 = 99;
 
 /// An identity asserted by an upstream provider or the directory.
 #[derive(Clone, PartialEq, Eq)]
@@ -161,9 +157,10 @@ pub(super) fn sign_in(
         check_directory_sign_in(identity, known, on)?;
     }
     let (user, sub, mut changes) = find_or_create_user(identity, upstream, on, &id)?;
-    if on.state.user(&user).is_none() && on.state.is_orphaned_by_merge(&id) {
+    if on.state.user(&user).is_none() && identity.needs_approval(on.state, upstream, &id) {
         // The new user lacks the person's restrictions and factors, so an administrator must merge or enable them.
         changes.insert(0, Change::deny(status::USERS, &user));
+        changes.push(Change::scim_mark(ScimMark::awaiting_approval_id(&user, sub)));
         return Err(EarlyExit::Punished(UpstreamFault::Disabled, changes));
     }
     changes.extend(confirm_user(on, &id, &user)?);
@@ -290,6 +287,10 @@ impl Decision for LinkUpstream {
         match on.state.upstream_identity(&id) {
             Some(owner) if owner.user == *user => Ok(((), Vec::new())),
             Some(_) => Err(UpstreamFault::Taken.into()),
+            // The account would otherwise give its groups to another user of the same person.
+            None if on.state.is_upstream_disabled(&id) || on.state.has_deleted_owner(&id) => {
+                Err(UpstreamFault::Disabled.into())
+            }
             // Another user may just have linked this account on another node, so peers are asked first.
             None if !on.known.is_not_found(&on.state.newer_lookup(DataKey::Identity(id.clone()))) => {
                 Err(EarlyExit::Missing(on.state.newer_lookup(DataKey::Identity(id)), UpstreamFault::Taken))
@@ -401,34 +402,6 @@ impl ExternalIdentity {
             changes.push(Change::put(UpstreamIdentity::listing_cell_id(user, id).id, &identity)?);
         }
         Ok(changes)
-    }
-
-    /// Chooses a free login name from the provider's username or email address, with a numeric suffix if needed. The
-    /// name is lowercased to prevent impersonation. A full address is used only if it is verified; otherwise its
-    /// local part is used.
-    fn choose_login_name(&self, state: &View, upstream: &Upstream, account: &str) -> String {
-        let former = state.last_upstream_identity(account).map(|last| last.user.as_str());
-        let claimant =
-            if is_directory(state, upstream) { NameClaimant::Directory } else { NameClaimant::Provider(former) };
-        let is_free = |name: &str| state.claim_name(Namespace::Users, name, claimant).is_ok();
-        let (username, email) = (self.string_claim("preferred_username"), self.string_claim("email"));
-        let verified = email.clone().filter(|_| self.has_verified_email(upstream));
-        let is_claimable = |name: &String| {
-            !name.contains('@')
-                || verified.as_ref().is_some_and(|email| normalize_name(email) == normalize_name(name))
-        };
-        let local_part = |name: &Option<String>| Some(name.as_ref()?.split('@').next()?.to_owned());
-        let parts = [local_part(&username), local_part(&email)];
-        let mut names = [username.filter(is_claimable), verified.clone()].into_iter().chain(parts).flatten();
-        let candidate = names.find_map(|typed| Some((new_login_name(&typed).ok()?, typed)));
-        let (preferred, typed) = candidate.unwrap_or_else(|| (self.upstream.clone(), self.upstream.clone()));
-        if is_free(&typed) {
-            return preferred;
-        }
-        let stem = preferred[..preferred.floor_char_boundary(MAX_BASE_NAME_BYTES)].trim_end();
-        let numbered = (2..=MAX_NAME_SUFFIX).map(|number| format!("{stem}-{number}")).find(|name| is_free(name));
-        // The id of the account is unique, so this name is always free.
-        numbered.unwrap_or_else(|| UpstreamIdentity::id(&self.upstream, &self.subject))
     }
 
     /// The reason why the directory denies this user despite a correct password, if any.

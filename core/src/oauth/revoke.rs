@@ -48,8 +48,10 @@ impl Revoke {
         if presented.claimed_client() != caller.id {
             return Err(OAuthError::invalid_grant("the token was issued to another client").into());
         }
-        // A token that was issued under a fast clock is not valid yet, but would be later.
-        match verify(on.state, token, on.now.wall.max(presented.unverified_valid_from()), &self.signature_cache) {
+        // This node's clock may be fast, whereas the purge mark follows only a confirmed one. A token that was issued
+        // under a fast clock is not valid yet, but would be later.
+        let at = on.now.wall.min(on.state.entries.purge_mark()).max(presented.unverified_valid_from());
+        match verify(on.state, token, at, &self.signature_cache) {
             Ok(verified) => {
                 // A client that exceeds its revocation quota for one user loses all its tokens for that user, and no
                 // others. All users of an MCP client share its ID, so the quota must never be charged to such a

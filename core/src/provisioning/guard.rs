@@ -1,7 +1,7 @@
 //! The removal guard: decides whether a target's removals are so many that they need approval.
 //!
-//! It counts the pending removals. With the policy `guard_removal_series`, it adds the accounts that were deactivated
-//! within the last hour. Both numbers come from the replicated state, so all nodes agree, also after a restart.
+//! It counts the pending removals, and the accounts that were deactivated within the last hour.
+//! Both numbers come from the replicated state, so all nodes agree, also after a restart.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -68,7 +68,7 @@ impl RemovalGuard {
 
     fn is_long_series(&self, view: &View, target: &ProvisioningTarget, sizes: &LaneSizes, lane: Lane) -> bool {
         let pending = sizes[lane as usize];
-        if pending == 0 || !counts_series(view) {
+        if pending == 0 {
             return false;
         }
         // The window stops moving while a series is held, so that waiting does not replace the approval.
@@ -87,14 +87,9 @@ impl RemovalGuard {
         if GUARDED_LANES.into_iter().any(|lane| self.is_long_series(view, target, sizes, lane)) {
             mark.set(view, target, view.read.wall, 0).filter(|_| mark.get(view, target).is_none())
         } else {
-            // A node without the policy must not undo the record of a node that has it.
-            mark.clear(view, target).filter(|_| counts_series(view))
+            mark.clear(view, target)
         }
     }
-}
-
-fn counts_series(view: &View) -> bool {
-    view.policies().guard_removal_series == Some(true)
 }
 
 fn removal_limit(accounts: usize) -> usize {

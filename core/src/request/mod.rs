@@ -204,7 +204,7 @@ impl UserDenial {
             ),
             UserDenial::NotRecent => Message::new(
                 "policy_requires_recent_sign_in",
-                "the policy require_recent_sign_in permits this change only within 15 minutes of a full sign-in: \
+                "this change is permitted only within 15 minutes of a full sign-in: \
                  sign in again, or use an API token",
                 &[],
             ),
@@ -234,6 +234,9 @@ impl From<NameClaimError> for Refusal {
             NameClaimError::Taken(namespace, name) => Refusal::Exists { what: namespace.noun(), name },
             NameClaimError::Collision(collision) => Refusal::Collision(collision),
             NameClaimError::Invalid(invalid) => invalid.into(),
+            NameClaimError::Reused(_, consequence) => {
+                Refusal::ConfirmationRequired(Box::new(MissingConfirmation::reused_name(*consequence)))
+            }
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use super::{Context, Refusal};
 use crate::fault::Message;
+use crate::state::{NameClaimError, NameClaimant, Namespace};
 
 macro_rules! side_effects {
     ($($(#[$doc:meta])* $variant:ident = $name:literal,)*) => {
@@ -28,6 +29,20 @@ macro_rules! side_effects {
 side_effects! {
     /// A user gets a role, although a less privileged role could have chosen their credentials.
     ExposedCredentials = "exposed-credentials",
+    /// The directory or provider that created a user can no longer end their access.
+    DetachedUsers = "detached-users",
+    /// The users whom a removed provider created are disabled.
+    DisabledUsers = "disabled-users",
+    /// An unverified email address replaces a verified one, which apps and password resets then lack.
+    UnverifiedAddress = "unverified-address",
+    /// An import stores values that look like hashes as plain passwords.
+    PlainPasswords = "plain-passwords",
+    /// An import omits columns, one of which may mark users as disabled.
+    IgnoredColumns = "ignored-columns",
+    /// An import omits the date on which an account expires.
+    IgnoredExpiry = "ignored-expiry",
+    /// An import leaves a user enabled whom its source has since disabled.
+    StillEnabled = "still-enabled",
     /// An object takes the name of a deleted or renamed one, by which apps may still know that one.
     ReusedName = "reused-name",
 }
@@ -97,9 +112,27 @@ impl MissingConfirmation {
             &[&self.consequence.text, &name, &name],
         )
     }
+
+    /// The lack of the confirmation that a name may be reused.
+    pub(crate) fn reused_name(consequence: Message) -> MissingConfirmation {
+        MissingConfirmation { effect: SideEffect::ReusedName, consequence }
+    }
 }
 
 impl Context<'_> {
+    /// Like [`View::claim_name`](crate::state::View::claim_name), but permits a reuse that the caller has confirmed.
+    pub(crate) fn claim_name(
+        &self,
+        namespace: Namespace,
+        typed: &str,
+        by: NameClaimant<'_>,
+    ) -> Result<String, NameClaimError> {
+        match self.state.claim_name(namespace, typed, by) {
+            Err(NameClaimError::Reused(name, _)) if self.confirmed.contains(SideEffect::ReusedName) => Ok(name),
+            result => result,
+        }
+    }
+
     /// Permits a side effect that the request has.
     ///
     /// # Errors

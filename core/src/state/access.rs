@@ -323,6 +323,17 @@ impl View {
         restricted.find(|id| is_in_audience(id) && self.may_use_after(user, id, is_mfa).is_err()).or_else(mcp_server)
     }
 
+    /// The apps that restrict this user and list an audience. A public client can only be a caller of that service.
+    pub(crate) fn services_behind<'a>(&'a self, audience: &'a str, sub: Sub) -> impl Iterator<Item = &'a str> {
+        // A client ID names its own service.
+        let is_url = self.get::<Client>(audience).is_none();
+        let restricted = self.ids(AppRule::COLLECTION, "").map(|id| &**id).chain(self.denied_clients(sub));
+        restricted.take_while(move |_| is_url).filter(move |id| {
+            self.get::<Client>(id)
+                .is_some_and(|it| it.is_confidential() && it.audience.iter().any(|own| own == audience))
+        })
+    }
+
     /// The clients for which this user has a denial.
     pub(crate) fn denied_clients(&self, sub: Sub) -> impl Iterator<Item = &str> {
         let prefix = format!("{sub}{SEPARATOR}");

@@ -123,7 +123,13 @@ impl View {
     pub fn name_for_app<'a>(&'a self, client: Option<&Client>, namespace: Namespace, key: &'a str) -> &'a str {
         let is_switched = client.is_some_and(|client| client.current_names == Some(true));
         // An app may identify accounts by name, so by default a rename must not change what it receives.
-        if enforce(Mutant::RenameReachesAllApps, is_switched) { self.current_name(namespace, key) } else { key }
+        if !enforce(Mutant::RenameReachesAllApps, is_switched) {
+            return key;
+        }
+
+        // The app's settings test for the names that its role groups had when it was connected.
+        let choices = client.filter(|_| namespace == Namespace::Groups).into_iter().flat_map(Client::recipe_choices);
+        if choices.into_iter().any(|group| group == key) { key } else { self.current_name(namespace, key) }
     }
 
     /// The key of the group with this key or alias. Any other text is returned unchanged.

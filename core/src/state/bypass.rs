@@ -260,4 +260,20 @@ impl View {
 
         Ok(Client { bypass, ..client })
     }
+
+    /// Refuses a new bypass entry with a network, if no request at this node could match it.
+    pub(crate) fn check_bypass_networks(&self, client: &Client, stored: &Client) -> Result<(), Invalid> {
+        let has_network =
+            |entry: &&String| entry.split([' ', ',']).any(|item| normalized_bypass_network(item).is_some());
+        let mut added = client.bypass.iter().filter(|entry| !stored.bypass.contains(entry));
+        match added.find(has_network).filter(|_| self.config.trusts_no_proxy) {
+            Some(entry) => Err(invalid(Message::new(
+                "bypass_needs_proxies",
+                "{entry:?} would match nothing, because this node sees no client addresses: first add your proxy to \
+                 http.proxies",
+                &[entry],
+            ))),
+            None => Ok(()),
+        }
+    }
 }

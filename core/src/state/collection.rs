@@ -73,7 +73,7 @@ pub const COLLECTIONS: &[CollectionInfo] = &[
     typed_collection::<super::SubjectOwner>(Ordinary),
     typed_collection::<FactorResets>(Account),
     typed_collection::<Enrolments>(Account),
-    typed_collection::<ClusterPolicies>(By(guard::guard_policies)),
+    typed_collection::<ClusterPolicies>(Guard::Settings),
     typed_collection::<FilePolicyStart>(NoToken),
     typed_collection::<Membership>(By(guard::guard_membership)),
     typed_collection::<Group>(By(guard::guard_group)),

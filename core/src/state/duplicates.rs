@@ -79,17 +79,6 @@ fn without_suffix(key: &str) -> Option<&str> {
 }
 
 impl View {
-    /// Whether an account's owner was merged into another user without it, as when the account was moved or linked
-    /// concurrently with that merge.
-    pub(crate) fn is_orphaned_by_merge(&self, account: &str) -> bool {
-        let Some(last) = self.last_upstream_identity(account).filter(|last| !last.is_removed) else { return false };
-        let prefix = ScimMark::merge_target_prefix(last.sub);
-        let mut targets = self.ids(ScimMark::COLLECTION, &prefix).map_while(|id| id.strip_prefix(&prefix));
-
-        // Users whom two nodes created for one account share a subject, which remains in use after their merge.
-        targets.any(|target| !target.starts_with(&last.sub.to_string()))
-    }
-
     /// Up to `limit` undecided pairs of which at least one user is active. This reads the subjects of all users.
     pub fn duplicate_users(&self, limit: usize) -> BTreeSet<DuplicatePair> {
         let mut pairs = BTreeSet::new();
@@ -144,7 +133,8 @@ impl View {
         let Some((one, other)) = self.get::<Sub>(user).zip(self.get::<Sub>(duplicate)) else { return false };
         let origins = self.account_origins(duplicate);
 
-        // A system that has an account for each user knows them as two people.
+        // A system that has an account for each user knows them as two people. One that has replaced an account
+        // instead has a user who awaits approval.
         !origins.is_empty()
             && origins.is_disjoint(&self.account_origins(user))
             && !self.has_scim_mark(&ScimMark::separation_id(*one, *other))

@@ -19,10 +19,16 @@ pub struct FactorResets {
     /// The resets.
     #[n(1)]
     pub resets: ResetCounts,
+    /// Whether the user needs an enrollment link, because their password alone was not enough before the reset.
+    #[n(2)]
+    pub requires_enrolment: Option<bool>,
+    /// In [`Enrolments`], whether the user only accepted an invitation with a password, and set up no factor.
+    #[n(3)]
+    pub is_password_only: Option<bool>,
 }
 
-/// A user's first enrolments under a policy, which count as resets. They have their own collection, so that the audit
-/// log does not report them as resets.
+/// A user's first enrolments under a policy or through an invitation, which count as resets. They have their own
+/// collection, so that the audit log does not report them as resets.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(transparent)]
 pub struct Enrolments(#[n(0)] pub FactorResets);
@@ -79,12 +85,27 @@ impl View {
         let own = ReplicaId { node: self.identity.node, incarnation: self.identity.incarnation };
         let mut vector = self.known_resets(user, sub).to_vector();
         vector.0.raise(own, vector.0.get(own).saturating_add(1));
-        FactorResets { sub, resets: ResetCounts::from_vector(&vector) }
+        let requires_enrolment = self.awaits_enrolment_after_reset(user).then_some(true);
+        FactorResets { sub, resets: ResetCounts::from_vector(&vector), requires_enrolment, is_password_only: None }
     }
 
-    /// The user's enrolments after one more on this node. `None` if this build does not track resets.
+    /// Whether a reset has removed the second factor on which a user relied, and they have not enrolled since.
+    pub(crate) fn awaits_enrolment_after_reset(&self, user: &str) -> bool {
+        let Some(sub) = self.cell(FactorResets::COLLECTION, user).and_then(|_| self.get::<Sub>(user)) else {
+            return false;
+        };
+        let has_enrolled_since = |reset: &FactorResets| {
+            let mut all = self.all_of_person::<Enrolments>(*sub, user).filter_map(|it| it.value.read::<Enrolments>());
+            all.any(|enrolment| enrolment.0.resets.to_vector().0.covers(&reset.resets.to_vector().0))
+        };
+        let mut resets =
+            self.all_of_person::<FactorResets>(*sub, user).filter_map(|it| it.value.read::<FactorResets>());
+        resets.any(|reset| reset.requires_enrolment == Some(true) && !has_enrolled_since(reset))
+    }
+
+    /// The user's enrolments after one more on this node.
     pub(crate) fn incremented_enrolments(&self, user: &str, sub: Sub) -> Enrolments {
-        Enrolments(self.incremented_resets(user, sub))
+        Enrolments(FactorResets { requires_enrolment: None, ..self.incremented_resets(user, sub) })
     }
 
     /// Whether a factor was written with knowledge of all resets. A factor from an older build records none, and stays
@@ -95,8 +116,11 @@ impl View {
     }
 
     /// Whether the user's factors were ever reset, or lost in an import. An enrolment under a policy counts as a reset.
-    pub(super) fn has_factor_resets(&self, user: &str, sub: Sub) -> bool {
-        self.all_of_person::<FactorResets>(sub, user).next().is_some() || !self.reset_vector(user, sub).0.is_empty()
+    pub(crate) fn has_factor_resets(&self, user: &str, sub: Sub) -> bool {
+        let mut enrolments =
+            self.all_of_person::<Enrolments>(sub, user).filter_map(|one| one.value.read::<Enrolments>());
+        self.all_of_person::<FactorResets>(sub, user).next().is_some()
+            || enrolments.any(|one| one.0.is_password_only != Some(true))
     }
 
     /// Whether the user turned on two-factor authentication after every reset, but has no valid factor because the

@@ -115,7 +115,7 @@ const BACKUP_INTERVAL: GeneralSettingKey = GeneralSettingKey {
     section: GeneralSection::Backups,
     name: "interval_hours",
     number: Some(("hours", 0..=720)),
-    default: "0",
+    default: "24",
     replaces_option: false,
     about: "Time between two scheduled backups of each node, or 0 for none.",
     stricter: StricterValue::MoreFrequent,
@@ -124,7 +124,7 @@ const BACKUPS_KEPT: GeneralSettingKey = GeneralSettingKey {
     name: "keep",
     number: Some(("backups", 1..=365)),
     default: "7",
-    about: "Number of scheduled backups that each node keeps.",
+    about: "Number of scheduled backups that each node keeps. Until you set a key of this section, it keeps at most three.",
     stricter: StricterValue::Greater,
     ..BACKUP_INTERVAL
 };
@@ -210,11 +210,11 @@ impl GeneralSettingKey {
 }
 
 impl SectionSettings {
-    /// The schedule that these values of the section `backups` define; `None` if it is off.
+    /// The schedule that these values of the section `backups` define; `None` if they turn backups off, or set nothing.
     pub fn backup_schedule(&self) -> Option<BackupSchedule> {
         let interval = Duration::from_secs(BACKUP_INTERVAL.effective_value(Some(self)) * HOUR_S);
         let keep = usize::try_from(BACKUPS_KEPT.effective_value(Some(self))).unwrap_or(usize::MAX);
-        (!interval.is_zero()).then_some(BackupSchedule { interval, keep })
+        (!interval.is_zero() && !self.values.is_empty()).then_some(BackupSchedule { interval, keep })
     }
 
     /// The retention that these values of the section `audit` define.
@@ -224,6 +224,9 @@ impl SectionSettings {
 }
 
 impl BackupSchedule {
+    /// The schedule of a cluster in which none was chosen.
+    pub const DEFAULT: BackupSchedule = BackupSchedule { interval: Duration::from_secs(24 * HOUR_S), keep: 3 };
+
     /// Whether a backup is due, given the times of the existing ones. Those from a fast clock do not postpone it.
     pub fn is_backup_due(self, existing: &[Wall], now: Wall) -> bool {
         !existing.iter().any(|created| *created <= now && now < created.after(self.interval))
@@ -290,7 +293,12 @@ impl View {
         Duration::from_secs(self.setting_value(&OFFLINE_ACCESS_LIFETIME) * DAY_S)
     }
 
-    /// The backup schedule; `None` if it is off.
+    /// Whether nodes follow [`BackupSchedule::DEFAULT`], because no administrator has chosen a schedule or turned it off.
+    pub fn has_default_backups(&self) -> bool {
+        self.general_settings(&BACKUP_INTERVAL).is_none_or(|settings| settings.values.is_empty())
+    }
+
+    /// The backup schedule that an administrator has chosen.
     pub fn backup_schedule(&self) -> Option<BackupSchedule> {
         self.general_settings(&BACKUP_INTERVAL)?.backup_schedule()
     }
@@ -300,7 +308,7 @@ impl View {
     pub(super) fn shortens_backup_history(&self, settings: Option<&SectionSettings>) -> bool {
         let [(old_keep, old_hours), (keep, hours)] = [self.general_settings(&BACKUPS_KEPT), settings]
             .map(|values| (BACKUPS_KEPT.effective_value(values), BACKUP_INTERVAL.effective_value(values)));
-        keep < old_keep || keep * hours < old_keep * old_hours
+        !self.has_default_backups() && (keep < old_keep || keep * hours < old_keep * old_hours)
     }
 
     /// How long replicated audit entries are kept.

@@ -4,8 +4,8 @@
 use super::attributes::Attributes;
 use super::general_settings::AUDIT_RETENTION;
 use super::{
-    ApiToken, AppPassword, Client, ClusterPolicies, CollectionValue, Exposure, GeneralSection, Group, Membership,
-    Namespace, ObjectKind, OffboardingSchedule, Ownership, Passkey, Permission, Profile, StoredSection, TokenGrant,
+    ApiToken, AppPassword, Client, CollectionValue, Exposure, GeneralSection, Group, Membership, Namespace,
+    ObjectKind, OffboardingSchedule, Ownership, Passkey, Permission, Profile, StoredSection, TokenGrant,
     UpstreamIdentity, Value, View, status,
 };
 use crate::crdt::Cell;
@@ -187,28 +187,11 @@ pub(super) fn guard_section(state: &View, id: &str, value: Option<&Value>) -> &'
     let settings = value.and_then(Value::read::<StoredSection>).map(|it| &it.settings);
     let days = AUDIT_RETENTION.effective_value(settings);
     let is_shortened = id == AUDIT_RETENTION.section.name() && days < state.setting_value(&AUDIT_RETENTION);
-    let loses_backups = is_protected_backup_section(state, id) && state.shortens_backup_history(settings);
+    let loses_backups = id == GeneralSection::Backups.name() && state.shortens_backup_history(settings);
     if trigger(Mutant::RetentionUnguarded, is_shortened) || loses_backups {
         NEEDS_SETTINGS_AND_ADMIN
     } else {
         state.section_permissions(id)
-    }
-}
-
-fn is_protected_backup_section(state: &View, section: &str) -> bool {
-    section == GeneralSection::Backups.name() && state.policies().protect_backups == Some(true)
-}
-
-/// A token cannot turn off a policy that restricts it until it has the `administrators` grant.
-pub(super) fn guard_policies(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
-    let stored = value.and_then(Value::read::<ClusterPolicies>).map(|it| it.policies.clone());
-    let (new, old) = (state.with_defaults(stored.unwrap_or_default()), state.cluster_policies());
-    let is_relaxed = new.protect_backups < old.protect_backups
-        || new.protect_admin_addresses < old.protect_admin_addresses
-        || new.hide_webhook_urls < old.hide_webhook_urls;
-    match is_relaxed {
-        true => NEEDS_SETTINGS_AND_ADMIN,
-        false => Guard::Settings.permissions(state, id, value),
     }
 }
 
@@ -223,7 +206,7 @@ pub(super) fn guard_ownership(state: &View, id: &str, value: Option<&Value>) -> 
         Some((kind, ..)) if changes_recorded_identity(state, kind, id, value) => NEEDS_ADMIN_GRANT,
         Some((ObjectKind::Scope | ObjectKind::App, ..)) => NEEDS_CHANGE,
         Some((ObjectKind::Settings, section, _))
-            if section == AUDIT_RETENTION.section.name() || is_protected_backup_section(state, section) =>
+            if section == AUDIT_RETENTION.section.name() || section == GeneralSection::Backups.name() =>
         {
             NEEDS_SETTINGS_AND_ADMIN
         }

@@ -9,8 +9,8 @@ use unicode_normalization::char::is_combining_mark;
 use super::name::{check_visible, is_same_name, new_login_name, normalize_name};
 use super::text::check_name;
 use super::{
-    AppRule, CollectionValue, Credential, Group, Membership, Namespace, Profile, RevocationMark, Sub, UserRange,
-    UsersFileMarker, View, status,
+    AppRule, Client, CollectionValue, Credential, Group, Membership, Namespace, Profile, RevocationMark, Sub,
+    UserRange, UsersFileMarker, View, status,
 };
 use crate::fault::{Invalid, Message};
 use crate::mutants::{Mutant, trigger};
@@ -49,9 +49,7 @@ pub enum NameClaimant<'a> {
     UsersFile,
     /// An administrator who renames the user or the group with this key.
     Rename(&'a str),
-    /// The directory, whose names the organization assigns.
-    Directory,
-    /// An account at a provider, with the key of the user to whom it last belonged.
+    /// An account at a provider or in the directory, with the key of the user to whom it last belonged.
     Provider(Option<&'a str>),
     /// A visitor with a reusable invitation.
     Visitor,
@@ -66,6 +64,9 @@ pub enum NameClaimError {
     Invalid(Invalid),
     /// The name could be mistaken for another.
     Collision(NameCollision),
+    /// A deleted user or group had the name, which is given in the spelling to store. The message states what the new
+    /// one would inherit.
+    Reused(String, Box<Message>),
 }
 
 /// Why a name could be mistaken for that of an existing user or group.
@@ -127,12 +128,25 @@ impl View {
         typed: &str,
         by: NameClaimant<'_>,
     ) -> Result<String, NameClaimError> {
-        match (namespace, by) {
+        let name = match (namespace, by) {
             // An owner can always return to its key, even if that is not normalized or collides with another.
-            (Namespace::Users, NameClaimant::Rename(key)) if is_same_name(typed, key) => Ok(key.to_owned()),
-            (Namespace::Groups, NameClaimant::Rename(key)) if typed == key => Ok(key.to_owned()),
-            (Namespace::Users, _) => self.claim_username(typed, by),
-            (Namespace::Groups, _) => self.check_group_name(typed, by).map(|()| typed.to_owned()),
+            (Namespace::Users, NameClaimant::Rename(key)) if is_same_name(typed, key) => return Ok(key.to_owned()),
+            (Namespace::Groups, NameClaimant::Rename(key)) if typed == key => return Ok(key.to_owned()),
+            (Namespace::Users, _) => self.claim_username(typed, by)?,
+            (Namespace::Groups, _) => self.check_group_name(typed, by).map(|()| typed.to_owned())?,
+        };
+
+        // Other claimants of usernames have stricter rules, and the users file imports each name only once.
+        let may_inherit = match by {
+            NameClaimant::Administrator | NameClaimant::Automation => true,
+            NameClaimant::Rename(key) => self.find_by_alias(namespace, &name) != Some(key),
+            NameClaimant::UsersFile | NameClaimant::Provider(_) | NameClaimant::Visitor => {
+                namespace == Namespace::Groups
+            }
+        };
+        match may_inherit.then(|| self.inheritance(namespace, &name)).flatten() {
+            Some(inheritance) => Err(NameClaimError::Reused(name, Box::new(inheritance))),
+            None => Ok(name),
         }
     }
 
@@ -185,11 +199,10 @@ impl View {
             | NameClaimant::Automation
             | NameClaimant::UsersFile
             | NameClaimant::Rename(_) => false,
-            NameClaimant::Directory => self.has_leftover_data(&name) || self.has_leftover_data(typed),
             NameClaimant::Provider(former) => {
                 self.has_leftover_data(&name)
                     || self.has_leftover_data(typed)
-                    || former != Some(name.as_str()) && self.has_revocation_mark(RevocationMark::FormerName(&name))
+                    || former != Some(name.as_str()) && self.is_former_name(&name)
             }
             NameClaimant::Visitor => {
                 !self.is_name_unused(&name)
@@ -220,9 +233,14 @@ impl View {
     /// Whether an unused name may have belonged to a user, for whom apps may still have an account. A deletion by an
     /// older build leaves only its revocation mark, which can also be written for a name that no user had.
     fn may_be_previous_name(&self, name: &str) -> bool {
-        self.has_revocation_mark(RevocationMark::FormerName(name))
+        self.is_former_name(name)
             || self.has_revocation_mark(RevocationMark::User(name))
             || self.ids(UsersFileMarker::COLLECTION, "").any(|key| is_same_name(key, name))
+    }
+
+    /// Whether a user had this normalized name until their deletion or a rename.
+    pub(crate) fn is_former_name(&self, name: &str) -> bool {
+        self.has_revocation_mark(RevocationMark::FormerName(name))
     }
 
     fn has_revocation_mark(&self, mark: RevocationMark<'_>) -> bool {
@@ -267,21 +285,22 @@ impl View {
         }
         // The renamed group's members would otherwise gain the access that was meant for another group.
         if matches!(by, NameClaimant::Rename(key) if self.is_group_name_referenced(name, key)) {
-            let problem = "an access rule or a group mapping already uses this name: remove it there, or choose a different name";
+            let problem = "an access rule, an app's role or a group mapping already uses this name: remove it there, or choose a different name";
             return Err(Invalid::new("name", problem).into());
         }
         Ok(())
     }
 
-    /// Whether a rule or a mapping uses a name for a group that does not exist yet, and so not for the group `key`.
+    /// Whether a rule, a mapping or a role uses a name for a group that does not exist yet, and so not for the group `key`.
     pub(crate) fn is_group_name_referenced(&self, name: &str, key: &str) -> bool {
         let rules = self.ids(AppRule::COLLECTION, "").flat_map(|client| self.app_rules(client)).flatten();
         let in_rules = rules.flat_map(|rule| rule.groups.iter().flatten());
         let sources = self.upstreams().chain(self.directory());
         let provisioned = Vec::from_iter(self.scim_sources().flat_map(|source| source.groups));
         let in_mappings = sources.flat_map(|source| &source.groups).chain(&provisioned).map(|(_, group)| group);
+        let in_roles = self.all::<Client>("").flat_map(|(_, client)| client.recipe_choices());
         self.group_key(name) != key
-            && in_rules.chain(in_mappings).any(|other| other != key && is_same_name(other, name))
+            && in_rules.chain(in_mappings).chain(in_roles).any(|other| other != key && is_same_name(other, name))
     }
 
     fn groups_with_same_name<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
@@ -298,10 +317,7 @@ fn validate_username(typed: &str, by: NameClaimant<'_>) -> Result<String, Invali
         NameClaimant::Visitor => {
             new_login_name(typed).and_then(|name| check_visitor_characters(&name).map(|()| name))
         }
-        NameClaimant::Administrator
-        | NameClaimant::Automation
-        | NameClaimant::Directory
-        | NameClaimant::Provider(_) => new_login_name(typed),
+        NameClaimant::Administrator | NameClaimant::Automation | NameClaimant::Provider(_) => new_login_name(typed),
     }
 }
 

@@ -2,7 +2,6 @@
 //! and a node's own `[policies]` section combine to the stricter result, so neither a partition nor a file weakens a
 //! policy.
 
-use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 use std::time::Duration;
@@ -10,16 +9,14 @@ use std::time::Duration;
 use minicbor::{Decode, Encode};
 
 use super::text::check_name;
-use super::{Collection, CollectionValue, ConflictRule, Membership, ResetCounts, Sub, UsersFileMarker, View};
+use super::{Collection, CollectionValue, ConflictRule, Membership, ResetCounts, Sub, View};
 use crate::config::{Policies, TwoFactorScope};
-use crate::crdt::{Cell, earliest, latest};
+use crate::crdt::{Cell, latest};
 use crate::fault::Invalid;
 use crate::mutants::{Mutant, mutate, trigger};
 use crate::time::Wall;
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
-/// The version of the default policies of a new cluster. [`Policies::versioned_flags`] lists what each one turns on.
-const DEFAULTS_VERSION: u32 = 4;
 const EVERYONE: &str = "everyone";
 const ADMINISTRATORS: &str = "administrators";
 const GROUP_PREFIX: &str = "group:";
@@ -27,11 +24,7 @@ const GROUP_PREFIX: &str = "group:";
 /// Stands for a value that this build cannot read. An operator can replace it.
 static UNREADABLE_FALLBACK: LazyLock<ClusterPolicies> = LazyLock::new(|| {
     let two_factor = TwoFactorScope::Everyone;
-    let mut policies =
-        Policies { two_factor, two_factor_grace_days: 0, check_passwords: true, ..Policies::LEAST_STRICT };
-    for (_, flag) in policies.versioned_flags() {
-        *flag = Some(true);
-    }
+    let policies = Policies { two_factor, two_factor_grace_days: 0, ..Policies::LEAST_STRICT };
     ClusterPolicies { policies, since: BTreeMap::new(), author: None }
 });
 
@@ -100,18 +93,6 @@ impl ClusterPolicies {
 }
 
 impl Policies {
-    /// The policies that are on only in new clusters, each with the first version of the defaults that turns it on.
-    fn versioned_flags(&mut self) -> [(u32, &mut Option<bool>); 6] {
-        [
-            (1, &mut self.suspend_app_passwords),
-            (2, &mut self.require_recent_sign_in),
-            (3, &mut self.protect_backups),
-            (4, &mut self.protect_admin_addresses),
-            (4, &mut self.guard_removal_series),
-            (4, &mut self.hide_webhook_urls),
-        ]
-    }
-
     /// Checks the bounds of all keys.
     ///
     /// # Errors
@@ -188,37 +169,8 @@ impl View {
 
     /// The replicated policies alone. Concurrent values are combined.
     pub fn cluster_policies(&self) -> Policies {
-        let all = self.stored_policies().map(|stored| self.with_defaults(stored.policies.clone()));
-        all.reduce(|one, other| one.stricter(&other)).unwrap_or_else(|| self.default_policies())
-    }
-
-    /// The policies that apply unless an administrator sets others. A cluster keeps the defaults of the version that
-    /// created it.
-    pub fn default_policies(&self) -> Policies {
-        self.with_defaults(Policies::default())
-    }
-
-    /// Fills in the keys whose default depends on the cluster.
-    pub(crate) fn with_defaults(&self, mut policies: Policies) -> Policies {
-        let version = LazyCell::new(|| self.defaults_version());
-        for (since, flag) in policies.versioned_flags() {
-            flag.get_or_insert_with(|| *version >= since);
-        }
-        policies
-    }
-
-    /// The value of [`UsersFileMarker::policy_defaults`] for users who are imported now.
-    pub(crate) fn initial_defaults_version(&self) -> Option<u32> {
-        let is_empty = |collection| self.ids(collection, "").next().is_none();
-        (is_empty(UsersFileMarker::COLLECTION) && is_empty(Sub::COLLECTION)).then_some(DEFAULTS_VERSION)
-    }
-
-    /// The earliest import decides, because a new node may import its users before it is introduced to a cluster.
-    fn defaults_version(&self) -> u32 {
-        let cells =
-            self.ids(UsersFileMarker::COLLECTION, "").filter_map(|id| self.cell(UsersFileMarker::COLLECTION, id));
-        let first = earliest(cells.flat_map(Cell::siblings), self.latest_stamp());
-        first.and_then(|first| first.value.read::<UsersFileMarker>()?.policy_defaults).unwrap_or(0)
+        let all = self.stored_policies().map(|stored| stored.policies.clone());
+        all.reduce(|one, other| one.stricter(&other)).unwrap_or_default()
     }
 
     /// The stored values: none by default, and several after concurrent changes without a history.
@@ -234,11 +186,13 @@ impl View {
         values.map(|value| value.read().unwrap_or(&*UNREADABLE_FALLBACK))
     }
 
-    /// Whether a user needs two-factor authentication, because a policy requires it or because concurrent enrolments
-    /// invalidated each other.
+    /// Whether a user needs two-factor authentication, because a policy requires it, or because they lost their factors
+    /// to a reset or to concurrent enrolments.
     pub fn requires_two_factors(&self, user: &str) -> bool {
         let mut all = self.stored_policies().map(|stored| &stored.policies).chain(&self.config.policies);
-        all.any(|policies| policies.applies_to_user(self, user)) || self.has_conflicting_enrolments(user)
+        all.any(|policies| policies.applies_to_user(self, user))
+            || self.has_conflicting_enrolments(user)
+            || self.awaits_enrolment_after_reset(user)
     }
 
     /// Whether a user has an authenticator app, recovery codes or a usable passkey.

@@ -90,6 +90,9 @@ pub(crate) enum ScimFact {
     /// The source deleted the user with this [identity](ScimRecord::identity), whom an administrator had disabled or
     /// scheduled for offboarding.
     Blocked,
+    /// The deleted user with this [identity](ScimRecord::identity) had the name that follows it in the value, and
+    /// may get it again.
+    Named,
     /// A mapping added the user with this `id` to the group with the mark's key.
     Granted,
     /// The upstream account with the mark's key has signed in with this value of the link claim.
@@ -145,6 +148,7 @@ impl ScimFact {
             ScimFact::Disabled => (Namespace::Users.noun(), "-disabled"),
             ScimFact::Deleted => ("", "deleted"),
             ScimFact::Blocked => ("", "blocked"),
+            ScimFact::Named => ("", "named"),
             ScimFact::Granted => ("", "granted"),
             ScimFact::Account => ("", "account"),
             ScimFact::Approved => ("", "approved"),

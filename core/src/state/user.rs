@@ -198,14 +198,10 @@ impl Credential {
 
 /// Remembers that a user of the users file was added to the cluster. So a deleted user is not added again, even if the file still names
 /// them.
+// Earlier releases stored a field 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
-pub struct UsersFileMarker {
-    /// For the first users of a cluster, the version of the default policies with which it was created. Older builds
-    /// omit it.
-    #[n(0)]
-    pub policy_defaults: Option<u32>,
-}
+pub struct UsersFileMarker {}
 
 impl CollectionValue for Profile {
     const COLLECTION: Collection = Collection(8);

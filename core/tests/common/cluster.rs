@@ -17,7 +17,8 @@ use symbolon_core::replica::{
     BootError, CallId, Effect, Effects, Endpoint, Event, ExchangeId, Fact, IdentityKeys, RecoveredRows, Replica,
 };
 use symbolon_core::request::{
-    Actor, AnyResponse, Change, Context, Outcome, Question, Receipt, Unavailable, WriteConcern, downcast_answer,
+    Actor, AnyResponse, Change, Confirmations, Confirmed, Context, Outcome, Question, Receipt, Unavailable,
+    WriteConcern, downcast_answer,
 };
 use symbolon_core::state::{
     Client, ClientAuthMethod, CollectionInfo, CollectionValue, DataKey, EntryId, Scope, View,
@@ -142,6 +143,8 @@ enum NetworkMessage {
 pub struct Cluster {
     pub nodes: Vec<Node>,
     pub elapsed_ms: u64,
+    /// The side effects that every request confirms.
+    pub confirmed: Confirmations,
     pub answers: BTreeMap<CallId, CallResult>,
     reports: BTreeMap<CallId, Stats>,
     /// Links that are cut, by (from, to).
@@ -199,6 +202,7 @@ impl Cluster {
         let mut cluster = Cluster {
             nodes: Vec::new(),
             elapsed_ms: 0,
+            confirmed: testkit::confirmations(),
             answers: BTreeMap::new(),
             reports: BTreeMap::new(),
             cut: BTreeSet::new(),
@@ -364,7 +368,10 @@ impl Cluster {
         concern: Option<WriteConcern>,
     ) -> CallId {
         let call = self.next_call_id();
-        self.handle(index, Event::Ask { call, actor, question: Box::new(question), concern });
+        self.handle(
+            index,
+            Event::Ask { call, actor, question: Box::new(Confirmed(self.confirmed, question)), concern },
+        );
         self.deliver();
         call
     }

@@ -12,7 +12,10 @@ const MAX_ATTEMPTS: usize = 200;
 impl World {
     /// The context of a request whose work and lookups so far had these results.
     pub fn context<'a>(&'a self, known: &'a WorkResults) -> Context<'a> {
-        Context::new(&self.view, known, self.clock_reading(), &self.crypto)
+        Context {
+            confirmed: symbolon_core::testkit::confirmations(),
+            ..Context::new(&self.view, known, self.clock_reading(), &self.crypto)
+        }
     }
 
     /// Decides a question on the view as it is.

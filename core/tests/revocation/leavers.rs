@@ -121,10 +121,13 @@ impl Loss {
             f.expect_ok(DeleteUser { name: "eva".into() });
             let groups = if self == Mapping { json!(["it = staff"]) } else { json!([]) };
             save_section(f.cluster(), 0, "directory", json!({ "url": "ldaps://ldap.example", "groups": groups }));
+            f.ask(WithDirectoryResponse(log_in(), directory_account())).expect_err("the reused name awaits approval");
+            f.expect_ok(SetDisabled { name: "eva".into(), disabled: false });
             f.expect_ok(WithDirectoryResponse(log_in(), directory_account()));
         } else if self == Source {
             f.expect_ok(DeleteUser { name: "eva".into() });
             save_section(f.cluster(), 0, "scim.hr", json!({}));
+            f.expect_ok(scim::ApproveScimLink { source: "hr".into(), user_name: "eva".into(), user: None });
             f.expect_ok(CreateScimResource { source: "hr".into(), kind: Namespace::Users, input: scim_input(true) });
             let password = Some(Password::Hash(PASSWORD.into()));
             f.expect_ok(EditUser { name: "eva".into(), profile: json!({}), password });

@@ -7,7 +7,7 @@ use symbolon_core::config::{Config, Registration, Upstream};
 use symbolon_core::login::{AppPasswordDenial, CreateAppPassword, ExternalIdentity, LogInFromUpstream, Session};
 use symbolon_core::oauth::{LogOutByRefreshToken, Revoke, RevokeConsent, verify};
 use symbolon_core::request::{Actor, Change};
-use symbolon_core::state::{ApiToken, Client, Consent, CutoffSubject, UsersFileMarker, View};
+use symbolon_core::state::{ApiToken, Client, Consent, CutoffSubject, View};
 use symbolon_core::testkit::USER;
 
 use super::credentials::Response::*;
@@ -317,10 +317,6 @@ fn sign_in_at_provider(fixture: &mut Fixture) -> Session {
     fixture.expect_ok(LogInFromUpstream(bob)).signed_in().expect("no second factor").session
 }
 
-fn set_suspension(value: Value) -> SetPolicies {
-    SetPolicies { values: json!({ "suspend_app_passwords": value }), replaces: false, author: None }
-}
-
 #[test]
 fn app_password_is_suspended_after_30_days_without_a_provider_sign_in() {
     let f = &mut Fixture::new(1);
@@ -338,30 +334,6 @@ fn app_password_is_suspended_after_30_days_without_a_provider_sign_in() {
         f.advance_days(1);
         assert_eq!(denial(f.probe(0)), Some(AppPasswordDenial::ProviderSignInRequired));
     }
-    f.expect_ok(set_suspension(json!(false)));
-    assert_eq!(denial(f.probe(0)), None);
-    f.expect_ok(set_suspension(Value::Null));
-    assert!(denial(f.probe(0)).is_some());
-    assert_eq!(f.probe(0).view.stored_policies().count(), 0, "a default is not stored");
-}
-
-#[test]
-fn upgraded_cluster_suspends_app_passwords_only_on_request() {
-    let f = &mut Fixture::new(2);
-    f.put(USER, &UsersFileMarker { policy_defaults: None });
-    assert_eq!(f.probe(0).view.policies().suspend_app_passwords, Some(false));
-    f.expect_ok(set_suspension(json!(true)));
-    assert_eq!(f.probe(0).view.policies().suspend_app_passwords, Some(true));
-}
-
-#[test]
-fn upgraded_cluster_requires_recent_sign_ins_only_on_request() {
-    let f = &mut Fixture::new(2);
-    let require = || SetPolicies { values: json!({ "require_recent_sign_in": true }), replaces: false, author: None };
-    f.put(USER, &UsersFileMarker { policy_defaults: None });
-    assert_eq!(f.probe(0).view.policies().require_recent_sign_in, Some(false));
-    f.expect_ok(require());
-    assert_eq!(f.probe(0).view.policies().require_recent_sign_in, Some(true));
 }
 
 #[cfg(feature = "mutants")]

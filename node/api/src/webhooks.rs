@@ -16,7 +16,7 @@ pub struct WebhookList {
 pub struct WebhookStatus {
     /// The webhook's name.
     pub name: String,
-    /// The receiver's URL. The policy `hide_webhook_urls` hides its path from tokens that cannot change the webhook.
+    /// The receiver's URL. Its path is hidden from tokens that cannot change the webhook.
     pub url: String,
     /// The event filter. An empty list selects all events.
     pub events: Vec<String>,

@@ -195,7 +195,7 @@ fn parse_v2(header: &[u8]) -> Option<Option<SocketAddr>> {
 
 /// Whether an address is a loopback, link-local or private one. That includes the shared range of RFC 6598, which
 /// overlay networks use.
-fn is_private_address(address: IpAddr) -> bool {
+pub fn is_private_address(address: IpAddr) -> bool {
     match address.to_canonical() {
         IpAddr::V4(address) => {
             let is_shared = matches!(address.octets(), [100, 64..=127, _, _]);

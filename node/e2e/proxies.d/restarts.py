@@ -62,7 +62,7 @@ def assert_no_request_fails(home: Path, samples: list[str], command: Callable[[P
     """`samples` are the manual's Traefik files, and `command` installs them. Returns a summary."""
     port, drain = free_port(), "SYMBOLON_HTTP__DRAIN_S"
     origin = f"https://localhost:{port}"
-    with cluster(2, {drain: mapping("compose.yml", "environment")[drain]}, origin) as (first, second):
+    with cluster(2, {drain: mapping("compose.yml", "environment")[drain], "SYMBOLON_HTTP__PROXIES": "127.0.0.1"}, origin) as (first, second):
         first.command("scope", "set", "read", "description=Read")
         fields = ("grant_types=client_credentials", "scope=read", "token_endpoint_auth_method=client_secret_post")
         app = first.command("client", "add", "shop", *fields, "--wait", "all")

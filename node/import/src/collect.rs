@@ -7,6 +7,7 @@ use jiff::tz::Offset;
 use serde_json::{Map, Value};
 use symbolon_api::import::{ImportedGroup, ImportedUser, Note};
 use symbolon_core::fault::Message;
+use symbolon_core::request::{MissingConfirmation, SideEffect};
 use symbolon_core::state::name::normalize_name;
 
 use crate::{InputFile, MAX_BYTES, MAX_ERRORS, MAX_USERS, ParseResult, ParsedExport, note_at, sniff};
@@ -62,6 +63,12 @@ impl ImportCollector {
         self.source.notes.push(note_at(location, message));
     }
 
+    /// Adds a note about something that the caller must confirm.
+    pub(crate) fn add_side_effect(&mut self, location: &str, effect: SideEffect, consequence: Message) {
+        self.source.notes.push(crate::note_with_reason(location, consequence.clone()));
+        self.source.side_effects.push((location.to_owned(), MissingConfirmation { effect, consequence }));
+    }
+
     /// Adds a user, and those of their groups that are new.
     pub(crate) fn add_user(&mut self, user: ImportedUser) {
         if self.source.records.users.len() == MAX_USERS {
@@ -94,7 +101,7 @@ impl ImportCollector {
         self.source.records.groups.push(ImportedGroup { location: location.into(), name: name.into(), profile });
     }
 
-    /// Warns if an enabled user's account has an expiry, in seconds since 1970.
+    /// Reports if an enabled user's account has an expiry, in seconds since 1970.
     pub(crate) fn note_future_expiry(&mut self, location: &str, expiry_s: Option<i64>) {
         let expiry = expiry_s.and_then(|expiry_s| Timestamp::from_second(expiry_s).ok());
         let Some(expiry) = expiry else { return };
@@ -105,10 +112,10 @@ impl ImportCollector {
             "the account's expiry is not imported: disable the user on {day}",
             &[&day],
         );
-        self.source.notes.push(crate::note_with_reason(location, message));
+        self.add_side_effect(location, SideEffect::IgnoredExpiry, message);
     }
 
-    /// Warns if plain passwords of the users from this position on may be hashes.
+    /// Reports if plain passwords of the users from this position on may be hashes.
     pub(crate) fn note_suspected_hashes(&mut self, first_user: usize) {
         let users = self.source.records.users.iter().skip(first_user);
         let plain = users.filter_map(|user| Some((user.password.as_ref()?.trim(), &user.location)));
@@ -120,7 +127,7 @@ impl ImportCollector {
              imported as plain passwords, so the hash itself would sign the user in. If they are hashes, name the CSV \
              column password_hash, or prefix each with its scheme"
         );
-        self.source.notes.push(note_at(location, message));
+        self.add_side_effect(&location.clone(), SideEffect::PlainPasswords, Message::without_id(&message));
     }
 
     /// The result. Files without any user are an error.

@@ -21,6 +21,7 @@ pub mod text;
 use symbolon_api::error::ErrorReason;
 use symbolon_api::import::{Note, Records};
 use symbolon_core::fault::Message;
+use symbolon_core::request::{Confirmations, MissingConfirmation};
 use zeroize::Zeroizing;
 
 /// The maximum size of one import's files, after decompression.
@@ -45,6 +46,8 @@ pub struct ParsedExport {
     pub records: Records,
     /// What is not imported, or is imported in a different form.
     pub notes: Vec<Note>,
+    /// The ways in which the import could grant more than the source did, each with its location.
+    pub side_effects: Vec<(String, MissingConfirmation)>,
     /// The name of the Keycloak realm.
     pub realm: Option<String>,
     /// Whether the users are in an LDAP directory, so that the import requires the option `directory`.
@@ -53,6 +56,18 @@ pub struct ParsedExport {
 
 /// The contents of the files, or at most [`MAX_ERRORS`] errors.
 pub type ParseResult = Result<ParsedExport, Vec<Note>>;
+
+impl ParsedExport {
+    /// Refuses the export unless its side effects are confirmed.
+    ///
+    /// # Errors
+    /// One for each side effect that is not confirmed.
+    pub fn require_confirmations(self, confirmed: Confirmations) -> ParseResult {
+        let missing = self.side_effects.iter().filter(|(_, it)| !confirmed.contains(it.effect)).take(MAX_ERRORS);
+        let errors = Vec::from_iter(missing.map(|(location, it)| note_with_reason(location, it.message())));
+        if errors.is_empty() { Ok(self) } else { Err(errors) }
+    }
+}
 
 /// A note about the record at `location`.
 pub fn note_at(location: impl Into<String>, message: impl Into<String>) -> Note {

@@ -12,7 +12,7 @@ use symbolon_core::mutants::{Mutant, trigger};
 use symbolon_core::replica::{
     CallId, Destination, Effect, Effects, Endpoint, Event, ExchangeId, Fact, Replica, WriteId,
 };
-use symbolon_core::request::{Receipt, Unavailable};
+use symbolon_core::request::{Receipt, Unavailable, Work};
 use symbolon_core::time::Tick;
 use symbolon_server_base::ports::{NetError, Payload, PeerRequest, Ports, Store, StoreReport};
 use symbolon_server_base::runtime::handle::{DriverInput, ReplicaResponse, SharedState};
@@ -51,6 +51,8 @@ pub(crate) struct Driver {
     shared: Arc<SharedState>,
     completions: (mpsc::UnboundedSender<Completion>, mpsc::UnboundedReceiver<Completion>),
     waiters: BTreeMap<CallId, ResponseChannel>,
+    /// The calls that wait for a password check. Dropping a sender cancels that check.
+    password_checks: BTreeMap<CallId, oneshot::Sender<()>>,
     last_call: u64,
     last_submitted: WriteId,
     last_durable: WriteId,
@@ -92,6 +94,7 @@ impl Driver {
             scrub_interval,
             completions: mpsc::unbounded_channel(),
             waiters: BTreeMap::new(),
+            password_checks: BTreeMap::new(),
             last_call: 0,
             last_submitted: WriteId(0),
             last_durable: WriteId(0),
@@ -240,6 +243,9 @@ impl Driver {
     }
 
     fn handle_event(&mut self, event: Event) {
+        if let Event::Worked { call, .. } = &event {
+            self.cancel_abandoned_checks(*call);
+        }
         let progress = self.store.progress();
         if std::mem::replace(&mut self.store_progress, progress) != progress {
             let effects = self.replica.handle(self.ports.clock.now(), Event::WriteProgressed);
@@ -277,16 +283,38 @@ impl Driver {
                         to.send(stats).ok();
                     }
                 }
-                Effect::Work { call, work } => {
-                    let (work, done) = (self.ports.blocking_pool.work(work), self.completions.0.clone());
-                    task::spawn(async move {
-                        done.send((Event::Worked { call, outcome: work.await }, Span::none())).ok();
-                    });
-                }
+                Effect::Work { call, work } => self.start_work(call, work),
                 Effect::Note(fact) => self.record_fact(&fact),
             }
         }
         self.shared.set_load(self.waiters.len(), self.last_submitted.0.saturating_sub(self.last_durable.0));
+    }
+
+    fn start_work(&mut self, call: CallId, work: Work) {
+        let (cancel, canceled) = oneshot::channel();
+        let is_cancelable = matches!(work, Work::VerifyPassword { .. });
+        if is_cancelable {
+            self.password_checks.insert(call, cancel);
+        }
+
+        let (work, done) = (self.ports.blocking_pool.work(work), self.completions.0.clone());
+        task::spawn(async move {
+            let outcome = tokio::select! {
+                biased;
+                _ = canceled, if is_cancelable => None,
+                outcome = work => outcome,
+            };
+            done.send((Event::Worked { call, outcome }, Span::none())).ok();
+        });
+    }
+
+    /// Cancels the password checks whose callers have left, which would delay the others.
+    fn cancel_abandoned_checks(&mut self, finished: CallId) {
+        if self.password_checks.remove(&finished).is_some() {
+            let has_left =
+                |call: &CallId| matches!(self.waiters.get(call), Some(ResponseChannel::Caller(to)) if to.is_closed());
+            self.password_checks.retain(|call, _| !has_left(call));
+        }
     }
 
     fn send(&self, exchange: ExchangeId, to: Destination, endpoint: Endpoint, frame: Vec<u8>) {

@@ -12,7 +12,7 @@ pub mod node;
 pub mod storage;
 pub mod systemd;
 
-pub use symbolon_server_base::{config, crypto, directory, formats::date, ldap, telemetry};
+pub use symbolon_server_base::{config, crypto, directory, file_limit, formats::date, ldap, telemetry};
 pub use symbolon_server_web::{http, i18n, recipes, saml, settings, setup};
 
 pub mod cluster {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use zeroize::Zeroizing;
 
+use super::node_user::{as_node_user, write_configured};
 use super::{Failure, live, load_settings, print};
 use symbolon_server::crypto::identity::{write_atomically, write_new};
 use symbolon_server::date::date_time;
@@ -60,7 +61,8 @@ pub(super) fn run(command: CertificateCommand, globals: &live::GlobalArgs) -> Re
         CertificateCommand::Authority { dir, renew: true } => renew_ca(&dir),
         CertificateCommand::Issue { ca, days, host, new_key } => {
             let ca = CertificateAuthority::read(&ca).map_err(|problem| Failure::Usage(format!("--ca: {problem}")))?;
-            issue_certificate(&globals.config_path()?, &ca, DAY * days as u32, host, new_key)
+            let config = globals.config_path()?;
+            as_node_user(&config, || issue_certificate(&config, &ca, DAY * days as u32, host, new_key))
         }
     }
 }
@@ -114,13 +116,16 @@ fn issue_certificate(
 ) -> Result<(), Failure> {
     let settings = load_settings(config)?;
     let (cert, key) = (&settings.tls_cert, &settings.tls_key);
+    let write = |path: &Path, text: &str, mode: u32| {
+        let write = || create_parent_dirs(path).and_then(|()| write_atomically(path, text.as_bytes(), mode));
+        write_configured(config, path, write).map_err(io_failure(path))
+    };
     let pair = match key.try_exists().map_err(io_failure(key))? {
         true if !is_key_new => authority::read_key(key)
             .map_err(|problem| Failure::Usage(format!("{problem}\nTo replace the key, pass --new-key")))?,
         _ => {
             let pair = authority::new_key().map_err(generation_error)?;
-            create_parent_dirs(key).map_err(io_failure(key))?;
-            write_atomically(key, Zeroizing::new(pair.serialize_pem()).as_bytes(), 0o600).map_err(io_failure(key))?;
+            write(key, &Zeroizing::new(pair.serialize_pem()), 0o600)?;
             pair
         }
     };
@@ -130,8 +135,7 @@ fn issue_certificate(
     hosts.extend(extra_hosts);
     let is_renewed = cert.exists();
     let text = ca.issue(&settings.node_name, hosts.clone(), &pair, validity).map_err(generation_error)?;
-    create_parent_dirs(cert).map_err(io_failure(cert))?;
-    write_atomically(cert, text.as_bytes(), 0o644).map_err(io_failure(cert))?;
+    write(cert, &text, 0o644)?;
     let (name, days) = (&settings.node_name, length.as_secs() / DAY.as_secs());
     print(&format!("{}: issued to {name} for {}, valid for {days} days\n", cert.display(), hosts.join(", ")))?;
     // A node may have no copy of an offline CA, and then cannot raise the alarm.

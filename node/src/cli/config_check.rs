@@ -11,6 +11,7 @@ use symbolon_server::crypto::provider as crypto;
 use symbolon_server::date::date_time;
 use symbolon_server::directory::kerberos::Keytab;
 use symbolon_server::directory::{self, Ldap};
+use symbolon_server::file_limit::ConnectionBudget;
 use symbolon_server::i18n::Languages;
 use symbolon_server::mail;
 use symbolon_server::net::fetch::Fetcher;
@@ -21,6 +22,7 @@ use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::node;
 use symbolon_server::runtime::ports::Clock as _;
 use symbolon_server::setup::branding::Branding;
+use symbolon_server::storage::backup::destination::scheduled_key;
 use symbolon_server::storage::store::{EarlierVersion, STORE_VERSION};
 
 /// The alarm about a certificate that lacks the node's or the issuer's host.
@@ -54,9 +56,11 @@ fn find_problems(settings: &Settings) -> Vec<String> {
     let serving = || (!settings.plain).then(|| tls::load_server_tls(tls_cert, tls_key)).transpose();
     let for_clients = || tls::mtls_server_config((tls_cert, tls_key), settings.client_ca_files());
     let checks = [
+        ConnectionBudget::reserve(settings).err(),
         error_message(node::load_users(settings)),
         error_message(node::load_upstreams(settings)),
         error_message(settings.link.load_secrets()),
+        scheduled_key(settings).err(),
         error_message(Branding::read(settings)),
         error_message(serving()),
         settings.acme.enabled.then(|| error_message(AcmeCa::from_settings(settings))).flatten(),
@@ -154,6 +158,7 @@ fn settings_warnings(settings: &Settings) -> Vec<String> {
     }
     let (users, warnings) = node::users_with_warnings(settings).unwrap_or_default();
     notices.extend(warnings.iter().map(ToString::to_string));
+    notices.extend(ConnectionBudget::reserve(settings).ok().and_then(|budget| budget.shortage(settings)));
     let administers = |groups: &std::collections::BTreeSet<String>| groups.contains(&settings.admin_group);
     // A node that joins starts with an empty file, and receives the administrators from its peers.
     let has_joined = users.is_empty() && (node::knows_its_peers(settings) || settings.invitation_file().exists());

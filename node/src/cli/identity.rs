@@ -7,10 +7,12 @@ use std::path::{Path, PathBuf};
 use symbolon_core::replica::IdentityKeys;
 use zeroize::Zeroizing;
 
-use super::{Failure, env_var, live, load_settings, print, prompt_for_password};
+use super::node_user::{with_settings, write_configured};
+use super::{Failure, env_var, live, print, prompt_for_password};
 use symbolon_server::config::Settings;
 use symbolon_server::crypto::identity::{self, ProtectionKey};
 use symbolon_server::crypto::{password, provider as crypto, secret_text};
+use symbolon_server::storage::privileges::as_caller;
 
 /// The name of the systemd credential.
 const SYSTEMD_CREDENTIAL: &str = "symbolon-identity-key";
@@ -53,8 +55,8 @@ fn find_key(settings: &Settings) -> Result<Option<ProtectionKey>, Failure> {
         return read_key_file("node.identity_key_file", path).map(Some);
     }
     let credential = env_var("CREDENTIALS_DIRECTORY").map(|directory| Path::new(&directory).join(SYSTEMD_CREDENTIAL));
-    if let Some(path) = credential.filter(|path| path.exists()) {
-        return read_key_file(SYSTEMD_CREDENTIAL, &path).map(Some);
+    if let Some(path) = credential.filter(|path| as_caller(|| path.exists())) {
+        return as_caller(|| read_key_file(SYSTEMD_CREDENTIAL, &path)).map(Some);
     }
     if let Some(text) = env_var(KEY_ENV_VAR) {
         return parse_protection_key(KEY_ENV_VAR, text.into_bytes().into()).map(Some);
@@ -78,8 +80,12 @@ fn parse_protection_key(name: &str, bytes: Zeroizing<Vec<u8>>) -> Result<Protect
 }
 
 pub(super) fn run(command: IdentityCommand, globals: &live::GlobalArgs) -> Result<(), Failure> {
+    with_settings(&globals.config_path()?, |settings| rewrite_identity(command, settings))
+}
+
+fn rewrite_identity(command: IdentityCommand, settings: Settings) -> Result<(), Failure> {
     let failed = |e: identity::IdentityError| Failure::Failed(e.to_string());
-    let (settings, crypto) = (with_identity_key(load_settings(&globals.config_path()?)?)?, crypto::production());
+    let (settings, crypto) = (with_identity_key(settings)?, crypto::production());
     let path = &settings.identity_file;
     let keys = identity::load(path, settings.identity_key.as_ref(), &crypto).map_err(failed)?;
     let (new, message) = match command {
@@ -89,14 +95,15 @@ pub(super) fn run(command: IdentityCommand, globals: &live::GlobalArgs) -> Resul
             "is now encrypted: test the key with `symbolon config check` before you restart the node",
         ),
     };
-    identity::rewrite(path, &keys, new.as_ref(), &crypto).map_err(failed)?;
+    write_configured(&settings.file, path, || identity::rewrite(path, &keys, new.as_ref(), &crypto))
+        .map_err(failed)?;
     print(&format!("{} {message}\n", path.display()))
 }
 
 /// Obtains a new encryption key from `--key-file` or a prompt, and rejects one that is too short.
 pub(super) fn new_passphrase(key_file: Option<&Path>, prompt: &str) -> Result<ProtectionKey, Failure> {
     let key = match key_file {
-        Some(path) => read_key_file("--key-file", path)?,
+        Some(path) => as_caller(|| read_key_file("--key-file", path))?,
         None => prompt_new_key(prompt)?,
     };
     match key.is_short() {

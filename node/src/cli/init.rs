@@ -137,7 +137,7 @@ pub(super) fn run(args: &InitArgs, as_json: bool) -> Result<(), Failure> {
     if let Some(invitation) = &args.join {
         write("identity.invitation", &format!("{}\n", invitation.trim()), 0o600)?;
     }
-    write("symbolon.toml", &config, 0o644)?;
+    write("symbolon.toml", &config, 0o600)?;
 
     let node = NewNode { name, id: keys.node(), dir, shared, password, cluster_key };
     print(&Zeroizing::new(if as_json { node.json_summary() } else { node.text_summary() }))

@@ -8,6 +8,7 @@ use super::{Failure, env_var, print};
 use symbolon_server::config::{self, Settings};
 use symbolon_server::setup::deployment::SYSTEM_DIRS;
 use symbolon_server::setup::first_start::{self, CONFIG_FILE, link};
+use symbolon_server::storage::privileges::as_caller;
 
 /// The variable that names the directory of a node.
 const DIR_VARIABLE: &str = "SYMBOLON_DIR";
@@ -115,8 +116,11 @@ pub(super) fn settings_before_setup(dir: &Path) -> Result<Settings, Failure> {
 /// variables, so that they find the address on which the node listens.
 pub(super) fn environment(config: &Path) -> Result<Vec<(String, String)>, Failure> {
     let is_system = config.parent().is_some_and(|dir| SYSTEM_DIRS.map(Path::new).contains(&dir));
-    let service_env =
-        if is_system { fs::read_to_string(SERVICE_ENV_FILE).unwrap_or_default() } else { String::new() };
+    let service_env = if is_system {
+        as_caller(|| fs::read_to_string(SERVICE_ENV_FILE)).unwrap_or_default()
+    } else {
+        String::new()
+    };
     let mut all = config::parse_env_file(&service_env);
     all.extend(super::environment()?);
     Ok(all.into_iter().collect())
@@ -134,7 +138,8 @@ pub(super) fn setup_link_command(dir: &Path) -> String {
 pub(super) fn print_setup_link(dir: Option<PathBuf>) -> Result<(), Failure> {
     let dirs: Vec<PathBuf> = dir.map_or_else(|| search_directories().collect(), |dir| vec![dir]);
     if let Some(dir) = dirs.iter().find(|dir| awaits_setup(dir)) {
-        let link = first_start::new_setup_link(dir).map_err(Failure::Failed)?;
+        let create = || first_start::new_setup_link(dir).map_err(Failure::Failed);
+        let link = super::node_user::as_node_user(&dir.join(CONFIG_FILE), create)?;
         let idle = || {
             format!("no server is running in {}: run `symbolon serve`, which prints a setup link", display_dir(dir))
         };

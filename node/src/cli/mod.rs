@@ -14,6 +14,7 @@ mod init;
 mod init_acme;
 mod live;
 mod locate;
+mod node_user;
 mod reply;
 mod restore;
 mod serve;
@@ -45,7 +46,7 @@ struct Cli {
 
 const EXIT_CODES: &str = "Exit codes: 0 success, 1 failure, 2 usage or configuration error, \
                           3 change applied but not replicated to as many peers as --wait requires, \
-                          4 access denied (`symbolon why`) or changes pending (`symbolon apply --plan`).";
+                          4 access denied (`symbolon why`) or the cluster differs from the files (`symbolon apply`).";
 
 #[derive(Subcommand)]
 enum Command {
@@ -180,7 +181,8 @@ fn run_command(command: Command, globals: &live::GlobalArgs) -> Result<(), Failu
         Command::Backup(args) => backup::run(&args, globals),
         Command::Restore(args) => restore::run(&args, globals),
         Command::Config(ConfigCommand::Check { config }) => {
-            config_check::run(&config.map_or_else(|| globals.config_path(), Ok)?)
+            let path = config.map_or_else(|| globals.config_path(), Ok)?;
+            node_user::as_node_user(&path, || config_check::run(&path))
         }
         Command::Config(ConfigCommand::Docs) => print(&docs::markdown()),
         Command::Config(ConfigCommand::Texts) => print(&texts::translation_template()),

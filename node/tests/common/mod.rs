@@ -282,6 +282,14 @@ impl TestNode {
         self.send(Request::get(path).body(Full::default()).expect("a request")).await
     }
 
+    /// The metrics, as an administrator reads them. This signs in once if no user has.
+    pub async fn metrics(&self) -> TestResponse {
+        if self.cookie.lock().expect("no panic").is_none() {
+            self.login("alice", "alice123").await;
+        }
+        self.json("GET", "/metrics", None).await
+    }
+
     /// Posts a form, with an Authorization header if one is given.
     pub async fn post_form(&self, path: &str, authorization: Option<&str>, form: &str) -> TestResponse {
         let mut request = Request::post(path).header(CONTENT_TYPE, FORM_CONTENT_TYPE);

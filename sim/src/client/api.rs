@@ -104,7 +104,7 @@ impl Api {
     }
 
     /// Sends `GET`, and returns the response, whatever its status.
-    pub(crate) async fn get(&self, session: Option<&Session>, path: &str) -> Result<Reply> {
+    pub async fn get(&self, session: Option<&Session>, path: &str) -> Result<Reply> {
         self.call(session, Method::GET, path, Value::Null).await
     }
 

@@ -127,6 +127,7 @@ impl Gateway {
     /// Asks the node's driver directly, for requests that need TLS or another server's HTTP interface.
     pub(crate) async fn call_driver<Q: Question>(&self, node: usize, question: Q) -> Result<Q::Answer> {
         let handle = self.0.hosts[node].handle().context("the node is down")?;
+        let question = super::confirmed(question);
         Ok(self.on_client_host(async move { handle.request(Actor::Operator, question, None).await }).await??.0)
     }
 

@@ -12,6 +12,7 @@ use hyper::client::conn::http1::{self, SendRequest};
 use hyper::header::{CONTENT_TYPE, COOKIE, HOST, HeaderMap};
 use hyper::{Method, StatusCode};
 use hyper_util::rt::TokioIo;
+use symbolon_core::request::SideEffect;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 /// How long one exchange may take, connecting included.
@@ -158,6 +159,10 @@ impl HttpClient {
         }
         for (name, value) in &call.headers {
             request = request.header(*name, value);
+        }
+        if call.path.starts_with("/api/admin/") && call.headers.iter().all(|(name, _)| *name != "symbolon-confirm") {
+            let names = Vec::from_iter(super::confirmations().iter().map(SideEffect::name));
+            request = request.header("symbolon-confirm", names.join(","));
         }
         let mut body = Bytes::new();
         if let Some((media_type, bytes)) = &call.body {

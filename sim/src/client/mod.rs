@@ -10,6 +10,8 @@ mod ldap;
 mod registration;
 mod replica;
 
+use symbolon_core::request::{Confirmed, Question};
+use symbolon_core::testkit::confirmations;
 pub(crate) use symbolon_server::cluster::join::parse_invitation as read_invitation;
 pub(crate) use symbolon_server::http::route_list;
 pub(crate) use symbolon_server::mail::message::Message;
@@ -27,3 +29,8 @@ pub(crate) use self::ldap::LdapConnection;
 pub(crate) use self::ldap::PendingRequest;
 pub(crate) use self::replica::CallMailbox;
 pub use self::replica::ReplicaClient;
+
+/// Confirms the side effects of a request.
+pub(crate) fn confirmed<Q: Question>(question: Q) -> Confirmed<Q> {
+    Confirmed(confirmations(), question)
+}

@@ -49,12 +49,12 @@ impl ReplicaClient {
     /// Sends any request, and waits for the response.
     pub async fn request<Q: Question>(&self, question: Q) -> Result<Q::Answer> {
         self.0.borrow_mut().is_administrative = std::any::type_name::<Q>().contains("symbolon_core::admin::");
-        Ok(downcast_answer::<Q>(self.request_any(Box::new(question)).await?))
+        Ok(downcast_answer::<Q>(self.request_any(Box::new(super::confirmed(question))).await?))
     }
 
     /// Sends a request without waiting for the response.
     pub(crate) fn spawn_request(&self, question: impl Question) {
-        self.0.borrow_mut().background.push(Box::new(question));
+        self.0.borrow_mut().background.push(Box::new(super::confirmed(question)));
     }
 
     pub(crate) fn node(&self) -> usize {
@@ -68,7 +68,7 @@ impl ReplicaClient {
     /// Sends a request to another node, at the same instant as the next request to this node, without waiting for the
     /// response.
     pub(crate) fn spawn_at_peer(&self, question: impl Question) {
-        self.0.borrow_mut().at_peer.push(Box::new(question));
+        self.0.borrow_mut().at_peer.push(Box::new(super::confirmed(question)));
     }
 
     /// Cuts all links of this node.

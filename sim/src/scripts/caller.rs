@@ -15,6 +15,7 @@ use symbolon_core::time::{Now, Tick, Wall};
 use super::jobs;
 use super::ledger::Account;
 use super::*;
+use crate::client::confirmed;
 use crate::environment::crypto::{SeededRandom, fake_crypto};
 use crate::plan::KeyedRng;
 
@@ -155,7 +156,7 @@ impl Probe {
         question: Q,
         outside: &mut dyn FnMut(Work) -> WorkResult,
     ) -> Q::Answer {
-        downcast_answer::<Q>(self.decide(&question, outside))
+        downcast_answer::<Q>(self.decide(&confirmed(question), outside))
     }
 
     fn decide(&self, question: &dyn AnyQuestion, outside: &mut dyn FnMut(Work) -> WorkResult) -> AnyResponse {

@@ -93,17 +93,15 @@ impl ScriptRunner {
             self.ledger.present_under_policy(&self.probe())?;
             self.restore_policies().await?;
         }
-        self.require_strong_passwords().await
+        self.require_strong_passwords()
     }
 
-    /// Under a password policy, an administrator cannot assign a common password.
-    async fn require_strong_passwords(&mut self) -> Result<()> {
-        self.request(policies_request(json!({ "check_passwords": true }))).await?;
-        self.replica.await_agreement().await;
+    /// An administrator cannot assign a common password.
+    fn require_strong_passwords(&self) -> Result<()> {
         let accepts = |password| self.probe().evaluate(new_user("password-probe", password, json!({}))).is_ok();
-        ensure!(accepts("kettle orbit mango"), "a password policy refused a passphrase");
-        ensure!(!accepts("password1234"), "a common password was accepted under a password policy");
-        self.restore_policies().await
+        ensure!(accepts("kettle orbit mango"), "a passphrase was refused");
+        ensure!(!accepts("password1234"), "a common password was accepted");
+        Ok(())
     }
 
     /// A new member of a group that requires two factors enrols, loses the factor, and enrols again with a link.

@@ -58,8 +58,8 @@ pub(super) fn procedure_tokens() -> RevocationScope {
     RevocationScope("the tokens of procedures".to_owned())
 }
 
-pub(super) fn suspends_app_passwords() -> Condition {
-    Condition::Fact("the suspension of app passwords is on".to_owned())
+pub(super) fn has_saved_policies() -> Condition {
+    Condition::Fact("the initial policies are saved".to_owned())
 }
 
 pub(super) fn staff_requires_mfa() -> Condition {
@@ -101,6 +101,7 @@ vocabulary! { Condition, Condition::Fact:
     is_member(user, group) "{user} is in {group}",
     is_denied(user, app) "{user} is denied access to {app}",
     is_restricted(app) "{app} is restricted to staff",
+    has_lost_staff(app) "the deletion of staff may have changed the rule of {app}",
     wants_factor(app) "a second factor is required for {app}",
     is_approved(host) "provisioning to {host} is approved",
     is_read_only(app) "{app} is limited to the scope read",
@@ -125,13 +126,16 @@ fn has_two_factors(user: &str, is_mfa: bool) -> Condition {
 
 pub(super) fn meets_policy(user: &str, is_mfa: bool) -> Condition {
     let is_required = staff_requires_mfa() & is_member(user, STAFF) | admins_require_mfa() & !has_no_role(user);
+    // A reset requires a new factor only if it has removed one.
+    let is_required = is_required | is_reset(user) & !has_factor(user) & UNKNOWN;
     // A passkey survives a conflict if it was added with knowledge of all resets.
     let survives_conflict = !Condition::FactorConflict(user.to_owned()) | Condition::from(is_mfa) & UNKNOWN;
     (!is_required | has_two_factors(user, is_mfa)) & survives_conflict
 }
 
 pub(super) fn has_app_access(user: &str, app: &str) -> Condition {
-    !is_denied(user, app) & (!is_restricted(app) | is_member(user, STAFF))
+    // A new group of that name has no access, unless it is added to the rule again.
+    !is_denied(user, app) & (!is_restricted(app) | is_member(user, STAFF)) & (!has_lost_staff(app) | UNKNOWN)
 }
 
 pub(super) fn may_use(user: &str, app: &str, is_mfa: bool) -> Condition {

@@ -5,8 +5,7 @@
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use symbolon_sim::client::http::HttpRequest;
-use symbolon_sim::modes::live::{ActOutcome, LiveRun, PortSelection, Progress};
+use symbolon_sim::modes::live::{ActOutcome, LiveRun, PASSWORD, PortSelection, Progress, USER};
 use symbolon_sim::plan::Plan;
 use symbolon_sim::report::NodeRecord;
 
@@ -58,8 +57,8 @@ fn figure(text: &str, label: &str) -> f64 {
 
 /// The value of a metric that n1 exports once.
 async fn metric(live: &LiveRun, name: &str) -> u64 {
-    let request = HttpRequest { path: "/metrics".into(), ..HttpRequest::default() };
-    let body = live.cluster().nodes()[0].api.http().send(&request).await.unwrap().body;
+    let api = &live.cluster().nodes()[0].api;
+    let body = api.get(Some(&api.login(USER, PASSWORD).await.unwrap()), "/metrics").await.unwrap().body;
     let text = String::from_utf8_lossy(&body);
     let line = text.lines().find(|line| line.starts_with(name)).unwrap();
     line.rsplit(' ').next().unwrap().parse().unwrap()

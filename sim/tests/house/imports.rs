@@ -158,6 +158,7 @@ const HTTP: Layers = &[
 ];
 
 const BASE: Layers = &[
+    &["file_limit", "privileges"],
     &["acme", "certificate"],
     &["backup", "cluster", "directory", "ldap", "mail"],
     &["net"],

@@ -19,8 +19,15 @@ const REVOCATION_REMEDY: &str = "call `Change::revoke`, with a new `Revocation` 
 const RULES: &[Rule] = &[
     Rule {
         patterns: &[".is_caught_up", ".readiness.is_ready(", ".is_recovering("],
-        // Public keys and status queries between members are not credentials.
-        permitted: &["state/availability.rs", "replica/", "admin/recovery.rs", "oauth/jwks.rs", "query.rs"],
+        // Public keys, status queries between members and the backup schedule are not credentials.
+        permitted: &[
+            "state/availability.rs",
+            "replica/",
+            "admin/recovery.rs",
+            "oauth/jwks.rs",
+            "query.rs",
+            "backups.rs",
+        ],
         remedy: "call `View::may`",
     },
     Rule {

@@ -10,7 +10,7 @@ use crate::compact::CollectTree;
 use crate::crdt::Dot;
 use crate::fault::Invalid;
 use crate::mutants::{Mutant, enforce};
-use crate::request::{Change, Context, Decision, EarlyExit, Refusal};
+use crate::request::{Change, Context, Decision, EarlyExit, Refusal, SideEffect};
 use crate::state::{
     AppDenial, AppRule, AppliedMark, CellId, ClusterPolicies, Collection, CollectionValue, Editable, Exposure,
     Ownership, View, keep_stricter_changes, status,
@@ -49,8 +49,10 @@ impl Draft<'_> {
     }
 
     pub fn decide(&mut self, decision: &impl Decision<Fault = Refusal>) -> DraftResult {
-        let (_, mut changes) = decision.judge(&self.context())?;
-        // Only a promotion by hand accepts credentials that a lesser role could have chosen.
+        // Only a promotion by hand accepts credentials that a lesser role could have chosen. This one leaves the role
+        // withheld, and so has no such side effect.
+        let confirmed = self.on.confirmed.with(SideEffect::ExposedCredentials);
+        let (_, mut changes) = decision.judge(&Context { confirmed, ..self.context() })?;
         changes.retain(|change| !matches!(change, Change::Put(cell, _) if cell.collection == Exposure::COLLECTION));
         changes.into_iter().try_for_each(|change| self.write(change))
     }

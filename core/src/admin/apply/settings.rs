@@ -10,7 +10,9 @@ use super::objects::to_fields;
 use crate::admin::{RemoveSettings, SaveSettings, SetPolicies};
 use crate::compact::CollectTree;
 use crate::request::{Actor, Change, Refusal};
-use crate::state::{ClusterPolicies, Editable, ObjectKind, SectionName, SectionSettings, StoredSection, View};
+use crate::state::{
+    ClusterPolicies, Editable, ObjectKind, SectionName, SectionSettings, SettingValue, StoredSection, View,
+};
 
 /// The one section that is not a [`SectionName`].
 pub(super) const POLICIES_SECTION: &str = "policies";
@@ -106,6 +108,31 @@ fn set_policies(draft: &mut Draft<'_>, fields: &Fields) -> DraftResult {
         to_fields(&it.policies)
     })?;
     draft.decide(&SetPolicies { values: json!(result.policies), ..request })
+}
+
+/// Closes a provider that has left the files. Other sections cannot be turned off, and stay in effect.
+pub(super) fn disable_section(draft: &mut Draft<'_>) -> DraftResult {
+    let section = SectionName::parse(draft.key);
+    let Some(section @ SectionName::Upstream(_)) = section else {
+        let admits_users = matches!(section, Some(SectionName::Directory | SectionName::ScimSource(_)));
+        draft.add_note(if admits_users { "still_active" } else { "not_deleted" }, "");
+        return Ok(());
+    };
+
+    let close = |settings: &mut SectionSettings| {
+        settings.values.insert("allowed_groups".to_owned(), SettingValue::List(Vec::new()));
+    };
+    let mut settings = draft.state.section(&section).map(|it| it.settings.clone()).unwrap_or_default();
+    close(&mut settings);
+    draft.decide(&SaveSettings::section(&draft.state, section, settings))?;
+
+    // Unlike an administrator's restriction, this one ends when the provider returns to the files.
+    if let Some(mut applied) = draft.record.last_applied::<StoredSection>().filter(|_| !draft.changes.is_empty()) {
+        close(&mut applied.settings);
+        draft.record.set_applied(&applied);
+        draft.store_ownership()?;
+    }
+    Ok(())
 }
 
 pub(super) fn remove_section(draft: &mut Draft<'_>) -> DraftResult {

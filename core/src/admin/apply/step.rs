@@ -217,7 +217,8 @@ impl Draft<'_> {
             match kind {
                 ObjectKind::User => users::set_disabled(self, true)?,
                 ObjectKind::App => apps::disable_app(self)?,
-                ObjectKind::Scope | ObjectKind::Group | ObjectKind::Settings => self.add_note("not_deleted", ""),
+                ObjectKind::Settings => settings::disable_section(self)?,
+                ObjectKind::Scope | ObjectKind::Group => self.add_note("not_deleted", ""),
             }
             let action = if self.changes.is_empty() { Action::None } else { Action::Disable };
             return Ok((action, self.changes_since(&before)));

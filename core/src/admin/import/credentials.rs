@@ -84,7 +84,15 @@ impl ImportPass<'_> {
             });
             // Enrolment then needs an administrator's link. The record counts no reset, so the same import on another
             // node invalidates no factor.
-            changes.push(Change::put(name, &FactorResets { sub, resets: self.on.state.known_resets(name, sub) })?);
+            changes.push(Change::put(
+                name,
+                &FactorResets {
+                    sub,
+                    resets: self.on.state.known_resets(name, sub),
+                    requires_enrolment: None,
+                    is_password_only: None,
+                },
+            )?);
             return Ok(Credentials { changes, needs_link: true });
         }
         match self.import_password(position, user, name, (sub, profile))? {

@@ -134,8 +134,8 @@ impl ImportPass<'_> {
         }
 
         consequences.extend(user.disabled.then_some(Consequence::Disabled));
-        // An account that was unlinked from a disabled user, or orphaned by a merge, stays locked out as at a sign-in.
-        let is_locked_out = state.is_upstream_disabled(&account) || state.is_orphaned_by_merge(&account);
+        // An account that was unlinked from a disabled user, or whose user was deleted, stays locked out as at a sign-in.
+        let is_locked_out = state.is_upstream_disabled(&account) || state.has_deleted_owner(&account);
         if has_lost_factor || user.disabled || owner.is_none() && is_locked_out {
             self.changes.push(Change::deny(status::USERS, &name));
             self.changes.extend(Change::revoke(Revocation::Delegations(&name, self.on.now.wall), state));

@@ -177,7 +177,7 @@ impl<'a> ImportPass<'a> {
             )));
         }
         if !exists {
-            state.claim_name(Namespace::Groups, key, NameClaimant::Automation)?;
+            self.on.claim_name(Namespace::Groups, key, NameClaimant::Automation)?;
         }
         Ok(())
     }

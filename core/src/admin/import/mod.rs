@@ -222,6 +222,7 @@ impl From<NameClaimError> for RecordProblem {
             )),
             NameClaimError::Collision(other @ NameCollision::UnlinkedUser(_)) => RecordProblem(other.message()),
             NameClaimError::Invalid(invalid) => invalid.into(),
+            reused @ NameClaimError::Reused(..) => Refusal::from(reused).into(),
         }
     }
 }

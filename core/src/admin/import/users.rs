@@ -11,7 +11,7 @@ use crate::compact::CollectTree;
 use crate::fault::Message;
 use crate::login::imported::{self, SourceSubjects};
 use crate::mutants::{Mutant, enforce, mutate};
-use crate::request::{Change, DirectoryResponse};
+use crate::request::{Change, DirectoryResponse, SideEffect};
 use crate::state::name::{self, normalize_name};
 use crate::state::text::check_name;
 use crate::state::{
@@ -72,7 +72,7 @@ impl<'a> ImportPass<'a> {
 
     fn create_user(&mut self, position: usize, user: &'a UserRecord, raw_name: &str) -> Result<(), RecordProblem> {
         let state = self.on.state;
-        let name = state.claim_name(Namespace::Users, raw_name, NameClaimant::Automation)?;
+        let name = self.on.claim_name(Namespace::Users, raw_name, NameClaimant::Automation)?;
         // The state does not contain this batch's users yet, so `claim_name` has not seen their addresses.
         if self.verified_addresses.contains(&name) {
             return Err(NameClaimError::Collision(NameCollision::Address(name)).into());
@@ -258,6 +258,13 @@ impl<'a> ImportPass<'a> {
             return Ok(());
         }
         if user.is_disabled() && self.on.state.user(name).is_some_and(|existing| !existing.is_disabled) {
+            let consequence = Message::new(
+                "import_leaves_enabled",
+                "{name:?} is disabled in the source, but was already imported and would stay enabled: disable the user \
+                 first, or update existing users from a CSV file",
+                &[&name],
+            );
+            self.on.require_confirmation(SideEffect::StillEnabled, consequence)?;
             self.add_notices(&user.location, name, vec![Consequence::StillEnabled]);
         }
         let first_change = self.changes.len();

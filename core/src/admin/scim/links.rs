@@ -51,12 +51,17 @@ pub(super) fn approved_user<'a>(state: &'a View, source: &ScimSource, record: &S
 }
 
 impl<'a> Transaction<'a> {
+    /// Whether an administrator has let the source create a new user for this record.
+    pub(super) fn is_approved_as_separate(&self, record: &ScimRecord) -> bool {
+        approvals(self.on.state, &self.source, &record.name(Namespace::Users)) == [SEPARATE]
+    }
+
     /// The existing user whom a new record describes, if any. This uses up an approval.
     pub(super) fn link_existing_user(&mut self, record: &ScimRecord) -> StepResult<Option<&'a str>> {
         let (state, name) = (self.on.state, record.name(Namespace::Users));
         let user =
             state.unprovisioned_user(&self.source, record).or_else(|| approved_user(state, &self.source, record));
-        let is_decided = user.is_some() || approvals(state, &self.source, &name) == [SEPARATE];
+        let is_decided = user.is_some() || self.is_approved_as_separate(record);
         if !is_decided && let Some(user) = self.possible_duplicate(record) {
             return Err(Refusal::Collision(NameCollision::UnlinkedUser(state.user_name(&user).to_owned())).into());
         }

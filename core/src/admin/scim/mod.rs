@@ -279,6 +279,7 @@ pub(super) fn forget_resource(state: &View, kind: Namespace, key: &str) -> Vec<C
             marks.extend(state.scim_disabled_mark(key).filter(|mark| state.has_scim_mark(mark)));
             // A sign-in would otherwise create a new user, whom the source could not deactivate.
             changes.extend(deletion_mark(record).map(Change::scim_mark));
+            changes.push(Change::scim_mark(name_mark(record, key)));
             changes.extend(orphan_mark(state, record).map(Change::scim_mark));
         }
         changes.extend(marks.iter().map(|mark| Change::remove::<ScimMark>(mark)));
@@ -301,6 +302,11 @@ pub(super) fn clear_leaver_marks(state: &View, user: &str) -> Vec<Change> {
 fn orphan_mark(state: &View, user: &ScimRecord) -> Option<String> {
     let local = state.linked_user(&state.scim_source(&user.source)?, user)?;
     state.local_user_mark(ScimFact::Orphan, &user.source, local)
+}
+
+/// The mark that lets a source give a deleted user's name to the same person again.
+fn name_mark(user: &ScimRecord, name: &str) -> String {
+    ScimFact::Named.id(&user.source, &format!("{}\n{name}", user.identity(Namespace::Users)), "")
 }
 
 fn deletion_mark(user: &ScimRecord) -> Option<String> {

@@ -11,8 +11,8 @@ use crate::request::{Change, Refusal};
 use crate::state::name::{is_same_name, normalize_name};
 use crate::state::text::{MAX_NAME_BYTES, MAX_URI_BYTES};
 use crate::state::{
-    Client, NameClaimant, Namespace, ObjectKind, Profile, ScimFact, ScimLookup, ScimMark, ScimRecord, Sub, View,
-    status,
+    Client, NameClaimError, NameClaimant, Namespace, ObjectKind, Profile, ScimFact, ScimLookup, ScimMark, ScimRecord,
+    Sub, View, status,
 };
 
 const ENTERPRISE_SCHEMA: &str = "urn:ietf:params:scim:schemas:extension:enterprise:2.0:User";
@@ -27,7 +27,11 @@ impl Transaction<'_> {
             Some(key) => key.to_owned(),
             None => {
                 let mut name = record.name(self.kind);
-                if self.needs_other_name(&name, "") {
+                let form = normalize_name(&name);
+                let is_reused = before.is_former_name(&form)
+                    && !before.has_scim_mark(&super::name_mark(record, &form))
+                    && !self.is_approved_as_separate(record);
+                if is_reused || self.needs_other_name(&name, "") {
                     // Every node derives the same ID, and so the same name.
                     name = format!("{}-{:.8}", name_stem(&normalize_name(&name)), record.id);
                 }
@@ -109,9 +113,11 @@ impl Transaction<'_> {
             } else if self.state.is_other_users_email(email, key) {
                 patch.insert("email_verified".to_owned(), false.into());
             } else if !self.source.provider.is_empty() {
-                // Without a provider, the flag stays unset, so that the address can receive the user's invitation.
                 let is_trusted = self.state.scim_provider(&self.source).is_some_and(|it| it.trusts_email);
                 patch.insert("email_verified".to_owned(), is_trusted.into());
+            } else {
+                // Without a provider, the flag is unset, so that the address can receive the user's invitation.
+                patch.insert("email_verified".to_owned(), Json::Null);
             }
         }
         let attributes = self.attribute_patch(key, old, new);
@@ -199,7 +205,11 @@ pub(in crate::admin) fn check_identity_sources(app: &Client, stored: &Client) ->
 
 /// Claims a name that no configuration lists, because its next run would give the name's groups to this user.
 fn claim_username(state: &View, typed: &str, by: NameClaimant<'_>) -> Result<String, Refusal> {
-    let name = state.claim_name(Namespace::Users, typed, by)?;
+    let name = match state.claim_name(Namespace::Users, typed, by) {
+        // The caller has checked that the deleted user was the same person.
+        Err(NameClaimError::Reused(name, _)) if by == NameClaimant::Automation => name,
+        claimed => claimed?,
+    };
     let is_free = by == NameClaimant::Rename(&name) || state.ownership_ids(ObjectKind::User, &name).is_empty();
     if is_free { Ok(name) } else { Err(Refusal::Exists { what: "user", name }) }
 }

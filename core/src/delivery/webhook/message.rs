@@ -213,10 +213,11 @@ fn field_event(change: &FieldChange) -> Option<(&'static str, &str)> {
     let kind = match (collection, change.field.as_str(), &change.old, &change.new) {
         ("users", "sub", _, Json::Null) => "user.deleted",
         ("users", "sub", ..) => "user.created",
-        ("users", "disabled" | "inactive_in_directory" | "refused_by_provider", _, Json::Bool(true)) => "user.disabled",
-        ("users", "disabled", Json::Bool(true), Json::Bool(false)) | ("users", "inactive_in_directory" | "refused_by_provider", ..) => {
-            "user.enabled"
+        ("users", "disabled" | "inactive_in_directory" | "refused_by_provider", _, Json::Bool(true)) => {
+            "user.disabled"
         }
+        ("users", "disabled", Json::Bool(true), Json::Bool(false))
+        | ("users", "inactive_in_directory" | "refused_by_provider", ..) => "user.enabled",
         ("users", "username", Json::String(_), Json::String(_)) => "user.renamed",
         ("users", "group", ..) => "user.groups_changed",
         (

@@ -154,7 +154,7 @@ impl ExternalIdentity {
         let is_lookalike =
             |name: &str| state.get::<Group>(name).is_none() && state.maps_to_role_group(name) && !is_kept(name);
         let is_ordinary = |name: &String| {
-            !is_role_group(name) && !is_lookalike(name) && is_usable_group(state, name, NameClaimant::Directory)
+            !is_role_group(name) && !is_lookalike(name) && is_usable_group(state, name, NameClaimant::Provider(None))
         };
         // A directory group with the same name must not bypass the HBAC rules.
         let hbac = upstream.hbac_group().map(|group| state.group_key(group));

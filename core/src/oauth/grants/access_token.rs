@@ -210,6 +210,8 @@ fn mapped_audience(request: &GrantRequest<'_>, owner: &TokenSubject<'_>, scope: 
 pub(super) fn is_audience_denied(view: &View, user: &TokenUser, audience: &str) -> bool {
     view.get::<Client>(audience).is_some() && !user.may_use_app(view, audience)
         || view.denied_mcp_server(&user.name, audience, user.is_mfa()).is_some()
+        || audience != view.config.issuer
+            && view.services_behind(audience, user.sub).any(|id| !user.may_use_app(view, id))
 }
 
 /// The granted scopes without those that require a role which the owner lacks.
@@ -243,8 +245,8 @@ pub(super) fn issue_for_mcp(
     )
 }
 
-/// An audience without the client IDs and MCP server URLs of apps that the user may not use, since such an app may verify tokens offline.
-/// If nothing remains, the audience is the issuer.
+/// An audience without the client IDs and URLs of apps that the user may not use, since such an app may verify tokens
+/// offline. If nothing remains, the audience is the issuer.
 fn without_denied_apps<'a>(view: &'a View, user: &TokenUser, audience: &'a [String]) -> Cow<'a, [String]> {
     let is_excluded = |name: &String| is_audience_denied(view, user, name);
     if !audience.iter().any(is_excluded) {

@@ -181,7 +181,7 @@ fn account_claims(
     let access_token =
         || token("access_token").ok_or(UpstreamFault::Untrue("the token response contains no access token"));
     if upstream.protocol != UpstreamProtocol::OpenId {
-        let authenticated = auth_time(on, flow, metadata, &Map::new())?;
+        let authenticated = auth_time(on, flow, &Map::new())?;
         let claims = match upstream.protocol {
             UpstreamProtocol::GitHub => github::fetch_claims(on, upstream, access_token()?)?,
             _ => parse_object(fetch(on, bearer_request(access_token()?, &upstream.userinfo_endpoint))?)?,
@@ -191,7 +191,7 @@ fn account_claims(
     let id_token = token("id_token").ok_or(UpstreamFault::Untrue("the token response contains no ID token"))?;
     let expected = ExpectedClaims { upstream, jwks_uri: &metadata.jwks_uri, nonce: &flow.nonce() };
     let claims = id_token::verified_claims(on, id_token, &expected)?;
-    let authenticated = auth_time(on, flow, metadata, &claims)?;
+    let authenticated = auth_time(on, flow, &claims)?;
     let Some(endpoint) = &metadata.userinfo_endpoint else { return Ok((claims, authenticated)) };
     Ok((userinfo::fetch_and_merge(on, claims, endpoint, access_token()?, &expected)?, authenticated))
 }
@@ -209,7 +209,6 @@ fn subject_claim(claims: &Map<String, Value>) -> Option<String> {
 fn auth_time(
     on: &Context<'_>,
     flow: &UpstreamLogin,
-    metadata: &Metadata,
     claims: &Map<String, Value>,
 ) -> Result<Option<Wall>, EarlyExit<UpstreamFault>> {
     let now_s = on.now.wall.seconds();
@@ -218,9 +217,6 @@ fn auth_time(
             flow.max_age_s.is_some_and(|max_s| at_s.saturating_add(max_s).saturating_add(MAX_CLOCK_SKEW_S) < now_s);
         is_old || flow.requires_login && at_s.saturating_add(MAX_CLOCK_SKEW_S) < flow.started_at.seconds()
     };
-    // Without `prompt=login`, the provider may have reused a session of any age.
-    let was_prompted =
-        metadata.supports_prompt("login") && enforce(Mutant::SilentUpstreamCountsAsFresh, flow.requires_login);
     match claims.get("auth_time").and_then(Value::as_u64) {
         Some(at_s) if is_too_old(at_s) => {
             Err(UpstreamFault::Untrue("the provider did not ask you to sign in again").into())
@@ -228,7 +224,8 @@ fn auth_time(
         Some(at_s) => Ok(Some(Wall(at_s.saturating_mul(1000)))),
         // A provider must return `auth_time` if `max_age` was requested (OpenID Connect Core, section 2).
         None if flow.max_age_s.is_some() => Err(UpstreamFault::Unproven.into()),
-        None if was_prompted => Ok(None),
+        // The browser could have removed `prompt=login` from the request, so only `auth_time` proves a fresh sign-in.
+        None if !enforce(Mutant::SilentUpstreamCountsAsFresh, true) => Ok(None),
         None if flow.requires_login && !flow.returns_to_own_page() => Err(UpstreamFault::Unproven.into()),
         // The user may view their account, but must sign in again to change it.
         None => Ok(Some(Wall(on.now.wall.0.saturating_sub(ASSUMED_AUTH_AGE_MS)))),

@@ -82,9 +82,8 @@ impl Replica {
             .imported_names()
             .iter()
             .filter(|name| self.journal.head().get::<UsersFileMarker>(name).is_none());
-        let origins: Vec<Change> = lost
-            .filter_map(|name| Change::put(name.as_str(), &UsersFileMarker { policy_defaults: None }).ok())
-            .collect();
+        let origins: Vec<Change> =
+            lost.filter_map(|name| Change::put(name.as_str(), &UsersFileMarker {}).ok()).collect();
         origins.into_iter().for_each(|origin| self.apply_change(origin, &mut Default::default()));
     }
 

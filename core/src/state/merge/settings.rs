@@ -174,8 +174,7 @@ impl Editable for ClusterPolicies {
     fn merge(&mut self, theirs: &ClusterPolicies, merger: &mut Merger<'_>) {
         let ClusterPolicies { policies, since, author } = self;
         merge_fields! { Policies, policies, theirs.policies, merger;
-            greater_wins: two_factor, check_passwords, min_password_length, suspend_app_passwords, require_recent_sign_in,
-                protect_backups, protect_admin_addresses, guard_removal_series, hide_webhook_urls;
+            greater_wins: two_factor, min_password_length;
             lesser_wins: two_factor_grace_days;
             merge_restrictions: two_factor_groups;
         }

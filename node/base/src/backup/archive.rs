@@ -140,8 +140,8 @@ pub struct ArchiveEntry {
 /// A backup that matches its own hashes. [`Backup::is_signed_by`] checks which node signed it.
 pub struct Backup {
     path: PathBuf,
-    /// The copy of a backup that came from a stream. `path` is then only a name for messages.
-    spool: Option<File>,
+    /// The archive, or its copy if it came from a stream. `path` is only a name for messages.
+    file: File,
     /// The backup's metadata.
     pub manifest: Manifest,
     /// The files in the backup, in the order of the archive.
@@ -172,7 +172,8 @@ impl Backup {
     /// # Errors
     /// The file is not a backup, has a newer format, or is damaged.
     pub fn read(path: &Path) -> Result<Backup, BackupError> {
-        Backup::read_from(path, None)
+        let file = File::open(path).map_err(|source| BackupError::Io { path: path.to_owned(), source })?;
+        Backup::read_from(path, file)
     }
 
     /// Reads a backup from a stream, which messages call `name`. A backup is read several times, so the stream is copied
@@ -189,14 +190,14 @@ impl Backup {
             return Err(BackupError::Strange(name.to_owned()));
         }
         io::copy(&mut start.as_slice().chain(stream), &mut spool).map_err(io)?;
-        Backup::read_from(name, Some(spool))
+        Backup::read_from(name, spool)
     }
 
-    fn read_from(path: &Path, spool: Option<File>) -> Result<Backup, BackupError> {
+    fn read_from(path: &Path, file: File) -> Result<Backup, BackupError> {
         let io = |source| BackupError::Io { path: path.to_owned(), source };
         let damaged = |what: &str| BackupError::Damaged { path: path.to_owned(), what: what.to_owned() };
         let not_a_backup = || BackupError::Strange(path.to_owned());
-        let mut archive = open(path, spool.as_ref())?;
+        let mut archive = open(path, &file)?;
         let (mut sums, mut members, mut manifest) = (String::new(), Vec::new(), None);
         for entry in archive.entries().map_err(io)? {
             // A file that does not start with a manifest is not a backup. An error after the manifest means that the
@@ -221,7 +222,7 @@ impl Backup {
                 members.pop();
                 let manifest = manifest.ok_or_else(not_a_backup)?;
                 let signature = signature.map_err(|_| damaged("the signature is malformed"))?;
-                return Ok(Backup { path: path.to_owned(), spool, manifest, members, checksums: sums, signature });
+                return Ok(Backup { path: path.to_owned(), file, manifest, members, checksums: sums, signature });
             } else {
                 io::copy(&mut content, &mut io::sink()).map_err(fault)?;
                 members.push(member.clone());
@@ -254,7 +255,7 @@ impl Backup {
             io::ErrorKind::InvalidData if cipher.is_some() => BackupError::WrongKey(self.path.clone()),
             _ => BackupError::Io { path: self.path.clone(), source },
         };
-        let mut archive = open(&self.path, self.spool.as_ref())?;
+        let mut archive = open(&self.path, &self.file)?;
         for entry in archive.entries_with_seek().map_err(io)? {
             let entry = entry.map_err(io)?;
             if entry.path().map_err(io)? != Path::new(name) {
@@ -294,10 +295,10 @@ impl Backup {
 
 /// Opens an archive, after checking that it contains only regular files with short names. The `tar` crate reads an
 /// extension header into memory whatever its size.
-fn open(path: &Path, spool: Option<&File>) -> Result<tar::Archive<File>, BackupError> {
+fn open(path: &Path, file: &File) -> Result<tar::Archive<File>, BackupError> {
     let io = |source| BackupError::Io { path: path.to_owned(), source };
-    let mut file = spool.map_or_else(|| File::open(path), File::try_clone).map_err(io)?;
-    // A cloned handle shares its position with the spool, which has been written or read before.
+    let mut file = file.try_clone().map_err(io)?;
+    // A cloned handle shares its position with the original, which has been written or read before.
     file.rewind().map_err(io)?;
     let mut archive = tar::Archive::new(&file);
     // A header that cannot be read is left to the caller, who stops at the same place.

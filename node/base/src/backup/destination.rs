@@ -135,6 +135,11 @@ pub fn check_space(settings: &Settings) -> Result<(), String> {
     Ok(())
 }
 
+/// Whether less than half of the database's disk is free.
+pub fn is_disk_half_full(settings: &Settings) -> bool {
+    rustix::fs::statvfs(&settings.data_dir).is_ok_and(|disk| disk.f_bavail < disk.f_blocks / 2)
+}
+
 /// The passphrase of scheduled backups, if they are full backups.
 pub fn scheduled_key(settings: &Settings) -> Result<Option<ProtectionKey>, String> {
     let Some(path) = &settings.backup_key_file else { return Ok(None) };

@@ -9,7 +9,7 @@ pub(crate) mod cipher;
 pub mod destination;
 mod files;
 mod marker;
-mod owner;
+pub(crate) mod owner;
 
 use std::io;
 use std::path::PathBuf;

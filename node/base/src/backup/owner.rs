@@ -38,6 +38,22 @@ impl FileOwner {
     }
 }
 
+/// A user's primary group, and the further groups that list them. `None` if `/etc/passwd` lacks the user.
+pub(crate) fn groups_of_user(user: u32) -> Option<(u32, Vec<u32>)> {
+    let users = fs::read_to_string(PASSWD_FILE).ok()?;
+    let (name, primary) = users.lines().find_map(|line| match Vec::from_iter(line.split(':'))[..] {
+        [name, _, id, group, ..] if id.parse() == Ok(user) => Some((name, group.parse().ok()?)),
+        _ => None,
+    })?;
+
+    let groups = fs::read_to_string(GROUP_FILE).unwrap_or_default();
+    let further = groups.lines().filter_map(|line| match Vec::from_iter(line.split(':'))[..] {
+        [_, _, id, members] if members.split(',').any(|member| member == name) => id.parse().ok(),
+        _ => None,
+    });
+    Some((primary, further.collect()))
+}
+
 /// The first entry of `/etc/passwd` or `/etc/group` that has the wanted name or number.
 fn find_entry(file: &str, is_wanted: impl Fn(&str, u32) -> bool) -> Option<(String, u32)> {
     let text = fs::read_to_string(file).ok()?;

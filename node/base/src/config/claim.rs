@@ -12,16 +12,28 @@ pub fn parse_value(input: &str) -> Value {
         Ok(text @ (Value::String(_) | Value::Null)) => return text,
         // A number that JSON would write in another way, such as a very long one or `1e5`, stays text.
         Ok(scalar @ (Value::Number(_) | Value::Bool(_))) if format!("{scalar}") == input => return scalar,
+        // A mapping with `type=json` sends this text as an object.
+        Ok(Value::Object(_)) => return input.into(),
         Ok(_) | Err(_) => {}
     }
     let list_body = input.strip_prefix('[').and_then(|inner| inner.strip_suffix(']'));
     let values = list_body.unwrap_or(input).split(',').map(|value| unquote(value.trim()));
     let values = join_aws_roles(values.filter(|value| !value.is_empty()));
+    if !values.iter().all(|value| is_balanced(value)) {
+        // A comma between quotes or braces separates nothing. The text is kept whole, rather than repaired by a guess.
+        return input.into();
+    }
     match &values[..] {
         [] if list_body.is_none() => Value::Null,
         [one] if list_body.is_none() => one.as_str().into(),
         _ => values.into(),
     }
+}
+
+/// Whether a text closes every double quote and brace that it opens.
+pub fn is_balanced(text: &str) -> bool {
+    let count = |wanted| text.matches(wanted).count();
+    count('"') % 2 == 0 && count('{') == count('}')
 }
 
 /// AWS expects the ARNs of a role and of a SAML provider as one value, separated by a comma.

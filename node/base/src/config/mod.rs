@@ -441,6 +441,7 @@ impl Settings {
             address: self.address.clone(),
             link_address: self.link.address.clone(),
             ldap_url: self.ldap.url.clone(),
+            trusts_no_proxy: self.callers.proxies.is_empty(),
             issuer: self.issuer.clone(),
             allowed_nodes: self.allowed_nodes.clone(),
             // If the directory lists the hosts of nodes, the list stays empty until it has been queried.

@@ -44,16 +44,6 @@ pub(super) const OPTIONS: &[ConfigOption] = &[
         },
     },
     ConfigOption {
-        key: "policies.check_passwords",
-        kind: OptionKind::Flag,
-        default: Some("false"),
-        meaning: "Whether the CLI and the API refuse weak passwords, as the pages always do.",
-        set: |s, v| {
-            s.policies.check_passwords = v.into_bool();
-            Ok(())
-        },
-    },
-    ConfigOption {
         key: "policies.min_password_length",
         kind: number(
             "characters",
@@ -67,73 +57,19 @@ pub(super) const OPTIONS: &[ConfigOption] = &[
             Ok(())
         },
     },
-    ConfigOption {
-        key: "policies.suspend_app_passwords",
-        kind: OptionKind::Flag,
-        default: Some("false"),
-        meaning: "Whether to suspend the app passwords of an upstream provider's users after 30 days without a \
-                  sign-in there. A node's file can turn this on, but not off.",
-        set: |s, v| {
-            s.policies.suspend_app_passwords = v.into_bool().then_some(true);
-            Ok(())
-        },
-    },
-    ConfigOption {
-        key: "policies.require_recent_sign_in",
-        kind: OptionKind::Flag,
-        default: Some("false"),
-        meaning: "Whether to require a sign-in within the last 15 minutes for privileged changes by a script's \
-                  session. A node's file can turn this on, but not off.",
-        set: |s, v| {
-            s.policies.require_recent_sign_in = v.into_bool().then_some(true);
-            Ok(())
-        },
-    },
-    ConfigOption {
-        key: "policies.protect_backups",
-        kind: OptionKind::Flag,
-        default: Some("false"),
-        meaning: "Whether to require an API token's `administrators` grant to keep fewer backups. A node's file can \
-                  turn this on, but not off.",
-        set: |s, v| {
-            s.policies.protect_backups = v.into_bool().then_some(true);
-            Ok(())
-        },
-    },
-    ConfigOption {
-        key: "policies.protect_admin_addresses",
-        kind: OptionKind::Flag,
-        default: Some("false"),
-        meaning: "Whether to require an API token's `administrators` grant to give a user the email address of a \
-                  user with a role. A node's file can turn this on, but not off.",
-        set: |s, v| {
-            s.policies.protect_admin_addresses = v.into_bool().then_some(true);
-            Ok(())
-        },
-    },
-    ConfigOption {
-        key: "policies.guard_removal_series",
-        kind: OptionKind::Flag,
-        default: Some("false"),
-        meaning: "Whether to count recent removals toward an app's limit on unapproved removals. A node's file can \
-                  turn this on, but not off.",
-        set: |s, v| {
-            s.policies.guard_removal_series = v.into_bool().then_some(true);
-            Ok(())
-        },
-    },
-    ConfigOption {
-        key: "policies.hide_webhook_urls",
-        kind: OptionKind::Flag,
-        default: Some("false"),
-        meaning: "Whether to hide webhook URLs from API tokens that cannot change them. A node's file can turn this \
-                  on, but not off.",
-        set: |s, v| {
-            s.policies.hide_webhook_urls = v.into_bool().then_some(true);
-            Ok(())
-        },
-    },
+    fixed("policies.check_passwords"),
+    fixed("policies.suspend_app_passwords"),
+    fixed("policies.require_recent_sign_in"),
+    fixed("policies.protect_backups"),
+    fixed("policies.protect_admin_addresses"),
+    fixed("policies.guard_removal_series"),
+    fixed("policies.hide_webhook_urls"),
 ];
+
+/// A key of [`Policies::FIXED`]. A node starts with either value, because `false` could never relax a cluster's policy.
+const fn fixed(key: &'static str) -> ConfigOption {
+    ConfigOption { key, kind: OptionKind::Flag, default: Some("true"), meaning: "Always on.", set: |_, _| Ok(()) }
+}
 
 /// A number that the option's kind has already checked.
 fn validated_u32(value: OptionValue) -> u32 {

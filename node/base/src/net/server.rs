@@ -47,8 +47,6 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_HEADERS: usize = 64;
 /// The buffer of a connection, in bytes. A request head that does not fit is refused.
 const MAX_BUFFER_BYTES: usize = 64 << 10;
-/// File descriptors that client connections cannot use. The database, connections to peers and the runtime need them.
-const RESERVED_DESCRIPTORS: usize = 64;
 /// The pause after `accept` failed, which usually means that no file descriptor is free.
 pub(crate) const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
 /// The time that open requests get to finish when the server stops.
@@ -167,23 +165,6 @@ impl<L: Listen> Server<L> {
             tracing::warn!("some requests did not finish before the shutdown timeout and were aborted");
         }
     }
-}
-
-/// Reduces a number of connections to what the limit on open files allows. A node without a free file descriptor
-/// could neither connect to its peers nor reopen its database.
-/// `spare` descriptors are left for other sockets.
-pub fn clamp_to_file_limit(connections: usize, spare: usize) -> usize {
-    let open_files = rustix::process::getrlimit(rustix::process::Resource::Nofile);
-    let soft = open_files.current.and_then(|limit| usize::try_from(limit).ok());
-    let room = soft.map_or(usize::MAX, |soft| soft.saturating_sub(RESERVED_DESCRIPTORS + spare).max(1));
-    if room < connections {
-        tracing::warn!(
-            connections,
-            room,
-            "limits.connections exceeds the open file limit (ulimit -n) and was reduced"
-        );
-    }
-    connections.min(room)
 }
 
 /// One connection of a caller. Its stream is boxed, so that TLS and HTTP are compiled once for all kinds of streams.

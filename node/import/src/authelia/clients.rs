@@ -8,7 +8,7 @@ use symbolon_api::import::{ImportedApp, Note};
 use super::access::{Access, Policy, Rule};
 use super::field::Field;
 use super::scopes::ScopePolicies;
-use super::users::Secret;
+use super::users::{Claims, Secret};
 use super::{Config, MAX_APPS, Reader};
 use crate::representable::{DEVICE_GRANT, check_redirect_uri, is_https_url, quote_name};
 
@@ -40,7 +40,11 @@ struct ClientConverter<'a> {
 
 impl Reader {
     /// Adds the clients, and returns their scopes.
-    pub(super) fn read_clients<'a>(&mut self, config: &Config<'a>) -> Result<ScopePolicies<'a>, Note> {
+    pub(super) fn read_clients<'a>(
+        &mut self,
+        config: &Config<'a>,
+        stored: &Claims<'a>,
+    ) -> Result<ScopePolicies<'a>, Note> {
         let clients = config.get(&oidc_option_path("clients"))?;
         if clients.items().len() > MAX_APPS {
             return Err(clients.error(&format!("has more than {MAX_APPS} entries")));
@@ -61,7 +65,9 @@ impl Reader {
             let policy = field.get("authorization_policy")?;
             let name = Some(policy.text()?).filter(|name| !name.is_empty()).unwrap_or("two_factor");
             let access = policies.get(name).ok_or_else(|| policy.error("names a policy that is not defined"))?;
-            let app = reader.read_client(field, config, &mut scopes)?;
+            let mut app = reader.read_client(field, config, &mut scopes)?;
+            let mappings = reader.policy_mappings(config, field, stored)?;
+            app.profile.extend((!mappings.is_empty()).then(|| ("claim_mappings".to_owned(), mappings.into())));
             reader.add_app(app, access);
             Ok(())
         });

@@ -74,7 +74,7 @@ impl Reader {
         for document in of_kind(FileKind::Users) {
             self.read_users(document.root().get("users")?, &claims)?;
         }
-        let scopes = self.read_clients(&config)?;
+        let scopes = self.read_clients(&config, &claims)?;
         self.read_scopes(&config, &scopes, &claims);
         self.read_sites(&config)?;
         self.read_exports(documents)?;

@@ -106,8 +106,6 @@ pub(crate) struct Exemption {
     pub public_paths: Vec<String>,
     /// A bypass entry, for what public paths cannot express.
     pub entry: Option<String>,
-    /// The paths that the rule exempts only for requests without a query.
-    pub queryless_paths: BTreeSet<String>,
     /// Whether the rule exempts further requests.
     pub is_partial: bool,
 }
@@ -155,11 +153,12 @@ impl Exemption {
     fn read_paths(&mut self, field: Field<'_>) -> Values {
         let mut paths = BTreeSet::new();
         let mut with_query = BTreeSet::new();
+        let mut without_query = BTreeSet::new();
         let mut alternatives = pattern::expressions(field).into_iter().flat_map(pattern::expand);
         for tokens in alternatives.by_ref().take(MAX_VALUES) {
             self.is_partial |= tokens.contains(&Token::AnyChar);
             match PathMatch::read(&tokens) {
-                Some(PathMatch::WithoutQuery(path)) => self.queryless_paths.extend([path]),
+                Some(PathMatch::WithoutQuery(path)) => without_query.extend([path]),
                 Some(PathMatch::WithQuery(path)) => with_query.extend([path]),
                 Some(PathMatch::Prefix(path)) if path.ends_with('/') => paths.extend([path]),
                 // `^/api` also matches longer names, such as `/apis`.
@@ -172,10 +171,9 @@ impl Exemption {
         }
         self.is_partial |= alternatives.next().is_some();
 
-        // A path that requires a query has no equivalent.
-        paths.extend(self.queryless_paths.iter().cloned());
-        self.is_partial |= !with_query.is_subset(&paths);
-        self.queryless_paths.retain(|path| !with_query.contains(path));
+        // An exempt path admits any query. For an app that routes by query, that would be the whole app.
+        paths.extend(&with_query & &without_query);
+        self.is_partial |= !(&with_query | &without_query).is_subset(&paths);
         collect_values(field, paths.into_iter().map(Some))
     }
 }

@@ -132,15 +132,17 @@ fn wildcard_never_admits_a_host_that_a_rule_may_deny() {
 fn bypass_rule_is_converted_or_narrowed_with_a_note() {
     let many = format!("networks: [{}]", "10.0.0.1, ".repeat(MAX_VALUES + 1));
     let cases = [
-        ("resources: ['^/ping$', '^/api(/.*)?$']", "/api; /api/; /ping", false),
+        ("resources: ['^/ping$', '^/api(/.*)?$']", "/api/", true),
+        (r"resources: ['^/ping(\?.*)?$', '^/api([/?].*)?$']", "/api; /api/; /ping", false),
         (r"resources: ['^\/(css|js)/', '^/a($|[/?])']", "/a; /a/; /css/; /js/", false),
-        ("resources: ['^/a/?$', '^/$']", "/a; /$,/a/$", false),
-        ("resources: ['^/a/?$'], methods: [OPTIONS, POST]", "OPTIONS,POST /a,/a/$", false),
+        (r"resources: ['^/a/?(\?.*)?$', '^/(\?.*)?$']", "/a; /$,/a/$", false),
+        ("resources: ['^/$', '^/index\\.php$']", "", true),
+        (r"resources: ['^/a/?(\?.*)?$'], methods: [OPTIONS, POST]", "OPTIONS,POST /a,/a/$", false),
         ("methods: OPTIONS", "OPTIONS /", false),
         ("networks: [lan, vpn]", "10.0.0.0/8,192.0.2.7,fd00::/8", false),
         ("networks: vpn, methods: [GET], resources: '^/api/'", "GET /api/ fd00::/8", false),
         ("networks: [vpn, 127.0.0.1]", "fd00::/8", true),
-        ("resources: ['^/favicon.ico$']", "/favicon.ico", true),
+        (r"resources: ['^/favicon.ico(\?.*)?$']", "/favicon.ico", true),
         (r"resources: ['^/a/.+', '^/b/\d+$', '^/c\?', '^/d\?key=1$', '^/e/.*\.png$', '^/f,/g$']", "", true),
         ("methods: GET, networks: undefined", "", true),
         ("methods: GET, networks: empty", "", true),
@@ -250,7 +252,7 @@ fn scope_claims_become_mappings_and_the_others_are_noted() {
         "a_b": { "source": "groups", "claim": r"a\.b", "targets": ["id_token", "userinfo"] },
         "name": { "source": "property", "claim": "name", "from": "name", "targets": ["id_token", "userinfo"] },
         "quota": {
-            "source": "attribute", "claim": "quota", "from": "quota", "type": "number",
+            "source": "attribute", "claim": "quota", "from": "gigabytes", "type": "number",
             "targets": ["id_token", "access_token", "userinfo", "introspection"],
         },
     });

@@ -51,10 +51,38 @@ impl Reader {
             self.source.records.scopes.push(scope);
         }
     }
+
+    /// The mappings for the custom claims of a client's policy that no custom scope carries.
+    pub(super) fn policy_mappings<'a>(
+        &mut self,
+        config: &Config<'a>,
+        client: Field<'a>,
+        stored: &Claims<'a>,
+    ) -> Result<Map<String, Value>, Note> {
+        let policy = client.get("claims_policy")?.text()?;
+        let in_scopes = listed_claims(config);
+        let mut mappings = Map::new();
+        for custom in
+            config.get(&oidc_option_path("claims_policies"))?.get(policy)?.get("custom_claims")?.entries()?
+        {
+            let claim = Some(custom.get("name")?.text()?).filter(|name| !name.is_empty()).unwrap_or(custom.key());
+            if in_scopes.contains(claim) {
+                continue;
+            }
+            let mapping = convert_claim(config, claim, &BTreeSet::from([policy]), stored);
+            if let Err(Omission(reason)) = mapping.and_then(|it| add_mapping(&mut mappings, claim, &it)) {
+                self.add_note(
+                    custom.location(),
+                    format!("the claim {} is not imported: {reason}", quote_name(claim)),
+                );
+            }
+        }
+        Ok(mappings)
+    }
 }
 
 /// The claims that any custom scope lists.
-pub(crate) fn listed_claims<'a>(config: &Config<'a>) -> BTreeSet<&'a str> {
+fn listed_claims<'a>(config: &Config<'a>) -> BTreeSet<&'a str> {
     let scopes = config.get(&oidc_option_path("scopes")).and_then(Field::entries).unwrap_or_default();
     scopes.into_iter().flat_map(|scope| scope.get("claims").and_then(Field::text_list).unwrap_or_default()).collect()
 }
@@ -131,14 +159,13 @@ fn convert_attribute<'a>(config: &Config<'a>, name: &'a str, stored: &Claims<'a>
         return Err(Omission(reason.to_owned()));
     }
 
-    // Users store an extra attribute under the name of its custom claim.
-    if let Some((&from, attribute)) = stored.iter().find(|(_, attribute)| attribute.name == name) {
+    if let Some(&value_type) = stored.get(name) {
         let definition = config.get(&["authentication_backend", "file", "extra_attributes", name])?;
         return Ok(ClaimMapping {
             source: ClaimSource::Attribute,
-            from: Some(from.to_owned()),
+            from: Some(name.to_owned()),
             multivalued: definition.get("multi_valued")?.as_bool()?.then_some(true),
-            json_type: match attribute.value_type {
+            json_type: match value_type {
                 "integer" => Some(ClaimType::Number),
                 "boolean" => Some(ClaimType::Boolean),
                 _ => None,

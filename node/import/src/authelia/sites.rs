@@ -179,8 +179,6 @@ struct Site<'r, 'a> {
     rules: Vec<(&'r Rule<'a>, &'r RequestBounds)>,
     public_paths: BTreeSet<&'r String>,
     bypass: BTreeSet<&'r String>,
-    /// The paths that admit more than their rule did.
-    queryless_paths: BTreeSet<&'r String>,
     /// The first exemption that is not fully converted.
     lost_exemption: Option<&'r Rule<'a>>,
     depends_on_address: bool,
@@ -225,9 +223,6 @@ impl<'r, 'a> Site<'r, 'a> {
         let has_paths = extend_up_to(&mut self.public_paths, &exemption.public_paths, MAX_PUBLIC_PATHS);
         let has_entry = extend_up_to(&mut self.bypass, exemption.entry.as_slice(), MAX_BYPASS_ENTRIES);
 
-        let is_in_entry = has_entry && exemption.entry.is_some();
-        let added = exemption.queryless_paths.iter().filter(|path| is_in_entry || self.public_paths.contains(path));
-        self.queryless_paths.extend(added);
         self.depends_on_address |= rule.rule.conditions.contains(&"networks");
         has_paths && has_entry && !exemption.is_partial
     }
@@ -239,13 +234,6 @@ impl<'r, 'a> Site<'r, 'a> {
                 "some requests that bypass rules exempt now require a sign-in, starting with the rule at {}: add \
                  what is missing with `symbolon app set APP public_paths+=PATH` or `bypass+=ENTRY`",
                 rule.location
-            ));
-        }
-        for path in &self.queryless_paths {
-            notes.push(format!(
-                "the path {path} admits any query, whereas Authelia admitted none: if that is unsafe, remove it from \
-                 the app's {}",
-                if self.public_paths.contains(path) { "public paths" } else { "bypass entries" }
             ));
         }
         if !self.bypass.is_empty() && !access.everyone && access.groups.is_empty() {

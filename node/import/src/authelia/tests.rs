@@ -220,7 +220,7 @@ fn template_expressions_are_never_values() {
 }
 
 #[test]
-fn extra_attributes_become_the_claims_that_policies_name() {
+fn extra_attributes_reach_only_the_apps_whose_policy_names_them() {
     let config = "\
 authentication_backend:
   file:
@@ -229,9 +229,13 @@ identity_providers:
   oidc:
     claims_policies:
       all: {custom_claims: {quota: {attribute: gigabytes}, teams: {}, sub: {attribute: teams}, computed: {}}}
+    clients: [{client_id: cloud, claims_policy: all}, {client_id: chat}]
 ";
     let source = parse_with("users:\n  ada: {extra: {gigabytes: 5, teams: [red, 007], salary: 1}}", config).unwrap();
-    assert_eq!(source.records.users[0].profile["claims"], json!({ "quota": 5, "teams": ["red", "007"] }));
+    assert_eq!(source.records.users[0].profile["attributes"], json!({ "gigabytes": ["5"], "teams": ["red", "007"] }));
+    assert!(!source.records.users[0].profile.contains_key("claims"));
+    let mapped = |app: &ImportedApp| app.profile.get("claim_mappings").map(|it| it["quota"]["from"].clone());
+    assert_eq!(Vec::from_iter(source.records.apps.iter().map(mapped)), [Some(json!("gigabytes")), None]);
     assert!(["salary", "computed", "reserved"].iter().all(|text| has_note(&source, text)));
 }
 
@@ -293,12 +297,12 @@ fn closed_app_keeps_user_denials_in_any_order_and_notes_the_others() {
 }
 
 #[test]
-fn public_path_is_noted_if_its_rule_excluded_queries() {
-    for (expression, is_noted) in [("^/health$", true), (r"^/health(\?.*)?$", false)] {
+fn path_is_public_only_if_its_rule_admitted_queries() {
+    for (expression, is_public) in [("^/health$", false), (r"^/health(\?.*)?$", true)] {
         let rule = format!("{{domain: a.example.org, policy: bypass, resources: ['{expression}']}}");
         let source = parse_with(USERS, &format!("access_control: {{rules: [{rule}]}}")).unwrap();
-        assert_eq!(source.records.apps[0].profile["public_paths"], json!(["/health"]));
-        assert_eq!(has_note(&source, "any query"), is_noted, "{expression}");
+        assert_eq!(source.records.apps[0].profile.contains_key("public_paths"), is_public, "{expression}");
+        assert_eq!(has_note(&source, "now require a sign-in"), !is_public, "{expression}");
     }
 }
 
@@ -324,7 +328,7 @@ access_control:
         ["a.example.com", true, [], null],
         ["a.example.net", false, [], null],
         ["b.example.com", false, [], null],
-        ["feed.example.org", false, ["staff"], ["/index"]],
+        ["feed.example.org", false, ["staff"], null],
         ["secret.example.org", false, [], null],
         ["wiki.example.org", false, ["staff"], ["/a.b/", "/api", "/api/"]],
         ["wildcard.example.org", false, ["staff"], null],

@@ -23,14 +23,8 @@ const OTHER_KEYS: [&str; 7] =
     ["address", "disabled", "displayname", "extra", "groups", "password", "phone_extension"];
 const ADDRESS_KEYS: [&str; 5] = ["country", "locality", "postal_code", "region", "street_address"];
 
-/// The extra attribute from which a custom claim gets its value.
-pub struct Attribute<'a> {
-    pub name: &'a str,
-    pub value_type: &'a str,
-}
-
-/// The attribute of each custom claim.
-pub type Claims<'a> = BTreeMap<&'a str, Attribute<'a>>;
+/// The type of each extra attribute from which a custom claim gets its value.
+pub type Claims<'a> = BTreeMap<&'a str, &'a str>;
 
 /// A password or client secret.
 #[derive(Default)]
@@ -59,35 +53,28 @@ impl Secret {
 }
 
 impl Reader {
-    /// The custom claims that come from extra attributes. The others are noted.
+    /// The extra attributes that claims policies use. Only the apps and scopes that map one receive it.
     pub(super) fn custom_claims<'a>(&mut self, config: &Config<'a>) -> Result<Claims<'a>, Note> {
         let attributes = config.get(&["authentication_backend", "file", "extra_attributes"])?;
-        let scope_claims = super::scopes::listed_claims(config);
         let mut claims = Claims::new();
         for policy in config.get(&oidc_option_path("claims_policies"))?.entries()? {
             for claim in policy.get("custom_claims")?.entries()? {
-                let or = |text: &'a str, default: &'a str| if text.is_empty() { default } else { text };
-                let name = or(claim.get("name")?.text()?, claim.key());
-                let attribute = or(claim.get("attribute")?.text()?, claim.key());
+                let attribute =
+                    Some(claim.get("attribute")?.text()?).filter(|it| !it.is_empty()).unwrap_or(claim.key());
                 let definition = attributes.get(attribute)?;
-                if !definition.is_set() && scope_claims.contains(name) {
-                    // Its scope converts it, or has a note.
+                if !definition.is_set() {
+                    // Its scope or its apps convert it, or have a note.
                     continue;
                 }
-                let outcome = if !definition.is_set() {
-                    "is not imported, because its value is not an extra attribute of the users file"
-                } else if claims.get(name).is_some_and(|other| other.name != attribute) {
-                    "has a different attribute in another policy: all apps receive that one"
-                } else if !claims.contains_key(name) && claims.len() == MAX_CLAIMS {
-                    "is not imported, because there are too many custom claims"
-                } else {
-                    claims.insert(
-                        name,
-                        Attribute { name: attribute, value_type: definition.get("value_type")?.text()? },
+                if claims.len() == MAX_CLAIMS && !claims.contains_key(attribute) {
+                    let name = quote_name(attribute);
+                    self.add_note(
+                        claim.location(),
+                        format!("the attribute {name} is not imported: there are too many"),
                     );
-                    "is sent to every app that has the scope profile"
-                };
-                self.add_note(claim.location(), format!("the claim {} {outcome}", quote_name(name)));
+                    continue;
+                }
+                claims.insert(attribute, definition.get("value_type")?.text()?);
             }
         }
         Ok(claims)
@@ -115,7 +102,7 @@ impl Reader {
         let mut profile = read_profile(entry)?;
         let custom = self.extra_claims(entry.get("extra")?, claims, &location)?;
         if !custom.is_empty() {
-            profile.insert("claims".into(), custom.into());
+            profile.insert("attributes".into(), custom.into());
         }
         // A key without a value may be the rest of an unquoted hash that contains commas.
         for key in entry.entries()?.into_iter().filter(|field| field.is_set()).map(Field::key) {
@@ -146,25 +133,26 @@ impl Reader {
     fn extra_claims(&mut self, extra: Field<'_>, claims: &Claims<'_>, at: &str) -> Result<Map<String, Value>, Note> {
         let mut values = Map::new();
         for field in extra.entries()?.into_iter().filter(|field| field.is_set()) {
-            let mut named = claims.iter().filter(|(_, attribute)| attribute.name == field.key()).peekable();
-            if named.peek().is_none() {
+            let Some(&value_type) = claims.get(field.key()) else {
                 let key = quote_name(field.key());
                 self.add_note(
                     at,
                     format!("the extra attribute {key} is not imported, because no claims policy uses it"),
                 );
-            }
-            for (name, attribute) in named {
-                let value = match attribute.value_type {
-                    _ if field.is_list() => field.text_list()?.into(),
-                    "boolean" => field.as_bool()?.into(),
-                    "integer" => Value::Number(field.text()?.parse().map_err(|_| field.error("must be a number"))?),
-                    _ => field.text()?.into(),
-                };
-                match check_claim(name, &value) {
-                    Ok(()) => drop(values.insert((*name).into(), value)),
-                    Err(problem) => self.add_note(at, problem),
+                continue;
+            };
+            let value = match value_type {
+                _ if field.is_list() => Value::from(field.text_list()?),
+                "boolean" => vec![field.as_bool()?.to_string()].into(),
+                "integer" => {
+                    let number: i64 = field.text()?.parse().map_err(|_| field.error("must be a number"))?;
+                    vec![number.to_string()].into()
                 }
+                _ => vec![field.text()?].into(),
+            };
+            match check_claim(field.key(), &value) {
+                Ok(()) => drop(values.insert(field.key().into(), value)),
+                Err(problem) => self.add_note(at, problem),
             }
         }
         Ok(values)

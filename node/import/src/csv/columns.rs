@@ -1,7 +1,10 @@
 //! Maps the names in a header row to the fields of a user.
 
+use crate::collect::ImportCollector;
 use std::collections::BTreeMap;
 use std::fmt;
+use symbolon_core::fault::Message;
+use symbolon_core::request::SideEffect;
 
 use super::table::{Row, trim};
 
@@ -290,14 +293,22 @@ fn column_letter(index: usize) -> String {
     if index < 26 { last.to_string() } else { format!("{}{last}", column_letter(index / 26 - 1)) }
 }
 
-/// What the administrator must know about the columns.
-pub(super) fn column_notes(columns: &[Column]) -> Vec<String> {
+/// Reports what the administrator must know about the columns.
+pub(super) fn report_columns(columns: &[Column], location: &str, collector: &mut ImportCollector) {
     let named = |field: Option<Field>| {
         let headers: Vec<&str> = columns.iter().filter(|c| c.field == field).map(|c| c.header.as_str()).collect();
         (!headers.is_empty()).then(|| headers.join(", "))
     };
-    let ignored = named(None).map(|names| format!("these columns are not imported: {names}"));
-    let email = named(Some(Field::UsernameAndEmail))
-        .map(|name| format!("there is no email column, so the column \"{name}\" is also used as the email address"));
-    ignored.into_iter().chain(email).collect()
+    if let Some(names) = named(None) {
+        let consequence = Message::new(
+            "csv_columns_ignored",
+            "these columns are not imported, so check that none of them marks users as disabled: {names}",
+            &[&names],
+        );
+        collector.add_side_effect(location, SideEffect::IgnoredColumns, consequence);
+    }
+    if let Some(name) = named(Some(Field::UsernameAndEmail)) {
+        let note = format!("there is no email column, so the column \"{name}\" is also used as the email address");
+        collector.add_note(location, note);
+    }
 }

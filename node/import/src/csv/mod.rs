@@ -104,7 +104,7 @@ impl CsvReader {
         let (text, declared) = without_sep_line(&text);
         let (delimiter, header) = find_header(text, declared).ok_or_else(|| missing_header(file, text, declared))?;
         let columns = columns::parse(&header).map_err(|message| note_at(location(file, header.number), message))?;
-        columns::column_notes(&columns).into_iter().for_each(|message| self.collector.add_note(&file.name, message));
+        columns::report_columns(&columns, &file.name, &mut self.collector);
 
         let table = Table::new(text, delimiter);
         let first_user = self.collector.source.records.users.len();

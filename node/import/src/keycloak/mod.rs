@@ -118,7 +118,8 @@ fn convert_export(
         report.add_note(&format!("{}, passkeys", export.file), message);
     }
     let records = Records { scopes, groups, apps, users };
-    let source = ParsedExport { records, notes: report.notes, realm: Some(export.url_name()), has_directory: false };
+    let source =
+        ParsedExport { records, notes: report.notes, realm: Some(export.url_name()), ..ParsedExport::default() };
     Ok((source, RealmComparison { verdicts, common_differences: verdict::server_differences() }))
 }
 

@@ -2,19 +2,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use symbolon_core::admin::MarkRolledBack;
 use symbolon_core::replica::IdentityKeys;
 use symbolon_core::request::Actor;
-use symbolon_core::state::{Activity, BackupSchedule};
+use symbolon_core::state::{Activity, BackupSchedule, View};
 use symbolon_core::time::Wall;
 use symbolon_core::wire::position::WritePosition;
 use symbolon_server_base::backup::Backup;
-use symbolon_server_base::backup::destination::{Destination, ca_key_path, check_space, scheduled_key};
+use symbolon_server_base::backup::destination::{
+    Destination, ca_key_path, check_space, is_disk_half_full, scheduled_key,
+};
 use symbolon_server_base::config::Settings;
+use symbolon_server_base::permissions::create_node_dir;
 use symbolon_server_base::ports::{Ports, Workload};
 use symbolon_server_base::runtime::handle::Handle;
 use symbolon_server_base::runtime::shutdown::wait_for_stop;
@@ -23,7 +26,7 @@ use symbolon_server_web::settings::LiveSettings;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::Node;
-use crate::storage::backup_job::BackupJob;
+use crate::storage::backup_job::{BackupJob, TargetAccess};
 use crate::storage::{backup_position, store};
 
 /// How soon a new schedule takes effect.
@@ -163,8 +166,7 @@ impl BackupScheduler {
             if handle.view().is_recovering() {
                 uncompared = None;
             }
-            let schedule = handle.view().backup_schedule().filter(|_| !handle.view().is_recovering());
-            let Some((schedule, settings)) = schedule.zip(live.node_settings()) else {
+            let Some((schedule, settings)) = current_schedule(&handle.view(), &live) else {
                 live.backup_failure.store(None);
                 next_check = None;
                 continue;
@@ -232,12 +234,19 @@ impl BackupScheduler {
         }
     }
 
+    fn open_destination(&self, settings: &Settings) -> Result<Destination, String> {
+        if let Some(directory) = settings.backup_dir.as_ref().filter(|it| **it == default_directory(settings)) {
+            create_node_dir(directory).map_err(|problem| format!("{}: {problem}", directory.display()))?;
+        }
+        Destination::open(settings, self.keys.node())
+    }
+
     /// Whether a single node's backups contain writes that its database lacked when it was opened.
     fn has_newer_backup(&self, settings: &Settings, opened: WritePosition) -> Result<bool, String> {
         if store::has_peers(&settings.peers_file()) {
             return Ok(false);
         }
-        let destination = Destination::open(settings, self.keys.node())?;
+        let destination = self.open_destination(settings)?;
         // The scan does not distinguish an unreadable directory from an empty one.
         destination.list()?;
         Ok(backup_position::scan(&destination.directory, self.keys.node()) > Some(opened))
@@ -252,14 +261,20 @@ impl BackupScheduler {
         restored: Option<Wall>,
         verifier: &mut Verifier,
     ) -> Result<(), String> {
-        let destination = Destination::open(settings, self.keys.node())?;
+        let destination = self.open_destination(settings)?;
         destination.mark(now)?;
         if schedule.is_backup_due(&destination.list()?, now)
             || verifier.needs_replacement(settings, &destination, now)?
         {
             check_space(settings)?;
             let (key, file) = (scheduled_key(settings)?, destination.backup_path(now));
-            let job = BackupJob::begin(settings, &self.keys, &self.ports.crypto, &destination.staging_path())?;
+            let job = BackupJob::begin(
+                settings,
+                &self.keys,
+                &self.ports.crypto,
+                &destination.staging_path(),
+                TargetAccess::Node,
+            )?;
             let snapshot = job.take_snapshot(now)?;
             // An unconfirmed database may be empty or stale, and must not cause good backups to be deleted.
             if snapshot.is_unconfirmed {
@@ -276,6 +291,8 @@ impl BackupScheduler {
         let mut existing = destination.list()?;
         // Backups from before a restore may be newer than the restored one, and the review may show that one is needed.
         existing.retain(|created| restored.is_none_or(|since| *created > since));
+        let is_cramped = settings.backup_dir == Some(default_directory(settings)) && is_disk_half_full(settings);
+        let schedule = BackupSchedule { keep: if is_cramped { 1 } else { schedule.keep }, ..schedule };
         // A current backup exists. This runs at every check, so that the alarm lasts until a deletion succeeds.
         for created in verifier.expired_backups(&destination, schedule, &existing, now) {
             let file = destination.backup_path(created);
@@ -284,6 +301,21 @@ impl BackupScheduler {
         }
         Ok(())
     }
+}
+
+/// The default schedule has its own directory, so that it never deletes the backups of a chosen one.
+fn default_directory(settings: &Settings) -> PathBuf {
+    settings.data_dir.join("daily-backups")
+}
+
+/// The schedule that this node follows now, and the settings that name its destination.
+fn current_schedule(view: &View, live: &LiveSettings) -> Option<(BackupSchedule, Arc<Settings>)> {
+    let settings = live.node_settings().filter(|_| !view.is_recovering())?;
+    if !view.has_default_backups() {
+        return Some((view.backup_schedule()?, settings));
+    }
+    let backup_dir = Some(default_directory(&settings));
+    Some((BackupSchedule::DEFAULT, Arc::new(Settings { backup_dir, ..(*settings).clone() })))
 }
 
 fn report_failure(live: &LiveSettings, problem: String) {

@@ -18,7 +18,7 @@ use symbolon_core::replica::{BootError, ClusterKeyError, Effects, IdentityKeys, 
 use symbolon_server_base::callers::TrustedProxies;
 use symbolon_server_base::certificate::{CaAlarms, CertificateFiles};
 use symbolon_server_base::cluster::kubernetes::KubernetesClient;
-use symbolon_server_base::cluster::link::{Identity, LinkEndpoint, Links, MAX_HANDSHAKES, TlsSessions};
+use symbolon_server_base::cluster::link::{Identity, LinkEndpoint, Links, TlsSessions};
 use symbolon_server_base::cluster::members::PeerQueryClient;
 use symbolon_server_base::cluster::peer_http::HttpNet;
 use symbolon_server_base::config::cluster_file::ClusterFile;
@@ -26,12 +26,13 @@ use symbolon_server_base::config::{IssuerLocation, SecretError, Settings, UsersE
 use symbolon_server_base::crypto::identity::{self, IdentityError};
 use symbolon_server_base::crypto::provider as crypto;
 use symbolon_server_base::directory::{self, DirectoryError, Ldap};
+use symbolon_server_base::file_limit::ConnectionBudget;
 use symbolon_server_base::ldap::LdapServer;
 use symbolon_server_base::mail::{self, MailConfigError, Smtp};
 use symbolon_server_base::net::dial::TcpDial;
 use symbolon_server_base::net::fetch::Fetcher;
 use symbolon_server_base::net::listeners::{Listeners, MAX_HEALTH_CONNECTIONS};
-use symbolon_server_base::net::server::{Listen, ListenError, Server, clamp_to_file_limit, listen};
+use symbolon_server_base::net::server::{Listen, ListenError, Server, listen};
 use symbolon_server_base::pki::tls::{self, ServerTls, TlsError};
 use symbolon_server_base::ports::{
     BoxFuture, Mail, Net, NoopObserver, PodVerifier, Ports, Store, StoreError, StoreReport,
@@ -66,6 +67,9 @@ const METRICS_UPKEEP_INTERVAL: Duration = Duration::from_secs(2);
 /// Why a node failed to start or stopped with an error.
 #[derive(Debug, thiserror::Error)]
 pub enum NodeError {
+    /// The limit on open files is too low.
+    #[error("{0}")]
+    FileLimit(String),
     #[error(transparent)]
     Identity(#[from] IdentityError),
     #[error("users.file: {0}")]
@@ -123,7 +127,7 @@ impl NodeError {
             NodeError::Store(error) => error.is_corrupt(),
             NodeError::Identity(_) | NodeError::Users(_) | NodeError::Tls(_) | NodeError::Listen(_) => false,
             NodeError::Secret(_) | NodeError::Branding(_) | NodeError::Directory(_) | NodeError::Mail(_) => false,
-            NodeError::NoPod(_) | NodeError::Acme(_) => false,
+            NodeError::NoPod(_) | NodeError::Acme(_) | NodeError::FileLimit(_) => false,
             NodeError::Belonging { .. } | NodeError::Io { .. } => false,
         }
     }
@@ -244,6 +248,10 @@ impl Node {
             true => None,
             false => Some(tls::server_from_settings(settings)?),
         };
+        let budget = ConnectionBudget::reserve(settings).map_err(NodeError::FileLimit)?;
+        budget.shortage(settings).inspect(|shortage| tracing::warn!("{shortage}"));
+        let mut ldap_settings = settings.clone();
+        ldap_settings.ldap.connections = budget.ldap;
         create_data_dir(settings)?;
         let listeners = match listeners {
             Some(listeners) => listeners,
@@ -251,7 +259,6 @@ impl Node {
         };
         let for_clients = open_mtls_port(settings).await?;
         let link = open_link(settings, &mut ports, &keys).await?;
-        let max_connections = connection_limit(settings, 1 + usize::from(for_clients.is_some()));
         let mut setup = NodeSetup {
             address: listeners.callers.local_addr().unwrap_or(settings.listen),
             keys,
@@ -259,9 +266,9 @@ impl Node {
             tls,
             for_clients,
             for_health_checks: listeners.health,
-            ldap: LdapServer::open(settings).await?,
+            ldap: LdapServer::open(&ldap_settings).await?,
             link: Some(link),
-            max_connections,
+            max_connections: budget.http,
             callers: settings.callers.clone(),
             scrub_interval: settings.scrub_interval,
             branding,
@@ -432,16 +439,6 @@ fn replica_config(
         })?;
     }
     Ok(config)
-}
-
-/// The connection limit for each of `ports` ports, reduced to fit the process's limit on open files.
-fn connection_limit(settings: &Settings, ports: usize) -> usize {
-    let spare_files = settings.link.listen.map_or(0, |_| MAX_HANDSHAKES)
-        + settings.health_listen.map_or(0, |_| MAX_HEALTH_CONNECTIONS);
-    let spare_files =
-        spare_files + settings.acme.http_listen.map_or(0, |_| symbolon_server_base::acme::HTTP01_CONNECTIONS);
-    let spare_files = spare_files + settings.ldap.port_count() * settings.ldap.connections;
-    clamp_to_file_limit(settings.connections * ports, spare_files) / ports
 }
 
 /// Opens the port at which clients may present certificates (`mtls.listen`), if the configuration has one.

@@ -109,6 +109,11 @@ impl Reloader {
         self.tls.as_ref()?.load().acme.clone()
     }
 
+    /// Raises or clears the alarm about a failed reload.
+    pub fn record_outcome(&self, has_failed: bool) {
+        self.live.has_reload_failed.store(has_failed, std::sync::atomic::Ordering::Relaxed);
+    }
+
     /// Applies all settings in `new` that can change while the node runs, and reads the certificates and the users file
     /// again. Returns the keys of changed options that need a restart. Their old values stay.
     ///

@@ -17,6 +17,7 @@ use symbolon_server_base::config::Settings;
 use symbolon_server_base::crypto::identity::ProtectionKey;
 use symbolon_server_base::crypto::password;
 use symbolon_server_base::files::{open_private_file, sync_parent_dir};
+use symbolon_server_base::privileges::as_caller;
 
 use crate::storage::store;
 
@@ -24,12 +25,31 @@ use crate::storage::store;
 /// where backups are kept. The next backup replaces a leftover.
 const SNAPSHOT_FILE: &str = "symbolon.db.snapshot";
 
+/// Who chose a backup's target, and so with whose rights it is written.
+#[derive(Clone, Copy)]
+pub enum TargetAccess {
+    /// The node's configuration.
+    Node,
+    /// The caller of a command.
+    Caller,
+}
+
+impl TargetAccess {
+    fn run<T>(self, work: impl FnOnce() -> T) -> T {
+        match self {
+            TargetAccess::Node => work(),
+            TargetAccess::Caller => as_caller(work),
+        }
+    }
+}
+
 /// A backup in progress. Dropping it removes its temporary files.
 pub struct BackupJob<'a> {
     settings: &'a Settings,
     keys: &'a IdentityKeys,
     crypto: &'a Crypto,
     archive_path: PathBuf,
+    access: TargetAccess,
     snapshot_path: PathBuf,
     /// The unfinished file, which is locked.
     archive: File,
@@ -51,6 +71,7 @@ impl<'a> BackupJob<'a> {
         keys: &'a IdentityKeys,
         crypto: &'a Crypto,
         target: &Path,
+        access: TargetAccess,
     ) -> Result<BackupJob<'a>, String> {
         let beside = |suffix: &str| {
             let mut name = target.as_os_str().to_owned();
@@ -63,7 +84,7 @@ impl<'a> BackupJob<'a> {
         let directory = directory.map_err(|problem| format!("{}: {problem}", data_dir.display()))?;
         let failed = |problem: io::Error| format!("{}: {problem}", file.display());
         // Do not truncate before the lock is held, because another process may be writing this file.
-        let archive = open_private_file(&file).map_err(failed)?;
+        let archive = access.run(|| open_private_file(&file)).map_err(failed)?;
         match archive.try_lock() {
             Ok(()) => {}
             Err(fs::TryLockError::WouldBlock) => {
@@ -71,14 +92,13 @@ impl<'a> BackupJob<'a> {
             }
             Err(fs::TryLockError::Error(problem)) => return Err(failed(problem)),
         }
-        // An interrupted backup of an older build left its snapshot beside the target.
-        fs::remove_file(beside(".database")).unwrap_or_default();
         let database = data_dir.join(SNAPSHOT_FILE);
         Ok(BackupJob {
             settings,
             keys,
             crypto,
             archive_path: file,
+            access,
             snapshot_path: database,
             archive,
             _data_dir_lock: directory,
@@ -149,7 +169,7 @@ impl<'a> BackupJob<'a> {
 
     /// Reads the archive as `restore` will.
     fn verify(&self, included: &[NodeFile], cipher: Option<&BackupCipher>) -> Result<(), String> {
-        let backup = Backup::read(&self.archive_path).map_err(explain_error)?;
+        let backup = self.access.run(|| Backup::read(&self.archive_path)).map_err(explain_error)?;
         let names = included.iter().map(|part| part.name.as_str()).chain([DATABASE]);
         if !names.eq(backup.members.iter().map(|member| &*member.name)) {
             return Err(format!("{} changed during the backup: try again", self.archive_path.display()));
@@ -179,9 +199,11 @@ impl<'a> BackupJob<'a> {
             explain_error(io::Error::new(problem.kind(), format!("{}: {problem}", target.display())))
         };
 
-        fs::rename(&self.archive_path, target).and_then(|()| sync_parent_dir(target)).map_err(failed)?;
+        self.access
+            .run(|| fs::rename(&self.archive_path, target).and_then(|()| sync_parent_dir(target)))
+            .map_err(failed)?;
         self.record_backup_time(snapshot);
-        fs::metadata(target).map(|metadata| metadata.len()).map_err(failed)
+        self.archive.metadata().map(|metadata| metadata.len()).map_err(failed)
     }
 
     fn record_backup_time(&self, snapshot: &Snapshot) {
@@ -195,9 +217,8 @@ impl<'a> BackupJob<'a> {
 
 impl Drop for BackupJob<'_> {
     fn drop(&mut self) {
-        for file in [&self.archive_path, &self.snapshot_path] {
-            fs::remove_file(file).unwrap_or_default();
-        }
+        self.access.run(|| fs::remove_file(&self.archive_path)).unwrap_or_default();
+        fs::remove_file(&self.snapshot_path).unwrap_or_default();
     }
 }
 

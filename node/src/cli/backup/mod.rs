@@ -16,7 +16,8 @@ use symbolon_core::time::Wall;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::identity::{new_passphrase, with_identity_key};
-use super::{Failure, live, load_settings, print};
+use super::node_user::with_settings;
+use super::{Failure, live, print};
 use symbolon_server::config::Settings;
 use symbolon_server::crypto::identity::ProtectionKey;
 use symbolon_server::crypto::{identity, provider as crypto};
@@ -24,7 +25,8 @@ use symbolon_server::date::date_time;
 use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::ports::Clock;
 use symbolon_server::storage::backup::{Manifest, NodeFile, destination};
-use symbolon_server::storage::backup_job::BackupJob;
+use symbolon_server::storage::backup_job::{BackupJob, TargetAccess};
+use symbolon_server::storage::privileges::as_caller;
 
 /// The name under which a backup for standard output is written and verified in the data directory.
 const STAGING_FILE: &str = "backup.tar";
@@ -63,9 +65,12 @@ pub(super) fn run(args: &BackupArgs, globals: &live::GlobalArgs) -> Result<(), F
     if args.verify {
         return verify::run(&args.file, args.key_file.as_deref(), globals);
     }
-    let config_path = globals.config_path()?;
-    let settings = with_identity_key(load_settings(&config_path)?)?;
-    check_target(args)?;
+    with_settings(&globals.config_path()?, |settings| write_backup(args, settings, globals.json()))
+}
+
+fn write_backup(args: &BackupArgs, settings: Settings, prints_json: bool) -> Result<(), Failure> {
+    let settings = with_identity_key(settings)?;
+    as_caller(|| check_target(args))?;
     if !settings.database_file().exists() {
         let path = settings.database_file();
         return Err(Failure::Failed(format!(
@@ -80,11 +85,12 @@ pub(super) fn run(args: &BackupArgs, globals: &live::GlobalArgs) -> Result<(), F
 
     let target = if args.is_for_stdout() { settings.data_dir.join(STAGING_FILE) } else { args.file.clone() };
     let temporary_files = clean_up_on_signal().map_err(backup_failure)?;
-    let job = BackupJob::begin(&settings, &keys, &crypto, &target).map_err(backup_failure)?;
+    let access = if args.is_for_stdout() { TargetAccess::Node } else { TargetAccess::Caller };
+    let job = BackupJob::begin(&settings, &keys, &crypto, &target, access).map_err(backup_failure)?;
     temporary_files.send(job.temporary_files()).unwrap_or_default();
     let snapshot = job.take_snapshot(SystemClock::default().now().wall).map_err(backup_failure)?;
     if snapshot.is_unconfirmed {
-        reject_unconfirmed_database(args)?;
+        as_caller(|| reject_unconfirmed_database(args))?;
     }
     let (manifest, omitted) = job.write(&snapshot, key.as_ref()).map_err(backup_failure)?;
     let length = if args.is_for_stdout() {
@@ -97,7 +103,7 @@ pub(super) fn run(args: &BackupArgs, globals: &live::GlobalArgs) -> Result<(), F
     if !snapshot.is_unconfirmed {
         record_if_full(&settings, &manifest);
     }
-    print_summary(args, &manifest, &omitted, length, globals.json())
+    print_summary(args, &manifest, &omitted, length, prints_json)
 }
 
 /// Records a full backup, which ends the warning that the node's backups cannot rebuild it.

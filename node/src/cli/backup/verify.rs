@@ -8,7 +8,8 @@ use symbolon_core::replica::IdentityKeys;
 
 use super::{backup_failure, format_date, input};
 use crate::cli::identity::with_identity_key;
-use crate::cli::{Failure, live, load_settings, print};
+use crate::cli::node_user::with_settings;
+use crate::cli::{Failure, live, print};
 use symbolon_server::crypto::{identity, provider as crypto};
 use symbolon_server::storage::backup::{Backup, BackupCipher, DATABASE, IDENTITY, Manifest};
 
@@ -52,7 +53,11 @@ fn archived_identity(backup: &Backup, cipher: Option<&BackupCipher>) -> Result<O
 
 /// The identity of the local node, if it is the node with this ID.
 fn local_identity(node: &str, globals: &live::GlobalArgs) -> Option<IdentityKeys> {
-    let settings = globals.config_path().and_then(|path| load_settings(&path)).and_then(with_identity_key).ok()?;
-    let keys = identity::load(&settings.identity_file, settings.identity_key.as_ref(), &crypto::production()).ok()?;
+    let load = |settings| {
+        let settings = with_identity_key(settings)?;
+        identity::load(&settings.identity_file, settings.identity_key.as_ref(), &crypto::production())
+            .map_err(backup_failure)
+    };
+    let keys = with_settings(&globals.config_path().ok()?, load).ok()?;
     (keys.node().to_string() == node).then_some(keys)
 }

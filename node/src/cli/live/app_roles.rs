@@ -16,13 +16,34 @@ use super::recipes::load_recipe;
 use super::{WaitArgs, fetch_all, replication_note, show, submit_change};
 use crate::cli::Failure;
 
-/// Warns about each role whose default group has the same role in another app.
-pub(super) fn warn_of_shared_groups(
+/// Gives a new app its own group for each role whose default group another app uses, unless an argument names one.
+pub(super) async fn separate_default_groups(
+    node: &RemoteNode,
     recipe: &Recipe,
     id: &str,
-    chosen: &RecipeValues,
-    clients: &[(ClientResponse, Value)],
-) {
+    arguments: &[String],
+    chosen: &mut RecipeValues,
+) -> Result<(), Failure> {
+    let is_named = |name: &str| arguments.iter().any(|it| it.split_once('=').is_some_and(|(key, _)| key == name));
+    let defaults = Vec::from_iter(recipe.role.iter().filter(|role| !is_named(&role.name)));
+    if defaults.is_empty() {
+        return Ok(());
+    }
+
+    let clients = fetch_all::<ClientResponse>(node, "clients").await?;
+    let others = clients.iter().filter_map(|(client, _)| client.recipe.as_ref());
+    let used: BTreeSet<&String> = others.flat_map(RecipeValues::values).collect();
+    for role in defaults.into_iter().filter(|role| used.contains(&role.group)) {
+        let own = format!("{id}-{}", role.group.rsplit('-').next().unwrap_or_default());
+        let numbered = (2..).map(|number: usize| format!("{own}-{number}"));
+        let group = std::iter::once(own.clone()).chain(numbered).find(|group| !used.contains(group));
+        chosen.extend(group.map(|group| (role.name.clone(), group)));
+    }
+    Ok(())
+}
+
+/// Warns about each role whose default group has the same role in another app.
+fn warn_of_shared_groups(recipe: &Recipe, id: &str, chosen: &RecipeValues, clients: &[(ClientResponse, Value)]) {
     for role in recipe.role.iter().filter(|role| role.has_default_group(chosen)) {
         let mut others = clients.iter().map(|(client, _)| client).filter(|client| client.client_id != id);
         if let Some(other) = others.find(|client| client.recipe.as_ref().is_some_and(|it| role.has_default_group(it)))

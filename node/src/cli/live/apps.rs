@@ -13,7 +13,7 @@ use super::fields::ACCESS_FIELD;
 use super::protocol_apps::{self, AddArguments, RegisteredApp};
 use super::recipes::load_recipe;
 use super::settings::{common_values, print_notes, print_rendered_settings, print_settings, use_realm_urls};
-use super::{AppliedChange, WaitArgs, apply_change, clients, rejection, replication_note, show, submit_change};
+use super::{AppliedChange, WaitArgs, apply_change, clients, replication_note, show, submit_change};
 use crate::cli::Failure;
 use symbolon_server::net::dial::Target;
 use symbolon_server::recipes::connect::{self, ConnectRequest, id_and_prefix, slugify};
@@ -151,7 +151,7 @@ impl AddAppArgs {
         let addresses =
             addresses.iter().map(|address| connect::normalize_origin(address)).collect::<Result<Vec<String>, _>>();
         let addresses = addresses.map_err(Failure::Usage)?;
-        let (chosen, rest) = match &recipe {
+        let (mut chosen, rest) = match &recipe {
             Some(recipe) => split_recipe_options(recipe, RecipeValues::new(), rest)?,
             None => (RecipeValues::new(), rest),
         };
@@ -163,6 +163,7 @@ impl AddAppArgs {
         };
         check_addresses(recipe, &self.name, &addresses)?;
         recipe.check_method(self.way.as_deref()).map_err(Failure::Usage)?;
+        app_roles::separate_default_groups(node, recipe, &id, &self.more, &mut chosen).await?;
         let title = if slugify(&self.name) == name { &recipe.title } else { &self.name };
         self.add_from_recipe(node, globals, ConnectRequest { recipe, name, id, title, addresses, chosen, typed })
             .await
@@ -172,22 +173,26 @@ impl AddAppArgs {
         &self,
         node: &RemoteNode,
         globals: &GlobalArgs,
-        request: ConnectRequest<'_>,
+        mut request: ConnectRequest<'_>,
     ) -> Result<(), Failure> {
+        let names_rule = request.typed.contains_key(ACCESS_FIELD);
+        let admitted = request.recipe.admitted_groups(&request.chosen);
+        if let Some(groups) = admitted.as_ref().filter(|_| !names_rule) {
+            request.typed.insert(ACCESS_FIELD.to_owned(), json!(groups));
+        }
+
         let mut values = common_values(node, globals, &request.addresses).await?;
         values.extend(request.chosen.clone());
         warn_of_loopback(&values);
-        let (mut outcome, mut first, mut unrestricted) = (Ok(()), None, Vec::new());
+        let mut outcome = Ok(());
         let roles = request.role_mappings();
         for (suffix, profile) in request.profiles(&values).map_err(Failure::Usage)? {
             let (id, prefix) = id_and_prefix(&request.id, &suffix);
-            let (client, applied) = register_client(node, &id, roles.add_to(profile), &self.wait).await?;
+            let (_, applied) = register_client(node, &id, roles.add_to(profile), &self.wait).await?;
             let ClientSecret { client_secret, .. } = applied.reply.decode()?;
             outcome = outcome.and(applied.replicated);
-            unrestricted.extend(client.groups.is_none().then(|| id.clone()));
             values.insert(format!("{prefix}id"), id);
             values.extend(client_secret.map(|secret| (format!("{prefix}secret"), secret.to_string())));
-            first.get_or_insert(client);
         }
         for group in request.role_groups() {
             let body = roles.group_patch(group);
@@ -202,36 +207,13 @@ impl AddAppArgs {
                 show::line(&format!("saved group {group}{}", replication_note(node, &receipt).await))?;
             }
         }
-        let admitted =
-            request.recipe.admitted_groups(&request.chosen).filter(|_| !request.typed.contains_key(ACCESS_FIELD));
-        let mut rule = first.and_then(|client| client.groups);
-        if let Some(groups) = &admitted {
-            for id in &unrestricted {
-                match apply_default_rule(node, id, groups, &self.wait).await {
-                    Ok(Some(applied)) => {
-                        outcome = outcome.and(applied.replicated);
-                        rule.get_or_insert_with(|| groups.clone());
-                    }
-                    Ok(None) => {}
-                    // The settings are still printed, because the secret cannot be shown again.
-                    Err(failure) => outcome = outcome.and(Err(failure)),
-                }
-            }
-        }
         let context = RenderContext { values, way: self.way.clone(), draw: Some(random_key), has_private_ca: false };
         print_settings(node, globals, request.recipe, context).await?;
         if !node.json {
             print_notes(node, globals, request.recipe, &request.id, &request.chosen).await?;
-            if !request.typed.contains_key(ACCESS_FIELD) {
-                show::line(&access_note(&request.id, rule, admitted.as_ref()))?;
+            if !names_rule {
+                show::line(&access_note(&request.id, admitted.as_ref()))?;
             }
-        }
-
-        // The app is registered, so a failure to list the others must not fail the command.
-        if request.recipe.role.iter().any(|role| role.has_default_group(&request.chosen))
-            && let Ok(clients) = super::fetch_all(node, "clients").await
-        {
-            app_roles::warn_of_shared_groups(request.recipe, &request.id, &request.chosen, &clients);
         }
         outcome
     }
@@ -259,16 +241,12 @@ impl AddAppArgs {
         let mut values = common_values(node, globals, &addresses).await?;
         warn_of_loopback(&values);
         profile.entry("client_name").or_insert_with(|| json!(self.name));
-        let names_rule = profile.contains_key(ACCESS_FIELD);
         connect::with_defaults(&mut profile, &values);
-        let (client, applied) = register_client(node, &id, profile, &self.wait).await?;
+        let (_, applied) = register_client(node, &id, profile, &self.wait).await?;
         let ClientSecret { client_secret, .. } = applied.reply.decode()?;
         values.insert("id".into(), id.clone());
         values.extend(client_secret.map(|secret| ("secret".to_owned(), secret.to_string())));
         print_rendered_settings(node, &values, None, &[generic_settings(&values, &applied.reply.json)])?;
-        if !node.json && !names_rule && client.groups.is_some() {
-            eprintln!("{}", access_note(&id, client.groups, None));
-        }
         applied.replicated
     }
 
@@ -338,31 +316,6 @@ pub(super) async fn register_client(
     clients::warn_of_inherited_denials(&client);
     clients::print_warnings(node, &client).await;
     Ok((client, applied))
-}
-
-/// Gives a new client its recipe's default access rule. This is a separate request, because only the response to the
-/// registration shows whether the client inherited a rule, which the default must not replace.
-///
-/// Returns `None`, after a warning, if the node refuses the rule.
-async fn apply_default_rule(
-    node: &RemoteNode,
-    id: &str,
-    groups: &BTreeSet<String>,
-    wait: &WaitArgs,
-) -> Result<Option<AppliedChange>, Failure> {
-    let path = format!("/api/admin/clients/{}", path_segment(id));
-    match submit_change(node, ("PATCH", &path), Some(&json!({ ACCESS_FIELD: groups })), wait).await {
-        Err(Failure::Rejected(error)) if rejection::invalid_field(&error) == Some(ACCESS_FIELD) => {
-            let problem = error.message;
-            let groups = Vec::from_iter(groups.iter().cloned()).join(",");
-            eprintln!(
-                "symbolon: warning: {id} has no access rule: {problem}; to set it later, run `symbolon app set {id} \
-                 'for={groups}'`"
-            );
-            Ok(None)
-        }
-        other => other.map(Some),
-    }
 }
 
 /// The IDs of the additional clients that an app's recipe registered.
@@ -521,24 +474,13 @@ fn is_assignment(typed: &str) -> bool {
     typed.split_once('=').is_some_and(|(name, _)| !name.contains(['/', ':']))
 }
 
-/// Describes who may use a new app for which no groups were specified. It inherits the rule of a deleted app with the
-/// same ID. `admitted` has the groups of its recipe's default rule.
-pub(super) fn access_note(id: &str, groups: Option<BTreeSet<String>>, admitted: Option<&BTreeSet<String>>) -> String {
-    let is_default = groups.as_ref() == admitted;
-    let groups = groups.map(Vec::from_iter);
-    let who = match groups.as_deref() {
-        None if is_default => "All users can access this app".to_owned(),
-        None => "Symbolon admits all users, but this app is set up only for users with a role".to_owned(),
-        Some(groups) if is_default => format!("Access is limited to users with a role: {}", groups.join(", ")),
-        Some([]) => {
-            "No user can access this app, because it inherited the access rule of a deleted app with the same ID"
-                .to_owned()
+/// Describes who may use a new app for which no groups were specified. `admitted` is its recipe's default rule.
+pub(super) fn access_note(id: &str, admitted: Option<&BTreeSet<String>>) -> String {
+    let who = match admitted {
+        None => "All users can access this app".to_owned(),
+        Some(groups) => {
+            format!("Access is limited to users with a role: {}", Vec::from_iter(groups.clone()).join(", "))
         }
-        Some(groups) => format!(
-            "Access is limited to {}, because this app inherited the access rule of a deleted app with the \
-         same ID",
-            groups.join(", ")
-        ),
     };
     format!("* {who}. To change that: symbolon app set {id} for=GROUP")
 }

@@ -149,19 +149,12 @@ impl ClientCommand {
         if profile.get("fapi2") != Some(&json!(true)) && protocol_from_fields(&profile).is_none() {
             profile.entry("id_token_claims").or_insert(json!(true));
         }
-        let has_rule = ACCESS_RULE_FIELDS.iter().any(|field| profile.contains_key(*field));
         let done = format!("registered client {name}");
         let applied =
             submit_change(node, ("POST", "/api/admin/clients"), Some(&Value::Object(profile)), &wait).await?;
         show_secret(node, &applied, &done).await?;
         applied.receipt.warning.iter().for_each(|it| eprintln!("symbolon: warning: {}", show::printable(it)));
         let client: ClientResponse = applied.reply.decode()?;
-        if !has_rule && (client.groups.is_some() || client.second_factor.is_some()) {
-            eprintln!(
-                "symbolon: warning: a deleted app had the same client ID, and its access rule now applies to this \
-                 app; review it with `symbolon client show`"
-            );
-        }
         warn_of_inherited_denials(&client);
         print_warnings(node, &client).await;
         applied.replicated

@@ -27,9 +27,11 @@ use zeroize::Zeroizing;
 use super::rejection;
 use super::saved_session::SavedSession;
 use crate::cli::identity::with_identity_key;
+use crate::cli::node_user::with_settings;
 use crate::cli::reply::Reply;
-use crate::cli::{Failure, env_var, load_settings, locate};
+use crate::cli::{Failure, env_var, locate};
 use symbolon_server::cluster::peer_http::SECRET_HEADER;
+use symbolon_server::config::Settings;
 use symbolon_server::crypto::{identity, provider as crypto};
 use symbolon_server::net::client::{Client, NodeResponse, ServerTrust};
 use symbolon_server::net::issuer_probe::IssuerProbe;
@@ -77,7 +79,7 @@ pub(super) struct RemoteNode {
     pub(super) origin: String,
     pub(super) json: bool,
     /// The side effects that every request confirms.
-    confirmed: Confirmations,
+    pub(super) confirmed: Confirmations,
     auth: NodeAuth,
 }
 
@@ -119,7 +121,11 @@ impl GlobalArgs {
             let peer_client = client.clone();
             return Ok(self.remote_node(client, peer_client, origin, NodeAuth::Session(cookie)));
         }
-        let settings = with_identity_key(load_settings(&self.config_path()?)?)?;
+        with_settings(&self.config_path()?, |settings| self.local_node(settings))
+    }
+
+    fn local_node(&self, settings: Settings) -> Result<RemoteNode, Failure> {
+        let settings = with_identity_key(settings)?;
         let keys = identity::load(&settings.identity_file, settings.identity_key.as_ref(), &crypto::production());
         let keys = Box::new(keys.map_err(|problem| Failure::Failed(problem.to_string()))?);
         let secrets = settings.link.load_secrets().map_err(|problem| Failure::Failed(problem.to_string()))?;
@@ -171,7 +177,7 @@ impl GlobalArgs {
     /// A probe of the issuer URL that trusts the system's CAs, and those that this command trusts for its node.
     pub(super) fn issuer_probe(&self) -> Result<IssuerProbe, Failure> {
         if self.url.is_empty() {
-            return Ok(IssuerProbe::new(&load_settings(&self.config_path()?)?));
+            return with_settings(&self.config_path()?, |settings| Ok(IssuerProbe::new(&settings)));
         }
 
         let ca = match env_var(TOKEN_VARIABLE).map(Zeroizing::new) {
@@ -200,7 +206,7 @@ impl GlobalArgs {
         }
         let settings = match locate::dir_awaiting_setup(self.config.as_deref()).filter(|_| accepts_setup) {
             Some(dir) => locate::settings_before_setup(&dir)?,
-            None => load_settings(&self.config_path()?)?,
+            None => with_settings(&self.config_path()?, Ok)?,
         };
         if let Some(address) = settings.health_listen {
             return Ok((format!("http://{}", local_address(address)), client));

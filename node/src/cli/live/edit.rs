@@ -22,37 +22,27 @@ fn permissive_when_empty(stored: &Value) -> Option<(&'static str, &'static str)>
     }
 }
 
-/// Follows the attempts of one change, so that it lifts a restriction only if its first attempt would have.
-#[derive(Default)]
-struct EmptiedListGuard {
-    at_first: Option<bool>,
-}
-
-impl EmptiedListGuard {
-    /// Returns the warning for a change that empties a list of [`permissive_when_empty`].
-    fn check(&mut self, stored: &Value, body: &Value) -> Result<Option<String>, Failure> {
-        let Some((field, effect)) = permissive_when_empty(stored) else {
-            return Ok(None);
-        };
-        // Such an app has no default audience.
-        if stored["keycloak_realm"].is_string()
-            && *body.get("mapped_claims_only").unwrap_or(&stored["mapped_claims_only"]) == true
-        {
-            return Ok(None);
-        }
-        let is_empty = |object: &Value| {
-            let list = &object[field];
-            list.as_array().map(Vec::is_empty).or(list.as_str().map(str::is_empty))
-        };
-        let empties = is_empty(stored) == Some(false) && is_empty(body) == Some(true);
-        if !*self.at_first.get_or_insert(empties) && empties {
-            return Err(Failure::Failed(format!(
-                "nothing was saved: together with a concurrent change, this would empty {field}, so that {effect}. \
-                 Review the list, or clear it with `{field}=`"
-            )));
-        }
-        Ok(empties.then(|| format!("{field} is now empty, so {effect}; to restrict this, set {field}=…")))
+/// Refuses a change that empties a list of [`permissive_when_empty`] as a side effect of removing values.
+fn check_not_emptied(stored: &Value, body: &Value) -> Result<(), Failure> {
+    let Some((field, effect)) = permissive_when_empty(stored) else { return Ok(()) };
+    // Such an app has no default audience.
+    if stored["keycloak_realm"].is_string()
+        && *body.get("mapped_claims_only").unwrap_or(&stored["mapped_claims_only"]) == true
+    {
+        return Ok(());
     }
+
+    let is_empty = |object: &Value| {
+        let list = &object[field];
+        list.as_array().map(Vec::is_empty).or(list.as_str().map(str::is_empty))
+    };
+    if is_empty(stored) == Some(false) && is_empty(body) == Some(true) {
+        return Err(Failure::Failed(format!(
+            "nothing was saved, because this would empty {field}, so that {effect}. If you intend that, set only \
+             `{field}=`"
+        )));
+    }
+    Ok(())
 }
 
 /// Whether the body of a change depends on the stored object.
@@ -76,7 +66,6 @@ pub(super) async fn read_modify_write(
         return submit_change(node, (method, path), Some(&derive(&Value::Null).await?), wait).await;
     }
     let target = format!("{path}{}", wait.query()?);
-    let mut emptied = EmptiedListGuard::default();
     for _ in 0..MAX_ATTEMPTS {
         let mut current = node.raw_response(("GET", path), None).await?;
         let etag = current.etag.take();
@@ -85,14 +74,10 @@ pub(super) async fn read_modify_write(
             _ => (node.check_response(("GET", path), current)?.json, etag.as_deref().map(|etag| ("if-match", etag))),
         };
         let body = derive(&stored).await?;
-        let warning = emptied.check(&stored, &body)?;
+        check_not_emptied(&stored, &body)?;
         let answer = node.conditional_response(condition, (method, &target), Some(&body)).await?;
         if answer.status != 412 {
-            let reply = node.check_response((method, &target), answer)?;
-            if let Some(warning) = warning {
-                eprintln!("symbolon: warning: {warning}");
-            }
-            return read_receipt(reply, wait);
+            return read_receipt(node.check_response((method, &target), answer)?, wait);
         }
     }
     Err(Failure::Failed("nothing was saved, because other requests keep changing the object: try again".into()))
@@ -131,15 +116,13 @@ pub(super) async fn create_object(
 mod tests {
     use serde_json::json;
 
-    use super::EmptiedListGuard;
+    use super::check_not_emptied;
 
     #[test]
-    fn emptying_the_audience_warns_at_first_and_fails_after_a_concurrent_removal() {
+    fn removing_the_last_audience_is_refused() {
         let [both, one, none] =
             [&["x", "y"][..], &["x"], &[]].map(|list| json!({ "client_id": "a", "audience": list }));
-        let mut raced = EmptiedListGuard::default();
-        assert!(matches!(EmptiedListGuard::default().check(&one, &none), Ok(Some(_))));
-        assert!(matches!(raced.check(&both, &one), Ok(None)));
-        assert!(raced.check(&one, &none).is_err());
+        assert!(check_not_emptied(&both, &one).is_ok());
+        assert!(check_not_emptied(&one, &none).is_err());
     }
 }

@@ -96,7 +96,7 @@ impl FieldArguments {
             if name == BYPASS_FIELD && op == FieldOp::Remove {
                 check_whole_entries(&values, &list_values(&stored[&name]))?;
             }
-            let list = FieldSchema::apply_op(&name, fields.get(&name).unwrap_or(&stored[&name]), op, &values);
+            let list = FieldSchema::apply_op(&name, fields.get(&name).unwrap_or(&stored[&name]), op, &values)?;
             fields.extend(list.map(|list| (name, list)));
         }
         Ok(fields)
@@ -127,7 +127,7 @@ impl FieldSchema {
     pub(super) fn parse_new(&self, typed: &[String]) -> Result<Map<String, Value>, Failure> {
         let FieldArguments { mut fields, changes } = self.read(typed)?;
         for (name, op, values) in changes {
-            let list = FieldSchema::apply_op(&name, fields.get(&name).unwrap_or(&Value::Null), op, &values);
+            let list = FieldSchema::apply_op(&name, fields.get(&name).unwrap_or(&Value::Null), op, &values)?;
             fields.extend(list.map(|list| (name, list)));
         }
         Ok(fields)
@@ -261,19 +261,19 @@ impl FieldSchema {
 
     /// The list after this change. `None` if a value is taken from an unset list, which must stay unset: an empty `for`
     /// would deny all users.
-    fn apply_op(name: &str, list: &Value, op: FieldOp, values: &[Value]) -> Option<Value> {
+    fn apply_op(name: &str, list: &Value, op: FieldOp, values: &[Value]) -> Result<Option<Value>, Failure> {
         let is_unrestricted = match name {
             ACCESS_FIELD | "default_scopes" | "mcp_clients" | "token_groups" | "allowed_groups" => list.is_null(),
             _ => false,
         };
         if op == FieldOp::Remove && is_unrestricted {
-            eprintln!(
-                "symbolon: warning: {name}-= has no effect, because {name} is not set and allows everything; to \
-                 restrict it, list the allowed values with {name}=…"
-            );
+            return Err(Failure::Usage(format!(
+                "{name}-= cannot remove a value, because {name} is not set and allows everything: list the allowed \
+                 values with {name}=…"
+            )));
         }
         if op == FieldOp::Remove && list.is_null() {
-            return None;
+            return Ok(None);
         }
         let mut list = list_values(list);
         match op {
@@ -286,10 +286,10 @@ impl FieldSchema {
                 list.extend(new);
             }
         }
-        Some(match name == SCOPE_FIELD {
+        Ok(Some(match name == SCOPE_FIELD {
             true => list.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(" ").into(),
             false => list.into(),
-        })
+        }))
     }
 
     fn example(&self) -> &'static str {
@@ -391,7 +391,11 @@ fn list_values(list: &Value) -> Vec<Value> {
 /// Parses the value of an object's member. Members of list type are parsed as claims, as in `claims.quota=5`.
 fn read_member(field: &str, schema: &Value, name: &str, typed: &str) -> Result<Value, String> {
     let member = member_schema(schema, name);
-    match field_kind(name, &member) {
+    let kind = field_kind(name, &member);
+    if matches!(kind, FieldKind::List) {
+        check_splittable(name, typed)?;
+    }
+    match kind {
         FieldKind::List if field != "claims" => Ok(claim::parse_list(typed)),
         FieldKind::List => {
             let value = claim::parse_value(typed);
@@ -403,6 +407,20 @@ fn read_member(field: &str, schema: &Value, name: &str, typed: &str) -> Result<V
         }
         kind => parse_value_as(name, kind, &member, typed),
     }
+}
+
+/// Refuses text that is not JSON, and whose commas would separate quotes or braces from their partners.
+fn check_splittable(name: &str, typed: &str) -> Result<(), String> {
+    if serde_json::from_str::<Value>(typed).is_ok()
+        || !typed.contains(',')
+        || typed.split(',').all(claim::is_balanced)
+    {
+        return Ok(());
+    }
+    Err(format!(
+        "{name}: the value has a comma between quotes or braces, but is not valid JSON: write a JSON object, or a \
+         JSON list such as '[\"a,b\",\"c\"]'"
+    ))
 }
 
 /// The schema of an object's member: the schema for its name, or else the one for additional properties.
@@ -510,6 +528,7 @@ fn parse_list(name: &str, json: Option<Value>, typed: &str) -> Vec<Value> {
     match json {
         Some(Value::Array(values)) => return values.into_iter().map(text).collect(),
         Some(Value::String(one)) => return vec![one.into()],
+        Some(Value::Object(_)) => return vec![typed.trim().into()],
         _ => {}
     }
     let inner = typed.trim();

@@ -8,7 +8,6 @@ use symbolon_core::state::{Group, schema_of};
 
 use super::connection::{RemoteNode, path_segment};
 use super::fields::FieldSchema;
-use super::promotion::PromotionArgs;
 use super::show::{self, column, field};
 use super::{WaitArgs, apply_change, edit, fetch_all, fetch_all_at, fields, names, submit_change};
 use crate::cli::Failure;
@@ -62,8 +61,6 @@ pub(in crate::cli) enum GroupCommand {
     Join {
         #[command(flatten)]
         members: MemberArgs,
-        #[command(flatten)]
-        promotion: PromotionArgs,
     },
     /// Remove users from a group.
     #[command(name = "remove-member")]
@@ -141,7 +138,7 @@ impl GroupCommand {
             GroupCommand::Rename { name, new_name, wait } => {
                 names::rename(node, &group_path(&name), &format!("group {name}"), new_name, &wait).await
             }
-            GroupCommand::Join { members, promotion } => members.add(node, &promotion).await,
+            GroupCommand::Join { members } => members.run(node, true).await,
             GroupCommand::Leave(args) => args.run(node, false).await,
             GroupCommand::Roles { admin_group, helper_group, wait } => {
                 let path = "/api/admin/role-groups";
@@ -170,14 +167,6 @@ async fn fetch_members(node: &RemoteNode, group: &str) -> Result<Vec<(UserRespon
 }
 
 impl MemberArgs {
-    async fn add(&self, node: &RemoteNode, promotion: &PromotionArgs) -> Result<(), Failure> {
-        for user in &self.users {
-            let path = format!("/api/admin/users/{}", path_segment(user));
-            promotion.confirm(node, &path, std::slice::from_ref(&self.group)).await?;
-        }
-        self.run(node, true).await
-    }
-
     /// Adds or removes each user. A failure for one user does not keep the others from being changed.
     async fn run(&self, node: &RemoteNode, belongs: bool) -> Result<(), Failure> {
         let MemberArgs { group, users, wait } = self;

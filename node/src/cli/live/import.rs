@@ -172,11 +172,12 @@ impl ImportArgs {
     ) -> Result<(), Failure> {
         self.check_usage()?;
         let mut options = self.options()?;
-        let parsed = read(&read_files(&self.files)?);
-        let ParsedExport { mut records, mut notes, realm, has_directory } =
+        let parsed = read(&read_files(&self.files)?).and_then(|it| it.require_confirmations(node.confirmed));
+        let ParsedExport { mut records, mut notes, realm, has_directory, .. } =
             parsed.map_err(|errors| ImportPlan::from_errors(errors).report_failure(node))?;
-        if realm.is_some() {
+        if let Some((realm, args)) = realm.as_ref().zip(realm_args) {
             keycloak::rename_client_references(&mut records, &options.map_apps);
+            args.separate_from_other_realms(node, realm, &mut records).await?;
         }
         let default = || realm.as_ref().map_or_else(|| format.to_owned(), |realm| format!("{format}/{realm}"));
         options.source = self.source.clone().unwrap_or_else(default);

@@ -4,10 +4,12 @@ use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
 use clap::{Args, ValueEnum};
+use serde_json::{Map, Value};
 use symbolon_api::clients::ClientResponse;
 use symbolon_api::groups::GroupResponse;
-use symbolon_api::import::{ImportOptions, Note};
+use symbolon_api::import::{ImportOptions, ImportedGroup, Note, Records};
 use symbolon_api::settings::SettingsSection;
+use symbolon_core::fault::list_names;
 use symbolon_import::keycloak::{self, RealmComparison, RealmOptions};
 use symbolon_import::{InputFile, ParseResult};
 
@@ -74,6 +76,45 @@ impl RealmArgs {
         Ok(source)
     }
 
+    /// In a cluster with another realm, limits the apps that admitted all of this realm's users to a group of them.
+    pub(super) async fn separate_from_other_realms(
+        &self,
+        node: &RemoteNode,
+        realm: &str,
+        records: &mut Records,
+    ) -> Result<(), Failure> {
+        if !self.merge_realms && !records.apps.iter().any(|app| app.everyone) {
+            return Ok(());
+        }
+        let apps = fetch_all::<ClientResponse>(node, "clients").await?;
+        let of_realm = |name: Option<&str>| apps.iter().any(|(_, app)| app["keycloak_realm"].as_str() == name);
+        let foreign =
+            apps.iter().filter(|(_, app)| app["keycloak_realm"].as_str().is_some_and(|other| other != realm));
+        // Without the flag, the plan refuses a further realm.
+        if foreign.clone().next().is_none() || !(self.merge_realms || of_realm(Some(realm))) {
+            return Ok(());
+        }
+
+        let signs_users_in =
+            |app: &Value| app["grant_types"].as_array().into_iter().flatten().any(|it| it != "client_credentials");
+        let open = foreign.filter(|(client, app)| client.groups.is_none() && signs_users_in(app));
+        if let Some(open) = list_names(open.map(|(client, _)| client.client_id.as_str())) {
+            return Err(Failure::Failed(format!(
+                "these apps of other realms admit all users, and would admit those of {realm}: {open}. First limit \
+                 each with `symbolon app set ID for=GROUP`"
+            )));
+        }
+
+        let group = format!("realm-{realm}");
+        records.users.iter_mut().for_each(|user| _ = user.groups.insert(group.clone()));
+        for app in records.apps.iter_mut().filter(|app| app.everyone) {
+            app.everyone = false;
+            app.groups = BTreeSet::from([group.clone()]);
+        }
+        records.groups.push(ImportedGroup { location: format!("realm {realm}"), name: group, profile: Map::new() });
+        Ok(())
+    }
+
     /// Adds the realm to the plan. Returns it if it must be added to the served realms.
     pub(super) async fn plan_realm(
         &self,
@@ -99,7 +140,7 @@ impl RealmArgs {
         if !present.is_empty() && !present.contains(realm.as_str()) {
             let location = format!("realms {}, {realm}", Vec::from_iter(present).join(", "));
             let (list, remedy) = match self.merge_realms {
-                true => (&mut plan.notes, "Limit each app with `symbolon app set ID for=GROUP`"),
+                true => (&mut plan.notes, "Its apps admit only the members of its own groups"),
                 false => (&mut plan.report.errors, "Use a separate cluster, or add --merge-realms"),
             };
             list.push(Note { location, message: format!("{NOT_ISOLATED_WARNING}. {remedy}"), reason: None });

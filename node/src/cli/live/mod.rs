@@ -34,7 +34,6 @@ mod names;
 mod offboarding;
 mod own_address;
 mod password;
-mod promotion;
 mod protocol_apps;
 mod provisioning;
 mod proxy;

@@ -17,14 +17,15 @@ use toml::de::DeTable;
 use super::connection::GlobalArgs;
 use super::show;
 use crate::cli::confirm::prompt_yes_no;
-use crate::cli::{Failure, load_settings, parse_settings};
+use crate::cli::node_user::{as_node_user, with_settings, write_configured};
+use crate::cli::{Failure, parse_settings};
 
 /// An unanswered offer is declined after this time, because a script may have a terminal too, as with `ssh -t`.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Runs `symbolon node set-address`.
 pub(super) fn set_address(globals: &GlobalArgs, typed: Option<&str>) -> Result<(), Failure> {
-    let settings = load_settings(&globals.config_path()?)?;
+    let settings = with_settings(&globals.config_path()?, Ok)?;
     let address = choose_address(&settings, typed).map_err(Failure::Usage)?;
     store_address(&settings, &address)?;
 
@@ -72,7 +73,7 @@ fn choose_address(settings: &Settings, typed: Option<&str>) -> Result<String, St
 /// node must then restart before it invites, because an invitation contains its address.
 pub(super) fn offer_correction(globals: &GlobalArgs) -> Result<bool, Failure> {
     // A remote node has no local configuration, and the invitation itself reports an invalid one.
-    let Ok(settings) = globals.config_path().and_then(|path| load_settings(&path)) else { return Ok(false) };
+    let Ok(settings) = globals.config_path().and_then(|path| with_settings(&path, Ok)) else { return Ok(false) };
     let Ok(current) = Target::parse(&settings.address) else { return Ok(false) };
     if current.is_loopback() || !shares_issuer_host(&settings.address, &settings.issuer) {
         return Ok(false);
@@ -153,7 +154,9 @@ fn store_address(settings: &Settings, address: &str) -> Result<(), Failure> {
         text = with_option(&text, "cluster", "issuer", &settings.issuer).map_err(failed)?;
         parse_settings(path, &text)?;
     }
-    replace_unchanged(path, &original, text.as_bytes()).map_err(failed)
+    as_node_user(path, || {
+        write_configured(path, path, || replace_unchanged(path, &original, text.as_bytes())).map_err(failed)
+    })
 }
 
 /// Sets a text option in a TOML document, and preserves its comments and layout.

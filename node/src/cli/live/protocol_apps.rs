@@ -67,7 +67,7 @@ pub(super) async fn register_app(
     let proxy = ForwardAuthSetup { is_shared, is_behind_tunnel: false };
     let app = NewApp { id: &id, recipe: recipe.map(|recipe| recipe.name), addresses, fields };
     let profile = AppRequest { protocol, title, app }.profile().map_err(Failure::Usage)?;
-    let (client, applied) = register_client(node, &id, profile, &command.wait).await?;
+    let (_, applied) = register_client(node, &id, profile, &command.wait).await?;
     let ClientSecret { client_secret, .. } = applied.reply.decode()?;
     let secret = client_secret.as_deref().map(String::as_str);
     let app = RegisteredApp { id: &id, protocol, response: &applied.reply.json, secret, proxy };
@@ -91,7 +91,7 @@ pub(super) async fn register_app(
             _ => format!("To show these settings again: symbolon app settings {id}"),
         });
         let notes = notes.iter().map(|note| format!("* {note}"));
-        let notes: Vec<String> = notes.chain((!names_rule).then(|| access_note(&id, client.groups, None))).collect();
+        let notes: Vec<String> = notes.chain((!names_rule).then(|| access_note(&id, None))).collect();
         show::line(&format!("\n{}", notes.join("\n")))?;
     }
     applied.replicated

@@ -8,7 +8,8 @@ use serde_json::{Value, json};
 use super::connection::GlobalArgs;
 use super::saved_session::SavedSession;
 use super::show::{self, column, field};
-use crate::cli::{Failure, load_settings};
+use crate::cli::Failure;
+use crate::cli::node_user::with_settings;
 use symbolon_core::state::AppProtocol;
 use symbolon_server::config::Settings;
 use symbolon_server::pki::certificate::CertificateFiles;
@@ -138,12 +139,12 @@ pub(super) fn load_recipe(name: &str) -> Result<Option<Recipe>, Failure> {
 /// The certificate of this server's CA, if apps do not trust that CA by default: the file beside `tls.cert`, or the one
 /// given to `login --ca`.
 pub(super) fn private_ca(globals: &GlobalArgs) -> Option<(PathBuf, String)> {
-    let path = match globals.url.is_empty() {
-        true => local_ca_path(&load_settings(&globals.config_path().ok()?).ok()?)?,
-        false => SavedSession::read(&globals.url).ok()?.ca?,
-    };
-    let text = values::read_private_ca(&path)?;
-    Some((path, text))
+    let read = |path: PathBuf| Some((path.clone(), values::read_private_ca(&path)?));
+    match globals.url.is_empty() {
+        true => with_settings(&globals.config_path().ok()?, |settings| Ok(local_ca_path(&settings).and_then(read)))
+            .ok()?,
+        false => read(SavedSession::read(&globals.url).ok()?.ca?),
+    }
 }
 
 /// The path of the CA certificate that `init` stores next to the node's certificate, if apps need it. They do not if
@@ -156,6 +157,6 @@ fn local_ca_path(settings: &Settings) -> Option<PathBuf> {
 
 /// The display name of this server (`pages.name`), if the operator chose one.
 pub(super) fn site_name(globals: &GlobalArgs) -> Option<String> {
-    let settings = globals.url.is_empty().then(|| load_settings(&globals.config_path().ok()?).ok())??;
+    let settings = globals.url.is_empty().then(|| with_settings(&globals.config_path().ok()?, Ok).ok())??;
     Some(settings.pages_name).filter(|name| !name.is_empty())
 }

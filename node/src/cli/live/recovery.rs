@@ -7,7 +7,9 @@ use symbolon_server::storage::store::LockedDatabase;
 
 use super::connection::{GlobalArgs, RemoteNode};
 use super::{WaitArgs, apply_change, show};
-use crate::cli::{Failure, load_settings};
+use crate::cli::Failure;
+use crate::cli::node_user::with_settings;
+use symbolon_server::config::Settings;
 
 /// Accepts the database, and prints what the operator must review.
 pub(super) async fn accept_database(node: &RemoteNode, wait: &WaitArgs) -> Result<(), Failure> {
@@ -47,7 +49,10 @@ pub(super) async fn resume(node: &RemoteNode, peer: Option<String>) -> Result<()
 
 /// Marks the database of a stopped node, so that it never serves unmarked. Returns false if the node is running.
 pub(super) fn mark_stopped_node(globals: &GlobalArgs) -> Result<bool, Failure> {
-    let settings = load_settings(&globals.config_path()?)?;
+    with_settings(&globals.config_path()?, |settings| mark_database(&settings, globals))
+}
+
+fn mark_database(settings: &Settings, globals: &GlobalArgs) -> Result<bool, Failure> {
     let (database, peers) = (settings.database_file(), settings.peers_file());
     if !database.exists() {
         return Err(Failure::Failed(format!("{} does not exist, so there is nothing to mark", database.display())));

@@ -393,6 +393,7 @@ fn summarize_peer(ready: &Readiness, is_behind: bool) -> ReadinessSummary {
 const EXPLAINED_CONDITIONS: &[&str] = &[
     "audit_backlog",
     "backup_failed",
+    "reload_failed",
     "delivery_failing",
     "delivery_paused",
     "removal_unconfirmed",

@@ -14,7 +14,6 @@ use super::bulk::{BulkCommand, UserListArgs};
 use super::connection::{RemoteNode, path_segment};
 use super::edit::ReadMode;
 use super::fields::{FieldArguments, FieldSchema};
-use super::promotion::PromotionArgs;
 use super::show::{self, column, field};
 use super::{
     WaitArgs, apply_bodyless_change, apply_change, fetch_all, fields, names, query_string, replication_note,
@@ -102,8 +101,6 @@ pub(in crate::cli) enum UserCommand {
         /// Read a new password from standard input.
         #[arg(long)]
         password: bool,
-        #[command(flatten)]
-        promotion: PromotionArgs,
         #[command(flatten)]
         wait: WaitArgs,
     },
@@ -247,7 +244,6 @@ async fn set_groups(
     path: &str,
     known: Option<Vec<String>>,
     groups: &[String],
-    promotion: &PromotionArgs,
     wait: &WaitArgs,
 ) -> Result<bool, Failure> {
     let known = match known {
@@ -256,7 +252,6 @@ async fn set_groups(
     };
     let groups = names::group_keys(node, groups, &known).await?;
     let added = Vec::from_iter(groups.iter().filter(|group| !known.contains(group)).cloned());
-    promotion.confirm(node, path, &added).await?;
     let new = added.iter().map(|group| ("PUT", group, "added the user to"));
     let old =
         known.iter().filter(|group| !groups.contains(group)).map(|group| ("DELETE", group, "removed the user from"));
@@ -447,8 +442,8 @@ impl UserCommand {
             UserCommand::Link { name } => {
                 print_link(node, &format!("{}/enrollment-link", path(&name)), "", false).await
             }
-            UserCommand::Set { name, fields, profile, password, promotion, wait } => {
-                update_user(node, (&path(&name), &name), &profile.merge(fields)?, password, &promotion, &wait).await
+            UserCommand::Set { name, fields, profile, password, wait } => {
+                update_user(node, (&path(&name), &name), &profile.merge(fields)?, password, &wait).await
             }
             UserCommand::Rename { name, new_name, wait } => {
                 let new_name = new_login_name(&new_name).unwrap_or(new_name);
@@ -493,7 +488,6 @@ async fn update_user(
     (path, name): (&str, &str),
     fields: &[String],
     password: bool,
-    promotion: &PromotionArgs,
     wait: &WaitArgs,
 ) -> Result<(), Failure> {
     let fields = known_fields().read(fields)?;
@@ -505,7 +499,7 @@ async fn update_user(
     }
     if let Some(groups) = groups {
         let listed = Vec::from_iter(known.iter().flatten().chain(&groups).cloned());
-        let mut has_changed = set_groups(node, path, known, &groups, promotion, wait).await?;
+        let mut has_changed = set_groups(node, path, known, &groups, wait).await?;
         has_changed |= leave_unlisted_groups(node, path, &fields, &listed, wait).await?;
         if has_changed && body.profile.is_empty() && !password {
             return Ok(());

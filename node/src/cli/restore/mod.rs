@@ -7,13 +7,14 @@ use std::collections::BTreeSet;
 use std::fs::{self, OpenOptions};
 use std::io::{self, IsTerminal, Write, stdin};
 use std::os::unix::fs::OpenOptionsExt;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 use symbolon_core::replica::{IdentityKeys, StoreVerifier};
 use zeroize::Zeroizing;
 
 use super::backup::{backup_failure, format_date, input, record_if_full};
 use super::identity::parse_identity;
+use super::node_user::{as_node_user, write_configured};
 use super::{Failure, confirm, live, parse_settings, print};
 use symbolon_server::config::{self, Settings};
 use symbolon_server::crypto::provider as crypto;
@@ -61,7 +62,18 @@ pub(super) fn run(args: &RestoreArgs, globals: &live::GlobalArgs) -> Result<(), 
     globals.require_local()?;
     let near = args.dir.as_deref().or(globals.config());
     let (backup, seal) = input::open(&args.file, args.key_file.as_deref(), near)?;
-    let plan = RestorePlan::new(&config_path(args, globals, &backup.manifest), &backup, seal.as_ref())?;
+    let config = config_path(args, globals, &backup.manifest);
+    as_node_user(&config, || restore(args, globals, &config, &backup, seal.as_ref()))
+}
+
+fn restore(
+    args: &RestoreArgs,
+    globals: &live::GlobalArgs,
+    config: &Path,
+    backup: &Backup,
+    seal: Option<&BackupCipher>,
+) -> Result<(), Failure> {
+    let plan = RestorePlan::new(config, backup, seal)?;
     let is_named =
         args.dir.is_some() || globals.config_path().is_ok_and(|known| trust::is_same_file(&known, &plan.config_path));
     trust::list_outside_paths(&plan, is_named || seal.is_some())?;
@@ -86,7 +98,7 @@ pub(super) fn run(args: &RestoreArgs, globals: &live::GlobalArgs) -> Result<(), 
         trust::check_owner(&database, owner, &backup.manifest)?;
     }
     let mut staged = StagedFiles::default();
-    let peers = plan.stage_files(&backup, seal.as_ref(), &mut staged)?;
+    let peers = plan.stage_files(backup, seal, &mut staged)?;
     let is_confirmed = matches!(store::is_unconfirmed(&staged_path(&database), plan.keys.node()), Ok(false));
     let stopped = lock.map_or_else(|| LockedDatabase::acquire(&database).map_err(running), Ok)?;
     // An existing peers file is kept, and records every expulsion that the node had received.
@@ -95,7 +107,7 @@ pub(super) fn run(args: &RestoreArgs, globals: &live::GlobalArgs) -> Result<(), 
         .map_err(backup_failure)?;
     let kept = plan.install_files(&stopped, &mut staged, &backup.manifest)?;
     // The node may have received the CA key after this backup.
-    let has_all_keys = !lacks_ca_key(&backup, seal.as_ref(), &plan.settings);
+    let has_all_keys = !lacks_ca_key(backup, seal, &plan.settings);
     // With a key file, this may be a scheduled backup, which expires.
     if is_confirmed && has_all_keys && plan.settings.backup_key_file.is_none() {
         record_if_full(&plan.settings, &backup.manifest);
@@ -217,8 +229,8 @@ impl RestorePlan {
         staged: &mut StagedFiles,
     ) -> Result<usize, Failure> {
         for (part, member) in &self.files {
-            staged
-                .write(&part.path, member, |out| backup.extract(&member.name, seal, out).map_err(backup_failure))?;
+            let extract = |out: &mut dyn Write| backup.extract(&member.name, seal, out).map_err(backup_failure);
+            self.write_file(&part.path, || staged.write(&part.path, member, extract))?;
         }
         let damaged = || Failure::Failed("the backup contains no database".into());
         let member = backup.members.iter().find(|member| member.name == DATABASE).ok_or_else(damaged)?;
@@ -228,6 +240,13 @@ impl RestorePlan {
         staged.write(&path, &member, |out| backup.extract(DATABASE, seal, out).map_err(backup_failure))?;
         store::verify_copy(&staged_path(&path), &StoreVerifier::new(crypto::production(), self.keys.clone()))
             .map_err(backup_failure)
+    }
+
+    /// The restored configuration may name any path, so root keeps its rights only in the directory that it chose.
+    fn write_file<T>(&self, path: &Path, write: impl FnOnce() -> T) -> T {
+        let is_inside = path.starts_with(parent_dir(&self.config_path))
+            && !path.components().any(|it| it == Component::ParentDir);
+        if is_inside { write_configured(&self.config_path, path, write) } else { write() }
     }
 
     /// The owner of the node: the user to whom its identity belongs.
@@ -260,13 +279,13 @@ impl RestorePlan {
             Failure::Failed(format!("{}: {problem}: run the restore again", part.path.display()))
         };
         for (part, _) in first {
-            install(part).map_err(|problem| to_failure(part, problem))?;
+            self.write_file(&part.path, || install(part)).map_err(|problem| to_failure(part, problem))?;
         }
         let database = stopped
             .restore(&staged_path(&self.settings.database_file()), manifest.created_at())
             .map_err(backup_failure)?;
         for (part, _) in last {
-            install(part).map_err(|problem| to_failure(part, problem))?;
+            self.write_file(&part.path, || install(part)).map_err(|problem| to_failure(part, problem))?;
         }
         kept.extend(database);
         staged.set_owner(&self.settings.database_file().with_extension("lock"));

@@ -382,6 +382,7 @@ impl ConfigSource {
     async fn handle_sighup(&self, reloader: &mut Reloader) {
         self.manager.notify_reloading();
         let outcome = self.reload(reloader).await;
+        reloader.record_outcome(outcome.is_err());
         self.manager.notify_ready();
         match outcome {
             Ok(()) => tracing::info!("SIGHUP: configuration and certificates were reloaded"),

@@ -155,7 +155,7 @@ pub fn stored_value_seeds() -> Vec<Vec<u8>> {
         encode_value(&RecoveryCodes { sub, hashes: vec![[3; 16].into()], resets: None }),
         encode_value(&Membership::default()),
         encode_value(&Group { description: Some("All".into()), ..Group::default() }),
-        encode_value(&UsersFileMarker { policy_defaults: Some(1) }),
+        encode_value(&UsersFileMarker {}),
         encode_value(&consent()),
         encode_value(&McpServerMark {}),
         encode_value(&ExchangeRule::sample(1)),
@@ -169,7 +169,12 @@ pub fn stored_value_seeds() -> Vec<Vec<u8>> {
             former_groups: crew,
         }),
         encode_value(&AppDenial { user: "eva".into(), by: "user ada".into() }),
-        encode_value(&FactorResets { sub, resets: minicbor::decode(&[0x40]).expect("an empty byte string") }),
+        encode_value(&FactorResets {
+            sub,
+            resets: minicbor::decode(&[0x40]).expect("an empty byte string"),
+            requires_enrolment: None,
+            is_password_only: None,
+        }),
         encode_value(&stored_section()),
         encode_value(&SiteLogo { bytes: vec![7; 16] }),
         encode_value(&Ownership { identity: "1".into(), granted: ["crew".into()].into(), ..Ownership::default() }),
@@ -259,7 +264,8 @@ fn policy_seeds() -> [Vec<u8>; 3] {
     let (since, resets) = (Wall(7), minicbor::decode(&[0x40]).expect("an empty byte string"));
     let policies =
         ClusterPolicies { policies: Default::default(), since: [("everyone".into(), since)].into(), author: None };
-    let enrolments = Enrolments(FactorResets { sub: Sub([8; 16]), resets });
+    let enrolments =
+        Enrolments(FactorResets { sub: Sub([8; 16]), resets, requires_enrolment: None, is_password_only: None });
     [Value::of(&policies), Value::of(&FilePolicyStart { since }), Value::of(&enrolments)]
         .map(|value| value.expect("it is within its bounds").raw().to_vec())
 }

@@ -2,6 +2,7 @@
 //! undone. With JavaScript it opens within the current page.
 
 use askama::Template;
+use symbolon_core::request::SideEffect;
 use symbolon_server_http::edit_form::FormBaseline;
 use symbolon_server_http::i18n::sentence::SafeHtml;
 
@@ -14,6 +15,8 @@ pub(crate) struct ConfirmActionPage<'a> {
     pub(super) headline: SafeHtml<'a>,
     pub(super) warning: Option<SafeHtml<'a>>,
     pub(super) points: Vec<SafeHtml<'a>>,
+    /// The side effects of which the user must choose one, each with its label.
+    pub(super) choices: Vec<(SideEffect, SafeHtml<'a>)>,
     /// The closing sentence, which states whether the action can be undone.
     pub(super) last: SafeHtml<'a>,
     pub(super) button: SafeHtml<'a>,
@@ -46,6 +49,7 @@ impl<'a> ConfirmActionPage<'a> {
             headline,
             warning: None,
             points,
+            choices: Vec::new(),
             last,
             button,
             is_final: true,

@@ -86,7 +86,11 @@ impl Responder {
 
     /// A responder for the monitoring port, with only `/livez`, `/readyz` and `/metrics`.
     pub fn for_health_checks(&self) -> Responder {
-        Responder { router: build_router(ops::routes(), &self.app), serves_checks: false, ..self.clone() }
+        Responder {
+            router: build_router(ops::routes().merge(ops::metrics_route()), &self.app),
+            serves_checks: false,
+            ..self.clone()
+        }
     }
 
     /// Delivers logout tokens, SCIM requests, webhooks and alarms, for as long as the node runs.

@@ -73,6 +73,11 @@ pub(super) fn routes(app: Option<&Arc<App>>) -> Routes {
         )
         .merge(well_known::routes())
         .merge(ops::routes())
+        .merge(ops::metrics_route().wrap(app, |routes, app| {
+            routes
+                .layer(from_fn_with_state(app.clone(), ops::metrics_access::require_monitor))
+                .layer(from_fn_with_state(app, bearer::check_api_token))
+        }))
         .merge(openapi::routes())
 }
 

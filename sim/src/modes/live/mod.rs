@@ -37,6 +37,7 @@ mod support;
 mod traffic;
 
 pub use cluster::{Cluster, ClusterLayout};
+pub use config::{PASSWORD, USER};
 pub use ports::PortSelection;
 pub use run::{ActOutcome, LiveRun};
 pub use support::find_unsupported;

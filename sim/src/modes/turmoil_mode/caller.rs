@@ -94,7 +94,7 @@ impl HttpCaller {
     }
 }
 
-/// Returns true if the session has ended, or is too old for the policy `require_recent_sign_in`.
+/// Returns true if the session has ended, or is too old for a privileged change.
 fn requires_sign_in(error: &anyhow::Error) -> bool {
     error.downcast_ref::<StatusError>().is_some_and(|response| match response.status {
         StatusCode::UNAUTHORIZED => true,

@@ -43,10 +43,9 @@ pub struct DeleteUser {
     pub user: String,
 }
 
-/// The password that is sent for one in a plan. A long password gets a fixed suffix, so that plans can use readable ones
-/// that a node would refuse as easy to guess. Short ones stay as they are.
+/// The password that is sent for one in a plan. It gets a fixed suffix, so that plans can use readable ones that a node
+/// would refuse as easy to guess. The password of the users that every run starts with stays as it is.
 pub(crate) fn sent_password(password: &str) -> String {
-    const LONG_PASSWORD_CHARS: usize = 12;
-    let suffix = if password.chars().count() >= LONG_PASSWORD_CHARS { " kqz7-vwm2-hd9x" } else { "" };
+    let suffix = if password == symbolon_core::testkit::PASSWORD { "" } else { " kqz7-vwm2-hd9x" };
     format!("{password}{suffix}")
 }

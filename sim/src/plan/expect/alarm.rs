@@ -31,6 +31,7 @@ const SERVER_ALARMS: &[&str] = &[
     "acme_pending",
     "audit_backlog",
     "backup_failed",
+    "reload_failed",
     "certificate_ca_expired",
     "certificate_ca_expiring",
     "certificate_ca_key_missing",

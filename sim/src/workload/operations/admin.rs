@@ -1,8 +1,9 @@
 //! Sends administrative requests as the step's caller: the operator, a signed-in user, or a script with an API token.
 
 use symbolon_core::admin::{AuthenticateApiToken, OnBehalfOf, Principal};
-use symbolon_core::request::{self, Actor, AuditDetails, Change, Context, Question, Refusal, UserDenial};
+use symbolon_core::request::{self, Actor, AuditDetails, Change, Context, Question, Refusal, SideEffect, UserDenial};
 use symbolon_core::state::{TokenRole, View, WriteKind};
+use symbolon_core::testkit::confirmations;
 
 use super::api_tokens::{self, API_TOKEN};
 use super::*;
@@ -240,6 +241,10 @@ impl Admin<'_> {
                         .form(&path)
                         .map_err(|_| OperationError::Refused(page.redacted_summary()))?
                         .submit(&path, &[]);
+                }
+                if let Some((_, fields)) = &mut request.body {
+                    let confirm = |effect: SideEffect| format!("&confirm_effect={}", effect.name()).into_bytes();
+                    fields.extend(confirmations().iter().flat_map(confirm));
                 }
                 let page = cx.browse(session, request).await?;
                 return if page.confirms_change() {

@@ -63,7 +63,7 @@ async fn create(cx: &Client) -> Outcome {
         .revoked_with([app_passwords(user)]);
     let password =
         password.requires(has_known_factors | may_use(user, app, false)).requires(if user == UPSTREAM_USER {
-            providers::has_recent_sign_in() | (is_new | !suspends_app_passwords()) & UNKNOWN
+            providers::has_recent_sign_in() | is_new & UNKNOWN
         } else {
             true.into()
         });

@@ -108,7 +108,11 @@ async fn set_access_rule(cx: &Client) -> Outcome {
     let route = api_route(format!("PATCH clients/{app}"), profile.clone())
         .or_console_button(format!("apps/{app}/access"), form);
     let request = admin.request().sets(is_restricted(app), for_staff).sets(wants_factor(app), with_factor);
-    request.sets(is_edited(app), true).send(admin.send_change(EditClient { id: app.into(), profile }, route)).await
+    request
+        .sets(has_lost_staff(app), false)
+        .sets(is_edited(app), true)
+        .send(admin.send_change(EditClient { id: app.into(), profile }, route))
+        .await
 }
 
 async fn limit_scopes(cx: &Client) -> Outcome {

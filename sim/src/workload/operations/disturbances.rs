@@ -141,7 +141,7 @@ impl Dependencies {
         let names = |name: &&&str| has_word(self.text, name);
 
         let mut population = LOCAL_USERS.iter().chain(APPS).chain(&[INTROSPECTOR]).filter(names);
-        let is_populated = is_certain(suspends_app_passwords()) && population.all(|name| is_certain(exists(name)));
+        let is_populated = is_certain(has_saved_policies()) && population.all(|name| is_certain(exists(name)));
         // The group comes from the users file, which a new node imports only after synchronizing. Creating root
         // requires the group.
         let may_lack_admins = has_word(self.text, ADMINS) && !is_certain(exists(ROOT));

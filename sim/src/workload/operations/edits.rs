@@ -119,7 +119,7 @@ impl EditedObject {
                 json!({ "name": user, "email": email, "email_verified": true, "groups": [ADMINS] })
             }
             Policies => {
-                json!({ "min_password_length": 13, "two_factor_grace_days": 6, "suspend_app_passwords": true })
+                json!({ "min_password_length": 13, "two_factor_grace_days": 6 })
             }
             PAGES_SECTION => json!({}),
             Section(_) => json!({

@@ -3,8 +3,9 @@
 use data_encoding::BASE32_NOPAD;
 use symbolon_core::admin::{ResetFactors, SetPolicies};
 use symbolon_core::login::*;
+use symbolon_core::request::Actor;
 
-use super::sessions::Browser;
+use super::sessions::{Browser, PASSWORD};
 use super::*;
 use crate::scripts::keys::Key;
 use crate::scripts::passkeys::Ceremony;
@@ -16,6 +17,11 @@ pub(super) const OPERATIONS: &[Operation] = &[
     operation("reset-factors", 1, "CALLER resets USER's factors", |cx| Box::pin(reset_factors(cx)))
         .after(&["add-authenticator"])
         .for_users(USERS),
+    operation("enroll-again", 2, "USER sets up an authenticator app with an enrollment link", |cx| {
+        Box::pin(enroll_again(cx))
+    })
+    .after(&["reset-factors"])
+    .for_users(LOCAL_USERS),
     operation("set-policy", 1, "CALLER changes the two-factor policy", |cx| Box::pin(set_policy(cx))),
 ];
 
@@ -109,10 +115,39 @@ async fn add_authenticator(cx: &Client) -> Outcome {
     // A first factor does not end the links that the user created.
     let links = (cx.expected_value(has_factor(user)) != Some(false)).then(|| created_links(user));
     let request = cx.request_with(&session).sets(has_factor(user), true).revokes([sessions(user)]).may_revoke(links);
-    for code in request.may_revoke([recovery_codes_scope(user)]).send(send).await?.iter().take(6) {
+    record_recovery_codes(cx, &request.may_revoke([recovery_codes_scope(user)]).send(send).await?);
+    Ok(())
+}
+
+fn record_recovery_codes(cx: &Client, codes: &PlainRecoveryCodes) {
+    let user = cx.user;
+    for code in codes.iter().take(6) {
         let scopes = [identity(user), factors(user), factors_scope(cx), recovery_codes_scope(user)];
         cx.record_issued(RECOVERY_CODE.issued_to(user, code.as_str()).revoked_with(scopes).requires(is_active(user)));
     }
+}
+
+/// Replaces the factors that a reset has removed, with a link from the operator.
+async fn enroll_again(cx: &Client) -> Outcome {
+    let (user, password) = (cx.user, cx.latest_usable(&PASSWORD, cx.user)?);
+    let inconclusive = |reason: &str| OperationError::Inconclusive(reason.into());
+    let send = async {
+        let link = cx.try_execute(MakeEnrolmentLink { user: user.into(), maker: Actor::Operator }).await?;
+        let link = last_segment(&link.ok_or_else(|| inconclusive("no link is created"))?.address).to_owned();
+        let login = LogIn { username: user.into(), password: password.secret.clone().into() };
+        let FirstFactorResult::Half(Ticket(ticket)) = cx.try_execute(login).await? else {
+            return Err(inconclusive("the user need not enroll"));
+        };
+        let proof = EnrolmentProof { ticket, link: Some(link.into()) };
+        let started = cx.try_execute(BeginAuthenticatorEnrolment(proof.clone())).await?;
+        let code = totp::code(&BASE32_NOPAD.decode(started.secret.as_bytes())?, cx.now().wall);
+        let factor = FactorToEnrol::Authenticator { hidden: started.hidden, code };
+        cx.try_execute(Enrol { proof, user: user.into(), factor }).await
+    };
+    // An enrollment invalidates the factors that are set up concurrently.
+    let request = cx.request_with(&password).sets(has_factor(user), true).may_revoke(sign_out_scopes(user));
+    let request = request.may_revoke([factors(user), recovery_codes_scope(user)]);
+    record_recovery_codes(cx, &request.send(send).await?.codes);
     Ok(())
 }
 
@@ -178,13 +213,12 @@ pub(super) async fn save_policies(admin: &admin::Admin<'_>, for_staff: bool, for
     let values = json!({
         "two_factor": if for_roles { "administrators" } else { "off" },
         "two_factor_groups": Vec::from_iter(for_staff.then_some(STAFF)),
-        "suspend_app_passwords": true,
     });
     let route = api_route("PATCH settings/policies", json!({ "values": values }));
     let request = admin.request().sets(staff_requires_mfa(), for_staff).sets(admins_require_mfa(), for_roles);
     let question = SetPolicies { values, replaces: false, author: None };
     request
-        .sets(suspends_app_passwords(), true)
+        .sets(has_saved_policies(), true)
         .sets(is_edited("policies"), true)
         .send(admin.send_change(question, route))
         .await

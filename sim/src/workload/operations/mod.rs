@@ -214,7 +214,7 @@ async fn create_population(cx: &Client) -> Outcome {
         }
         created.extend(["the scopes", STAFF, HELPERS]);
     }
-    if cx.expected_value(suspends_app_passwords()) != Some(true) {
+    if cx.expected_value(has_saved_policies()) != Some(true) {
         let outcome = factors::save_policies(&admin, false, false).await;
         if outcome.is_ok() { &mut created } else { &mut rejected }.push("the initial policies");
         ignore_refusal(outcome)?;

@@ -212,6 +212,9 @@ async fn recreate_group(cx: &Client) -> Outcome {
     let admin = cx.admin().await?;
     let route = api_route("DELETE groups/staff", Value::Null).or_console_page("groups/staff/delete".into());
     let request = USERS.iter().fold(admin.request(), |request, user| request.sets(is_member(user, STAFF), false));
+    let restricted = APPS.iter().filter(|app| cx.expected_value(is_restricted(app)) != Some(false));
+    let request =
+        restricted.fold(request, |request, app| request.sets(has_lost_staff(app), true).sets(is_edited(app), true));
     report_refusal(cx, request.send(admin.send_change(DeleteGroup { name: STAFF.into() }, route)).await)?;
     add_group(&admin, STAFF).await
 }

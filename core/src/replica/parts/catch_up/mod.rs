@@ -119,9 +119,9 @@ impl CatchUp {
     /// Awaits a peer whose reply is being stored, even if it was given up. Otherwise, the wait could end during the
     /// commit of that peer's revocations.
     pub(crate) fn record_merged_reply(&mut self, node: NodeId, context: &WaitContext<'_>) {
-        if let Some(peer) = self.peers.get_mut(&node) {
-            peer.reply_deadline = Some(context.now.after(context.config.heartbeat * 2));
-        }
+        // The reply may itself be the event that reveals the gap, before the wait has listed any peer.
+        let peer = self.peers.entry(node).or_insert_with(|| AwaitedPeer::new(None));
+        peer.reply_deadline = Some(context.now.after(context.config.heartbeat * 2));
     }
 
     /// Begins a new wait for a covered peer if its message announces further changes.

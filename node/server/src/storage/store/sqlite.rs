@@ -211,6 +211,8 @@ pub(super) fn connect(path: &Path) -> Result<Connection, StoreError> {
         connection.pragma_update(None, "journal_mode", "WAL")?;
         // In WAL mode, only FULL syncs each commit, and an acknowledged write must survive a power loss.
         connection.pragma_update(None, "synchronous", "FULL")?;
+        // Deleted users and replaced secrets would otherwise stay in free pages, and in copies of the file.
+        connection.pragma_update(None, "secure_delete", "ON")?;
         connection.pragma_update(None, "journal_size_limit", MAX_IDLE_WAL_BYTES)?;
         // SQLite interprets a negative size as KiB instead of pages.
         connection.pragma_update(None, "cache_size", -CACHE_KIB)?;

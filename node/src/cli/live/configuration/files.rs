@@ -9,7 +9,7 @@ use symbolon_core::admin::apply::{ApplyRun, DENIED_APPS_FIELD, MAX_OBJECTS, MAX_
 use symbolon_core::config::Policies;
 use symbolon_core::state::{Client, Group, Profile, Scope, SectionName, name, schema_of};
 use symbolon_server::config::{decode_text, parse_toml};
-use symbolon_server::recipes::protocols::METADATA_FIELD;
+use symbolon_server::recipes::protocols::{METADATA_FIELD, protocol_from_fields};
 use symbolon_server::settings;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
@@ -222,7 +222,7 @@ fn known_keys() -> BTreeMap<&'static str, KnownKeys> {
         ("group", keys(schema_of::<Group>(), &[], &[])),
         ("user", keys(schema_of::<Profile>(), &["groups", "disabled"], &["password", "password_hash"])),
         ("app", keys(schema_of::<Client>(), &["for", "second_factor", "denied", METADATA_FIELD], &["client_secret"])),
-        ("policies", keys(schema_of::<Policies>(), &[], &[])),
+        ("policies", keys(schema_of::<Policies>(), &Policies::FIXED, &[])),
     ])
 }
 
@@ -377,6 +377,13 @@ impl ConfigurationReader<'_> {
                     Err(problem) => fail(format!("{key}: {problem}")),
                 },
             }
+        }
+        let describes_app = ["redirect_uris", "grant_types"].iter().any(|key| fields.contains_key(*key));
+        if kind == "app" && fields.contains_key("recipe") && !describes_app && protocol_from_fields(&fields).is_none()
+        {
+            let problem = "recipe only records how an app was added, and configures nothing: run `symbolon app add`, \
+                           and copy the app from `symbolon export`";
+            errors.push((location.field_location("recipe"), format!("{kind} {name}: {problem}")));
         }
         let at = location.field_location(METADATA_FIELD);
         match import_metadata_file(&mut fields, source.path) {

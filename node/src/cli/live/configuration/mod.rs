@@ -33,7 +33,7 @@ pub(in crate::cli) struct ApplyArgs {
     /// The name of the configuration, if no file states it.
     #[arg(long)]
     name: Option<String>,
-    /// Only show the plan. Exits with code 4 if anything would change.
+    /// Only show the plan. Exits with code 4 if anything would change, or if the cluster grants more than the files.
     #[arg(long, conflicts_with_all = ["yes", "wait", "timeout"])]
     plan: bool,
     /// Do not ask for confirmation. Required if standard input is not a terminal.
@@ -79,7 +79,8 @@ impl ApplyArgs {
                 "name": name, "has_changes": has_changes, "applied": applied, "steps": steps, "mass_removals": removals
             }))?;
         }
-        outcome
+        outcome?;
+        if report::keeps_wider_access(&plan) { Err(Failure::NegativeResult) } else { Ok(()) }
     }
 
     fn options(&self) -> RunOptions {

@@ -13,17 +13,16 @@ use crate::cli::live::show::printable;
 
 /// The maximum number of characters shown of a logo, which is in base64.
 const MAX_LOGO_CHARS: usize = 40;
-/// The codes of the notes that are repeated as warnings.
-const WARNING_CODES: [&str; 8] = [
-    "replacement_kept",
-    "current_kept",
-    "stricter_kept",
-    "suspended",
-    "role_withheld",
-    "role_granted",
-    "role_withdrawn",
-    "deletes_data",
-];
+/// The codes of the notes about kept access that the files do not grant.
+const DRIFT_CODES: [&str; 4] = ["membership_added", "replacement_kept", "current_kept", "still_active"];
+/// The codes of the other notes that are repeated as warnings.
+const WARNING_CODES: [&str; 6] =
+    ["stricter_kept", "suspended", "role_withheld", "role_granted", "role_withdrawn", "deletes_data"];
+
+/// Whether the cluster would still grant more than the files do.
+pub(super) fn keeps_wider_access(plan: &ConfigurationPlan) -> bool {
+    plan.steps.iter().flat_map(|step| &step.notes).any(|note| DRIFT_CODES.contains(&note.code.as_str()))
+}
 
 /// Whether the step changes its object, or who owns it.
 pub(super) fn is_change(step: &PlannedStep) -> bool {
@@ -116,6 +115,7 @@ fn format_note(StepNote { code, subject }: &StepNote) -> String {
                 .to_owned();
         }
         "not_deleted" => return "no longer in the files; --delete deletes it".to_owned(),
+        "still_active" => return "no longer in the files, but still admits users; --delete deletes it".to_owned(),
         "has_members" => return "still has members; --delete --overwrite deletes it anyway".to_owned(),
         "secret_generated" => {
             return "gets a random secret that is not shown; set client_secret to choose one".to_owned();
@@ -130,10 +130,11 @@ fn format_note(StepNote { code, subject }: &StepNote) -> String {
     format!("an administrator {change}; --overwrite reverses that")
 }
 
-/// The notes that require action although the run succeeds, each with its object.
+/// The notes that require action, each with its object.
 pub(super) fn warnings(plan: &ConfigurationPlan) -> impl Iterator<Item = String> {
     plan.steps.iter().flat_map(|step| {
-        let urgent = step.notes.iter().filter(|one| WARNING_CODES.contains(&one.code.as_str()));
+        let urgent =
+            step.notes.iter().filter(|one| WARNING_CODES.iter().chain(&DRIFT_CODES).any(|it| *it == one.code));
         urgent.map(move |one| printable(&format!("{} {}: {}", step.kind, step.name, format_note(one))))
     })
 }

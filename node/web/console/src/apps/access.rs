@@ -193,11 +193,6 @@ impl AccessSummary {
         self.who == "nobody"
     }
 
-    /// Whether this is the rule that the app's recipe sets by default.
-    pub(super) fn is_recipe_default(&self) -> bool {
-        !self.admitted.is_empty() && self.group_names() == self.admitted && !self.needs_second_factor
-    }
-
     /// Whether the list of allowed groups describes the rule completely.
     pub(super) fn is_group_list(&self) -> bool {
         let has_role =

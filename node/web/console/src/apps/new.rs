@@ -25,7 +25,6 @@ use symbolon_server_http::recipes::connect::{
 use symbolon_server_http::recipes::{AddressCount, Recipe, built_in_recipe};
 use zeroize::Zeroizing;
 
-use super::access::AccessSummary;
 use super::settings::{DisplayReason, SettingsSource, common_values, replication_query, show};
 use super::verification::RecipeVerification;
 use super::{AppIcon, AppKind, catalog};
@@ -233,8 +232,8 @@ async fn register_from_recipe(
     let chosen = with_existing_groups(console, recipe, chosen)?;
     let title = form.get("name").unwrap_or(&recipe.title);
     let id = if title == recipe.title { name.to_owned() } else { slugify(title) };
-    let typed =
-        default_rule(console, recipe, &id, &chosen).into_iter().chain(access_rule_fields(console, form)).collect();
+    let default_rule = recipe.admitted_groups(&chosen).map(|groups| ("for".to_owned(), json!(groups)));
+    let typed = default_rule.into_iter().chain(access_rule_fields(console, form)).collect();
     let wanted = ConnectRequest { recipe, name: name.to_owned(), id, title, addresses, chosen, typed };
     let mut values = common_values(&console.app, &wanted.addresses);
     values.extend(wanted.chosen.clone());
@@ -259,7 +258,7 @@ async fn register_from_recipe(
         last = upsert_group(console, group, roles.group_patch(group), &wait).await?.unwrap_or(last);
     }
     last = create_missing_groups(console, form, &wait).await?.unwrap_or(last);
-    Ok(connected_page(console, &wanted.id, form, values, &last))
+    Ok(connected_page(console, &wanted.id, values, &last))
 }
 
 /// Spells the groups of a recipe's roles as the app will receive them, and checks that the missing ones can be created.
@@ -300,19 +299,10 @@ pub(super) fn check_typed_groups(console: &Console, form: &FormFields) -> Result
     }
 }
 
-/// Who may use the app, as fields of its profile. Without a group the field is omitted, so that the rule of a deleted
-/// app with this ID stays in force.
+/// Who may use the app, as fields of its profile. Without a group, the field is omitted.
 pub(super) fn access_rule_fields(console: &Console, form: &FormFields) -> Map<String, Value> {
     let groups = chosen_groups(console, form);
     Map::from_iter((!groups.is_empty()).then(|| ("for".to_owned(), json!(groups))))
-}
-
-/// The recipe's default access rule, as a field of the app's profile. It never replaces the groups of a deleted app
-/// with this id.
-fn default_rule(console: &Console, recipe: &Recipe, id: &str, chosen: &RecipeValues) -> Option<(String, Value)> {
-    let view = console.view();
-    let applies = AccessSummary::for_app(&view, id).allowed_groups().is_none();
-    recipe.admitted_groups(chosen).filter(|_| applies).map(|groups| ("for".to_owned(), json!(groups)))
 }
 
 /// Creates the groups with access to the app that do not exist yet. Returns the last receipt.
@@ -389,22 +379,13 @@ async fn register_generic(console: &Console, form: &FormFields) -> Result<Respon
     let receipt = create_missing_groups(console, form, &wait).await?.unwrap_or(receipt);
     values.insert("id".into(), id.clone());
     values.extend(secret.map(|secret| ("secret".to_owned(), secret.to_string())));
-    Ok(connected_page(console, &id, form, values, &receipt))
+    Ok(connected_page(console, &id, values, &receipt))
 }
 
 /// The page with the settings of an app that was just registered.
-pub(super) fn connected_page(
-    console: &Console,
-    id: &str,
-    form: &FormFields,
-    values: RecipeValues,
-    receipt: &Receipt,
-) -> Response {
+pub(super) fn connected_page(console: &Console, id: &str, values: RecipeValues, receipt: &Receipt) -> Response {
     let view = console.view();
     let Some(client) = view.get::<Client>(id) else { return super::settings::app_not_found(console) };
-    let has_inherited_rule = access_rule_fields(console, form).is_empty()
-        && !view.app_rules(id).is_empty()
-        && !AccessSummary::for_app(&view, id).is_recipe_default();
     let denials = leftovers::inherited_denials(view.denied_users(id).into_iter().map(|user| view.user_name(user)));
     let denials = denials.map(|it| console.app.text.localize(&it).into_owned());
     let notes = denials.into_iter().chain(super::site_hosts::warnings(console, Some(id)));
@@ -414,7 +395,6 @@ pub(super) fn connected_page(
         values,
         reason: DisplayReason::JustRegistered,
         notes: notes.map(|note| SafeHtml::with_code(&note)).collect(),
-        has_inherited_rule,
     };
     show(console, &view, shown, &replication_query(&view, receipt))
 }

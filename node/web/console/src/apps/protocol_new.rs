@@ -175,7 +175,7 @@ async fn add_app(
     let receipt = later.filter(|_| receipt.wildcard_nodes.is_empty()).unwrap_or(receipt);
     let mut values = common_values(&console.app, &[]);
     values.extend(secret.map(|secret| ("secret".to_owned(), secret.to_string())));
-    Ok(connected_page(console, &id, form, values, &receipt))
+    Ok(connected_page(console, &id, values, &receipt))
 }
 
 /// The profile for these fields. The origins are passed as addresses, as they are on the command line.

@@ -93,7 +93,6 @@ async fn save(console: &Console, id: &str, edit: Arc<SaveAttempt>) -> Response {
     let mut values = setting_values(&console.app, id, client);
     values.extend(secret.map(|secret| ("secret".to_owned(), secret.to_string())));
     let notes = vec![console.app.text.app_secret.former()];
-    let source =
-        SettingsSource { id, client, values, reason: DisplayReason::NewSecret, notes, has_inherited_rule: false };
+    let source = SettingsSource { id, client, values, reason: DisplayReason::NewSecret, notes };
     show(console, &view, source, &replication_query(&view, &receipt))
 }

@@ -79,7 +79,6 @@ struct SettingsPage<'a> {
     notes: Vec<SafeHtml<'a>>,
     /// A short description of who may use the app.
     access: SafeHtml<'a>,
-    has_inherited_rule: bool,
     start: Option<String>,
     since: Wall,
 }
@@ -138,8 +137,6 @@ pub(super) struct SettingsSource<'a> {
     pub(super) reason: DisplayReason,
     /// Additional notes to show with the settings.
     pub(super) notes: Vec<SafeHtml<'a>>,
-    /// Whether the form named no groups, and the access rule of a deleted app with this client ID applies.
-    pub(super) has_inherited_rule: bool,
 }
 
 /// The app's addresses, as they were entered when it was connected.
@@ -182,14 +179,7 @@ async fn show_existing(console: Console, PathParams(id): PathParams, RawQuery(qu
     let view = console.view();
     let Some(client) = view.get::<Client>(&id) else { return app_not_found(&console) };
     let values = setting_values(&console.app, &id, client);
-    let source = SettingsSource {
-        id: &id,
-        client,
-        values,
-        reason: DisplayReason::Revisited,
-        notes: Vec::new(),
-        has_inherited_rule: false,
-    };
+    let source = SettingsSource { id: &id, client, values, reason: DisplayReason::Revisited, notes: Vec::new() };
     show(&console, &view, source, &query.unwrap_or_default())
 }
 
@@ -226,7 +216,7 @@ pub(super) fn show(console: &Console, view: &View, mut source: SettingsSource<'_
         Some(ProtocolSettings { methods, links, prerequisite, proxy }) => (methods, links, prerequisite, proxy),
         None => (oauth_methods(&app.text, &source), Vec::new(), None, None),
     };
-    let SettingsSource { id, client, values, reason: occasion, mut notes, has_inherited_rule } = source;
+    let SettingsSource { id, client, values, reason: occasion, mut notes } = source;
     notes.extend(std::mem::take(&mut ways[0].notes));
     notes.extend(setup_notes(&app.text, (id, client), &values, &view.config.issuer));
     notes.extend(missing_claim_warnings(console, client));
@@ -269,7 +259,6 @@ pub(super) fn show(console: &Console, view: &View, mut source: SettingsSource<'_
         not_for_reader,
         notes,
         access: access::AccessSummary::for_app(view, id).describe_access(&app.text),
-        has_inherited_rule,
         start: start_url(id, client, &view.issuer_for(client)),
         since: app.now(),
     };

@@ -203,7 +203,7 @@ fn control_for(kind: OptionKind) -> Control {
 fn policy_fields() -> Vec<FieldSpec> {
     let defaults = json!(Policies::default());
     let spec = |option: &options::ConfigOption| {
-        let key = option.key.strip_prefix("policies.")?;
+        let key = option.key.strip_prefix("policies.").filter(|key| !Policies::FIXED.contains(key))?;
         let control = if key == "two_factor_groups" { Control::Groups } else { control_for(option.kind) };
         Some(FieldSpec { key, control, default: defaults[key].clone() })
     };

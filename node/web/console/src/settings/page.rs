@@ -295,13 +295,6 @@ pub(super) fn render(
         let input = FormInput::new(site, draft, "same_users", captions, display_value(&is_checked.into()));
         FormInput { control: Control::Checkbox, ..input }
     });
-    let test_input = match form.area {
-        SettingsArea::Mail => Some([text.settings_mail.test_to(), text.settings_mail.test_to_help()]),
-        SettingsArea::Directory => {
-            Some([text.settings_directory.test_user(), text.settings_directory.test_user_help()])
-        }
-        _ => None,
-    };
     let offers_presets = form.area == SettingsArea::Directory && section.source == "default";
     let presets = if offers_presets { presets::preset_cards(text, "directory", query) } else { Vec::new() };
     let is_preset_applied = form.preset.is_some() && presets.iter().all(|card| card.problem.is_empty());
@@ -317,7 +310,7 @@ pub(super) fn render(
         alarm_webhooks: view.webhooks().filter(|it| it.options.sends_alarms).map(|it| it.name).collect(),
         redirect_base: providers::redirect_base(console),
         cards: cards(text, form, inputs.collect()),
-        test_input: test_input
+        test_input: test_input_captions(text, form.area)
             .map(|captions| FormInput::new(site, draft, TEST_INPUT, captions, draft.test_input.clone())),
         same_users,
         frame: &frame,
@@ -327,4 +320,15 @@ pub(super) fn render(
         title,
         lead,
     })
+}
+
+/// The label and help text of the input that a test of these settings needs.
+fn test_input_captions(text: &Texts, area: SettingsArea) -> Option<[SafeHtml<'_>; 2]> {
+    match area {
+        SettingsArea::Mail => Some([text.settings_mail.test_to(), text.settings_mail.test_to_help()]),
+        SettingsArea::Directory => {
+            Some([text.settings_directory.test_user(), text.settings_directory.test_user_help()])
+        }
+        _ => None,
+    }
 }

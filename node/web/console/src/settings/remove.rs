@@ -2,6 +2,8 @@
 
 use axum::response::IntoResponse;
 use hyper::Method;
+use symbolon_core::request::SideEffect;
+use symbolon_core::state::SectionName;
 use symbolon_server_http::admin;
 use symbolon_server_http::middleware::read::{PathParams, WaitParams};
 use symbolon_server_http::pages::response::{reject_form, render};
@@ -66,5 +68,12 @@ fn confirmation_page<'a>(console: &'a Console, form: &SettingsForm, problem: Str
     };
     let (back, texts) =
         (form.submit_path(), (headline, vec![effect], text.settings.remove_final(), text.settings.remove()));
-    ConfirmActionPage::new(frame, texts, &format!("{back}/remove"), &back, problem)
+    let mut page = ConfirmActionPage::new(frame, texts, &format!("{back}/remove"), &back, problem);
+    if matches!(SectionName::parse(&form.section()), Some(SectionName::Upstream(_))) {
+        page.choices = vec![
+            (SideEffect::DisabledUsers, text.settings_provider.remove_disables()),
+            (SideEffect::DetachedUsers, text.settings_provider.remove_detaches()),
+        ];
+    }
+    page
 }

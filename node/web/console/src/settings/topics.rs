@@ -58,8 +58,7 @@ pub(super) fn topics<'a>(text: &'a Texts, form: &SettingsForm) -> Vec<Topic<'a>>
         }
         SettingsArea::Policies => vec![
             card(icons::LuSmartphone, text.two_factor(), "two_factor two_factor_groups two_factor_grace_days"),
-            card(icons::LuKeyRound, text.passwords(), "min_password_length check_passwords suspend_app_passwords"),
-            card(icons::LuShieldCheck, text.safeguards(), "*"),
+            card(icons::LuKeyRound, text.passwords(), "*"),
         ],
         SettingsArea::Integration(_) => vec![
             connection("name url token preset format provider link_claim"),

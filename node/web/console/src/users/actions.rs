@@ -8,6 +8,7 @@ use axum::response::{IntoResponse, Response};
 use symbolon_core::admin::{
     CancelOffboarding, DeleteUser, EditTarget, EndSessions, ResetFactors, SetDisabled, SetMembership,
 };
+use symbolon_core::request::SideEffect;
 use symbolon_core::state::{AppSessionEnd, View};
 use symbolon_server_http::edit_form::{self, SaveAttempt, Snapshot};
 use symbolon_server_http::i18n::sentence::SafeHtml;
@@ -109,7 +110,7 @@ impl UserAction {
                 let mut points = vec![text.factors_lead()];
                 let has_first_factor = view.credential(user).is_some() || !view.upstream_identities(user).is_empty();
                 points.extend((!has_first_factor).then(|| text.factors_only_method()));
-                points.push(if view.policies().applies_to_user(view, user) {
+                points.push(if view.requires_two_factors(user) || view.has_second_factor(user) {
                     text.factors_required()
                 } else {
                     text.factors_end()
@@ -255,7 +256,8 @@ async fn save(
         UserAction::EndSessions => console.save_with(&edit, admin, EndSessions { user }, &wait).await,
         UserAction::ResetFactors => console.save_with(&edit, admin, ResetFactors { name: user }, &wait).await,
         UserAction::MakeAdministrator | UserAction::MakeHelper => {
-            console.save_with(&edit, admin, membership(true), &wait).await
+            // The save is refused unless the page had the warning that applies now.
+            console.save_with(&edit, admin.confirming(SideEffect::ExposedCredentials), membership(true), &wait).await
         }
         UserAction::Demote => console.save_with(&edit, admin, membership(false), &wait).await,
     };

@@ -13,10 +13,12 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use symbolon_api::bulk::PlannedRow;
 use symbolon_api::import::{ImportOptions, Records};
+use symbolon_core::request::{Confirmations, SideEffect};
 use symbolon_core::request::{Context, Unavailable, WorkResults};
 use symbolon_import::csv::{self, Column};
 use symbolon_import::{InputFile, ParseResult};
 use symbolon_server_http::admin::{bulk, import};
+use symbolon_server_http::commit::confirmation::CONFIRM_FIELD;
 use symbolon_server_http::middleware::error::ApiError;
 use symbolon_server_http::middleware::read::{self, FormFields};
 use symbolon_server_http::pages::response::render;
@@ -166,6 +168,10 @@ async fn confirm_import(console: &Console, request: Request) -> Result<Response,
     let Ok(mut source) = parse(console, &file, plan.is_some()).await?.0 else {
         return show_preview(console, &file, choices).await;
     };
+    let confirmed: Confirmations = form.all(CONFIRM_FIELD).filter_map(SideEffect::parse).collect();
+    if source.side_effects.iter().any(|(_, it)| !confirmed.contains(it.effect)) {
+        return Ok((StatusCode::BAD_REQUEST, show_preview(console, &file, choices).await?).into_response());
+    }
     // The previewed differences are applied, and not those to the current state.
     let mut updates = Vec::new();
     if let Some(encrypted) = plan {

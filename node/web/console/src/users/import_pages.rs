@@ -1,5 +1,7 @@
 //! The preview and the result of a CSV import. Neither page contains a password or a hash.
 
+use std::collections::BTreeMap;
+
 use askama::Template;
 use serde_json::Value;
 use symbolon_api::bulk::BulkRequest;
@@ -25,6 +27,8 @@ pub(super) struct PreviewPage {
     columns: Vec<(String, String)>,
     first_users: Vec<UserRow>,
     notes: Vec<Note>,
+    /// What the administrator must confirm: the name of each side effect, and its first occurrence.
+    side_effects: BTreeMap<&'static str, String>,
     /// The state of the checkbox that verifies addresses; `None` if the file leaves no address undecided.
     trusts_email: Option<bool>,
     pub(super) report: ImportReport,
@@ -67,6 +71,7 @@ impl PreviewPage {
             columns: imported.take(MAX_PREVIEW_NAMES).collect(),
             first_users: Vec::new(),
             notes: Vec::new(),
+            side_effects: BTreeMap::new(),
             trusts_email: None,
             report: ImportReport::default(),
             existing_groups: Vec::new(),
@@ -79,6 +84,10 @@ impl PreviewPage {
     pub(super) fn fill_from_source(&mut self, source: &ParsedExport, trusts_email: bool) {
         self.first_users = source.records.users.iter().take(MAX_PREVIEW_USERS).map(UserRow::from_user).collect();
         self.notes.clone_from(&source.notes);
+        for (_, missing) in &source.side_effects {
+            let describe = || self.frame.text.localize_sentence(&missing.consequence);
+            self.side_effects.entry(missing.effect.name()).or_insert_with(describe);
+        }
         self.trusts_email = source.email_warning().map(|_| trusts_email);
     }
 

@@ -8,7 +8,7 @@ use serde_json::json;
 use symbolon_api::names::{UserMerge, UserSeparation};
 use symbolon_api::readiness::Condition;
 use symbolon_core::admin::{MergeUsers, SeparateUser};
-use symbolon_core::fault::Message;
+use symbolon_core::fault::{Message, list_names};
 use symbolon_core::state::{DuplicatePair, View};
 
 use super::apply_change;
@@ -67,7 +67,7 @@ async fn separate(
     apply_change(&app, admin, request, &wait.or_brief_wait()).await
 }
 
-/// Warnings about possible duplicates, users whom no source manages, and skipped entries of the users file.
+/// Warnings about possible duplicates, users whom no external system manages, and skipped entries of the users file.
 pub(super) fn warnings(view: &View) -> Vec<Condition> {
     let pairs = view.duplicate_users(MAX_WARNINGS).into_iter().map(|pair| describe_pair(view, &pair));
     let unmanaged = view.scim_sources().filter_map(|source| unmanaged_users_warning(view, &source));
@@ -79,7 +79,25 @@ pub(super) fn warnings(view: &View) -> Vec<Condition> {
         )
     });
 
-    let messages = pairs.chain(unmanaged).chain(skipped);
+    let waiting = view.users_awaiting_approval().take(MAX_WARNINGS).map(|user| {
+        Message::new(
+            "user_awaiting_approval",
+            "the new user {name:?} is disabled, because their external account belonged to a deleted user, or has \
+             the name of an earlier account: merge them into the person's earlier user with `symbolon user merge`, \
+             or decide with `symbolon user enable` or `symbolon user disable`",
+            &[&view.user_name(user)],
+        )
+    });
+    let detached = list_names(view.detached_users().map(|user| view.user_name(user))).map(|users| {
+        Message::new(
+            "users_detached",
+            "the provider or directory that created these users can no longer end their access: {users}. Disable \
+             each, or keep them as a local user with `symbolon user separate NAME`",
+            &[&users],
+        )
+    });
+
+    let messages = waiting.chain(pairs).chain(detached).chain(unmanaged).chain(skipped);
     messages
         .map(|message| Condition { name: message.id.unwrap_or_default().to_owned(), detail: message.text })
         .collect()

@@ -160,8 +160,8 @@ async fn delete(
     Params(wait): Params<WaitParams>,
 ) -> Result<Response, ApiError> {
     let name = group_key(&app, &name);
-    let receipt = delete_group(&app, admin, name.clone(), wait).await?;
-    Ok(receipt_response(&receipt, &wait, rules_warning(&app.handle.view(), &name)))
+    let receipt = delete_group(&app, admin, name, wait).await?;
+    Ok(receipt_response(&receipt, &wait, None))
 }
 
 /// Deletes a group. A large one takes several writes, between which the replica serves other requests.
@@ -213,14 +213,4 @@ fn explain_partial_deletion(mut error: ApiError) -> ApiError {
         error.message.clone_from(&error.reason.text);
     }
     error
-}
-
-/// A warning about the access rules that name a deleted group.
-fn rules_warning(view: &View, group: &str) -> Option<String> {
-    leftovers::apps_naming_group(view, group).map(|apps| {
-        format!(
-            "the access rules of these apps still name the deleted group: {apps}. It no longer grants access, but a new \
-             group with the same name would. To update a rule, run: symbolon app set APP for-={group}"
-        )
-    })
 }

@@ -11,7 +11,7 @@ use symbolon_core::admin::{
     AddUser, DeleteUser, EditTarget, EditUser, Password, ResetFactors, SetDisabled, SetMembership, UpdateUser,
     account_recovery,
 };
-use symbolon_core::login::{LinkPurpose, LoginFault, MakeLink, PasswordWeakness, RecordInvitation, foreign_hash};
+use symbolon_core::login::{LinkPurpose, LoginFault, MakeLink, RecordInvitation, foreign_hash};
 use symbolon_core::request::{Actor, Question, Receipt, Refusal, UserDenial};
 use symbolon_core::state::name::new_login_name;
 use symbolon_core::state::{InvitationDelivery, Namespace, Permission, Profile, View};
@@ -140,16 +140,6 @@ fn parse_password(body: &UserBody) -> Result<Option<Password>, ApiError> {
     }
 }
 
-/// A warning about a password that was stored, but that the user could not have chosen on a page.
-fn password_warning(app: &App, name: &str, password: Option<&Zeroizing<String>>) -> Option<String> {
-    let view = app.handle.view();
-    let weakness = view.check_new_password(name, view.user(name)?.profile, password?).err()?;
-    Some(match weakness {
-        PasswordWeakness::Short(count) => format!("the password is shorter than the recommended {count} characters"),
-        easy_to_guess => easy_to_guess.to_string(),
-    })
-}
-
 /// Everything that administrators see of a user.
 pub(super) fn render(view: &View, name: &str) -> Option<UserResponse> {
     let user = view.user(name)?;
@@ -208,8 +198,7 @@ async fn add_user(
     let question = AddUser { name: typed.clone(), groups, password, profile: body.profile.into() };
     let (sub, receipt) = commit_change(&app, admin, question, &wait).await.map_err(ApiError::with_username_field)?;
     let user = CreatedUser { username: new_login_name(&typed).unwrap_or(typed), sub: sub.to_string() };
-    let warning = password_warning(&app, &user.username, body.password.as_ref());
-    Ok((StatusCode::CREATED, with_warning(user, &receipt, warning)).into_response())
+    Ok((StatusCode::CREATED, with_warning(user, &receipt, None)).into_response())
 }
 
 async fn edit_user(
@@ -230,6 +219,9 @@ async fn edit_user(
         return Err(ApiError::new(400, "invalid", message).with_field("username"));
     }
     let current = render(&app.handle.view(), &id);
+    if let Some(current) = current.as_ref().filter(|_| READ_ONLY.is_response_copy(&fields)) {
+        drop_copied_verifications(&mut fields, &current.profile);
+    }
     let outdated = READ_ONLY.strip_from(&mut fields, current.as_ref().map(to_fields).as_ref())?;
     let password_field = ["password", "password_hash"].into_iter().find(|name| fields.contains_key(*name));
     let body: UserBody = serde_path_to_error::deserialize(Value::Object(fields))
@@ -245,8 +237,7 @@ async fn edit_user(
     let groups = body.groups.map(|groups| group_keys(&app, &groups));
     let before = app.handle.view();
     let (receipt, warning) = change_rights(&app, admin, UpdateUser { edit, groups }, &id, &wait).await?;
-    let warning = warning.into_iter().chain(recovery_warning(&app, &before, &id));
-    let warnings = warning.chain(password_warning(&app, &id, body.password.as_ref().filter(|_| receipt.changed)));
+    let warnings = warning.into_iter().chain(recovery_warning(&app, &before, &id));
     let warning = warnings.reduce(|first, second| format!("{first}; {second}"));
     Ok(match outdated {
         None => receipt_response(&receipt, &wait, warning),
@@ -255,6 +246,16 @@ async fn edit_user(
             with_warning((), &receipt, Some(warnings.join("; ")))
         }
     })
+}
+
+/// In an edited copy of a response, a flag that is still set describes the previous address or number.
+fn drop_copied_verifications(copy: &mut Map<String, Value>, current: &Map<String, Value>) {
+    for (field, flag) in [("email", "email_verified"), ("phone_number", "phone_number_verified")] {
+        let is_replaced = copy.get(field).is_some_and(|value| !value.is_null() && Some(value) != current.get(field));
+        if is_replaced && current.get(flag) == Some(&json!(true)) && copy.contains_key(flag) {
+            copy.insert(flag.to_owned(), json!(false));
+        }
+    }
 }
 
 async fn remove(
@@ -296,7 +297,11 @@ async fn reset_factors(
     let wait = wait.or_brief_wait();
     let before = app.handle.view();
     let ((), receipt) = commit_change(&app, admin, ResetFactors { name: name.clone() }, &wait).await?;
-    Ok(receipt_response(&receipt, &wait, recovery_warning(&app, &before, &name)))
+    let needs_link = app.handle.view().must_enrol(&name);
+    let link =
+        needs_link.then(|| "the user needs an enrollment link to sign in: run `symbolon user link`".to_owned());
+    let warnings = link.into_iter().chain(recovery_warning(&app, &before, &name));
+    Ok(receipt_response(&receipt, &wait, warnings.reduce(|first, second| format!("{first}; {second}"))))
 }
 
 /// Names the API tokens and node invitations that a user created, and that were revoked since the state `before`.

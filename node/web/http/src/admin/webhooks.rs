@@ -62,7 +62,6 @@ fn find(view: &View, name: &str) -> Result<Webhook, ApiError> {
 fn hides_url(view: &View, actor: &Actor, section: &str) -> bool {
     let Actor::ApiToken(token) = actor else { return false };
     matches!(SectionName::parse(section), Some(SectionName::Webhook(_)))
-        && view.policies().hide_webhook_urls == Some(true)
         && view.section_permissions(section).iter().any(|permission| token.check(*permission).is_err())
 }
 

@@ -14,7 +14,7 @@ use hyper::http::request::Parts;
 use symbolon_core::admin::{Conditional, OnBehalfOf, Precondition, Principal};
 use symbolon_core::fault::Message;
 use symbolon_core::login::{AccountFault, Session};
-use symbolon_core::request::{Actor, Confirmations, Confirmed, Question, Receipt, Refusal, UserDenial};
+use symbolon_core::request::{Actor, Confirmations, Confirmed, Question, Receipt, Refusal, SideEffect, UserDenial};
 use symbolon_core::state::Permission;
 
 use self::bearer::AuthenticatedToken;
@@ -82,6 +82,13 @@ impl Admin {
     /// Replaces the side effects that the caller confirms.
     pub fn with_confirmations(self, confirmations: RequestConfirmations) -> Admin {
         Admin(self.0, self.1, self.2, confirmations)
+    }
+
+    /// Confirms a side effect that the submitted page has itself described.
+    #[must_use]
+    pub fn confirming(mut self, effect: SideEffect) -> Admin {
+        self.3.given = self.3.given.with(effect);
+        self
     }
 
     /// The side effects that the caller confirms.

@@ -14,8 +14,9 @@ use serde::Deserialize;
 use serde_json::json;
 use symbolon_core::login::webauthn::PublicKeyCredential;
 use symbolon_core::login::{
-    AccountFault, AddPasskeyByLink, DemandSecondFactor, LinkFault, LinkInfo, LinkPurpose, LoginFault, NewPasskeyByLink,
-    OpenLinkSession, OpenSession, ReadLink, ReadLinkOwner, ReissueSession, Session, SetPasswordByLink,
+    AccountFault, AddPasskeyByLink, DemandSecondFactor, LinkFault, LinkInfo, LinkPurpose, LoginFault,
+    NewPasskeyByLink, OpenLinkSession, OpenSession, ReadLink, ReadLinkOwner, ReissueSession, Session,
+    SetPasswordByLink,
 };
 use symbolon_core::mutants::mutate;
 use symbolon_core::request::{Actor, Question};

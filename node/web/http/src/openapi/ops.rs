@@ -20,7 +20,12 @@ pub(super) fn monitoring_operations() -> Vec<Operation> {
             .example_response(200, ready.clone())
             .example_response(404, ready.clone())
             .example_response(503, ready),
-        get("/metrics", "Returns metrics in the Prometheus text format.").responds_as(200, "text/plain", json!("")),
+        get(
+            "/metrics",
+            "Returns metrics in the Prometheus text format. Outside a private network, it requires an API token.",
+        )
+        .errors(&[401])
+        .responds_as(200, "text/plain", json!("")),
         get(
             "/api/gossip/stats",
             "Returns data and gossip statistics for this node. Administrators receive additional detail.",

@@ -6,6 +6,7 @@ pub mod ca_certificate;
 mod causes;
 pub(crate) mod conflicts;
 pub mod dependencies;
+pub mod metrics_access;
 pub(crate) mod names;
 mod oversized;
 pub(crate) mod peers;
@@ -17,6 +18,7 @@ pub mod scim_health;
 pub(crate) mod settings_probe;
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -52,7 +54,11 @@ pub fn routes() -> Routes {
     Routes::new()
         .route("/livez", get(|| async { axum::Json(json!({ "alive": true })) }))
         .route("/readyz", get(serve_readiness))
-        .route("/metrics", get(serve_metrics))
+}
+
+/// The route of the metrics, which the main port must guard with [`metrics_access::require_monitor`].
+pub fn metrics_route() -> Routes {
+    Routes::new().route("/metrics", get(serve_metrics))
 }
 
 async fn serve_readiness(State(app): State<Arc<App>>, RawQuery(query): RawQuery) -> Response {
@@ -66,6 +72,11 @@ async fn serve_readiness(State(app): State<Arc<App>>, RawQuery(query): RawQuery)
     // The failover test reads the ID, and a cached response would hide the other nodes from it.
     let node = app.handle.view().identity.node.to_string();
     (status, [(RESPONDER_HEADER, &*node), ("cache-control", "no-store")], to_json(body)).into_response()
+}
+
+fn reload_alarm(app: &App) -> Option<(&'static str, String)> {
+    let detail = "the last reload failed, so a restart would fail too: run `symbolon config check`";
+    app.settings.has_reload_failed.load(Ordering::Relaxed).then(|| ("reload_failed", detail.to_owned()))
 }
 
 /// Whether this node serves, and if not, why.
@@ -92,7 +103,7 @@ pub fn readiness(app: &App) -> Readiness {
         .map(to_condition)
         .collect();
     alarms.extend(app.ca_alarms.current().iter().map(to_condition));
-    alarms.extend(backups::backup_alarm(app).iter().map(to_condition));
+    alarms.extend(backups::backup_alarm(app).iter().chain(&reload_alarm(app)).map(to_condition));
     let can_receive = |peer: &_| app.members.other_members().contains(peer);
     alarms.extend(app.component::<AuditBacklogs>().alarm(can_receive).iter().map(to_condition));
     alarms.extend(conflicts::conflict_alarm(&view).iter().map(to_condition));

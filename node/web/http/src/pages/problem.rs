@@ -92,7 +92,7 @@ pub(crate) fn try_later_page(app: &PageContext, lead: SafeHtml<'_>, detail: &str
         offers_reload: true,
         ..ProblemPage::new(app.site(), app.text.problem.not_now(), lead)
     };
-    (StatusCode::SERVICE_UNAVAILABLE, render(&page)).into_response()
+    (StatusCode::SERVICE_UNAVAILABLE, [(hyper::header::RETRY_AFTER, "1")], render(&page)).into_response()
 }
 
 /// The reason and its remedies, while the database is unconfirmed. Waiting may not end this condition, so error pages

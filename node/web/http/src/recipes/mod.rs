@@ -62,6 +62,9 @@ pub struct Recipe {
     /// Whether the app's own settings deny access to users without a role.
     #[serde(default)]
     pub members_only: bool,
+    /// Whether every admitted user has full control of the app.
+    #[serde(default)]
+    pub full_control: bool,
     /// How a user loses a role; `None` if the recipe does not state it.
     #[serde(default)]
     pub demotion: Option<Demotion>,

@@ -1,6 +1,7 @@
 //! Provides the mail relay, the directory client and the branding that the current settings select. They are looked
 //! up on each use, with no background task, so changes also apply after a restart, a reload or a join.
 
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use arc_swap::ArcSwapOption;
@@ -34,6 +35,8 @@ pub struct LiveSettings {
     node: ArcSwapOption<Settings>,
     /// Why the latest scheduled backup failed.
     pub backup_failure: ArcSwapOption<String>,
+    /// Whether the last reload failed, so that a restart would fail too.
+    pub has_reload_failed: AtomicBool,
     own_directory: Option<Arc<dyn Directory>>,
     pub(super) own_branding: Arc<Branding>,
     relay: SectionCache<SectionClient<dyn Relay>>,
@@ -71,6 +74,7 @@ impl LiveSettings {
             connector: ports.connector.clone(),
             node: ArcSwapOption::empty(),
             backup_failure: ArcSwapOption::empty(),
+            has_reload_failed: AtomicBool::new(false),
             own_directory: ports.directory.clone(),
             own_branding: Arc::new(branding.clone()),
             relay: SectionCache::new(),

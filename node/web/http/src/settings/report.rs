@@ -7,8 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 use symbolon_api::readiness::Condition;
 use symbolon_api::settings::SettingsSection;
-use symbolon_core::config::Policies;
-use symbolon_core::state::{ApiToken, SectionName, SectionSettings, View};
+use symbolon_core::state::{SectionName, SectionSettings, View};
 use symbolon_server_base::config::fields::{fields, to_json};
 
 use super::LiveSettings;
@@ -85,73 +84,7 @@ pub(crate) fn cluster_warnings(view: &View) -> Vec<Condition> {
         let named = |warning: Condition| Condition { detail: format!("{name}: {}", warning.detail), ..warning };
         all.extend(section_warnings(view, &name).into_iter().map(named));
     }
-    let used = RECOMMENDED_POLICIES.iter().filter(|policy| (policy.is_relevant)(view));
-    all.extend(used.filter_map(|policy| policy_warning(view, policy)));
     all
-}
-
-/// A policy that is on by default only in new clusters.
-struct RecommendedPolicy {
-    key: &'static str,
-    value: fn(Policies) -> Option<bool>,
-    /// Whether the cluster uses the feature that the policy protects.
-    is_relevant: fn(&View) -> bool,
-    risk: &'static str,
-}
-
-const RECOMMENDED_POLICIES: &[RecommendedPolicy] = &[
-    RecommendedPolicy {
-        key: "suspend_app_passwords",
-        value: |policies| policies.suspend_app_passwords,
-        is_relevant: |view| view.upstreams().next().is_some(),
-        risk: "app passwords keep working after a provider closes their user's account. To limit this to 30 days",
-    },
-    RecommendedPolicy {
-        key: "require_recent_sign_in",
-        value: |policies| policies.require_recent_sign_in,
-        is_relevant: |_| true,
-        risk: "a script's session can add administrators and nodes until it expires. To limit this to 15 minutes",
-    },
-    RecommendedPolicy {
-        key: "protect_backups",
-        value: |policies| policies.protect_backups,
-        is_relevant: |view| view.backup_schedule().is_some(),
-        risk: "an API token with only the `settings` grant can delete scheduled backups. To prevent this",
-    },
-    RecommendedPolicy {
-        key: "protect_admin_addresses",
-        value: |policies| policies.protect_admin_addresses,
-        is_relevant: has_api_tokens,
-        risk: "an API token without grants can give a user an administrator's email address. To prevent this",
-    },
-    RecommendedPolicy {
-        key: "guard_removal_series",
-        value: |policies| policies.guard_removal_series,
-        is_relevant: |view| view.provisioning_targets().next().is_some(),
-        risk: "a series of removals can deactivate most of an app's accounts without approval. To prevent this",
-    },
-    RecommendedPolicy {
-        key: "hide_webhook_urls",
-        value: |policies| policies.hide_webhook_urls,
-        is_relevant: |view| view.webhooks().next().is_some() && has_api_tokens(view),
-        risk: "read-only API tokens can read webhook URLs, which may contain secrets. To prevent this",
-    },
-];
-
-fn has_api_tokens(view: &View) -> bool {
-    view.all::<ApiToken>("").next().is_some()
-}
-
-fn policy_warning(view: &View, policy: &RecommendedPolicy) -> Option<Condition> {
-    let RecommendedPolicy { key, value, risk, .. } = *policy;
-    let is_on = |policies| value(policies) == Some(true);
-    // Where the policy is on by default, an administrator has turned it off deliberately.
-    if is_on(view.policies()) || is_on(view.default_policies()) {
-        return None;
-    }
-
-    let detail = format!("policies: {risk}, run `symbolon settings set policies {key}=true`");
-    Some(Condition { name: "policy_recommended".to_owned(), detail })
 }
 
 const SUSPENDED_WARNING: &str =

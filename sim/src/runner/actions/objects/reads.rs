@@ -28,7 +28,7 @@ pub(super) fn read(view: &View, now: Wall, path: &str) -> Result<Value> {
         ["names", name] => view.find_user(name).map(|key| json!(*key)),
         ["groups", name] => view.get::<Group>(name).map(|it| without_defaults(json!(it), &json!(Group::default()))),
         ["settings", "policies"] => {
-            Some(without_defaults(json!(view.cluster_policies()), &json!(view.default_policies())))
+            Some(without_defaults(json!(view.cluster_policies()), &json!(symbolon_core::config::Policies::default())))
         }
         ["settings", name] => read_section(view, name),
         ["providers", name] => Some(json!(view.upstreams().any(|provider| provider.name == name))),

@@ -92,6 +92,8 @@ pub struct ProtocolRecipe {
     pub title: &'static str,
     /// The purpose of the app, in a few words.
     pub about: &'static str,
+    /// Whether every admitted user has full control of the app, which therefore requires an access rule.
+    pub grants_full_control: bool,
 }
 
 /// A format of an app's settings.

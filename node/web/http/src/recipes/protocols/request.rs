@@ -41,6 +41,17 @@ impl AppRequest<'_> {
             app.fields.entry(selector).or_insert(true.into());
         }
         let recipe = app.recipe;
+        let grants_full_control =
+            recipe.and_then(|name| find_recipe(Some(protocol), name)).is_some_and(|(_, it)| it.grants_full_control);
+        if grants_full_control && !app.fields.contains_key("for") {
+            let problem = Message::new(
+                "full_control_needs_rule",
+                "every admitted user has full control of this app: name the groups that may use it, or pass `for=*` \
+                 to `symbolon app add` to admit all users",
+                &[],
+            );
+            return Err(Invalid::with_message("for", problem).message());
+        }
         let mut profile = setup.build_profile(app)?;
         if profile.get(selector).is_none_or(|value| value.is_null() || *value == false) {
             return Err(Invalid::new(selector, "this field is required for this type of app").message());

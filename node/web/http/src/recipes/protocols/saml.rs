@@ -32,7 +32,13 @@ struct SamlParameters<'a> {
 impl ProtocolSetup for SamlSetup {
     fn recipes(&self) -> Vec<ProtocolRecipe> {
         let all = super::saml_recipes().iter();
-        all.map(|(name, recipe)| ProtocolRecipe { name, title: &recipe.title, about: &recipe.about }).collect()
+        all.map(|(name, recipe)| ProtocolRecipe {
+            name,
+            title: &recipe.title,
+            about: &recipe.about,
+            grants_full_control: false,
+        })
+        .collect()
     }
 
     fn tested_with(&self, name: &str) -> &'static str {

@@ -116,7 +116,7 @@ impl PendingSetup {
             }
         }
         if !self.has_config {
-            write(CONFIG_FILE, &config, 0o644)?;
+            write(CONFIG_FILE, &config, 0o600)?;
         }
         if let Some(certificate) = self.certificate_for(&settings)? {
             write("server.pem", &certificate, 0o644)?;

@@ -19,7 +19,7 @@ use symbolon_server_base::config::options::OptionValue;
 use symbolon_server_base::config::{self, ConfigProblem, Settings};
 use symbolon_server_base::crypto::provider as crypto;
 use symbolon_server_base::net::listeners::{Listeners, MAX_HEALTH_CONNECTIONS};
-use symbolon_server_base::net::server::{Respond, Server, clamp_to_file_limit};
+use symbolon_server_base::net::server::{Respond, Server};
 use symbolon_server_base::permissions::{create_node_dir, describe_write_error};
 use symbolon_server_base::pki::tls;
 use symbolon_server_base::ports::Clock as _;
@@ -34,6 +34,8 @@ pub(crate) use self::state::SetupState;
 use crate::setup::branding::Branding;
 use crate::setup::new_node::{DEFAULT_CLUSTER_NAME, InitialConfig, conflicting_entry};
 
+/// The setup page has one user, and must work under a low limit on open files.
+const MAX_SETUP_CONNECTIONS: usize = 128;
 /// The configuration of a node in its directory.
 pub const CONFIG_FILE: &str = "symbolon.toml";
 /// A placeholder for the node's address until one is configured. Names under `invalid` never exist (RFC 6761, section
@@ -207,7 +209,7 @@ impl PendingSetup {
         let Settings { tls_cert, tls_key, plain, callers, connections, .. } = &self.settings;
         let tls = (!plain).then(|| tls::load_server_tls(tls_cert, tls_key)).transpose().map_err(|e| e.to_string())?;
         let languages = Branding::read(&self.settings).map_err(|e| e.to_string())?.languages;
-        let (callers, max_connections) = (Arc::new(callers.clone()), clamp_to_file_limit(*connections, 0));
+        let (callers, max_connections) = (Arc::new(callers.clone()), (*connections).min(MAX_SETUP_CONNECTIONS));
         let warns = uses_own_ca && !plain && !self.is_set("cluster.issuer");
         let is_known = self.is_set("http.address") || self.is_set("cluster.issuer");
         let is_anywhere = self.settings.listen.ip().is_unspecified() && !is_known;

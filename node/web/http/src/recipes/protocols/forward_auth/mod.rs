@@ -60,7 +60,12 @@ impl ProtocolSetup for ForwardAuthSetup {
     fn recipes(&self) -> Vec<ProtocolRecipe> {
         RECIPES
             .iter()
-            .map(|(name, recipe)| ProtocolRecipe { name, title: &recipe.title, about: &recipe.about })
+            .map(|(name, recipe)| ProtocolRecipe {
+                name,
+                title: &recipe.title,
+                about: &recipe.about,
+                grants_full_control: recipe.full_control,
+            })
             .collect()
     }
 
