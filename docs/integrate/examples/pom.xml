@@ -3,6 +3,9 @@
   <groupId>org.example</groupId>
   <artifactId>sign-in</artifactId>
   <version>1</version>
+  <properties>
+    <maven.compiler.release>25</maven.compiler.release>
+  </properties>
   <dependencies>
     <dependency>
       <groupId>com.nimbusds</groupId>
