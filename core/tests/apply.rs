@@ -623,15 +623,27 @@ fn related_edit_restores_neither_a_claim_value_nor_an_address() {
 #[test]
 fn provider_admits_no_one_while_it_is_missing_from_the_files() {
     let mut world = World::new();
-    let provider = json!({ "issuer": "https://work.example", "client_id": "id", "allowed_groups": ["staff"] });
-    let (with, without) =
-        (json!({ "group/ops": {}, "settings/upstream.work": provider }), json!({ "group/ops": {} }));
+    let (section, staff) = (SectionName::Upstream("work".into()), SettingValue::List(vec!["staff".into()]));
+    let mut settings = SectionSettings::default();
+    for (key, value) in [("issuer", "https://work.example"), ("client_id", "id")] {
+        settings.values.insert(key.into(), SettingValue::Text(value.into()));
+    }
+    settings.values.insert("allowed_groups".into(), staff.clone());
 
-    for (files, allowed) in [(&with, vec!["staff"]), (&without, vec![]), (&with, vec!["staff"])] {
-        apply(&mut world, files, "");
-        let stored = world.view.section(&SectionName::Upstream("work".into())).unwrap();
-        let allowed = SettingValue::List(allowed.into_iter().map(str::to_owned).collect());
-        assert_eq!(stored.settings.values["allowed_groups"], allowed);
+    for (is_listed, allowed) in [(true, &staff), (false, &SettingValue::List(Vec::new())), (true, &staff)] {
+        let object = || {
+            let mut object =
+                DesiredObject::new(ObjectKind::Settings, "upstream.work", is_listed.then(Default::default));
+            let based_on = world.view.section(&section).map(|current| current.settings.clone());
+            let (section, settings) = (section.clone(), settings.clone());
+            object.checked =
+                Ok(is_listed.then_some(SectionUpdate { section, settings, logo: None, dark_logo: None, based_on }));
+            object
+        };
+        let planned = try_plan(&world, &run_with_flags(""), &Vec::from_iter(is_listed.then(object))).unwrap();
+        let steps = planned.steps.iter().map(|(_, step)| (object(), step.digest.clone())).collect();
+        apply_request(&mut world, &ApplySteps { run: run_with_flags(""), steps });
+        assert_eq!(&world.view.section(&section).unwrap().settings.values["allowed_groups"], allowed);
     }
 }
 

@@ -7,6 +7,7 @@ use serde_json::json;
 use symbolon_core::admin::*;
 use symbolon_core::login::*;
 use symbolon_core::request::{Confirmations, DirectoryResponse, SideEffect};
+use symbolon_core::state::TokenRole;
 
 use crate::common::cluster::Cluster;
 use crate::common::requests::{WithDirectoryResponse, login, plain, work_identity};
@@ -61,13 +62,23 @@ fn deleted_user_returns_only_with_approval() {
         let first = sign_in(&mut cluster, source, "1").unwrap().session;
         cluster.expect_ok(0, OffboardUser { name: "eva".into(), by: "root".into() });
 
+        let mut name = "eva".to_owned();
         for _ in 0..2 {
-            cluster.expect_ok(0, DeleteUser { name: "eva".into() });
+            cluster.expect_ok(0, DeleteUser { name });
             assert!((0..2).all(|_| sign_in(&mut cluster, source, "1").is_none()), "{source:?}");
-            assert_eq!(waiting(&cluster), ["eva"], "{source:?}");
+            let [only] = waiting(&cluster)[..] else { panic!("{source:?}") };
+            name = only.to_owned();
         }
 
-        cluster.expect_ok(0, SetDisabled { name: "eva".into(), disabled: false });
+        // A mapping may give the user a role, so neither a bulk action nor a restricted token approves them.
+        let (view, enable) = (cluster.view(0), BulkEdit { disabled: Some(false), ..BulkEdit::default() });
+        assert!(enable.check(view, &name, &view.user(&name).unwrap().sub.to_string()).is_err());
+        let token = cluster.api_token_actor("script", TokenRole::Admin, &[]);
+        for disabled in [true, false] {
+            assert!(cluster.ask(0, OnBehalfOf(token.clone(), SetDisabled { name: name.clone(), disabled })).is_err());
+        }
+
+        cluster.expect_ok(0, SetDisabled { name, disabled: false });
         assert_ne!(sign_in(&mut cluster, source, "1").unwrap().session.sub, first.sub);
         assert!(waiting(&cluster).is_empty());
     }
@@ -144,6 +155,7 @@ fn providers_refusal_ends_the_session_and_the_password_until_it_admits_the_accou
 #[test]
 fn password_works_for_30_days_after_a_sign_in_at_the_provider() {
     let mut cluster = provider_user_with_password();
+    cluster.run_ms(60_000);
     for (day, expected) in [(29, Ok(())), (31, Err(LoginFault::ProviderSignInRequired))] {
         cluster.nodes[0].skew_ms = day * DAY_MS;
         cluster.reboot(0);

@@ -466,9 +466,8 @@ fn a_passkey_can_be_the_second_factor() {
 
 #[test]
 fn factors_are_removed_by_user_deletion_or_administrator_reset() {
-    let mut cluster = two_nodes();
-    let mut key = SoftwareKey::new(7, SITE);
     for end in ["reset", "delete"] {
+        let (mut cluster, mut key) = (two_nodes(), SoftwareKey::new(7, SITE));
         let session = cluster.sign_in(0, "eva", "quiet maple harbor").session;
         add_passkey(&mut cluster, 0, &session, &mut key).expect("a fresh session");
         let session = cluster.ask(0, ContinueSession { session }).expect("it seals").session;
@@ -487,7 +486,7 @@ fn factors_are_removed_by_user_deletion_or_administrator_reset() {
         cluster.run_ms(1_000);
         assert!(cluster.nodes[0].view.factor_cells("eva").is_empty(), "after {end}");
         assert!(passkey_login(&mut cluster, 0, "a browser", &key).is_err(), "after {end}");
-        assert!(submit_password(&mut cluster, 0, "eva").signed_in().is_some(), "after {end}");
+        assert_eq!(cluster.view(0).must_enrol("eva"), end == "reset");
     }
 }
 

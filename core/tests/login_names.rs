@@ -180,7 +180,7 @@ impl Users {
     }
 
     fn add_user(&mut self, typed: &str, profile: Json) -> Result<Sub, Refusal> {
-        let password = Some(Password::Plain(format!("quiet maple harbor of {typed}").into()));
+        let password = Some(Password::Plain("of quiet maple harbor".to_owned().into()));
         self.ask(&AddUser { name: typed.into(), profile, groups: BTreeSet::new(), password }).0
     }
 }
@@ -314,7 +314,7 @@ fn new_users_get_normalized_names() {
     assert_eq!(users.0.view.user("eva").expect("she is there").profile.name, None);
     users.add_user("Ada", json!({ "name": "Ada L." })).expect("she is new");
     assert_eq!(users.0.view.user("ada").expect("she is there").profile.name.as_deref(), Some("Ada L."));
-    assert_eq!(users.log_in("JÖRG", "Jo\u{308}rg ").as_deref(), Some("jörg"));
+    assert_eq!(users.log_in("JÖRG", "quiet maple harbor").as_deref(), Some("jörg"));
     for typed in ["Eva", "eva ", "jörg", "ZOË", "zoë", "ev\u{200b}a"] {
         assert!(matches!(users.add_user(typed, json!({})), Err(Refusal::Exists { .. })), "{typed:?}");
     }

@@ -399,7 +399,8 @@ fn sequential_merges_name_reuse_and_deletion_disable_no_user() {
     assert_eq!(sign_in(&mut cluster, Source::Provider, "tom").as_deref(), Some("kim"));
 
     cluster.expect_ok(0, DeleteUser { name: "kim".into() });
-    assert!(sign_in(&mut cluster, Source::Provider, "tom").is_some());
+    assert!(sign_in(&mut cluster, Source::Provider, "tom").is_none(), "the deleted user's account awaits approval");
+    assert!(!cluster.view(0).user("tom").expect("the namesake").is_disabled);
 }
 
 #[test]

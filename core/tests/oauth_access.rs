@@ -97,7 +97,7 @@ fn token_exchange_cannot_bypass_an_access_rule() {
 
 #[test]
 fn token_omits_the_url_of_a_service_that_refuses_its_user() {
-    for (method, expected) in [(ClientAuthMethod::SecretBasic, ISSUER), (ClientAuthMethod::None, PAYROLL)] {
+    for (method, expected) in [(ClientAuthMethod::SecretBasic, "web"), (ClientAuthMethod::None, PAYROLL)] {
         let mut flow = Flow::new();
         flow.world.edit_client("web", |web| web.audience = vec![PAYROLL.into()]);
         flow.world.register("payroll", Client { audience: vec![PAYROLL.into()], ..client(method, &["read"]) });
@@ -131,7 +131,7 @@ fn token_of_another_app_does_not_pass_the_rule_of_its_audience() {
     flow.userinfo(&before).expect("she may still use the first app");
     let code = flow.code();
     let after = flow.redeem(&code, "").expect("she may still use the first app");
-    assert_eq!(claims(&after.access_token)["aud"], ISSUER);
+    assert_eq!(claims(&after.access_token)["aud"], "web");
     let code = flow.code();
     assert_eq!(flow.redeem(&code, "&resource=payroll").err(), Some("invalid_target"));
 }

@@ -377,23 +377,22 @@ fn upstream_account_cannot_take_over_user_with_same_name() {
     let who = work_identity("1", &json!({ "preferred_username": "ada", "email": "ada@example.org" }));
     assert_eq!(fixture.log_in(&who).expect("a new user").session.user, "ada-2");
     assert_eq!(fixture.log_in(&who).expect("the same again").session.user, "ada-2");
-    let session = fixture.log_in(&work_identity("2", &json!({ "preferred_username": "ada" }))).expect("new").session;
-    assert_eq!(session.user, "ada-3");
     assert_eq!(fixture.log_in(&work_identity("3", &json!({ "email": "x@y.z" }))).expect("new").session.user, "x");
     let session = fixture.log_in(&work_identity("4", &json!({ "preferred_username": " " }))).expect("new").session;
     assert_eq!(session.user, "work");
     // A new user gets no name that looks like another user's.
-    let look_alike = work_identity("7", &json!({ "preferred_username": "ADA" }));
-    assert_eq!(fixture.log_in(&look_alike).expect("new").session.user, "ada-4");
+    fixture.world.put("kim", &Sub([6; 16]));
+    let look_alike = work_identity("7", &json!({ "preferred_username": "KIM" }));
+    assert_eq!(fixture.log_in(&look_alike).expect("new").session.user, "kim-2");
     let namesake = work_identity("8", &json!({ "preferred_username": "X@other.example" }));
     assert_eq!(fixture.log_in(&namesake).expect("new").session.user, "x-2");
     fixture.world.put("Root", &Sub([9; 16]));
     let session = fixture.log_in(&work_identity("6", &json!({ "preferred_username": "Root" }))).expect("new").session;
     assert_eq!(session.user, "root-2");
     // A new user does not inherit the memberships that a former user left behind.
-    fixture.world.put(&Membership::id("root", "admins"), &Membership::default());
-    let heir = work_identity("5", &json!({ "preferred_username": "root" }));
-    assert_eq!(fixture.log_in(&heir).expect("new").session.user, "root-3");
+    fixture.world.put(&Membership::id("gone", "admins"), &Membership::default());
+    let heir = work_identity("5", &json!({ "preferred_username": "gone" }));
+    assert_eq!(fixture.log_in(&heir).expect("new").session.user, "gone-2");
     // A provider's account no longer leads to a login name that now belongs to another person.
     fixture.world.put("x", &Sub([8; 16]));
     assert!(fixture.log_in(&work_identity("3", &json!({ "email": "x@y.z" }))).is_err());

@@ -65,7 +65,7 @@ fn every_name_finds_its_user_and_stays_reserved_until_deletion() {
     assert_eq!(renamed.user_name("eva"), "berta");
     for name in ["eva", "ANNA", "berta"] {
         assert_eq!(&*renamed.resolve_login_name(name), "eva", "{name} shares the rate limit");
-        let passed = cluster.ask(0, login(name, "of eva"));
+        let passed = cluster.ask(0, login(name, "quiet maple harbor of eva"));
         assert_eq!(passed.expect("her password").signed_in().expect("one factor").session.user, "eva");
         assert!(matches!(add_user(&mut cluster, 0, name), Err(Refusal::Exists { .. })), "{name}");
         assert!(matches!(cluster.ask(0, rename_user("tom", name)), Err(Refusal::Exists { .. })), "{name}");

@@ -676,3 +676,27 @@ fn refused_sign_in_reports_a_user_whose_duplicate_is_already_gone() {
         }
     }
 }
+
+#[test]
+fn source_deletes_a_group_that_an_access_rule_names() {
+    let mut f = Fixture::new(1);
+    let sales = f.create(Groups, json!({ "displayName": "Sales" })).expect("a new group");
+    f.cluster.add_app(0, "crm", json!({ "redirect_uris": ["https://crm.example/back"] })).expect("a new app");
+    f.cluster.expect_ok(0, EditClient { id: "crm".into(), profile: json!({ "for": ["Sales", ADMINS] }) });
+
+    f.delete(Groups, &sales.record.id);
+    let rule = f.view().get::<symbolon_core::state::AppRule>("crm").expect("a rule");
+    assert_eq!(rule.groups, Some([ADMINS.to_owned()].into()));
+}
+
+#[test]
+fn user_keeps_their_name_if_the_source_assigns_that_of_a_deleted_user() {
+    let mut f = Fixture::new(1);
+    f.cluster.confirmed = symbolon_core::request::Confirmations::NONE;
+    f.cluster.expect_ok(0, new_user("former", &[], None));
+    f.cluster.expect_ok(0, DeleteUser { name: "former".into() });
+    let hired = f.create(Users, json!({ "userName": "kim" })).expect("a new user");
+
+    f.patch(Users, &hired.record.id, json!({ "userName": "former" })).expect("the record changes");
+    assert_eq!(f.view().user_name("kim"), "kim");
+}

@@ -84,6 +84,32 @@ fn name_of_a_role_group_is_not_reused_silently() {
 }
 
 #[test]
+fn new_app_does_not_silently_take_over_a_role_group() {
+    for deletes_app in [true, false] {
+        let mut cluster = cluster();
+        let recipe = json!({ "recipe": "grafana", "editor": "staff" });
+        add_wiki(&mut cluster, json!({ "recipe": recipe }));
+        match deletes_app {
+            true => cluster.expect_ok(0, DeleteClient { id: APP.into() }),
+            false => cluster.expect_ok(0, DeleteGroup { name: "staff".into() }),
+        }
+
+        let profile =
+            json!({ "client_name": "new", "redirect_uris": ["https://new.example/back"], "recipe": recipe });
+        let create = || CreateClientWithOptions(new_client(&profile).unwrap(), ClientOptions::default());
+        assert_needs(&mut cluster, SideEffect::ReusedName, create);
+    }
+}
+
+#[test]
+fn name_of_the_help_desk_group_is_not_reused_silently() {
+    let mut cluster = cluster();
+    cluster.add_group(0, "helpdesk");
+    cluster.expect_ok(0, DeleteGroup { name: "helpdesk".into() });
+    assert_needs(&mut cluster, SideEffect::ReusedName, || EditGroup { name: "helpdesk".into(), fields: json!({}) });
+}
+
+#[test]
 fn renamed_role_group_keeps_its_name_in_the_app() {
     let mut cluster = cluster();
     cluster.add_group(0, "crew");

@@ -127,11 +127,8 @@ fn fields_are_applied_or_refused_by_name() {
         assert_usage_error(&node.run(&split_args(line), ""), name);
     }
     assert!(!node.run(&split_args("app show plain"), "").status.success(), "a refused app is not registered");
-    assert!(run("app set notes for-=staff")["for"].is_null(), "an app without a rule stays open");
-    let warning = node.run(&split_args("app set notes for-=staff"), "").stderr;
-    assert!(String::from_utf8_lossy(&warning).contains("for-= has no effect"));
-    run("user add Tom username=tom password=secret");
-    assert_eq!(node.run_json(&split_args("user set tom --password"), "secret\n")["changed"], false);
+    run("user add Tom username=tom password=kettle-orbit-mango");
+    assert_eq!(node.run_json(&split_args("user set tom --password"), "kettle-orbit-mango\n")["changed"], false);
 
     let invite = "user invite eva email=eva@example.org claims.floor=3 --group staff";
     assert!(run(invite)["link"].is_string() && run(invite)["link"].is_string());
@@ -208,12 +205,9 @@ fn group_commands_list_and_change_several_members() {
     let log = text(&node.run(&split_args("audit --subject crew"), "").stdout);
     assert!(log.contains("bob") && !log.contains(" into ") && !log.contains(" out of "), "{log}");
 
-    run("client add Notes client_id=notes for=crew");
-    run("client add Wiki client_id=wiki for=admins");
-    let warning = run("group delete crew")["warning"].to_string();
-    assert!(warning.contains("notes") && !warning.contains("wiki"), "{warning}");
-    run("group add unused");
-    assert!(run("group delete unused")["warning"].is_null());
+    run("client add Notes client_id=notes for=crew,admins");
+    run("group delete crew");
+    assert_eq!(run("client show notes")["for"], json!(["admins"]));
 }
 
 #[test]

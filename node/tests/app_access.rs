@@ -11,7 +11,7 @@ use crate::common::browser::{Browser, form_value, html};
 use crate::common::offset_clock::real_time;
 use crate::common::solo::SingleNode;
 use crate::common::wait::wait_until;
-use crate::common::{TestNode, WITH_RSA, init_node_dir_with_rsa};
+use crate::common::{TestNode, init_node_dir_with_rsa};
 use crate::software_key::SoftwareKey;
 
 const APP: &str = "https://notes.example/back";
@@ -247,23 +247,8 @@ async fn concurrent_rules_from_two_nodes_are_both_shown() {
     assert_eq!((&app["for"], &app["for_each_of"]), (&json!(["staff"]), &Value::Null));
 }
 
-#[test]
-fn app_reusing_a_deleted_id_reports_the_inherited_rule() {
-    let node = SingleNode::start(WITH_RSA);
-    for add in [["app", "add", "gitea", "https://git.example"], ["app", "add", "notes", APP]] {
-        node.run_json(&[&add[..], &["for=admins"]].concat(), "");
-        node.run_json(&["app", "delete", add[2]], "");
-        let again = node.run(&add, "");
-        let stdout = String::from_utf8_lossy(&[again.stdout, again.stderr].concat()).into_owned();
-        assert!(
-            stdout.contains("limited to admins, because this app inherited") && !stdout.contains("All users can"),
-            "{stdout}"
-        );
-    }
-}
-
 #[tokio::test]
-async fn console_keeps_the_rule_of_a_deleted_app_and_lifts_a_denial_for_all_clients_of_an_app() {
+async fn console_drops_the_rule_of_a_deleted_app_and_lifts_a_denial_for_all_clients_of_an_app() {
     let world = start_node().await;
     register_notes_app(&world, json!({ "for": ["crew"] })).await;
     world.json("DELETE", "/api/admin/clients/notes", None).await.expect(204);
@@ -273,7 +258,7 @@ async fn console_keeps_the_rule_of_a_deleted_app_and_lifts_a_denial_for_all_clie
         .await
         .expect(200);
     let may_use = async |app: &str| world.admin_get(&format!("clients/{app}/access/bob")).await["may_use"] == true;
-    assert!(!may_use("notes").await, "the rule of the deleted app stays in force");
+    assert!(may_use("notes").await, "the form admitted all users");
 
     let argo = [("recipe", "argo-cd"), ("name", "Argo CD"), ("address", "https://argo.example")];
     alice.post("/ui/apps/new", &argo).await.expect(200);
@@ -284,18 +269,16 @@ async fn console_keeps_the_rule_of_a_deleted_app_and_lifts_a_denial_for_all_clie
 }
 
 #[tokio::test]
-async fn recreated_group_or_app_reports_what_it_inherits() {
+async fn new_group_or_app_reports_the_rules_and_denials_that_name_it() {
     let world = start_node().await;
-    register_notes_app(&world, json!({ "for": ["crew"] })).await;
+    register_notes_app(&world, json!({ "for": ["day", "night"] })).await;
     let mut alice = world.browser_for("alice").await;
-    let save_group = async || world.json("PUT", "/api/admin/groups/crew", Some(json!({}))).await.expect(200).json();
-    assert!(save_group().await["warning"].is_null(), "an edit inherits nothing");
-    world.json("DELETE", "/api/admin/groups/crew", None).await.expect(204);
+    let save_group = async || world.json("PUT", "/api/admin/groups/day", Some(json!({}))).await.expect(200).json();
     assert!(save_group().await["warning"].as_str().is_some_and(|warning| warning.ends_with("notes")));
-    world.json("DELETE", "/api/admin/groups/crew", None).await.expect(204);
-    assert!(html(&alice.post("/ui/groups", &[("name", "crew")]).await.expect(400)).contains("confirm_inherited"));
-    world.json("GET", "/api/admin/groups/crew", None).await.expect(404);
-    alice.post("/ui/groups", &[("name", "crew"), ("confirm_inherited", "crew")]).await.expect(303);
+    assert!(save_group().await["warning"].is_null(), "an edit inherits nothing");
+    assert!(html(&alice.post("/ui/groups", &[("name", "night")]).await.expect(400)).contains("confirm_inherited"));
+    world.json("GET", "/api/admin/groups/night", None).await.expect(404);
+    alice.post("/ui/groups", &[("name", "night"), ("confirm_inherited", "night")]).await.expect(303);
 
     alice.post("/ui/apps/notes/access/denied", &[("user", "bob")]).await.expect(303);
     world.json("DELETE", "/api/admin/clients/notes", None).await.expect(204);

@@ -14,7 +14,7 @@ const CREATE_PATH: &str = "/ui/account/app-passwords";
 /// A node with the administrator alice, the help desk member bob, and the user eva.
 async fn start_node() -> TestNode {
     let world = TestNode::start_with_admin(&[BOB_ON_HELP_DESK]).await;
-    let eva = json!({ "username": "eva", "password": "alice123" });
+    let eva = json!({ "username": "eva", "password_hash": crate::common::PASSWORD_HASH });
     world.json("POST", "/api/admin/users", Some(eva)).await.expect(201);
     world
 }

@@ -108,7 +108,7 @@ async fn former_name_and_address_find_a_deleted_user_but_not_the_next_owner_of_t
     world.json("POST", "/api/admin/users", Some(eva)).await.expect(201);
     world.run_ok(&["user", "rename", "eva", "lind"]).await;
     world.json("DELETE", "/api/admin/users/lind", None).await.expect(204);
-    world.json("POST", "/api/admin/users", Some(json!({ "username": "eva" }))).await.expect(201);
+    world.recreate_user(json!({ "username": "eva" })).await;
     for (query, accounts) in
         [("user=lind", 1), ("user=eva%40example.org", 1), ("subject=Eva%20Berg", 1), ("user=eva", 2)]
     {

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io::Read;
-use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
@@ -243,9 +243,7 @@ fn files_restored_by_root_belong_to_the_node_user() {
     }
     let home = node_with_keys();
     drop(home.serve("n1"));
-    contents(&home.path().join("n1"))
-        .iter()
-        .for_each(|(path, _)| chown(path, Some(NOBODY_UID), None).expect("our file"));
+    home.give_node_to(NOBODY_UID);
     run_ok(&["--config", &home.config(), "backup", &home.path_of("whole.tar"), "--key-file", &home.path_of("key")]);
     assert!(restore(&home, "whole.tar", "elsewhere", &[]).status.success());
     for name in ["", "/identity.key", "/data", "/data/symbolon.db", "/data/symbolon.lock"] {
@@ -450,7 +448,6 @@ fn backup_does_not_overwrite_other_files() {
     assert_eq!(fs::read(&file).expect("it is there"), b"mine");
     // The leftovers of an interrupted backup do not block the next one.
     fs::write(home.path_of("n1.tar.unfinished"), "half").expect("our directory");
-    fs::write(home.path_of("n1.tar.database"), "half").expect("our directory");
     let done = backup(&[&file, "--without-identity", "--force"]);
     assert!(done.status.success(), "{}", output_text(&done));
     let left = contents(home.path()).into_iter().filter(|(path, _)| path.display().to_string().contains("n1.tar"));

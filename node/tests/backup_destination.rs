@@ -115,4 +115,9 @@ fn new_node_writes_a_daily_backup_that_has_no_keys() {
     let members = Backup::read(backup.as_ref()).expect("a whole backup").members;
     let has = |name: &str| members.iter().any(|member| member.name == name);
     assert_eq!([has(DATABASE), has(IDENTITY)], [true, false]);
+
+    let report = || solo.run_json(&["settings", "test", "backups"], "").to_string();
+    assert!(report().contains("daily-backups") && !report().contains("are written to"));
+    solo.run_json(&["settings", "set", "backups", "interval_hours=24"], "");
+    assert!(!report().contains("daily-backups") && report().contains("are written to"));
 }

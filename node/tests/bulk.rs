@@ -81,7 +81,7 @@ async fn changes_exclude_roles_and_recreated_users_and_links_require_a_recent_si
 
     let disable = confirmation(&mut alice, "disable", "", "").await;
     world.json("DELETE", "/api/admin/users/eva", None).await.expect(204);
-    world.json("POST", "/api/admin/users", Some(json!({ "username": "eva" }))).await.expect(201);
+    world.recreate_user(json!({ "username": "eva" })).await;
     assert_eq!(outcomes(&run_bulk_job(&mut alice, &disable).await), ["failed", "failed", "changed"]);
     assert_eq!(outcomes(&run_bulk_job(&mut alice, &disable).await), ["failed", "failed", "skipped"]);
     assert_eq!(user(&world, "bob").await["disabled"], true);

@@ -88,8 +88,19 @@ async fn unlisted_caller_cannot_report_an_address() {
 
 #[test]
 fn why_matches_no_network_without_trusted_proxies() {
-    let node = SingleNode::with_usable_issuer();
-    node.run_json(&["app", "add", "wiki", "https://wiki.example", "protect=true", "bypass=10.0.0.0/8"], "");
+    let mut node = SingleNode::with_usable_issuer();
+    let add = ["app", "add", "wiki", "https://wiki.example", "protect=true", "bypass=10.0.0.0/8"];
+    assert!(node.run_failing(&add).contains("http.proxies"));
+
+    // Another node of the cluster, or an earlier configuration, may have listed a proxy.
+    let original = std::fs::read_to_string(node.config()).unwrap();
+    let restart = |node: &mut SingleNode, text: String| {
+        node.node.edit_config(|_| text);
+        node.node.serve();
+    };
+    restart(&mut node, original.replace("[http]", "[http]\nproxies = [\"10.9.9.9\"]"));
+    node.run_json(&add, "");
+    restart(&mut node, original);
 
     let output = node.run(&["--json", "why", "https://wiki.example", "--address", "10.1.1.1"], "");
     let verdict: Value = serde_json::from_slice(&output.stdout).unwrap();

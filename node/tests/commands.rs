@@ -14,15 +14,19 @@ use crate::common::{ChildGuard, TestNode, free_address, path_in, symbolon};
 #[test]
 fn adding_and_disabling_a_user_takes_effect_on_all_nodes() {
     let mut cluster = TestCluster::start();
-    let added =
-        cluster.run_expecting(0, &["user", "add", "eva", "email=eva@example.org", "--wait", "all"], "secret 1\n", 0);
+    let added = cluster.run_expecting(
+        0,
+        &["user", "add", "eva", "email=eva@example.org", "--wait", "all"],
+        "kettle orbit mango\n",
+        0,
+    );
     assert_eq!((&added["peers"], added["held_by"].as_array().map(Vec::len)), (&2.into(), Some(2)), "{added}");
-    let cookie = cluster.sign_in(1, "eva", "secret 1").expect("she is known there at once");
+    let cookie = cluster.sign_in(1, "eva", "kettle orbit mango").expect("she is known there at once");
     assert!(cluster.is_signed_in(2, &cookie));
     cluster.run_expecting(1, &["user", "disable", "eva", "--wait", "all"], "", 0);
-    assert!(!cluster.is_signed_in(2, &cookie) && cluster.sign_in(2, "eva", "secret 1").is_none());
+    assert!(!cluster.is_signed_in(2, &cookie) && cluster.sign_in(2, "eva", "kettle orbit mango").is_none());
 
-    let again = cluster.run_expecting(0, &["user", "add", "eva"], "secret 2\n", 1);
+    let again = cluster.run_expecting(0, &["user", "add", "eva"], "walnut fjord ticket\n", 1);
     assert!(again.as_str().expect("words").contains("already exists (unchanged)"), "{again}");
     let audit_log = cluster.run_expecting(2, &["audit", "--actor", "operator", "--subject", "eva"], "", 0);
     let lines = audit_log.as_array().expect("lines");
@@ -40,11 +44,11 @@ fn audit_log_covers_all_nodes_without_duplicates() {
     cluster.run_expecting(
         0,
         &["user", "add", "eva", "--wait", "all"],
-        "secret 1
+        "kettle orbit mango
 ",
         0,
     );
-    let cookie = cluster.sign_in(1, "eva", "secret 1").expect("she is known there");
+    let cookie = cluster.sign_in(1, "eva", "kettle orbit mango").expect("she is known there");
     let asked = |cluster: &TestCluster, more: &[&str]| {
         let output = cluster.run(2, &[&["audit", "--limit", "1000"], more].concat(), "");
         let lines: Vec<Value> = serde_json::from_slice(&output.stdout).expect("JSON");
@@ -79,11 +83,11 @@ fn audit_log_covers_all_nodes_without_duplicates() {
 fn concurrent_additions_of_a_user_merge_into_one() {
     let mut cluster = TestCluster::start();
     cluster.stop(1);
-    cluster.run_expecting(0, &["user", "add", "ivo", "nickname=One"], "secret 1\n", 0);
+    cluster.run_expecting(0, &["user", "add", "ivo", "nickname=One"], "kettle orbit mango\n", 0);
     cluster.stop(0);
     cluster.stop(2);
     cluster.serve(1);
-    cluster.run_expecting(1, &["user", "add", "ivo", "nickname=Two"], "secret 2\n", 0);
+    cluster.run_expecting(1, &["user", "add", "ivo", "nickname=Two"], "walnut fjord ticket\n", 0);
     cluster.serve(0);
     let show = |node| cluster.run_expecting(node, &["user", "show", "ivo"], "", 0);
     eventually("both nodes show one user", || show(0) == show(1));
@@ -206,7 +210,7 @@ fn only_a_revocation_that_reached_no_peer_prints_a_warning() {
     // `app add` prints a proxy configuration, which requires an issuer with a valid port.
     let mut cluster = TestCluster::start_with_config(|text| text.replace("127.0.0.1:0", "127.0.0.1:8443"));
     let warns = |cluster: &TestCluster, command: &str| {
-        let output = cluster.run(0, &Vec::from_iter(command.split(' ')), "secret 1\n");
+        let output = cluster.run(0, &Vec::from_iter(command.split(' ')), "kettle orbit mango\n");
         assert!(output.status.success(), "{command}: {output:?}");
         String::from_utf8_lossy(&output.stderr).contains("WARNING")
     };

@@ -292,7 +292,10 @@ fn reload_applies_some_options_and_reports_the_rest() {
         "[directory]\nurls = [\"ldap://a\"]\npeople = \"dc=a\"\nbind_dn = \"cn=a\"\npassword_file = \"a\"\n";
     let mail = "[mail]\nserver = \"smtp://a\"\nfrom = \"a@a.example\"\nuser = \"a\"\n";
     let oauth = "oauth_token_url = \"https://a\"\noauth_client_id = \"a\"\noauth_client_secret_file = \"a\"\n";
-    for option in options::all() {
+    let is_fixed = |key: &str| {
+        key.strip_prefix("policies.").is_some_and(|key| symbolon_core::config::Policies::FIXED.contains(&key))
+    };
+    for option in options::all().filter(|option| !is_fixed(option.key)) {
         let credentials = if option.key.starts_with("mail.oauth_") { oauth } else { "password_file = \"a\"\n" };
         let acme = "[acme]\naccept_terms = true\nnames = [\"a.example\"]\n";
         let acme = if option.key == "acme.enabled" { acme } else { "" };

@@ -10,7 +10,7 @@ use symbolon_server::net::client::{Client, ServerTrust};
 use crate::common::path_in;
 use crate::common::solo::SingleNode;
 
-const SECRET: &str = "0123456789abcdef0123456789abcdef";
+const SECRET: &str = "kettle-orbit-mango-walnut-fjord-77";
 const USERS: &str = r#"name = "main"
 
 [groups.editors]
@@ -229,7 +229,7 @@ fn release_needs_the_grants_of_its_objects_and_reset_policies_keep_their_owner()
     );
     pipeline.run(&writer, "apply git --yes", 0);
     pipeline.run(&writer, "user set ada email=b@example.org", 0);
-    assert!(pipeline.run(&writer, "apply git --yes", 0).contains("warning: user ada: email"));
+    assert!(pipeline.run(&writer, "apply git --yes", 4).contains("warning: user ada: email"));
     for (arguments, code) in
         [("", 2), (" user", 2), (" user ada --all", 2), (" settings policies", 1), (" user ada", 0), (" user ada", 1)]
     {

@@ -411,7 +411,7 @@ async fn signed_in_users_of_an_app_are_paginated() {
     let wiki = register_wiki(&world).await;
     for number in 0..22 {
         let name = format!("p{number:02}");
-        let body = json!({ "username": name, "password": "alice123" });
+        let body = json!({ "username": name, "password_hash": crate::common::PASSWORD_HASH });
         world.json("POST", "/api/admin/users", Some(body)).await.expect(201);
         wiki.open(&mut world.browser_for(&name).await).await;
     }

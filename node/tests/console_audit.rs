@@ -250,7 +250,7 @@ async fn history_has_only_the_entries_of_its_object_also_after_a_rename() {
     world.json("POST", "/api/admin/users", Some(json!({ "username": "dev" }))).await.expect(201);
     world.json("DELETE", "/api/admin/users/dev", None).await.expect(204);
     for name in ["dev", "devops"] {
-        world.json("POST", "/api/admin/users", Some(json!({ "username": name }))).await.expect(201);
+        world.recreate_user(json!({ "username": name })).await;
         world.json("PUT", &format!("/api/admin/groups/{name}"), Some(json!({}))).await.expect(200);
         let app = json!({ "client_id": name, "client_name": "Wiki", "redirect_uris": ["https://app.example/back"] });
         world.json("POST", "/api/admin/clients", Some(app)).await.expect(201);

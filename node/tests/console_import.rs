@@ -55,14 +55,17 @@ async fn file_is_imported_only_after_its_uploader_confirms_the_preview() {
     assert!(preview.contains("id=\"new-users\">3<") && preview.contains("Room"), "{preview}");
     assert!([PASSWORD, HASH, "<b>Eva"].iter().all(|text| !preview.contains(text)), "{preview}");
     let upload = form_value(&preview, "upload");
-    let form = [("upload", upload.as_str()), ("group", &form_value(&preview, "group")), ("join", "yes")];
+    let group = form_value(&preview, "group");
+    let form =
+        [("upload", upload.as_str()), ("group", &group), ("confirm_effect", "ignored-columns"), ("join", "yes")];
 
     world.browser_for("bob").await.post(PAGE, &form).await.expect(403);
     world.browser_for("alice").await.post(PAGE, &form).await.expect(400);
     let cross_site = Request::post(PAGE).header("origin", "https://elsewhere.example");
     alice.send(cross_site, serde_urlencoded::to_string(form).expect("pairs")).await.expect(403);
-    alice.post(PAGE, &[("upload", &upload[..upload.len() - 4]), form[1], form[2]]).await.expect(400);
-    alice.post(PAGE, &form[..2]).await.expect(400);
+    alice.post(PAGE, &[("upload", &upload[..upload.len() - 4]), form[1], form[2], form[3]]).await.expect(400);
+    alice.post(PAGE, &[form[0], form[1], form[3]]).await.expect(400);
+    alice.post(PAGE, &form[..3]).await.expect(400);
     alice.get("/api/admin/users/eva").await.expect(404);
 
     let result = html(&alice.post(PAGE, &form).await.expect(200));
@@ -132,7 +135,30 @@ fn errors_and_notes_of_the_csv_reader_are_in_the_message_catalog() {
         let notes = parsed.map_or_else(|errors| errors, |source| source.notes);
         assert!(!notes.is_empty());
         for note in notes {
-            assert!(recognize(&note.message).is_some_and(|found| found.id().starts_with("csv_")), "{note:?}");
+            let is_recognized = recognize(&note.message).is_some_and(|found| found.id().starts_with("csv_"));
+            assert!(is_recognized || note.reason.is_some(), "{note:?}");
         }
     }
+}
+
+#[tokio::test]
+async fn preview_offers_a_checkbox_for_each_side_effect_that_the_node_finds() {
+    let world = TestNode::start_with_admin(&[]).await;
+    world.admin_ok("DELETE", "users/bob", json!(null)).await;
+    world.add_verified_user("eva").await;
+    let mut alice = world.browser_for("alice").await;
+
+    let file = "username,email\nbob,\neva,new@example.org\n";
+    let preview = html(&alice.upload(PAGE, &[("update", "yes")], file).await.expect(200));
+    let [upload, plan] = ["upload", "plan"].map(|name| form_value(&preview, name));
+    let effects = ["reused-name", "unverified-address"];
+    let form = [("upload", upload.as_str()), ("plan", &plan)];
+    for effect in effects {
+        assert!(preview.contains(&format!("value=\"{effect}\"")), "{preview}");
+        alice.post(PAGE, &[form[0], form[1], ("confirm_effect", effect)]).await.expect(400);
+    }
+
+    alice.post(PAGE, &[form, effects.map(|effect| ("confirm_effect", effect))].concat()).await.expect(200);
+    assert_eq!(world.user("eva").await["email"], "new@example.org");
+    assert_eq!(world.user("bob").await["username"], "bob");
 }

@@ -276,8 +276,7 @@ async fn stale_confirmation_does_not_apply_to_a_recreated_app() {
 async fn stale_page_does_not_apply_to_a_recreated_user() {
     let world = start_node().await;
     let mut alice = world.browser_for("alice").await;
-    let create =
-        async || world.json("POST", "/api/admin/users", Some(json!({ "username": "ida" }))).await.expect(201);
+    let create = async || world.recreate_user(json!({ "username": "ida" })).await;
     create().await;
     for (page, status) in [("edit", 303), ("claims", 303), ("link", 200), ("administrator", 303)] {
         let path = format!("/ui/people/ida/{page}");

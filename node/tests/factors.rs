@@ -87,7 +87,7 @@ async fn password_alone_is_insufficient_after_totp_enrollment() {
     assert!(!String::from_utf8_lossy(&shown.body).contains(&text));
     world.json("DELETE", "/api/admin/users/bob/factors", None).await.expect(204);
     assert_eq!(other.get("/ui/account").await.expect(303).header("location"), "/ui/sign-in?to=/ui/account");
-    world.browser_for("bob").await;
+    world.login("bob", "alice123").await.expect(403);
 }
 
 #[tokio::test]

@@ -211,17 +211,17 @@ fn files_that_root_writes_stay_readable_by_the_node() {
 
     symbolon_ok(&["init", &path("node")]);
     fs::create_dir(path("ca")).unwrap();
-    for name in ["ca", "node", "node/identity.key"] {
+    set_mode(dir.path(), 0o755);
+    for name in ["ca", "node", "node/identity.key", "node/symbolon.toml", "node/tls"] {
         chown(path(name), Some(OTHER_USER), Some(OTHER_USER)).unwrap();
     }
     symbolon_ok(&["certificate", "authority", &path("ca")]);
     assert_eq!(access("ca/ca.key").0, 0, "a new CA key is not given away");
 
-    for (user, mode) in [(OTHER_USER, 0o600), (0, 0o640)] {
+    for user in [OTHER_USER, 0] {
         chown(path(key), Some(user), Some(OTHER_USER)).unwrap();
-        set_mode(path(key), mode);
         issue();
-        assert_eq!(access(key), (user, OTHER_USER, mode));
+        assert_eq!(access(key), (OTHER_USER, OTHER_USER, 0o600));
     }
 
     fs::remove_dir_all(path("node/tls")).unwrap();

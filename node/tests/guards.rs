@@ -311,16 +311,3 @@ async fn unknown_client_id_stays_readable_only_if_it_is_too_short_for_a_secret()
     let log = get(&world, "/api/admin/audit").await.to_string();
     assert!(log.contains(&short) && !log.contains(&long), "{log}");
 }
-
-#[tokio::test]
-async fn app_that_is_connected_again_keeps_the_rule_of_the_deleted_one() {
-    let world = start_node(|_| ()).await;
-    let mut alice = world.browser_for("alice").await;
-    for (typed, group) in [("staff", "staff"), ("", "staff"), ("admins", "admins")] {
-        let form = [("name", "Shop"), ("redirect_uris", "https://shop.example/back"), ("for", typed)];
-        let page = html(&alice.post("/ui/apps/new", &form).await.expect(200));
-        assert_eq!(page.contains("its access rule now applies to this app"), typed.is_empty());
-        assert_eq!(get(&world, "/api/admin/clients/shop").await["for"], json!([group]));
-        alice.post("/ui/apps/shop/delete", &[("sure", "shop")]).await.expect(303);
-    }
-}

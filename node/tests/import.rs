@@ -64,7 +64,7 @@ fn import_that_could_grant_more_than_its_source_needs_confirmation() {
     let solo = SingleNode::start("");
     let cases = [
         ("csv", "ada", "username,Terminated\nada,yes\n", "ignored-columns"),
-        ("csv", "bob", "username,password\nbob,5f4dcc3b5aa765d61d8327deb882cf99\n", "plain-passwords"),
+        ("csv", "tom", "username,password\ntom,5f4dcc3b5aa765d61d8327deb882cf99\n", "plain-passwords"),
         ("ldif", "eva", "dn: uid=eva\nuid: eva\nshadowExpire: 90000\n", "ignored-expiry"),
     ];
     for (format, user, text, effect) in cases {
@@ -80,6 +80,19 @@ fn import_that_could_grant_more_than_its_source_needs_confirmation() {
     let disabled = "username,status\nada,disabled\n";
     assert!(!solo.run(&["import", "csv", "-", "--yes"], disabled).status.success());
     solo.run_json(&["import", "csv", "-", "--yes", "--confirm", "still-enabled"], disabled);
+}
+
+#[test]
+fn update_that_replaces_a_verified_address_needs_confirmation() {
+    let solo = SingleNode::start("");
+    solo.run_json(&["user", "set", "bob", "email=old@example.org", "email_verified=true"], "");
+    let (update, rows) = (["import", "csv", "-", "--update", "--yes"], "username,email\nbob,new@example.org\n");
+    let address = || solo.run_json(&["user", "show", "bob"], "")["email"].take();
+
+    assert!(!solo.run(&update, rows).status.success());
+    assert_eq!(address(), "old@example.org");
+    solo.run_json(&[&update[..], &["--confirm", "unverified-address"]].concat(), rows);
+    assert_eq!(address(), "new@example.org");
 }
 
 #[test]
@@ -132,7 +145,6 @@ fn second_keycloak_realm_is_refused_unless_it_is_merged() {
     // The first realm's app would admit the users of the second.
     let file = path_in(solo.dir.path(), "realm.json");
     assert!(solo.run_failing(&["import", "keycloak", &file, "--yes", "--merge-realms"]).contains("first-app"));
-    solo.run_json(&["group", "add", "staff"], "");
     solo.run_json(&["app", "set", "first-app", "for=staff"], "");
 
     assert_eq!(import("second", &["--merge-realms", "--no-realm-urls"])["users"]["created"], 1);
@@ -332,7 +344,8 @@ fn skipped_app_is_closed_if_a_wildcard_covers_its_host() {
 fn authelia_import_stores_bypass_entries_and_scope_claims() {
     let solo = SingleNode::start("");
     let file = path_in(solo.dir.path(), "configuration.yml");
-    let rule = json!({ "domain": "a.example.org", "policy": "bypass", "methods": "POST", "resources": "^/hook/?$" });
+    let rule =
+        json!({ "domain": "a.example.org", "policy": "bypass", "methods": "POST", "resources": r"^/hook/?(\?.*)?$" });
     let configuration = json!({
         "totp": { "disable": true },
         "webauthn": { "disable": true },

@@ -650,8 +650,8 @@ fn removing_the_last_administrator_prints_recovery_advice() {
         String::from_utf8(done.stdout).expect("text")
     };
     let add = |name| run(&["user", "add", name, "--no-password", "--group", "admins"]);
-    add("ada");
-    assert!(!run(&["user", "delete", "ada"]).contains("Warning"), "admin is left");
+    add("tom");
+    assert!(!run(&["user", "delete", "tom"]).contains("Warning"), "admin is left");
     for last in [&["user", "disable", "admin"][..], &["user", "delete", "ada"]] {
         let said = run(last);
         assert!(

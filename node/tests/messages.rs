@@ -70,6 +70,8 @@ const MACHINE_ONLY_SOURCES: &[&str] = &[
     "node/web/http/src/audit/repair_query.rs",
     "node/web/http/src/delivery/version_vector.rs",
     "node/web/http/src/openapi/",
+    "node/web/http/src/commit/confirmation.rs",
+    "node/web/http/src/ops/metrics_access.rs",
     "node/web/http/src/ops/readiness_query.rs",
     "node/web/http/src/ops/scim_health.rs",
     "node/web/http/src/scim/",

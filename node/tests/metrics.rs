@@ -1,7 +1,7 @@
 //! Tests the Prometheus metrics for sign-ins, tokens, capacity and failed disk writes.
 
-use crate::common::TestNode;
 use crate::common::wait::wait_for;
+use crate::common::{TestNode, init_node_dir};
 
 /// A sample of the Prometheus text, by its name with all labels.
 struct MetricSamples(String);
@@ -34,7 +34,7 @@ async fn eventually(world: &TestNode, condition: impl Fn(&MetricSamples) -> bool
 
 #[tokio::test]
 async fn sign_ins_and_tokens_are_counted_by_method_and_outcome() {
-    let world = TestNode::start_plain().await;
+    let world = TestNode::start_in(init_node_dir(), &[("SYMBOLON_HTTP__DIRECT", "true")]).await;
     let begin = MetricSamples::scrape(&world).await;
     let (right, wrong) = (
         r#"symbolon_sign_ins_total{way="password",outcome="ok"}"#,

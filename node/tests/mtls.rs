@@ -36,7 +36,8 @@ fn params(name: &str) -> CertificateParams {
 
 /// Creates a CA for client certificates.
 fn client_ca() -> (String, Issuer<'static, KeyPair>) {
-    let (mut params, key) = (params("An authority"), KeyPair::generate().expect("a key"));
+    let (mut params, key) =
+        (params("An authority"), KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key"));
     params.is_ca = IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
     let pem = params.self_signed(&key).expect("a certificate").pem();
     (pem, Issuer::new(params, key))
@@ -48,7 +49,7 @@ fn issue_identity(name: &str, authority: &Issuer<'_, KeyPair>) -> ClientIdentity
 
 /// Issues a client certificate with this serial number.
 fn issue_with_serial(serial: Option<u64>, name: &str, authority: &Issuer<'_, KeyPair>) -> ClientIdentity {
-    let key = KeyPair::generate().expect("a key");
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
     let mut params = params(name);
     params.serial_number = serial.map(SerialNumber::from);
     let certificate = params.signed_by(&key, authority).expect("a certificate");
@@ -148,7 +149,7 @@ async fn certificate_authenticates_its_client() {
         assert!(message.contains(name), "{message}");
     }
 
-    let key = KeyPair::generate().expect("a key");
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
     let own = params("anything").self_signed(&key).expect("a certificate");
     let own = (vec![own.der().clone()], PrivateKeyDer::try_from(key.serialize_der()).expect("a key"));
     let keys = json!({ "keys": [jwk(&key)] });

@@ -1,4 +1,4 @@
-//! Checks of new passwords on the pages and in the admin API, with and without a policy.
+//! Checks of new passwords on the pages and in the admin API.
 
 use serde_json::{Value, json};
 
@@ -40,26 +40,18 @@ async fn pages_refuse_each_kind_of_weak_password_with_its_own_reason() {
 }
 
 #[tokio::test]
-async fn the_admin_api_warns_without_a_policy_and_refuses_with_one() {
+async fn the_admin_api_refuses_weak_passwords() {
     let world = TestNode::start_with_admin(&[]).await;
-    let body = json!({ "username": "torvund", "password": "short" });
-    assert!(world.json("POST", "/api/admin/users", Some(body)).await.expect(201).json()["warning"].is_string());
-    assert!(assign_password(&world, STRONG_PASSWORD, 200).await["warning"].is_null());
-    assert!(assign_password(&world, WEAK_PASSWORDS[0], 200).await["warning"].is_string());
-
-    set_policy(&world, json!({ "check_passwords": true })).await;
-    for weak in [WEAK_PASSWORDS[1], WEAK_PASSWORDS[2], "short"] {
+    let user = |password: &str| Some(json!({ "username": "torvund", "password": password }));
+    world.json("POST", "/api/admin/users", user("short")).await.expect_error(400, "invalid");
+    world.json("POST", "/api/admin/users", user(STRONG_PASSWORD)).await.expect(201);
+    for weak in WEAK_PASSWORDS {
         assert_eq!(assign_password(&world, weak, 400).await["error"], "invalid");
     }
-    let body = json!({ "username": "ben", "password": WEAK_PASSWORDS[0] });
-    world.json("POST", "/api/admin/users", Some(body)).await.expect_error(400, "invalid");
-    // The stored password is not checked again.
-    assert_eq!(assign_password(&world, WEAK_PASSWORDS[0], 200).await["changed"], false);
-    let form = [("request", "to=/ui/account"), ("username", "torvund"), ("password", WEAK_PASSWORDS[0])];
-    let mut browser = Browser::new(&world);
-    browser.post("/ui/sign-in", &form).await;
-    browser.get("/api/auth/session").await.expect(200);
 
-    set_policy(&world, json!({})).await;
-    assign_password(&world, WEAK_PASSWORDS[2], 200).await;
+    // The stored password is not checked again.
+    set_policy(&world, json!({ "min_password_length": 24, "check_passwords": true })).await;
+    assert_eq!(assign_password(&world, STRONG_PASSWORD, 200).await["changed"], false);
+    let relaxed = json!({ "values": { "check_passwords": false } });
+    world.json("PUT", "/api/admin/settings/policies", Some(relaxed)).await.expect_error(400, "invalid");
 }

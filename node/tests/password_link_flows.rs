@@ -86,12 +86,21 @@ async fn change_address(admin: &mut Browser<'_>, interface: &str, user: &str, em
         "console" => {
             let path = format!("/ui/people/{user}/edit");
             let ticked = form_value(&html(&admin.get(&path).await), "email_verified");
-            admin.post(&path, &[("email", email), ("email_verified", &ticked)]).await.expect(303);
+            let form = [("email", email), ("email_verified", &ticked), ("confirm_effect", "unverified-address")];
+            admin.post(&path, &form).await.expect(303);
         }
-        "cli" => drop(world.run_ok(&["user", "set", user, &format!("email={email}")]).await),
+        "cli" => drop(
+            world.run_ok(&["user", "set", user, &format!("email={email}"), "--confirm", "unverified-address"]).await,
+        ),
         method => {
             let path = format!("/api/admin/users/{user}");
-            assert!(world.json(&method.to_uppercase(), &path, Some(json!({ "email": email }))).await.status < 300);
+            assert!(
+                world
+                    .json(&method.to_uppercase(), &path, Some(json!({ "email": email, "email_verified": null })))
+                    .await
+                    .status
+                    < 300
+            );
         }
     }
 }

@@ -134,7 +134,7 @@ impl Fixture {
     }
 
     async fn hire(&self, name: &str) {
-        self.node.admin_ok("POST", "users", json!({ "username": name, "groups": ["sales"] })).await;
+        self.node.recreate_user(json!({ "username": name, "groups": ["sales"] })).await;
     }
 
     async fn request(&self, action: &str) {

@@ -220,7 +220,7 @@ fn life_cycle_fields_are_optional_in_recipe_files_and_checked() {
 }
 
 #[test]
-fn app_add_limits_access_to_the_roles_unless_a_rule_is_given_or_inherited() {
+fn app_add_limits_access_to_the_roles_unless_a_rule_is_given() {
     let node = SingleNode::start(WITH_RSA);
     let rule_of = |id: &str, fields: &[&str]| {
         node.run_json(&[&["app", "add", id, HTTPS], fields].concat(), "");
@@ -237,15 +237,17 @@ fn app_add_limits_access_to_the_roles_unless_a_rule_is_given_or_inherited() {
         assert_eq!(rule_of(id, fields), rule, "{id}");
     }
     node.run_json(&["app", "delete", "given"], "");
-    assert_eq!(rule_of("given", &["recipe=mealie"]), json!(["it"]));
+    assert_eq!(rule_of("given", &["recipe=mealie"]), json!(["given-admins", "given-users"]));
 
     node.run_json(&["user", "add", "eva", "--no-password"], "");
     let why = |app: &str| {
         let output = node.run(&["why", "eva", app], "");
-        (output.status.code(), String::from_utf8_lossy(&output.stdout).contains("mealie-users"))
+        (output.status.code(), String::from_utf8_lossy(&output.stdout).contains(&format!("{app}-users")))
     };
     assert_eq!([why("mealie"), why("open")], [(Some(4), true), (Some(0), true)]);
-    node.run_json(&["group", "add-member", "mealie-users", "eva"], "");
+    for group in ["mealie-users", "open-users"] {
+        node.run_json(&["group", "add-member", group, "eva"], "");
+    }
     assert_eq!([why("mealie"), why("open")], [(Some(0), false); 2]);
     assert_eq!(node.run_json(&["recipe", "show", "immich"], "")["demotion"], "access-rule");
     assert_eq!(node.run_json(&["recipe", "show", "freshrss"], "")["source_read"], recipe("freshrss").source);
@@ -286,19 +288,13 @@ pub(crate) async fn start_node() -> TestNode {
 }
 
 #[tokio::test]
-async fn console_limits_access_to_the_roles_unless_a_rule_is_given_or_inherited() {
+async fn console_limits_access_to_the_roles_unless_a_rule_is_given() {
     let world = start_node().await;
     let mut alice = world.browser_for("alice").await;
     let default = json!(["homebox-users"]);
-    for (typed, rule, is_inherited) in [
-        ("", &default, false),
-        ("", &default, false),
-        ("staff", &json!(["staff"]), false),
-        ("", &json!(["staff"]), true),
-    ] {
+    for (typed, rule) in [("", &default), ("staff", &json!(["staff"])), ("", &default)] {
         let form = [("recipe", "homebox"), ("address", HTTPS), ("for", typed)];
         let page = html(&alice.post("/ui/apps/new", &form).await.expect(200));
-        assert_eq!(page.contains("its access rule now applies to this app"), is_inherited, "{typed:?}");
         assert!(page.contains("their next sign-in through Symbolon"), "the demotion is explained: {page}");
         let app = world.admin_get("clients/homebox").await;
         assert_eq!(&app["for"], rule, "{typed:?}");

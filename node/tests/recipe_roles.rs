@@ -122,18 +122,18 @@ fn add_with_group_claims(node: &SingleNode, id: &str, admins: &str, writers: &st
 }
 
 #[test]
-fn app_add_maps_roles_and_warns_of_a_shared_default_group() {
+fn app_add_maps_roles_and_shares_no_default_group() {
     let node = SingleNode::start(WITH_RSA);
-    for (app, is_shared) in [
-        ("minio", false),
-        ("second recipe=minio", true),
-        ("third recipe=minio admin=it writer=it", false),
-        ("nextcloud", false),
-        ("bookstack", true),
-        ("cloud recipe=nextcloud admin=it", false),
+    for (app, group) in [
+        ("minio", "minio-admins"),
+        ("second recipe=minio", "second-admins"),
+        ("third recipe=minio admin=it writer=it", "it"),
+        ("nextcloud", "admin"),
+        ("bookstack", "bookstack-admin"),
     ] {
-        let printed = warnings(&node, &format!("app add {app} https://app.example"));
-        assert_eq!(printed.contains("admin=GROUP"), is_shared, "{app}: {printed}");
+        let id = app.split(' ').next().unwrap();
+        run(&node, &format!("app add {app} https://app.example"));
+        assert_eq!(run(&node, &format!("app show {id}"))["recipe"]["admin"], group, "{app}");
     }
     assert!(!warnings(&node, "status").contains("convert-roles"));
     assert_eq!(mapped_values(&node, "third", "it"), json!(["consoleAdmin", "readwrite"]));

@@ -33,7 +33,7 @@ fn assert_unconfirmed(node: &NodeProcess) {
     assert_eq!((ready.status, &ready.body["alarms"][0]["name"]), (503, &json!("unconfirmed")));
     assert_eq!(node.login("alice", "alice123").status, 503);
     let status = node.try_json(&["status"]).expect("the node reports its status").to_string();
-    assert!(status.contains("symbolon restore") && status.contains("symbolon node accept-database"), "{status}");
+    assert!(status.contains("symbolon node accept-database"), "{status}");
     let realm_paths = ["/realms/acme/protocol/openid-connect/certs", "/realms/acme/.well-known/openid-configuration"];
     for path in realm_paths.into_iter().chain(["/jwks"]) {
         assert_eq!(node.request(("GET", path), None, None).status, 503, "{path}");
@@ -111,7 +111,7 @@ fn lone_node_learns_of_a_rollback_from_a_command_or_a_backup() {
     accept(&node);
 
     node.try_json(&["settings", "set", "backups", "interval_hours=24"]).expect("a valid schedule");
-    eventually("a scheduled backup exists", || node.home.join("data/last-backup").exists());
+    crate::settings_general::first_backup(&node.home.join("data/backups"));
     assert!(is_rolled_back_after(&mut node, |node| {
         copy_back(node);
         fs::remove_file(node.home.join("identity.position")).expect("the node has written it");

@@ -14,19 +14,11 @@ use crate::common::write_secret;
 const NODE_USER: u32 = 65_534;
 const ROOTS_TEXT: &str = "a text that only root can read\n";
 
-fn give_away(path: &Path) {
-    lchown(path, Some(NODE_USER), Some(NODE_USER)).expect("root may do that");
-    if !path.is_symlink() {
-        fs::read_dir(path).into_iter().flatten().flatten().for_each(|entry| give_away(&entry.path()));
-    }
-}
-
 /// A stopped node that belongs to its own user, a full backup of it, and root's private directory.
 fn node_of_another_user() -> WorkDir {
     let home = WorkDir::with_node();
-    fs::set_permissions(home.path(), fs::Permissions::from_mode(0o755)).expect("our directory");
     drop(home.serve("n1"));
-    give_away(&home.path().join("n1"));
+    home.give_node_to(NODE_USER);
 
     fs::create_dir(home.path_of("private")).expect("our directory");
     fs::set_permissions(home.path_of("private"), fs::Permissions::from_mode(0o700)).expect("our directory");

@@ -142,8 +142,9 @@ async fn sign_in_does_not_wait_for_the_disk() {
 #[test]
 fn administrator_lists_and_revokes_the_sessions_of_a_user() {
     let trio = TestCluster::start();
-    trio.run_expecting(0, &["user", "add", "eva", "--wait", "all"], "secret 1\n", 0);
-    let [first, second] = [1, 2].map(|node| trio.sign_in(node, "eva", "secret 1").expect("she is known there"));
+    trio.run_expecting(0, &["user", "add", "eva", "--wait", "all"], "kettle orbit mango\n", 0);
+    let [first, second] =
+        [1, 2].map(|node| trio.sign_in(node, "eva", "kettle orbit mango").expect("she is known there"));
     let open = || trio.run_expecting(0, &["session", "list", "eva"], "", 0);
     eventually("both are listed", || open()["sessions"].as_array().is_some_and(|all| all.len() == 2));
     assert_eq!(open()["apps"], json!([]));

@@ -284,7 +284,7 @@ fn emptied_allowed_groups_admit_no_one_until_the_list_is_lifted_explicitly() {
     solo.run_failing(&["settings", "unset", "upstream.work", "allowed_groups"]);
 
     assert_eq!(set(&["allowed_groups=null", "new_users=yes"]), Value::Null);
-    assert_eq!(set(&["allowed_groups-=staff"]), Value::Null);
+    solo.run_failing(&["settings", "set", "upstream.work", "allowed_groups-=staff"]);
     assert_eq!(set(&["allowed_groups="]), json!([]));
 }
 

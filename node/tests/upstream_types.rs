@@ -132,6 +132,8 @@ async fn github_admits_members_and_maps_teams_from_all_pages() {
     assert_eq!(shown().await, json!(["new@example.org", true, []]));
 
     change("user", json!({ "id": 8, "login": "Octo" }));
+    assert_eq!(sign_in(&world, "valid", &issuer).await, None, "this may be the first user with a new account");
+    world.admin_ok("DELETE", "users/octo-2/disabled", Value::Null).await;
     assert_eq!(sign_in(&world, "valid", &issuer).await.as_deref(), Some("octo-2"), "a login name can be reassigned");
     change("orgs", json!([organization("acme-fans")]));
     assert_eq!(sign_in(&world, "valid", &issuer).await, None);

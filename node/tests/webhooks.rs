@@ -154,13 +154,9 @@ async fn chat_webhook_sends_secret_headers_and_hides_its_url_from_read_only_toke
     let reader = create(&world, json!({ "name": "reader", "role": "read-only" })).await;
     let object = json!({ "kind": "settings", "name": "webhook.chat", "fields": { "url": "https://other.example" }, "secrets": { "headers": null } });
     let plan = json!({ "name": "main", "options": { "adopt": true }, "objects": [object] });
-    for is_hidden in [true, false] {
-        save("policies", json!({ "hide_webhook_urls": is_hidden })).await.expect(200);
-        for path in ["webhooks", "settings", "settings/webhook.chat", "configuration", "configuration/plan"] {
-            let (method, body) = if path.ends_with("plan") { ("POST", &plan) } else { ("GET", &Value::Null) };
-            let response =
-                call(&world, &reader, method, &format!("/api/admin/{path}"), body).await.expect(200).json();
-            assert_eq!(response.to_string().contains("private-path"), !is_hidden, "{path}: {response}");
-        }
+    for path in ["webhooks", "settings", "settings/webhook.chat", "configuration", "configuration/plan"] {
+        let (method, body) = if path.ends_with("plan") { ("POST", &plan) } else { ("GET", &Value::Null) };
+        let response = call(&world, &reader, method, &format!("/api/admin/{path}"), body).await.expect(200).json();
+        assert!(!response.to_string().contains("private-path"), "{path}: {response}");
     }
 }

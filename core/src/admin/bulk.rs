@@ -93,6 +93,9 @@ impl BulkEdit {
         if let Some(Value::Object(claims)) = profile.get_mut("claims") {
             claims.retain(|claim, _| old["claims"][claim] != new["claims"][claim]);
         }
+        if user.profile.verified_address().is_some() && profile.get("email").is_some_and(Value::is_string) {
+            profile.insert("email_verified".to_owned(), Value::Null);
+        }
         let before = profile.keys().map(|field| (field.clone(), old[field].clone())).collect_tree();
         let is_settled = user.is_disabled && !must_rewrite_denial(view, status::USERS, name);
         let disabled = (disabled && !is_settled).then_some(true);
@@ -144,6 +147,14 @@ impl BulkEdit {
                 Message::new("bulk_enables_offboarded", "this user was offboarded: enable them individually", &[]);
             return Err(Invalid::with_message("user", problem).into());
         }
+        if self.disabled == Some(false) && view.is_awaiting_approval(name) {
+            let problem = Message::new(
+                "bulk_approves_user",
+                "this user awaits approval: enable or merge them individually",
+                &[],
+            );
+            return Err(Invalid::with_message("user", problem).into());
+        }
         let (current, new) = (json!(user.profile), json!(new));
         // A field that already has the new value is not a conflict, so an edit can be retried.
         match self.before.iter().find(|(field, seen)| current[*field] != **seen && current[*field] != new[*field]) {
@@ -164,11 +175,7 @@ impl BulkEdit {
         let membership = |group: &String, belongs| {
             BulkStep::Membership(SetMembership { user: name.to_owned(), group: group.clone(), belongs })
         };
-        let mut fields = self.profile.clone();
-        if fields.contains_key("email") {
-            fields.entry("email_verified").or_insert(Value::Null);
-        }
-        let profile = EditUser { name: name.to_owned(), profile: json!(fields), password: None };
+        let profile = EditUser { name: name.to_owned(), profile: json!(self.profile), password: None };
         let mut steps = Vec::from_iter(status(true));
         steps.extend(self.remove_groups.iter().map(|group| membership(group, false)));
         steps.extend((!self.profile.is_empty()).then_some(BulkStep::Profile(profile)));

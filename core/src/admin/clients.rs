@@ -17,11 +17,11 @@ use crate::crypto::JwsAlgorithm;
 use crate::fault::Invalid;
 use crate::oauth::grants::{self, Grant};
 use crate::oauth::pairwise;
-use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal, Revocation};
+use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, Refusal, Revocation, SideEffect};
 use crate::state::text::{MAX_NAME_BYTES, check_https_url, check_logout_uri, check_redirect_uri, check_scope_token};
 use crate::state::{
-    AppProtocol, Client, ClientAuthMethod, ClientSecret, CollectionValue, ExchangeRule, FormerSubjects,
-    ImportedSecret, PreviousSecret, SharedSecrets, Sub, View, WriteKind, check_wildcard_uri, status,
+    AppProtocol, Client, ClientAuthMethod, ClientSecret, CollectionValue, ExchangeRule, FormerSubjects, Group,
+    ImportedSecret, PreviousSecret, ScimMark, SharedSecrets, Sub, View, WriteKind, check_wildcard_uri, status,
 };
 use crate::uri::with_lowercase_host;
 
@@ -205,6 +205,9 @@ pub(super) fn create_client(
         Some(id) => (id.clone(), reserve_client_id(on, id)?),
         None => (Sub::random(*on.crypto.bytes::<16>()).to_string(), Vec::new()),
     };
+    if let Some(consequence) = on.state.role_inheritance(&client) {
+        on.require_confirmation(SideEffect::ReusedName, consequence)?;
+    }
     let (client, extra) = apps::prepare_app(on, &id, client, None)?;
     changes.extend(extra);
     let secret = match (client.auth_method.has_secret(), &supplied.secret) {
@@ -366,6 +369,8 @@ impl Decision for DeleteClient {
         changes.extend(Change::remove_if_present::<ImportedSecret>(on.state, &self.id));
         changes.extend(super::logos::logo_removal(on.state, &self.id));
         changes.extend(super::app_roles::role_removals(on.state, &self.id, client));
+        let role_groups = client.recipe_choices().filter(|group| on.state.get::<Group>(group).is_some());
+        changes.extend(role_groups.map(|group| Change::scim_mark(ScimMark::former_role_group_id(group))));
         changes.extend(apps::deletion_changes(on, &self.id, client));
         changes.extend(super::settings::provisioning_removal(on, &self.id)?);
         changes.extend(Change::revoke(Revocation::DeletedApp(&self.id), on.state));

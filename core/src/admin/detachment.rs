@@ -14,8 +14,8 @@ pub(super) fn detach_from_directory(on: &Context<'_>, user: &str, sub: Sub) -> R
 
     let consequence = Message::new(
         "password_detaches_user",
-        "with a local password, {name:?} could still sign in after leaving the directory. To keep the link, change the \
-         password in the directory instead",
+        "with a local password, {name:?} would keep their sign-in, groups and roles after leaving the directory. To keep \
+         the link, change the password in the directory instead",
         &[&on.state.user_name(user)],
     );
     on.require_confirmation(SideEffect::DetachedUsers, consequence)?;

@@ -108,7 +108,7 @@ pub const COLLECTIONS: &[CollectionInfo] = &[
     typed_collection::<super::AppHost>(Ordinary),
     typed_collection::<UpstreamIdentity>(By(guard::guard_upstream_identity)),
     typed_collection::<super::ScimRecord>(Ordinary),
-    typed_collection::<super::ScimMark>(Ordinary),
+    typed_collection::<super::ScimMark>(By(guard::guard_mark)),
     // A trusted issuer asserts identities, as an upstream provider does.
     crud_collection::<TrustedIssuer>(Administrators),
     typed_collection::<SharedSecrets>(Ordinary),

@@ -3,7 +3,7 @@
 
 use super::{CollectionValue, Credential, Namespace, ScimMark, Sub, UpstreamIdentity, View, status};
 
-const AWAITING_APPROVAL_PREFIX: &str = "/awaiting-approval/";
+pub(super) const AWAITING_APPROVAL_PREFIX: &str = "/awaiting-approval/";
 
 impl ScimMark {
     /// The ID of the mark that distinguishes a user who was created disabled from one whom an administrator disabled.

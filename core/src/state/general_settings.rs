@@ -42,8 +42,8 @@ pub struct GeneralSettingKey {
     pub number: Option<(&'static str, RangeInclusive<u64>)>,
     /// The built-in default, as it is written on a command line.
     pub default: &'static str,
-    /// Whether each node's own option applies while the key is unset. Setting it to the default is then a change.
-    pub replaces_option: bool,
+    /// Whether setting the key to its default is a change, because it replaces a node's option or the default backups.
+    pub is_explicit: bool,
     /// A description for administrators.
     pub about: &'static str,
     stricter: StricterValue,
@@ -64,7 +64,7 @@ const ALLOW_NAME_CHANGE: GeneralSettingKey = GeneralSettingKey {
     name: "allow_name_change",
     number: None,
     default: "true",
-    replaces_option: false,
+    is_explicit: false,
     about: "Whether users can change their own display name.",
     stricter: StricterValue::Less,
 };
@@ -85,7 +85,7 @@ const SESSION_LIFETIME: GeneralSettingKey = GeneralSettingKey {
     name: "session_minutes",
     number: Some(("minutes", 5..=MAX_LIFETIME_S / MINUTE_S)),
     default: "480",
-    replaces_option: true,
+    is_explicit: true,
     about: "Lifetime of new sessions. Replaces each node's `tokens.session_ttl_s`.",
     stricter: StricterValue::Less,
 };
@@ -107,7 +107,7 @@ const OFFLINE_ACCESS_LIFETIME: GeneralSettingKey = GeneralSettingKey {
     name: "offline_access_days",
     number: Some(("days", 1..=MAX_LIFETIME_S / DAY_S)),
     default: "29",
-    replaces_option: false,
+    is_explicit: false,
     about: "How long an app with the scope `offline_access` can refresh its tokens.",
     ..SESSION_LIFETIME
 };
@@ -116,15 +116,17 @@ const BACKUP_INTERVAL: GeneralSettingKey = GeneralSettingKey {
     name: "interval_hours",
     number: Some(("hours", 0..=720)),
     default: "24",
-    replaces_option: false,
-    about: "Time between two scheduled backups of each node, or 0 for none.",
+    is_explicit: true,
+    about: "Time between two scheduled backups of each node, or 0 for none. Until you set a key of this section, each \
+            node keeps three daily backups in its data directory.",
     stricter: StricterValue::MoreFrequent,
 };
 const BACKUPS_KEPT: GeneralSettingKey = GeneralSettingKey {
     name: "keep",
     number: Some(("backups", 1..=365)),
     default: "7",
-    about: "Number of scheduled backups that each node keeps. Until you set a key of this section, it keeps at most three.",
+    is_explicit: false,
+    about: "Number of scheduled backups that each node keeps.",
     stricter: StricterValue::Greater,
     ..BACKUP_INTERVAL
 };
@@ -133,7 +135,7 @@ pub(super) const AUDIT_RETENTION: GeneralSettingKey = GeneralSettingKey {
     name: "retention_days",
     number: Some(("days", 30..=3650)),
     default: "365",
-    replaces_option: false,
+    is_explicit: false,
     about: "How long administrative and credential changes stay in the audit log.",
     stricter: StricterValue::Greater,
 };

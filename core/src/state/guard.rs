@@ -113,6 +113,11 @@ pub(super) fn guard_user_status(state: &View, id: &str, value: Option<&Value>) -
     require_admin_grant_if(state.has_role(id) && value != Some(&status::denied_value()))
 }
 
+/// A user who awaits approval has no role yet, but may get one from a mapping at their next sign-in.
+pub(super) fn guard_mark(_: &View, id: &str, _: Option<&Value>) -> &'static [Permission] {
+    require_admin_grant_if(id.starts_with(super::external_users::AWAITING_APPROVAL_PREFIX))
+}
+
 /// Scheduling needs the same permissions as disabling. Postponing and canceling need the same as enabling.
 pub(super) fn guard_offboarding(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
     let new = value.and_then(Value::read::<OffboardingSchedule>);

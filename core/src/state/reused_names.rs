@@ -1,12 +1,17 @@
-//! Finds what a new user, group or scope would inherit from a deleted one with its name.
+//! Finds what a new user, group, scope or app would inherit from a deleted one with its name.
 
-use super::{Client, CollectionValue, Namespace, ScimMark, View};
+use super::{Client, CollectionValue, ExchangeRule, Group, Namespace, ScimMark, View};
 use crate::fault::{Message, list_names};
 
 impl ScimMark {
     /// The ID of the permanent mark of a group's deletion.
     pub(crate) fn deleted_group_id(group: &str) -> String {
         format!("/deleted-group/{group}")
+    }
+
+    /// The ID of the permanent mark of a group that gave a role in a deleted app.
+    pub(crate) fn former_role_group_id(group: &str) -> String {
+        format!("/former-role-group/{group}")
     }
 
     /// The ID of the permanent mark of a scope's deletion.
@@ -35,6 +40,15 @@ impl View {
                     &[&key],
                 )
             }),
+            Namespace::Groups if key == self.helper_group() => {
+                self.has_scim_mark(&ScimMark::deleted_group_id(key)).then(|| {
+                    Message::new(
+                        "helper_group_name_reused",
+                        "a deleted group had the name {name:?}, and members of the new one would get its help desk role",
+                        &[&key],
+                    )
+                })
+            }
             Namespace::Groups => {
                 let grants_access = |id: &str, client: &Client| {
                     self.rule_names_group(id, key) || client.recipe_choices().any(|group| group == key)
@@ -50,9 +64,33 @@ impl View {
         }
     }
 
+    /// What a new app would inherit through the groups of its roles, if anything.
+    pub(crate) fn role_inheritance(&self, app: &Client) -> Option<Message> {
+        app.recipe_choices().find_map(|group| {
+            // The group is created after the app, when a refusal would leave the app behind.
+            if self.get::<Group>(group).is_none() {
+                return self.inheritance(Namespace::Groups, group);
+            }
+
+            let is_in_use = || self.all::<Client>("").any(|(_, it)| it.recipe_choices().any(|own| own == group));
+            let is_left_over = self.has_scim_mark(&ScimMark::former_role_group_id(group)) && !is_in_use();
+            (is_left_over && self.members_after(group, "").next().is_some()).then(|| {
+                Message::new(
+                    "role_group_reused",
+                    "the group {name:?} gave a role in a deleted app, and its members would get a role in the new \
+                     one. To avoid that, choose another group for the role",
+                    &[&self.group_name(group)],
+                )
+            })
+        })
+    }
+
     /// What a new scope with this name would inherit, if anything.
     pub(crate) fn scope_inheritance(&self, scope: &str) -> Option<Message> {
-        let may_request = |_: &str, client: &Client| client.scopes.iter().any(|allowed| allowed == scope);
+        let may_request = |id: &str, client: &Client| {
+            client.scopes.iter().any(|allowed| allowed == scope)
+                || self.get::<ExchangeRule>(id).is_some_and(|rule| rule.scopes.contains(scope))
+        };
         let apps = self.apps_from_before(&ScimMark::deleted_scope_id(scope), may_request)?;
         Some(Message::new(
             "scope_name_reused",

@@ -70,7 +70,10 @@ impl Cluster {
     /// Calls `read` with the context in which the node would decide a request now.
     pub fn read<T>(&self, index: usize, read: impl FnOnce(&Context<'_>) -> T) -> T {
         let (state, crypto) = (self.view(index), &self.nodes[index].crypto);
-        read(&Context::new(state, WorkResults::none(), self.now(index), crypto))
+        read(&Context {
+            confirmed: self.confirmed,
+            ..Context::new(state, WorkResults::none(), self.now(index), crypto)
+        })
     }
 
     /// Whether a node accepts a session cookie without asking its peers.

@@ -55,6 +55,10 @@ pub use process::{ChildGuard, symbolon};
 pub const TEST_TIMEOUT: Duration = Duration::from_secs(30);
 pub const FORM_CONTENT_TYPE: &str = "application/x-www-form-urlencoded";
 
+/// The hash of the password in [`USERS`], which is too weak to be set as text.
+pub const PASSWORD_HASH: &str =
+    "$argon2id$v=19$m=8,t=1,p=1$MHxTrrnD7D3qPlHcCxccPA$98EfA2plRWtqLV6paU3/YmWi1nVeXfR87yCZwgD/PqM";
+
 /// The administrator alice and the regular user bob. Both have the password alice123, hashed at the lowest cost.
 const USERS: &str = r#"
 [[user]]
@@ -282,11 +286,13 @@ impl TestNode {
         self.send(Request::get(path).body(Full::default()).expect("a request")).await
     }
 
-    /// The metrics, as an administrator reads them. This signs in once if no user has.
+    /// The metrics. If they are refused, an administrator signs in first.
     pub async fn metrics(&self) -> TestResponse {
-        if self.cookie.lock().expect("no panic").is_none() {
-            self.login("alice", "alice123").await;
+        let response = self.json("GET", "/metrics", None).await;
+        if response.status != 401 {
+            return response;
         }
+        self.login("alice", "alice123").await;
         self.json("GET", "/metrics", None).await
     }
 

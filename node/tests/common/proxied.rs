@@ -85,6 +85,15 @@ impl TestNode {
         self.json(method, &format!("/api/admin/{path}"), (!body.is_null()).then(|| body.clone())).await
     }
 
+    /// Creates a user, whose name a deleted user may have had.
+    pub async fn recreate_user(&self, body: Value) {
+        let request = hyper::Request::post("/api/admin/users")
+            .header("cookie", self.session_cookie())
+            .header("content-type", "application/json")
+            .header("symbolon-confirm", "reused-name");
+        self.send(request.body(body.to_string().into()).expect("a request")).await.expect(201);
+    }
+
     /// Like [`TestNode::admin_call`] for a call that must succeed. Returns the response body, or null.
     pub async fn admin_ok(&self, method: &str, path: &str, body: Value) -> Value {
         let answer = self.admin_call(method, path, &body).await;

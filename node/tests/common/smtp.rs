@@ -248,7 +248,7 @@ impl Session {
     }
 
     fn should_greylist(&self) -> bool {
-        self.puts_off.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1)).is_ok()
+        self.puts_off.try_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1)).is_ok()
     }
 
     async fn authenticate(&self, stream: &mut BufReader<Box<dyn Stream>>, command: &str) -> std::io::Result<bool> {

@@ -1,5 +1,7 @@
 //! A temporary working directory for commands that act on a node's files, such as `backup` and `identity`.
 
+use std::fs;
+use std::os::unix::fs::{PermissionsExt, chown};
 use std::path::Path;
 use std::process::{Command, Output};
 
@@ -36,6 +38,17 @@ impl WorkDir {
     pub fn write_key_file(&self, name: &str, key: &str) -> String {
         write_secret(self.path_of(name), format!("{key}\n"));
         self.path_of(name)
+    }
+
+    /// Makes another user the owner of `n1`. This requires root.
+    pub fn give_node_to(&self, user: u32) {
+        fn give(path: &Path, user: u32) {
+            chown(path, Some(user), Some(user)).expect("root may do that");
+            fs::read_dir(path).into_iter().flatten().flatten().for_each(|entry| give(&entry.path(), user));
+        }
+
+        fs::set_permissions(self.path(), fs::Permissions::from_mode(0o755)).expect("our directory");
+        give(&self.path().join("n1"), user);
     }
 
     pub fn command(&self, arguments: &[&str]) -> Command {

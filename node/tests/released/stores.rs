@@ -163,11 +163,13 @@ async fn assert_data_intact(expected: &Value, dir: TempDir) {
     world.login("tom", "tom tom tom tom").await.expect(401);
 }
 
-/// Asserts that `now` has every value of `released`. Objects may have gained fields.
+/// Asserts that `now` has every value of `released`. Objects may have gained fields, and fixed policies are not shown.
 fn assert_contains(now: &Value, released: &Value, path: &str) {
     match released {
         Value::Object(fields) => {
-            fields.iter().for_each(|(name, value)| assert_contains(&now[name], value, &format!("{path}.{name}")));
+            let kept =
+                fields.iter().filter(|(name, _)| !symbolon_core::config::Policies::FIXED.contains(&name.as_str()));
+            kept.for_each(|(name, value)| assert_contains(&now[name], value, &format!("{path}.{name}")));
         }
         Value::Array(items) => {
             assert_eq!(now.as_array().map(Vec::len), Some(items.len()), "{path}");

@@ -78,11 +78,11 @@ impl ScriptRunner {
             return self.skip(SINGLE_NODE);
         }
         let [first, second, contested, key, inherited] = std::array::from_fn(|_| self.fresh_name());
-        // Each user's password is their original name.
+        let password_of = |user: &str| format!("violet harbor quartz {user}");
         for user in [&first, &second] {
-            self.request(new_user(user, user, json!({}))).await?;
+            self.request(new_user(user, &password_of(user), json!({}))).await?;
         }
-        let signs_in = |name: &str, user: &str| self.probe().log_in(name, user).is_some();
+        let signs_in = |name: &str, user: &str| self.probe().log_in(name, &password_of(user)).is_some();
 
         self.rename_at_peer(&first, &contested).await;
         self.request(rename_request(&second, &contested)).await?;
@@ -96,14 +96,14 @@ impl ScriptRunner {
         self.replica.isolate();
         self.request(AddUser { password: None, ..new_user(&key, "", json!({})) }).await?;
         self.replica.rejoin().await;
-        self.request(new_password(key.clone(), &key)).await?;
+        self.request(new_password(key.clone(), &password_of(&key))).await?;
         let is_distinct = signs_in(&key, &key) && !signs_in(&key, &first) && signs_in(&first, &first);
         ensure!(is_distinct, "a new name beats another user's original name");
 
         self.rename_at_peer(&second, &inherited).await;
         self.request(DeleteUser { name: second.clone() }).await?;
         self.replica.await_agreement().await;
-        self.request(new_user(&second, &second, json!({}))).await?;
+        self.request(new_user(&second, &password_of(&second), json!({}))).await?;
         let is_inherited = signs_in(&inherited, &second) || signs_in(&contested, &second);
         ensure!(!is_inherited, "a user inherited the new name of a deleted user");
 

@@ -111,15 +111,15 @@ impl ScriptRunner {
     /// and their own groups.
     async fn race_duplicate_names(&mut self) -> Result<()> {
         let name = format!("twin{}", self.ledger.script_count);
-        let mut administrator = new_user(&name, "there", json!({}));
+        let mut administrator = new_user(&name, "violet harbor there", json!({}));
         administrator.groups.insert(ADMINS.into());
         self.replica.spawn_at_peer(administrator);
-        let own = self.request(new_user(&name, "here", json!({}))).await?;
+        let own = self.request(new_user(&name, "violet harbor here", json!({}))).await?;
         self.replica.await_agreement().await;
         let probe = self.probe();
         let opens = |password| Some(probe.log_in(&name, password)?.signed_in()?.session.sub == own);
         let administers = probe.may_create_link(&name, testkit::USER);
-        match (opens("here"), opens("there"), administers) {
+        match (opens("violet harbor here"), opens("violet harbor there"), administers) {
             (Some(true), None, false) | (None, Some(false), true) => Ok(()),
             _ => {
                 bail!("two users named {name} were created concurrently, and one has the other's password or groups")

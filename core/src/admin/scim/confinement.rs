@@ -4,8 +4,9 @@ use super::links::approved_user;
 use crate::admin::authorize::permissions_for;
 use crate::request::{Change, is_revocation};
 use crate::state::{
-    Alias, AliasOwner, ApiToken, CellId, CollectionValue, Group, Membership, Namespace, Permission, PossibleLeaver,
-    Profile, ScimFact, ScimMark, ScimRecord, ScimSource, Sub, SubjectOwner, TokenDenial, Value, View, status,
+    Alias, AliasOwner, ApiToken, AppRule, CellId, CollectionValue, Group, Membership, Namespace, Permission,
+    PossibleLeaver, Profile, ScimFact, ScimMark, ScimRecord, ScimSource, Sub, SubjectOwner, TokenDenial, Value, View,
+    status,
 };
 
 struct Confinement<'a> {
@@ -87,6 +88,7 @@ impl Confinement<'_> {
                 }
                 true
             }
+            AppRule::COLLECTION => self.only_drops_deleted_group(id, value.and_then(Value::read)),
             Group::COLLECTION => self.manages(Namespace::Groups, id) && !needs_grant(),
             Membership::COLLECTION if !is_removal && self.is_own_role_group(id) => {
                 return Err(TokenDenial::RoleGroup);
@@ -115,6 +117,17 @@ impl Confinement<'_> {
             _ => false,
         };
         is_allowed.then_some(true).ok_or(TokenDenial::Role)
+    }
+
+    /// Whether an app's new rule differs only by a group of the source that this request deletes.
+    fn only_drops_deleted_group(&self, client: &str, new: Option<&AppRule>) -> bool {
+        let ([Some(old)], Some(new)) = (&self.state.app_rules(client)[..], new) else { return false };
+        let mut expected = (*old).clone();
+        let is_deleted = |group: &str| {
+            self.manages(Namespace::Groups, group) && self.changes_record(Namespace::Groups, group, false)
+        };
+        expected.groups.iter_mut().for_each(|groups| groups.retain(|group| !is_deleted(group)));
+        expected != **old && expected == *new
     }
 
     fn is_own_role_group(&self, membership: &str) -> bool {

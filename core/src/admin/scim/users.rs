@@ -63,7 +63,11 @@ impl Transaction<'_> {
         }
 
         let name = new.name(self.kind);
-        if !is_same_name(&old.name(self.kind), &name) && !self.needs_other_name(&name, key) {
+        let is_reused = matches!(
+            self.state.claim_name(self.kind, &name, NameClaimant::Rename(key)),
+            Err(NameClaimError::Reused(..))
+        );
+        if !is_same_name(&old.name(self.kind), &name) && !is_reused && !self.needs_other_name(&name, key) {
             claim_username(&self.state, &name, NameClaimant::Rename(key))?;
             self.try_run(&RenameUser { user: key.to_owned(), name })?;
         }

@@ -170,7 +170,16 @@ pub(super) fn issue(
         }
     };
     let allowed = match owner {
-        TokenSubject::User { user: token_user, .. } => without_denied_apps(on.state, token_user, &allowed),
+        TokenSubject::User { user: token_user, resources, .. } => {
+            match without_denied_apps(on.state, token_user, &allowed) {
+                Some(rest) => rest,
+                None if !resources.is_empty() => {
+                    return Err(OAuthError::invalid_target(&denied_resource().text).into());
+                }
+                // The default audience may be valid at other APIs, whereas the client's ID opens nothing new.
+                None => Cow::Owned(vec![caller.id.to_string()]),
+            }
+        }
         TokenSubject::Service { .. } | TokenSubject::Client => Cow::Borrowed(&*allowed),
     };
     let (aud, expires_in) = (resolve_audience(&*allowed, form)?, token_ttl_s(on.state, caller.client));
@@ -245,15 +254,19 @@ pub(super) fn issue_for_mcp(
     )
 }
 
+fn denied_resource() -> Message {
+    Message::new("resource_denied", "the user may not use the requested resource", &[])
+}
+
 /// An audience without the client IDs and URLs of apps that the user may not use, since such an app may verify tokens
-/// offline. If nothing remains, the audience is the issuer.
-fn without_denied_apps<'a>(view: &'a View, user: &TokenUser, audience: &'a [String]) -> Cow<'a, [String]> {
+/// offline. `None` if nothing remains.
+fn without_denied_apps<'a>(view: &View, user: &TokenUser, audience: &'a [String]) -> Option<Cow<'a, [String]>> {
     let is_excluded = |name: &String| is_audience_denied(view, user, name);
     if !audience.iter().any(is_excluded) {
-        return Cow::Borrowed(audience);
+        return Some(Cow::Borrowed(audience));
     }
     let rest: Vec<String> = audience.iter().filter(|name| !is_excluded(name)).cloned().collect();
-    if rest.is_empty() { Cow::Borrowed(std::slice::from_ref(&view.config.issuer)) } else { Cow::Owned(rest) }
+    (!rest.is_empty()).then_some(Cow::Owned(rest))
 }
 
 /// An access token for the calling client, to be signed, within these limits.

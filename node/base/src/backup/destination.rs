@@ -45,7 +45,8 @@ impl Destination {
     pub fn open(settings: &Settings, node: NodeId) -> Result<Destination, String> {
         let directory = settings.backup_dir.clone().unwrap_or_else(|| settings.data_dir.join("backups"));
         let marker_path = directory.join(format!("destination-{node}.txt"));
-        let marker = settings.backup_dir.is_some().then(|| Marker::new(&marker_path, &settings.data_dir));
+        let is_configured = settings.backup_dir.as_ref().is_some_and(|it| *it != daily_directory(settings));
+        let marker = is_configured.then(|| Marker::new(&marker_path, &settings.data_dir));
         let ca_key = ca_key_file(settings);
         let destination = Destination { directory, prefix: format!("scheduled-{node}"), marker, ca_key };
         if let Some(marker) = &destination.marker {
@@ -119,6 +120,11 @@ impl Destination {
             entries.map_err(|problem| format!("node.backup_dir: {}: {problem}", self.directory.display()))?;
         Ok(entries.iter().filter_map(created).collect())
     }
+}
+
+/// The default schedule has its own directory, so that it never deletes the backups of a chosen one.
+pub fn daily_directory(settings: &Settings) -> PathBuf {
+    settings.data_dir.join("daily-backups")
 }
 
 /// Refuses a scheduled backup that could fill the database's disk.

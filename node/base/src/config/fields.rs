@@ -111,7 +111,7 @@ pub fn fields(section: &SectionName) -> Vec<SectionField> {
     if let SectionName::General(section) = section {
         let field = |key: &GeneralSettingKey| {
             let number = key.number.as_ref().map(|(unit, range)| options::number(unit, *range.start(), *range.end()));
-            let default = (!key.replaces_option).then_some(key.default);
+            let default = (!key.is_explicit).then_some(key.default);
             SectionField::from_option(table, key.name, number.unwrap_or(OptionKind::Flag), default, key.about)
         };
         return section.keys().filter_map(field).collect();

@@ -22,7 +22,7 @@ pub(super) fn verify(key: &ForeignKey, message: &[u8], signature: &[u8]) -> bool
 }
 
 pub(super) fn verify_hs256(secret: &[u8], message: &[u8], signature: &[u8]) -> bool {
-    verify_with(Algorithm::HS256, &DecodingKey::from_secret(secret), message, signature)
+    DecodingKey::from_secret(secret).is_ok_and(|key| verify_with(Algorithm::HS256, &key, message, signature))
 }
 
 fn verify_with(algorithm: Algorithm, key: &DecodingKey, message: &[u8], signature: &[u8]) -> bool {

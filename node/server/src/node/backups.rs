@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
@@ -14,10 +14,9 @@ use symbolon_core::time::Wall;
 use symbolon_core::wire::position::WritePosition;
 use symbolon_server_base::backup::Backup;
 use symbolon_server_base::backup::destination::{
-    Destination, ca_key_path, check_space, is_disk_half_full, scheduled_key,
+    Destination, ca_key_path, check_space, daily_directory, is_disk_half_full, scheduled_key,
 };
 use symbolon_server_base::config::Settings;
-use symbolon_server_base::permissions::create_node_dir;
 use symbolon_server_base::ports::{Ports, Workload};
 use symbolon_server_base::runtime::handle::Handle;
 use symbolon_server_base::runtime::shutdown::wait_for_stop;
@@ -234,19 +233,12 @@ impl BackupScheduler {
         }
     }
 
-    fn open_destination(&self, settings: &Settings) -> Result<Destination, String> {
-        if let Some(directory) = settings.backup_dir.as_ref().filter(|it| **it == default_directory(settings)) {
-            create_node_dir(directory).map_err(|problem| format!("{}: {problem}", directory.display()))?;
-        }
-        Destination::open(settings, self.keys.node())
-    }
-
     /// Whether a single node's backups contain writes that its database lacked when it was opened.
     fn has_newer_backup(&self, settings: &Settings, opened: WritePosition) -> Result<bool, String> {
         if store::has_peers(&settings.peers_file()) {
             return Ok(false);
         }
-        let destination = self.open_destination(settings)?;
+        let destination = Destination::open(settings, self.keys.node())?;
         // The scan does not distinguish an unreadable directory from an empty one.
         destination.list()?;
         Ok(backup_position::scan(&destination.directory, self.keys.node()) > Some(opened))
@@ -261,7 +253,7 @@ impl BackupScheduler {
         restored: Option<Wall>,
         verifier: &mut Verifier,
     ) -> Result<(), String> {
-        let destination = self.open_destination(settings)?;
+        let destination = Destination::open(settings, self.keys.node())?;
         destination.mark(now)?;
         if schedule.is_backup_due(&destination.list()?, now)
             || verifier.needs_replacement(settings, &destination, now)?
@@ -291,7 +283,7 @@ impl BackupScheduler {
         let mut existing = destination.list()?;
         // Backups from before a restore may be newer than the restored one, and the review may show that one is needed.
         existing.retain(|created| restored.is_none_or(|since| *created > since));
-        let is_cramped = settings.backup_dir == Some(default_directory(settings)) && is_disk_half_full(settings);
+        let is_cramped = settings.backup_dir == Some(daily_directory(settings)) && is_disk_half_full(settings);
         let schedule = BackupSchedule { keep: if is_cramped { 1 } else { schedule.keep }, ..schedule };
         // A current backup exists. This runs at every check, so that the alarm lasts until a deletion succeeds.
         for created in verifier.expired_backups(&destination, schedule, &existing, now) {
@@ -303,18 +295,13 @@ impl BackupScheduler {
     }
 }
 
-/// The default schedule has its own directory, so that it never deletes the backups of a chosen one.
-fn default_directory(settings: &Settings) -> PathBuf {
-    settings.data_dir.join("daily-backups")
-}
-
 /// The schedule that this node follows now, and the settings that name its destination.
 fn current_schedule(view: &View, live: &LiveSettings) -> Option<(BackupSchedule, Arc<Settings>)> {
     let settings = live.node_settings().filter(|_| !view.is_recovering())?;
     if !view.has_default_backups() {
         return Some((view.backup_schedule()?, settings));
     }
-    let backup_dir = Some(default_directory(&settings));
+    let backup_dir = Some(daily_directory(&settings));
     Some((BackupSchedule::DEFAULT, Arc::new(Settings { backup_dir, ..(*settings).clone() })))
 }
 

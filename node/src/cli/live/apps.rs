@@ -306,7 +306,9 @@ pub(super) async fn register_client(
     if !node.json {
         show::line(&format!("registered {id}{}", replication_note(node, &applied.receipt).await))?;
     }
-    let client: ClientResponse = applied.reply.decode()?;
+    let mut client: ClientResponse = applied.reply.decode()?;
+    // The groups of a recipe's roles are created next.
+    client.undefined_groups.retain(|group| !client.recipe.iter().flatten().any(|(_, chosen)| chosen == group));
     // The printed notes cannot report a shared host name, because only the node knows the other apps.
     if client.protocol.as_deref() == Some(AppProtocol::ForwardAuth.name())
         && let Some(warning) = &applied.receipt.warning

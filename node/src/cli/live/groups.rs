@@ -76,7 +76,7 @@ pub(in crate::cli) enum GroupCommand {
         #[command(flatten)]
         wait: WaitArgs,
     },
-    /// Delete a group, and list the apps whose access rules still name it.
+    /// Delete a group, and remove it from all access rules.
     Delete {
         /// The group name.
         name: String,

@@ -234,7 +234,7 @@ impl<W: World> SearchState<'_, W> {
         let is_late = self.deadline.is_some_and(|deadline| Instant::now() >= deadline);
         let next = |runs: u64| (runs < self.options.runs.unwrap_or(u64::MAX)).then_some(runs + 1);
         !(is_late || self.stop.load(Relaxed) || self.interrupt.is_set())
-            && self.runs.fetch_update(Relaxed, Relaxed, next).is_ok()
+            && self.runs.try_update(Relaxed, Relaxed, next).is_ok()
     }
 
     /// Records that a check failed. Returns whether the run is to be saved.

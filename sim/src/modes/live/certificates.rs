@@ -44,12 +44,12 @@ impl Certificates {
 
 /// Creates the CA and the server certificate, and writes them to `dir`.
 pub(super) fn issue(dir: &Path) -> Result<Certificates> {
-    let ca_key = KeyPair::generate().context("cannot generate a P-256 key")?;
+    let ca_key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).context("cannot generate a P-256 key")?;
     let mut authority = certificate_params("Symbolon demo CA");
     authority.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     authority.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::DigitalSignature];
     let ca = authority.self_signed(&ca_key)?;
-    let key = KeyPair::generate().context("cannot generate a P-256 key")?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).context("cannot generate a P-256 key")?;
     let mut server = certificate_params("Symbolon demo node");
     server.subject_alt_names = CertificateParams::new(vec!["127.0.0.1".to_owned()])?.subject_alt_names;
     server.key_usages = vec![KeyUsagePurpose::DigitalSignature];

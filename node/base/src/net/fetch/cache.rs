@@ -144,7 +144,7 @@ mod tests {
     use super::*;
 
     fn response(status: u16, control: &str, body: &'static str) -> (Parts, Bytes) {
-        let builder = hyper::Response::builder().status(status).header(CACHE_CONTROL, control);
+        let builder = hyper::Response::builder().status(status).header(CACHE_CONTROL, control.as_bytes());
         builder.body(Bytes::from(body)).unwrap().into_parts()
     }
 

@@ -85,10 +85,10 @@ impl OriginClient {
     async fn send(&mut self, outbound: OutboundRequest) -> SendResult {
         let mut request = Request::builder().method(outbound.method).uri(&outbound.url);
         for (name, value) in outbound.headers {
-            request = request.header(name, value);
+            request = request.header(name, value.as_bytes());
         }
         for (name, value) in outbound.custom_headers {
-            request = request.header(name, value);
+            request = request.header(name, value.as_bytes());
         }
         let request = request
             .body(Full::new(Bytes::from(outbound.body)))

@@ -61,7 +61,11 @@ pub(super) struct Connector {
 
 impl Connector {
     pub fn new(trust: Arc<ClientConfig>, guard: SsrfGuard) -> Connector {
-        Connector { dialler: Dialler::new(Arc::new(TcpDial), trust), guard, proxies: Matcher::builder().build() }
+        Connector {
+            dialler: Dialler::new(Arc::new(TcpDial), trust),
+            guard,
+            proxies: Matcher::builder().build_lossy(),
+        }
     }
 
     pub fn with_proxies(self, proxies: &ProxySettings) -> Connector {
@@ -69,7 +73,7 @@ impl Connector {
             .http(proxies.http_proxy())
             .https(proxies.https_proxy())
             .no(proxies.no_proxy_hosts())
-            .build();
+            .build_lossy();
         Connector { proxies, ..self }
     }
 

@@ -348,7 +348,7 @@ pub(super) fn classify_error(path: &Path, source: rusqlite::Error) -> StoreError
         }
         Some(ErrorCode::ReadOnly) => StoreError::ReadOnly(path.to_owned()),
         // The file is truncated, but the write-ahead log still has its former size.
-        _ if source.sqlite_error().is_some_and(|error| error.extended_code == ffi::SQLITE_IOERR_SHORT_READ) => {
+        _ if source.sqlite_error().is_some_and(|error| error.extended_code.get() == ffi::SQLITE_IOERR_SHORT_READ) => {
             StoreError::Damaged { path: path.to_owned(), source: corruption_error("the file is truncated") }
         }
         _ if trigger(Mutant::RowDamageUnrecognized, is_schema_mismatch(&source)) => {

@@ -71,8 +71,11 @@ mod tests {
 
     #[test]
     fn id_token_requires_the_published_key_and_every_expected_claim() {
-        let [key, other] =
-            [(); 2].map(|()| EncodingKey::from_ec_der(&rcgen::KeyPair::generate().unwrap().serialize_der()));
+        let [key, other] = [(); 2].map(|()| {
+            EncodingKey::from_ec_der(
+                &rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap().serialize_der(),
+            )
+        });
         let header = Header { kid: Some("k".into()), ..Header::new(Algorithm::ES256) };
         let mut keys = json!({ "keys": [{ "kty": "AKP" }, Jwk::from_encoding_key(&key, header.alg).unwrap()] });
         keys["keys"][1]["kid"] = json!("k");

@@ -120,6 +120,7 @@ pub(in crate::cli::live) fn print_presets(is_json: bool) -> Result<(), Failure> 
             "client_id" => "client_id=ID".to_owned(),
             secret => format!("{secret}=-"),
         }));
+        words.extend((preset.name == "entra").then(|| "allowed_groups=GROUP-OBJECT-ID".to_owned()));
         show::line(&format!("{}\n  {}", preset.title, words.join(" ")))?;
         preset.hints.iter().try_for_each(|hint| show::line(&format!("  * {hint}")))?;
         show::line("")?;

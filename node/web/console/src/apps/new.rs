@@ -12,7 +12,7 @@ use symbolon_core::admin::{
 };
 use symbolon_core::fault::Message;
 use symbolon_core::request::{Receipt, Refusal};
-use symbolon_core::state::{Client, Group, NameClaimant, Namespace};
+use symbolon_core::state::{Client, Group, NameClaimError, NameClaimant, Namespace};
 use symbolon_server_http::i18n::Texts;
 use symbolon_server_http::i18n::sentence::SafeHtml;
 use symbolon_server_http::middleware::error::ApiError;
@@ -276,9 +276,16 @@ fn with_existing_groups(
         }
         if view.get::<Group>(group).is_none() {
             let by = if is_fixed { NameClaimant::Automation } else { NameClaimant::Administrator };
-            let claimed = view.claim_name(Namespace::Groups, group, by);
-            let describe = |fault| console.translate_error(Refusal::from(fault).into()).message;
-            claimed.map_err(|fault| FieldErrors::single("", describe(fault)))?;
+            match view.claim_name(Namespace::Groups, group, by) {
+                // The app's registration asks for that confirmation.
+                Ok(_) | Err(NameClaimError::Reused(..)) => {}
+                Err(fault) => {
+                    return Err(FieldErrors::single(
+                        "",
+                        console.translate_error(Refusal::from(fault).into()).message,
+                    ));
+                }
+            }
         }
     }
     Ok(chosen)

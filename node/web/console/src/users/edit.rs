@@ -85,8 +85,9 @@ impl ProfileForm {
         let mut fields: Map<String, Value> = texts
             .map(|(name, text)| ((*name).to_owned(), json!(Some(text).filter(|text| !text.is_empty()))))
             .collect();
-        if self.changes_email(before) {
-            let is_verified = self.is_confirmed && !self.is_prefilled && !self.get("email").is_empty();
+        // A box that was already checked describes the former address, so it states nothing about the new one.
+        if self.changes_email(before) && !self.is_prefilled {
+            let is_verified = self.is_confirmed && !self.get("email").is_empty();
             fields.insert("email_verified".to_owned(), json!(is_verified.then_some(true)));
         }
         Value::Object(fields)

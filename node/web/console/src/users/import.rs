@@ -2,7 +2,7 @@
 //!
 //! No node stores the upload. The preview carries it in encrypted form, so any node can handle the confirmation.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use askama::Template;
 use axum::extract::Request;
@@ -11,13 +11,13 @@ use hyper::StatusCode;
 use hyper::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use symbolon_api::bulk::PlannedRow;
-use symbolon_api::import::{ImportOptions, Records};
-use symbolon_core::request::{Confirmations, SideEffect};
-use symbolon_core::request::{Context, Unavailable, WorkResults};
+use symbolon_api::bulk::{BulkAction, BulkRequest, PlannedRow};
+use symbolon_api::import::{ImportOptions, Note, Records};
+use symbolon_core::request::{Confirmations, Context, SideEffect, Unavailable, WorkResults};
 use symbolon_import::csv::{self, Column};
 use symbolon_import::{InputFile, ParseResult};
 use symbolon_server_http::admin::{bulk, import};
+use symbolon_server_http::commit::Admin;
 use symbolon_server_http::commit::confirmation::CONFIRM_FIELD;
 use symbolon_server_http::middleware::error::ApiError;
 use symbolon_server_http::middleware::read::{self, FormFields};
@@ -113,7 +113,54 @@ struct ImportChoices {
 }
 
 async fn show_preview(console: &Console, file: &[u8], choices: ImportChoices) -> Result<Response, ApiError> {
-    let ImportChoices { updates_users, trusts_email } = choices;
+    // A record reports only its first side effect, so the plan is repeated until it has no new one.
+    let mut side_effects = BTreeMap::new();
+    let mut page = loop {
+        let page = plan_preview(
+            console,
+            file,
+            choices,
+            side_effects.keys().filter_map(|name: &&str| SideEffect::parse(name)).collect(),
+        )
+        .await?;
+        let known = side_effects.len();
+        for (effect, consequence) in page.report.errors.iter().filter_map(missing_confirmation) {
+            side_effects
+                .entry(effect.name())
+                .or_insert_with(|| console.app.text.localize_text(consequence).to_string());
+        }
+        if side_effects.len() == known {
+            break page;
+        }
+    };
+    page.side_effects.extend(side_effects);
+    if !page.report.errors.is_empty() {
+        return Ok(render_with_status(400, &page));
+    }
+    if page.report.has_changes || !page.updates.is_empty() {
+        let encrypted = with_context(console, |on| console.session.seal_form_file(on, PAGE_PATH, file));
+        page.sealed = Some(encrypted.ok_or(Unavailable::Busy)?);
+    }
+    Ok(render(&page))
+}
+
+/// The side effect that an error asks to confirm, and its description.
+fn missing_confirmation(error: &Note) -> Option<(SideEffect, &str)> {
+    let reason = error.reason.as_deref().filter(|reason| reason.id.as_deref() == Some("confirmation_required"))?;
+    Some((SideEffect::parse(reason.args.get("flag")?)?, reason.args.get("problem")?))
+}
+
+fn confirming_admin(console: &Console, confirmed: Confirmations) -> Result<Admin, ApiError> {
+    Ok(confirmed.iter().fold(console.authorized_admin(PAGE_PATH)?, Admin::confirming))
+}
+
+/// Describes what a file would import if these side effects were confirmed.
+async fn plan_preview(
+    console: &Console,
+    file: &[u8],
+    ImportChoices { updates_users, trusts_email }: ImportChoices,
+    confirmed: Confirmations,
+) -> Result<PreviewPage, ApiError> {
     let (parsed, columns) = parse(console, file, updates_users).await?;
     let mut page = PreviewPage::new(console.frame(MenuItem::People, ""), columns.clone());
     match parsed {
@@ -121,9 +168,12 @@ async fn show_preview(console: &Console, file: &[u8], choices: ImportChoices) ->
         Ok(mut source) => {
             let mut errors = Vec::new();
             if updates_users {
-                let plan =
-                    bulk::plan_rows(&console.app, csv::update_rows(&source.records, &columns, &import_options([])))
-                        .await?;
+                let plan = bulk::plan_rows(
+                    &console.app,
+                    csv::update_rows(&source.records, &columns, &import_options([])),
+                    confirmed,
+                )
+                .await?;
                 page.sealed_plan = Some(encrypt_form_state(console, "plan", &plan)?);
                 match csv::take_updates(&mut source.records, plan, &import_options([])) {
                     Ok(updates) if updates.len() > MAX_JOB_USERS => {
@@ -139,7 +189,7 @@ async fn show_preview(console: &Console, file: &[u8], choices: ImportChoices) ->
             }
             page.fill_from_source(&source, trusts_email);
             let source = source.with_email_trust(trusts_email);
-            let admin = console.authorized_admin(PAGE_PATH)?;
+            let admin = confirming_admin(console, confirmed)?;
             let groups = Records { groups: source.records.groups.clone(), ..Records::default() };
             page.existing_groups =
                 import::plan(&console.app, &admin, groups, &import_options([])).await?.joinable_groups;
@@ -148,14 +198,7 @@ async fn show_preview(console: &Console, file: &[u8], choices: ImportChoices) ->
             page.report.errors.extend(errors);
         }
     }
-    if !page.report.errors.is_empty() {
-        return Ok(render_with_status(400, &page));
-    }
-    if page.report.has_changes || !page.updates.is_empty() {
-        let encrypted = with_context(console, |on| console.session.seal_form_file(on, PAGE_PATH, file));
-        page.sealed = Some(encrypted.ok_or(Unavailable::Busy)?);
-    }
-    Ok(render(&page))
+    Ok(page)
 }
 
 async fn confirm_import(console: &Console, request: Request) -> Result<Response, ApiError> {
@@ -169,9 +212,6 @@ async fn confirm_import(console: &Console, request: Request) -> Result<Response,
         return show_preview(console, &file, choices).await;
     };
     let confirmed: Confirmations = form.all(CONFIRM_FIELD).filter_map(SideEffect::parse).collect();
-    if source.side_effects.iter().any(|(_, it)| !confirmed.contains(it.effect)) {
-        return Ok((StatusCode::BAD_REQUEST, show_preview(console, &file, choices).await?).into_response());
-    }
     // The previewed differences are applied, and not those to the current state.
     let mut updates = Vec::new();
     if let Some(encrypted) = plan {
@@ -180,6 +220,11 @@ async fn confirm_import(console: &Console, request: Request) -> Result<Response,
         updates = csv::take_updates(&mut source.records, plan.ok_or_else(expired)?, &import_options([]))
             .map_err(|_| expired())?;
     }
+    let is_unverifying = |request: &BulkRequest| matches!(&request.action, BulkAction::Edit(edit) if edit.profile.contains_key("email_verified"));
+    let unverified = updates.iter().any(is_unverifying).then_some(SideEffect::UnverifiedAddress);
+    if source.side_effects.iter().map(|(_, it)| it.effect).chain(unverified).any(|it| !confirmed.contains(it)) {
+        return Ok((StatusCode::BAD_REQUEST, show_preview(console, &file, choices).await?).into_response());
+    }
     // Only new users are left, so an update never verifies an address.
     let source = source.with_email_trust(choices.trusts_email);
     let names = Vec::from_iter(source.records.users.iter().map(|user| user.name.clone()));
@@ -187,7 +232,7 @@ async fn confirm_import(console: &Console, request: Request) -> Result<Response,
     // Users join only the existing groups that the administrator saw and accepted.
     let accepted: BTreeSet<String> =
         form.all("group").filter(|_| form.get("join").is_some()).map(str::to_owned).collect();
-    let admin = console.authorized_admin(PAGE_PATH)?;
+    let admin = confirming_admin(console, confirmed)?;
     let report = import::run(&console.app, &admin, source.records, &import_options(accepted)).await?;
     if !report.errors.is_empty() {
         let mut page = show_preview(console, &file, choices).await?;

@@ -28,7 +28,7 @@ pub(super) struct PreviewPage {
     first_users: Vec<UserRow>,
     notes: Vec<Note>,
     /// What the administrator must confirm: the name of each side effect, and its first occurrence.
-    side_effects: BTreeMap<&'static str, String>,
+    pub(super) side_effects: BTreeMap<&'static str, String>,
     /// The state of the checkbox that verifies addresses; `None` if the file leaves no address undecided.
     trusts_email: Option<bool>,
     pub(super) report: ImportReport,

@@ -14,7 +14,7 @@ use symbolon_api::bulk::{
 use symbolon_core::admin::{BulkEdit, BulkStep, EditTarget, Precondition, UserStatus, selected_user};
 use symbolon_core::fault;
 use symbolon_core::login::{InvitationOutcome, InviteIfNeeded, PendingInvitation, RecordDelivery};
-use symbolon_core::request::{Receipt, Refusal, Unavailable};
+use symbolon_core::request::{Confirmations, MissingConfirmation, Receipt, Refusal, SideEffect, Unavailable};
 use symbolon_core::state::{CollectionValue, Group, InvitationDelivery, Permission, Profile, View};
 use symbolon_core::time::Wall;
 use symbolon_server_base::formats::mail_message::Message;
@@ -120,19 +120,26 @@ pub fn user_summary(view: &View, name: &str, now: Wall) -> Option<UserSummary> {
 
 async fn handle_plan_request(
     State(app): State<Arc<App>>,
-    _: Admin,
+    admin: Admin,
     Json(UpdateRows { rows }): Json<UpdateRows>,
 ) -> Result<Response, ApiError> {
-    Ok(to_json(UpdatePlan { rows: plan_rows(&app, rows).await? }).into_response())
+    Ok(to_json(UpdatePlan { rows: plan_rows(&app, rows, admin.confirmed()).await? }).into_response())
 }
 
 /// Compares rows with the existing users, on a thread that serves no requests.
-pub async fn plan_rows(app: &App, rows: Vec<UpdateRow>) -> Result<Vec<PlannedRow>, ApiError> {
+pub async fn plan_rows(
+    app: &App,
+    rows: Vec<UpdateRow>,
+    confirmed: Confirmations,
+) -> Result<Vec<PlannedRow>, ApiError> {
     let view = require_current_view(app)?;
     let compare = move |row: UpdateRow| {
         let Some(name) = view.find_user(&row.name) else { return plan_new_user(&view, row) };
         let refused = |refusal: Refusal| refuse_row(strip_error_prefix(refusal.message()));
-        PlannedRow { username: Some(name.to_string()), ..plan_row(&view, &name, row).unwrap_or_else(refused) }
+        PlannedRow {
+            username: Some(name.to_string()),
+            ..plan_row(&view, &name, row, confirmed).unwrap_or_else(refused)
+        }
     };
     let planned = app.blocking_pool.compute(move || Vec::from_iter(rows.into_iter().map(compare)));
     Ok(planned.await.ok_or(Unavailable::Busy)?)
@@ -163,12 +170,20 @@ fn refuse_row(message: fault::Message) -> PlannedRow {
     PlannedRow { reason: to_api_reason(&message), error: Some(message.text), ..PlannedRow::default() }
 }
 
-fn plan_row(view: &View, name: &str, row: UpdateRow) -> Result<PlannedRow, Refusal> {
+fn plan_row(view: &View, name: &str, row: UpdateRow, confirmed: Confirmations) -> Result<PlannedRow, Refusal> {
     let sub = row.sub.or_else(|| Some(view.user(name)?.sub.to_string())).unwrap_or_default();
     selected_user(view, name, &sub)?;
     let edit = BulkEdit::plan(view, name, row.profile, row.groups.as_ref(), row.disabled)?;
     if edit == BulkEdit::default() {
         return Ok(PlannedRow::default());
+    }
+    if edit.profile.contains_key("email_verified") && !confirmed.contains(SideEffect::UnverifiedAddress) {
+        let consequence = fault::Message::new(
+            "bulk_replaces_verified_address",
+            "an unverified email address would replace a verified one, so many apps and password resets would have none",
+            &[],
+        );
+        return Ok(refuse_row(MissingConfirmation { effect: SideEffect::UnverifiedAddress, consequence }.message()));
     }
     let new_groups = edit.add_groups.iter().filter(|group| view.get::<Group>(group).is_none()).cloned().collect();
     let display_names =

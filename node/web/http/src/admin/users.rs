@@ -298,8 +298,14 @@ async fn reset_factors(
     let before = app.handle.view();
     let ((), receipt) = commit_change(&app, admin, ResetFactors { name: name.clone() }, &wait).await?;
     let needs_link = app.handle.view().must_enrol(&name);
-    let link =
-        needs_link.then(|| "the user needs an enrollment link to sign in: run `symbolon user link`".to_owned());
+    let link = needs_link.then(|| {
+        symbolon_core::fault::Message::new(
+            "reset_needs_enrollment_link",
+            "the user needs an enrollment link to sign in: run `symbolon user link`",
+            &[],
+        )
+        .text
+    });
     let warnings = link.into_iter().chain(recovery_warning(&app, &before, &name));
     Ok(receipt_response(&receipt, &wait, warnings.reduce(|first, second| format!("{first}; {second}"))))
 }

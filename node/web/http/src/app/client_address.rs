@@ -141,11 +141,11 @@ impl App {
     /// that is used from its host, or behind a router with hairpin NAT.
     pub(crate) fn gateway_warning(&self) -> Option<Condition> {
         let address = self.component::<ReportedAddresses>().gateway.recent(self.clock.now().tick)?;
-        let detail = format!(
+        let detail = symbolon_core::fault::Message::new("gateway_address",
             "requests arrive from this node's gateway {address}, which hides their clients' addresses, so they have no \
              limits per address and match no bypass network: under Docker, enable IPv6 in the container's network, \
-             or if the gateway is a proxy, list it in http.proxies"
-        );
+             or if the gateway is a proxy, list it in http.proxies", &[&address]
+        ).text;
         Some(Condition { name: "gateway_address".into(), detail })
     }
 }

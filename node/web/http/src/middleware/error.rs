@@ -233,7 +233,9 @@ impl IntoResponse for OAuthFailure {
         *response.status_mut() = status_code(error.status);
         let headers = response.headers_mut();
         no_store(headers);
-        if let Some(challenge) = error.www_authenticate(&realm).and_then(|text| HeaderValue::try_from(text).ok()) {
+        if let Some(challenge) =
+            error.www_authenticate(&realm).and_then(|text| HeaderValue::try_from(text.into_bytes()).ok())
+        {
             headers.insert(WWW_AUTHENTICATE, challenge);
         }
         if let Some(seconds) = error.retry_after_s {

@@ -205,7 +205,7 @@ async fn jwt_response(app: &App, token: UnsignedJwt, content_type: &'static str)
 fn challenge_response(status: StatusCode, challenge: String) -> Response {
     let mut response = status.into_response();
     no_store(response.headers_mut());
-    if let Ok(challenge) = HeaderValue::try_from(challenge) {
+    if let Ok(challenge) = HeaderValue::from_bytes(challenge.as_bytes()) {
         response.headers_mut().insert(WWW_AUTHENTICATE, challenge);
     }
     response

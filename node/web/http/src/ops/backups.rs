@@ -95,12 +95,21 @@ pub(crate) async fn list_scheduled(app: &App) -> Result<Vec<Wall>, String> {
 pub(crate) async fn test_backup_setup(app: &App) -> Option<ProbeReport> {
     let (settings, node) = (app.settings.node_settings()?, app.handle.view().identity.node);
     let (now, is_scheduled) = (app.now(), app.handle.view().backup_schedule().is_some());
+    let daily = app.handle.view().has_default_backups().then(|| destination::daily_directory(&settings));
     let check = move || -> Result<ProbeReport, String> {
         let destination = Destination::open(&settings, node)?;
         let directory = std::path::absolute(&destination.directory).unwrap_or_else(|_| destination.directory.clone());
         destination::check_space(&settings)?;
         let key = destination::scheduled_key(&settings)?;
         let kind = match &key {
+            _ if !is_scheduled => {
+                Message::new(
+                    "backup_unscheduled",
+                    "no schedule is set, so nothing is written to {path}",
+                    &[&directory.display()],
+                )
+                .text
+            }
             Some(_) => format!("encrypted full backups are written to {}", directory.display()),
             None => format!("backups without private keys are written to {}", directory.display()),
         };
@@ -118,6 +127,14 @@ pub(crate) async fn test_backup_setup(app: &App) -> Option<ProbeReport> {
         Ok(report) => report,
         Err(problem) => ProbeReport::from_iter([Err(problem)]),
     };
+    if let Some(daily) = daily {
+        report.add(Ok(Message::new(
+            "backup_daily",
+            "by default, up to three daily backups are kept on the database's disk, in {path}",
+            &[&daily.display()],
+        )
+        .text));
+    }
     report.add(Ok(match last_backup_time(app) {
         Some(backup_time) => {
             format!("the last backup was made on {} at {} UTC", iso_date(backup_time), hour_and_minute(backup_time))

@@ -75,8 +75,14 @@ async fn serve_readiness(State(app): State<Arc<App>>, RawQuery(query): RawQuery)
 }
 
 fn reload_alarm(app: &App) -> Option<(&'static str, String)> {
-    let detail = "the last reload failed, so a restart would fail too: run `symbolon config check`";
-    app.settings.has_reload_failed.load(Ordering::Relaxed).then(|| ("reload_failed", detail.to_owned()))
+    let detail = || {
+        symbolon_core::fault::Message::new(
+            "reload_failed",
+            "the last reload failed, so a restart would fail too: run `symbolon config check`",
+            &[],
+        )
+    };
+    app.settings.has_reload_failed.load(Ordering::Relaxed).then(|| ("reload_failed", detail().text))
 }
 
 /// Whether this node serves, and if not, why.

@@ -71,7 +71,7 @@ fn page_response(html: askama::Result<String>, form_action: &str) -> Response {
 
 /// Redirects the browser with the status 303.
 pub fn see_other(address: &str) -> Response {
-    match HeaderValue::try_from(address) {
+    match HeaderValue::from_bytes(address.as_bytes()) {
         Ok(address) => {
             let headers = [(LOCATION, address), (CACHE_CONTROL, HeaderValue::from_static("no-store"))];
             (StatusCode::SEE_OTHER, headers).into_response()

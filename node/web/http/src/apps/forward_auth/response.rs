@@ -62,7 +62,7 @@ fn with_authorization(mut response: Response, request: &HeaderMap) -> Response {
 fn allow_response(RemoteUser { user, name, email, groups, .. }: RemoteUser, result: CheckResult) -> Response {
     let mut headers = HeaderMap::with_capacity(9);
     for (header, text) in [(REMOTE_USER, user), (REMOTE_NAME, name), (REMOTE_EMAIL, email), (REMOTE_GROUPS, groups)] {
-        let Ok(value) = HeaderValue::try_from(text) else { return deny_response(CheckResult::Denied) };
+        let Ok(value) = HeaderValue::try_from(text.into_bytes()) else { return deny_response(CheckResult::Denied) };
         headers.insert(header, value);
     }
     headers.insert(RESULT_HEADER, HeaderValue::from_static(result.name()));
