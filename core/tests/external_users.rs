@@ -71,11 +71,15 @@ fn deleted_user_returns_only_with_approval() {
         }
 
         // A mapping may give the user a role, so neither a bulk action nor a restricted token approves them.
-        let (view, enable) = (cluster.view(0), BulkEdit { disabled: Some(false), ..BulkEdit::default() });
-        assert!(enable.check(view, &name, &view.user(&name).unwrap().sub.to_string()).is_err());
         let token = cluster.api_token_actor("script", TokenRole::Admin, &[]);
-        for disabled in [true, false] {
-            assert!(cluster.ask(0, OnBehalfOf(token.clone(), SetDisabled { name: name.clone(), disabled })).is_err());
+        let set_disabled = |disabled| OnBehalfOf(token.clone(), SetDisabled { name: name.clone(), disabled });
+        for _ in 0..2 {
+            let (view, enable) = (cluster.view(0), BulkEdit { disabled: Some(false), ..BulkEdit::default() });
+            assert!(enable.check(view, &name, &view.user(&name).unwrap().sub.to_string()).is_err());
+            assert!(cluster.ask(0, set_disabled(false)).is_err());
+
+            cluster.expect_ok(0, set_disabled(true));
+            assert!(waiting(&cluster).is_empty());
         }
 
         cluster.expect_ok(0, SetDisabled { name, disabled: false });

@@ -156,6 +156,7 @@ mod replica_wire;
 mod revocation;
 mod role_groups;
 mod saml;
+mod scim_deletions;
 mod scim_sources;
 mod settings;
 mod settings_general;

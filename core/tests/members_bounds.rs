@@ -171,8 +171,8 @@ fn nodes_come_and_go_and_the_roster_stays_small() {
     let anew = anew.map(|(kind, index)| world.key_statement(kind, world.id(index)));
     submit_statements(&mut world, &anew);
     world.settle();
-    for index in 0..2 {
-        assert_eq!(world.cluster.nodes[index].view.roster.statements().count(), anew.len());
+    for node in &world.cluster.nodes[..2] {
+        assert_eq!(node.view.roster.statements().count(), anew.len());
     }
 }
 

@@ -170,7 +170,7 @@ fn a_node_stops_issuing_at_the_instant_of_a_jump() {
     let mut cluster = Cluster::unpinned(1);
     let NewClientCredentials { id, secret } = cluster.ask(0, CreateClient(shop_client())).expect("a good client");
     let secret = secret.expect("it is confidential");
-    let body = format!("grant_type=client_credentials&client_id={id}&client_secret={}", &*secret);
+    let body = format!("grant_type=client_credentials&client_id={id}&client_secret={}", *secret);
     let question = IssueToken(ClientRequest::new(None, Form::parse(body.as_bytes()).expect("a form")));
     let issues = |cluster: &Cluster| {
         let node = &cluster.nodes[0];

@@ -138,7 +138,7 @@ fn node_with_lost_disk_catches_up_and_republishes_its_keys() {
     for step in 0..100 {
         cluster.run_ms(100);
         for index in 1..3 {
-            let keys = &cluster.nodes[index].view.token_keys;
+            let keys = &cluster.view(index).token_keys;
             assert!(
                 keys.contains_key(&former),
                 "after {step} steps {index} has forgotten a key whose tokens are about"

@@ -21,8 +21,8 @@ use crate::oauth_fixture::World;
 
 const SOURCE: &str = "hr";
 
-struct Fixture {
-    cluster: Cluster,
+pub struct Fixture {
+    pub cluster: Cluster,
     token: Actor,
     /// The node that receives the requests.
     node: usize,
@@ -43,7 +43,7 @@ fn input(mut attributes: ScimAttributes, fields: &Value) -> ScimInput {
 }
 
 impl Fixture {
-    fn new(nodes: usize) -> Fixture {
+    pub fn new(nodes: usize) -> Fixture {
         let mut cluster = Cluster::with_nodes(nodes);
         let work = Upstream { name: "work".into(), issuer: "https://work.example".into(), ..Upstream::default() };
         cluster.edit_configs(|config| config.upstreams = vec![Upstream { adds_users: true, ..work.clone() }]);
@@ -59,7 +59,7 @@ impl Fixture {
         f
     }
 
-    fn view(&self) -> &View {
+    pub fn view(&self) -> &View {
         &self.cluster.nodes[self.node].view
     }
 
@@ -78,7 +78,7 @@ impl Fixture {
         self.ask(SaveSettings { same_users: true, ..save }).expect("valid");
     }
 
-    fn create(&mut self, kind: Namespace, fields: Value) -> Result<ScimResource, Refusal> {
+    pub fn create(&mut self, kind: Namespace, fields: Value) -> Result<ScimResource, Refusal> {
         let input = input(ScimAttributes::new(), &fields);
         self.ask(OnBehalfOf(self.token.clone(), CreateScimResource { source: SOURCE.into(), kind, input }))
     }
@@ -88,7 +88,7 @@ impl Fixture {
         self.create(Users, json!({ "userName": "Eva", "externalId": "e1", "emails": emails })).expect("a new user")
     }
 
-    fn patch(&mut self, kind: Namespace, id: &str, fields: Value) -> Result<ScimResource, Refusal> {
+    pub fn patch(&mut self, kind: Namespace, id: &str, fields: Value) -> Result<ScimResource, Refusal> {
         let edit: ScimEdit = Box::new(move |_, current| Ok(input(current.attributes.clone(), &fields)));
         let update = UpdateScimResource { source: SOURCE.into(), kind, id: id.into(), edit };
         self.ask(OnBehalfOf(self.token.clone(), update))
@@ -98,7 +98,7 @@ impl Fixture {
         self.patch(Users, id, json!({ "active": active })).map(|user| user.active)
     }
 
-    fn delete(&mut self, kind: Namespace, id: &str) {
+    pub fn delete(&mut self, kind: Namespace, id: &str) {
         let deletion = DeleteScimResource { source: SOURCE.into(), kind, id: id.into() };
         self.ask(OnBehalfOf(self.token.clone(), deletion)).expect("it exists");
     }
@@ -675,28 +675,4 @@ fn refused_sign_in_reports_a_user_whose_duplicate_is_already_gone() {
             f.ask(SeparateUser { user: "local".into(), other: None }).unwrap();
         }
     }
-}
-
-#[test]
-fn source_deletes_a_group_that_an_access_rule_names() {
-    let mut f = Fixture::new(1);
-    let sales = f.create(Groups, json!({ "displayName": "Sales" })).expect("a new group");
-    f.cluster.add_app(0, "crm", json!({ "redirect_uris": ["https://crm.example/back"] })).expect("a new app");
-    f.cluster.expect_ok(0, EditClient { id: "crm".into(), profile: json!({ "for": ["Sales", ADMINS] }) });
-
-    f.delete(Groups, &sales.record.id);
-    let rule = f.view().get::<symbolon_core::state::AppRule>("crm").expect("a rule");
-    assert_eq!(rule.groups, Some([ADMINS.to_owned()].into()));
-}
-
-#[test]
-fn user_keeps_their_name_if_the_source_assigns_that_of_a_deleted_user() {
-    let mut f = Fixture::new(1);
-    f.cluster.confirmed = symbolon_core::request::Confirmations::NONE;
-    f.cluster.expect_ok(0, new_user("former", &[], None));
-    f.cluster.expect_ok(0, DeleteUser { name: "former".into() });
-    let hired = f.create(Users, json!({ "userName": "kim" })).expect("a new user");
-
-    f.patch(Users, &hired.record.id, json!({ "userName": "former" })).expect("the record changes");
-    assert_eq!(f.view().user_name("kim"), "kim");
 }

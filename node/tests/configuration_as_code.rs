@@ -133,7 +133,7 @@ impl Pipeline {
         let (forged, body) = (format!("{SCHEME} AAAA"), json!("x".repeat(64 << 10)));
         let headers = [("authorization", forged.as_str()), (PREFLIGHT_HEADER, forged.as_str())];
         for (headers, status) in [(&headers[..1], 413), (&headers[..], 401)] {
-            let body = Some(&body).filter(|_| status == 413);
+            let body = (status == 413).then_some(&body);
             let response = client.send(&self.url, ("POST", "/api/admin/configuration/plan"), headers, body);
             assert_eq!(runtime.block_on(response).expect("a response").status, status);
         }

@@ -236,7 +236,11 @@ async fn prefilled_checkbox_does_not_verify_a_new_address() {
         [("eva@example.org", json!(true)), ("new@example.org", json!(null)), ("new@example.org", json!(true))];
     for (email, verified) in steps {
         let ticked = form_value(&html(&alice.get("/ui/people/eva/edit").await), "email_verified");
-        alice.post("/ui/people/eva/edit", &[("email", email), ("email_verified", &ticked)]).await.expect(303);
+        let form = [("email", email), ("email_verified", &ticked), ("confirm_effect", "unverified-address")];
+        if verified.is_null() {
+            alice.post("/ui/people/eva/edit", &form[..2]).await.expect(409);
+        }
+        alice.post("/ui/people/eva/edit", &form).await.expect(303);
         assert_eq!(get(&world, "/api/admin/users/eva").await["email_verified"], verified, "{email}");
     }
 }

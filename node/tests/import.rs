@@ -64,7 +64,7 @@ fn import_that_could_grant_more_than_its_source_needs_confirmation() {
     let solo = SingleNode::start("");
     let cases = [
         ("csv", "ada", "username,Terminated\nada,yes\n", "ignored-columns"),
-        ("csv", "tom", "username,password\ntom,5f4dcc3b5aa765d61d8327deb882cf99\n", "plain-passwords"),
+        ("csv", "tom", "username,password\ntom,X03MO1qnZdYdgyfeuILPmQ==\n", "plain-passwords"),
         ("ldif", "eva", "dn: uid=eva\nuid: eva\nshadowExpire: 90000\n", "ignored-expiry"),
     ];
     for (format, user, text, effect) in cases {

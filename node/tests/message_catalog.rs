@@ -104,7 +104,7 @@ fn the_set_of_messages_recognized_by_text_is_frozen() {
     let checksum = ids.join(" ").bytes().fold(0_u32, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte.into()));
     assert_eq!(
         (ids.len(), checksum),
-        (1078, 1_649_622_536),
+        (1075, 1_355_223_260),
         "add new messages to by_id.toml, and keep all existing IDs"
     );
 }

@@ -27,6 +27,8 @@ async fn add_instance(admin: &mut Browser<'_>, name: &str, recipe: &Recipe, user
     let required = Vec::from_iter(required.map(|(key, ask)| (format!("chosen-{key}"), ask.example.as_deref())));
     let mut form = vec![("recipe", name), ("name", &id), ("address", "https://app.example")];
     form.extend(required.iter().map(|(key, example)| (key.as_str(), example.unwrap_or("x"))));
+    // Recipes share some default groups, and the apps of earlier ones have been deleted.
+    form.push(("confirm_effect", "reused-name"));
     admin.post("/ui/apps/new", &form).await.expect(200);
 
     // An access rule would hide a leaked role.
@@ -137,6 +139,10 @@ fn app_add_maps_roles_and_shares_no_default_group() {
     }
     assert!(!warnings(&node, "status").contains("convert-roles"));
     assert_eq!(mapped_values(&node, "third", "it"), json!(["consoleAdmin", "readwrite"]));
+
+    run(&node, "group rename it ops");
+    run(&node, "app add grafana https://app.example admin=ops");
+    assert_eq!(run(&node, "app show grafana")["recipe"]["admin"], "it", "the app receives the original name");
 
     run(&node, "app delete second");
     assert_eq!(mapped_values(&node, "minio", "minio-admins"), json!(["consoleAdmin"]));

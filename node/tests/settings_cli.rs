@@ -271,7 +271,8 @@ fn emptied_allowed_groups_admit_no_one_until_the_list_is_lifted_explicitly() {
         let saved = solo.run_json(&[&["settings", "set", "upstream.work"], values].concat(), "");
         saved["values"]["allowed_groups"].clone()
     };
-    let is_reported = || solo.run_json(&["status"], "").to_string().contains("provider_admission");
+    let is_reported =
+        || String::from_utf8_lossy(&solo.run(&["status"], "").stderr).contains("allowed_groups is empty");
     let provider = ["issuer=https://work.example", "client_id=a", "client_secret=b"];
 
     let refused = solo.run_failing(&[&["settings", "set", "upstream.work"][..], &provider].concat());

@@ -147,7 +147,7 @@ impl BulkEdit {
                 Message::new("bulk_enables_offboarded", "this user was offboarded: enable them individually", &[]);
             return Err(Invalid::with_message("user", problem).into());
         }
-        if self.disabled == Some(false) && view.is_awaiting_approval(name) {
+        if self.disabled == Some(false) && view.is_unapproved(name) {
             let problem = Message::new(
                 "bulk_approves_user",
                 "this user awaits approval: enable or merge them individually",

@@ -173,7 +173,7 @@ impl Decision for Register {
         changes.push(Change::put(id.as_str(), &client).map_err(to_oauth_error)?);
         changes.extend(pairwise::ensure_salt(on, &client).map_err(to_oauth_error)?);
         changes.extend(store_shared_secret(on, &id, &client, &secret).map_err(to_oauth_error)?);
-        let secret = Some(secret).filter(|_| client.auth_method.has_secret());
+        let secret = client.auth_method.has_secret().then_some(secret);
         Ok((client_info(on, &id, &client, secret.as_deref().map(String::as_str), &token), changes))
     }
 }

@@ -254,14 +254,22 @@ impl Decision for SetDisabled {
                 false => Change::remove_if_present::<ScimMark>(on.state, &mark),
             });
         }
-        let approval = ScimMark::awaiting_approval_id(&self.name, user.sub);
-        changes.extend(Change::remove_if_present::<ScimMark>(on.state, &approval));
+        if !self.disabled {
+            changes.extend(remove_approval_marks(on.state, &self.name, user.sub));
+        } else if on.state.is_awaiting_approval(&self.name) {
+            changes.push(Change::scim_mark(ScimMark::refused_approval_id(user.sub)));
+        }
         // An earlier release left the record behind when it enabled a user.
         if is_disabled != self.disabled {
             changes.extend(Change::remove_if_present::<OffboardingRecord>(on.state, &self.name));
         }
         Ok(((), changes))
     }
+}
+
+fn remove_approval_marks(state: &View, user: &str, sub: Sub) -> impl Iterator<Item = Change> {
+    let marks = [ScimMark::awaiting_approval_id(user, sub), ScimMark::refused_approval_id(sub)];
+    marks.into_iter().filter_map(|mark| Change::remove_if_present::<ScimMark>(state, &mark))
 }
 
 impl Decision for DeleteUser {
@@ -311,8 +319,7 @@ impl Decision for DeleteUser {
         changes.extend(Change::revoke(Revocation::Delegations(&self.name, on.now.wall), on.state));
         changes.extend(Change::remove_if_present::<OffboardingSchedule>(on.state, &self.name));
         changes.extend(Change::remove_if_present::<OffboardingRecord>(on.state, &self.name));
-        let approval = ScimMark::awaiting_approval_id(&self.name, user.sub);
-        changes.extend(Change::remove_if_present::<ScimMark>(on.state, &approval));
+        changes.extend(remove_approval_marks(on.state, &self.name, user.sub));
         changes.extend(super::scim::forget_resource(on.state, Namespace::Users, &self.name));
         let has_former_subjects = on.state.value(FormerSubjects::COLLECTION, &self.name).is_some();
         if trigger(Mutant::FormerSubjectInherited, has_former_subjects) {

@@ -231,7 +231,7 @@ impl AttributeSync {
             // The username and the address identify the user at sign-in, so an outdated one is never tolerated.
             Some(error) if error.is_unsupported() => {
                 let identifies_user = matches!(attribute, Attribute::UserName | Attribute::Email);
-                Some(error.problem.as_str()).filter(|_| identifies_user && is_outdated)?
+                (identifies_user && is_outdated).then_some(error.problem.as_str())?
             }
             Some(error) => error.problem.as_str(),
             // Many apps derive the parts of the name from the full name.

@@ -6,15 +6,26 @@ use super::{CollectionValue, Credential, Namespace, ScimMark, Sub, UpstreamIdent
 pub(super) const AWAITING_APPROVAL_PREFIX: &str = "/awaiting-approval/";
 
 impl ScimMark {
-    /// The ID of the mark that distinguishes a user who was created disabled from one whom an administrator disabled.
+    /// The ID of the mark of a user who was created disabled. It stays until they are enabled or deleted.
     pub(crate) fn awaiting_approval_id(user: &str, sub: Sub) -> String {
         format!("{AWAITING_APPROVAL_PREFIX}{sub}/{user}")
+    }
+
+    /// The ID of the mark that such a user was also disabled, so that they need no further decision.
+    pub(crate) fn refused_approval_id(sub: Sub) -> String {
+        format!("/refused-approval/{sub}")
     }
 }
 
 impl View {
     /// Whether a user was created disabled, and no administrator has enabled or disabled them since.
     pub(crate) fn is_awaiting_approval(&self, user: &str) -> bool {
+        let is_refused = |sub: &Sub| self.has_scim_mark(&ScimMark::refused_approval_id(*sub));
+        self.is_unapproved(user) && !self.get::<Sub>(user).is_some_and(is_refused)
+    }
+
+    /// Whether a user was created disabled, and has never been enabled.
+    pub(crate) fn is_unapproved(&self, user: &str) -> bool {
         let mark = self.get::<Sub>(user).map(|sub| ScimMark::awaiting_approval_id(user, *sub));
         mark.is_some_and(|mark| self.has_scim_mark(&mark)) && self.is_denied(status::USERS, user)
     }

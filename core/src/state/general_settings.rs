@@ -125,7 +125,6 @@ const BACKUPS_KEPT: GeneralSettingKey = GeneralSettingKey {
     name: "keep",
     number: Some(("backups", 1..=365)),
     default: "7",
-    is_explicit: false,
     about: "Number of scheduled backups that each node keeps.",
     stricter: StricterValue::Greater,
     ..BACKUP_INTERVAL

@@ -66,7 +66,7 @@ impl View {
 
     /// What a new app would inherit through the groups of its roles, if anything.
     pub(crate) fn role_inheritance(&self, app: &Client) -> Option<Message> {
-        app.recipe_choices().find_map(|group| {
+        app.recipe_choices().map(|name| self.group_key(name)).find_map(|group| {
             // The group is created after the app, when a refusal would leave the app behind.
             if self.get::<Group>(group).is_none() {
                 return self.inheritance(Namespace::Groups, group);

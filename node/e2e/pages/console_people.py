@@ -277,6 +277,7 @@ def import_csv(stage: Stage, person: Person) -> None:
     assert PASSWORD not in person.page.content(), "the preview shows a password"
     person.look("import-preview")
     person.page.locator("[name=join]").check()
+    person.page.get_by_label("I accept this consequence").check()
     person.page.get_by_label("Mark the email addresses as verified").check()
     person.press("Start the import")
     person.see("Import complete")
@@ -284,6 +285,29 @@ def import_csv(stage: Stage, person: Person) -> None:
     person.look("import-result")
     imported = person.node.run("user", "show", user)
     assert imported["groups"] == [group] and imported["email_verified"]
+
+
+@scene("an administrator confirms side effects")
+def confirm_side_effects(stage: Stage, person: Person) -> None:
+    user, provider = f"verified-{person.name}", f"closing-{person.name}"[:32]
+    person.node.run("user", "add", user, "--no-password", f"email={user}@example.org", "email_verified=true")
+    administer(person, f"/ui/people/{user}/edit")
+    person.page.locator("[name=email]").fill(f"new-{user}@example.org")
+    person.page.locator("[name=email]").press("Enter")
+    person.see("Confirm your change")
+    person.look("confirm-effect")
+    person.page.get_by_label("I accept this consequence").check()
+    person.press("Confirm and save")
+    person.read("Saved.")
+    assert person.node.run("user", "show", user)["email"] == f"new-{user}@example.org"
+
+    values = ["issuer=https://work.example", "client_id=a", "client_secret=b", "new_users=no"]
+    person.node.run("settings", "set", f"upstream.{provider}", *values)
+    person.open(f"/ui/settings/providers/{provider}/remove")
+    expect(person.page.get_by_role("radio")).to_have_count(2)
+    person.look("provider-remove")
+    person.page.locator("form.confirm button").click()
+    person.see("Add a provider")
 
 
 @scene("an import is previewed on one node and confirmed on another", plain=False)

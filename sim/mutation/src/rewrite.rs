@@ -210,7 +210,11 @@ impl Rewriter<'_> {
             }
             Expr::ForLoop(repeated) => self.mark_tail(&repeated.body, Role::Unit),
             Expr::Match(choice) => {
-                choice.arms.iter().flat_map(|arm| &arm.guard).for_each(|it| self.mark(&it.1, Role::Condition));
+                for arm in &choice.arms {
+                    if let syn::Pat::Guard(guarded) = &arm.pat {
+                        self.mark(&guarded.guard, Role::Condition);
+                    }
+                }
             }
             Expr::MethodCall(call) => match (call.method.to_string().as_str(), call.args.first()) {
                 ("then_some", _) => self.mark(&call.receiver, Role::Condition),

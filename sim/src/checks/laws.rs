@@ -46,7 +46,8 @@ impl Check for MergeLawCheck {
         for (at, (node, earlier)) in self.samples.iter().enumerate() {
             for later in self.samples[at + 1..].iter().map(|(_, view)| view).chain(last) {
                 // An incarnation may be closed without changes that only a lost disk had. Those states can never meet.
-                if !(log.has_lost_disk(*node) && has_closed_incarnation(&later.cells)) {
+                if !(log.has_lost_disk(*node) && [earlier, later].iter().any(|it| has_closed_incarnation(&it.cells)))
+                {
                     check_laws(&later.cells, &earlier.cells)?;
                 }
             }

@@ -20,8 +20,8 @@ const TAG_BYTES: usize = 16;
 /// Expands a random draw into `N` bytes. `N` should be a multiple of 8, because any remaining bytes stay zero.
 pub(crate) fn random_bytes<const N: usize>(rng: KeyedRng) -> [u8; N] {
     let mut bytes = [0; N];
-    for (at, piece) in bytes.chunks_exact_mut(8).enumerate() {
-        piece.copy_from_slice(&rng.at(at as u64).to_u64().to_le_bytes());
+    for (at, piece) in bytes.as_chunks_mut::<8>().0.iter_mut().enumerate() {
+        *piece = rng.at(at as u64).to_u64().to_le_bytes();
     }
     bytes
 }

@@ -74,14 +74,6 @@ impl ScriptRunner {
         };
         self.replica.spawn_at_peer(VerifySecondFactor { ticket, proof: factors::code_proof(&code) });
         self.request(ResetFactors { name: self.name() }).await?;
-        self.replica.await_agreement().await;
-        let account = self.account();
-        (account.authenticator, account.passkey, account.recovery_codes) = (None, None, Vec::new());
-        for tie in
-            [Dependency::Sessions(self.who), Dependency::Passkey(self.who), Dependency::RecoveryCodes(self.who)]
-        {
-            self.ledger.revoke_dependents(tie, "the user's second factors were reset");
-        }
-        self.verify_ledger().await
+        self.track_factor_reset().await
     }
 }

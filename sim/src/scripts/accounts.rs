@@ -58,6 +58,7 @@ impl ScriptRunner {
             codes_used_s: 0,
             recovery_codes: Vec::new(),
             passkey: None,
+            needs_enrolment: false,
         };
         self.ledger.users.insert(who, account);
         for name in [self.name(), self.name().to_uppercase(), format!("{who} ")] {
@@ -79,7 +80,8 @@ impl ScriptRunner {
         let credential = Credential::new(format!("{who}'s password"), move |probe, ledger| {
             let outcome = probe.log_in(who, &password);
             if let Some((outcome, account)) = outcome.as_ref().zip(ledger.users.get(&who)) {
-                let (asks, has) = (matches!(outcome, FirstFactorResult::Half(_)), account.authenticator.is_some());
+                let asks = matches!(outcome, FirstFactorResult::Half(_));
+                let has = account.authenticator.is_some() || account.needs_enrolment;
                 ensure!(asks || !has, "the password started a session without the second factor");
                 ensure!(has || !asks, "a second factor is required, but the user has none");
             }

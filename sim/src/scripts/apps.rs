@@ -129,6 +129,7 @@ impl ScriptRunner {
         let created = self.request(CreateClientWithOptions(new_client(&app.profile())?, given)).await?;
         self.ledger.secrets.insert(app, created.secret.as_deref().cloned().unwrap_or_default());
         self.ledger.registered_s = self.now_s();
+        self.ledger.rules.remove(&app);
         if matches!(app, App::Orders | App::Stranger) {
             let rule = json!({ "audience": [STOCK_API], "scopes": ["read", "email"] });
             self.put_item("exchange_rules", &app.to_string(), rule).await?;

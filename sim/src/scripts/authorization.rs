@@ -60,7 +60,7 @@ impl ScriptRunner {
         let (who, app) = (self.who, self.app);
         let (nonce, has_pkce) = (self.probe().unique_string(), app != App::Wiki || self.once_in(2));
         let mut terms = self.random_grant_terms(&browser);
-        terms.is_narrow = app != App::Stock && self.once_in(3);
+        terms.is_narrow = app != App::Stock && self.once_in(3) && self.may_use(App::Orders, browser.factors);
         terms.is_payment = self.once_in(6);
         // The scope `payroll` exists, but no app is allowed to have it.
         let scope = format!("{} payroll", terms.scopes.join(" "));

@@ -15,7 +15,6 @@ use symbolon_core::time::{Now, Tick, Wall};
 use super::jobs;
 use super::ledger::Account;
 use super::*;
-use crate::client::confirmed;
 use crate::environment::crypto::{SeededRandom, fake_crypto};
 use crate::plan::KeyedRng;
 
@@ -156,13 +155,14 @@ impl Probe {
         question: Q,
         outside: &mut dyn FnMut(Work) -> WorkResult,
     ) -> Q::Answer {
-        downcast_answer::<Q>(self.decide(&confirmed(question), outside))
+        downcast_answer::<Q>(self.decide(&question, outside))
     }
 
     fn decide(&self, question: &dyn AnyQuestion, outside: &mut dyn FnMut(Work) -> WorkResult) -> AnyResponse {
         let mut known = WorkResults::default();
         loop {
             let on = request::Context::new(&self.view, &known, self.now, &self.crypto);
+            let on = request::Context { confirmed: symbolon_core::testkit::confirmations(), ..on };
             match question.decide_any(&on) {
                 Outcome::Done { answer, .. } => return answer,
                 Outcome::Missing(wanted, answer) if known.is_not_found(&wanted) => return answer,

@@ -188,12 +188,24 @@ impl ScriptRunner {
         } else {
             self.retitle(Task::DropFactors, "an administrator resets PERSON's second factors");
             self.request(ResetFactors { name: self.name() }).await?;
-            self.account().passkey = None;
-            for dependency in [Dependency::Sessions(self.who), Dependency::Passkey(self.who)] {
-                self.ledger.revoke_dependents(dependency, "the user's second factors were reset");
-            }
+            return self.track_factor_reset().await;
         }
         self.account().authenticator = None;
         self.track_recovery_codes(&PlainRecoveryCodes::new())
+    }
+
+    /// Checks the credentials after a reset. A user who then needs an enrollment link is deleted, because other scripts
+    /// expect to sign in. The scripts for policies cover that link.
+    pub(crate) async fn track_factor_reset(&mut self) -> Result<()> {
+        let (who, account) = (self.who, self.account());
+        account.needs_enrolment = account.authenticator.take().is_some();
+        (account.passkey, account.recovery_codes) = (None, Vec::new());
+        for tie in [Dependency::Sessions(who), Dependency::Passkey(who), Dependency::RecoveryCodes(who)] {
+            self.ledger.revoke_dependents(tie, "the user's second factors were reset");
+        }
+
+        self.replica.await_agreement().await;
+        self.verify_ledger().await?;
+        if self.account().needs_enrolment { self.delete_user().await } else { Ok(()) }
     }
 }

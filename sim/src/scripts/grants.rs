@@ -69,7 +69,11 @@ impl GrantTerms {
     /// Makes a code or a refresh token end with the session in which it was granted. With `offline_access` the
     /// credential outlives the session.
     pub(crate) fn bind_to_session(&self, credential: Credential, expires_s: u64) -> Credential {
-        let credential = credential.for_app(self.browser.who, self.app, self.browser.factors);
+        let mut credential = credential.for_app(self.browser.who, self.app, self.browser.factors);
+        if self.is_narrow {
+            credential =
+                credential.requires(Precondition::MayUse(self.browser.who, App::Orders, self.browser.factors));
+        }
         if self.scopes.contains(&OFFLINE_SCOPE) {
             return credential.expires_at(expires_s.min(self.given_s + OFFLINE_TTL_S));
         }

@@ -65,6 +65,8 @@ pub(super) struct Account {
     /// The user's TOTP secret. Its codes up to the time `codes_used_s` have been used.
     pub authenticator: Option<Vec<u8>>,
     pub codes_used_s: u64,
+    /// Whether an administrator has reset the user's second factor.
+    pub needs_enrolment: bool,
     pub recovery_codes: Vec<String>,
     pub passkey: Option<keys::Key>,
 }
@@ -308,7 +310,8 @@ impl Ledger {
             rule.groups.as_ref().is_none_or(|groups| groups.iter().any(|group| account.groups.contains(group)))
                 && (!rule.wants_second_factor || account.has_two_factors(factors))
         };
-        let meets_policy = !self.requires_two_factors || account.has_two_factors(factors);
+        let meets_policy =
+            !account.needs_enrolment && (!self.requires_two_factors || account.has_two_factors(factors));
         meets_policy && !account.denied.contains(&app) && self.rules.get(&app).into_iter().flatten().all(admits)
     }
 }

@@ -148,6 +148,17 @@ impl ScriptRunner {
             self.retitle(Task::SignInElsewhere, "PERSON links an upstream account and signs in with it");
             return self.link_upstream(identity).await;
         }
+        // An earlier account with this name makes the new one wait for an administrator.
+        if self.probe().evaluate(LogInFromUpstream(identity.clone())).is_err() {
+            self.replica
+                .request(LogInFromUpstream(identity.clone()))
+                .await?
+                .err()
+                .context("it was refused before")?;
+            let name = self.probe().view.users_awaiting_approval().next().map(str::to_owned);
+            let name = name.context("a refused upstream account does not await approval")?;
+            self.request(SetDisabled { name, disabled: false }).await?;
+        }
         let first =
             self.request(LogInFromUpstream(identity.clone())).await?.signed_in().map(|logged_in| logged_in.session);
         let first = first.filter(|session| session.sub != account.sub && session.user != self.name());

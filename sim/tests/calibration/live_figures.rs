@@ -5,6 +5,7 @@
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
+use symbolon_sim::client::api::Session;
 use symbolon_sim::modes::live::{ActOutcome, LiveRun, PASSWORD, PortSelection, Progress, USER};
 use symbolon_sim::plan::Plan;
 use symbolon_sim::report::NodeRecord;
@@ -34,8 +35,14 @@ impl Progress for NoProgress {
 
 /// Runs the entries after [`SETUP`], and leaves their faults in place. Only the last entry may fail.
 async fn run(entries: &str) -> (LiveRun, Vec<ActOutcome>) {
+    run_after(entries, async |_| ()).await
+}
+
+/// Like [`run`], and calls `prepare` before the first entry.
+async fn run_after(entries: &str, prepare: impl AsyncFnOnce(&LiveRun)) -> (LiveRun, Vec<ActOutcome>) {
     let plan = Plan::parse("calibration.toml", &format!("{SETUP}{entries}")).unwrap();
     let (mut live, _) = LiveRun::start(&plan, PortSelection::Auto, false).await.unwrap();
+    prepare(&live).await;
 
     let mut outcomes: Vec<ActOutcome> = Vec::new();
     for entry in &plan.acts {
@@ -55,10 +62,13 @@ fn figure(text: &str, label: &str) -> f64 {
     rest.split([' ', ';', '–']).next().unwrap().replace(',', "").parse().unwrap()
 }
 
+async fn sign_in(live: &LiveRun) -> Session {
+    live.cluster().nodes()[0].api.login(USER, PASSWORD).await.unwrap()
+}
+
 /// The value of a metric that n1 exports once.
-async fn metric(live: &LiveRun, name: &str) -> u64 {
-    let api = &live.cluster().nodes()[0].api;
-    let body = api.get(Some(&api.login(USER, PASSWORD).await.unwrap()), "/metrics").await.unwrap().body;
+async fn metric(live: &LiveRun, session: &Session, name: &str) -> u64 {
+    let body = live.cluster().nodes()[0].api.get(Some(session), "/metrics").await.unwrap().body;
     let text = String::from_utf8_lossy(&body);
     let line = text.lines().find(|line| line.starts_with(name)).unwrap();
     line.rsplit(' ').next().unwrap().parse().unwrap()
@@ -88,19 +98,26 @@ async fn status_metrics_and_convergence_include_revocations() {
         [[expect]]
         converged = true
         "#;
-    let (mut live, outcomes) = run(&format!("{AWAIT_STARTUP_WRITES}{entries}")).await;
+    // A sign-in during the partition would add to the lag.
+    let mut session = None;
+    let prepare = async |live: &LiveRun| session = Some(sign_in(live).await);
+    let (mut live, outcomes) = run_after(&format!("{AWAIT_STARTUP_WRITES}{entries}"), prepare).await;
     assert!(last_result(&outcomes).unwrap_err().contains("n1 and n2 differ"));
+    let session = session.unwrap();
 
-    poll_until(PATIENCE, "a round fails", async || metric(&live, "symbolon_peer_consecutive_failures").await > 0)
-        .await;
-    assert_eq!(metric(&live, "symbolon_peer_lag_changes").await, 1);
-    assert_eq!(metric(&live, "symbolon_peer_lag_ops").await, 0);
+    poll_until(PATIENCE, "a round fails", async || {
+        metric(&live, &session, "symbolon_peer_consecutive_failures").await > 0
+    })
+    .await;
+    assert_eq!(metric(&live, &session, "symbolon_peer_lag_changes").await, 1);
+    assert_eq!(metric(&live, &session, "symbolon_peer_lag_ops").await, 0);
     assert_eq!(peer_status(&live, 0).await, ["needs_attention", "1 change"]);
     // n2 has nothing to send, so only the digests show that it lacks the revocation.
     assert_ne!(peer_status(&live, 1).await[0], "healthy");
 
     last_result(&live.finish().await).unwrap();
-    poll_until(PATIENCE, "the lag ends", async || metric(&live, "symbolon_peer_lag_changes").await == 0).await;
+    poll_until(PATIENCE, "the lag ends", async || metric(&live, &session, "symbolon_peer_lag_changes").await == 0)
+        .await;
     poll_until(PATIENCE, "n2 is healthy", async || peer_status(&live, 0).await == ["healthy", "0 changes"]).await;
 }
 
@@ -193,7 +210,8 @@ async fn time_until_a_round_fails(fault: &str) -> Duration {
 
     // A periodic round may start between the fault and the change.
     let began = Instant::now() - outcomes.iter().rev().take(2).map(|outcome| outcome.elapsed).sum::<Duration>();
-    while metric(&live, "symbolon_peer_consecutive_failures").await == 0 {
+    let session = sign_in(&live).await;
+    while metric(&live, &session, "symbolon_peer_consecutive_failures").await == 0 {
         assert!(began.elapsed() < PATIENCE, "no round failed");
         tokio::time::sleep(Duration::from_millis(200)).await;
     }

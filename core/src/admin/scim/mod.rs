@@ -340,7 +340,7 @@ impl Decision for CreateScimResource {
             Namespace::Groups => transaction.create_group(&record)?,
         };
         // A user whom an administrator has disabled is provisioned all the same, and reported as inactive.
-        input.active = Some(input.active != Some(false)).filter(|_| !transaction.state.is_disabled_locally(&key));
+        input.active = (!transaction.state.is_disabled_locally(&key)).then_some(input.active != Some(false));
         transaction.finish(&key, [&absent, &record], &input)
     }
 }

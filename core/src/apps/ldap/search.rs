@@ -138,7 +138,7 @@ impl<'a> Search<'a> {
             // A page size of zero abandons the search (RFC 2696).
             _ if search.remaining_on_page == 0 => {}
             Entry::Fixed(base) => search.add_candidates(&base, scope),
-            leaf => search.sole_candidate = Some(leaf).filter(|_| scope.includes_depth(0)),
+            leaf => search.sole_candidate = scope.includes_depth(0).then_some(leaf),
         }
         Ok(search)
     }

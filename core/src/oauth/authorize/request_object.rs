@@ -76,8 +76,8 @@ fn validate_request_object(
         ));
     }
     let now = on.now.wall.seconds();
-    let nbf = jws.date_claim("nbf").map_or(Some(now), |nbf| nbf);
-    let exp = jws.date_claim("exp").map_or(Some(u64::MAX), |exp| exp);
+    let nbf = jws.date_claim("nbf").unwrap_or(Some(now));
+    let exp = jws.date_claim("exp").unwrap_or(Some(u64::MAX));
     let is_bounded = |nbf: u64, exp: u64| nbf + MAX_AGE_S >= now && exp <= nbf + MAX_AGE_S;
     let has_both = jws.claims.contains_key("nbf") && jws.claims.contains_key("exp");
     match (nbf, exp) {

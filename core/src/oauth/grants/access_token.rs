@@ -25,6 +25,7 @@ use super::GrantRequest;
 use crate::codec;
 use crate::compact::CompactSort;
 use crate::crypto::JwsAlgorithm;
+use crate::fault::Message;
 use crate::request::EarlyExit;
 use crate::state::{ClaimTarget, Client, CutoffSubject, GrantId, JwsSigner, KnownCutoffs, MAX_ACCESS_TTL_S, View};
 use crate::uri;

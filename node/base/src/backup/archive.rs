@@ -209,7 +209,8 @@ impl Backup {
             let member = to_archive_entry(&entry).map_err(fault)?;
             let mut content = HashingReader { content: &mut entry, hash: Sha256::new(), length: 0 };
             if manifest.is_none() {
-                let text = Some(read_bounded(&mut content).map_err(fault)?).filter(|_| member.name == MANIFEST);
+                let text = read_bounded(&mut content).map_err(fault)?;
+                let text = (member.name == MANIFEST).then_some(text);
                 manifest = Some(self::parse_manifest(path, &text.ok_or_else(not_a_backup)?)?);
             } else if member.name == CHECKSUMS_FILE {
                 if read_bounded(&mut content).map_err(fault)? != sums.as_bytes() {

@@ -200,7 +200,7 @@ pub fn rewrite(
 
 fn encode_plain(keys: &IdentityKeys) -> Zeroizing<String> {
     let body = with_checksum(keys.to_bytes().as_slice());
-    Zeroizing::new(format!("{HEADER}\n{}\n", &*body))
+    Zeroizing::new(format!("{HEADER}\n{}\n", *body))
 }
 
 fn encode_protected(
@@ -213,7 +213,7 @@ fn encode_protected(
     let (head, nonce) = (format!("{PROTECTED_HEADER}\n{derivation}"), crypto.bytes::<12>());
     let ciphertext = crypto.aead.seal(&derived, &nonce, head.as_bytes(), keys.to_bytes().as_slice());
     let body = with_checksum(&[&nonce[..], &ciphertext].concat());
-    Ok(Zeroizing::new(format!("{head}\n{}\n", &*body)))
+    Ok(Zeroizing::new(format!("{head}\n{}\n", *body)))
 }
 
 fn with_checksum(content: &[u8]) -> Zeroizing<String> {

@@ -16,8 +16,25 @@ use super::recipes::load_recipe;
 use super::{WaitArgs, fetch_all, replication_note, show, submit_change};
 use crate::cli::Failure;
 
+/// Chooses the groups of a new app's roles, with the original names that the app will receive.
+pub(super) async fn choose_groups(
+    node: &RemoteNode,
+    recipe: &Recipe,
+    id: &str,
+    arguments: &[String],
+    chosen: &mut RecipeValues,
+) -> Result<(), Failure> {
+    for role in &recipe.role {
+        // The app itself tests for a fixed name.
+        if let Some(group) = chosen.get_mut(&role.name).filter(|group| !role.fixed || **group != role.group) {
+            *group = super::names::group_keys(node, std::slice::from_ref(group), &[]).await?.remove(0);
+        }
+    }
+    separate_default_groups(node, recipe, id, arguments, chosen).await
+}
+
 /// Gives a new app its own group for each role whose default group another app uses, unless an argument names one.
-pub(super) async fn separate_default_groups(
+async fn separate_default_groups(
     node: &RemoteNode,
     recipe: &Recipe,
     id: &str,

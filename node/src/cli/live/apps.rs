@@ -163,7 +163,7 @@ impl AddAppArgs {
         };
         check_addresses(recipe, &self.name, &addresses)?;
         recipe.check_method(self.way.as_deref()).map_err(Failure::Usage)?;
-        app_roles::separate_default_groups(node, recipe, &id, &self.more, &mut chosen).await?;
+        app_roles::choose_groups(node, recipe, &id, &self.more, &mut chosen).await?;
         let title = if slugify(&self.name) == name { &recipe.title } else { &self.name };
         self.add_from_recipe(node, globals, ConnectRequest { recipe, name, id, title, addresses, chosen, typed })
             .await

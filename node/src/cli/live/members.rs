@@ -175,7 +175,7 @@ impl NodeCommand {
                 }
                 if let Some(key) = &key {
                     if !node.json {
-                        eprintln!("{}\nInvitation:", &*key_notice(key));
+                        eprintln!("{}\nInvitation:", *key_notice(key));
                     }
                     reply = invite().await;
                 }

@@ -117,7 +117,7 @@ fn describe_protocol_recipe(name: &str) -> Option<Value> {
         "app": recipe.title,
         "about": recipe.about,
         "protocol": protocol.name(),
-        "command": format!("symbolon app add {name}{address}"),
+        "command": format!("symbolon app add {name}{address}{}", if recipe.grants_full_control { " for=GROUP" } else { "" }),
         "settings_as": Vec::from_iter(protocols::setup_for(protocol)?.formats().iter().map(|format| format.name)),
     }))
 }

@@ -251,7 +251,7 @@ fn gather_rejections(lines: impl Iterator<Item = TimelineRow>) -> Vec<TimelineRo
                 earlier.absorb(line);
                 line = earlier;
             }
-            open = Some(rows.len()).filter(|_| !rows.last().is_some_and(|row| row.is_boundary));
+            open = (!rows.last().is_some_and(|row| row.is_boundary)).then_some(rows.len());
         }
         rows.push(line);
     }

@@ -136,13 +136,13 @@ pub(crate) fn log_tail(log: &Path) -> String {
     lines.iter().skip(lines.len().saturating_sub(TAIL_LINES)).map(|line| format!("      │ {line}\n")).collect()
 }
 
-/// The node's executable: beside our own, or one directory up for tests and examples.
+/// The node's executable: beside our own, or further up for tests, which Cargo builds in `build/PACKAGE/HASH/out`.
 ///
 /// # Errors
 /// The executable is missing; the error names the command that builds it.
 pub(crate) fn node_binary() -> Result<PathBuf> {
     let own = std::env::current_exe()?;
-    let found = own.ancestors().skip(1).take(2).map(|dir| dir.join("symbolon")).find(|path| path.is_file());
+    let found = own.ancestors().skip(1).take(5).map(|dir| dir.join("symbolon")).find(|path| path.is_file());
     found.ok_or_else(|| {
         let release = if symbolon_core::IS_DEV_BUILD { "" } else { " --release" };
         let dir = own.parent().unwrap_or(Path::new(".")).display();

@@ -3,7 +3,7 @@
 //!
 //! A run repeats a role only after it has tried all roles.
 
-use symbolon_core::state::{CellId, TokenGrant, TokenRole, View};
+use symbolon_core::state::{CellId, CollectionValue, FilePolicyStart, TokenGrant, TokenRole, View};
 use symbolon_core::testkit::{PASSWORD, USER};
 
 use super::admin::RECENT_SIGN_IN_S;
@@ -103,7 +103,7 @@ impl Role {
         let path = route.path.strip_prefix("/api/admin/").unwrap_or_default();
         match self {
             _ if matches!(access, Public | Peer) => true,
-            _ if self.api_token().is_some() && path.is_empty() => access == OwnPage,
+            _ if self.api_token().is_some() && path.is_empty() && route.path != "/metrics" => access == OwnPage,
             Role::ReadOnlyToken => is_read || path == "configuration/plan",
             Role::HelpDeskToken => matches!(access, HelpDesk | FreshHelpDesk),
             Role::AdminToken => !matches!(access, Granted | NoToken | Operator),
@@ -169,12 +169,15 @@ fn is_refusal(page: &Page) -> bool {
     matches!(page.status, 401 | 403) || page.leads_to(SIGN_IN) || page.text.starts_with("event: over")
 }
 
-/// Whether a node's cells are unchanged, apart from deletion markers, which its maintenance can purge at any time.
+/// Whether a node's cells are unchanged, apart from what its maintenance does at any time: it purges deletion markers,
+/// and starts grace periods.
 fn has_same_cells(before: &View, after: &View) -> bool {
     let is_purged =
         |key: &CellId| has_deletion_marker(before, key) && !after.cells.get(key).is_some_and(|cell| cell.is_live());
-    let retained = before.cells.iter().filter(|(key, cell)| cell.is_live() && !is_purged(key));
-    before.cells.root() == after.cells.root() || retained.eq(after.cells.iter().filter(|(_, cell)| cell.is_live()))
+    let is_requested = |key: &CellId| key.collection != FilePolicyStart::COLLECTION;
+    let retained = before.cells.iter().filter(|(key, cell)| cell.is_live() && !is_purged(key) && is_requested(key));
+    let current = after.cells.iter().filter(|(key, cell)| cell.is_live() && is_requested(key));
+    before.cells.root() == after.cells.root() || retained.eq(current)
 }
 
 impl RouteVisitor<'_> {

@@ -79,10 +79,11 @@ pub(super) async fn add(admin: &Admin<'_>, app: &'static str) -> Outcome {
     }
     let route = api_route("POST clients", body.clone());
     let given = ClientOptions::take(&mut body)?;
-    // The access rule and the denials of a deleted app with this ID still apply.
+    // The denials of a deleted app with this ID still apply, but not its access rule.
     let request = admin.request().needs(!exists(app)).sets(exists(app), true).sets(is_read_only(app), false);
-    request
-        .sets(reads_by_default(app), false)
+    [reads_by_default(app), is_restricted(app), wants_factor(app), has_lost_staff(app)]
+        .into_iter()
+        .fold(request, |request, fact| request.sets(fact, false))
         .may_revoke([whole_app(app)])
         .send(admin.send_change(CreateClientWithOptions(new_client(&body)?, given), route))
         .await

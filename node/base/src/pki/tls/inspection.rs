@@ -84,7 +84,7 @@ impl<'a> ExpectedCertificate<'a> {
     pub fn from_settings(settings: &'a Settings) -> ExpectedCertificate<'a> {
         let (own, ca) = (bare_host(&settings.address), settings.gossip_ca.as_deref());
         let is_public = settings.callers.proxies.is_empty() && !settings.has_acme_issuer();
-        let issuer = Some(bare_host(&settings.issuer)).filter(|_| is_public);
+        let issuer = is_public.then(|| bare_host(&settings.issuer));
         let is_verified = ca.is_some() || issuer.as_ref() == Some(&own);
         let mut hosts = Vec::from_iter(is_verified.then(|| (own.clone(), OWN_ADDRESS_LABEL)));
         hosts.extend(issuer.filter(|issuer| *issuer != own).map(|issuer| (issuer, "the issuer's host")));

@@ -401,7 +401,7 @@ pub async fn create_password_link(
         Some(email) if by_mail => app.mail_link(question(), &email).await.ok().map(|()| email),
         Some(_) | None => None,
     };
-    let address = Some(link.address).filter(|_| !is_help_desk || mailed_to.is_none());
+    let address = (!is_help_desk || mailed_to.is_none()).then_some(link.address);
     if purpose == LinkPurpose::Invitation {
         let delivery = if mailed_to.is_some() { InvitationDelivery::Queued } else { fallback };
         let record = RecordInvitation { like: question(), address: mailed_to.clone(), delivery };

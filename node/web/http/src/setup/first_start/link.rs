@@ -56,7 +56,7 @@ impl SetupLock {
             }
             Err(TryLockError::Error(problem)) => return Err(failed(problem)),
         }
-        let text = Zeroizing::new(format!("{}\n{}\n", &*encode_hex(&key.secret[..]), key.origin));
+        let text = Zeroizing::new(format!("{}\n{}\n", *encode_hex(&key.secret[..]), key.origin));
         file.set_len(0).and_then(|()| file.write_all(text.as_bytes())).map_err(failed)?;
         Ok(SetupLock { key, _lock: file })
     }
@@ -93,11 +93,7 @@ impl SetupLinkKey {
 
     /// A new setup link, whose lifetime starts now.
     pub fn create_link(&self, now: Wall) -> Zeroizing<String> {
-        Zeroizing::new(format!(
-            "{}{PATH}?token={}",
-            self.origin,
-            &*self.derive_token(now.seconds() + LINK_LIFETIME_S)
-        ))
+        Zeroizing::new(format!("{}{PATH}?token={}", self.origin, *self.derive_token(now.seconds() + LINK_LIFETIME_S)))
     }
 
     /// Whether this is the token of a link that has not expired.
@@ -110,7 +106,7 @@ impl SetupLinkKey {
 
     fn derive_token(&self, expiry: u64) -> Zeroizing<String> {
         let proof = hkdf32(&self.secret[..], &expiry.to_be_bytes(), b"symbolon setup link v1");
-        Zeroizing::new(format!("{expiry:x}{}", &*encode_hex(&proof[..PROOF_CHARS / 2])))
+        Zeroizing::new(format!("{expiry:x}{}", *encode_hex(&proof[..PROOF_CHARS / 2])))
     }
 }
 
