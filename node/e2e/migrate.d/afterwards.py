@@ -70,7 +70,7 @@ def keep_subjects(move: Move, user: User, subs: dict[str, str]) -> None:
     move.command("user", "delete", "renamed", "--yes")
     assert not is_active(move, client, move.tokens["access_token"])
     assert not json.loads(move.command("import", move.source, move.files, "--plan", "--json"))["has_changes"]
-    move.command("user", "add", user.name, f"password={NEW_PASSWORD}")
+    move.command("user", "add", user.name, f"password={NEW_PASSWORD}", "--confirm", "reused-name")
     move.expect_refusal(user, client, "with the credentials of the deleted user")
     for client, sub in subs.items():
         assert move.sign_in(User(user.name, NEW_PASSWORD), client)
@@ -104,7 +104,7 @@ def reset_factors(move: Move, user: User, client: str) -> None:
     move.command("user", "reset-factors", user.name)
     move.expect_refusal(replace(user, password=None), client, "with a passkey that was reset")
     if user.password:
-        move.expect(replace(user, passkey=None), client)
+        move.expect_refusal(replace(user, passkey=None), client, "with only a password after a reset")
 
 
 def visit(move: Move, user: User, host: str) -> str | None:

@@ -9,7 +9,8 @@ use symbolon_core::state::CollectionInfo;
 use super::request::{KIOSK_HOST, Request};
 use super::*;
 
-pub(super) const ORDERS_API: &str = "https://orders.example";
+/// The API's client ID, as the manual advises for an API that apps with different access rules call.
+pub(super) const ORDERS_API: &str = "orders";
 pub(super) const STOCK_API: &str = "https://stock.example";
 pub(super) const FILES_API: &str = "https://files.example";
 /// The redirect URI of [`App::Phone`] on which any local program could listen.

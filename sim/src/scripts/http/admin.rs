@@ -114,7 +114,8 @@ impl HttpNode {
             let (email, is_verified) =
                 (profile["email"].as_str().unwrap_or_default(), profile["email_verified"] == true);
             // A box that was ticked for the former address does not verify the new one, so the form is saved twice.
-            let mut is_saved = self.save_address(name, &[("email", email)], email, false).await?;
+            let fields = [("email", email), ("confirm_effect", "unverified-address")];
+            let mut is_saved = self.save_address(name, &fields, email, false).await?;
             if is_saved && is_verified {
                 is_saved = self.save_address(name, &[("email_verified", "yes")], email, true).await?;
             }
