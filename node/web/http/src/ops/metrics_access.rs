@@ -14,7 +14,7 @@ use crate::commit::Admin;
 use crate::commit::requirement::Requirement;
 use crate::middleware::error::ApiError;
 
-/// Admits a client in a private network, and whoever may view the admin API.
+/// Admits a client in a private network, and any caller who may view the admin API.
 pub async fn require_monitor(
     State(app): State<Arc<App>>,
     ConnectInfo(client): ConnectInfo<SocketAddr>,
