@@ -25,7 +25,6 @@ pub mod plan;
 pub mod report;
 pub mod runner;
 mod scope;
-pub mod scripts;
 mod shrink;
 pub mod simulation;
 pub mod workload;

@@ -1,5 +1,9 @@
 //! Numeric helpers for reports: quantiles, thousands separators and milliseconds.
 
+pub(crate) const MINUTE_S: u64 = 60;
+pub(crate) const HOUR_S: u64 = 60 * MINUTE_S;
+pub(crate) const DAY_S: u64 = 24 * HOUR_S;
+
 use std::time::Duration;
 
 /// The value that this share of a sorted list does not exceed, by the nearest-rank method; `None` for an empty list.

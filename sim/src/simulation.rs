@@ -16,8 +16,8 @@ use crate::coverage::Situation;
 use crate::generators::{
     branch_plan, generate, generate_admin_race, generate_candidate, generate_code_redemptions,
     generate_idle_partition, generate_integrations, generate_key_rotation, generate_mixed, generate_promise,
-    generate_race, generate_recoveries, generate_replacements, generate_scripted, generate_scripted_http,
-    generate_with_load, runs_promise, with_stalled_disk, with_timers_of_seed, with_variations,
+    generate_race, generate_recoveries, generate_replacements, generate_sequences, generate_with_load, runs_promise,
+    with_stalled_disk, with_timers_of_seed, with_variations,
 };
 use crate::guidance::{CoverageProbe, outline};
 use crate::modes::{UnsupportedPlan, core_mode, turmoil_mode};
@@ -120,7 +120,6 @@ impl symbolon_engine::World for Simulation {
             ("one-way", !is_turmoil && plan.steps().any(|step| matches!(step.verb, StepAction::BlockInbound(_)))),
             ("vector", true),
             ("revocation", true),
-            ("promises", plan.has_scripts()),
             ("credentials", has_workload),
             ("edits", has_workload),
             ("requests", has_workload),
@@ -251,7 +250,7 @@ impl Simulation {
             _ if runs_promise(seed) => ("a promise after a mixed workload", generate_promise),
             _ if seed % 10 == 9 => ("a few operations race across a partition", generate_race),
             _ if matches!(seed % 10, 1 | 4) => ("mixed workload under faults", generate_mixed),
-            SimulationMode::Core if seed % 10 == 5 => ("scripted operations", |seed, _| generate_scripted(seed)),
+            _ if seed % 10 == 5 => ("operations on a converged cluster", generate_sequences),
             SimulationMode::Core if seed % 40 == 18 => {
                 ("a long partition of an idle cluster", |seed, _| generate_idle_partition(seed))
             }
@@ -266,9 +265,6 @@ impl Simulation {
             SimulationMode::Core => ("random requests and faults", |seed, is_turmoil| {
                 with_timers_of_seed(with_stalled_disk(generate(seed)), is_turmoil)
             }),
-            SimulationMode::Turmoil if seed % 10 == 5 => {
-                ("scripted operations", |seed, _| generate_scripted_http(seed))
-            }
             SimulationMode::Turmoil if seed % 10 == 8 => ("SCIM and webhooks", |seed, _| generate_integrations(seed)),
             SimulationMode::Turmoil => ("random faults under client load", |seed, is_turmoil| {
                 with_timers_of_seed(with_stalled_disk(generate_with_load(seed)), is_turmoil)

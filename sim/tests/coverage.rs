@@ -10,8 +10,8 @@ use symbolon_sim::generators::{generate, generate_integrations, generate_mixed};
 use symbolon_sim::modes::{core_mode, turmoil_mode};
 use symbolon_sim::plan::{Plan, StepAction};
 use symbolon_sim::report::CoverageReport;
-use symbolon_sim::scripts::Task;
 use symbolon_sim::simulation::SimulationMode;
+use symbolon_sim::workload::Sequence;
 
 use crate::common::sample::sample_or_full;
 
@@ -189,12 +189,13 @@ fn operations() -> Vec<(String, String)> {
     all.into_iter().map(steps).collect()
 }
 
-/// The steps of a plan for each script that seeds generate. A script with more variants has a higher weight.
-fn scripts() -> impl Iterator<Item = (String, String)> {
-    Task::ALL.iter().filter(|(task, weight)| task.needs_http() && *weight > 0).map(|(task, weight)| {
-        let name = serde_json::json!(task).to_string();
+/// The steps of a plan for each sequence that seeds generate only in turmoil mode. One with more variants has a
+/// higher weight.
+fn sequences() -> impl Iterator<Item = (String, String)> {
+    Sequence::all().filter(|sequence| sequence.needs_http && sequence.weight > 0).map(|sequence| {
+        let name = format!("{:?}", sequence.name);
         let step = |variant| format!("{{ on = 'n1', do = {{ operation = {name}, variant = {variant} }} }},");
-        (name.clone(), (0..*weight).map(step).collect())
+        (name.clone(), (0..sequence.weight).map(step).collect())
     })
 }
 
@@ -206,7 +207,7 @@ fn fixed_seeds_exercise_every_route_collection_and_credential_kind() {
         .for_each(|seed| report.add(&core_mode::run(&SimulationMode::Core.with_mutant(None).draw(seed))));
     assert!(report.failed_seeds.is_empty(), "core seeds {:?} fail", report.failed_seeds);
     let verdicts = report.verdicts.clone();
-    for (name, steps) in operations().into_iter().chain(scripts()) {
+    for (name, steps) in operations().into_iter().chain(sequences()) {
         let text = format!("{HEALTHY_PLAN}\nstep = [{steps}]");
         let plan = Plan { forgiving: true, ..Plan::parse(&name, &text).unwrap_or_else(|error| panic!("{error}")) };
         let verdict = turmoil_mode::run(&plan).verdict;

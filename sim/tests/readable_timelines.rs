@@ -4,11 +4,10 @@ use symbolon_engine::RunMode;
 use symbolon_engine::history::{History, HistoryEvent};
 use symbolon_engine::report::describe;
 use symbolon_engine::report::timeline::{DetailLevel, is_shown_by_default, timeline};
-use symbolon_sim::generators::{generate, generate_mixed, generate_race, generate_scripted, generate_with_load};
+use symbolon_sim::generators::{generate, generate_mixed, generate_race, generate_sequences, generate_with_load};
 use symbolon_sim::modes::core_mode;
 use symbolon_sim::modes::turmoil_mode;
 use symbolon_sim::plan::Plan;
-use symbolon_sim::plan::action::Task;
 
 fn core_history(plan: &Plan) -> History {
     *core_mode::run_with_history(plan).history.expect("the history was requested")
@@ -79,17 +78,16 @@ fn responses(history: &History) -> Vec<&str> {
 }
 
 #[test]
-fn scripts_report_their_choices_and_outcomes() {
-    let history = core_history(&generate_scripted(1));
-    assert_readable("scripted", &history);
+fn sequences_report_their_outcomes() {
+    let history = core_history(&generate_sequences(1, false));
+    assert_readable("sequences", &history);
     let rows = responses(&history);
     for row in &rows {
-        assert!(row.ends_with(": ok") || row.contains(": skipped, ") || row.contains(": rejected, "), "{row}");
-        assert!(!row.contains("PERSON") && !row.contains("APP"), "{row}");
+        let outcomes = [": skipped, ", ": rejected, ", ": incomplete, "];
+        assert!(row.ends_with(": ok") || outcomes.iter().any(|outcome| row.contains(outcome)), "{row}");
+        assert!(!row.contains("USER") && !row.contains("APP"), "{row}");
     }
-    assert!(rows[0].contains(" is created; ") && rows[0].contains("[new: group "), "{}", rows[0]);
-    assert!(rows.iter().any(|row| !row.ends_with(": ok")), "{rows:#?}");
-    assert!(Task::ALL.iter().all(|(task, _)| !task.title().contains(" or ")));
+    assert!(rows.iter().any(|row| row.ends_with(": ok")), "{rows:#?}");
 }
 
 #[test]

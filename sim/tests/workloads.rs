@@ -67,7 +67,7 @@ fn shrinking_never_leaves_nodes_running_through_a_long_wait() {
         |span| format!("[[step]]\ndo = {{ kill = true, for = '{span}' }}\n[[step]]\ndo = {{ wait = '{span}' }}\n");
     let steps = outage("400s") + &outage("10d");
     let plan = parse(&format!("story = \"s\"\nnodes = 2\nlenient = true\n{steps}"));
-    let failure = Failure { check: "promises", at_ms: 0, node: None, what: String::new() };
+    let failure = Failure { check: "credentials", at_ms: 0, node: None, what: String::new() };
     let is_tried_without = |acts| {
         let mut smaller = plan.clone();
         smaller.delete(acts);

@@ -11,9 +11,9 @@ use symbolon_core::time::{Now, Tick, Wall};
 
 use super::MintedToken;
 use crate::client::api::{Client, Session};
+use crate::client::jobs;
 use crate::client::{PasswordLink, authorization_query, client_request, extract_code};
 use crate::plan::Plan;
-use crate::scripts::jobs;
 
 pub struct RunEnd<'a> {
     pub at_ms: u64,

@@ -22,7 +22,6 @@ mod expelled_nodes;
 mod facts;
 mod forgeries;
 mod frames;
-mod guarantees;
 mod idle_traffic;
 mod invitees;
 mod keys;
@@ -192,7 +191,6 @@ impl Checks {
             ("consents", Box::new(consents::ConsentCheck)),
             ("devices", Box::new(devices::DeviceGrantCheck)),
             ("access", Box::new(access::AppAccessCheck)),
-            ("promises", Box::new(guarantees::GuaranteeCheck::default())),
             ("visits", Box::new(backchannel_logout::BackchannelLogoutCheck::default())),
             ("members", Box::new(members::ExpulsionCheck::default())),
             ("invitees", Box::new(invitees::InviteeCheck::default())),

@@ -45,7 +45,6 @@ const STATEMENTS: &[(&str, &str)] = &[
     ("one-way", "Both ends of a one-way link raise an alarm until it works; a restart or a partition raises none."),
     ("outsiders", "An expelled node issues no tokens once it knows, and its later changes reach no member."),
     ("panic", "Neither a node nor the simulator panics."),
-    ("promises", "While nodes agree, a credential works until it is ended, only for its owner and only as granted."),
     ("promptness", "A working link is never idle while one side lacks data that the other must send."),
     ("provisioning", "After the faults, a SCIM app's accounts match its access rule and the approved adoptions."),
     ("quiet", "A converged cluster without client requests sends only heartbeats."),

@@ -81,7 +81,6 @@ pub enum CallResult {
     // The result of an introspection: whether the token is active.
     Active(bool),
     // A scripted operation has finished. The error describes a violated guarantee.
-    Errand(Result<(), String>),
     // The call succeeded, and returned no data.
     Done,
 }
@@ -110,8 +109,7 @@ impl CallResult {
             CallResult::Link(_) => "a link".into(),
             CallResult::Codes(codes) => format!("{} recovery codes", codes.len()),
             CallResult::Active(active) => format!("active: {active}"),
-            CallResult::Errand(Err(violation)) => violation.clone(),
-            CallResult::Errand(Ok(())) | CallResult::Done => "done".into(),
+            CallResult::Done => "done".into(),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The client through which scripts and the workload reach production nodes on a simulated network.
+//! The client through which workload operations reach production nodes on a simulated network.
 
 use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
@@ -25,19 +25,9 @@ use crate::environment::ExternalServices;
 
 pub(crate) type ClientJob = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-/// A script's access to the simulated nodes.
+/// An operation's access to the simulated nodes.
 #[derive(Clone)]
 pub struct Gateway(pub(crate) Rc<GatewayState>);
-
-/// The state of the links between a script's node and its peers.
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub enum PeerLinks {
-    #[default]
-    Open,
-    /// Messages are delayed until the links open again, so changes on both sides are concurrent.
-    Delayed,
-    Cut,
-}
 
 /// The simulated host of one node.
 pub(crate) trait GatewayHost {
@@ -52,13 +42,14 @@ pub(crate) trait GatewayHost {
     fn connect_ldap(&self) -> (LdapConnection, ClientJob);
 }
 
-/// The state shared between a script and the simulation loop.
+/// The state shared between an operation and the simulation loop.
 pub(crate) struct GatewayState {
     pub hosts: Vec<Arc<dyn GatewayHost>>,
     pub apis: Vec<Api>,
     pub at_ms: Cell<u64>,
     pub jobs: RefCell<Vec<ClientJob>>,
-    pub links: Cell<PeerLinks>,
+    /// Whether the operation wants all links of its node to be cut.
+    pub wants_isolation: Cell<bool>,
     pub awaits_agreement: Cell<bool>,
 }
 
@@ -82,12 +73,17 @@ impl Gateway {
         self.0.hosts[node].services()
     }
 
-    pub fn links(&self) -> PeerLinks {
-        self.0.links.get()
+    pub(crate) fn is_isolated(&self) -> bool {
+        self.0.wants_isolation.get()
     }
 
-    pub(crate) fn set_links(&self, links: PeerLinks) {
-        self.0.links.set(links);
+    /// Cuts or restores all links of the operation's node.
+    pub(crate) fn set_isolated(&self, is_isolated: bool) {
+        self.0.wants_isolation.set(is_isolated);
+    }
+
+    pub(crate) fn running_nodes(&self) -> Vec<usize> {
+        Vec::from_iter((0..self.0.hosts.len()).filter(|node| self.0.hosts[*node].handle().is_some()))
     }
 
     /// Sends one HTTP request, and adds its outcome to the trace of the run.

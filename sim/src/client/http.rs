@@ -12,6 +12,7 @@ use hyper::client::conn::http1::{self, SendRequest};
 use hyper::header::{CONTENT_TYPE, COOKIE, HOST, HeaderMap};
 use hyper::{Method, StatusCode};
 use hyper_util::rt::TokioIo;
+use serde_json::Value;
 use symbolon_core::request::SideEffect;
 use tokio::io::{AsyncRead, AsyncWrite};
 
@@ -197,4 +198,27 @@ pub async fn handshake<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(strea
     let (sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
     tokio::spawn(connection);
     Ok(sender)
+}
+
+pub(crate) fn get(path: &str) -> HttpRequest {
+    HttpRequest { path: path.into(), ..HttpRequest::default() }
+}
+
+pub(crate) fn post_form(path: &str, fields: &[(&str, &str)]) -> HttpRequest {
+    post_encoded(path, serde_urlencoded::to_string(fields).expect("pairs of strings make a form"))
+}
+
+pub(crate) fn post_encoded(path: &str, form: String) -> HttpRequest {
+    let body = Some(("application/x-www-form-urlencoded", form.into_bytes()));
+    HttpRequest { method: Method::POST, body, ..get(path) }
+}
+
+/// A request with a JSON body, or without a body if it is null.
+pub(crate) fn with_json(method: Method, path: &str, body: &Value) -> HttpRequest {
+    let body = (!body.is_null()).then(|| ("application/json", body.to_string().into_bytes()));
+    HttpRequest { method, body, ..get(path) }
+}
+
+pub(crate) fn string_field(object: &Value, field: &str) -> Result<String> {
+    Ok(object[field].as_str().with_context(|| format!("the response has no {field}"))?.to_owned())
 }

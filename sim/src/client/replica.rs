@@ -26,14 +26,13 @@ pub(crate) struct CallMailbox {
     pub answer: Option<Result<AnyResponse, Unavailable>>,
     /// Requests whose responses the call does not await.
     pub background: Vec<Box<dyn AnyQuestion>>,
-    /// Requests for the next node, whose responses the call does not await.
-    pub at_peer: Vec<Box<dyn AnyQuestion>>,
     pub awaits_agreement: bool,
     pub wants_isolation: bool,
     /// The view that the node publishes, and its clock.
     pub view: Option<Arc<View>>,
     pub now: Option<Now>,
-    pub has_peer: bool,
+    pub running_nodes: Vec<usize>,
+    /// The node that receives the requests.
     pub node: usize,
 }
 
@@ -61,25 +60,24 @@ impl ReplicaClient {
         self.0.borrow().node
     }
 
-    pub fn has_peer(&self) -> bool {
-        self.0.borrow().has_peer
+    pub(crate) fn running_nodes(&self) -> Vec<usize> {
+        self.0.borrow().running_nodes.clone()
     }
 
-    /// Sends a request to another node, at the same instant as the next request to this node, without waiting for the
-    /// response.
-    pub(crate) fn spawn_at_peer(&self, question: impl Question) {
-        self.0.borrow_mut().at_peer.push(Box::new(super::confirmed(question)));
+    /// Sends the following requests to this node.
+    pub(crate) async fn switch_to(&self, node: usize) {
+        // The event loop polls again at once, with that node's view and clock.
+        let is_new = || std::mem::replace(&mut self.0.borrow_mut().node, node) != node;
+        poll_fn(|_| if is_new() { Poll::Pending } else { Poll::Ready(()) }).await;
     }
 
-    /// Cuts all links of this node.
-    pub fn isolate(&self) {
-        self.0.borrow_mut().wants_isolation = true;
+    pub(crate) fn is_isolated(&self) -> bool {
+        self.0.borrow().wants_isolation
     }
 
-    /// Restores this node's links and waits for convergence.
-    pub(crate) async fn rejoin(&self) {
-        self.0.borrow_mut().wants_isolation = false;
-        self.await_agreement().await;
+    /// Cuts or restores all links of the node on which the call began.
+    pub(crate) fn set_isolated(&self, is_isolated: bool) {
+        self.0.borrow_mut().wants_isolation = is_isolated;
     }
 
     /// Waits until all nodes have converged and are serving.

@@ -9,13 +9,12 @@
 
 use symbolon_engine::search::Branch;
 
-use super::candidates::{index_after_operations, scripted_operations};
+use super::candidates::{index_after_operations, sequence_steps};
 use super::generate::{one_of, random_fault};
-use super::scripted::{generate_scripted, pick};
-use super::scripted_http::generate_scripted_http;
+use super::sequences::{FINAL_SEQUENCE, generate_sequences, pick};
 use crate::plan::action::*;
-use crate::plan::action::{App, Task};
 use crate::plan::{KeyedRng, MAX_PLAN_ENTRIES, NodeSelector, Plan, PlanEntry, PlanItem, Span, Step};
+use crate::workload::Sequence;
 
 /// A branch adds no step to a plan that has this many faults.
 const MAX_FAULTS: usize = 24;
@@ -25,14 +24,14 @@ const FAULT_FAMILIES: &[u64] = &[0, 1, 3, 4, 5, 12];
 const BENIGN_FAMILIES: &[u64] = &[0, 3, 4, 5];
 /// A branch keeps at most this many operations of a generated plan.
 const MAX_KEPT_OPERATIONS: usize = 20;
-/// The share of new operations that repeat the task at which the branch begins, in thousandths.
+/// The share of new operations that repeat the sequence at which the branch begins, in thousandths.
 const REPEAT_PERMILLE: u64 = 300;
 
 /// A plan that departs from a kept run at the time of the branch.
 pub(crate) fn branch_plan(from: &Branch<'_, Plan>, is_turmoil: bool) -> Plan {
     let mut plan = from.plan.clone();
     let is_written = plan.acts.is_empty() || plan.acts.iter().any(|act| act.line > 0);
-    if plan.has_scripts() {
+    if plan.has_sequences() {
         let done = from.moments.iter().filter(|moment| moment.at_ms < from.at_ms).count() + 1;
         match is_written {
             true => regenerate_variants(&mut plan, done, from.rng),
@@ -152,8 +151,8 @@ fn move_request(plan: &mut Plan, after_ms: u64, rng: KeyedRng) {
 
 /// Draws the choices within the later operations of a scenario again.
 fn regenerate_variants(plan: &mut Plan, done: usize, rng: KeyedRng) {
-    for (number, script) in scripted_operations(plan).enumerate().skip(done - 1) {
-        script.variant = rng.at(number as u64).below(100_000);
+    for (number, sequence) in sequence_steps(plan).enumerate().skip(done - 1) {
+        sequence.variant = rng.at(number as u64).below(100_000);
     }
 }
 
@@ -161,21 +160,22 @@ fn regenerate_variants(plan: &mut Plan, done: usize, rng: KeyedRng) {
 /// and the app of the last operation that stays.
 fn continue_operations(plan: &mut Plan, done: usize, rng: KeyedRng, is_turmoil: bool) {
     let done = done.min(MAX_KEPT_OPERATIONS);
-    let (Some(end), Some(last)) =
-        (index_after_operations(plan, done), scripted_operations(plan).nth(done - 1).cloned())
+    let (Some(end), Some(last)) = (index_after_operations(plan, done), sequence_steps(plan).nth(done - 1).cloned())
     else {
         return;
     };
     let seed = rng.at(0).to_u64() >> 32;
-    let mut donor = if is_turmoil { generate_scripted_http(seed) } else { generate_scripted(seed) };
-    let total = scripted_operations(&mut donor).count();
+    let mut donor = generate_sequences(seed, is_turmoil);
+    let total = sequence_steps(&mut donor).count();
     let Some(begin) = index_after_operations(&donor, total - pick(rng.at(1), &[4, 8, 12])) else { return };
     donor.acts.drain(..begin);
-    for (number, script) in scripted_operations(&mut donor).filter(|script| script.task != Task::Look).enumerate() {
-        if [script.app, last.app].iter().all(|app| App::USER_FACING.contains(app)) {
-            (script.person, script.app) = (last.person, last.app);
+    for (number, sequence) in
+        sequence_steps(&mut donor).filter(|sequence| sequence.name != FINAL_SEQUENCE).enumerate()
+    {
+        if [&sequence.app, &last.app].iter().all(|app| Sequence::APPS.contains(&app.as_str())) {
+            (sequence.person, sequence.app) = (last.person.clone(), last.app.clone());
             if rng.at(200 + number as u64).permille(REPEAT_PERMILLE) {
-                script.task = last.task;
+                sequence.name.clone_from(&last.name);
             }
         }
     }

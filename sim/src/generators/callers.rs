@@ -17,8 +17,8 @@ pub(crate) fn with_caller_habits(mut plan: Plan, is_turmoil: bool) -> Plan {
         plan.callers.wait_permille = one_of(rng.at(0), &[50, 200, 600]);
     }
 
-    // Promises and scripts predict the outcome of each of their steps.
-    if plan.forgiving && plan.promise.is_none() && !plan.has_scripts() {
+    // Promises and sequences predict the outcome of each of their steps.
+    if plan.forgiving && plan.promise.is_none() && !plan.has_sequences() {
         for number in 0..rng.at(1).between(0, MAX_REPEATS) {
             insert_repeat(&mut plan, rng.at(2).at(number));
         }

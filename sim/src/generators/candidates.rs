@@ -4,11 +4,11 @@
 use self::PlanFamily::{AuthorizationCodes, Operations, RandomFaults};
 use super::codes::{self, generate_code_redemptions};
 use super::generate::{byzantine_steps, complete_plan, random_faults};
-use super::scripted::{generate_scripted, pick};
-use super::scripted_http::generate_scripted_http;
+use super::sequences::{FINAL_SEQUENCE, generate_sequences, pick};
 use super::{client_load, oauth_flows, outages, password_links, recovery, workload};
-use crate::plan::action::{App, Errand, Kill, ScriptUser, StepAction, Task};
+use crate::plan::action::{Kill, RunSequence, StepAction};
 use crate::plan::{KeyedRng, NodeSelector, Plan, PlanEntry, PlanItem, Span, Step};
+use crate::workload::Sequence;
 
 /// A generator of steps for a number of nodes. Most return no steps for most draws.
 type Workload = fn(KeyedRng, u64) -> Vec<Step>;
@@ -75,7 +75,7 @@ pub(crate) fn generate_candidate(turn: u64, rng: KeyedRng, is_turmoil: bool) -> 
     let seed = rng.to_u64() >> 32;
     let turns = if is_turmoil { TURMOIL_FAMILY_ORDER } else { CORE_FAMILY_ORDER };
     let plan = match turns[(turn % turns.len() as u64) as usize] {
-        Operations => scripted_plan(seed, rng, is_turmoil),
+        Operations => sequence_plan(seed, rng, is_turmoil),
         AuthorizationCodes => generate_code_redemptions(seed),
         RandomFaults if is_turmoil => {
             let requests = pick(rng.at(1), &[60, 120]);
@@ -145,31 +145,32 @@ fn focus_on_faults(mut plan: Plan, rng: KeyedRng) -> Plan {
 }
 
 /// The beginning of a seed's plan of operations, in most cases concentrated on one user and one app.
-fn scripted_plan(seed: u64, rng: KeyedRng, is_turmoil: bool) -> Plan {
-    let mut plan = if is_turmoil { generate_scripted_http(seed) } else { generate_scripted(seed) };
+fn sequence_plan(seed: u64, rng: KeyedRng, is_turmoil: bool) -> Plan {
+    let mut plan = generate_sequences(seed, is_turmoil);
     keep_operations(&mut plan, if is_turmoil { 10 } else { 20 });
-    let app = pick(rng.at(1), &App::USER_FACING);
+    let app = pick(rng.at(1), &Sequence::APPS);
     let is_focused = rng.at(2).permille(700);
-    for script in scripted_operations(&mut plan).filter(|script| script.task != Task::Look) {
-        if is_focused && App::USER_FACING.contains(&script.app) {
-            (script.person, script.app) = (ScriptUser::Jan, app);
+    for sequence in sequence_steps(&mut plan).filter(|sequence| sequence.name != FINAL_SEQUENCE) {
+        if is_focused && Sequence::APPS.contains(&sequence.app.as_str()) {
+            (sequence.person, sequence.app) = (Sequence::USERS[0].into(), app.into());
         }
     }
     plan
 }
 
 /// The operations of a plan.
-pub(super) fn scripted_operations(plan: &mut Plan) -> impl Iterator<Item = &mut Errand> {
+pub(super) fn sequence_steps(plan: &mut Plan) -> impl Iterator<Item = &mut RunSequence> {
     plan.acts.iter_mut().filter_map(|act| match &mut act.what {
-        PlanItem::Step(Step { verb: StepAction::Errand(script), .. }) => Some(script),
+        PlanItem::Step(Step { verb: StepAction::RunSequence(sequence), .. }) => Some(sequence),
         _ => None,
     })
 }
 
 /// The index of the act after the first `count` operations.
 pub(super) fn index_after_operations(plan: &Plan, count: usize) -> Option<usize> {
-    let is_errand = |act: &PlanEntry| matches!(&act.what, PlanItem::Step(Step { verb: StepAction::Errand(_), .. }));
-    let mut ends = plan.acts.iter().enumerate().filter(|(_, act)| is_errand(act)).map(|(index, _)| index + 1);
+    let is_sequence =
+        |act: &PlanEntry| matches!(&act.what, PlanItem::Step(Step { verb: StepAction::RunSequence(_), .. }));
+    let mut ends = plan.acts.iter().enumerate().filter(|(_, act)| is_sequence(act)).map(|(index, _)| index + 1);
     ends.nth(count.checked_sub(1)?)
 }
 

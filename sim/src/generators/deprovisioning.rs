@@ -5,7 +5,7 @@
 use std::ops::Range;
 
 use super::generate::step;
-use super::scripted::pick;
+use super::sequences::pick;
 use crate::plan::action::{Perform, StepAction};
 use crate::plan::{KeyedRng, Plan, Step};
 use crate::workload::Operation;

@@ -16,7 +16,7 @@ use std::ops::Range;
 use super::deprovisioning::add_obstructions;
 use super::fault_schedule::{generate_faults, generate_partition};
 use super::generate::step;
-use super::scripted::pick;
+use super::sequences::pick;
 use crate::plan::action::{Perform, StepAction};
 use crate::plan::{KeyedRng, Plan, PlanEntry, PlanItem, Span, Step};
 use crate::workload::{APPS, CALLERS, EDITED_APPS, EDITED_USERS, Operation, USERS};

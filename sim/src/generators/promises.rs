@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 use super::generate::{one_of, random_fault, step, timing_settings};
 use super::long_partitions::prolong_partitions;
 use super::mixed::{WorkloadMix, with_steps};
-use super::scripted::pick;
+use super::sequences::pick;
 use crate::plan::action::{Heal, Kill, StepAction, TrueFlag, Wait};
 use crate::plan::names::default_node_name;
 use crate::plan::promise::Variation;

@@ -4,7 +4,7 @@
 use super::default_timers::uses_default_timers;
 use super::generate::{FAULT_PHASE_MS, FIRST_STEP_MS, one_of, step};
 use super::mixed::with_steps;
-use super::scripted::pick;
+use super::sequences::pick;
 use super::thresholds::lower_thresholds;
 use crate::plan::action::{
     BlackholeLinks, ChangeAddress, Kill, Reconfigure, ReloadableOption, ShareAddress, TrueFlag,
@@ -77,7 +77,7 @@ pub(crate) fn with_variations(mut plan: Plan, is_turmoil: bool) -> Plan {
 
 /// Whether no step of the plan relies on the absence of further faults.
 fn has_random_requests(plan: &Plan) -> bool {
-    plan.promise.is_none() && !plan.has_scripts() && (plan.patterns || plan.has_workload())
+    plan.promise.is_none() && !plan.has_sequences() && (plan.patterns || plan.has_workload())
 }
 
 /// Steps on a random founding member, spread over the fault phase so that requests follow each of them.

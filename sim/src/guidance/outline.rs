@@ -77,7 +77,7 @@ fn action_key(action: &StepAction) -> u64 {
         StepAction::UseLink(used) => u64::from(used.factor),
         StepAction::StepClock(step) => u64::from(step.by.0 < 0),
         StepAction::Forge(forge) => forge.what as u64,
-        StepAction::Errand(errand) => errand.task as u64,
+        StepAction::RunSequence(step) => fingerprint(&step.name),
         StepAction::Wait(wait) => u64::from(wait.span.ms().max(1).ilog10()),
         _ => 0,
     };
@@ -87,7 +87,7 @@ fn action_key(action: &StepAction) -> u64 {
 /// The objects on which a step acts. All faults act on one object, and so do all operations and waits.
 fn object_keys(step: &Step) -> Vec<u64> {
     let user = match &step.verb {
-        StepAction::Errand(_) | StepAction::Wait(_) | StepAction::SetClusterKey(_) => return vec![0],
+        StepAction::RunSequence(_) | StepAction::Wait(_) | StepAction::SetClusterKey(_) => return vec![0],
         action if action.kind() != ActionKind::Request => return vec![1],
         StepAction::Login(action) => Some(&action.user),
         StepAction::AddUser(action) => Some(&action.user),
@@ -111,7 +111,7 @@ fn estimated_cost_us(plan: &Plan, is_turmoil: bool) -> u64 {
     // In turmoil mode, every simulated second is expensive, even if nothing happens in it.
     let (second_us, operation_us, request_us) = if is_turmoil { (2_500, 8_000, 150) } else { (50, 1_000, 40) };
     let step_us = |step: &Step| match &step.verb {
-        StepAction::Errand(_) => operation_us,
+        StepAction::RunSequence(_) => operation_us,
         StepAction::Wait(wait) if wait.span.ms() < LONG_WAIT_MS => wait.span.ms() / 5_000 * second_us,
         _ => request_us,
     };

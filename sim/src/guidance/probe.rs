@@ -41,7 +41,7 @@ struct NodeCondition {
 
 impl CoverageProbe {
     pub(crate) fn new(plan: &Plan) -> CoverageProbe {
-        let (nodes, has_operations) = (vec![NodeCondition::default(); plan.nodes.len()], plan.has_scripts());
+        let (nodes, has_operations) = (vec![NodeCondition::default(); plan.nodes.len()], plan.has_sequences());
         CoverageProbe(Rc::new(RefCell::new(ProbeState {
             exploration: Exploration::default(),
             nodes,
@@ -126,7 +126,7 @@ impl Check for CoverageProbe {
 
     fn heard(&mut self, moment: Moment<'_>, last: &LoggedCall, _: &CallLog) -> Result<()> {
         let state = &mut *self.0.borrow_mut();
-        if matches!(last.heard, CallResult::Errand(_)) {
+        if state.has_operations && matches!(last.heard, CallResult::Done) {
             state.exploration.record_send(moment.node, moment.at_ms);
         }
         state.record_event(moment, fingerprint(("accepted", discriminant(&last.call), discriminant(&last.heard))));

@@ -171,7 +171,7 @@ impl Recorder {
         self.step = asked.then_some(self.writer.history.entries.len());
         self.last_request = self.step.or(self.last_request);
         self.responding = None;
-        let is_operation = matches!(action, StepAction::Perform(_) | StepAction::Errand(_));
+        let is_operation = matches!(action, StepAction::Perform(_) | StepAction::RunSequence(_));
         self.open_operations.extend(self.step.filter(|_| is_operation));
         if is_operation || matches!(action, StepAction::Token(_) | StepAction::Introspect(_)) {
             self.response_steps.extend(self.step);

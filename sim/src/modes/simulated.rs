@@ -20,7 +20,7 @@ pub use crate::environment::EPOCH_MS;
 pub(crate) use crate::environment::{FILE_PASSWORD, FILE_USER};
 use crate::plan::{ClockError, KeyedRng, Plan, StepAction};
 use crate::runner::NameBindings;
-use crate::{scripts, workload};
+use crate::workload;
 
 /// The configuration with which a node of the plan starts, in this cluster and under a URL with this scheme.
 pub(crate) fn node_config(plan: &Plan, index: usize, cluster: &str, scheme: &str) -> Config {
@@ -30,14 +30,8 @@ pub(crate) fn node_config(plan: &Plan, index: usize, cluster: &str, scheme: &str
         allowed_nodes: plan.allowed_nodes.iter().cloned().collect(),
         ..testkit::config(cluster, &plan.nodes[index], scheme)
     };
-    if plan.has_scripts() {
-        scripts::configure(&mut config);
-    } else if plan.has_workload() {
-        workload::configure(&mut config);
-        // Recipes require RS256.
-        if plan.steps().any(|step| matches!(&step.verb, StepAction::Perform(it) if it.name == "connect-recipe")) {
-            config.tokens.id_token_algorithms.insert(symbolon_core::crypto::JwsAlgorithm::Rs256);
-        }
+    if plan.has_workload() {
+        workload::configure(plan, &mut config);
     }
     if plan.steps().any(|step| revokes_file_user(&step.verb)) {
         let (name, password_hash) = (FILE_USER.into(), crate::plan::action::sent_password(FILE_PASSWORD));

@@ -211,13 +211,13 @@ impl Plan {
         })
     }
 
-    pub(crate) fn has_scripts(&self) -> bool {
-        self.steps().any(|step| matches!(step.verb, StepAction::Errand(_)))
+    pub(crate) fn has_sequences(&self) -> bool {
+        self.steps().any(|step| matches!(step.verb, StepAction::RunSequence(_)))
     }
 
-    /// Whether the plan has operations of the mixed workload.
+    /// Whether the plan has workload operations, singly or in sequences.
     pub(crate) fn has_workload(&self) -> bool {
-        self.steps().any(|step| matches!(step.verb, StepAction::Perform(_)))
+        self.steps().any(|step| matches!(step.verb, StepAction::Perform(_) | StepAction::RunSequence(_)))
     }
 
     pub fn node_index(&self, name: &str) -> Option<usize> {

@@ -5,13 +5,11 @@ use std::sync::Arc;
 
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::SigningKey;
-use tokio::sync::Mutex;
 
 use super::actions::NameRef;
 use crate::client::api::{Client, Session};
 use crate::client::{Applicant, CallResult, DeviceCodes, NodeInvitation, PasswordLink};
 use crate::plan::action::StepAction;
-use crate::scripts::Ledger;
 
 /// The clients, tokens, sessions and keys of a run, by the names that the plan gives them.
 #[derive(Default)]
@@ -35,8 +33,6 @@ pub struct NameBindings {
     pub recovery_codes: BTreeMap<String, Vec<String>>,
     /// The node on which each password link was used first.
     used_links: BTreeMap<String, usize>,
-    /// The credential ledger, which one scripted operation locks at a time.
-    pub ledger: Arc<Mutex<Ledger>>,
     pub workload: crate::workload::Workload,
     /// The wrapping keys that steps have set, by their names in the plan.
     pub keys: BTreeMap<String, [u8; 32]>,

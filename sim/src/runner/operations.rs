@@ -23,11 +23,11 @@ pub(crate) fn request_json(action: &StepAction) -> Value {
 /// credentials that were issued, and never contains their values.
 pub(crate) fn response_json(recorder: &Recorder, response: &Result<CallResult, String>) -> Value {
     let result = match response {
-        Err(error) | Ok(CallResult::Errand(Err(error))) => {
+        Err(error) => {
             let error: String = recorder.translate(error).chars().take(MAX_TEXT_CHARS).collect();
             return json!({ "ok": false, "error": error });
         }
-        Ok(CallResult::Done | CallResult::Errand(Ok(())) | CallResult::Admitted(_)) => return json!({ "ok": true }),
+        Ok(CallResult::Done | CallResult::Admitted(_)) => return json!({ "ok": true }),
         Ok(CallResult::Active(active)) => json!({ "active": active }),
         Ok(CallResult::Session(session)) => json!({ "issued": ["session"], "admin": session.admin }),
         Ok(CallResult::Tokens { refresh, id, .. }) => {

@@ -11,9 +11,9 @@ const SUBJECT_KINDS: [&str; 5] = ["client", "scope", "token", "session", "user"]
 pub(crate) fn record_step(recorder: &mut Recorder, node: Option<usize>, action: &StepAction) {
     let title = action.title();
     let words: Vec<&str> = title.split([' ', ':']).collect();
-    // The title of a script is a sentence, in which these words are not followed by names.
-    let is_script = matches!(action, StepAction::Errand(_));
-    let named = words.windows(2).filter(|pair| !is_script && SUBJECT_KINDS.contains(&pair[0]));
+    // The title of a sequence is a sentence, in which these words are not followed by names.
+    let is_sequence = matches!(action, StepAction::RunSequence(_));
+    let named = words.windows(2).filter(|pair| !is_sequence && SUBJECT_KINDS.contains(&pair[0]));
     let mut about: Vec<String> = named.map(|pair| pair.join(" ")).collect();
     about.extend(action.describe().action().subject);
     recorder.begin_step(node, action, title, &about);

@@ -18,7 +18,7 @@ use crate::client::{Call, CallResult, PasswordLinkCall};
 use crate::coverage::Situation;
 use crate::model::IntrospectionResult;
 use crate::plan::action::{Introspect, StepAction};
-use crate::scripts::shared_title::SharedTitle;
+use crate::workload::shared_title::SharedTitle;
 
 /// A call that is under way.
 pub struct PendingCall {
@@ -65,10 +65,7 @@ impl PendingCall {
             StepAction::Introspect(introspect) => introspection_target(cluster, introspect),
             _ => None,
         };
-        let title = match verb {
-            StepAction::Perform(step) => Some(cluster.run().names.workload.watch_title(node, step)),
-            _ => None,
-        };
+        let title = cluster.run().names.workload.watch_title(node, verb);
         let asked = cluster.shown(node).map(|view| (view, cluster.now(node).wall));
         PendingCall {
             node,
@@ -122,18 +119,12 @@ pub(super) fn retitle_pending_steps(run: &mut RunState) {
 }
 
 /// Records the row of a call that returned no error.
-fn record_completion(cluster: &mut dyn SimulatedCluster, pending: &PendingCall, is_violation: bool) {
-    let ledger = cluster.run().names.ledger.clone();
+fn record_completion(cluster: &mut dyn SimulatedCluster, pending: &PendingCall) {
     cluster.with_recorder(|recorder| {
         recorder.resume_step(pending.step);
-        let title = match pending.verb {
-            StepAction::Errand(_) => ledger.try_lock().ok().map(|ledger| ledger.title.clone()),
-            _ => pending.title.clone(),
-        };
-        let Some(title) = title else { return recorder.record_success(pending.node) };
-        let outcome = if is_violation { "a check failed".into() } else { title.outcome() };
-        let outcome = recorder.translate(&operations::plain_reason(&outcome));
-        if pending.title.is_some() && outcome.starts_with(skipped::PREFIX) {
+        let Some(title) = &pending.title else { return recorder.record_success(pending.node) };
+        let outcome = recorder.translate(&operations::plain_reason(&title.outcome()));
+        if outcome.starts_with(skipped::PREFIX) {
             return recorder.record_no_effect(&outcome);
         }
         let title = recorder.retitle_step(pending.step, title.with_note());
@@ -151,7 +142,7 @@ pub(crate) fn handle_result(cluster: &mut dyn SimulatedCluster, number: u64, res
         recorder.operation_returned(number, |recorder| operations::response_json(recorder, &result))
     });
     cluster.with_recorder(|recorder| recorder.resume_step(pending.step));
-    let (succeeded, is_violation) = (result.is_ok(), matches!(result, Ok(CallResult::Errand(Err(_)))));
+    let succeeded = result.is_ok();
     if let Err(why) = &result {
         let (at_ms, RunState { plan, checks, .. }) = (cluster.at_ms(), cluster.run_mut());
         checks.observe_rejection(Moment { at_ms, node: pending.node, plan }, &pending.call, why);
@@ -204,7 +195,7 @@ pub(crate) fn handle_result(cluster: &mut dyn SimulatedCluster, number: u64, res
         _ => {}
     }
     if succeeded {
-        record_completion(cluster, &pending, is_violation);
+        record_completion(cluster, &pending);
     }
 }
 

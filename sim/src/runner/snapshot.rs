@@ -14,11 +14,11 @@ use super::RunState;
 use crate::checks::MintedToken;
 use crate::client::api::{self, Session};
 use crate::client::client_request;
+use crate::client::jwt::unverified_claims;
 use crate::model::{LogicalClient, LogicalState};
 use crate::plan::action::StepAction;
 use crate::plan::expect::{Mismatch, check_readiness};
 use crate::plan::{Expect, TokenExpectation, UserStatus};
-use crate::scripts::keys::unverified_claims;
 
 /// A node's published view and its clocks at one moment: enough to decide which tokens and sessions it accepts.
 pub(crate) struct ViewSnapshot<'a> {

@@ -89,7 +89,7 @@ fn send_call(cluster: &mut dyn SimulatedCluster, node: usize, action: &StepActio
             cluster.run_mut().names.keys.insert(set.key.clone(), key);
         }
         StepAction::Repeat(_) => return cluster.skip("no earlier request"),
-        StepAction::Perform(_) => probes::start(cluster),
+        StepAction::Perform(_) | StepAction::RunSequence(_) => probes::start(cluster),
         StepAction::Join(join) => cluster.run_mut().names.applicant = newcomers::build_applicant(cluster, &join.node),
         StepAction::WithdrawKey(withdraw) => {
             let view = cluster.plan().node_index(&withdraw.of).and_then(|of| cluster.view(of));

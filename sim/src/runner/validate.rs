@@ -51,7 +51,7 @@ fn check_settings(plan: &Plan) -> Result<(), (String, String)> {
             return Err(("promise".into(), problem.into()));
         }
     }
-    if plan.real_cryptography && plan.has_scripts() {
+    if plan.real_cryptography && plan.has_sequences() {
         let problem = "`operation` steps require simulated cryptography; remove `real-cryptography`";
         return Err(("real-cryptography".to_owned(), problem.into()));
     }
@@ -215,8 +215,9 @@ fn require_creation(
     (kind, name): (&str, &str),
     creates: impl Fn(&StepAction) -> bool,
 ) -> Result<(), String> {
-    let can_create =
-        |action: &StepAction| matches!(action, StepAction::Errand(_) | StepAction::Perform(_)) || creates(action);
+    let can_create = |action: &StepAction| {
+        matches!(action, StepAction::RunSequence(_) | StepAction::Perform(_)) || creates(action)
+    };
     let mut earlier = plan.acts.iter().take_while(|other| !std::ptr::eq(*other, entry));
     match plan.forgiving || earlier.any(|other| matches!(&other.what, PlanItem::Step(step) if can_create(&step.verb)))
     {

@@ -22,16 +22,16 @@ use symbolon_core::time::Now;
 use super::credential::{Condition, Credential, CredentialType};
 use super::model::{RejectionCause, Verdict};
 use super::title::variant_in_words;
-use super::{APPS, CALLERS, USERS, Workload};
+use super::{APPS, CALLERS, Connection, PROFILED_APPS, USERS, Workload};
+use crate::client::Gateway;
+use crate::client::Probe;
 use crate::client::http::HttpRequest;
-use crate::client::{Gateway, ReplicaClient};
+use crate::client::page::Page;
+use crate::client::response_rules;
 use crate::environment::crypto::{SeededRandom, fake_crypto};
 use crate::plan::KeyedRng;
 use crate::plan::action::Perform;
-use crate::scripts::caller::Probe;
-use crate::scripts::http::page::Page;
-use crate::scripts::http::responses;
-use crate::scripts::shared_title::SharedTitle;
+use crate::workload::shared_title::SharedTitle;
 
 /// Some pages wait 10 seconds for a peer.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(15);
@@ -54,13 +54,6 @@ pub(super) enum OperationError {
     Malformed(String),
 }
 
-#[derive(Clone)]
-pub(crate) enum Connection {
-    Core(ReplicaClient),
-    Http(Gateway),
-    Probe(Probe),
-}
-
 pub(super) struct Client {
     pub workload: Workload,
     pub node: usize,
@@ -73,7 +66,7 @@ pub(super) struct Client {
     pub is_varied: bool,
     /// The latest request of this operation.
     pub event: Cell<usize>,
-    connection: Connection,
+    pub connection: Connection,
     rng: Cell<KeyedRng>,
 }
 
@@ -166,8 +159,12 @@ impl<E: Into<anyhow::Error>> From<E> for OperationError {
 impl Client {
     pub fn new(workload: Workload, connection: Connection, node: usize, step: &Perform) -> Client {
         let find = |all: &[&'static str], name: &str| all.iter().copied().find(|it| *it == name).unwrap_or_default();
-        let (user, app, caller) = (find(USERS, &step.user), find(APPS, &step.app), find(CALLERS, &step.by));
-        let (title, rng) = (workload.claim_title(node, step), Cell::new(KeyedRng::new(step.variant, 0)));
+        let (user, app, caller) =
+            (find(USERS, &step.user), find(&[APPS, PROFILED_APPS].concat(), &step.app), find(CALLERS, &step.by));
+        let (title, rng) = (
+            workload.claim_title(node, step.clone().into(), step.title()),
+            Cell::new(KeyedRng::new(step.variant, 0)),
+        );
         Client {
             workload,
             node,
@@ -198,6 +195,19 @@ impl Client {
             event: Cell::new(0),
             connection,
             rng,
+        }
+    }
+
+    /// The same client on another running node, or on its own if there is none. Requires turmoil mode.
+    pub(crate) fn at_peer(&self) -> Client {
+        Client {
+            workload: self.workload.clone(),
+            node: self.connection.peer_of(self.node),
+            title: self.title.clone(),
+            event: self.event.clone(),
+            connection: self.connection.clone(),
+            rng: self.rng.clone(),
+            ..*self
         }
     }
 
@@ -266,7 +276,7 @@ impl Client {
         let page = Page::new(&request, reply);
         // The rules for the issuer's cookies do not apply to those of a protected site.
         if request.headers.iter().all(|(name, _)| *name != "x-forwarded-host") && page.status != 502 {
-            responses::check_response(&request, &page, None).map_err(|error| error.context(page.summary()))?;
+            response_rules::check_response(&request, &page).map_err(|error| error.context(page.summary()))?;
         }
         if let Some(explanation) = page.explanation() {
             self.title.set_explanation(page.redacted_summary(), explanation);

@@ -287,6 +287,9 @@ pub(crate) fn check(
     let exchanges = std::mem::take(&mut model.unchecked);
     exchanges.iter().try_for_each(|exchange| check_exchange(&mut model, plan, exchange))?;
     model.check_deliveries(plan)?;
+    if std::mem::take(&mut model.wants_sweep) {
+        model.nodes.iter_mut().for_each(|node| node.probes = ProbeProgress::default());
+    }
     drop(model);
     exchanges.iter().try_for_each(|exchange| retries::check(workload, plan, log, exchange))?;
     nodes.try_for_each(|node| probe_node(workload, plan, at_ms, node))

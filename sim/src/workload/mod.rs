@@ -10,6 +10,8 @@
 mod acknowledgements;
 mod client;
 mod concurrency;
+mod configuration;
+mod connection;
 mod credential;
 mod deleted_apps;
 mod deprovisioning;
@@ -23,28 +25,31 @@ mod objects;
 mod operations;
 mod population;
 mod request;
+mod sequences;
+pub(crate) mod shared_title;
 mod title;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use anyhow::Result;
-use symbolon_core::config::Config;
 
 pub(crate) use self::acknowledgements::PeerExchange;
-pub(crate) use self::client::Connection;
-use self::client::{Client, OperationError};
+use self::client::{Client, OperationError, Outcome};
+pub(crate) use self::configuration::configure;
+pub(crate) use self::connection::Connection;
 pub(crate) use self::deprovisioning::RemovalProblem;
 pub(crate) use self::invariants::{ProbedNode, check};
 use self::model::Model;
 pub(crate) use self::objects::ObjectCheck;
 pub(crate) use self::operations::Operation;
-pub(crate) use self::population::{APPS, CALLERS, EDITED_APPS, EDITED_USERS, USERS};
+pub(crate) use self::population::{APPS, CALLERS, EDITED_APPS, EDITED_USERS, PROFILED_APPS, USERS};
+pub use self::sequences::Sequence;
 use crate::checks::{Check, KindSet, Moment, Observation};
 use crate::client::CallResult;
 use crate::coverage::NamedCounters;
 use crate::environment::conditions::FaultConditions;
 use crate::plan::Plan;
-use crate::plan::action::{Perform, StepAction};
+use crate::plan::action::Perform;
 
 /// The model of one run, which all its operations share.
 #[derive(Clone, Default)]
@@ -82,20 +87,26 @@ impl Workload {
 
         let mut outcome = Ok(());
         for _ in 0..step.times.unwrap_or(1) {
-            let client = Client::new(self.clone(), connection.clone(), node, &step);
-            if step.name != "populate" {
-                self.model().begin_operation();
-            }
-            outcome = (step.operation().run)(&client).await;
-            let mut model = self.model();
-            model.is_populated |= model.operations == 0 && outcome.is_ok();
-            let label = outcome.as_ref().map_or_else(OperationError::label, |()| "succeeded");
-            model.tally.increment("outcome", &format!("{} {label}", step.name));
-            if let Err(OperationError::Malformed(problem)) = &outcome {
-                model.malformed.get_or_insert((node, format!("{}: {problem}", client.title.get())));
-            }
+            outcome = self.perform(&Client::new(self.clone(), connection.clone(), node, &step), &step).await;
         }
         outcome.map(|()| CallResult::Done).map_err(|stop| anyhow::anyhow!("{stop}"))
+    }
+
+    /// Runs an operation once, and records its outcome.
+    async fn perform(&self, client: &Client, step: &Perform) -> Outcome {
+        if step.name != "populate" {
+            self.model().begin_operation();
+        }
+        let outcome = (step.operation().run)(client).await;
+
+        let mut model = self.model();
+        model.is_populated |= model.operations == 0 && outcome.is_ok();
+        let label = outcome.as_ref().map_or_else(OperationError::label, |()| "succeeded");
+        model.tally.increment("outcome", &format!("{} {label}", step.name));
+        if let Err(OperationError::Malformed(problem)) = &outcome {
+            model.malformed.get_or_insert((client.node, format!("{}: {problem}", client.title.get())));
+        }
+        outcome
     }
 }
 
@@ -114,17 +125,11 @@ impl Check for Workload {
 
 /// Introduces the names of [`population`], if the plan has workload operations.
 pub(crate) fn actors(plan: &Plan) -> Option<&'static str> {
-    plan.steps().any(|step| matches!(step.verb, StepAction::Perform(_))).then_some(
+    plan.has_workload().then_some(
         "Users: jan, jana, root (administrator), desk (help desk), guest (upstream provider), employee (directory).\n\
          Other callers: the operator (CLI on a node), script (root's API token), bot (API token without grants).\n\
          Apps: wiki, phone, agent (OAuth), tools (MCP), portal (forward auth), mail (LDAP), payroll (SAML).",
     )
-}
-
-/// Turns on the options that operations use.
-pub(crate) fn configure(config: &mut Config) {
-    crate::scripts::configure(config);
-    config.upstreams = vec![operations::provider_settings()];
 }
 
 impl Perform {

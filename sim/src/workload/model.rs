@@ -148,6 +148,8 @@ pub(super) struct Model {
     pub version: u64,
     pub serial: u64,
     pub is_started: bool,
+    /// Whether a sequence is waiting for the next tick to probe every credential.
+    pub wants_sweep: bool,
     /// How many operations have begun, apart from `populate`, and whether that one completed before them.
     pub operations: u64,
     pub is_populated: bool,

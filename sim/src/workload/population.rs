@@ -21,6 +21,8 @@ pub(super) const BOT: &str = "bot";
 pub(super) const SCRIPT: &str = "script";
 
 pub(crate) const APPS: &[&str] = &[WIKI, PHONE, AGENT, MCP_SERVER, PORTAL, MAIL, PAYROLL];
+/// The apps with other OAuth profiles. A sequence creates one when it first uses it.
+pub(crate) const PROFILED_APPS: &[&str] = &["shop", "wallet", "bank", "kiosk", "orders", "stock"];
 /// A confidential client that requires consent, a public client, and the client of the MCP server [`MCP_SERVER`].
 pub(super) const WIKI: &str = "wiki";
 pub(super) const PHONE: &str = "phone";

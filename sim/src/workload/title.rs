@@ -4,36 +4,39 @@
 use std::sync::{Arc, Mutex, Weak};
 
 use super::client::{Client, OperationError};
-use super::{Operation, Workload};
-use crate::plan::action::Perform;
-use crate::scripts::shared_title::{SharedTitle, Title};
+use super::{Operation, Sequence, Workload};
+use crate::plan::action::{Perform, RunSequence, StepAction};
+use crate::workload::shared_title::{SharedTitle, Title};
 
 /// The title of a step whose operation has not begun. It expires if the runner cancels the step.
 pub(super) struct UnclaimedTitle {
     node: usize,
-    step: Perform,
+    step: StepAction,
     title: Weak<Mutex<Title>>,
 }
 
 impl Workload {
-    /// Returns the title that the operation of this step will refine. Call this before the operation begins.
-    pub(crate) fn watch_title(&self, node: usize, step: &Perform) -> SharedTitle {
-        let title = SharedTitle::from(step.title());
+    /// Returns the title that the operation or sequence of this step will refine. Call this before it begins.
+    pub(crate) fn watch_title(&self, node: usize, step: &StepAction) -> Option<SharedTitle> {
+        let (title, is_repeated) = match step {
+            StepAction::Perform(step) => (SharedTitle::from(step.title()), step.times.is_some()),
+            StepAction::RunSequence(step) => (SharedTitle::from(step.title()), false),
+            _ => return None,
+        };
+
         // Repetitions can make different choices, so their step keeps its neutral title.
-        if step.times.is_none() {
+        if !is_repeated {
             self.model().titles.push(UnclaimedTitle { node, step: step.clone(), title: Arc::downgrade(&title.0) });
         }
-        title
+        Some(title)
     }
 
-    /// The title for an operation that begins now. Identical steps on one node begin in the order of the plan.
-    pub(super) fn claim_title(&self, node: usize, step: &Perform) -> SharedTitle {
+    /// The title for a step that begins now. Identical steps on one node begin in the order of the plan.
+    pub(super) fn claim_title(&self, node: usize, step: StepAction, default: String) -> SharedTitle {
         let titles = &mut self.model().titles;
         titles.retain(|it| it.title.strong_count() > 0);
-        let index = titles.iter().position(|it| it.node == node && it.step == *step);
-        index
-            .and_then(|index| titles.remove(index).title.upgrade())
-            .map_or_else(|| SharedTitle::from(step.title()), SharedTitle)
+        let index = titles.iter().position(|it| it.node == node && it.step == step);
+        index.and_then(|index| titles.remove(index).title.upgrade()).map_or_else(|| default.into(), SharedTitle)
     }
 }
 
@@ -58,6 +61,13 @@ impl Perform {
         let template = Operation::find_by_name(&self.name).map_or(&*self.name, |operation| operation.title);
         let times = self.times.map(|times| format!(", {times} times")).unwrap_or_default();
         fill_template(template, &self.user, &self.app, &self.by) + &times
+    }
+}
+
+impl RunSequence {
+    pub(crate) fn title(&self) -> String {
+        let template = Sequence::find_by_name(&self.name).map_or(&*self.name, |sequence| sequence.title);
+        fill_template(template, &self.person, &self.app, "")
     }
 }
 

@@ -108,7 +108,7 @@ fn a_scripted_partition_is_listed_only_while_it_lasts() {
         if is_healed {
             writer.record(None, HistoryEvent::Mended { cut: Some(cut) }, Vec::new());
         }
-        writer.record(Some(0), HistoryEvent::Failed { check: "promises", what: "wrong".into() }, Vec::new());
+        writer.record(Some(0), HistoryEvent::Failed { check: "credentials", what: "wrong".into() }, Vec::new());
         let story = explain_failure(&writer.history);
         assert_eq!(story.iter().any(|sentence| sentence.text.contains("partition")), !is_healed, "{story:#?}");
     }

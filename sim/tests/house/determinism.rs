@@ -14,7 +14,6 @@ const SIMULATED_PATHS: &[&str] = &[
     "sim/src/environment/",
     "sim/src/modes/",
     "sim/src/runner/",
-    "sim/src/scripts/",
     "sim/src/workload/",
 ];
 /// Parts of it that only run in real processes: the production side of ports.

@@ -118,7 +118,6 @@ const TESTBED: Layers = &[
     &["runner"],
     &["workload"],
     &["checks"],
-    &["scripts"],
     &["client"],
     &["environment", "history"],
     &["model"],

@@ -19,12 +19,12 @@ use super::replica_client::RunningCall;
 use super::trace::RunTrace;
 use crate::active_mutant::ActiveMutant;
 use crate::checks::{Check, Moment, Observation};
+use crate::client::jobs;
 use crate::history::Index;
 use crate::model::Batch;
 use crate::modes::abandoned_peers::AbandonedPeers;
 use crate::modes::message_sampler::MessageSampler;
 use crate::runner::{FaultEnd, RunState, conditions, inspection, recording, scheduler};
-use crate::scripts::jobs;
 
 /// A node that is woken more often than this within one millisecond is in an endless loop.
 const MAX_TICKS_PER_MS: u32 = 100;

@@ -29,6 +29,7 @@ pub use run::{inspect_plan, run, run_plan, run_with_history, run_with_mutant, ru
 
 use super::UnsupportedPlan;
 use crate::plan::{Plan, PlanEntry, PlanItem, StepAction};
+use crate::workload::Sequence;
 
 /// The cluster name in core mode.
 const CLUSTER_NAME: &str = "quick";
@@ -37,7 +38,7 @@ const CLUSTER_NAME: &str = "quick";
 /// link setting and rejects the steps that need the link.
 pub fn find_unsupported(plan: &Plan) -> Option<UnsupportedPlan> {
     let needs_http = |action: &StepAction| match action {
-        StepAction::Errand(errand) => errand.task.needs_http(),
+        StepAction::RunSequence(step) => Sequence::find_by_name(&step.name).is_some_and(|it| it.needs_http),
         StepAction::Perform(step) => step.operation().needs_http,
         _ => false,
     };

@@ -84,9 +84,9 @@ impl CoreWorld<'_> {
     pub(super) fn draw_write_concern(&self, call: u64) -> Option<WriteConcern> {
         let plan = &self.run.plan;
         let step = self.run.open.get(&call)?;
-        // Promises and scripts depend on the duration of their requests, and a workload on a prompt `populate`.
+        // Promises and sequences depend on the duration of their requests, and a workload on a prompt `populate`.
         let must_be_prompt = match &step.verb {
-            StepAction::Errand(_) => true,
+            StepAction::RunSequence(_) => true,
             StepAction::Perform(operation) if operation.name == "populate" => true,
             _ => plan.acts.get(step.entry_index).is_some_and(|entry| plan.is_promised(entry)),
         };

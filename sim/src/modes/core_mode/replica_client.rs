@@ -24,7 +24,9 @@ const POLL_MS: u64 = 20;
 
 /// A call that is under way.
 pub(super) struct RunningCall {
+    /// The node that receives the call's requests, and the one on which it began.
     pub node: usize,
+    first_node: usize,
     number: u64,
     client: ReplicaClient,
     /// The number of the cut by which this call isolates its node.
@@ -37,7 +39,7 @@ impl CoreWorld<'_> {
     pub(super) fn start_call(&mut self, node: usize, number: u64, questions: CoreCall) {
         let client = ReplicaClient(Rc::new(RefCell::new(CallMailbox { node, ..CallMailbox::default() })));
         let call = questions(client.clone());
-        self.poll_call(RunningCall { node, number, client, cut: None, request: None, call });
+        self.poll_call(RunningCall { node, first_node: node, number, client, cut: None, request: None, call });
     }
 
     /// Sends one request and ignores its response.
@@ -53,21 +55,23 @@ impl CoreWorld<'_> {
             let (node, host) = (pending.node, &self.nodes[pending.node]);
             let now = host.now(self.at_ms);
             let mut mailbox = pending.client.0.borrow_mut();
-            (mailbox.view, mailbox.now, mailbox.has_peer) = (self.view(node), Some(now), self.nodes.len() > 1);
+            (mailbox.view, mailbox.now) = (self.view(node), Some(now));
+            mailbox.running_nodes = Vec::from_iter((0..self.nodes.len()).filter(|it| self.nodes[*it].view.is_some()));
             drop(mailbox);
             // No waker is needed: the event loop polls again when the response arrives or the nodes converge.
             let result = pending.call.as_mut().poll(&mut Context::from_waker(Waker::noop()));
             let has_rejoined = self.update_isolation(&mut pending);
             let background = std::mem::take(&mut pending.client.0.borrow_mut().background);
-            let at_peer = std::mem::take(&mut pending.client.0.borrow_mut().at_peer);
-            for (to, questions) in [(node, background), ((node + 1) % self.nodes.len(), at_peer)] {
-                for request in questions {
-                    let number = self.run.next_call_number();
-                    self.spawn_request(to, number, request);
-                }
+            for request in background {
+                let number = self.run.next_call_number();
+                self.spawn_request(node, number, request);
             }
             if let Poll::Ready(result) = result {
                 return responses::handle_result(self, pending.number, result.map_err(|error| error.to_string()));
+            }
+            pending.node = pending.client.node();
+            if pending.node != node {
+                continue;
             }
             if pending.client.0.borrow().awaits_agreement {
                 let after_ms = if has_rejoined { RECONNECT_MS } else { POLL_MS };
@@ -105,7 +109,7 @@ impl CoreWorld<'_> {
         if pending.client.0.borrow().wants_isolation == pending.cut.is_some() {
             return false;
         }
-        let links = isolate(pending.node, self.nodes.len());
+        let links = isolate(pending.first_node, self.nodes.len());
         match pending.cut.take() {
             Some(cut) => self.mend(&links, cut),
             None => pending.cut = Some(self.sever(&links)),

@@ -6,10 +6,10 @@ use anyhow::{Context, Result, bail};
 
 use super::context::LiveContext;
 use crate::client::api::StatusError;
+use crate::client::jwt::unverified_claims;
 use crate::numbers::format_thousands;
 use crate::plan::expect::{Mismatch, check_readiness, describe_agreement, describe_divergence, describe_sampling};
 use crate::plan::{Expect, NodeSelector, Span, TokenExpectation, UserStatus};
-use crate::scripts::keys::unverified_claims;
 
 /// The pause between two polls of an expectation that does not hold yet.
 const POLL_INTERVAL: Duration = Duration::from_millis(2);

@@ -17,7 +17,7 @@ use super::caller::HttpCaller;
 use super::capture::{self, TrafficEvent};
 use super::client_host::{self, CLIENT_HOST, ClientHost};
 use super::clock::{CALENDAR_START_MS, SKIPPED_MS};
-use super::gateway::ScriptTasks;
+use super::gateway::RunningOperations;
 use super::host;
 use super::host_state::HostState;
 use super::latency::LinkLatencies;
@@ -72,7 +72,7 @@ pub(super) struct TurmoilWorld {
     pub client_host: ClientHost,
     pub callers: Vec<HttpCaller>,
     pub answers: Inbox,
-    pub scripts: ScriptTasks,
+    pub operations: RunningOperations,
     /// The time at which the plan's current act continues.
     pub wakes_ms: u64,
     /// For each open call, the node that was called, and its incarnation at that time.
@@ -145,7 +145,7 @@ impl TurmoilWorld {
             callers: plan.nodes.iter().enumerate().map(caller).collect(),
             liveness,
             answers: Inbox::default(),
-            scripts: ScriptTasks::default(),
+            operations: RunningOperations::default(),
             wakes_ms: 0,
             call_uptimes: BTreeMap::new(),
             forgery_replies: Said::default(),
@@ -189,7 +189,7 @@ impl TurmoilWorld {
         if !self.run.healed && self.may_start_plan() {
             scheduler::advance_plan(self);
         }
-        self.poll_scripts();
+        self.poll_operations();
         self.skip_downtime();
         self.network.state().hosts.clone_from(&self.run.conditions.hosts);
         let stopped = (0..self.hosts.len()).filter(|node| !self.hosts[*node].incarnation().runs).collect();

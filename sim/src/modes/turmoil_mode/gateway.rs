@@ -1,4 +1,4 @@
-//! Runs scripted operations in turmoil mode. They are polled between time steps, and reach the nodes through a
+//! Runs workload operations in turmoil mode. They are polled between time steps, and reach the nodes through a
 //! [`Gateway`], whose requests the client host sends.
 
 use std::cell::{Cell, RefCell};
@@ -15,29 +15,26 @@ use symbolon_server::runtime::handle::Handle;
 use super::client_host;
 use super::event_loop::TurmoilWorld;
 use super::host_state::HostState;
-use crate::client::{CallResult, ClientJob, Gateway, GatewayHost, GatewayState, LdapConnection, PeerLinks};
+use crate::client::{CallResult, ClientJob, Gateway, GatewayHost, GatewayState, LdapConnection};
 use crate::environment::ExternalServices;
 use crate::plan::StepAction;
 use crate::runner::{Nodes, SimulatedCluster, phases, responses};
-use crate::scripts::{self, Browsers};
 use crate::workload::Connection;
 
-/// The running scripts, and the browsers that outlive them.
 #[derive(Default)]
-pub(super) struct ScriptTasks {
-    browsers: Rc<RefCell<Browsers>>,
-    running: Vec<RunningScript>,
-    /// When the gossip rounds that were lost in a script's partition will have been retried.
+pub(super) struct RunningOperations {
+    running: Vec<RunningOperation>,
+    /// When the gossip rounds that were lost in an operation's partition will have been retried.
     recovered_ms: u64,
 }
 
-struct RunningScript {
+struct RunningOperation {
     node: usize,
     incarnation: u64,
     number: u64,
     gateway: Gateway,
-    /// The link state that the world has applied, and the number of the cut if the links are cut.
-    applied: (PeerLinks, u64),
+    /// The number of the cut by which the operation isolates its node.
+    cut: Option<u64>,
     call: Pin<Box<dyn Future<Output = Result<CallResult>>>>,
 }
 
@@ -69,9 +66,9 @@ impl GatewayHost for HostState {
 }
 
 impl TurmoilWorld {
-    /// Begins a call if it is a script or an operation of the workload. Returns false for other calls.
+    /// Begins a call if it is an operation or a sequence of the workload. Returns false for other calls.
     pub(super) fn begin_operation(&mut self, node: usize, number: u64) -> bool {
-        let Some(verb @ (StepAction::Errand(_) | StepAction::Perform(_))) =
+        let Some(verb @ (StepAction::RunSequence(_) | StepAction::Perform(_))) =
             self.run.open.get(&number).map(|open| &open.verb)
         else {
             return false;
@@ -81,87 +78,78 @@ impl TurmoilWorld {
             apis: self.hosts.iter().map(|place| client_host::node_api(place.name())).collect(),
             at_ms: Cell::new(self.at_ms),
             jobs: RefCell::default(),
-            links: Cell::default(),
+            wants_isolation: Cell::new(false),
             awaits_agreement: Cell::new(false),
         }));
+        let workload = self.run.names.workload.clone();
+        let connection = Connection::Http(gateway.clone());
         let call: Pin<Box<dyn Future<Output = Result<CallResult>>>> = match verb.clone() {
-            StepAction::Perform(step) => {
-                Box::pin(self.run.names.workload.clone().run_operation(Connection::Http(gateway.clone()), node, step))
-            }
-            StepAction::Errand(errand) => {
-                let transport =
-                    scripts::Transport::over_http(gateway.clone(), node, self.scripts.browsers.clone(), &errand);
-                let script = Box::pin(scripts::run(transport, errand, self.run.names.ledger.clone()));
-                // Scripts expect lookups and quorums to succeed.
-                let (gateway, delay_ms) = (gateway.clone(), self.scripts.recovered_ms.saturating_sub(self.at_ms));
-                Box::pin(async move {
-                    gateway.sleep(delay_ms).await;
-                    script.await
-                })
-            }
+            StepAction::Perform(step) => Box::pin(workload.run_operation(connection, node, step)),
+            StepAction::RunSequence(step) => Box::pin(workload.run_sequence(connection, node, step)),
             _ => return false,
         };
-        let (incarnation, applied) = (self.incarnation(node), Default::default());
-        self.scripts.running.push(RunningScript { node, incarnation, number, gateway, applied, call });
+        let incarnation = self.incarnation(node);
+        self.operations.running.push(RunningOperation { node, incarnation, number, gateway, cut: None, call });
         true
     }
 
-    /// Polls the running scripts until they wait for a node again.
-    pub(super) fn poll_scripts(&mut self) {
-        for mut script in std::mem::take(&mut self.scripts.running) {
-            match self.poll_script(&mut script) {
-                Poll::Pending => self.scripts.running.push(script),
+    /// Polls the running operations until they wait for a node again.
+    pub(super) fn poll_operations(&mut self) {
+        for mut operation in std::mem::take(&mut self.operations.running) {
+            match self.poll_operation(&mut operation) {
+                Poll::Pending => self.operations.running.push(operation),
                 Poll::Ready(poll_result) => {
-                    script.gateway.set_links(PeerLinks::Open);
-                    self.apply_links(&mut script);
+                    operation.gateway.set_isolated(false);
+                    self.apply_links(&mut operation);
                     if poll_result.as_ref().is_err_and(super::responses::is_transport_error) {
-                        self.with_recorder(|recorder| recorder.operation_abandoned(script.number));
+                        self.with_recorder(|recorder| recorder.operation_abandoned(operation.number));
                     }
-                    responses::handle_result(self, script.number, poll_result.map_err(|error| format!("{error:#}")));
+                    responses::handle_result(
+                        self,
+                        operation.number,
+                        poll_result.map_err(|error| format!("{error:#}")),
+                    );
                 }
             }
         }
     }
 
-    fn poll_script(&mut self, script: &mut RunningScript) -> Poll<Result<CallResult>> {
-        if !self.runs(script.node) || self.incarnation(script.node) != script.incarnation {
+    fn poll_operation(&mut self, operation: &mut RunningOperation) -> Poll<Result<CallResult>> {
+        if !self.runs(operation.node) || self.incarnation(operation.node) != operation.incarnation {
             return Poll::Ready(Err(anyhow::anyhow!("the node stopped during the operation")));
         }
-        let shared = script.gateway.0.clone();
+        let shared = operation.gateway.0.clone();
         shared.at_ms.set(self.at_ms);
         if shared.awaits_agreement.get() {
             let mut views = (0..self.hosts.len()).filter_map(|node| self.view(node));
-            if !(phases::has_converged(self) && views.all(|view| view.is_caught_up)) {
+            // Lookups and quorums can fail until the lost rounds have been retried.
+            let has_recovered = self.at_ms >= self.operations.recovered_ms;
+            if !(has_recovered && phases::has_converged(self) && views.all(|view| view.is_caught_up)) {
                 return Poll::Pending;
             }
             shared.awaits_agreement.set(false);
         }
-        let poll_result = script.call.as_mut().poll(&mut Context::from_waker(Waker::noop()));
-        self.apply_links(script);
+        let poll_result = operation.call.as_mut().poll(&mut Context::from_waker(Waker::noop()));
+        self.apply_links(operation);
         shared.jobs.take().into_iter().for_each(|job| self.client_host.spawn(job));
         poll_result
     }
 
-    fn apply_links(&mut self, script: &mut RunningScript) {
-        let ((applied, mut cut), wanted) = (script.applied, script.gateway.links());
-        if applied == wanted {
+    /// Cuts or restores the links of the operation's node, as the operation requests.
+    fn apply_links(&mut self, operation: &mut RunningOperation) {
+        if operation.gateway.is_isolated() == operation.cut.is_some() {
             return;
         }
-        let links = isolate(script.node, self.hosts.len());
-        match applied {
-            PeerLinks::Open => {}
-            PeerLinks::Delayed => self.unclog(&links),
-            PeerLinks::Cut => {
+
+        let links = isolate(operation.node, self.hosts.len());
+        match operation.cut.take() {
+            Some(cut) => {
                 let gossip = self.run.plan.gossip.config();
-                self.scripts.recovered_ms = self.at_ms + (gossip.round_timeout + gossip.interval).as_millis() as u64;
+                self.operations.recovered_ms =
+                    self.at_ms + (gossip.round_timeout + gossip.interval).as_millis() as u64;
                 self.mend(&links, cut);
             }
+            None => operation.cut = Some(self.sever(&links)),
         }
-        match wanted {
-            PeerLinks::Open => {}
-            PeerLinks::Delayed => self.clog(&links),
-            PeerLinks::Cut => cut = self.sever(&links),
-        }
-        script.applied = (wanted, cut);
     }
 }

@@ -27,9 +27,9 @@ use super::requests::CountingListener;
 use super::sessions::NodeSessions;
 use crate::active_mutant::ActiveMutant;
 use crate::checks::DiskContinuity;
+use crate::client::jobs;
 use crate::environment;
 use crate::modes::simulated;
-use crate::scripts::jobs;
 
 const BOOT_STREAM: u64 = 202;
 const DELIVERY_STREAM: u64 = 209;

@@ -118,7 +118,7 @@ impl HostState {
             app_outages: AppOutages::default(),
             receivers: Receivers::default(),
             outside: Arc::new(ExternalServices::new(plan)),
-            has_services: plan.has_scripts() || plan.has_workload(),
+            has_services: plan.has_workload(),
             suspension: Suspension::default(),
             disk: Mutex::new(TurmoilDisk::new(plan.weather.commit, mutant, sqlite)),
             clock: Mutex::new(Clock::new(plan, index)),

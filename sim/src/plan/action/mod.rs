@@ -28,9 +28,8 @@ mod perform;
 mod process;
 mod recovery;
 mod repeat;
-mod script;
+mod sequence;
 mod session;
-mod task;
 mod token;
 mod traffic;
 mod user;
@@ -61,9 +60,8 @@ pub use perform::*;
 pub use process::*;
 pub use recovery::*;
 pub use repeat::*;
-pub use script::*;
+pub use sequence::*;
 pub use session::*;
-pub use task::*;
 pub use token::*;
 pub use traffic::*;
 pub use user::*;
@@ -183,7 +181,7 @@ macro_rules! with_actions {
             "revoke" Revoke Request,
             "rotate-key" RotateKey Request,
             "withdraw-key" WithdrawKey Request,
-            "operation" Errand Request,
+            "operation" RunSequence Request,
             "perform" Perform Request,
             "repeat" Repeat Request,
             "traffic" Traffic Care,

@@ -24,7 +24,7 @@ mod perform;
 mod process;
 mod recovery;
 pub(super) mod repeat;
-mod script;
+mod sequence;
 mod session;
 mod token;
 mod traffic;

@@ -46,8 +46,8 @@ impl ActionDefinition for Perform {
         if self.times.is_some_and(|times| !(1..=MAX_REPETITIONS).contains(&times)) {
             return Some(format!("`times` must be between 1 and {MAX_REPETITIONS}"));
         }
-        if plan.real_cryptography || plan.has_scripts() {
-            return Some("`perform` cannot be combined with `operation` steps or `real-cryptography`".to_owned());
+        if plan.real_cryptography {
+            return Some("`perform` cannot be combined with `real-cryptography`".to_owned());
         }
         None
     }

@@ -9,7 +9,7 @@ use symbolon_core::testkit::confirmations;
 
 use super::api_tokens::{self, API_TOKEN};
 use super::*;
-use crate::scripts::http::with_json;
+use crate::client::http::with_json;
 
 pub(super) struct Admin<'a> {
     pub cx: &'a Client,

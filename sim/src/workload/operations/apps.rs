@@ -5,7 +5,6 @@ use symbolon_core::oauth::RevokeConsent;
 
 use super::admin::Admin;
 use super::*;
-use crate::scripts::apps::collection;
 
 pub(super) const SECRET: &str = "the-secret-of-every-simulated-app";
 pub(super) const REDIRECT_URI: &str = "https://app.example/back";
@@ -15,7 +14,8 @@ pub(super) const DEVICE_GRANT: &str = "urn:ietf:params:oauth:grant-type:device_c
 pub(super) const OPERATIONS: &[Operation] = &[
     operation("add-app", 1, "CALLER adds APP", |cx| Box::pin(async { add(&cx.admin().await?, cx.app).await }))
         .after(&["delete-app"])
-        .for_apps(APPS),
+        .for_apps(APPS)
+        .with_profiled_apps(),
     operation("delete-app", 1, "CALLER deletes APP", |cx| Box::pin(delete(cx))).for_apps(APPS),
     operation("restrict-app", 2, "CALLER sets the access rule of APP", |cx| Box::pin(set_access_rule(cx)))
         .for_apps(APPS),

@@ -8,8 +8,8 @@ use super::admin::Response;
 use super::oauth::{ACCESS_TOKEN, token_kid};
 use super::*;
 use crate::checks::{Moment, Observation, RecoveryStep};
+use crate::client::jwt::base64url;
 use crate::client::read_invitation;
-use crate::scripts::keys::base64url;
 use crate::workload::model::Model;
 
 pub(super) const OPERATIONS: &[Operation] = &[

@@ -8,7 +8,6 @@ use self::EditedObject::{App, CrudItem, Group, Policies, Section, User};
 use super::admin::Admin;
 use super::provisioning::PlannedApply;
 use super::*;
-use crate::scripts::apps::collection;
 use crate::workload::fields::Field;
 
 pub(super) const OPERATIONS: &[Operation] = &[

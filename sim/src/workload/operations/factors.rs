@@ -7,8 +7,8 @@ use symbolon_core::request::Actor;
 
 use super::sessions::{Browser, PASSWORD};
 use super::*;
-use crate::scripts::keys::Key;
-use crate::scripts::passkeys::Ceremony;
+use crate::client::jwt::Key;
+use crate::client::passkey::Ceremony;
 
 pub(super) const OPERATIONS: &[Operation] = &[
     operation("add-authenticator", 2, "USER sets up an authenticator app", |cx| Box::pin(add_authenticator(cx)))

@@ -4,9 +4,9 @@ use data_encoding::BASE64;
 
 use super::admin::Admin;
 use super::*;
+use crate::client::http::with_json;
 use crate::environment::receivers::{Outage, ReceiverFault, host_of};
 use crate::environment::scim_app::{SCIM_TOKEN, ScimApp, text};
-use crate::scripts::http::with_json;
 use crate::workload::integrations::{PROVISIONED_USERS, UNMANAGED_PREFIX};
 
 const WEBHOOK: &str = "audit";

@@ -9,7 +9,7 @@ use super::app_passwords::APP_PASSWORD;
 use super::sessions::PASSWORD;
 use super::*;
 use crate::client::LdapConnection;
-use crate::scripts::http::ldap::{self, send_once, user_dn};
+use crate::client::ldap::{self, send_once, user_dn};
 
 pub(super) const OPERATIONS: &[Operation] = &[
     operation("ldap-bind", 3, "USER binds to APP over LDAP", |cx| Box::pin(connect(cx)))

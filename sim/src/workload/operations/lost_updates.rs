@@ -9,7 +9,7 @@ use hyper::Method;
 use super::edits::EditedObject::{self, App, Policies, User};
 use super::edits::{FieldEdit, PAGES_SECTION};
 use super::*;
-use crate::scripts::http::with_json;
+use crate::client::http::with_json;
 
 const LONGEST_PAUSE_MS: u64 = 4_000;
 

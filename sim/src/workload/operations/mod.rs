@@ -40,14 +40,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde_json::{Value, json};
-use symbolon_core::state::CredentialKind;
+use symbolon_core::state::{CollectionInfo, CredentialKind};
 use symbolon_engine::report::skipped;
 
 use self::admin::api_route;
 pub(super) use self::cluster::observe_recovery;
 pub(super) use self::edits::EditedObject;
 pub(super) use self::escalation::edit_admin_group;
-pub(super) use self::providers::provider_settings;
 use super::client::{Client, OperationError, OperationFuture, Outcome, ToOperationError};
 use super::credential::*;
 use super::population::*;
@@ -55,9 +54,9 @@ use super::request::Request;
 use super::title::variant_in_words;
 use crate::client::browser::{last_segment, query_param, query_string};
 use crate::client::http::HttpRequest;
-use crate::scripts::http::page::Page;
-use crate::scripts::http::{get, post_encoded, post_form, string_field};
-use crate::scripts::{DAY_S, HOUR_S, MINUTE_S};
+use crate::client::http::{get, post_encoded, post_form, string_field};
+use crate::client::page::Page;
+use crate::numbers::{DAY_S, HOUR_S, MINUTE_S};
 
 /// The operations of each file.
 const FEATURE_OPERATIONS: &[&[Operation]] = &[
@@ -84,6 +83,18 @@ const FEATURE_OPERATIONS: &[&[Operation]] = &[
     users::OPERATIONS,
 ];
 
+/// The operations that only sequences run, because they partition the cluster or require a converged one.
+const SEQUENCE_OPERATIONS: &[&[Operation]] = &[
+    // Apps
+
+    // Accounts
+
+    // Administration
+
+    // Procedures
+    procedures::SEQUENCE_OPERATIONS,
+];
+
 const GENERAL_OPERATIONS: &[Operation] = &[
     operation("populate", 0, "the operator creates the missing users and apps", |cx| Box::pin(create_population(cx))),
     operation("present", 0, "USER presents earlier credentials", |cx| Box::pin(present_credentials(cx)))
@@ -100,6 +111,8 @@ pub(crate) struct Operation {
     pub title: &'static str,
     pub users: &'static [&'static str],
     pub apps: &'static [&'static str],
+    /// Whether a sequence may also give it one of the [`PROFILED_APPS`].
+    pub accepts_profiled_apps: bool,
     pub needs_http: bool,
     /// Whether most seeds enable it, because it obtains or uses credentials and ends none.
     pub is_routine: bool,
@@ -122,6 +135,7 @@ const fn operation(
         title,
         users: &[],
         apps: &[],
+        accepts_profiled_apps: false,
         needs_http: false,
         is_routine: false,
         after: &[],
@@ -143,6 +157,7 @@ impl Operation {
             .chain(procedures::INTEGRATIONS)
             .chain(quota::OPERATIONS)
             .chain(Operation::for_repeated_forms())
+            .chain(SEQUENCE_OPERATIONS.iter().copied().flatten())
     }
 
     /// The operations from which mixed plans and races choose. The others have plans of their own.
@@ -180,7 +195,8 @@ impl Operation {
     }
 
     pub fn is_procedure(&self) -> bool {
-        Operation::procedures().iter().chain(procedures::INTEGRATIONS).any(|it| it.name == self.name)
+        let lists = [procedures::OPERATIONS, procedures::INTEGRATIONS, procedures::SEQUENCE_OPERATIONS];
+        lists.into_iter().flatten().any(|it| it.name == self.name)
     }
 
     pub(crate) fn find_by_name(name: &str) -> Option<&'static Operation> {
@@ -197,6 +213,10 @@ impl Operation {
 
     const fn for_apps(self, apps: &'static [&'static str]) -> Operation {
         Operation { apps, ..self }
+    }
+
+    const fn with_profiled_apps(self) -> Operation {
+        Operation { accepts_profiled_apps: true, ..self }
     }
 
     const fn routine(self) -> Operation {
@@ -289,4 +309,12 @@ fn refuse_unless(is_accepted: bool, why: impl Into<String>) -> Outcome {
 /// Fails the run unless a response has a property that does not depend on the state of the cluster.
 fn verify(is_right: bool, problem: &str) -> Outcome {
     if is_right { Ok(()) } else { Err(OperationError::Malformed(problem.to_owned())) }
+}
+
+/// The plain collection with this name.
+fn collection(name: &str) -> &'static CollectionInfo {
+    CollectionInfo::crud_collections()
+        .find(|(kind, _)| kind.name == name)
+        .expect("operations name collections that exist")
+        .0
 }

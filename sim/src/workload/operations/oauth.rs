@@ -9,8 +9,8 @@ use symbolon_core::oauth::*;
 use super::apps::{DEVICE_GRANT, MCP_URL, REDIRECT_URI, SECRET};
 use super::*;
 use crate::client::api::basic_auth_header;
-use crate::scripts::http::with_json;
-use crate::scripts::keys::unverified_claims;
+use crate::client::http::with_json;
+use crate::client::jwt::unverified_claims;
 
 pub(super) const CLIENTS: &[&str] = &[WIKI, PHONE, AGENT];
 pub(super) const ACCESS_TTL_S: u64 = 2 * HOUR_S;

@@ -13,6 +13,8 @@
 //! | `RECEIVED HOST [TEXT]` | Yields what a SCIM app or a webhook receiver has, after waiting for the text |
 //! | `ACCOUNT HOST NAME` | A SCIM app creates an account itself |
 //! | `as NAME` | Switches to another browser. That of `root` has the administrator's session |
+//! | `isolate`, `rejoin` | Cuts the links of the step's node, or restores them and waits for convergence |
+//! | `on peer`, `on self` | Sends the following requests to another node, if there is one, or to the step's node |
 //! | `wait MS` | Lets time pass |
 //! | `header NAME VALUE` | Adds a header to the next request |
 //! | `let NAME FUNCTION ARGUMENT` | Sets `$NAME`; see [`ProcedureRunner::evaluate`]. `$id` is unique, and `$key` is a public JWK |
@@ -33,11 +35,11 @@ use super::disturbances::{Dependencies, Symptom, saved_section};
 use super::*;
 use crate::client::LdapConnection;
 use crate::client::browser::text_between;
-use crate::scripts::http::responses;
-use crate::scripts::http::saml::deflate;
-use crate::scripts::http::sign_in::credential_json;
-use crate::scripts::keys::{Jwt, Key, base64url, unverified_claims};
-use crate::scripts::passkeys::Ceremony;
+use crate::client::jwt::{Jwt, Key, base64url, unverified_claims};
+use crate::client::passkey::Ceremony;
+use crate::client::passkey::credential_json;
+use crate::client::response_rules;
+use crate::client::saml::deflate;
 use crate::workload::client::TIMEOUT;
 
 /// The maximum length of a request in a failure report.
@@ -128,8 +130,22 @@ procedures! { INTEGRATIONS:
     "manage-scim-source" "an administrator creates tokens for a SCIM source and removes it",
 }
 
+// Only sequences run these.
+procedures! { SEQUENCE_OPERATIONS:
+    // Apps
+
+    // Accounts
+
+    // Administration
+
+    // Routes
+}
+
 struct ProcedureRunner<'a> {
+    /// The client that sends the next request: `home` or `peer`.
     cx: &'a Client,
+    home: &'a Client,
+    peer: &'a Client,
     text: &'static str,
     dependencies: Dependencies,
     key: Key,
@@ -154,8 +170,11 @@ async fn run(cx: &Client, file: &str, text: &'static str) -> Outcome {
         cx.title.set_note(format!(" [scratch name: {}]", variables[0].1));
     }
     let variables = variables.map(|(name, value)| (name.to_owned(), value)).into();
+    let peer = cx.at_peer();
     let mut run = ProcedureRunner {
         cx,
+        home: cx,
+        peer: &peer,
         text,
         dependencies: Dependencies::new(cx, text),
         key,
@@ -260,6 +279,9 @@ impl ProcedureRunner<'_> {
                 self.dependencies.sessions.extend(self.session.clone());
             }
             "as" => (self.session, self.browser) = (None, name.into()),
+            "on" => self.cx = if name == "peer" { self.peer } else { self.home },
+            "isolate" => self.home.connection.isolate(),
+            "rejoin" => self.home.connection.rejoin().await,
             "wait" => self.cx.gateway().sleep(name.parse()?).await,
             "header" => self.headers.push((require_present(self.text.matches(name).next(), name)?, value.into())),
             "let" => drop(self.variables.insert(name.into(), self.evaluate(value)?)),
@@ -422,7 +444,7 @@ impl ProcedureRunner<'_> {
                 .map_err(|_| OperationError::Unanswered)?;
             let page = &*self.page.insert(Page::new(&request, reply));
             if !is_for_site && page.status != 502 {
-                responses::check_response(&request, page, None).map_err(|error| error.context(page.summary()))?;
+                response_rules::check_response(&request, page).map_err(|error| error.context(page.summary()))?;
             }
             let is_sent_away = ["/ui/sign-in", "/ui/account", "/ui/my-apps"].iter().any(|path| page.leads_to(path));
             match page.status {
@@ -462,7 +484,7 @@ fn ldap_request(text: &str) -> Outcome<LdapMsg> {
     let (verb, (dn, rest)) = (split_word(text).0, split_word(split_word(text).1));
     let (dn, (attribute, value)) = (dn.to_owned(), split_word(rest));
     let op = match verb {
-        "bind" => return Ok(crate::scripts::http::ldap::bind_request(dn, rest)),
+        "bind" => return Ok(crate::client::ldap::bind_request(dn, rest)),
         "compare" => LdapOp::CompareRequest(LdapCompareRequest { dn, atype: attribute.into(), val: value.into() }),
         "delete" => LdapOp::DelRequest(dn),
         "extended" => LdapOp::ExtendedRequest(LdapExtendedRequest { name: dn, value: None }),

@@ -2,32 +2,21 @@
 //! fail.
 
 use symbolon_core::admin::RecheckOnBehalfOf;
-use symbolon_core::config::Upstream;
 use symbolon_core::login::{LogInFromUpstream, Recheck, RecheckOutcome, RecheckUser};
 use symbolon_core::oauth::{Form, StartUpstreamSignIn, UpstreamCallback};
 use symbolon_core::request::DirectoryQuery;
 
 use super::sessions::{Browser, SignInProgress, enter_password, progress_from_page};
 use super::*;
+use crate::client::jobs::PROVIDER_URL;
+use crate::client::jwt::Jwt;
 use crate::environment::directory::{DIRECTORY_PASSWORD, DirectoryState};
-use crate::scripts::jobs::PROVIDER_URL;
-use crate::scripts::keys::Jwt;
-use crate::scripts::providers::upstream_settings;
-
-const PROVIDER: &str = "sso";
-/// The provider's group that is mapped to the administrators.
-const UPSTREAM_ADMIN_GROUP: &str = "operators";
+use crate::workload::configuration::{PROVIDER, UPSTREAM_ADMIN_GROUP};
 
 pub(super) const OPERATIONS: &[Operation] =
     &[operation("recheck", 3, "the node rechecks USER in the directory", |cx| Box::pin(recheck_directory(cx)))
         .after(&["sign-in"])
         .for_users(&[DIRECTORY_USER])];
-
-pub(in crate::workload) fn provider_settings() -> Upstream {
-    let mut provider = upstream_settings(PROVIDER);
-    provider.groups.push((UPSTREAM_ADMIN_GROUP.into(), ADMINS.into()));
-    provider
-}
 
 /// Sign-ins are recorded once a day.
 pub(super) fn has_recent_sign_in() -> Condition {

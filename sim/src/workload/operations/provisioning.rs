@@ -9,7 +9,7 @@ use symbolon_core::state::ObjectKind;
 use super::admin::{Admin, Response};
 use super::edits::EditedObject;
 use super::*;
-use crate::scripts::http::imported_hashes::salted_sha256;
+use crate::client::jobs::salted_sha256;
 
 pub(super) const OPERATIONS: &[Operation] = &[
     operation("import", 2, "CALLER imports USER", |cx| Box::pin(import_user(cx)))

@@ -7,7 +7,7 @@ use symbolon_core::oauth::Authorization;
 
 use super::sessions::SESSION;
 use super::*;
-use crate::scripts::http::saml::deflate;
+use crate::client::saml::deflate;
 
 pub(super) const ENTITY_ID: &str = "https://payroll.example/metadata";
 pub(super) const ACS_URL: &str = "https://payroll.example/acs";

@@ -8,7 +8,7 @@ use symbolon_core::state::Activity;
 
 use super::factors::{TRUSTED_BROWSER, second_factor};
 use super::*;
-use crate::scripts::http::with_json;
+use crate::client::http::with_json;
 
 pub(super) const OPERATIONS: &[Operation] = &[
     operation("sign-in", 6, "USER signs in", |cx| Box::pin(async { sign_in(cx, cx.user).await.map(drop) }))

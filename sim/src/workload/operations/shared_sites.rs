@@ -12,8 +12,8 @@ use symbolon_core::state::{self, BypassAddress, View};
 
 use super::admin::Admin;
 use super::*;
+use crate::client::Probe;
 use crate::environment::crypto::{SeededRandom, fake_crypto};
-use crate::scripts::caller::Probe;
 use crate::workload::client::TIMEOUT;
 use crate::workload::fields::Field;
 

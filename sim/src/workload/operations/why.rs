@@ -8,8 +8,8 @@ use symbolon_core::oauth::{Authorization, Authorize};
 use symbolon_core::state::DenialReason;
 
 use super::*;
-use crate::scripts::caller::Probe;
-use crate::scripts::http::ldap::user_dn;
+use crate::client::Probe;
+use crate::client::ldap::user_dn;
 
 /// Compares an authorization request of OpenID Connect, MCP or forward auth.
 pub(super) fn compare_authorization(cx: &Client, session: &Credential, app: &str, query: &str) -> Outcome {
