@@ -31,9 +31,12 @@ fn tick(nodes: &mut dyn Nodes) {
             is_disk_idle: cluster.disk_is_idle(node),
         })
     });
+    let is_all_down = (0..cluster.plan().nodes.len()).all(|node| !cluster.runs(node));
     let run = cluster.run();
     let (workload, log) = (&run.names.workload, &run.serving.log);
     match workload::check(workload, cluster.plan(), &run.conditions, log, cluster.at_ms(), probed) {
+        // Between sequences, all nodes can be down for days. The next operation starts the checks again.
+        Ok(()) if is_all_down && cluster.plan().has_sequences() => workload.mark_stopped(),
         Ok(()) => cluster.schedule(PROBE_INTERVAL, Box::new(tick)),
         Err((node, (check, what))) => {
             let failure = Failure { check, at_ms: cluster.at_ms(), node: Some(node), what };

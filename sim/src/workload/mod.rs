@@ -65,6 +65,10 @@ impl Workload {
         !std::mem::replace(&mut self.model().is_started, true)
     }
 
+    pub(crate) fn mark_stopped(&self) {
+        self.model().is_started = false;
+    }
+
     /// Updates the model's record of the injected faults.
     pub(crate) fn record_conditions(&self, conditions: &FaultConditions) {
         self.model().record_conditions(conditions);
