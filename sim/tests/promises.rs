@@ -55,42 +55,81 @@ fn spliced(text: &str, seed: u64) -> Plan {
     plan
 }
 
+/// The statement IDs that a text declares, each as `<!-- id: NAME -->`.
+fn statement_ids(text: &str) -> impl Iterator<Item = &str> {
+    text.split("<!-- id: ").skip(1).filter_map(|rest| Some(rest.split_once(" -->")?.0))
+}
+
+/// Compares the statements on these pages with the IDs that promises cite.
+fn coverage_problems(pages: &str, cited: &BTreeSet<&str>) -> Vec<String> {
+    let mut problems = Vec::new();
+
+    let lines = Vec::from_iter(pages.lines().chain([""]));
+    for [line, next] in lines.array_windows() {
+        let is_row = line.starts_with("| ") && !next.starts_with("|-");
+        if (is_row || line.starts_with("**")) && statement_ids(line).next().is_none() {
+            problems.push(format!("add `<!-- id: NAME -->` to: {line}"));
+        }
+    }
+
+    let mut declared = BTreeSet::new();
+    for id in statement_ids(pages) {
+        if !declared.insert(id) {
+            problems.push(format!("two statements have the ID {id}"));
+        }
+    }
+
+    problems.extend(declared.difference(cited).map(|id| format!("no promise covers {id}")));
+    problems.extend(cited.difference(&declared).map(|id| format!("a promise covers the unknown ID {id}")));
+    problems
+}
+
 #[test]
-fn promises_cover_the_manual_and_run_in_the_fixed_seeds() {
-    let (promises, mut problems) = (promises(), Vec::new());
-    let folders = ["concepts", "operate", "admin", "integrate", "reference", "internals"];
-    let files = folders.iter().flat_map(|folder| std::fs::read_dir(root().join("docs").join(folder)).unwrap());
-    let manual: String = files.filter_map(|entry| std::fs::read_to_string(entry.unwrap().path()).ok()).collect();
-    for (id, promise) in &promises {
+fn promises_cover_every_statement_of_the_guarantees() {
+    let promises = promises();
+    let cited = promises.iter().flat_map(|(_, promise)| &promise.covers).map(String::as_str).collect();
+
+    let problems = coverage_problems(&PAGES.map(page).join("\n"), &cited);
+    assert!(problems.is_empty(), "{}", problems.join("\n"));
+}
+
+#[test]
+fn missing_duplicate_uncited_and_unknown_ids_are_reported() {
+    let page = "| Heading |\n|---|\n| Cited <!-- id: a --> |\n| Row |\n\n**Bold.**\n\nProse.\n\n\
+                **Repeated.** <!-- id: a --> Uncited. <!-- id: b -->";
+    assert_eq!(
+        coverage_problems(page, &BTreeSet::from(["a", "c"])),
+        [
+            "add `<!-- id: NAME -->` to: | Row |",
+            "add `<!-- id: NAME -->` to: **Bold.**",
+            "two statements have the ID a",
+            "no promise covers b",
+            "a promise covers the unknown ID c",
+        ]
+    );
+}
+
+#[test]
+fn every_promise_cites_an_existing_section() {
+    for (id, promise) in promises() {
         let (name, anchor) = promise.manual.split_once('#').unwrap_or((&promise.manual, ""));
-        let is_target = |line: &str| {
+        let text = page(name);
+
+        let mut anchors = text.lines().filter(|line| line.starts_with('#')).map(|line| {
             let heading = line.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
-            line.starts_with('#')
-                && heading.replace(|it: char| !it.is_alphanumeric() && !"-_".contains(it), "") == anchor
-        };
-        if !anchor.is_empty() && !page(name).lines().any(is_target) {
-            problems.push(format!("{id}: docs/{name} has no heading #{anchor}"));
-        }
-        let outdated = promise.covers.iter().filter(|fragment| !manual.contains(*fragment));
-        problems.extend(outdated.map(|fragment| format!("{id}: the manual does not contain: {fragment}")));
+            heading.replace(|it: char| !it.is_alphanumeric() && !"-_".contains(it), "")
+        });
+        assert!(anchor.is_empty() || anchors.any(|it| it == anchor), "{id}: docs/{name} has no heading #{anchor}");
     }
-    for text in PAGES.map(page) {
-        let lines = Vec::from_iter(text.lines().chain([""]));
-        for pair in lines.windows(2) {
-            let is_row = pair[0].starts_with("| ") && !pair[1].starts_with("|-");
-            let is_covered =
-                promises.iter().flat_map(|(_, it)| &it.covers).any(|fragment| pair[0].contains(fragment));
-            if (is_row || pair[0].starts_with("**")) && !is_covered {
-                problems.push(format!("no promise covers: {}", pair[0]));
-            }
-        }
-    }
+}
+
+#[test]
+fn the_fixed_seeds_run_every_promise() {
     let plans = FIXED_SEEDS.iter().flat_map(|(mode, end)| (0..*end).map(|seed| mode.with_mutant(None).draw(seed)));
     let drawn: BTreeSet<String> = plans.filter_map(|plan| plan.promise?.id).collect();
-    let undrawn = promises.iter().filter(|(id, _)| !drawn.contains(id));
-    problems
-        .extend(undrawn.map(|(id, _)| format!("{id}: no fixed seed runs it; extend the ranges here and in .ci/run")));
-    assert!(problems.is_empty(), "{}", problems.join("\n"));
+
+    let undrawn = Vec::from_iter(promises().into_iter().map(|(id, _)| id).filter(|id| !drawn.contains(id)));
+    assert!(undrawn.is_empty(), "no fixed seed runs {undrawn:?}; extend the ranges here and in .ci/run");
 }
 
 #[test]

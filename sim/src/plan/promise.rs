@@ -22,7 +22,7 @@ pub struct Promise {
     pub id: Option<String>,
     /// The page below `docs/` that makes the promise, with an anchor.
     pub manual: String,
-    /// Verbatim fragments of the manual's rows and sentences that the plan checks.
+    /// The IDs of the statements that the plan checks. The manual declares each as `<!-- id: NAME -->`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub covers: Vec<String>,
     /// The greatest number of members that a seed may add. No entry of the promise applies to them.
