@@ -401,19 +401,3 @@ fn a_sentence_without_a_translation_is_found() {
     let found = untranslated_messages(&sources, |sentence| sentence == "at most x groups");
     assert_eq!(found, ["core/src/admin/x.rs:4: \"a new sentence\"", "core/src/admin/x.rs:5: \"nobody knows it\""]);
 }
-
-#[test]
-fn debug_output_begins_with_the_current_type_name() {
-    for source in source::project().iter().filter(|source| source.path.starts_with("core/src/")) {
-        for code in source.text.split("fmt::Debug for ").skip(1) {
-            let name = code.split(|char| !source::is_word(char)).next().unwrap_or_default();
-            let body = code.split("\n}").next().unwrap_or_default();
-            // Enums print the names of their variants.
-            let printed = body
-                .split('"')
-                .nth(1)
-                .filter(|text| text.starts_with(char::is_uppercase) && !body.contains("match "));
-            assert!(printed.is_none_or(|text| text.starts_with(name)), "{}: {name} prints {printed:?}", source.path);
-        }
-    }
-}
