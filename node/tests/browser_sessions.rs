@@ -1,12 +1,11 @@
 //! The session of a browser: how long it lasts, and what its cookie can do once the sign-in is no longer recent.
 
-use hyper::Request;
 use serde_json::json;
 use symbolon_core::config::MAX_STAY_TTL;
 
 use crate::common::browser::{Browser, html};
 use crate::common::proxied::BOB_ON_HELP_DESK;
-use crate::common::{FORM_CONTENT_TYPE, TestNode, TestResponse};
+use crate::common::{TestNode, TestResponse};
 use crate::factors::enroll_totp;
 use crate::software_key::SoftwareKey;
 
@@ -124,32 +123,4 @@ async fn browser_session_older_than_15_minutes_cannot_create_links() {
     world.json("POST", "/api/admin/users", Some(administrator)).await.expect_error(403, "sign_in_again");
     world.json("POST", "/api/admin/users/alice/reset", None).await.expect_error(403, "sign_in_again");
     world.json("POST", route, None).await.expect(201);
-}
-
-#[tokio::test]
-async fn no_form_of_the_console_works_from_another_site() {
-    let world = TestNode::start_proxied(&[BOB_ON_HELP_DESK]).await;
-    let mut alice = world.browser_for("alice").await;
-    alice.post("/ui/apps/new", &[("kind", "service"), ("name", "Shop")]).await.expect(200);
-    for (path, form) in [
-        ("/ui/apps/new", "kind=service&name=Other"),
-        ("/ui/apps/shop/secret", ""),
-        ("/ui/apps/shop/access", "who=nobody"),
-        ("/ui/people/new", "username=mallory"),
-        ("/ui/people/bob/administrator", ""),
-        ("/ui/people/bob/link", ""),
-        ("/ui/groups", "name=new"),
-        ("/ui/nodes/invite", ""),
-    ] {
-        for (origin, site) in [
-            ("https://elsewhere.example", "cross-site"),
-            ("null", "cross-site"),
-            ("https://a.id.example", "same-site"),
-        ] {
-            let request = Request::post(path).header("content-type", FORM_CONTENT_TYPE).header("origin", origin);
-            let refused = alice.send(request.header("sec-fetch-site", site), form.to_owned()).await;
-            assert_eq!(refused.status, 403, "{path} from {origin}");
-        }
-    }
-    assert_eq!(alice.get("/api/admin/users/bob").await.expect(200).json()["groups"], json!(["staff"]));
 }

@@ -8,34 +8,6 @@ use crate::common::proxied::BOB_ON_HELP_DESK;
 use crate::common::smtp::{PLAIN, Smtp};
 use crate::common::{TestNode, init_node_dir};
 
-/// Pages of the console that are for administrators, of each kind one at least.
-const ADMIN_ONLY_PAGES: [&str; 24] = [
-    "/ui/overview",
-    "/ui/nodes",
-    "/ui/nodes/invite",
-    "/ui/audit",
-    "/ui/advanced",
-    "/ui/apps",
-    "/ui/apps/new",
-    "/ui/apps/new?recipe=gitea",
-    "/ui/apps/wiki-1",
-    "/ui/apps/wiki-1/access",
-    "/ui/apps/wiki-1/settings",
-    "/ui/apps/wiki-1/secret",
-    "/ui/apps/wiki-1/delete",
-    "/ui/groups",
-    "/ui/groups/staff",
-    "/ui/groups/staff/delete",
-    "/ui/people/new",
-    "/ui/people/eva/edit",
-    "/ui/people/eva/groups",
-    "/ui/people/eva/claims",
-    "/ui/people/eva/end",
-    "/ui/people/eva/disable",
-    "/ui/people/eva/factors",
-    "/ui/people/eva/administrator",
-];
-
 /// A node with alice, who administers it, bob, who helps, and eva, who has no password yet.
 async fn start_node() -> TestNode {
     start_node_in(init_node_dir(), &[]).await
@@ -141,37 +113,13 @@ async fn help_desk_cannot_create_links_for_privileged_users() {
 }
 
 #[tokio::test]
-async fn help_desk_cannot_open_other_console_pages() {
+async fn refused_console_page_leads_the_help_desk_to_the_user_list() {
     let world = start_node().await;
-    let wiki =
-        json!({ "client_id": "wiki-1", "client_name": "The wiki", "redirect_uris": ["https://wiki.example/back"] });
-    world.json("POST", "/api/admin/clients", Some(wiki)).await.expect(201);
-    let mut alice = world.browser_for("alice").await;
-    let mut bob = world.browser_for("bob").await;
-    for path in ADMIN_ONLY_PAGES {
-        assert_ne!(alice.get(path).await.status, 404, "{path}");
-        let refused = html(&bob.get(path).await.expect(403));
-        assert!(
-            refused.contains("This page is for administrators") && refused.contains("Go to the user list"),
-            "{refused}"
-        );
-    }
-    for (path, field) in [
-        ("/ui/people/new", ("username", "ivo")),
-        ("/ui/people/eva/edit", ("name", "Ivo")),
-        ("/ui/people/eva/groups", ("join", "staff")),
-        ("/ui/people/eva/claims", ("claim", "role")),
-        ("/ui/people/eva/why", ("app", "wiki-1")),
-        ("/ui/people/eva/disable", ("wait", "")),
-        ("/ui/people/eva/delete", ("wait", "")),
-        ("/ui/people/bob/administrator", ("wait", "")),
-        ("/ui/groups", ("name", "new")),
-        ("/ui/apps/new", ("name", "new")),
-    ] {
-        bob.post(path, &[field]).await.expect(403);
-    }
-    let eva = world.admin_get("users/eva").await;
-    assert_eq!((&eva["name"], &eva["disabled"], &eva["groups"]), (&json!("Eva <Morel>"), &json!(false), &json!([])));
+    let refused = html(&world.browser_for("bob").await.get("/ui/overview").await.expect(403));
+    assert!(
+        refused.contains("This page is for administrators") && refused.contains("Go to the user list"),
+        "{refused}"
+    );
 }
 
 #[tokio::test]

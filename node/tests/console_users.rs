@@ -197,21 +197,6 @@ async fn promotion_to_administrator_requires_confirmation() {
 }
 
 #[tokio::test]
-async fn these_pages_are_for_administrators() {
-    let world = start_node().await;
-    let mut bob = Browser::new(&world);
-    let led = bob.get("/ui/people/new").await.expect(303);
-    assert_eq!(led.header("location"), "/ui/sign-in?to=/ui/people/new");
-    bob.password("bob").await.expect(200);
-    for path in ["/ui/people", "/ui/people/new", "/ui/people/alice", "/ui/people/alice/link", "/ui/groups/staff"] {
-        bob.get(path).await.expect(403);
-    }
-    bob.post("/ui/people/new", &[("username", "eva")]).await.expect(403);
-    bob.post("/ui/people/bob/administrator", &[]).await.expect(403);
-    world.json("GET", "/api/admin/users/eva", None).await.expect(404);
-}
-
-#[tokio::test]
 async fn links_and_promotions_require_recent_sign_in() {
     let (world, clock) = TestNode::start_with_clock(&[]).await;
     let mut alice = world.browser_for("alice").await;

@@ -131,6 +131,7 @@ mod reload;
 mod renames;
 mod repeated_forms;
 mod resolver;
+mod roles;
 mod root_commands;
 mod row_damage;
 mod saml;

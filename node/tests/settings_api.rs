@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -12,11 +11,10 @@ use symbolon_server::config;
 use symbolon_server::settings::{SectionCandidate, UpdateMode};
 
 use crate::common::browser::html;
-use crate::common::offset_clock::OffsetClock;
 use crate::common::slapd::{self, BIND_CREDENTIALS, Slapd};
 use crate::common::smtp::{ACCOUNT, PLAIN, Smtp, SmtpBehavior, Tls};
 use crate::common::wait::wait_until;
-use crate::common::{self, TestNode, TestResponse, WriteGate, init_node_dir};
+use crate::common::{self, TestNode, TestResponse, init_node_dir};
 
 const PLAIN_HTTP: (&str, &str) = ("SYMBOLON_HTTP__PLAIN", "true");
 const SECRET: &str = "a-secret-that-no-response-contains";
@@ -242,21 +240,6 @@ async fn own_section_overrides_the_cluster_and_can_be_adopted_with_its_files() {
     })
     .await;
     assert_eq!(world.admin_get("settings/upstream.work").await["values"]["issuer"], "https://other.example");
-}
-
-#[tokio::test]
-async fn change_requires_a_recent_sign_in_of_a_script_too() {
-    let clock = Arc::new(OffsetClock::default());
-    let world = TestNode::spawn_with(init_node_dir(), &[PLAIN_HTTP], WriteGate::default(), |ports| {
-        ports.clock = clock.clone()
-    })
-    .await;
-    world.wait_until_ready().await;
-    world.login("alice", "alice123").await.expect(200);
-    clock.set_minutes_ahead(16);
-    world.admin_get("settings").await;
-    write_section(&world, "PUT", "mail", mail()).await.expect_error(403, "sign_in_again");
-    world.json("DELETE", "/api/admin/settings/mail", None).await.expect_error(403, "sign_in_again");
 }
 
 #[tokio::test]
