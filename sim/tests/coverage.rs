@@ -199,42 +199,68 @@ fn sequences() -> impl Iterator<Item = (String, String)> {
     })
 }
 
+/// Runs steps on a healthy cluster, and adds their coverage to the report. Returns what went wrong, if anything.
+fn run_on_healthy_cluster(name: &str, steps: &str, report: &mut CoverageReport) -> Option<String> {
+    let text = format!("{HEALTHY_PLAN}\nstep = [{steps}]");
+    let plan = Plan { forgiving: true, ..Plan::parse(name, &text).unwrap_or_else(|error| panic!("{error}")) };
+    let verdict = turmoil_mode::run(&plan).verdict;
+    report.add(&verdict);
+
+    if let Some(failure) = &verdict.failure {
+        return Some(format!("{name} fails: {}\n{text}", failure.what));
+    }
+
+    let is_incomplete = is_procedure(name) && !report.outcomes.contains_key(&format!("{name} succeeded"));
+    let results = Vec::from_iter(verdict.acts.iter().map(|act| &act.saw));
+    is_incomplete.then(|| format!("{name} does not complete: {results:?}"))
+}
+
+/// What no run has exercised, in the format of [`COVERAGE_EXEMPTIONS`].
+fn unreached(report: &CoverageReport) -> BTreeSet<String> {
+    let groups =
+        [("route", &report.routes), ("collection", &report.collections), ("credential", &report.credentials)];
+
+    let mut unreached = BTreeSet::new();
+    for (group, counts) in groups {
+        for (name, _) in counts.iter().filter(|(_, count)| **count == 0) {
+            unreached.insert(match name.split_once(' ') {
+                Some((method, path)) => format!("{group} {path} {method}"),
+                None => format!("{group} {name}"),
+            });
+        }
+    }
+    unreached
+}
+
+fn is_exempt(name: &str) -> bool {
+    COVERAGE_EXEMPTIONS
+        .iter()
+        .any(|(pattern, _)| pattern.strip_suffix('*').map_or(name == *pattern, |prefix| name.starts_with(prefix)))
+}
+
+/// This takes minutes, so it continues after a problem, and reports all of them.
 #[test]
 #[ignore = "slow; SLOW=1 runs it"]
 fn fixed_seeds_exercise_every_route_collection_and_credential_kind() {
     let mut report = CoverageReport::new(true);
-    (0..GATE_CORE_SEEDS)
-        .for_each(|seed| report.add(&core_mode::run(&SimulationMode::Core.with_mutant(None).draw(seed))));
-    assert!(report.failed_seeds.is_empty(), "core seeds {:?} fail", report.failed_seeds);
-    let verdicts = report.verdicts.clone();
-    for (name, steps) in operations().into_iter().chain(sequences()) {
-        let text = format!("{HEALTHY_PLAN}\nstep = [{steps}]");
-        let plan = Plan { forgiving: true, ..Plan::parse(&name, &text).unwrap_or_else(|error| panic!("{error}")) };
-        let verdict = turmoil_mode::run(&plan).verdict;
-        assert_eq!(verdict.failure, None, "{text}");
-        report.add(&verdict);
-        let results = Vec::from_iter(verdict.acts.iter().map(|act| &act.saw));
-        let has_succeeded = report.outcomes.contains_key(&format!("{name} succeeded"));
-        assert!(has_succeeded || !is_procedure(&name), "{name} does not complete: {results:?}");
+    let mut problems = Vec::new();
+
+    for seed in 0..GATE_CORE_SEEDS {
+        report.add(&core_mode::run(&SimulationMode::Core.with_mutant(None).draw(seed)));
+    }
+    problems.extend(report.failed_seeds.iter().map(|seed| format!("core seed {seed} fails")));
+    if report.verdicts["either"] * 3 > report.verdicts.values().sum() {
+        problems.push(format!("too few definite verdicts: {:?}", report.verdicts));
     }
 
-    assert!(verdicts["either"] * 3 <= verdicts.values().sum(), "too few definite verdicts: {verdicts:?}");
-    let mut missed = Vec::new();
-    for (group, counts) in
-        [("route", report.routes), ("collection", report.collections), ("credential", report.credentials)]
-    {
-        let names = counts.iter().filter(|(_, count)| **count == 0);
-        missed.extend(names.map(|(name, _)| format!("{group} {}", name.rsplit(' ').collect::<Vec<_>>().join(" "))));
+    for (name, steps) in operations().into_iter().chain(sequences()) {
+        problems.extend(run_on_healthy_cluster(&name, &steps, &mut report));
     }
-    for (pattern, _) in COVERAGE_EXEMPTIONS {
-        missed.retain(|name| !pattern.strip_suffix('*').map_or(name == pattern, |prefix| name.starts_with(prefix)));
+
+    for name in unreached(&report).iter().filter(|name| !is_exempt(name)) {
+        problems.push(format!("{name} is not exercised; add an operation, or list it in COVERAGE_EXEMPTIONS"));
     }
-    missed.sort();
-    assert!(
-        missed.is_empty(),
-        "add operations for these, or list them in COVERAGE_EXEMPTIONS:\n{}",
-        missed.join("\n")
-    );
+    assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
 #[test]
