@@ -139,6 +139,7 @@ procedures! { SEQUENCE_OPERATIONS:
     // Administration
 
     // Routes
+    "try-roles" "callers in several roles request a sample of routes",
 }
 
 struct ProcedureRunner<'a> {

@@ -127,6 +127,6 @@ pub(super) const SEQUENCES: &[Sequence] = &[
         &[Run(part("import-records"))],
     )
     .over_http(),
-    sequence("try-routes", 10, "a caller with one role requests every route", &[Run(part("limit-tokens"))])
+    sequence("try-routes", 2, "callers in several roles request a sample of routes", &[Run(part("try-roles"))])
         .over_http(),
 ];
