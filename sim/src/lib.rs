@@ -21,6 +21,7 @@ pub mod modes;
 pub mod mutant_search;
 pub mod mutants;
 mod numbers;
+pub mod observation;
 pub mod plan;
 pub mod report;
 pub mod runner;

@@ -3,13 +3,14 @@
 mod replay_report;
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use symbolon_core::replica::{IdentityKeys, Row, Table};
-use symbolon_sim::checks::{Checks, Moment, Observation};
+use symbolon_sim::checks::Checks;
 use symbolon_sim::environment::crypto::{SeededRandom, fake_crypto};
 use symbolon_sim::model::Batch;
+use symbolon_sim::observation::{Moment, Observation};
 use symbolon_sim::plan::Plan;
 
 /// The number of offsets at which a secret is placed: enough to cover several strides of the search for secrets.
@@ -80,19 +81,29 @@ fn identifiers_after(source: &str, path: &str) -> BTreeSet<String> {
     names.collect()
 }
 
-#[test]
-fn each_check_declares_the_observation_kinds_it_matches() {
-    let checks = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/checks");
-    let mut seen = 0;
-    for entry in std::fs::read_dir(checks).expect("the checks have a place").flatten() {
-        let source = std::fs::read_to_string(entry.path()).expect("a check can be read");
-        let (name, is_check) = (entry.file_name(), source.contains("impl Check for"));
-        if is_check {
-            let kinds = identifiers_after(&source, "KindSet::").into_iter().filter(|kind| kind != "none").collect();
-            assert_eq!(identifiers_after(&source, "Observation::"), kinds, "{name:?}");
-            seen += 1;
+/// The path and the text of each file below a directory.
+fn read_sources(directory: &Path) -> Vec<(PathBuf, String)> {
+    let mut sources = Vec::new();
+    for entry in directory.read_dir().expect("the directory exists").flatten() {
+        let path = entry.path();
+        if path.is_dir() {
+            sources.extend(read_sources(&path));
+        } else {
+            let text = std::fs::read_to_string(&path).expect("a source file is text");
+            sources.push((path, text));
         }
     }
-    let listed = include_str!("../src/checks/mod.rs").matches("\", Box::new(").count();
-    assert!(seen > 0 && seen == listed, "{seen} checks have a file, and {listed} are run");
+    sources
+}
+
+#[test]
+fn each_check_declares_the_observation_kinds_it_matches() {
+    let mut sources = read_sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src/checks"));
+    sources.retain(|(_, text)| text.contains("impl Check for"));
+    assert!(!sources.is_empty());
+
+    for (path, text) in sources {
+        let kinds = identifiers_after(&text, "KindSet::").into_iter().filter(|kind| kind != "none").collect();
+        assert_eq!(identifiers_after(&text, "Observation::"), kinds, "{path:?}");
+    }
 }

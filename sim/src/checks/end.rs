@@ -9,10 +9,9 @@ use symbolon_core::request::{Context, Outcome, Question, WorkResults, try_from_v
 use symbolon_core::state::View;
 use symbolon_core::time::{Now, Tick, Wall};
 
-use super::MintedToken;
 use crate::client::api::{Client, Session};
-use crate::client::jobs;
-use crate::client::{PasswordLink, authorization_query, client_request, extract_code};
+use crate::client::{PasswordLink, authorization_query, client_request, extract_code, jobs};
+use crate::observation::MintedToken;
 use crate::plan::Plan;
 
 pub struct RunEnd<'a> {

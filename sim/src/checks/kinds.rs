@@ -2,7 +2,7 @@
 
 use std::ops::BitOr;
 
-use super::Observation;
+use crate::observation::Observation;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KindSet(u32);

@@ -7,9 +7,10 @@ use std::slice::Iter;
 use symbolon_core::oauth::UserInfo;
 use symbolon_core::request::try_from_view;
 
-use super::{FinalState, Moment, RunEnd};
+use super::{FinalState, RunEnd};
 use crate::client::api::{Client, Session};
 use crate::client::{Call, CallResult, PasswordLink, PasswordLinkCall, refresh_form};
+use crate::observation::Moment;
 use crate::plan::action::Authorize;
 
 /// The calls that succeeded so far.

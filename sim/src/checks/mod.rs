@@ -1,75 +1,33 @@
-//! The invariants that every run must satisfy, one per file. A check observes the run and never changes it.
+//! The invariants that every run must satisfy, in folders by subject. A check observes the run and never changes it.
 
-mod access;
-mod answers;
-mod arbiters;
-mod audit;
-mod audit_content;
-mod backchannel_logout;
-pub(crate) mod cached_keys;
-mod clock_jumps;
-mod codes;
-mod consents;
-mod convergence;
-mod denials;
-mod devices;
-mod digests;
-mod disruptions;
-mod dots;
+pub(crate) mod audit;
+pub(crate) mod availability;
+pub(crate) mod credentials;
 mod end;
-mod ended_sessions;
-mod expelled_nodes;
-mod facts;
-mod forgeries;
-mod frames;
-mod idle_traffic;
-mod invitees;
-mod keys;
+pub(crate) mod gossip;
+pub(crate) mod integrations;
+pub(crate) mod keys;
 mod kinds;
-mod laws;
-mod links;
 mod log;
-mod members;
-mod observation;
-mod recovery;
-mod reference_model;
-mod refreshes;
-mod removals;
+pub(crate) mod membership;
+pub(crate) mod replication;
 mod replication_log;
-mod resets;
-mod revocation;
-mod revoked_invitations;
-mod revoked_links;
-mod second_factors;
-mod secrets;
-mod sessions;
-mod stages;
 mod statements;
-mod tokens;
-mod uninvited_nodes;
-mod used_links;
-mod valid_links;
-mod vector;
-mod verdicts;
-mod wrapping;
+pub(crate) mod storage;
 
-use anyhow::{Context, Error, Result, anyhow, bail, ensure};
+use anyhow::Result;
 pub use symbolon_engine::Failure;
 
-pub(crate) use convergence::{describe_differences, same_entries};
 pub use end::{FinalState, IdleTraffic, RunEnd};
 pub use kinds::KindSet;
 pub use log::{CallLog, LoggedCall};
-pub use observation::{
-    Detectability, DiskContinuity, ForgedChange, LinkSecretState, MintedToken, Moment, Observation, PeerChannel,
-    RecoveryStep,
-};
+pub(crate) use replication::convergence::{describe_differences, same_entries};
 pub(crate) use replication_log::ReplicationLog;
 pub(crate) use statements::statement;
-pub(crate) use verdicts::is_missing_changes;
 
 use crate::client::Call;
 use crate::coverage::NamedCounters;
+use crate::observation::{DiskContinuity, Moment, Observation};
 use crate::plan::{KeyedRng, Plan};
 
 /// One invariant. Each method fails with a description of what is wrong.
@@ -167,51 +125,51 @@ pub struct Checks {
 impl Checks {
     pub fn new(plan: &Plan) -> Checks {
         let all: Vec<(&'static str, Box<dyn Check>)> = vec![
-            ("convergence", Box::new(convergence::ConvergenceCheck)),
-            ("lies", Box::new(forgeries::ForgeryCheck::new(plan))),
-            ("truth", Box::new(reference_model::ReferenceModelCheck::default())),
-            ("dots", Box::new(dots::UniqueDotCheck::default())),
-            ("vector", Box::new(vector::MonotonicityCheck::default())),
-            ("digests", Box::new(digests::DigestCheck::default())),
-            ("revocation", Box::new(revocation::RevocationCheck::default())),
-            ("recovery", Box::new(recovery::RecoveryCheck::default())),
-            ("tokens", Box::new(tokens::TokenValidityCheck::default())),
-            ("verdicts", Box::new(verdicts::TokenVerdictCheck)),
-            ("denials", Box::new(denials::DeletedClientCheck)),
-            ("sessions", Box::new(sessions::SessionCheck)),
-            ("ended-sessions", Box::new(ended_sessions::EndedSessionCheck)),
-            ("used-links", Box::new(used_links::UsedLinkCheck)),
-            ("resets", Box::new(resets::PasswordResetCheck)),
-            ("void-links", Box::new(revoked_links::RevokedLinkCheck)),
-            ("second-factors", Box::new(second_factors::SecondFactorCheck)),
-            ("good-links", Box::new(valid_links::ValidLinkCheck)),
-            ("codes", Box::new(codes::RedemptionCheck::default())),
-            ("arbiters", Box::new(arbiters::ArbiterCheck::new(plan))),
-            ("refreshes", Box::new(refreshes::RefreshRotationCheck)),
-            ("consents", Box::new(consents::ConsentCheck)),
-            ("devices", Box::new(devices::DeviceGrantCheck)),
-            ("access", Box::new(access::AppAccessCheck)),
-            ("visits", Box::new(backchannel_logout::BackchannelLogoutCheck::default())),
-            ("members", Box::new(members::ExpulsionCheck::default())),
-            ("invitees", Box::new(invitees::InviteeCheck::default())),
-            ("revoked-invitations", Box::new(revoked_invitations::RevokedInvitationCheck::default())),
-            ("outsiders", Box::new(expelled_nodes::ExpelledNodeCheck::default())),
-            ("links", Box::new(links::LinkSecretCheck::new(plan))),
-            ("keys", Box::new(keys::SigningKeyCheck::default())),
-            ("stages", Box::new(stages::KeyLifecycleCheck::default())),
-            ("cached-keys", Box::new(cached_keys::CachingAppCheck::new(plan))),
-            ("wrapping", Box::new(wrapping::WrappingKeyCheck::default())),
-            ("strangers", Box::new(uninvited_nodes::UninvitedNodeCheck::default())),
-            ("clock-jumps", Box::new(clock_jumps::ClockJumpCheck::default())),
-            ("frames", Box::new(frames::FrameCheck::default())),
-            ("facts", Box::new(facts::LogEventCheck::default())),
-            ("trail", Box::new(audit::AuditCheck::default())),
-            ("audit-content", Box::new(audit_content::AuditContentCheck::new(plan))),
-            ("answers", Box::new(answers::ResponseCheck::default())),
-            ("quiet", Box::new(idle_traffic::IdleTrafficCheck)),
-            ("removals", Box::new(removals::TombstoneCheck)),
-            ("laws", Box::new(laws::MergeLawCheck::default())),
-            ("secrets", Box::new(secrets::SecretLeakCheck::new(plan))),
+            ("convergence", Box::new(replication::convergence::ConvergenceCheck)),
+            ("lies", Box::new(membership::forgeries::ForgeryCheck::new(plan))),
+            ("truth", Box::new(replication::reference_model::ReferenceModelCheck::default())),
+            ("dots", Box::new(replication::dots::UniqueDotCheck::default())),
+            ("vector", Box::new(replication::vector::MonotonicityCheck::default())),
+            ("digests", Box::new(replication::digests::DigestCheck::default())),
+            ("revocation", Box::new(credentials::revocation::RevocationCheck::default())),
+            ("recovery", Box::new(storage::recovery::RecoveryCheck::default())),
+            ("tokens", Box::new(credentials::tokens::TokenValidityCheck::default())),
+            ("verdicts", Box::new(credentials::verdicts::TokenVerdictCheck)),
+            ("denials", Box::new(credentials::denials::DeletedClientCheck)),
+            ("sessions", Box::new(credentials::sessions::SessionCheck)),
+            ("ended-sessions", Box::new(credentials::ended_sessions::EndedSessionCheck)),
+            ("used-links", Box::new(credentials::used_links::UsedLinkCheck)),
+            ("resets", Box::new(credentials::resets::PasswordResetCheck)),
+            ("void-links", Box::new(credentials::revoked_links::RevokedLinkCheck)),
+            ("second-factors", Box::new(credentials::second_factors::SecondFactorCheck)),
+            ("good-links", Box::new(credentials::valid_links::ValidLinkCheck)),
+            ("codes", Box::new(credentials::codes::RedemptionCheck::default())),
+            ("arbiters", Box::new(credentials::arbiters::ArbiterCheck::new(plan))),
+            ("refreshes", Box::new(credentials::refreshes::RefreshRotationCheck)),
+            ("consents", Box::new(credentials::consents::ConsentCheck)),
+            ("devices", Box::new(credentials::devices::DeviceGrantCheck)),
+            ("access", Box::new(credentials::access::AppAccessCheck)),
+            ("visits", Box::new(integrations::backchannel_logout::BackchannelLogoutCheck::default())),
+            ("members", Box::new(membership::members::ExpulsionCheck::default())),
+            ("invitees", Box::new(membership::invitees::InviteeCheck::default())),
+            ("revoked-invitations", Box::new(membership::revoked_invitations::RevokedInvitationCheck::default())),
+            ("outsiders", Box::new(membership::expelled_nodes::ExpelledNodeCheck::default())),
+            ("links", Box::new(membership::links::LinkSecretCheck::new(plan))),
+            ("keys", Box::new(keys::signing::SigningKeyCheck::default())),
+            ("stages", Box::new(keys::stages::KeyLifecycleCheck::default())),
+            ("cached-keys", Box::new(keys::cached_keys::CachingAppCheck::new(plan))),
+            ("wrapping", Box::new(keys::wrapping::WrappingKeyCheck::default())),
+            ("strangers", Box::new(membership::uninvited_nodes::UninvitedNodeCheck::default())),
+            ("clock-jumps", Box::new(availability::clock_jumps::ClockJumpCheck::default())),
+            ("frames", Box::new(gossip::frames::FrameCheck::default())),
+            ("facts", Box::new(audit::facts::LogEventCheck::default())),
+            ("trail", Box::new(audit::trail::AuditCheck::default())),
+            ("audit-content", Box::new(audit::content::AuditContentCheck::new(plan))),
+            ("answers", Box::new(availability::answers::ResponseCheck::default())),
+            ("quiet", Box::new(gossip::idle_traffic::IdleTrafficCheck)),
+            ("removals", Box::new(replication::removals::TombstoneCheck)),
+            ("laws", Box::new(replication::laws::MergeLawCheck::default())),
+            ("secrets", Box::new(storage::secrets::SecretLeakCheck::new(plan))),
         ];
         let watching = std::array::from_fn(|kind| {
             let watches = |index: &usize| all[*index].1.watches().contains(kind);

@@ -79,7 +79,7 @@ fn round_steps(rng: KeyedRng, round: u64, founders: u64, nodes: u64) -> Vec<Step
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checks::cached_keys::CachingAppCheck;
+    use crate::checks::keys::cached_keys::CachingAppCheck;
     use crate::modes::core_mode::run_with_check;
 
     fn failed_check(plan: &Plan) -> Option<&'static str> {

@@ -10,8 +10,9 @@ use symbolon_core::state::View;
 use symbolon_engine::Verdict;
 use symbolon_engine::search::{Exploration, fingerprint};
 
-use crate::checks::{CallLog, Check, KindSet, LoggedCall, Moment, Observation};
+use crate::checks::{CallLog, Check, KindSet, LoggedCall};
 use crate::client::{Call, CallResult};
+use crate::observation::{Moment, Observation};
 use crate::plan::Plan;
 
 /// A node counts as just restarted for this long.

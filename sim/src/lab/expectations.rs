@@ -11,8 +11,9 @@ use symbolon_core::state::{Client, View};
 use symbolon_core::time::Wall;
 
 use super::{Revision, object_names};
-use crate::checks::{Check, Moment, Observation};
+use crate::checks::Check;
 use crate::modes::core_mode;
+use crate::observation::{Moment, Observation};
 use crate::plan::Plan;
 use crate::runner::phases::same_state;
 

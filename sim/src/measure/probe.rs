@@ -7,7 +7,8 @@ use anyhow::Result;
 use symbolon_core::replica::CallId;
 use symbolon_core::state::{EntryId, Scope, View};
 
-use crate::checks::{Check, Moment, Observation};
+use crate::checks::Check;
+use crate::observation::{Moment, Observation};
 use crate::plan::{PlanItem, StepAction};
 
 /// The times of all measured changes and revocations.

@@ -15,8 +15,8 @@ use symbolon_core::wire::mark::Mark;
 use symbolon_core::wire::message::{self, DeltaPart, Message};
 
 use super::SimulatedCluster;
-use crate::checks::{Detectability, ForgedChange};
 use crate::environment::random_bytes;
+use crate::observation::{Detectability, ForgedChange};
 use crate::plan::KeyedRng;
 
 const FORGERY_RNG_STREAM: u64 = 600;

@@ -9,9 +9,9 @@ use symbolon_core::replica::Fact;
 use symbolon_core::state::{EntryId, View};
 use symbolon_core::time::Wall;
 
-use crate::checks::Observation;
 use crate::coverage::{Cleanup, NamedCounters};
 use crate::model::has_deletion_marker;
+use crate::observation::Observation;
 
 /// What the commit of an operation added to its node's state.
 struct Operation {

@@ -10,9 +10,9 @@ use symbolon_engine::faults::LinkFaults;
 
 use super::RunState;
 use super::cleanups::{CleanupTracker, has_closed_incarnations};
-use crate::checks::{DiskContinuity, MintedToken, Observation};
 use crate::coverage::Situation;
 use crate::model;
+use crate::observation::{DiskContinuity, MintedToken, Observation};
 
 /// A clock counts as ahead if it exceeds the true time by more than this.
 const CLOCK_AHEAD_THRESHOLD_MS: u64 = 1000;

@@ -7,8 +7,9 @@ use symbolon_core::state::{UsersFileMarker, View};
 use symbolon_core::testkit::USER;
 
 use super::{RunState, SimulatedCluster, node_snapshot, phases};
-use crate::checks::{Moment, Observation, describe_differences};
+use crate::checks::describe_differences;
 use crate::client::http::Reply;
+use crate::observation::{Moment, Observation};
 use crate::plan::Expect;
 use crate::plan::expect::{AlarmExpectation, Mismatch, describe_agreement, describe_divergence};
 

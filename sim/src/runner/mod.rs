@@ -55,12 +55,13 @@ pub use self::phases::Verdict;
 pub use self::request::{CoreCall, HttpCall, StepRequest};
 pub use self::scheduler::PlanEntryResult;
 use self::snapshot::ViewSnapshot;
-use crate::checks::{Checks, MintedToken, Observation};
+use crate::checks::Checks;
 use crate::client::Admission;
 use crate::coverage::{Coverage, NamedCounters};
 use crate::environment::conditions::{FaultConditions, NodeFaults};
 use crate::history::Recorder;
 use crate::model::IntrospectionResult;
+use crate::observation::{MintedToken, Observation};
 use crate::plan::{KeyedRng, Plan};
 use crate::workload::{ObjectCheck, Workload};
 

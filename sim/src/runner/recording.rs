@@ -1,7 +1,7 @@
 //! Records steps, and the responses that callers received, in the run's history. Recording does not affect the run.
 
-use crate::checks::MintedToken;
 use crate::history::Recorder;
+use crate::observation::MintedToken;
 use crate::plan::action::StepAction;
 
 /// The kinds of things that the title of a step can name.

@@ -10,7 +10,7 @@ use symbolon_core::state::View;
 
 use super::nodes::Nodes;
 use super::{SimulatedCluster, conditions, phases, steps};
-use crate::checks::{Observation, RecoveryStep};
+use crate::observation::{Observation, RecoveryStep};
 use crate::plan::Span;
 use crate::plan::action::{AcceptClock, AcceptDatabase, ResumeNode, StepAction, TrueFlag};
 

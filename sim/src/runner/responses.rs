@@ -13,10 +13,10 @@ use symbolon_engine::report::skipped;
 use super::actions::repeat;
 use super::request::BindNamesFn;
 use super::{RunState, SimulatedCluster, newcomers, node_snapshot, operations, recording, scheduler};
-use crate::checks::{MintedToken, Moment, Observation, is_missing_changes};
 use crate::client::{Call, CallResult, PasswordLinkCall};
 use crate::coverage::Situation;
 use crate::model::IntrospectionResult;
+use crate::observation::{MintedToken, Moment, Observation, is_missing_changes};
 use crate::plan::action::{Introspect, StepAction};
 use crate::workload::shared_title::SharedTitle;
 

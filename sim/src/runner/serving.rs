@@ -30,10 +30,11 @@ pub(crate) use self::replies::DeliveredReply;
 use self::replies::ReplyHistory;
 use self::stalled_disk::CommitHistory;
 use super::SimulatedCluster;
-use crate::checks::{Failure, LinkSecretState, ReplicationLog};
+use crate::checks::{Failure, ReplicationLog};
 use crate::coverage::NamedCounters;
 use crate::environment::conditions::{FaultConditions, NodeFaults};
 use crate::history::FrameDecoder;
+use crate::observation::LinkSecretState;
 use crate::plan::action::StepAction;
 use crate::plan::{InitialMembership, Plan};
 

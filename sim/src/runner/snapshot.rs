@@ -11,11 +11,11 @@ use symbolon_core::state::{Activity, Client, CollectionInfo, Profile, Scope, Vie
 use symbolon_core::time::{Now, Wall};
 
 use super::RunState;
-use crate::checks::MintedToken;
 use crate::client::api::{self, Session};
 use crate::client::client_request;
 use crate::client::jwt::unverified_claims;
 use crate::model::{LogicalClient, LogicalState};
+use crate::observation::MintedToken;
 use crate::plan::action::StepAction;
 use crate::plan::expect::{Mismatch, check_readiness};
 use crate::plan::{Expect, TokenExpectation, UserStatus};

@@ -13,8 +13,8 @@ use symbolon_core::state::{Activity, EntryKind, KeyStage, View, WriteKind};
 use symbolon_core::time::Now;
 
 use super::RunState;
-use crate::checks::Observation;
 use crate::model::has_deletion_marker;
+use crate::observation::Observation;
 use crate::plan::expect::StatusField;
 use crate::plan::{Plan, PlanEntry, PlanItem};
 

@@ -7,10 +7,10 @@ use symbolon_engine::report::skipped;
 use super::actions::Impact;
 use super::responses::{PendingCall, track_call};
 use super::{SimulatedCluster, conditions, newcomers, probes, recording, scheduler};
-use crate::checks::Observation;
 use crate::client::Call;
 use crate::coverage::Situation;
 use crate::history::{HistoryEvent as Entry, Severity};
+use crate::observation::Observation;
 use crate::plan::Span;
 use crate::plan::action::{ActionKind, StepAction};
 

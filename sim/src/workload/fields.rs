@@ -12,7 +12,7 @@ use super::credential::Condition;
 use super::knowledge::DeliveryStatus;
 use super::model::{EventStatus, Model, NodeKnowledge, delivery_status};
 use super::population::{USERS, exists, is_edited, is_restated};
-use crate::checks::is_missing_changes;
+use crate::observation::is_missing_changes;
 
 type ReadFn = dyn Fn(&View) -> Option<bool> + Send + Sync;
 

@@ -31,9 +31,9 @@ use super::deprovisioning::NodeReport;
 use super::invariants::Violation;
 use super::model::Model;
 use super::population::{DIRECTORY_USER, STAFF, is_approved, is_locked};
-use crate::checks::{DiskContinuity, Observation, RecoveryStep};
 use crate::environment::receivers::{Activation, Receivers, host_of};
 use crate::environment::scim_app::{ScimApp, text};
+use crate::observation::{DiskContinuity, Observation, RecoveryStep};
 use crate::plan::Plan;
 
 /// A node may act for this long on a majority that it has confirmed.

@@ -18,8 +18,9 @@ use super::credential::{Condition, Credential};
 use super::fields::Edit;
 use super::model::{EventStatus, Model, NodeKnowledge, RejectionCause, Verdict};
 use super::operations::edit_admin_group;
-use crate::checks::{ReplicationLog, is_missing_changes};
+use crate::checks::ReplicationLog;
 use crate::environment::conditions::FaultConditions;
+use crate::observation::is_missing_changes;
 use crate::plan::Plan;
 
 /// A running node has finished with an abandoned request after this time.

@@ -44,10 +44,11 @@ pub(crate) use self::objects::ObjectCheck;
 pub(crate) use self::operations::Operation;
 pub(crate) use self::population::{APPS, CALLERS, EDITED_APPS, EDITED_USERS, PROFILED_APPS, USERS};
 pub use self::sequences::Sequence;
-use crate::checks::{Check, KindSet, Moment, Observation};
+use crate::checks::{Check, KindSet};
 use crate::client::CallResult;
 use crate::coverage::NamedCounters;
 use crate::environment::conditions::FaultConditions;
+use crate::observation::{Moment, Observation};
 use crate::plan::Plan;
 use crate::plan::action::Perform;
 

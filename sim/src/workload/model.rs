@@ -15,11 +15,11 @@ use super::invariants::{Exchange, ProbeProgress};
 use super::knowledge::{DeliveryStatus, RequestEffects};
 use super::population::exists;
 use super::title::UnclaimedTitle;
-use crate::checks::{DiskContinuity, Moment, Observation};
 use crate::coverage::NamedCounters;
 use crate::environment::conditions::FaultConditions;
 use crate::history::FrameDecoder;
 use crate::model::delivery::AcknowledgedEntries;
+use crate::observation::{DiskContinuity, Moment, Observation};
 use crate::plan::Plan;
 
 const DAY_MS: u64 = 86_400_000;

@@ -15,7 +15,8 @@ use super::Workload;
 use super::client::TIMEOUT;
 use super::model::EventStatus;
 use super::operations::EditedObject;
-use crate::checks::{Check, KindSet, Moment, Observation};
+use crate::checks::{Check, KindSet};
+use crate::observation::{Moment, Observation};
 
 /// Each of these forms one field with its `_verified` flag.
 const ADDRESSES: [&str; 2] = ["email", "phone_number"];

@@ -118,6 +118,7 @@ const TESTBED: Layers = &[
     &["runner"],
     &["workload"],
     &["checks"],
+    &["observation"],
     &["client"],
     &["environment", "history"],
     &["model"],

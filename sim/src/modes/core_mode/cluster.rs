@@ -10,14 +10,14 @@ use symbolon_core::replica::Event;
 use symbolon_core::state::View;
 use symbolon_core::time::{Now, TimeSource};
 
-use super::event_loop::{CoreWorld, WorldEvent, frame_hash};
+use super::event_loop::{CoreWorld, WorldEvent};
 use super::forged_tokens::forge_variants;
 use super::process::CRASH_RNG_STREAM;
-use crate::checks::{MintedToken, Observation};
 use crate::client::{Admission, CallResult, ReplicaClient};
 use crate::environment::conditions::NodeFaults;
 use crate::history::{HistoryEvent, MAX_ENTRIES, Recorder};
 use crate::modes::simulated;
+use crate::observation::{MintedToken, Observation, frame_hash};
 use crate::plan::action::TrustFile;
 use crate::plan::{InitialMembership, KeyedRng, Plan, Span};
 use crate::runner::byzantine::{ForgedFrame, MemberSecrets};

@@ -2,9 +2,7 @@
 //! resulting effects.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::hash::BuildHasher as _;
 
-use foldhash::quality::FixedState;
 use symbolon_core::replica::{CallId, Effect, Event, ExchangeId, Fact, WriteId};
 use symbolon_core::request::Work;
 use symbolon_engine::Reseed;
@@ -18,12 +16,13 @@ use super::probes::ProbeInFlight;
 use super::replica_client::RunningCall;
 use super::trace::RunTrace;
 use crate::active_mutant::ActiveMutant;
-use crate::checks::{Check, Moment, Observation};
+use crate::checks::Check;
 use crate::client::jobs;
 use crate::history::Index;
 use crate::model::Batch;
 use crate::modes::abandoned_peers::AbandonedPeers;
 use crate::modes::message_sampler::MessageSampler;
+use crate::observation::{Moment, Observation, frame_hash};
 use crate::runner::{FaultEnd, RunState, conditions, inspection, recording, scheduler};
 
 /// A node that is woken more often than this within one millisecond is in an endless loop.
@@ -314,12 +313,6 @@ impl CoreWorld<'_> {
         self.nodes[node].disk.writes.push((id, batch));
         self.begin_commit(node);
     }
-}
-
-/// The hash by which checks identify a frame. It covers all bytes and is fast. It is not collision resistant, which
-/// simulated attackers do not exploit.
-pub(in crate::modes) fn frame_hash(frame: &[u8]) -> u64 {
-    FixedState::with_seed(0).hash_one(frame)
 }
 
 /// Whether this effect tells a peer that its frame was refused.

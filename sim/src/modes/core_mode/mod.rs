@@ -22,7 +22,6 @@ mod targeted_messages;
 mod trace;
 mod trials;
 
-pub(in crate::modes) use event_loop::frame_hash;
 pub(crate) use run::run_measurement;
 pub(crate) use run::run_with_check;
 pub use run::{inspect_plan, run, run_plan, run_with_history, run_with_mutant, run_with_observer, run_with_outcome};

@@ -5,11 +5,12 @@ use symbolon_core::fault::Reject;
 use symbolon_core::replica::{CallId, Destination, Event, ExchangeId};
 use symbolon_core::time::Wall;
 
-use super::event_loop::{CoreWorld, ReplyTo, WorldEvent, frame_hash};
-use crate::checks::{Failure, Observation};
+use super::event_loop::{CoreWorld, ReplyTo, WorldEvent};
+use crate::checks::Failure;
 use crate::history::{FrameDecoder, Index, LossReason, MAX_ENTRIES};
 use crate::modes::message_faults::MessageFaults;
 use crate::modes::message_sampler::{MessageKind, Transmission};
+use crate::observation::{Observation, frame_hash};
 use crate::runner::serving::DeliveredReply;
 use crate::workload::PeerExchange;
 

@@ -10,9 +10,9 @@ use symbolon_core::state::View;
 use symbolon_core::time::{Now, Wall};
 use symbolon_engine::faults::{Pause, WriteQueue};
 
-use crate::checks::DiskContinuity;
 use crate::environment::crypto::{self, SeededRandom};
 use crate::modes::simulated::{self, Clock, DiskContents};
+use crate::observation::DiskContinuity;
 use crate::plan::{KeyedRng, Plan};
 
 pub(super) struct CoreNode {

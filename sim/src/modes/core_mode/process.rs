@@ -11,10 +11,10 @@ use symbolon_engine::faults::CommitOutcome;
 use super::event_loop::{CoreWorld, WorldEvent};
 use super::monitor::Input;
 use crate::active_mutant::ActiveMutant;
-use crate::checks::{DiskContinuity, Observation};
 use crate::environment;
 use crate::history::{HistoryEvent, WriteOutcome};
 use crate::modes::simulated;
+use crate::observation::{DiskContinuity, Observation};
 use crate::plan::{InitialMembership, StepAction};
 use crate::runner::{conditions, responses, scheduler};
 

@@ -14,8 +14,8 @@ use symbolon_engine::faults::isolate;
 
 use super::event_loop::{CoreWorld, WorldEvent};
 use super::receipts::OpenRequest;
-use crate::checks::Observation;
 use crate::client::{CallMailbox, CallResult, ReplicaClient};
+use crate::observation::Observation;
 use crate::plan::RECONNECT_MS;
 use crate::runner::{CoreCall, Nodes, phases, responses};
 

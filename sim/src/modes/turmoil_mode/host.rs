@@ -26,10 +26,10 @@ use super::record::TraceEvent;
 use super::requests::CountingListener;
 use super::sessions::NodeSessions;
 use crate::active_mutant::ActiveMutant;
-use crate::checks::DiskContinuity;
 use crate::client::jobs;
 use crate::environment;
 use crate::modes::simulated;
+use crate::observation::DiskContinuity;
 
 const BOOT_STREAM: u64 = 202;
 const DELIVERY_STREAM: u64 = 209;

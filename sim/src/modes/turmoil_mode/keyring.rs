@@ -4,7 +4,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use symbolon_core::link::{Secret, SecretMode, Secrets};
 
-use crate::checks::LinkSecretState;
+use crate::observation::LinkSecretState;
 use crate::plan::LinkSetting;
 use crate::plan::action::LostSecret;
 

@@ -21,8 +21,8 @@ use super::host_state::HostState;
 use super::network_faults::{NetworkFaults, request_frame};
 use super::record::TraceEvent;
 use super::socket::Socket;
-use crate::checks::PeerChannel;
 use crate::modes::message_sampler::{MessageKind, Transmission};
+use crate::observation::PeerChannel;
 
 /// The port on which every node listens.
 pub(super) const PORT: u16 = 80;

@@ -7,9 +7,9 @@ use symbolon_core::state::View;
 use symbolon_core::time::Wall;
 
 use super::capture::TrafficEvent;
-use crate::checks::{DiskContinuity, PeerChannel};
 use crate::history::WriteOutcome;
 use crate::modes::TraceStep;
+use crate::observation::{DiskContinuity, PeerChannel};
 
 /// The number of bytes at the end of a frame that are hashed. They are part of its signature, which depends on all
 /// other bytes.

@@ -23,7 +23,7 @@ use super::clock::true_ms;
 use super::host_state::HostState;
 use super::record::TraceEvent;
 use super::socket::Socket;
-use crate::checks::PeerChannel;
+use crate::observation::PeerChannel;
 
 /// The port on which members accept simulated TLS sessions for replica links.
 pub(super) const PORT: u16 = 81;

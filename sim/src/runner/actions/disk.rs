@@ -2,7 +2,7 @@
 
 use super::impact::{Impact, NODE_IS_DOWN, on_process};
 use super::{Action, ActionDefinition, duration_suffix};
-use crate::checks::RecoveryStep;
+use crate::observation::RecoveryStep;
 use crate::plan::Span;
 use crate::plan::action::{
     Backup, FailDisk, LoseDisk, LoseFile, MAX_DISK_DELAY, RestoreBackup, SlowDisk, StallDisk, TearDisk, TrustFile,

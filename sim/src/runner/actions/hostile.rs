@@ -8,7 +8,7 @@ use symbolon_core::wire::mark::Mark;
 
 use super::impact::Impact;
 use super::{Action, ActionDefinition, NameRef};
-use crate::checks::Detectability;
+use crate::observation::Detectability;
 use crate::plan::action::{Clone, Equivocate, ForgeDots, LieAboutTime};
 use crate::plan::{NodeSelector, Plan};
 use crate::runner::SimulatedCluster;

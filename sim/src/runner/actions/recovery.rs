@@ -2,7 +2,7 @@
 
 use super::impact::Impact;
 use super::{Action, ActionDefinition, NameRef, duration_suffix};
-use crate::checks::RecoveryStep;
+use crate::observation::RecoveryStep;
 use crate::plan::action::{AcceptDatabase, Restore, ResumeNode};
 use crate::runner::recovery;
 

@@ -13,9 +13,9 @@ use symbolon_engine::report::describe::{CONVERGENCE_PREFIX, seconds};
 pub(super) use self::fault_ends::EndedFault;
 use self::measurement::Measurement;
 use super::RunState;
-use crate::checks::Observation;
 use crate::environment::conditions::NodeFaults;
 use crate::history::{HistoryEvent, Index, Severity};
+use crate::observation::Observation;
 
 /// A simulated node loads its data within this time after its start.
 const MAX_BOOT_MS: u64 = 20;

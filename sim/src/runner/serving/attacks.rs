@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::checks::LinkSecretState;
+use crate::observation::LinkSecretState;
 use crate::plan::Plan;
 use crate::plan::action::StepAction;
 

@@ -11,7 +11,7 @@ use symbolon_core::time::Wall;
 
 use super::replies::Transfer;
 use super::{ServingCheck, reports};
-use crate::checks::{DiskContinuity, Observation};
+use crate::observation::{DiskContinuity, Observation};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum GapCause {

@@ -9,8 +9,8 @@ use symbolon_core::time::Wall;
 use symbolon_core::wire::message::{self, Body, Message};
 
 use super::{ClusterSample, DETECTION_DELAY_MS, HANDLING_MS, NodeHistory, ServingCheck};
-use crate::checks::{Observation, RecoveryStep};
 use crate::history::FrameDecoder;
+use crate::observation::{Observation, RecoveryStep};
 use crate::runner::RunState;
 
 /// The number of frames that are kept for each node. The refusal of an older request is not counted as a vote.

@@ -13,8 +13,9 @@ use symbolon_core::time::Wall;
 
 use super::missing::{may_lack_data, missing_entry, missing_op};
 use super::{ClusterSample, FRESHNESS, HANDLING_MS, SERVING, ServingCheck, reports};
-use crate::checks::{Failure, Observation};
+use crate::checks::Failure;
 use crate::coverage::NamedCounters;
+use crate::observation::Observation;
 
 /// Only rare events, such as a reload or a corrected clock, add a write during a stall.
 const MAX_WRITES_WHILE_OVERDUE: u64 = 8;

@@ -7,9 +7,9 @@ use symbolon_core::testkit;
 use super::admin::Response;
 use super::oauth::{ACCESS_TOKEN, token_kid};
 use super::*;
-use crate::checks::{Moment, Observation, RecoveryStep};
 use crate::client::jwt::base64url;
 use crate::client::read_invitation;
+use crate::observation::{Moment, Observation, RecoveryStep};
 use crate::workload::model::Model;
 
 pub(super) const OPERATIONS: &[Operation] = &[

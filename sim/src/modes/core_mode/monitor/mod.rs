@@ -18,12 +18,13 @@ use symbolon_core::state::View;
 use symbolon_core::time::Wall;
 use symbolon_core::wire::message::{self, Body, Message};
 
-use super::event_loop::{CoreWorld, frame_hash};
+use super::event_loop::CoreWorld;
 use super::node::CoreNode;
 use crate::checks::{self, Failure};
 use crate::coverage::Situation;
 use crate::environment::conditions::FaultConditions;
 use crate::history::FrameDecoder;
+use crate::observation::frame_hash;
 use crate::plan::{Plan, StepAction};
 
 /// The name of a violated invariant, and the problem.

@@ -13,7 +13,7 @@ use super::super::record::TraceEvent;
 use super::HttpExchange;
 use super::period::ActivePeriod;
 use super::receipts::DurableChange;
-use crate::checks::DiskContinuity;
+use crate::observation::DiskContinuity;
 
 /// The maximum number of changes that are remembered. A plan makes far fewer at one node while a request is open.
 const MAX_CHANGES: usize = 4096;

@@ -1,0 +1,5 @@
+//! The invariants of the audit log and of log events.
+
+pub(crate) mod content;
+pub(crate) mod facts;
+pub(crate) mod trail;

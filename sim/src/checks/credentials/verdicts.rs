@@ -1,0 +1,96 @@
+//! Checks token validation against a simple reference implementation: a node accepts a token if and only if the
+//! reference finds no reason in the node's view and clock to reject it. A node never accepts a forged token.
+
+use anyhow::{Result, bail};
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde_json::Value;
+use symbolon_core::state::{CutoffSubject, CutoffVector, KeyStage, KnownCutoffs, View, status};
+use symbolon_core::time::Wall;
+
+use crate::checks::{Check, KindSet};
+use crate::observation::{MintedToken, Moment, Observation, is_missing_changes};
+
+pub(crate) struct TokenVerdictCheck;
+
+impl Check for TokenVerdictCheck {
+    fn watches(&self) -> KindSet {
+        KindSet::JUDGED | KindSet::OVERHEARD | KindSet::FORGED
+    }
+
+    fn see(&mut self, _: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+        match observation {
+            Observation::Judged { token, view, .. } if is_missing_changes(view) => {
+                bail!("token {} was validated by a node that knows that it is missing changes", token.name)
+            }
+            Observation::Judged { token, active, view, wall } => {
+                match (rejection_reason(view, token, *wall), *active) {
+                    (None, true) | (Some(_), false) => Ok(()),
+                    (None, false) if is_issued_during_revocation(view, token) => Ok(()),
+                    (None, false) => bail!("token {} is rejected, although it is valid", token.name),
+                    (Some(reason), true) => bail!("token {} is accepted, although {reason}", token.name),
+                }
+            }
+            Observation::Overheard { token, active: true } => {
+                bail!("introspection reports token {} as active to a client that may not inspect it", token.name)
+            }
+            Observation::Forged { what, accepted: true } => bail!("the node accepts a token that {what}"),
+            _ => Ok(()),
+        }
+    }
+}
+
+/// The reason why a node must reject a token that a member issued, or `None` if the token is valid.
+pub(super) fn rejection_reason(view: &View, token: &MintedToken, wall: Wall) -> Option<&'static str> {
+    let has_passed = |instant: Wall| instant <= wall || instant <= view.entries.purge_mark();
+    let latest_issue_time = wall.after(view.config.gossip.max_clock_drift);
+    let claims = unverified_claims(&token.token);
+    let key = view.token_keys.get(&token.kid);
+    let retired =
+        key.is_some_and(|key| matches!(key.published.stage, KeyStage::Retiring(until) if has_passed(until)));
+    let reasons = [
+        (has_passed(token.expires), "it has expired"),
+        (
+            claims.as_ref().and_then(issued_at).is_none_or(|issued| issued > latest_issue_time),
+            "its issue time is in the future",
+        ),
+        (view.key_is_withdrawn(&token.kid), "its signing key was revoked"),
+        (key.is_none(), "its signing key is unknown"),
+        (retired, "its signing key has expired"),
+        (view.entries.contains(&token.id), "it was revoked"),
+        (
+            claims.is_none_or(|claims| is_revoked_by_cutoff(view, &claims, &token.client)),
+            "all tokens of its client were revoked",
+        ),
+        (view.is_denied(status::CLIENTS, &token.client), "its client was deleted"),
+    ];
+    reasons.into_iter().find(|(applies, _)| *applies).map(|(_, reason)| reason)
+}
+
+/// Whether the issuer had a cutoff without the rest of its change, which revokes the token when it arrives. The `cut`
+/// claim then has a name that belongs to no node.
+fn is_issued_during_revocation(view: &View, token: &MintedToken) -> bool {
+    let known = unverified_claims(&token.token)
+        .and_then(|claims| KnownCutoffs::parse(claims["cut"].as_str()?))
+        .unwrap_or_default();
+    known.0.iter().flat_map(|names| names.0.iter()).any(|(author, _)| !view.nodes.contains_key(&author.node))
+}
+
+fn unverified_claims(token: &str) -> Option<Value> {
+    serde_json::from_slice(&URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?).ok()
+}
+
+fn issued_at(claims: &Value) -> Option<Wall> {
+    claims.get("iat")?.as_u64().map(Wall::from_seconds)
+}
+
+/// Whether all tokens of this client, or of everybody, were revoked after this token was issued. The view then holds a
+/// cutoff that the token's `cut` claim does not list.
+fn is_revoked_by_cutoff(view: &View, claims: &Value, client: &str) -> bool {
+    let known = claims["cut"].as_str().and_then(KnownCutoffs::parse).unwrap_or_default();
+    [CutoffSubject::Everybody, CutoffSubject::Client(client)].into_iter().enumerate().any(|(index, subject)| {
+        let stored = view.entries.get(&subject.entry()).and_then(CutoffVector::read).unwrap_or_default();
+        let is_known = |(replica, number)| known.0.get(index).is_some_and(|names| names.0.get(replica) >= number);
+        !stored.0.iter().all(is_known)
+    })
+}

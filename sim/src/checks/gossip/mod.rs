@@ -1,0 +1,4 @@
+//! The invariants of the messages between nodes.
+
+pub(crate) mod frames;
+pub(crate) mod idle_traffic;

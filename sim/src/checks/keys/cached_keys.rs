@@ -1,0 +1,97 @@
+//! Simulates an app that refreshes the JWKS only every 24 hours, even if a token has an unknown key, and checks that
+//! it can verify every token.
+//!
+//! The app always has the least favorable schedule: it refreshed just before a key appeared. Its operator clears the
+//! cache only for each node's first key, as the manual requires after a join.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use anyhow::{Result, ensure};
+use symbolon_core::oauth::jwks;
+use symbolon_core::state::View;
+use symbolon_core::time::Wall;
+
+use crate::checks::{Check, KindSet};
+use crate::observation::{Moment, Observation};
+use crate::plan::{Plan, Span, StepAction};
+
+const REFRESH_INTERVAL_MS: u64 = 24 * 3_600_000;
+
+#[derive(Default)]
+pub(crate) struct CachingAppCheck {
+    is_disabled: bool,
+    /// The difference between the wall clocks and the time of the run, which grows when a plan skips time.
+    calendar_offset_ms: u64,
+    first_keys: BTreeMap<usize, Arc<str>>,
+    publications: BTreeMap<String, Publication>,
+}
+
+#[derive(Default)]
+struct Publication {
+    /// The nodes whose JWKS has contained the key.
+    nodes: BTreeSet<usize>,
+    /// The app's last refresh that lacked the key.
+    missed_at: Wall,
+}
+
+impl CachingAppCheck {
+    /// The check applies to plans with correct clocks, in which only the schedule replaces keys, at intervals of days.
+    pub(crate) fn new(plan: &Plan) -> CachingAppCheck {
+        use StepAction::{CreateClient, Heal, InviteNode, Join, Kill, Partition, Restart, SkipTime, Token, Wait};
+
+        let keeps_schedule = plan.steps().all(|step| {
+            matches!(step.verb, CreateClient(_) | Token(_) | InviteNode(_) | Join(_) | Wait(_))
+                || matches!(step.verb, Kill(_) | Restart(_) | Partition(_) | Heal(_) | SkipTime(_))
+        });
+        let has_long_lifetime = plan.tokens.key_lifetime.is_none_or(|span| span.ms() >= 3 * REFRESH_INTERVAL_MS);
+
+        let applies = keeps_schedule && has_long_lifetime && plan.clocks.is_empty();
+        CachingAppCheck { is_disabled: !applies, ..CachingAppCheck::default() }
+    }
+
+    fn record_jwks(&mut self, node: usize, view: &View, wall: Wall) {
+        let document = jwks(view, wall);
+        for kid in document["keys"].as_array().into_iter().flatten().filter_map(|key| key["kid"].as_str()) {
+            let publication = self.publications.entry(kid.to_owned()).or_default();
+
+            // If the key's owner has peers, the app fetches from the first one that receives the key.
+            if publication.nodes.insert(node) && publication.nodes.len() <= 2 {
+                publication.missed_at = wall;
+            }
+        }
+    }
+}
+
+impl Check for CachingAppCheck {
+    fn watches(&self) -> KindSet {
+        if self.is_disabled { KindSet::NONE } else { KindSet::PUBLISHED | KindSet::ISSUED }
+    }
+
+    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+        match observation {
+            Observation::Published { before, after, wall } => {
+                self.calendar_offset_ms = wall.0.saturating_sub(moment.at_ms);
+                if let Some(signer) = &after.signer {
+                    self.first_keys.entry(moment.node).or_insert_with(|| signer.kid.clone());
+                }
+                if !before.nodes.ptr_eq(&after.nodes) {
+                    self.record_jwks(moment.node, after, *wall);
+                }
+            }
+            Observation::Issued(token) if self.first_keys.get(&token.issuer) != Some(&token.kid) => {
+                let now_ms = moment.at_ms + self.calendar_offset_ms;
+                let age_ms = self.publications.get(&*token.kid).map_or(0, |it| now_ms.saturating_sub(it.missed_at.0));
+                ensure!(
+                    age_ms >= REFRESH_INTERVAL_MS,
+                    "an app that refreshed its keys {} ago cannot verify token {}: it lacks {}",
+                    Span::from_ms(age_ms),
+                    token.name,
+                    token.kid
+                );
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}

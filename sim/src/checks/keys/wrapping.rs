@@ -1,0 +1,56 @@
+//! Checks that a node's record lists every wrapping key that the node has, or as many of the newest as it can. Peers
+//! use the records to find where to fetch a key, and which key all nodes have and can therefore be used for encryption.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use anyhow::{Result, bail};
+use symbolon_core::replica::Fact;
+
+use crate::checks::{CallLog, Check, KindSet, RunEnd};
+use crate::observation::{Moment, Observation};
+
+/// A node may hold a wrapping key for this long before its record lists the key. Keys that arrive together are added in
+/// one update, which then has to be written to the disk.
+const ANNOUNCE_GRACE: Duration = Duration::from_secs(5);
+
+#[derive(Default)]
+pub(crate) struct WrappingKeyCheck {
+    /// When each node last got a wrapping key.
+    last_received_ms: BTreeMap<usize, u64>,
+}
+
+impl Check for WrappingKeyCheck {
+    fn watches(&self) -> KindSet {
+        KindSet::NOTED
+    }
+
+    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+        if let Observation::Noted(Fact::WrappingKey { .. }) = observation {
+            self.last_received_ms.insert(moment.node, moment.at_ms);
+        }
+        Ok(())
+    }
+
+    fn end(&mut self, end: &RunEnd<'_>, _: &CallLog) -> Result<()> {
+        let settled =
+            |received_ms: &u64| Duration::from_millis(end.at_ms.saturating_sub(*received_ms)) >= ANNOUNCE_GRACE;
+        for state in end.nodes.iter().filter(|_| end.converged_ms.is_some()) {
+            if !self.last_received_ms.get(&state.node).is_none_or(settled) {
+                continue;
+            }
+            let view = state.latest;
+            let listed = view.nodes.get(&view.identity.node).map(|own| &own.wrapping);
+            let mut newest = view.wrapping.keys.iter().take(view.config.gossip.thresholds.wrapping_keys);
+            let unlisted = newest.find(|key| listed.is_none_or(|listed| !listed.contains(&key.id)));
+            if let Some(key) = unlisted {
+                let age_ms = key.created.distance(state.wall).as_millis();
+                bail!(
+                    "{} has a wrapping key that was created {age_ms} ms ago, but its record does not list the key",
+                    end.name(state.node)
+                );
+            }
+        }
+        Ok(())
+    }
+}

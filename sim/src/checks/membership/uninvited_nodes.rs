@@ -1,0 +1,50 @@
+//! The `strangers` check: an uninvited node cannot change the cluster's state. Members store neither its operations
+//! nor its record.
+
+use std::collections::BTreeSet;
+
+use anyhow::{Result, ensure};
+use symbolon_core::crdt::NodeId;
+
+use crate::checks::{Check, KindSet};
+use crate::observation::{Moment, Observation};
+
+#[derive(Default)]
+pub(crate) struct UninvitedNodeCheck {
+    uninvited: BTreeSet<NodeId>,
+    /// Nodes that run with the identity of a member.
+    clones: BTreeSet<usize>,
+}
+
+impl Check for UninvitedNodeCheck {
+    fn watches(&self) -> KindSet {
+        KindSet::BOOTED | KindSet::PUBLISHED | KindSet::CLONED
+    }
+
+    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+        match observation {
+            Observation::Cloned => {
+                self.clones.insert(moment.node);
+            }
+            Observation::Booted { view, .. }
+                if !moment.plan.is_member(moment.node) && !self.clones.contains(&moment.node) =>
+            {
+                self.uninvited.insert(view.identity.node);
+            }
+            Observation::Published { after, .. }
+                if !self.uninvited.is_empty() && moment.plan.is_member(moment.node) =>
+            {
+                ensure!(
+                    !after.nodes.keys().any(|node| self.uninvited.contains(node)),
+                    "the node stores the node record of an uninvited node"
+                );
+                ensure!(
+                    !after.cells.vector().iter().any(|(replica, _)| self.uninvited.contains(&replica.node)),
+                    "the node stores a change from an uninvited node"
+                );
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}

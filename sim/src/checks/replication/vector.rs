@@ -1,0 +1,90 @@
+//! Checks that a node's state never regresses, even across a crash, as long as the node keeps its disk.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use anyhow::{Result, bail, ensure};
+use symbolon_core::crdt::{NodeId, VersionVector};
+use symbolon_core::state::{CutoffSubject, EntryId, EntryKind, EntryValue};
+use symbolon_core::time::Wall;
+
+use crate::checks::{Check, KindSet};
+use crate::observation::{DiskContinuity, Moment, Observation};
+
+/// Manual: "An entry that expires more than 400 days ahead is rejected; if it is already stored, it is dropped".
+const MAX_ENTRY_LIFETIME: Duration = Duration::from_secs(400 * 24 * 3600);
+
+#[derive(Default)]
+pub(crate) struct MonotonicityCheck {
+    nodes: BTreeMap<usize, ObservedState>,
+    verdicts: u64,
+}
+
+#[derive(Default)]
+struct ObservedState {
+    vector: VersionVector,
+    purge_mark: Wall,
+    /// The cluster-wide cutoff that ended all sessions and tokens, if there is one.
+    global_cutoff: Option<EntryValue>,
+    revoked: Vec<(Wall, EntryId)>,
+    records: BTreeMap<NodeId, u64>,
+}
+
+impl Check for MonotonicityCheck {
+    fn watches(&self) -> KindSet {
+        KindSet::BOOTED | KindSet::PUBLISHED
+    }
+
+    fn verdicts(&self) -> u64 {
+        self.verdicts
+    }
+
+    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+        let (view, same_records) = match observation {
+            Observation::Booted { disk: DiskContinuity::Broken, .. } => {
+                self.nodes.remove(&moment.node);
+                return Ok(());
+            }
+            Observation::Booted { view, disk: DiskContinuity::Kept } => (view, false),
+            // Records that are shared with the previous view cannot have regressed.
+            Observation::Published { before, after, .. } => (after, before.nodes.ptr_eq(&after.nodes)),
+            _ => return Ok(()),
+        };
+        self.verdicts += u64::from(self.nodes.contains_key(&moment.node));
+        let previous = self.nodes.entry(moment.node).or_default();
+        if !view.cells.vector().covers(&previous.vector) {
+            let lost = previous.vector.changes_since(view.cells.vector());
+            let lost: Vec<_> = lost.into_iter().map(|(replica, seq)| replica.dot(seq).to_string()).collect();
+            bail!("the node lost changes that it had already made visible: {}", lost.join(", "));
+        }
+        previous.vector = view.cells.vector().clone();
+        // When an operator confirms a clock that was far ahead, all sessions and tokens end, and the purge mark may go back.
+        let cutoff = view.entries.get(&CutoffSubject::Everybody.entry()).cloned();
+        let is_new = std::mem::replace(&mut previous.global_cutoff, cutoff.clone()) != cutoff;
+        // A purge mark that is ahead of the node's clock comes from a time when that clock was wrong, and may go back too.
+        let latest = view.read.wall.after(moment.plan.gossip.config().max_clock_drift);
+        if view.entries.purge_mark() < previous.purge_mark && !is_new && previous.purge_mark <= latest {
+            bail!("the purge mark, the time up to which expired revocations are deleted, moved backward");
+        }
+        previous.purge_mark = view.entries.purge_mark();
+        for record in view.nodes.values().filter(|_| !same_records) {
+            let known = previous.records.entry(record.node).or_default();
+            ensure!(record.version >= *known, "the record of {} reverted to an older version", record.name);
+            *known = record.version;
+        }
+        // Purged entries are forgotten at once: a new entry may replace one, which leaves the number unchanged.
+        for (expiry, id) in previous.revoked.extract_if(.., |(_, id)| !view.entries.contains(id)) {
+            let is_too_far_ahead = expiry > view.read.wall.after(MAX_ENTRY_LIFETIME);
+            ensure!(
+                view.entries.is_permanently_expired(expiry) || is_too_far_ahead,
+                "the revocation of {id:?} was lost"
+            );
+        }
+        if previous.revoked.len() != view.entries.len() {
+            // A device's user code revokes nothing, and is not restored after a fast clock has purged it.
+            let revocations = view.entries.iter().filter(|(_, id, _)| id.kind != EntryKind::USER_CODE);
+            previous.revoked = revocations.map(|(expiry, id, _)| (expiry, *id)).collect();
+        }
+        Ok(())
+    }
+}

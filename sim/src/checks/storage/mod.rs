@@ -1,0 +1,4 @@
+//! The invariants of a node's disk: what it contains, and what happens after a restart or a loss.
+
+pub(crate) mod recovery;
+pub(crate) mod secrets;

@@ -1,0 +1,239 @@
+//! Checks that revocations stay in effect when a database is lost, damaged or restored:
+//!
+//! * A node never imports a user of the users file that it has known before.
+//! * After such a loss, the node neither serves nor vouches for others until it has all the changes of a node that
+//!   lost nothing, unless the operator accepts its database.
+//! * The same applies after a rollback that the position file reveals, even on a single node. No other event is
+//!   reported as a rollback.
+//! * A peer confirms a database only once that database has the peer's revocations.
+//! * Accepting a database revokes all keys that it contained, and keeps other nodes from importing its users again.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use anyhow::{Result, bail, ensure};
+use symbolon_core::crdt::{Incarnation, NodeId, ReplicaId, VersionVector};
+use symbolon_core::replica::Fact;
+use symbolon_core::state::{CellId, Credential, EntryKind, UsersFileMarker, View};
+use symbolon_core::time::Wall;
+
+use crate::checks::{Check, KindSet};
+use crate::observation::{DiskContinuity, Moment, Observation, RecoveryStep};
+use crate::plan::{Plan, StepAction};
+
+/// The kinds of expiring entries that revoke credentials. They replicate outside the version vector.
+const REVOCATIONS: [EntryKind; 4] = [EntryKind::TOKEN, EntryKind::SESSION, EntryKind::CUTOFF, EntryKind::REDEMPTION];
+
+#[derive(Default)]
+pub(crate) struct RecoveryCheck {
+    /// The highest purge mark of any node. Entries that expire before it may be missing.
+    purged: Wall,
+    nodes: BTreeMap<usize, NodeHistory>,
+}
+
+#[derive(Default)]
+struct NodeHistory {
+    /// The views with which the node last booted, and that it last published.
+    booted: Option<Arc<View>>,
+    published: Option<Arc<View>>,
+    /// The node's current view, even if this incarnation has not written yet.
+    latest: Option<Arc<View>>,
+    /// The last view of each peer before it learned of this incarnation. Any synchronization includes that much.
+    peers: BTreeMap<NodeId, Arc<View>>,
+    /// The users of the users file that the node has ever had.
+    known_users: BTreeSet<String>,
+    /// How the database was last replaced with an older copy.
+    replacement: Option<RecoveryStep>,
+    /// True from a replacement of the database until the node's next durable write.
+    is_replaced: bool,
+    /// The incarnation that made that write.
+    first_after_replacement: Option<Incarnation>,
+    /// Set from the loss of the database until the node may serve again.
+    loss: Option<DatabaseLoss>,
+}
+
+struct DatabaseLoss {
+    /// The version vectors of the nodes that have had an intact database at some time since the loss.
+    sources: Vec<VersionVector>,
+    is_accepted: bool,
+    /// True from a restore until the node's first publication.
+    is_restoring: bool,
+}
+
+impl RecoveryCheck {
+    fn on_boot(&mut self, moment: Moment<'_>, view: &Arc<View>, disk: DiskContinuity) {
+        let peers = self.nodes.values().filter_map(|other| other.latest.clone());
+        let peers = peers.map(|view| (view.identity.node, view)).collect();
+        self.nodes.entry(moment.node).or_default().peers = peers;
+        // A node that lost its disk can no longer supply the entries of its earlier views.
+        if disk == DiskContinuity::Broken {
+            self.nodes.values_mut().for_each(|other| drop(other.peers.remove(&view.identity.node)));
+        }
+        self.track_view(moment.node, view);
+        let intact = self.nodes.iter().filter(|(node, other)| **node != moment.node && other.loss.is_none());
+        let sources = intact.filter_map(|(_, other)| other.published.as_ref().or(other.booted.as_ref()));
+        let sources = sources.map(|view| view.cells.vector().clone()).collect();
+        let node = self.nodes.entry(moment.node).or_default();
+        node.is_replaced |= disk == DiskContinuity::Broken;
+        if disk == DiskContinuity::Broken {
+            let is_empty = view.nodes.is_empty();
+            let is_restoring = !is_empty && node.replacement == Some(RecoveryStep::Restored);
+            let is_detectable = match is_empty {
+                true => node.published.is_some(),
+                false => is_restoring || node.replacement == Some(RecoveryStep::RolledBack),
+            };
+            // Restoring a lone node implies accepting its database. A rollback does not.
+            let is_accepted = is_restoring && view.pinned.is_empty();
+            node.loss = is_detectable.then_some(DatabaseLoss { sources, is_accepted, is_restoring });
+        }
+        node.booted = Some(view.clone());
+        if node.loss.is_none() {
+            node.published = node.published.take().map(|_| view.clone());
+            self.add_source(view);
+        }
+    }
+
+    fn track_view(&mut self, node: usize, view: &Arc<View>) {
+        self.purged = self.purged.max(view.entries.purge_mark());
+        self.nodes.entry(node).or_default().latest = Some(view.clone());
+        for other in self.nodes.values_mut() {
+            let Some(identity) = other.latest.as_ref().map(|latest| &latest.identity) else { continue };
+            if view.nodes.get(&identity.node).is_none_or(|record| record.incarnation < identity.incarnation) {
+                other.peers.insert(view.identity.node, view.clone());
+            }
+        }
+    }
+
+    fn add_source(&mut self, view: &View) {
+        for loss in self.nodes.values_mut().filter_map(|node| node.loss.as_mut()) {
+            loss.sources.push(view.cells.vector().clone());
+        }
+    }
+
+    fn on_publish(&mut self, moment: Moment<'_>, before: &View, after: &Arc<View>) -> Result<()> {
+        self.track_view(moment.node, after);
+        let node = self.nodes.entry(moment.node).or_default();
+        let record = after.nodes.get(&after.identity.node);
+        // Until its first write is durable, an incarnation publishes only the state that it booted with.
+        let Some(record) = record.filter(|record| record.incarnation == after.identity.incarnation) else {
+            return Ok(());
+        };
+        node.published = Some(after.clone());
+        if std::mem::take(&mut node.is_replaced) {
+            node.first_after_replacement = Some(record.incarnation);
+        }
+        node.check_imports(moment.plan, before, after)?;
+        if let Some(loss) = &mut node.loss {
+            // Expulsions survive a restore. The first write applies them, and may leave the node without peers.
+            loss.is_accepted |= std::mem::take(&mut loss.is_restoring) && after.pinned.is_empty();
+        }
+        let is_serving = after.readiness.is_ready() || after.is_caught_up;
+        let Some(loss) = node.loss.take_if(|_| is_serving || record.unconfirmed.is_none()) else { return Ok(()) };
+        let is_synchronized = loss.sources.iter().any(|source| after.cells.vector().covers(source));
+        ensure!(
+            is_synchronized || loss.is_accepted,
+            "{} trusts its lost or restored database, but has not synchronized with a node whose database is intact",
+            moment.name()
+        );
+        self.add_source(after);
+        Ok(())
+    }
+}
+
+impl NodeHistory {
+    fn check_imports(&mut self, plan: &Plan, before: &View, after: &View) -> Result<()> {
+        let own = ReplicaId { node: after.identity.node, incarnation: after.identity.incarnation };
+        let has_written = after.cells.vector().get(own) > before.cells.vector().get(own);
+        // A new machine has no import record, so only its backup shows which users were imported.
+        let is_moved = || plan.steps().any(|step| matches!(&step.verb, StepAction::Restore(it) if it.new_machine));
+        self.known_users.retain(|name| self.loss.is_none() || before.user(name).is_some() || !is_moved());
+        for user in &after.config.users {
+            if !self.known_users.contains(&user.name) {
+                self.known_users.extend(after.user(&user.name).map(|_| user.name.clone()));
+            } else if has_written {
+                let cell = after.cells.get(&CellId::of::<Credential>(user.name.as_str()));
+                let op = cell.and_then(|cell| cell.op_of(own)).filter(|op| !before.cells.vector().knows(op.dot));
+                let written = op.and_then(|op| op.value.as_ref()?.read::<Credential>());
+                if written
+                    .is_some_and(|new| new.password == user.password_hash && !may_set_password(plan, &new.password))
+                {
+                    bail!("user {} is imported again, with the password from the users file", user.name);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn check_revocations(&self, by: NodeId, purged: Wall) -> Result<()> {
+        let Some((own, peer)) = self.latest.as_ref().zip(self.peers.get(&by)) else { return Ok(()) };
+        let required =
+            peer.entries.iter().filter(|(expiry, id, _)| *expiry > purged && REVOCATIONS.contains(&id.kind));
+        for (_, id, value) in required {
+            let is_included =
+                own.entries.get(id).is_some_and(|own| crate::model::entries::includes(id.kind, own, value));
+            ensure!(is_included, "{by} confirmed this node's database, which lacks that peer's entry for {id:?}");
+        }
+        Ok(())
+    }
+
+    fn check_acceptance(&self) -> Result<()> {
+        let Some((booted, published)) = self.booted.as_ref().zip(self.published.as_ref()) else { return Ok(()) };
+        let mut restored = booted.nodes.values().flat_map(|record| &record.token_keys);
+        if let Some(key) = restored.find(|key| published.token_keys.contains_key(&key.kid)) {
+            bail!("the database was accepted, but {} still verifies tokens", key.kid);
+        }
+        let is_kept = booted.wrapping_keys().any(|(id, _)| published.wrapping.get(id).is_some());
+        ensure!(!is_kept, "the database was accepted, but one of its wrapping keys still decrypts sessions");
+        if let Some(user) =
+            published.config.users.iter().find(|it| published.get::<UsersFileMarker>(&it.name).is_none())
+        {
+            bail!("the database was accepted, but does not record the import of {}", user.name);
+        }
+        Ok(())
+    }
+}
+
+/// Whether a step of the plan may set this password.
+fn may_set_password(plan: &Plan, password: &str) -> bool {
+    let is_sent = |planned: &str| crate::plan::action::sent_password(planned) == password;
+    plan.steps().any(|step| match &step.verb {
+        StepAction::AddUser(add) => add.password.as_deref().is_some_and(is_sent),
+        StepAction::SetPassword(set) => is_sent(&set.password),
+        StepAction::UseLink(used) => is_sent(&used.password),
+        _ => false,
+    })
+}
+
+impl Check for RecoveryCheck {
+    fn watches(&self) -> KindSet {
+        KindSet::BOOTED | KindSet::PUBLISHED | KindSet::RECOVERY | KindSet::NOTED
+    }
+
+    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+        let node = self.nodes.entry(moment.node).or_default();
+        match observation {
+            Observation::Booted { view, disk } => self.on_boot(moment, view, *disk),
+            Observation::Published { before, after, .. } => self.on_publish(moment, before, after)?,
+            Observation::Recovery(RecoveryStep::Accepting) => {
+                node.loss.iter_mut().for_each(|loss| loss.is_accepted = true)
+            }
+            Observation::Recovery(RecoveryStep::AcceptingClock) => {}
+            Observation::Recovery(step) => node.replacement = Some(*step),
+            Observation::Noted(Fact::RolledBack { .. }) => {
+                let incarnation = node.published.as_ref().map(|view| view.identity.incarnation);
+                ensure!(
+                    incarnation == node.first_after_replacement,
+                    "the node reports a rollback, but its database was not replaced"
+                );
+            }
+            Observation::Noted(Fact::Confirmed { by }) => node.check_revocations(*by, self.purged)?,
+            Observation::Noted(
+                Fact::Changed { request: "accept_database", .. } | Fact::PutBack { is_alone: true, .. },
+            ) => {
+                node.check_acceptance()?;
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}
