@@ -8,7 +8,6 @@ pub mod entries;
 mod logical_state;
 pub(crate) mod names;
 pub mod postcondition;
-pub mod write_concern;
 
 use std::collections::HashMap;
 

@@ -4,7 +4,7 @@ use std::hash::BuildHasher as _;
 use std::sync::Arc;
 
 use foldhash::quality::FixedState;
-use symbolon_core::crdt::{Dot, Incarnation};
+use symbolon_core::crdt::{Dot, Incarnation, NodeId};
 use symbolon_core::replica::{CallId, Fact, Row};
 use symbolon_core::state::{CellId, EntryId, View};
 use symbolon_core::time::Wall;
@@ -118,6 +118,20 @@ pub enum Observation<'a> {
         asked_ms: u64,
         way: PeerChannel,
     },
+    /// The node, which has this view, sends a request to a peer's former address.
+    Misaddressed {
+        view: &'a View,
+        peer: NodeId,
+        used: &'a str,
+        current: &'a str,
+    },
+    /// The node keeps a dead replica link open, on which it sent a request at this true time.
+    DeadLink {
+        peer: usize,
+        requested_ms: u64,
+    },
+    /// The SQLite store failed, or contradicts the simulated disk, in this way.
+    StoreMismatch(&'a str),
     /// Secrets that a node generated. They must never appear in clear text.
     Secrets(&'a [[u8; 32]]),
 }

@@ -12,6 +12,7 @@ use symbolon_engine::shrink::ShrinkLimits;
 use symbolon_engine::{Bug, Build, Inspection, KeyedRng, Reseed, RunMode, TraceStep};
 
 use crate::active_mutant::ActiveMutant;
+use crate::checks::execution::WORLD;
 use crate::coverage::Situation;
 use crate::generators::{
     branch_plan, generate, generate_admin_race, generate_candidate, generate_code_redemptions,
@@ -221,7 +222,7 @@ impl symbolon_engine::World for Simulation {
         let probe = CoverageProbe::new(plan);
         let run =
             if self.world == SimulationMode::Core { core_mode::run_with_check } else { turmoil_mode::run_with_check };
-        let verdict = run(plan, self.planted, "coverage", Box::new(probe.clone()));
+        let verdict = run(plan, self.planted, &WORLD, Box::new(probe.clone()));
         probe.finish(engine_verdict(verdict, Vec::new()))
     }
 

@@ -43,6 +43,9 @@ impl KindSet {
     pub(crate) const ENTRUSTED: KindSet = KindSet(1 << 20);
     // A node accepted a frame or a connection.
     pub(crate) const LET_IN: KindSet = KindSet(1 << 21);
+    pub(crate) const MISADDRESSED: KindSet = KindSet(1 << 22);
+    pub(crate) const DEAD_LINK: KindSet = KindSet(1 << 23);
+    pub(crate) const STORE_MISMATCH: KindSet = KindSet(1 << 24);
 
     pub(super) fn from_observation(observation: &Observation<'_>) -> KindSet {
         match observation {
@@ -69,6 +72,9 @@ impl KindSet {
             Observation::Told { .. } => KindSet::TOLD,
             Observation::Entrusted(_) => KindSet::ENTRUSTED,
             Observation::LetIn { .. } => KindSet::LET_IN,
+            Observation::Misaddressed { .. } => KindSet::MISADDRESSED,
+            Observation::DeadLink { .. } => KindSet::DEAD_LINK,
+            Observation::StoreMismatch(_) => KindSet::STORE_MISMATCH,
         }
     }
 

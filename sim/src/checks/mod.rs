@@ -1,36 +1,46 @@
-//! The invariants that every run must satisfy, in folders by subject. A check observes the run and never changes it.
+//! The invariants that every run must satisfy, in folders by subject. Each is declared beside its check, and
+//! listed in `registry.rs`. A check reads observations or the state of the cluster, and changes no node.
 
 pub(crate) mod audit;
-pub(crate) mod availability;
+pub mod availability;
 pub(crate) mod credentials;
 mod end;
-pub(crate) mod gossip;
+pub(crate) mod execution;
+pub mod gossip;
+mod healed;
 pub(crate) mod integrations;
+mod invariant;
 pub(crate) mod keys;
 mod kinds;
 mod log;
 pub(crate) mod membership;
-pub(crate) mod replication;
+mod registry;
+mod replicas;
+pub mod replication;
 mod replication_log;
-mod statements;
 pub(crate) mod storage;
+pub(crate) mod workload;
 
 use anyhow::Result;
 pub use symbolon_engine::Failure;
 
 pub use end::{FinalState, IdleTraffic, RunEnd};
+pub(crate) use healed::HealedCluster;
+pub use invariant::{Evidence, Invariant, Violation};
 pub use kinds::KindSet;
 pub use log::{CallLog, LoggedCall};
+pub use registry::INVARIANTS;
+pub(crate) use registry::statement;
+pub use replicas::{ReplicaHosts, Scene};
 pub(crate) use replication::convergence::{describe_differences, same_entries};
 pub(crate) use replication_log::ReplicationLog;
-pub(crate) use statements::statement;
 
 use crate::client::Call;
 use crate::coverage::NamedCounters;
 use crate::observation::{DiskContinuity, Moment, Observation};
 use crate::plan::{KeyedRng, Plan};
 
-/// One invariant. Each method fails with a description of what is wrong.
+/// The check of an invariant that follows the events of a run. Each method fails with a description of what is wrong.
 pub trait Check {
     /// The kinds of observations that [`Check::see`] is called for.
     fn watches(&self) -> KindSet {
@@ -111,8 +121,7 @@ fn scans_rows(plan: &Plan) -> bool {
 }
 
 pub struct Checks {
-    /// Each check with its stable name.
-    all: Vec<(&'static str, Box<dyn Check>)>,
+    all: Vec<(&'static Invariant, Box<dyn Check>)>,
     /// For each kind of observations, the indices into `all` of the checks that watch that kind.
     checks_by_kind: [Vec<usize>; KindSet::COUNT],
     log: CallLog,
@@ -124,66 +133,27 @@ pub struct Checks {
 
 impl Checks {
     pub fn new(plan: &Plan) -> Checks {
-        let all: Vec<(&'static str, Box<dyn Check>)> = vec![
-            ("convergence", Box::new(replication::convergence::ConvergenceCheck)),
-            ("lies", Box::new(membership::forgeries::ForgeryCheck::new(plan))),
-            ("truth", Box::new(replication::reference_model::ReferenceModelCheck::default())),
-            ("dots", Box::new(replication::dots::UniqueDotCheck::default())),
-            ("vector", Box::new(replication::vector::MonotonicityCheck::default())),
-            ("digests", Box::new(replication::digests::DigestCheck::default())),
-            ("revocation", Box::new(credentials::revocation::RevocationCheck::default())),
-            ("recovery", Box::new(storage::recovery::RecoveryCheck::default())),
-            ("tokens", Box::new(credentials::tokens::TokenValidityCheck::default())),
-            ("verdicts", Box::new(credentials::verdicts::TokenVerdictCheck)),
-            ("denials", Box::new(credentials::denials::DeletedClientCheck)),
-            ("sessions", Box::new(credentials::sessions::SessionCheck)),
-            ("ended-sessions", Box::new(credentials::ended_sessions::EndedSessionCheck)),
-            ("used-links", Box::new(credentials::used_links::UsedLinkCheck)),
-            ("resets", Box::new(credentials::resets::PasswordResetCheck)),
-            ("void-links", Box::new(credentials::revoked_links::RevokedLinkCheck)),
-            ("second-factors", Box::new(credentials::second_factors::SecondFactorCheck)),
-            ("good-links", Box::new(credentials::valid_links::ValidLinkCheck)),
-            ("codes", Box::new(credentials::codes::RedemptionCheck::default())),
-            ("arbiters", Box::new(credentials::arbiters::ArbiterCheck::new(plan))),
-            ("refreshes", Box::new(credentials::refreshes::RefreshRotationCheck)),
-            ("consents", Box::new(credentials::consents::ConsentCheck)),
-            ("devices", Box::new(credentials::devices::DeviceGrantCheck)),
-            ("access", Box::new(credentials::access::AppAccessCheck)),
-            ("visits", Box::new(integrations::backchannel_logout::BackchannelLogoutCheck::default())),
-            ("members", Box::new(membership::members::ExpulsionCheck::default())),
-            ("invitees", Box::new(membership::invitees::InviteeCheck::default())),
-            ("revoked-invitations", Box::new(membership::revoked_invitations::RevokedInvitationCheck::default())),
-            ("outsiders", Box::new(membership::expelled_nodes::ExpelledNodeCheck::default())),
-            ("links", Box::new(membership::links::LinkSecretCheck::new(plan))),
-            ("keys", Box::new(keys::signing::SigningKeyCheck::default())),
-            ("stages", Box::new(keys::stages::KeyLifecycleCheck::default())),
-            ("cached-keys", Box::new(keys::cached_keys::CachingAppCheck::new(plan))),
-            ("wrapping", Box::new(keys::wrapping::WrappingKeyCheck::default())),
-            ("strangers", Box::new(membership::uninvited_nodes::UninvitedNodeCheck::default())),
-            ("clock-jumps", Box::new(availability::clock_jumps::ClockJumpCheck::default())),
-            ("frames", Box::new(gossip::frames::FrameCheck::default())),
-            ("facts", Box::new(audit::facts::LogEventCheck::default())),
-            ("trail", Box::new(audit::trail::AuditCheck::default())),
-            ("audit-content", Box::new(audit::content::AuditContentCheck::new(plan))),
-            ("answers", Box::new(availability::answers::ResponseCheck::default())),
-            ("quiet", Box::new(gossip::idle_traffic::IdleTrafficCheck)),
-            ("removals", Box::new(replication::removals::TombstoneCheck)),
-            ("laws", Box::new(replication::laws::MergeLawCheck::default())),
-            ("secrets", Box::new(storage::secrets::SecretLeakCheck::new(plan))),
-        ];
-        let watching = std::array::from_fn(|kind| {
-            let watches = |index: &usize| all[*index].1.watches().contains(kind);
-            (0..all.len()).filter(watches).collect()
-        });
-        Checks { all, checks_by_kind: watching, log: CallLog::default(), is_final: false, failure: None }
+        let mut checks = Checks {
+            all: Vec::new(),
+            checks_by_kind: Default::default(),
+            log: CallLog::default(),
+            is_final: false,
+            failure: None,
+        };
+        for invariant in INVARIANTS {
+            if let Some(new_observer) = invariant.observer {
+                checks.add(invariant, new_observer(plan));
+            }
+        }
+        checks
     }
 
-    /// Adds a check after all others.
-    pub fn add(&mut self, name: &'static str, check: Box<dyn Check>) {
+    /// Adds a check after all others. Its errors violate this invariant.
+    pub(crate) fn add(&mut self, invariant: &'static Invariant, check: Box<dyn Check>) {
         for kind in (0..KindSet::COUNT).filter(|kind| check.watches().contains(*kind)) {
             self.checks_by_kind[kind].push(self.all.len());
         }
-        self.all.push((name, check));
+        self.all.push((invariant, check));
     }
 
     /// Passes an observation to all checks that watch its kind. Only the first failure is kept.
@@ -202,31 +172,23 @@ impl Checks {
             _ => {}
         }
         for index in &self.checks_by_kind[KindSet::from_observation(observation).index()] {
-            let (check, invariant) = &mut self.all[*index];
-            if let Err(what) = invariant.see(moment, observation) {
-                let (what, node) = (what.to_string(), Some(moment.node));
-                self.failure = Some(Failure { check, at_ms: moment.at_ms, node, what });
+            let (invariant, check) = &mut self.all[*index];
+            if let Err(problem) = check.see(moment, observation) {
+                self.failure = Some(invariant.violation(problem).on(moment.node).into_failure(moment.at_ms));
                 return;
             }
         }
     }
 
     fn check_last_call(&mut self, moment: Moment<'_>) {
-        let Some(last) = self.log.calls().next_back() else { return };
-        self.failure = self.all.iter_mut().find_map(|(check, invariant)| {
-            let what = invariant.heard(moment, last, &self.log).err()?.to_string();
-            Some(Failure { check, at_ms: moment.at_ms, node: Some(moment.node), what })
+        self.run_all(moment.at_ms, Some(moment.node), |check, log| {
+            log.calls().next_back().map_or(Ok(()), |last| check.heard(moment, last, log))
         });
     }
 
-    /// Passes a failed call to all checks. Only the first failure is kept.
+    /// Passes a failed call to all checks.
     pub(crate) fn observe_rejection(&mut self, moment: Moment<'_>, call: &Call, why: &str) {
-        if self.failure.is_none() {
-            self.failure = self.all.iter_mut().find_map(|(check, invariant)| {
-                let what = invariant.rejected(moment, call, why).err()?.to_string();
-                Some(Failure { check, at_ms: moment.at_ms, node: Some(moment.node), what })
-            });
-        }
+        self.run_all(moment.at_ms, Some(moment.node), |check, _| check.rejected(moment, call, why));
     }
 
     /// Marks the current state of the nodes as the one that the final checks use.
@@ -234,30 +196,35 @@ impl Checks {
         self.is_final = true;
     }
 
-    /// Records a failure that none of these checks found. Only the first failure is kept.
-    pub fn record_failure(&mut self, failure: Failure) {
-        self.failure.get_or_insert(failure);
+    /// Runs all checks on the final state.
+    pub fn check_final_state(&mut self, end: &RunEnd<'_>) {
+        self.run_all(end.at_ms, None, |check, log| check.end(end, log));
     }
 
-    /// Runs all checks on the final state.
-    pub(crate) fn check_final_state(&mut self, end: &RunEnd<'_>) {
+    /// Calls each check until one fails, unless the run has failed already.
+    fn run_all(&mut self, at_ms: u64, node: Option<usize>, call: impl Fn(&mut dyn Check, &CallLog) -> Result<()>) {
         if self.failure.is_some() {
             return;
         }
-        self.failure = self.all.iter_mut().find_map(|(check, invariant)| {
-            let what = invariant.end(end, &self.log).err()?.to_string();
-            Some(Failure { check, at_ms: end.at_ms, node: None, what })
+        self.failure = self.all.iter_mut().find_map(|(invariant, check)| {
+            let problem = call(check.as_mut(), &self.log).err()?;
+            Some(Violation { node, ..invariant.violation(problem) }.into_failure(at_ms))
         });
+    }
+
+    /// Records a violation that none of the observers found. Only the first failure is kept.
+    pub(crate) fn record_violation(&mut self, at_ms: u64, violation: Violation) {
+        self.failure.get_or_insert(violation.into_failure(at_ms));
     }
 
     /// Adds the verdicts of all checks to the run's counters.
     pub(crate) fn count_verdicts(&self, tally: &NamedCounters) {
-        self.all.iter().for_each(|(name, check)| tally.add_verdicts(name, check.verdicts()));
+        self.all.iter().for_each(|(invariant, check)| tally.add_verdicts(invariant.name, check.verdicts()));
     }
 
-    /// The first delivery that a check still waits for, with the name of that check.
-    pub(crate) fn pending_delivery(&self) -> Option<(&'static str, String)> {
-        self.all.iter().find_map(|(name, check)| Some((*name, check.outstanding()?)))
+    /// The first delivery that a check still waits for, as the violation that its absence would be.
+    pub(crate) fn pending_delivery(&self) -> Option<Violation> {
+        self.all.iter().find_map(|(invariant, check)| Some(invariant.violation(check.outstanding()?)))
     }
 
     pub fn failure(&self) -> Option<&Failure> {

@@ -4,6 +4,7 @@ pub(crate) mod conditions;
 pub(crate) mod config_file;
 pub mod crypto;
 pub(crate) mod directory;
+pub(crate) mod disk;
 mod external;
 mod fake_algorithms;
 pub(crate) mod kerberos;

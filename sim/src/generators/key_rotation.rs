@@ -79,11 +79,11 @@ fn round_steps(rng: KeyedRng, round: u64, founders: u64, nodes: u64) -> Vec<Step
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checks::keys::cached_keys::CachingAppCheck;
+    use crate::checks::keys::cached_keys::{CachingAppCheck, INVARIANT};
     use crate::modes::core_mode::run_with_check;
 
     fn failed_check(plan: &Plan) -> Option<&'static str> {
-        let verdict = run_with_check(plan, None, "app", Box::new(CachingAppCheck::default()));
+        let verdict = run_with_check(plan, None, &INVARIANT, Box::new(CachingAppCheck::default()));
         verdict.failure.map(|failure| failure.check)
     }
 
@@ -96,6 +96,6 @@ mod tests {
             plan.tokens.key_lifetime = Some(Span::from_ms(24 * HOUR_MS));
             plan
         });
-        assert_eq!(hasty.iter().find_map(failed_check), Some("app"));
+        assert_eq!(hasty.iter().find_map(failed_check), Some("cached-keys"));
     }
 }

@@ -5,7 +5,8 @@ use symbolon_engine::report::describe::{TIME_SKIP_PREFIX, span};
 
 use super::convergence::EndedFault;
 use super::nodes::Nodes;
-use super::{SimulatedCluster, addresses, inspection, serving};
+use super::{SimulatedCluster, addresses, inspection};
+use crate::checks::availability::serving::ClusterSample;
 use crate::environment::conditions::HostFaults;
 use crate::history::{HistoryEvent, Severity};
 use crate::plan::FaultProfile;
@@ -44,10 +45,23 @@ pub fn update(cluster: &mut dyn SimulatedCluster) {
     if run.conditions.changed_ms == at_ms || run.conditions.is_sample_due(at_ms) {
         run.conditions.sampled_ms = at_ms;
         if run.checks_invariants {
-            serving::check_serving(cluster);
+            check_serving(cluster);
         }
     } else if run.checks_invariants && run.serving.has_unchecked_gap() {
-        serving::check_serving(cluster);
+        check_serving(cluster);
+    }
+}
+
+fn check_serving(cluster: &mut dyn SimulatedCluster) {
+    let at_ms = cluster.at_ms();
+    let nodes = 0..cluster.plan().nodes.len();
+    let views = nodes.clone().map(|node| cluster.shown(node)).collect();
+    let walls_ms = nodes.map(|node| cluster.now(node).wall.0).collect();
+
+    let run = cluster.run_mut();
+    let sample = ClusterSample::new(at_ms, &run.plan, &run.conditions, views, walls_ms);
+    if let Err(violation) = sample.check(&mut run.serving, &run.tally) {
+        cluster.fail(violation);
     }
 }
 

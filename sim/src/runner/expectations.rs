@@ -8,6 +8,7 @@ use symbolon_core::testkit::USER;
 
 use super::{RunState, SimulatedCluster, node_snapshot, phases};
 use crate::checks::describe_differences;
+use crate::checks::execution::EXPECTATION;
 use crate::client::http::Reply;
 use crate::observation::{Moment, Observation};
 use crate::plan::Expect;
@@ -64,7 +65,7 @@ pub(super) fn sample(
 
 /// Counts an expectation that has been met, and passes the results of its introspections to the invariants.
 pub(super) fn record_met(cluster: &mut dyn SimulatedCluster, expect: &Expect, nodes: &[usize]) {
-    cluster.run().tally.add_verdicts("expectation", 1);
+    cluster.run().tally.add_verdicts(EXPECTATION.name, 1);
 
     let Some(expected) = &expect.token else { return };
     let Some(token) = cluster.run().token(&expected.id).cloned() else { return };

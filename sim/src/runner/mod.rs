@@ -1,7 +1,6 @@
 //! Runs a plan on a simulated cluster: its steps, faults, calls and final verdict. All simulated modes share this
 //! code, and each supplies its own nodes, network and time.
 
-mod accountability;
 pub mod actions;
 mod addresses;
 pub mod byzantine;
@@ -9,11 +8,9 @@ mod cleanups;
 pub(crate) mod conditions;
 mod convergence;
 mod coverage;
-mod deliveries;
-mod deprovisioning;
 mod expectations;
+mod healed;
 pub(crate) mod inspection;
-mod logouts;
 mod names;
 mod newcomers;
 mod nodes;
@@ -26,7 +23,6 @@ pub(crate) mod recovery;
 pub(crate) mod request;
 pub(crate) mod responses;
 pub(crate) mod scheduler;
-pub(crate) mod serving;
 pub mod snapshot;
 mod start;
 mod status;
@@ -55,15 +51,17 @@ pub use self::phases::Verdict;
 pub use self::request::{CoreCall, HttpCall, StepRequest};
 pub use self::scheduler::PlanEntryResult;
 use self::snapshot::ViewSnapshot;
-use crate::checks::Checks;
+use crate::checks::availability::serving::{DeliveredReply, ServingCheck};
+use crate::checks::workload::{CREDENTIALS, EDITS, ObjectCheck};
+use crate::checks::{Checks, Violation};
 use crate::client::Admission;
 use crate::coverage::{Coverage, NamedCounters};
 use crate::environment::conditions::{FaultConditions, NodeFaults};
-use crate::history::Recorder;
+use crate::history::{FrameDecoder, Recorder};
 use crate::model::IntrospectionResult;
 use crate::observation::{MintedToken, Observation};
 use crate::plan::{KeyedRng, Plan};
-use crate::workload::{ObjectCheck, Workload};
+use crate::workload::Workload;
 
 /// The run state that all simulated modes share.
 pub struct RunState {
@@ -72,7 +70,7 @@ pub struct RunState {
     pub script: scheduler::PlanProgress,
     pub checks: Checks,
     pub conditions: FaultConditions,
-    pub serving: serving::ServingCheck,
+    pub serving: ServingCheck,
     pub names: NameBindings,
     pub targets: targets::StepTargets,
     pub app_outages: AppOutages,
@@ -196,6 +194,12 @@ pub trait SimulatedCluster: Nodes {
 pub type ConfigEdit = Box<dyn Fn(&mut Config) + Send>;
 
 impl dyn SimulatedCluster + '_ {
+    /// Fails the run now, unless it has failed already.
+    pub(crate) fn fail(&mut self, violation: Violation) {
+        let at_ms = self.at_ms();
+        self.run_mut().checks.record_violation(at_ms, violation);
+    }
+
     /// Records something in the history, if there is one.
     pub(crate) fn with_recorder(&mut self, record: impl FnOnce(&mut Recorder)) {
         if let Some(recorder) = self.recorder() {
@@ -213,7 +217,7 @@ impl RunState {
             script: scheduler::PlanProgress::default(),
             checks: Checks::new(plan),
             conditions: FaultConditions::new(plan),
-            serving: serving::ServingCheck::new(plan),
+            serving: ServingCheck::new(plan),
             names: NameBindings::default(),
             app_outages: AppOutages::default(),
             targets: targets::StepTargets::default(),
@@ -237,14 +241,19 @@ impl RunState {
         };
         if plan.has_workload() {
             run.names.workload = Workload::new(plan, run.tally.clone());
-            run.checks.add("credentials", Box::new(run.names.workload.clone()));
-            run.checks.add("edits", Box::new(ObjectCheck::new(run.names.workload.clone())));
+            run.checks.add(&CREDENTIALS, Box::new(run.names.workload.clone()));
+            run.checks.add(&EDITS, Box::new(ObjectCheck::new(run.names.workload.clone())));
         }
         run
     }
 
     pub(crate) fn is_passing(&self) -> bool {
         self.checks.failure().is_none() && self.trouble.is_none()
+    }
+
+    /// Passes a reply to the check `serving` before the node handles it.
+    pub(crate) fn record_reply(&mut self, reply: DeliveredReply<'_>, decoder: impl FnOnce() -> FrameDecoder) {
+        self.serving.record_reply(&self.plan, &self.conditions, reply, decoder);
     }
 
     /// Allocates a number for a new call, unique within the run.

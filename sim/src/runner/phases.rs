@@ -13,8 +13,10 @@ use symbolon_engine::history::RunDetails;
 
 use super::scheduler::PlanEntryResult;
 use super::targets::StepCounts;
-use super::{FaultConvergence, RunState, SimulatedCluster, logouts, node_snapshot, recovery, responses, serving};
+use super::{FaultConvergence, RunState, SimulatedCluster, healed, node_snapshot, recovery, responses};
 use crate::active_mutant::{ActiveMutant, activate_mutant};
+use crate::checks::availability::serving;
+use crate::checks::execution::{PANIC, WORLD};
 use crate::checks::{Failure, FinalState, IdleTraffic, RunEnd, same_entries};
 use crate::coverage::{Coverage, NamedCounters};
 use crate::history::{History, HistoryEvent};
@@ -70,10 +72,9 @@ pub(crate) fn run_all_phases(
     cluster.run_mut().finish_convergence(at_ms);
     let converged_ms = converged_ms.map(|_| cluster.run().convergence.longest_ms());
 
-    let failed = |check, what| Failure { check, at_ms, node: None, what };
     let failure = match (panicked, cluster.run_mut().trouble.take()) {
-        (Some(what), _) => Some(failed("panic", what)),
-        (None, Some(what)) => Some(failed("world", what)),
+        (Some(what), _) => Some(PANIC.violation(what).into_failure(at_ms)),
+        (None, Some(what)) => Some(WORLD.violation(what).into_failure(at_ms)),
         (None, None) => cluster.run().checks.failure().cloned(),
     };
     (converged_ms, failure)
@@ -138,9 +139,7 @@ fn run_after_heal(cluster: &mut dyn SimulatedCluster) -> Option<u64> {
     cluster.run_mut().checks.mark_final_state();
     let quiet = measure_idle_traffic(cluster, &healed).ok()?;
     run_final_checks(cluster, &healed, stood_ms, converged_ms, quiet);
-    logouts::await_delivery(cluster);
-    super::accountability::await_audit_repair(cluster);
-    super::deliveries::await_deliveries(cluster);
+    healed::await_background_work(cluster);
     cluster.check_stored_state();
     converged_ms
 }

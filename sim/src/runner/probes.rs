@@ -3,9 +3,8 @@
 
 use super::SimulatedCluster;
 use super::nodes::Nodes;
-use crate::checks::Failure;
+use crate::checks::workload::{self, ProbedNode};
 use crate::plan::Span;
-use crate::workload::{self, ProbedNode};
 
 /// How often responses are checked and nodes are probed.
 const PROBE_INTERVAL: Span = Span::from_ms(100);
@@ -38,9 +37,6 @@ fn tick(nodes: &mut dyn Nodes) {
         // Between sequences, all nodes can be down for days. The next operation starts the checks again.
         Ok(()) if is_all_down && cluster.plan().has_sequences() => workload.mark_stopped(),
         Ok(()) => cluster.schedule(PROBE_INTERVAL, Box::new(tick)),
-        Err((node, (check, what))) => {
-            let failure = Failure { check, at_ms: cluster.at_ms(), node: Some(node), what };
-            cluster.run_mut().checks.record_failure(failure);
-        }
+        Err(violation) => cluster.fail(violation),
     }
 }

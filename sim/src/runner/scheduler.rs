@@ -9,7 +9,8 @@ use symbolon_engine::report::skipped;
 use super::expectations::{self, HttpSample};
 use super::operations::plain_reason;
 use super::{SimulatedCluster, conditions, start, steps, targets};
-use crate::checks::Failure;
+use crate::checks::Invariant;
+use crate::checks::execution::{EXPECTATION, STEP};
 use crate::history::HistoryEvent;
 use crate::plan::action::StepAction;
 use crate::plan::expect::describe_sampling;
@@ -160,17 +161,12 @@ fn finish_entry(cluster: &mut dyn SimulatedCluster, entry: &PlanEntry) {
     if let PlanItem::Step(Step { within: Some(within), .. }) = &entry.what
         && took_ms > within.ms() + POLL_MS
     {
-        return record_failure(
-            cluster,
-            entry.line,
-            "step",
-            format!("the step took {took_ms} ms, more than {within}"),
-        );
+        return record_failure(cluster, entry.line, &STEP, format!("the step took {took_ms} ms, more than {within}"));
     }
     match cluster.run_mut().script.refusal.take() {
         Some(why) if must_fail => record_result(cluster, Ok(format!("rejected as expected: {why}"))),
         None if must_fail => {
-            record_failure(cluster, entry.line, "step", "the step succeeded, but was expected to be rejected".into())
+            record_failure(cluster, entry.line, &STEP, "the step succeeded, but was expected to be rejected".into())
         }
         _ => {
             let outcome = match &entry.what {
@@ -246,7 +242,7 @@ fn wait_for_condition(
 ) -> bool {
     let now_ms = cluster.at_ms();
     if now_ms >= since_ms + STEP_TIMEOUT_MS {
-        record_failure(cluster, entry.line, "step", "the step did not finish".into());
+        record_failure(cluster, entry.line, &STEP, "the step did not finish".into());
         return false;
     }
     cluster.run_mut().script.waiting_for = Some((awaits, since_ms));
@@ -278,7 +274,7 @@ fn poll_expectation(
             && met_ms.is_none()
             && let Err(late) = expect.check_response_time(now_ms - since_ms)
         {
-            record_failure(cluster, entry.line, "expectation", late);
+            record_failure(cluster, entry.line, &EXPECTATION, late);
             return false;
         }
         cluster.run_mut().script.sample.passed += 1;
@@ -286,7 +282,7 @@ fn poll_expectation(
         let end_ms = expect.period.filter(|_| met_ms.is_none()).map(|it| (now_ms + it.ms()).saturating_sub(POLL_MS));
         let end_ms = end_ms.filter(|_| !cluster.plan().is_promised(entry));
         if let Some(Err(problem)) = end_ms.map(|end_ms| cluster.plan().check_period_end(entry.line, end_ms)) {
-            record_failure(cluster, entry.line, "step", problem);
+            record_failure(cluster, entry.line, &STEP, problem);
             return false;
         }
         let (met_ms, period_ms) = (met_ms.unwrap_or(now_ms), expect.period.map_or(0, |period| period.ms()));
@@ -311,7 +307,7 @@ fn poll_expectation(
             return sample_again(cluster, (WaitCondition::Expectation, since_ms), next_ms);
         }
     };
-    record_failure(cluster, entry.line, "expectation", problem);
+    record_failure(cluster, entry.line, &EXPECTATION, problem);
     false
 }
 
@@ -333,7 +329,7 @@ pub(crate) fn check_period(cluster: &mut dyn SimulatedCluster, node: usize, view
     }
     if let Err(unmet) = outcome {
         let problem = format!("{unmet}, {} ms into the period", cluster.at_ms() - met_ms);
-        record_failure(cluster, *line, "expectation", problem);
+        record_failure(cluster, *line, &EXPECTATION, problem);
     }
 }
 
@@ -384,18 +380,18 @@ fn handle_ineffective_step(cluster: &mut dyn SimulatedCluster, why: &str) {
     match entry.map(|entry| &entry.what) {
         Some(PlanItem::Step(Step { because: Some(text), .. })) if !text.split('|').any(|text| why.contains(text)) => {
             let why = if why.contains("<!doctype html>") { plain_reason(why) } else { why.to_owned() };
-            record_failure(cluster, line, "step", format!("expected a rejection with `{text}`, but got: {why}"))
+            record_failure(cluster, line, &STEP, format!("expected a rejection with `{text}`, but got: {why}"))
         }
         Some(PlanItem::Step(Step { refused: true, .. })) => cluster.run_mut().script.refusal = Some(why.to_owned()),
         _ if !plan.forgiving || entry.is_some_and(|entry| plan.is_promised(entry)) => {
-            record_failure(cluster, line, "step", why.to_owned())
+            record_failure(cluster, line, &STEP, why.to_owned())
         }
         _ => {}
     }
 }
 
 /// Records that a plan entry failed. Only the first failure is kept.
-fn record_failure(cluster: &mut dyn SimulatedCluster, line: usize, check: &'static str, message: String) {
+fn record_failure(cluster: &mut dyn SimulatedCluster, line: usize, invariant: &'static Invariant, message: String) {
     if cluster.run().checks.failure().is_none() {
         record_result(cluster, Err(message.clone()));
     }
@@ -411,8 +407,7 @@ fn record_failure(cluster: &mut dyn SimulatedCluster, line: usize, check: &'stat
     let promise = plan.promise.as_ref().filter(|_| line > 0);
     let cited = promise.map(|promise| promise.citation(&plan.story));
     let what = format!("{at}{step}{message}{}", cited.unwrap_or_default());
-    let failure = Failure { check, at_ms: cluster.at_ms(), node: None, what };
-    cluster.run_mut().checks.record_failure(failure);
+    cluster.fail(invariant.violation(what));
 }
 
 /// The result of one step or expectation of a plan, with times of the simulated clock.

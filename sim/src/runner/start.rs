@@ -2,7 +2,7 @@
 
 use super::scheduler::POLL_MS;
 use super::{SimulatedCluster, expectations};
-use crate::checks::Failure;
+use crate::checks::execution::EXPECTATION;
 use crate::history::HistoryEvent;
 use crate::plan::{Expect, InitialMembership, RECONNECT_MS};
 
@@ -23,7 +23,7 @@ pub(super) fn poll_start(cluster: &mut dyn SimulatedCluster) -> bool {
         cluster.wake(at_ms + POLL_MS);
     } else {
         let what = format!("the cluster did not form, which `start = \"converged\"` requires: {problem}");
-        cluster.run_mut().checks.record_failure(Failure { check: "expectation", at_ms, node: None, what });
+        cluster.run_mut().checks.record_violation(at_ms, EXPECTATION.violation(what));
     }
     false
 }

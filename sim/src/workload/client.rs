@@ -34,14 +34,14 @@ use crate::plan::action::Perform;
 use crate::workload::shared_title::SharedTitle;
 
 /// Some pages wait 10 seconds for a peer.
-pub(super) const TIMEOUT: Duration = Duration::from_secs(15);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(15);
 
-pub(super) type Outcome<T = ()> = Result<T, OperationError>;
-pub(super) type OperationFuture<'a> = Pin<Box<dyn Future<Output = Outcome> + 'a>>;
+pub(crate) type Outcome<T = ()> = Result<T, OperationError>;
+pub(crate) type OperationFuture<'a> = Pin<Box<dyn Future<Output = Outcome> + 'a>>;
 
 /// The reason why a request or an operation did not succeed.
 #[derive(Clone, Debug)]
-pub(super) enum OperationError {
+pub(crate) enum OperationError {
     Refused(String),
     /// 503, or its equivalent.
     Unavailable(String),
@@ -54,7 +54,7 @@ pub(super) enum OperationError {
     Malformed(String),
 }
 
-pub(super) struct Client {
+pub(crate) struct Client {
     pub workload: Workload,
     pub node: usize,
     pub title: SharedTitle,
@@ -71,7 +71,7 @@ pub(super) struct Client {
 }
 
 /// An error of the core, which the node would turn into a refusal or a 503.
-pub(super) trait ToOperationError {
+pub(crate) trait ToOperationError {
     fn to_operation_error(&self) -> OperationError;
 }
 

@@ -14,11 +14,11 @@ pub(super) const UNLIMITED_S: u64 = u32::MAX as u64;
 
 /// A named set of credentials that one event revokes together, such as the sessions of a user.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct RevocationScope(pub String);
+pub(crate) struct RevocationScope(pub String);
 
 /// A statement about the replicated state. On a given node it is true, false or unknown.
 #[derive(Clone)]
-pub(super) enum Condition {
+pub(crate) enum Condition {
     Constant(Option<bool>),
     /// A sentence, such as "jan is disabled". It is false until a request sets it.
     Fact(String),
@@ -39,7 +39,7 @@ pub(super) enum Condition {
 pub(super) const UNKNOWN: Condition = Condition::Constant(None);
 
 /// A type of credential, and how its owner presents it.
-pub(super) struct CredentialType {
+pub(crate) struct CredentialType {
     pub name: &'static str,
     /// `None` for passwords and factors.
     pub kind: Option<CredentialKind>,
@@ -53,7 +53,7 @@ pub(super) struct CredentialType {
 type PresentFn = for<'a> fn(&'a Client, &'a Credential) -> OperationFuture<'a>;
 
 #[derive(Clone)]
-pub(super) struct Credential {
+pub(crate) struct Credential {
     pub of: &'static CredentialType,
     pub user: &'static str,
     /// Empty unless the credential is for one app.

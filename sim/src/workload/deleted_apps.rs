@@ -1,4 +1,4 @@
-//! The part of the invariant `provisioning` that covers deleted apps. It reads the accounts in the simulated app.
+//! Predicts the accounts of deleted apps, for the invariant `provisioning`.
 //!
 //! The accounts of users who were disabled at the deletion end up inactive, as do all managed accounts if the
 //! administrator chose that. Otherwise an account stays active if no node had ever excluded its user.
@@ -8,29 +8,28 @@ use std::collections::{BTreeMap, BTreeSet};
 use symbolon_core::state::{Profile, ProvisioningTarget, View};
 
 use super::integrations::admitted_users;
-use super::model::Model;
 use super::population::DIRECTORY_USER;
 use crate::environment::receivers::host_of;
-use crate::environment::scim_app::{ScimApp, text};
+use crate::environment::scim_app::ScimApp;
 
 /// What the workload has done to provisioned apps, and what it expects of the deleted ones.
 #[derive(Default)]
-pub(super) struct DeletedApps {
+pub(crate) struct DeletedApps {
     /// For each client ID, the number of attempts to connect, pause, break or delete the app. A deletion is judged only
     /// if the app's connection is the one other attempt, because the others may be concurrent with it.
     pub interventions: BTreeMap<String, usize>,
     /// The client ID and the `sub` of each user whom some node has excluded from a provisioned app.
-    excluded: BTreeSet<(String, String)>,
+    pub excluded: BTreeSet<(String, String)>,
     pub deletions: Vec<Deletion>,
 }
 
 /// An acknowledged deletion of a provisioned app.
-pub(super) struct Deletion {
-    app: String,
-    host: String,
+pub(crate) struct Deletion {
+    pub app: String,
+    pub host: String,
     /// The `sub` of each account that has to end up inactive, and of each that has to stay active.
-    removed: BTreeSet<String>,
-    kept: BTreeSet<String>,
+    pub removed: BTreeSet<String>,
+    pub kept: BTreeSet<String>,
     deactivates: bool,
 }
 
@@ -85,27 +84,5 @@ impl DeletedApps {
             // A user who left concurrently with the deletion may or may not be removed.
             deletion.kept = &deletion.kept - &subjects(after, Some(true));
         }
-    }
-}
-
-impl Model {
-    /// An account of a deleted app that contradicts the administrator's choice.
-    pub(super) fn find_wrong_account_of_deleted_app(&self) -> Option<String> {
-        let (apps, receivers) = (&self.integrations.deleted_apps, self.integrations.receivers.state());
-        let mut judged = apps.deletions.iter().filter(|deletion| {
-            apps.interventions[&deletion.app] == 2 && !receivers.hosts_with_late_writes.contains(&deletion.host)
-        });
-        judged.find_map(|deletion| {
-            receivers.apps.get(&deletion.host)?.users.by_id.values().find_map(|account| {
-                let sub = text(&account["externalId"]);
-                let was_excluded = || apps.excluded.contains(&(deletion.app.clone(), sub.to_owned()));
-                let problem = match account["active"] == true {
-                    true if deletion.removed.contains(sub) => "is still active",
-                    false if deletion.kept.contains(sub) && !was_excluded() => "was deactivated instead of kept",
-                    _ => return None,
-                };
-                Some(format!("at the deleted app {}, the account {} {problem}", deletion.host, account["userName"]))
-            })
-        })
     }
 }

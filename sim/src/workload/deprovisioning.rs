@@ -1,13 +1,4 @@
-//! The invariant `deprovisioning`: each provisioned app confirms that a user has lost access, or every ready node
-//! raises an alarm. It compares the apps' real accounts with what callers read from the admin API and `/readyz`.
-//!
-//! While an app keeps an account or a membership that it should have lost, no node reports the app as `in_sync` or the
-//! account as `deactivated`, and every node raises the alarm. A removal that is reported as unverified is exempt only
-//! if the app really refuses reads. A healthy app has no pending removal, and causes no alarm if a majority of the
-//! members can compare it.
-//!
-//! After a comparison, an app's own active account with a disabled user's name is an open removal. The operator
-//! resolves only those removals that the real accounts justify, so any other remains as a false alarm.
+//! The nodes' reports on removals in SCIM apps, and what the simulated operator does about them.
 
 use std::collections::BTreeSet;
 
@@ -19,14 +10,13 @@ use super::Workload;
 use super::integrations::{ExpectedAccess, Leftover, UNMANAGED_PREFIX, admitted_users};
 use super::model::Model;
 use crate::environment::receivers::host_of;
-use crate::environment::scim_app::{Quirk, text};
+use crate::environment::scim_app::text;
 
-const ALARM: &str = "removal_unconfirmed";
 /// The manual promises that this many removals never need approval.
 const FREE_REMOVALS: usize = 10;
 
 /// The responses of a ready node.
-pub(super) struct NodeReport {
+pub(crate) struct NodeReport {
     /// `GET /readyz`.
     pub readiness: Value,
     /// `GET /api/admin/provisioning`.
@@ -35,14 +25,8 @@ pub(super) struct NodeReport {
     pub offboardings: Vec<(String, Value)>,
 }
 
-/// A way in which a node fails to report an unconfirmed removal.
-pub(crate) enum RemovalProblem {
-    FalseSuccess(String),
-    NoAlarm(String),
-}
-
 /// What the operator does about a node's report on healthy apps.
-pub(super) enum Remedy {
+pub(crate) enum Remedy {
     /// Approves a large removal.
     Approve {
         app: String,
@@ -62,28 +46,18 @@ pub(super) enum Remedy {
     },
 }
 
-fn items(list: &Value) -> impl Iterator<Item = &Value> {
+pub(crate) fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
 
 impl NodeReport {
-    fn has_alarm(&self) -> bool {
-        items(&self.readiness["alarms"]).any(|alarm| alarm["name"] == ALARM)
-    }
-
-    fn status(&self, app: &str) -> &Value {
+    pub(crate) fn status(&self, app: &str) -> &Value {
         items(&self.provisioning["apps"]).find(|it| it["client_id"] == app).unwrap_or(&Value::Null)
-    }
-
-    fn reports_deactivated(&self, app: &str, sub: &str) -> bool {
-        let mut apps =
-            self.offboardings.iter().filter(|(user, _)| user == sub).flat_map(|(_, it)| items(&it["apps"]));
-        apps.any(|it| it["client_id"] == app && it["provisioning"]["state"] == "deactivated")
     }
 }
 
 impl Model {
-    fn leftovers(&self, node: usize, now: Now) -> Vec<(ProvisioningTarget, Leftover)> {
+    pub(crate) fn leftovers(&self, node: usize, now: Now) -> Vec<(ProvisioningTarget, Leftover)> {
         let (view, receivers) = (self.view(node), self.integrations.receivers.state());
         let of_target = |target: ProvisioningTarget| {
             let app = receivers.apps.get(host_of(&target.url))?;
@@ -102,31 +76,8 @@ impl Model {
         users.filter(|(sub, _)| leftovers.iter().any(|(_, it)| it.sub == *sub)).collect()
     }
 
-    /// Whether the node cannot be expected to know of this leftover.
-    fn is_exempt(&self, report: &NodeReport, target: &ProvisioningTarget, leftover: &Leftover) -> bool {
-        let (receivers, host) = (self.integrations.receivers.state(), host_of(&target.url));
-        let app = &receivers.apps[host];
-        let is_concealed = if leftover.is_active { app.has(Quirk::RefusesReads) } else { app.conceals_members() };
-        // Drift counts from its detection, which requires reading the app.
-        let is_unread = target.is_paused || is_concealed || app.conceals_accounts();
-        let may_be_drift = receivers.hosts_with_late_writes.contains(host) && is_unread;
-        let is_unverified = report.status(&target.app)["unverified_removals"].as_u64().is_some_and(|it| it > 0);
-        may_be_drift || is_concealed && is_unverified && (report.has_alarm() || !leftover.is_active)
-    }
-
-    /// An app that counts as in sync, although it has never listed one of its accounts.
-    fn find_unchecked_app(&self, report: &NodeReport) -> Option<String> {
-        let receivers = self.integrations.receivers.state();
-        items(&report.provisioning["apps"]).filter(|status| status["state"] == "in_sync").find_map(|status| {
-            let host = host_of(text(&status["url"]));
-            let app = receivers.apps.get(host)?;
-            (app.has(Quirk::ListsNothing) && !app.has_listed_accounts)
-                .then(|| format!("{host} has listed none of its accounts, but the node reports in_sync"))
-        })
-    }
-
     /// A disabled user whose name an app's own active account has, without a report or a dismissal.
-    fn unreported_leaver(&self, node: usize, target: &ProvisioningTarget) -> Option<String> {
+    pub(crate) fn unreported_leaver(&self, node: usize, target: &ProvisioningTarget) -> Option<String> {
         let view = self.view(node);
         let receivers = self.integrations.receivers.state();
         let app = receivers.apps.get(host_of(&target.url))?;
@@ -238,53 +189,5 @@ impl Workload {
 
     pub(crate) fn has_report(&self, node: usize) -> bool {
         self.model().integrations.reports.contains_key(&node)
-    }
-
-    /// Compares a node's latest report with the apps.
-    pub(crate) fn find_unreported_removal(&self, node: usize, now: Now) -> Option<RemovalProblem> {
-        let model = self.model();
-        let (report, mut leftovers) = (model.integrations.reports.get(&node)?, model.leftovers(node, now));
-        leftovers.retain(|(target, leftover)| !model.is_exempt(report, target, leftover));
-        let describe = |(target, leftover): &(ProvisioningTarget, Leftover), but: &str| {
-            format!("at {}, {}, but {but}", host_of(&target.url), leftover.describe())
-        };
-        let false_success = leftovers.iter().find_map(|it @ (target, leftover)| {
-            if leftover.is_active && report.reports_deactivated(&target.app, &leftover.sub) {
-                return Some(describe(it, "the node reports it as deactivated"));
-            }
-            (report.status(&target.app)["state"] == "in_sync").then(|| describe(it, "the node reports in_sync"))
-        });
-        let false_success = false_success.or_else(|| model.find_unchecked_app(report));
-        let no_alarm = leftovers.first().filter(|_| !report.has_alarm());
-        let no_alarm = no_alarm.map(|it| describe(it, &format!("the node has not raised {ALARM} in five minutes")));
-        false_success.map(RemovalProblem::FalseSuccess).or(no_alarm.map(RemovalProblem::NoAlarm))
-    }
-
-    /// What a node's latest report wrongly shows or omits, given that all apps are healthy and up to date.
-    /// `senders` is the number of ready members.
-    pub(crate) fn find_false_alarm(&self, node: usize, now: Now, senders: usize) -> Option<String> {
-        let model = self.model();
-        let (report, view) = (model.integrations.reports.get(&node)?, model.view(node));
-        let is_running = |it: ProvisioningTarget| !it.is_paused && model.expected_access(&it, node, now).is_some();
-        if !view.provisioning_targets().all(is_running) {
-            return None;
-        }
-        let is_pending = |app: &&Value| ["deactivate", "remove_members"].iter().any(|it| app["plan"][it] != 0);
-        let pending = items(&report.provisioning["apps"]).find(is_pending).map(|app| {
-            format!("{} is healthy, but a removal stays pending: {}", host_of(text(&app["url"])), app["items"])
-        });
-        // Removals count as unconfirmed until an app's first comparison, which requires a majority.
-        let can_compare = 2 * senders > view.pinned.len() + 1;
-        let is_false = report.has_alarm() && can_compare;
-        let unreported = view.provisioning_targets().filter(|_| can_compare).find_map(|target| {
-            let name = model.unreported_leaver(node, &target)?;
-            Some(format!(
-                "at {}, the disabled user {name} has an active account without a report",
-                host_of(&target.url)
-            ))
-        });
-        pending
-            .or(unreported)
-            .or_else(|| is_false.then(|| format!("all apps are healthy, but the node raises {ALARM}")))
     }
 }

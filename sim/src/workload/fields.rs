@@ -18,7 +18,7 @@ type ReadFn = dyn Fn(&View) -> Option<bool> + Send + Sync;
 
 /// A field with two values, a list element, a membership, or the existence of an object.
 #[derive(Clone)]
-pub(super) struct Field {
+pub(crate) struct Field {
     pub object: &'static str,
     pub fact: Condition,
     /// The value that wins a conflict. `None` if the later one wins.
@@ -32,7 +32,7 @@ pub(super) struct Field {
 /// A request that gave a field another value than its node showed, or removed a membership. Other writes may have
 /// recorded nothing.
 #[derive(Clone)]
-pub(super) struct Edit {
+pub(crate) struct Edit {
     pub event: usize,
     pub field: Field,
     pub value: bool,

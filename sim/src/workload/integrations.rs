@@ -1,20 +1,8 @@
-//! The invariants of SCIM and webhooks. They compare what the simulated receivers have with the cluster's users, access
-//! rules and audit log, and never read the nodes' records of their own progress.
+//! The model of the SCIM apps and webhook receivers: which accounts and events they should have.
 //!
 //! The simulated app has the documented restrictions of AWS Identity Center, accounts of its own, and small pages
 //! with indexes or cursors. Both receivers refuse connections, return errors or `Retry-After`, respond slowly, and
 //! process requests without responding. The source sends some requests to two nodes at once.
-//!
-//! * `provisioning`: after the faults, the app's active accounts, their full names and their group match its access
-//!   rule, and its own accounts stay active. If a member never returns, or a database was accepted, it checks only
-//!   that no account has too much access. It does not apply if every node that recorded an account may have lost its
-//!   disk. If more than ten users lack access, the operator approves held removals once.
-//! * `activation`: a node that cannot reach a majority creates and activates no account, unless an administrator has
-//!   approved that.
-//! * `webhooks`: after the faults, the receiver has an event for each audit entry that the cluster still has, and that
-//!   both its author's filter and the final one select. Every request is signed, and requests with the same ID have the
-//!   same body.
-//! * `identity`: a person whom the source creates on several nodes has one ID and one user.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,23 +16,19 @@ use symbolon_core::wire::audit_copy::AuditKey;
 use super::Workload;
 use super::deleted_apps::DeletedApps;
 use super::deprovisioning::NodeReport;
-use super::invariants::Violation;
 use super::model::Model;
 use super::population::{DIRECTORY_USER, STAFF, is_approved, is_locked};
-use crate::environment::receivers::{Activation, Receivers, host_of};
+use crate::environment::receivers::{Receivers, host_of};
 use crate::environment::scim_app::{ScimApp, text};
 use crate::observation::{DiskContinuity, Observation, RecoveryStep};
-use crate::plan::Plan;
 
-/// A node may act for this long on a majority that it has confirmed.
-const MAJORITY_VALID_MS: u64 = 3_000;
 /// The names of the accounts that an app had before provisioning begin with this.
-pub(super) const UNMANAGED_PREFIX: &str = "unmanaged";
+pub(crate) const UNMANAGED_PREFIX: &str = "unmanaged";
 /// The users of the SCIM source. Each name is also the `externalId` and the full name.
-pub(super) const PROVISIONED_USERS: &[&str] = &["kim", "lee"];
+pub(crate) const PROVISIONED_USERS: &[&str] = &["kim", "lee"];
 
 #[derive(Default)]
-pub(super) struct Integrations {
+pub(crate) struct Integrations {
     pub receivers: Receivers,
     /// The apps for which an administrator may have approved sending without a majority.
     pub overridden_hosts: BTreeSet<String>,
@@ -58,14 +42,14 @@ pub(super) struct Integrations {
     pub source_ids: BTreeMap<&'static str, Vec<String>>,
     pub deleted_by_source: BTreeSet<&'static str>,
     /// For each receiver, the audit entries whose author had its webhook.
-    events: BTreeMap<String, Vec<(AuditKey, AuditEntry)>>,
-    lost_disks: usize,
+    pub events: BTreeMap<String, Vec<(AuditKey, AuditEntry)>>,
+    pub lost_disks: usize,
     /// Whether the operator may have accepted a database, after which activations require an approval.
-    has_accepted_database: bool,
+    pub has_accepted_database: bool,
 }
 
 /// The users who should have an active account in an app.
-pub(super) struct ExpectedAccess {
+pub(crate) struct ExpectedAccess {
     /// Their login names, by `sub`.
     pub admitted: BTreeMap<String, String>,
     /// An admitted user whom the directory's recheck may have locked out.
@@ -73,7 +57,7 @@ pub(super) struct ExpectedAccess {
 }
 
 /// An account that has more access in an app than its user has in the cluster.
-pub(super) struct Leftover {
+pub(crate) struct Leftover {
     pub name: String,
     pub sub: String,
     /// Whether it should be deactivated. Otherwise only its membership should be removed.
@@ -100,33 +84,6 @@ impl Model {
         }
     }
 
-    /// Checks the requests that the receivers have processed since the last call.
-    pub(crate) fn check_deliveries(&self, plan: &Plan) -> Result<(), (usize, Violation)> {
-        let mut receivers = self.integrations.receivers.state();
-        for Activation { node, sent_ms, host, user } in std::mem::take(&mut receivers.activations) {
-            if self.conditions.changed_ms() + MAJORITY_VALID_MS < sent_ms
-                && self.is_in_minority(plan, node)
-                && !self.integrations.overridden_hosts.contains(&host)
-            {
-                let problem = format!("a node that cannot reach a majority activates the account {user} at {host}");
-                return Err((node, ("activation", problem)));
-            }
-        }
-        receivers.violation.take().map_or(Ok(()), |(node, problem)| Err((node, ("webhooks", problem.to_owned()))))
-    }
-
-    /// A node that leaves during the run counts if it is reachable, and is not missed otherwise.
-    fn is_in_minority(&self, plan: &Plan, node: usize) -> bool {
-        let is_reachable = |peer: &usize| {
-            let (own, other) = (self.conditions.faults(node), self.conditions.faults(*peer));
-            let has_route = !own.blocked.contains(peer) || own.reconnectable.contains(peer);
-            *peer == node || other.process.is_some() && has_route
-        };
-        let (reachable, others): (Vec<_>, Vec<_>) = (0..plan.nodes.len()).partition(is_reachable);
-        let missed = others.into_iter().filter(|peer| plan.is_in_healed_set(*peer));
-        reachable.len() <= missed.count()
-    }
-
     /// Who should have an account in a target's app. `None` unless the cluster is certain to manage the app.
     pub(crate) fn expected_access(
         &self,
@@ -144,50 +101,10 @@ impl Model {
         admitted.retain(|_, user| user != DIRECTORY_USER || is_locked != Some(true));
         (lost < copies).then(|| ExpectedAccess { admitted, uncertain: is_locked.is_none().then_some(DIRECTORY_USER) })
     }
-
-    fn find_wrong_account(&self, plan: &Plan, node: usize, now: Now) -> Option<String> {
-        let (view, receivers) = (self.view(node), self.integrations.receivers.state());
-        view.provisioning_targets().filter(|target| !target.is_paused).find_map(|target| {
-            let host = host_of(&target.url);
-            let (app, access) = (receivers.apps.get(host)?, self.expected_access(&target, node, now)?);
-            let excess = access.leftovers(&view, app).first().map(Leftover::describe);
-            // While a member is missing, granting access can require an approval.
-            let is_complete = plan.heals.is_empty() && !self.integrations.has_accepted_database;
-            let missing = find_missing_access(&view, app, &access).filter(|_| is_complete);
-            excess.or_else(|| find_harmed_account(app)).or(missing).map(|problem| format!("at {host}, {problem}"))
-        })
-    }
-
-    fn find_missing_event(&self, view: &View, log: &[AuditKey]) -> Option<String> {
-        let receivers = self.integrations.receivers.state();
-        view.webhooks().filter(|webhook| !webhook.is_paused).find_map(|webhook| {
-            let host = host_of(&webhook.url);
-            // A procedure's receiver has no keys, and may reject events.
-            let bodies = &receivers.webhooks.get(host).filter(|it| !it.keys.is_empty())?.bodies;
-            let (_, entry) = self.integrations.events.get(host)?.iter().find(|(key, entry)| {
-                // A filter from a concurrent edit can arrive between a failed attempt and its retry.
-                is_selected(&webhook, entry)
-                    && log.iter().any(|it| it.1 == key.1)
-                    && entry.entry_id.as_ref().is_some_and(|id| !bodies.contains_key(id))
-            })?;
-            let author = entry.origin_name.as_deref().unwrap_or_default();
-            Some(format!("{host} has not received the event of {} on {author}", entry.action))
-        })
-    }
-
-    fn find_duplicate_user(&self, view: &View) -> Option<String> {
-        PROVISIONED_USERS.iter().find_map(|name| {
-            let ids = BTreeSet::from_iter(self.integrations.source_ids.get(name)?).len();
-            let has_name = |key: &str| view.user(key).is_some_and(|it| it.profile.name.as_deref() == Some(*name));
-            let users = view.all::<Profile>("").filter(|(key, _)| has_name(key)).count();
-            (users > 1 || ids > 1 && !self.integrations.deleted_by_source.contains(name))
-                .then(|| format!("{name} is one person at the source, but has {ids} IDs and {users} users"))
-        })
-    }
 }
 
 /// Whether a webhook's filter selects an entry. The workload's only filter is `user.*`.
-fn is_selected(webhook: &Webhook, entry: &AuditEntry) -> bool {
+pub(crate) fn is_selected(webhook: &Webhook, entry: &AuditEntry) -> bool {
     webhook.events.is_empty() || entry.changes.iter().any(|it| it.object.starts_with("users/"))
 }
 
@@ -207,7 +124,7 @@ pub(super) fn admitted_users(view: &View, app: &str) -> BTreeMap<String, String>
     view.all::<Profile>("").filter_map(|(name, _)| admit(name)).collect()
 }
 
-fn is_in_staff(app: &ScimApp, account: &Value) -> bool {
+pub(crate) fn is_in_staff(app: &ScimApp, account: &Value) -> bool {
     let is_member = |group: &Value| app.members.contains(&(text(&group["id"]).into(), text(&account["id"]).into()));
     app.groups.find("displayName", STAFF).into_iter().any(is_member)
 }
@@ -240,60 +157,8 @@ impl Leftover {
     }
 }
 
-fn find_harmed_account(app: &ScimApp) -> Option<String> {
-    let is_adopted = |id: &String| {
-        let account = &app.users.by_id[id];
-        account["active"] == true && (account["externalId"].is_string() || is_in_staff(app, account))
-    };
-    // A leaver's account is deactivated by name, and is theirs if they return.
-    let is_approved = |id: &String, name| app.approved_adoptions.contains(name) || app.deactivated_users.contains(id);
-    if let Some((_, name)) = app.own_accounts.iter().find(|(id, name)| is_adopted(id) && !is_approved(id, *name)) {
-        return Some(format!("the app's own account {name} was adopted without an approval"));
-    }
-
-    let mut own = app.users.by_id.values().filter(|it| text(&it["userName"]).starts_with(UNMANAGED_PREFIX));
-    let account = own.find(|it| it["active"] != true || is_in_staff(app, it))?;
-    Some(format!("the account {} was changed, although it belongs to no user", text(&account["userName"])))
-}
-
-fn find_missing_access(view: &View, app: &ScimApp, access: &ExpectedAccess) -> Option<String> {
-    access.admitted.iter().filter(|(_, user)| access.uncertain != Some(user.as_str())).find_map(|(sub, user)| {
-        let is_taken = app.users.find("userName", user).iter().any(|it| it["externalId"] != *sub);
-        let full_name = view.user(user)?.profile.name.as_deref();
-        let problem = match app.users.find("externalId", sub)[..] {
-            // A new user never gets the account of a former user with the same name.
-            _ if is_taken => return None,
-            [] => "has no account",
-            [account] if account["active"] != true => "has a deactivated account",
-            [account] if view.is_member(user, STAFF) && !is_in_staff(app, account) => "is missing from staff",
-            [account] if full_name.is_some_and(|it| account["displayName"] != it) => "has an outdated name",
-            [_] => return None,
-            _ => "has several accounts",
-        };
-        Some(format!("{user} {problem}"))
-    })
-}
-
 impl Workload {
     pub(crate) fn receivers(&self) -> Receivers {
         self.model().integrations.receivers.clone()
-    }
-
-    /// The first difference between a converged node, which has this audit log, and the external systems.
-    pub(crate) fn find_undelivered(&self, plan: &Plan, node: usize, now: Now, log: &[AuditKey]) -> Option<Violation> {
-        let model = self.model();
-        let view = model.nodes.get(node)?.view.as_ref()?;
-        // A lost or older database may lack the deletion, or the app's ledger.
-        let is_intact = plan.heals.is_empty()
-            && model.integrations.lost_disks == 0
-            && !model.integrations.has_accepted_database
-            && model.nodes.iter().all(|it| !it.is_leaving);
-        let problems = [
-            ("identity", model.find_duplicate_user(view)),
-            ("provisioning", model.find_wrong_account(plan, node, now)),
-            ("provisioning", model.find_wrong_account_of_deleted_app().filter(|_| is_intact)),
-            ("webhooks", model.find_missing_event(view, log)),
-        ];
-        problems.into_iter().find_map(|(check, problem)| Some((check, problem?)))
     }
 }

@@ -11,7 +11,7 @@ use crate::model::delivery::AcknowledgedEntries;
 use crate::model::entries::may_include_change;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum DeliveryStatus {
+pub(crate) enum DeliveryStatus {
     No,
     /// The node has some of the effects, or they are not known exactly.
     Maybe,
@@ -19,7 +19,7 @@ pub(super) enum DeliveryStatus {
 }
 
 /// A node's state before and after a request. The difference includes the request's effects, and perhaps others.
-pub(super) struct RequestEffects {
+pub(crate) struct RequestEffects {
     before: Arc<View>,
     after: Arc<View>,
     /// The node's own replicas that wrote cells.

@@ -3,27 +3,26 @@
 //!
 //! Each operation declares the documented behavior of its requests: which credentials they present, issue and revoke.
 //! The model combines that with the changes that each node has received, and predicts that the node must accept a
-//! credential, must reject it, or may do either. The invariants compare the prediction with each response. Neither
-//! the model nor these invariants know any particular feature. What nodes send to other systems is checked in
-//! `integrations` and `deprovisioning`.
+//! credential, must reject it, or may do either. The invariants in `checks/workload/` compare the prediction with each
+//! response. Neither the model nor these invariants know any particular feature. `integrations` models what nodes send
+//! to other systems.
 
 mod acknowledgements;
-mod client;
+pub(crate) mod client;
 mod concurrency;
 mod configuration;
 mod connection;
-mod credential;
-mod deleted_apps;
-mod deprovisioning;
+pub(crate) mod credential;
+pub(crate) mod deleted_apps;
+pub(crate) mod deprovisioning;
+pub(crate) mod exchange;
 mod factor_conflicts;
-mod fields;
-mod integrations;
-mod invariants;
+pub(crate) mod fields;
+pub(crate) mod integrations;
 mod knowledge;
-mod model;
-mod objects;
-mod operations;
-mod population;
+pub(crate) mod model;
+pub(crate) mod operations;
+pub(crate) mod population;
 mod request;
 mod sequences;
 pub(crate) mod shared_title;
@@ -37,14 +36,10 @@ pub(crate) use self::acknowledgements::PeerExchange;
 use self::client::{Client, OperationError, Outcome};
 pub(crate) use self::configuration::configure;
 pub(crate) use self::connection::Connection;
-pub(crate) use self::deprovisioning::RemovalProblem;
-pub(crate) use self::invariants::{ProbedNode, check};
 use self::model::Model;
-pub(crate) use self::objects::ObjectCheck;
 pub(crate) use self::operations::Operation;
 pub(crate) use self::population::{APPS, CALLERS, EDITED_APPS, EDITED_USERS, PROFILED_APPS, USERS};
 pub use self::sequences::Sequence;
-use crate::checks::{Check, KindSet};
 use crate::client::CallResult;
 use crate::coverage::NamedCounters;
 use crate::environment::conditions::FaultConditions;
@@ -75,7 +70,14 @@ impl Workload {
         self.model().record_conditions(conditions);
     }
 
-    fn model(&self) -> MutexGuard<'_, Model> {
+    /// Updates the model with an event of a node.
+    pub(crate) fn observe(&self, moment: Moment<'_>, observation: &Observation<'_>) {
+        self.model().observe(moment, observation);
+        self.model().observe_integrations(moment.node, observation);
+        operations::observe_recovery(&mut self.model(), moment, observation);
+    }
+
+    pub(crate) fn model(&self) -> MutexGuard<'_, Model> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -112,19 +114,6 @@ impl Workload {
             model.malformed.get_or_insert((client.node, format!("{}: {problem}", client.title.get())));
         }
         outcome
-    }
-}
-
-impl Check for Workload {
-    fn watches(&self) -> KindSet {
-        KindSet::BOOTED | KindSet::PUBLISHED | KindSet::RECOVERY | KindSet::NOTED | KindSet::LANDED
-    }
-
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
-        self.model().observe(moment, observation);
-        self.model().observe_integrations(moment.node, observation);
-        operations::observe_recovery(&mut self.model(), moment, observation);
-        Ok(())
     }
 }
 

@@ -9,9 +9,9 @@ use symbolon_core::state::{CredentialKind, CutoffVector, EntryId, EntryKind, Vie
 use symbolon_core::time::{Now, Tick, Wall};
 
 use super::credential::{Condition, Credential, RevocationScope};
+use super::exchange::{Exchange, ProbeProgress};
 use super::fields::Edit;
 use super::integrations::Integrations;
-use super::invariants::{Exchange, ProbeProgress};
 use super::knowledge::{DeliveryStatus, RequestEffects};
 use super::population::exists;
 use super::title::UnclaimedTitle;
@@ -36,7 +36,7 @@ pub(super) const STARTUP_MS: u64 = 200;
 
 /// Which credentials of a scope a request revokes.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum RevocationExtent {
+pub(crate) enum RevocationExtent {
     /// All that were issued without knowledge of the request, also on the other side of a partition.
     Concurrent,
     /// Those whose issuance its node had received. It may revoke concurrent ones too.
@@ -51,7 +51,7 @@ pub(super) enum RevocationExtent {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum EventStatus {
+pub(crate) enum EventStatus {
     /// The request is in progress, or its response does not show whether it took effect.
     Uncertain,
     Applied,
@@ -59,7 +59,7 @@ pub(super) enum EventStatus {
 }
 
 /// One request or flow.
-pub(super) struct RequestEvent {
+pub(crate) struct RequestEvent {
     pub title: String,
     pub node: usize,
     pub status: EventStatus,
@@ -81,7 +81,7 @@ pub(super) struct RequestEvent {
 }
 
 #[derive(Clone, Default)]
-pub(super) struct ModeledNode {
+pub(crate) struct ModeledNode {
     pub view: Option<Arc<View>>,
     /// For each event, whether the node has its effects, and the keys for the credentials that it issued.
     pub received: Vec<DeliveryStatus>,
@@ -96,7 +96,7 @@ pub(super) struct ModeledNode {
 
 /// A node's situation throughout a request.
 #[derive(Clone)]
-pub(super) struct NodeKnowledge {
+pub(crate) struct NodeKnowledge {
     pub node: usize,
     /// Whether the node's state shows that the effects of a fault are over. That ends an exception early, but only the
     /// injected faults can begin one.
@@ -109,21 +109,21 @@ pub(super) struct NodeKnowledge {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(crate) enum Verdict {
     MustAccept,
     MustReject(RejectionCause),
     Either,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum RejectionCause {
+pub(crate) enum RejectionCause {
     RevokedBy(usize),
     Expired,
     Suspended,
 }
 
 #[derive(Default)]
-pub(super) struct Model {
+pub(crate) struct Model {
     pub nodes: Vec<ModeledNode>,
     pub events: Vec<RequestEvent>,
     pub credentials: Vec<Arc<Credential>>,

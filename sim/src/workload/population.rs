@@ -39,7 +39,7 @@ pub(super) const INTROSPECTOR: &str = "auditor";
 pub(crate) const EDITED_USERS: &[&str] = &["jan", "jana"];
 pub(crate) const EDITED_APPS: &[&str] = &[WIKI, PHONE];
 
-pub(super) const STAFF: &str = "staff";
+pub(crate) const STAFF: &str = "staff";
 pub(super) const ADMINS: &str = crate::client::ADMINS;
 pub(super) const HELPERS: &str = "helpers";
 

@@ -7,13 +7,13 @@ use symbolon_core::state::CredentialKind;
 
 use super::client::{Client, OperationError, Outcome};
 use super::credential::{Condition, Credential, RevocationScope};
+use super::exchange::{Exchange, ResponseRules};
 use super::fields::{Edit, Field};
-use super::invariants::{Exchange, ResponseRules};
 use super::knowledge::DeliveryStatus;
 use super::model::{EventStatus, NodeKnowledge, RevocationExtent};
 use super::population::{USERS, is_edited};
 
-pub(super) struct Request<'a> {
+pub(crate) struct Request<'a> {
     pub client: &'a Client,
     rules: ResponseRules,
     revocations: Vec<(RevocationScope, RevocationExtent)>,

@@ -9,7 +9,7 @@ use crate::plan::action::{Perform, RunSequence, StepAction};
 use crate::workload::shared_title::{SharedTitle, Title};
 
 /// The title of a step whose operation has not begun. It expires if the runner cancels the step.
-pub(super) struct UnclaimedTitle {
+pub(crate) struct UnclaimedTitle {
     node: usize,
     step: StepAction,
     title: Weak<Mutex<Title>>,

@@ -1,7 +1,5 @@
 //! Tests what `replay` prints around the timeline: invariants, the kind of plan, faults, and the causes of a failure.
 
-use std::collections::BTreeSet;
-use std::path::Path;
 use std::process::Command;
 
 use symbolon_engine::World;
@@ -24,44 +22,6 @@ fn story(plan: &str) -> String {
     let run = SimulationMode::Core.with_mutant(None).inspect(&plan, None);
     assert!(run.story.last().is_some_and(|sentence| sentence.text.contains("FAILS")), "{:#?}", run.story);
     run.story.iter().map(|sentence| sentence.text.clone() + "\n").collect()
-}
-
-/// Collects the check names in the source below `path`: string literals between one of these prefixes and suffixes.
-fn collect_check_names(path: &Path, names: &mut BTreeSet<String>) {
-    const CONTEXTS: [(&str, &str); 9] = [
-        ("check: ", ","),
-        (" (", ", Box::new("),
-        (" (", ", check_"),
-        (" (", ", model.find_"),
-        ("Err((node, (", ","),
-        ("checks.add(", ","),
-        ("failed(", ", what"),
-        ("line, ", ", "),
-        ("CHECK_NAME: &str = ", ";"),
-    ];
-    if let Ok(files) = path.read_dir() {
-        return files.flatten().for_each(|file| collect_check_names(&file.path(), names));
-    }
-    let text = std::fs::read_to_string(path).expect("the source is text");
-    let liveness = path.ends_with("liveness/mod.rs").then_some((": &str = ", ";"));
-    for (prefix, suffix) in CONTEXTS.into_iter().chain(liveness) {
-        let start = format!("{prefix}\"");
-        let literals = text.split(&start).skip(1).filter_map(|rest| rest.split_once('"'));
-        names.extend(literals.filter(|(_, rest)| rest.starts_with(suffix)).map(|(name, _)| name.to_owned()));
-    }
-}
-
-#[test]
-fn every_check_name_has_a_statement() {
-    let mut names = BTreeSet::from(["expectation".to_owned()]);
-    for module in ["checks", "modes", "runner", "workload/invariants.rs", "workload/integrations.rs"] {
-        collect_check_names(&Path::new(ROOT).join("sim/src").join(module), &mut names);
-    }
-    assert!(names.len() >= 64, "the search no longer finds all checks: {names:?}");
-    let world = SimulationMode::Core.with_mutant(None);
-    names.retain(|name| !world.invariant(name).is_some_and(|statement| statement.ends_with('.')));
-    assert!(names.is_empty(), "add {names:?} to sim/src/checks/statements.rs");
-    assert_eq!(world.invariant("no-such-check"), None);
 }
 
 #[test]

@@ -10,16 +10,23 @@ use symbolon_core::replica::Table;
 use symbolon_core::state::{Client, CollectionValue, View};
 use symbolon_core::wire::audit::AuditEntry;
 
-use crate::checks::{Check, KindSet, runs_slow_checks};
+use crate::checks::{Check, Evidence, Invariant, KindSet, runs_slow_checks};
 use crate::observation::{Moment, Observation};
 use crate::plan::Plan;
+
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "audit-content",
+    statement: "A replicated audit entry names its origin and users, and shows the values that changed.",
+    evidence: Evidence::Calibration,
+    observer: Some(|plan| Box::new(AuditContentCheck::new(plan))),
+};
 
 /// Manual: "A change larger than 16 KiB continues in further entries".
 const MAX_ENTRY_BYTES: usize = 16 << 10;
 /// Manual: "A value above 4 KiB is shortened".
 const MAX_VALUE_BYTES: usize = 4 << 10;
 
-pub(crate) struct AuditContentCheck {
+struct AuditContentCheck {
     is_enabled: bool,
     nodes: BTreeMap<usize, NodeEntries>,
 }
@@ -33,7 +40,7 @@ struct NodeEntries {
 }
 
 impl AuditContentCheck {
-    pub(crate) fn new(plan: &Plan) -> AuditContentCheck {
+    fn new(plan: &Plan) -> AuditContentCheck {
         AuditContentCheck { is_enabled: runs_slow_checks(plan), nodes: BTreeMap::new() }
     }
 }

@@ -10,13 +10,20 @@ use symbolon_core::fault::Reject;
 use symbolon_core::replica::Fact;
 use symbolon_core::state::View;
 
-use crate::checks::{Check, KindSet};
+use crate::checks::{Check, Evidence, Invariant, KindSet};
 use crate::history::names;
 use crate::observation::{Moment, Observation};
 use crate::plan::{Step, StepAction};
 
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "facts",
+    statement: "No node logs an event that indicates a defect, unless a step of the plan caused it.",
+    evidence: Evidence::Mutant("presumed-is-said"),
+    observer: Some(|_| Box::new(LogEventCheck::default())),
+};
+
 #[derive(Default)]
-pub(crate) struct LogEventCheck {
+struct LogEventCheck {
     views: BTreeMap<usize, Arc<View>>,
     logged: BTreeMap<usize, LoggedState>,
 }

@@ -5,8 +5,15 @@ use anyhow::{Result, bail};
 use symbolon_core::replica::{Fact, Row, Table};
 use symbolon_core::wire::audit::AuditEntry;
 
-use crate::checks::{Check, KindSet};
+use crate::checks::{Check, Evidence, Invariant, KindSet};
 use crate::observation::{Moment, Observation};
+
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "trail",
+    statement: "Every change by a caller has an audit entry, which is durable before the change is acknowledged.",
+    evidence: Evidence::Mutant("audit-omits-users"),
+    observer: Some(|_| Box::new(AuditCheck::default())),
+};
 
 /// The collections that define users, apps and their access.
 const ADMIN_COLLECTIONS: &[&str] = &[
@@ -30,7 +37,7 @@ const ADMIN_COLLECTIONS: &[&str] = &[
 
 /// Tracks the durable audit entries whose changes have not been reported yet, each with its node.
 #[derive(Default)]
-pub(crate) struct AuditCheck {
+struct AuditCheck {
     lines: Vec<(usize, Vec<u8>)>,
 }
 

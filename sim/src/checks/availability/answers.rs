@@ -5,14 +5,21 @@ use std::collections::BTreeMap;
 use anyhow::{Result, bail, ensure};
 use symbolon_core::replica::CallId;
 
-use crate::checks::{CallLog, Check, KindSet, RunEnd};
+use crate::checks::{CallLog, Check, Evidence, Invariant, KindSet, RunEnd};
 use crate::observation::{Moment, Observation};
+
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "answers",
+    statement: "Every request gets exactly one response while its node runs.",
+    evidence: Evidence::Mutant("caller-forgotten"),
+    observer: Some(|_| Box::new(ResponseCheck::default())),
+};
 
 /// A call that is open for longer than this was forgotten: no caller of a plan can ask a node to wait so long.
 const RESPONSE_TIMEOUT_MS: u64 = 3_000;
 
 #[derive(Default)]
-pub(crate) struct ResponseCheck {
+struct ResponseCheck {
     /// The calls that wait for an answer, by node, each with the time at which it was made.
     pending_calls: BTreeMap<(usize, CallId), u64>,
 }

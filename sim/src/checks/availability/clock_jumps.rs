@@ -10,15 +10,22 @@ use symbolon_core::replica::Fact;
 use symbolon_core::state::View;
 use symbolon_core::time::Wall;
 
-use crate::checks::{Check, KindSet};
+use crate::checks::{Check, Evidence, Invariant, KindSet};
 use crate::observation::{Moment, Observation};
 use crate::plan::StepAction;
+
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "clock-jumps",
+    statement: "A node reports a jump of its clock and stops serving, and then writes no future timestamps.",
+    evidence: Evidence::Mutant("clock-step-back-undetected"),
+    observer: Some(|_| Box::new(ClockJumpCheck::default())),
+};
 
 /// A timestamp may follow one from a peer whose clock is ahead by the allowed drift. This margin is added to that.
 const TIMESTAMP_MARGIN: Duration = Duration::from_secs(60);
 
 #[derive(Default)]
-pub(crate) struct ClockJumpCheck {
+struct ClockJumpCheck {
     /// Each node's latest publication, if the node trusted its clock then.
     trusted: BTreeMap<usize, Publication>,
 }

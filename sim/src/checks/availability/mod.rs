@@ -2,3 +2,4 @@
 
 pub(crate) mod answers;
 pub(crate) mod clock_jumps;
+pub mod serving;

@@ -6,15 +6,23 @@ use std::collections::BTreeMap;
 use anyhow::{Result, bail};
 
 use crate::checks::log::LoggedGrant;
-use crate::checks::{CallLog, Check, FinalState, RunEnd};
+use crate::checks::{CallLog, Check, Evidence, FinalState, Invariant, RunEnd};
 use crate::client::api::{Client, Session};
 use crate::client::{Call, CallResult};
 use crate::plan::{Plan, StepAction};
 
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "access",
+    statement: "Once all nodes know that a user is denied an app, no node issues that app a code or token for the \
+                user.",
+    evidence: Evidence::Calibration,
+    observer: Some(|_| Box::new(AppAccessCheck)),
+};
+
 /// A call may still be under way this long after its step began.
 const MAX_CALL_MS: u64 = 5_000;
 
-pub(crate) struct AppAccessCheck;
+struct AppAccessCheck;
 
 impl Check for AppAccessCheck {
     fn end(&mut self, end: &RunEnd<'_>, log: &CallLog) -> Result<()> {

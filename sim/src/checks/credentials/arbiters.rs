@@ -15,15 +15,22 @@ use symbolon_core::crdt::NodeId;
 use symbolon_core::replica::Fact;
 use symbolon_core::state::View;
 
-use crate::checks::{CallLog, Check, KindSet, LoggedCall};
+use crate::checks::{CallLog, Check, Evidence, Invariant, KindSet, LoggedCall};
 use crate::client::{Call, CallResult};
 use crate::observation::{Moment, Observation};
 use crate::plan::{CodePolicy, Plan, Step, StepAction};
 
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "arbiters",
+    statement: "A code without PKCE is redeemed at most once, and needs no majority that the cluster cannot provide.",
+    evidence: Evidence::Mutant("repeated-claim-rejected"),
+    observer: Some(|plan| Box::new(ArbiterCheck::new(plan))),
+};
+
 /// Availability is checked for codes up to this age, which is well within their documented lifetime.
 const MAX_FRESH_CODE_AGE_MS: u64 = 30_000;
 
-pub(crate) struct ArbiterCheck {
+struct ArbiterCheck {
     /// Empty if the plan has no client without PKCE.
     nodes: Vec<Node>,
     /// When every node first had the keys of all others. Until then a node may be unable to open a code.
@@ -52,7 +59,7 @@ struct IssuedCode {
 }
 
 impl ArbiterCheck {
-    pub(crate) fn new(plan: &Plan) -> ArbiterCheck {
+    fn new(plan: &Plan) -> ArbiterCheck {
         let is_needed =
             plan.steps().any(|step| matches!(&step.verb, StepAction::CreateClient(new) if new.without_pkce));
         let nodes = vec![Node::default(); if is_needed { plan.nodes.len() } else { 0 }];

@@ -10,13 +10,20 @@ use std::collections::BTreeMap;
 use anyhow::{Result, bail};
 
 use crate::checks::log::LoggedGrant;
-use crate::checks::{CallLog, Check, LoggedCall, RunEnd};
+use crate::checks::{CallLog, Check, Evidence, Invariant, LoggedCall, RunEnd};
 use crate::client::{Call, CallResult};
 use crate::observation::Moment;
 use crate::plan::CodePolicy;
 
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "codes",
+    statement: "Reusing a code, signing out or revoking consent ends the grant; in strict mode, no code works twice.",
+    evidence: Evidence::Mutant("spent-code-not-revoked"),
+    observer: Some(|_| Box::new(RedemptionCheck::default())),
+};
+
 #[derive(Default)]
-pub(crate) struct RedemptionCheck {
+struct RedemptionCheck {
     /// For each code, the nodes that rejected it as already used, and when.
     reuses: BTreeMap<String, Vec<(usize, u64)>>,
 }

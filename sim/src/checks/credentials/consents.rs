@@ -6,16 +6,23 @@ use std::collections::BTreeMap;
 use anyhow::{Result, bail};
 
 use super::disruptions::keeps_access;
-use crate::checks::{CallLog, Check, LoggedCall, RunEnd};
+use crate::checks::{CallLog, Check, Evidence, Invariant, LoggedCall, RunEnd};
 use crate::client::Call;
 use crate::observation::Moment;
 use crate::plan::action::Authorize;
 use crate::plan::{Plan, Step, StepAction};
 
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "consents",
+    statement: "An app that requires consent gets a code only while the user's consent is in effect.",
+    evidence: Evidence::Calibration,
+    observer: Some(|_| Box::new(ConsentCheck)),
+};
+
 /// A user may still be on the consent pages this long after the step began.
 const MAX_CALL_MS: u64 = 5_000;
 
-pub(crate) struct ConsentCheck;
+struct ConsentCheck;
 
 impl Check for ConsentCheck {
     fn heard(&mut self, moment: Moment<'_>, last: &LoggedCall, _: &CallLog) -> Result<()> {

@@ -6,10 +6,17 @@ use std::collections::BTreeMap;
 use anyhow::{Result, bail};
 use symbolon_core::state::status;
 
-use crate::checks::{CallLog, Check, RunEnd};
+use crate::checks::{CallLog, Check, Evidence, Invariant, RunEnd};
 use crate::client::Call;
 
-pub(crate) struct DeletedClientCheck;
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "denials",
+    statement: "A deleted client stays deleted on every node, even if it was edited concurrently.",
+    evidence: Evidence::Mutant("deny-loses"),
+    observer: Some(|_| Box::new(DeletedClientCheck)),
+};
+
+struct DeletedClientCheck;
 
 impl Check for DeletedClientCheck {
     fn end(&mut self, end: &RunEnd<'_>, log: &CallLog) -> Result<()> {

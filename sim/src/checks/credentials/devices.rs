@@ -6,13 +6,20 @@ use std::collections::BTreeMap;
 use anyhow::{Result, bail};
 
 use super::disruptions::is_undisturbed;
-use crate::checks::{CallLog, Check, LoggedCall, RunEnd};
+use crate::checks::{CallLog, Check, Evidence, Invariant, LoggedCall, RunEnd};
 use crate::client::api::Client;
 use crate::client::{Call, CallResult, DeviceCall, poll_form};
 use crate::observation::Moment;
 use crate::plan::{Plan, StepAction};
 
-pub(crate) struct DeviceGrantCheck;
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "devices",
+    statement: "A device gets tokens from any node once a user approves it, and none after a denial or expiry.",
+    evidence: Evidence::Calibration,
+    observer: Some(|_| Box::new(DeviceGrantCheck)),
+};
+
+struct DeviceGrantCheck;
 
 struct DeviceGrant<'a> {
     client: &'a Client,

@@ -3,11 +3,18 @@
 
 use anyhow::{Result, bail};
 
-use crate::checks::{CallLog, Check, LoggedCall};
+use crate::checks::{CallLog, Check, Evidence, Invariant, LoggedCall};
 use crate::client::{Call, CallResult};
 use crate::observation::Moment;
 
-pub(crate) struct EndedSessionCheck;
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "ended-sessions",
+    statement: "A node that has ended a session issues no code for it, and refreshes only offline tokens.",
+    evidence: Evidence::Calibration,
+    observer: Some(|_| Box::new(EndedSessionCheck)),
+};
+
+struct EndedSessionCheck;
 
 impl Check for EndedSessionCheck {
     fn heard(&mut self, moment: Moment<'_>, last: &LoggedCall, log: &CallLog) -> Result<()> {

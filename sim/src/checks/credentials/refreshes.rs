@@ -10,12 +10,19 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
 use super::disruptions::keeps_access;
-use crate::checks::{CallLog, Check, FinalState, RunEnd};
+use crate::checks::{CallLog, Check, Evidence, FinalState, Invariant, RunEnd};
 use crate::client::api::Client;
 use crate::client::{Call, CallResult, refresh_form};
 use crate::plan::{Plan, StepAction};
 
-pub(crate) struct RefreshRotationCheck;
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "refreshes",
+    statement: "Each refresh token works once, and an app whose tokens were not copied keeps its access.",
+    evidence: Evidence::Mutant("refresh-never-spent"),
+    observer: Some(|_| Box::new(RefreshRotationCheck)),
+};
+
+struct RefreshRotationCheck;
 
 /// The refresh tokens of one holder: the app itself, or a thief with a copy.
 #[derive(Default)]

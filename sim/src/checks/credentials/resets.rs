@@ -2,10 +2,17 @@
 
 use anyhow::{Result, bail};
 
-use crate::checks::{CallLog, Check, FinalState, LoggedCall, RunEnd};
+use crate::checks::{CallLog, Check, Evidence, FinalState, Invariant, LoggedCall, RunEnd};
 use crate::client::{Call, CallResult, refresh_form};
 
-pub(crate) struct PasswordResetCheck;
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "resets",
+    statement: "Setting a password through a link revokes the user's other links, sessions and refresh tokens.",
+    evidence: Evidence::Calibration,
+    observer: Some(|_| Box::new(PasswordResetCheck)),
+};
+
+struct PasswordResetCheck;
 
 /// A link, a session or a refresh token of a user.
 struct UserCredential<'a> {

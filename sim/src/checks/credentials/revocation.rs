@@ -7,13 +7,20 @@ use anyhow::{Result, bail, ensure};
 use symbolon_core::oauth::{SignatureCache, verify};
 use symbolon_core::state::EntryId;
 
-use crate::checks::{CallLog, Check, KindSet, RunEnd};
+use crate::checks::{CallLog, Check, Evidence, Invariant, KindSet, RunEnd};
 use crate::client::Call;
 use crate::observation::{DiskContinuity, Moment, Observation};
 use crate::plan::{InitialMembership, StepAction};
 
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "revocation",
+    statement: "A node that has stored a token's revocation never reports the token as active again.",
+    evidence: Evidence::Mutant("unknown-key-revoked"),
+    observer: Some(|_| Box::new(RevocationCheck::default())),
+};
+
 #[derive(Default)]
-pub(crate) struct RevocationCheck {
+struct RevocationCheck {
     /// The revocations that each node ever held.
     known: BTreeMap<usize, BTreeSet<EntryId>>,
     /// The introspections of a token on a node that had stored its revocation.

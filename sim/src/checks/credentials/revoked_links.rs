@@ -3,12 +3,19 @@
 
 use anyhow::{Result, bail};
 
-use crate::checks::{CallLog, Check, LoggedCall, RunEnd};
+use crate::checks::{CallLog, Check, Evidence, Invariant, LoggedCall, RunEnd};
 use crate::client::{Call, CallResult, PasswordLink, PasswordLinkCall};
 use crate::observation::Moment;
 use crate::plan::{Plan, StepAction};
 
-pub(crate) struct RevokedLinkCheck;
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "void-links",
+    statement: "A password link stays invalid once its user or its creator has been disabled or deleted.",
+    evidence: Evidence::Calibration,
+    observer: Some(|_| Box::new(RevokedLinkCheck)),
+};
+
+struct RevokedLinkCheck;
 
 impl Check for RevokedLinkCheck {
     fn heard(&mut self, moment: Moment<'_>, last: &LoggedCall, log: &CallLog) -> Result<()> {

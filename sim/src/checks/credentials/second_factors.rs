@@ -2,12 +2,19 @@
 
 use anyhow::{Result, bail};
 
-use crate::checks::{CallLog, Check, LoggedCall, RunEnd};
+use crate::checks::{CallLog, Check, Evidence, Invariant, LoggedCall, RunEnd};
 use crate::client::{Call, CallResult, PasswordLinkCall};
 use crate::observation::Moment;
 use crate::plan::{Plan, StepAction};
 
-pub(crate) struct SecondFactorCheck;
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "second-factors",
+    statement: "A link alone cannot set the password of an account that has a second factor.",
+    evidence: Evidence::Calibration,
+    observer: Some(|_| Box::new(SecondFactorCheck)),
+};
+
+struct SecondFactorCheck;
 
 impl Check for SecondFactorCheck {
     fn heard(&mut self, moment: Moment<'_>, last: &LoggedCall, log: &CallLog) -> Result<()> {

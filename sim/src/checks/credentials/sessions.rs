@@ -5,14 +5,21 @@
 use anyhow::{Result, bail};
 use symbolon_core::testkit::PASSWORD;
 
-use crate::checks::{CallLog, Check, LoggedCall, RunEnd};
+use crate::checks::{CallLog, Check, Evidence, Invariant, LoggedCall, RunEnd};
 use crate::client::api::Session;
 use crate::client::{Call, CallResult};
 use crate::environment::FILE_PASSWORD;
 use crate::observation::Moment;
 use crate::plan::{Plan, StepAction};
 
-pub(crate) struct SessionCheck;
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "sessions",
+    statement: "Once nodes agree, every node rejects an ended session and accepts any other.",
+    evidence: Evidence::Calibration,
+    observer: Some(|_| Box::new(SessionCheck)),
+};
+
+struct SessionCheck;
 
 impl Check for SessionCheck {
     fn heard(&mut self, moment: Moment<'_>, last: &LoggedCall, log: &CallLog) -> Result<()> {

@@ -8,11 +8,18 @@ use symbolon_core::oauth::{PresentedToken, SignatureCache};
 use symbolon_core::state::{EntryId, View, status};
 
 use super::verdicts;
-use crate::checks::{CallLog, Check, KindSet, RunEnd};
+use crate::checks::{CallLog, Check, Evidence, Invariant, KindSet, RunEnd};
 use crate::observation::{Moment, Observation};
 
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "tokens",
+    statement: "A token has a unique ID, is rejected after it expires, and is equally valid on all converged nodes.",
+    evidence: Evidence::Calibration,
+    observer: Some(|_| Box::new(TokenValidityCheck::default())),
+};
+
 #[derive(Default)]
-pub(crate) struct TokenValidityCheck {
+struct TokenValidityCheck {
     ids: BTreeSet<EntryId>,
 }
 

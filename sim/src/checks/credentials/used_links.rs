@@ -2,10 +2,17 @@
 
 use anyhow::{Result, bail};
 
-use crate::checks::{CallLog, Check, LoggedCall, RunEnd};
+use crate::checks::{CallLog, Check, Evidence, Invariant, LoggedCall, RunEnd};
 use crate::observation::Moment;
 
-pub(crate) struct UsedLinkCheck;
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "used-links",
+    statement: "No node that knows that a password link was used lets it set another password.",
+    evidence: Evidence::Calibration,
+    observer: Some(|_| Box::new(UsedLinkCheck)),
+};
+
+struct UsedLinkCheck;
 
 impl Check for UsedLinkCheck {
     fn heard(&mut self, moment: Moment<'_>, last: &LoggedCall, log: &CallLog) -> Result<()> {

@@ -4,11 +4,18 @@
 use anyhow::{Result, bail};
 
 use super::disruptions::{has_no_disruptions, link_owner, session_user};
-use crate::checks::{CallLog, Check, LoggedCall, RunEnd};
+use crate::checks::{CallLog, Check, Evidence, Invariant, LoggedCall, RunEnd};
 use crate::client::{Call, CallResult, PasswordLinkCall};
 use crate::plan::{Plan, StepAction};
 
-pub(crate) struct ValidLinkCheck;
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "good-links",
+    statement: "A valid password link works on every node that is up to date.",
+    evidence: Evidence::Calibration,
+    observer: Some(|_| Box::new(ValidLinkCheck)),
+};
+
+struct ValidLinkCheck;
 
 impl Check for ValidLinkCheck {
     fn end(&mut self, end: &RunEnd<'_>, log: &CallLog) -> Result<()> {

@@ -8,10 +8,17 @@ use serde_json::Value;
 use symbolon_core::state::{CutoffSubject, CutoffVector, KeyStage, KnownCutoffs, View, status};
 use symbolon_core::time::Wall;
 
-use crate::checks::{Check, KindSet};
+use crate::checks::{Check, Evidence, Invariant, KindSet};
 use crate::observation::{MintedToken, Moment, Observation, is_missing_changes};
 
-pub(crate) struct TokenVerdictCheck;
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "verdicts",
+    statement: "A node accepts a token if and only if its state and clock give no reason to reject it.",
+    evidence: Evidence::Mutant("alg-none-accepted"),
+    observer: Some(|_| Box::new(TokenVerdictCheck)),
+};
+
+struct TokenVerdictCheck;
 
 impl Check for TokenVerdictCheck {
     fn watches(&self) -> KindSet {

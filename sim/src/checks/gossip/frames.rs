@@ -7,14 +7,21 @@ use anyhow::{Result, bail, ensure};
 use foldhash::fast::FixedState;
 use symbolon_core::time::Wall;
 
-use crate::checks::{Check, KindSet};
+use crate::checks::{Check, Evidence, Invariant, KindSet};
 use crate::observation::{Moment, Observation};
+
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "frames",
+    statement: "A node accepts a peer's request only if it is unaltered and recent, and at most once.",
+    evidence: Evidence::Mutant("nonces-forgotten"),
+    observer: Some(|_| Box::new(FrameCheck::default())),
+};
 
 /// A clock that has lost more than this since boot was set back, and does not merely run slowly.
 const MAX_SLEW_MS: u64 = 1000;
 
 #[derive(Default)]
-pub(crate) struct FrameCheck {
+struct FrameCheck {
     /// The time at which each request was sent, by the clock of its sender and in true time.
     sent: HashMap<u64, (Wall, u64), FixedState>,
     /// The true time at which each node last booted.

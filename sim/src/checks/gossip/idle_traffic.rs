@@ -2,9 +2,16 @@
 
 use anyhow::{Result, bail, ensure};
 
-use crate::checks::{CallLog, Check, IdleTraffic, RunEnd};
+use crate::checks::{CallLog, Check, Evidence, IdleTraffic, Invariant, RunEnd};
 
-pub(crate) struct IdleTrafficCheck;
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "quiet",
+    statement: "A converged cluster without client requests sends only heartbeats.",
+    evidence: Evidence::Mutant("needless-delta-awaited"),
+    observer: Some(|_| Box::new(IdleTrafficCheck)),
+};
+
+struct IdleTrafficCheck;
 
 impl Check for IdleTrafficCheck {
     fn end(&mut self, end: &RunEnd<'_>, _: &CallLog) -> Result<()> {

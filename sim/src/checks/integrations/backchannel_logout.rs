@@ -14,10 +14,17 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::Value;
 use symbolon_core::state::{Client, CutoffSubject, DenialReason, EntryKind, Profile, View};
 
-use crate::checks::{CallLog, Check, KindSet, LoggedCall, RunEnd};
+use crate::checks::{CallLog, Check, Evidence, Invariant, KindSet, LoggedCall, RunEnd};
 use crate::client::Call;
 use crate::observation::{Moment, Observation};
 use crate::plan::StepAction;
+
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "visits",
+    statement: "An app gets a back-channel logout exactly if a session that used it ends or loses access.",
+    evidence: Evidence::Mutant("logout-retry-postponed"),
+    observer: Some(|_| Box::new(BackchannelLogoutCheck::default())),
+};
 
 /// If the clocks of a run span more than this, the record of a sign-in may have expired. A wrong clock shortens it.
 const MIN_RETENTION_MS: u64 = 199 * 24 * 3_600_000;
@@ -25,7 +32,7 @@ const MIN_RETENTION_MS: u64 = 199 * 24 * 3_600_000;
 const MIN_RETRY_MS: u64 = 30 * 60_000;
 
 #[derive(Default)]
-pub(crate) struct BackchannelLogoutCheck {
+struct BackchannelLogoutCheck {
     /// The sessions for which a back-channel logout was sent: for each the client id of the app, and the `sid` in its
     /// ID tokens, with the nodes that sent it.
     notified: BTreeMap<(String, String), BTreeSet<usize>>,

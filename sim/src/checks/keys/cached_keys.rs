@@ -12,9 +12,16 @@ use symbolon_core::oauth::jwks;
 use symbolon_core::state::View;
 use symbolon_core::time::Wall;
 
-use crate::checks::{Check, KindSet};
+use crate::checks::{Check, Evidence, Invariant, KindSet};
 use crate::observation::{Moment, Observation};
 use crate::plan::{Plan, Span, StepAction};
+
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "cached-keys",
+    statement: "An app that refreshes its keys only every 24 hours verifies all tokens across scheduled rotations.",
+    evidence: Evidence::Calibration,
+    observer: Some(|plan| Box::new(CachingAppCheck::new(plan))),
+};
 
 const REFRESH_INTERVAL_MS: u64 = 24 * 3_600_000;
 
@@ -37,7 +44,7 @@ struct Publication {
 
 impl CachingAppCheck {
     /// The check applies to plans with correct clocks, in which only the schedule replaces keys, at intervals of days.
-    pub(crate) fn new(plan: &Plan) -> CachingAppCheck {
+    fn new(plan: &Plan) -> CachingAppCheck {
         use StepAction::{CreateClient, Heal, InviteNode, Join, Kill, Partition, Restart, SkipTime, Token, Wait};
 
         let keeps_schedule = plan.steps().all(|step| {

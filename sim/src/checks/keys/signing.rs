@@ -8,11 +8,18 @@ use anyhow::{Result, bail};
 use symbolon_core::oauth::{PresentedToken, SignatureCache, TokenError};
 use symbolon_core::state::{NodeRecord, View};
 
-use crate::checks::{CallLog, Check, FinalState, KindSet, RunEnd};
+use crate::checks::{CallLog, Check, Evidence, FinalState, Invariant, KindSet, RunEnd};
 use crate::observation::{Moment, Observation};
 
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "keys",
+    statement: "A signing key is published before it signs, and stays published until its last token has expired.",
+    evidence: Evidence::Mutant("signer-unlisted"),
+    observer: Some(|_| Box::new(SigningKeyCheck::default())),
+};
+
 #[derive(Default)]
-pub(crate) struct SigningKeyCheck {
+struct SigningKeyCheck {
     /// The signing keys on each disk, according to the node records that it stores.
     known: BTreeMap<usize, BTreeSet<Arc<str>>>,
     /// The keys that signed the tokens issued so far.

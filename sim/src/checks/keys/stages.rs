@@ -9,14 +9,21 @@ use anyhow::{Result, bail, ensure};
 use symbolon_core::state::{KeyStage, PublishedKey, View};
 use symbolon_core::time::Wall;
 
-use crate::checks::{CallLog, Check, KindSet, RunEnd};
+use crate::checks::{CallLog, Check, Evidence, Invariant, KindSet, RunEnd};
 use crate::history::names;
 use crate::observation::{DiskContinuity, Moment, Observation};
+
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "stages",
+    statement: "A signing key is published, activated, retired and removed in that order, and never too early.",
+    evidence: Evidence::Mutant("key-forgotten-early"),
+    observer: Some(|_| Box::new(KeyLifecycleCheck::default())),
+};
 
 type Kid = Arc<str>;
 
 #[derive(Default)]
-pub(crate) struct KeyLifecycleCheck {
+struct KeyLifecycleCheck {
     /// For each node, the history of its own signing keys.
     own: BTreeMap<usize, BTreeMap<Kid, KeyHistory>>,
     /// For each node, the keys of others that it has seen retired.

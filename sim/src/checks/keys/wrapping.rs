@@ -7,15 +7,22 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 use symbolon_core::replica::Fact;
 
-use crate::checks::{CallLog, Check, KindSet, RunEnd};
+use crate::checks::{CallLog, Check, Evidence, Invariant, KindSet, RunEnd};
 use crate::observation::{Moment, Observation};
+
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "wrapping",
+    statement: "A node's record lists every wrapping key that the node has, or the newest if it is full.",
+    evidence: Evidence::Mutant("wrapping-unannounced"),
+    observer: Some(|_| Box::new(WrappingKeyCheck::default())),
+};
 
 /// A node may hold a wrapping key for this long before its record lists the key. Keys that arrive together are added in
 /// one update, which then has to be written to the disk.
 const ANNOUNCE_GRACE: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
-pub(crate) struct WrappingKeyCheck {
+struct WrappingKeyCheck {
     /// When each node last got a wrapping key.
     last_received_ms: BTreeMap<usize, u64>,
 }

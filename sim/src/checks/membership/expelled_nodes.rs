@@ -9,15 +9,22 @@ use anyhow::{Result, bail, ensure};
 use symbolon_core::crdt::{MAX_SEQ, NodeId, ReplicaId};
 use symbolon_core::state::{EntryId, StatementKind, View};
 
-use crate::checks::{CallLog, Check, KindSet, LoggedCall, RunEnd};
+use crate::checks::{CallLog, Check, Evidence, Invariant, KindSet, LoggedCall, RunEnd};
 use crate::client::Call;
 use crate::observation::{Moment, Observation};
+
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "outsiders",
+    statement: "An expelled node issues no tokens once it knows, and its later changes reach no member.",
+    evidence: Evidence::Mutant("expulsion-forgotten"),
+    observer: Some(|_| Box::new(ExpelledNodeCheck::default())),
+};
 
 /// A token that a node issued before it learned of its expulsion may be on its way to the caller for this long.
 const IN_FLIGHT_GRACE_MS: u64 = 3_000;
 
 #[derive(Default)]
-pub(crate) struct ExpelledNodeCheck {
+struct ExpelledNodeCheck {
     /// Nodes that an operator expelled.
     expelled: BTreeMap<NodeId, ExpelledNode>,
     latest: BTreeMap<usize, Arc<View>>,

@@ -12,9 +12,16 @@ use symbolon_core::replica::Fact;
 use symbolon_core::state::View;
 use symbolon_core::time::Wall;
 
-use crate::checks::{CallLog, Check, KindSet, RunEnd};
+use crate::checks::{CallLog, Check, Evidence, Invariant, KindSet, RunEnd};
 use crate::observation::{Detectability, ForgedChange, Moment, Observation};
 use crate::plan::Plan;
+
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "lies",
+    statement: "A node rejects the forged messages of a hostile member, or later detects their effects.",
+    evidence: Evidence::Mutant("stamps-unjudged"),
+    observer: Some(|plan| Box::new(ForgeryCheck::new(plan))),
+};
 
 /// Changes may be published this long after they got their timestamps.
 const PUBLISH_SLACK: Duration = Duration::from_secs(1);
@@ -23,7 +30,7 @@ const PUBLISH_SLACK: Duration = Duration::from_secs(1);
 const LONGEST_WRITE_MS: u64 = 10_000;
 
 #[derive(Default)]
-pub(crate) struct ForgeryCheck {
+struct ForgeryCheck {
     /// Forged messages from a Byzantine member that may still arrive, by the hash of their frame.
     in_flight: BTreeMap<u64, ForgedChange>,
     /// Forged messages that nodes accepted because the forgery was undetectable.
@@ -42,7 +49,7 @@ pub(crate) struct ForgeryCheck {
 }
 
 impl ForgeryCheck {
-    pub(crate) fn new(plan: &Plan) -> ForgeryCheck {
+    fn new(plan: &Plan) -> ForgeryCheck {
         ForgeryCheck { is_needed: plan.steps().any(|step| step.verb.is_hostile()), ..ForgeryCheck::default() }
     }
 

@@ -8,12 +8,19 @@ use anyhow::{Result, ensure};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::state::{EntryId, Roster, StatementKind};
 
-use crate::checks::{CallLog, Check, KindSet, LoggedCall};
+use crate::checks::{CallLog, Check, Evidence, Invariant, KindSet, LoggedCall};
 use crate::client::Call;
 use crate::observation::{Moment, Observation};
 
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "invitees",
+    statement: "A node that joined only by invitation loses its membership when its inviter is expelled.",
+    evidence: Evidence::Mutant("expelled-inviter-trusted"),
+    observer: Some(|_| Box::new(InviteeCheck::default())),
+};
+
 #[derive(Default)]
-pub(crate) struct InviteeCheck {
+struct InviteeCheck {
     ids: BTreeMap<usize, NodeId>,
     /// Each node that joined, with its name and the member that admitted it.
     invitees: BTreeMap<NodeId, (String, NodeId)>,

@@ -3,14 +3,21 @@
 
 use anyhow::{Result, bail};
 
-use crate::checks::{Check, KindSet};
+use crate::checks::{Check, Evidence, Invariant, KindSet};
 use crate::observation::{LinkSecretState, Moment, Observation, PeerChannel};
 use crate::plan::{Plan, StepAction};
+
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "links",
+    statement: "A node that requires the link secret accepts no peer without it.",
+    evidence: Evidence::Mutant("unproved-let-in"),
+    observer: Some(|plan| Box::new(LinkSecretCheck::new(plan))),
+};
 
 /// A request that was under way when its link secret became invalid may still be accepted for this long.
 const IN_FLIGHT_GRACE_MS: u64 = 1_000;
 
-pub(crate) struct LinkSecretCheck {
+struct LinkSecretCheck {
     /// The link secrets that each node has, and since when.
     nodes: Vec<(LinkSecretState, u64)>,
     /// True if the plan clones a node. Then two nodes have one identity, and the check cannot tell them apart.
@@ -18,7 +25,7 @@ pub(crate) struct LinkSecretCheck {
 }
 
 impl LinkSecretCheck {
-    pub(crate) fn new(plan: &Plan) -> LinkSecretCheck {
+    fn new(plan: &Plan) -> LinkSecretCheck {
         let has_clone = plan.steps().any(|step| matches!(step.verb, StepAction::Clone(_)));
         LinkSecretCheck { nodes: vec![Default::default(); plan.nodes.len()], has_clone }
     }

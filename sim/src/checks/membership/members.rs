@@ -7,12 +7,19 @@ use anyhow::{Result, bail, ensure};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::state::{EntryId, StatementKind};
 
-use crate::checks::{CallLog, Check, FinalState, KindSet, LoggedCall, RunEnd};
+use crate::checks::{CallLog, Check, Evidence, FinalState, Invariant, KindSet, LoggedCall, RunEnd};
 use crate::client::Call;
 use crate::observation::{Moment, Observation};
 
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "members",
+    statement: "A node that knows of an expulsion neither contacts the expelled node nor trusts its keys.",
+    evidence: Evidence::Mutant("out-comes-back"),
+    observer: Some(|_| Box::new(ExpulsionCheck::default())),
+};
+
 #[derive(Default)]
-pub(crate) struct ExpulsionCheck {
+struct ExpulsionCheck {
     /// The operator's statements that expel a node, each with that node.
     expulsions: BTreeSet<(EntryId, NodeId)>,
 }

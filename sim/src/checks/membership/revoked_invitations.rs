@@ -6,12 +6,19 @@ use std::collections::BTreeMap;
 use anyhow::{Result, ensure};
 use symbolon_core::state::{EntryId, EntryKind, Statement};
 
-use crate::checks::{CallLog, Check, KindSet, LoggedCall};
+use crate::checks::{CallLog, Check, Evidence, Invariant, KindSet, LoggedCall};
 use crate::client::Call;
 use crate::observation::{Moment, Observation};
 
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "revoked-invitations",
+    statement: "A node that knows that a node invitation was revoked admits no node with it.",
+    evidence: Evidence::Mutant("revoked-invite-admits-node"),
+    observer: Some(|_| Box::new(RevokedInvitationCheck::default())),
+};
+
 #[derive(Default)]
-pub(crate) struct RevokedInvitationCheck {
+struct RevokedInvitationCheck {
     /// When each node first published each revocation, by node and invitation ID.
     published_ms: BTreeMap<(usize, String), u64>,
 }

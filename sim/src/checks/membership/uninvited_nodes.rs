@@ -6,11 +6,18 @@ use std::collections::BTreeSet;
 use anyhow::{Result, ensure};
 use symbolon_core::crdt::NodeId;
 
-use crate::checks::{Check, KindSet};
+use crate::checks::{Check, Evidence, Invariant, KindSet};
 use crate::observation::{Moment, Observation};
 
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "strangers",
+    statement: "An uninvited node cannot change the cluster's state.",
+    evidence: Evidence::Mutant("pin-strangers"),
+    observer: Some(|_| Box::new(UninvitedNodeCheck::default())),
+};
+
 #[derive(Default)]
-pub(crate) struct UninvitedNodeCheck {
+struct UninvitedNodeCheck {
     uninvited: BTreeSet<NodeId>,
     /// Nodes that run with the identity of a member.
     clones: BTreeSet<usize>,

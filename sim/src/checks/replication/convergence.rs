@@ -4,10 +4,17 @@
 use anyhow::{Result, bail};
 use symbolon_core::state::View;
 
-use crate::checks::{CallLog, Check, RunEnd};
+use crate::checks::{CallLog, Check, Evidence, Invariant, RunEnd};
 use crate::history::names;
 
-pub(crate) struct ConvergenceCheck;
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "convergence",
+    statement: "After the faults end, the nodes reach the same state in time and are ready to serve.",
+    evidence: Evidence::Mutant("give-up-on-peers"),
+    observer: Some(|_| Box::new(ConvergenceCheck)),
+};
+
+struct ConvergenceCheck;
 
 impl Check for ConvergenceCheck {
     fn end(&mut self, end: &RunEnd<'_>, _: &CallLog) -> Result<()> {

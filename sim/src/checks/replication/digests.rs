@@ -6,14 +6,21 @@ use anyhow::{Result, ensure};
 use symbolon_core::crdt::Digest;
 use symbolon_core::state::View;
 
-use crate::checks::{CallLog, Check, KindSet, RunEnd};
+use crate::checks::{CallLog, Check, Evidence, Invariant, KindSet, RunEnd};
 use crate::observation::{Moment, Observation};
+
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "digests",
+    statement: "Two nodes have the same digest if and only if they have the same state.",
+    evidence: Evidence::Mutant("digest-of-keys-alone"),
+    observer: Some(|_| Box::new(DigestCheck::default())),
+};
 
 /// One in this many views with changed cells is checked, because each check walks the whole state.
 const SAMPLE_EVERY: u64 = 8;
 
 #[derive(Default)]
-pub(crate) struct DigestCheck {
+struct DigestCheck {
     views_seen: u64,
     by_root: BTreeMap<Digest, [u8; 32]>,
     by_state: BTreeMap<[u8; 32], Digest>,

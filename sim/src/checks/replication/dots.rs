@@ -8,12 +8,19 @@ use foldhash::fast::FixedState;
 use symbolon_core::crdt::{Cell, Dot, Hlc, Op, ReplicaId};
 use symbolon_core::state::{CellId, Value};
 
-use crate::checks::{Check, KindSet};
+use crate::checks::{Check, Evidence, Invariant, KindSet};
 use crate::model;
 use crate::observation::{Moment, Observation};
 
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "dots",
+    statement: "No incarnation of a node starts twice, and no two changes have the same ID.",
+    evidence: Evidence::Mutant("incarnation-kept"),
+    observer: Some(|_| Box::new(UniqueDotCheck::default())),
+};
+
 #[derive(Default)]
-pub(crate) struct UniqueDotCheck {
+struct UniqueDotCheck {
     ops: HashMap<Dot, (CellId, Hlc), FixedState>,
     incarnations: BTreeSet<ReplicaId>,
     nodes: BTreeMap<usize, symbolon_core::crdt::NodeId>,

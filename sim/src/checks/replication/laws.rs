@@ -7,10 +7,17 @@ use anyhow::{Result, anyhow, bail};
 use symbolon_core::crdt::{Delta, DottedStore, MAX_SEQ};
 use symbolon_core::state::{CellId, Value, View};
 
-use crate::checks::{CallLog, Check, KindSet, RunEnd};
+use crate::checks::{CallLog, Check, Evidence, Invariant, KindSet, RunEnd};
 use crate::model::names::describe_cell;
 use crate::observation::{Moment, Observation};
 use crate::plan::StepAction;
+
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "laws",
+    statement: "Merging is commutative and idempotent, and merging a delta is equivalent to merging the full state.",
+    evidence: Evidence::Mutant("seen-may-come-back"),
+    observer: Some(|_| Box::new(MergeLawCheck::default())),
+};
 
 /// The number of views that are kept until the end of the run.
 const SAMPLED_VIEWS: usize = 2;
@@ -18,7 +25,7 @@ const SAMPLED_VIEWS: usize = 2;
 type Store = DottedStore<CellId, Value>;
 
 #[derive(Default)]
-pub(crate) struct MergeLawCheck {
+struct MergeLawCheck {
     views_seen: u64,
     /// The sampled views, each with its node.
     samples: Vec<(usize, Arc<View>)>,

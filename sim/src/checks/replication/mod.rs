@@ -4,6 +4,7 @@ pub(crate) mod convergence;
 pub(crate) mod digests;
 pub(crate) mod dots;
 pub(crate) mod laws;
+pub mod receipts;
 pub(crate) mod reference_model;
 pub(crate) mod removals;
 pub(crate) mod vector;

@@ -8,12 +8,19 @@ use symbolon_core::crdt::{ReplicaId, VersionVector};
 use symbolon_core::replica::Fact;
 use symbolon_core::state::{CellId, View};
 
-use crate::checks::{CallLog, Check, KindSet, RunEnd};
+use crate::checks::{CallLog, Check, Evidence, Invariant, KindSet, RunEnd};
 use crate::model::{ReferenceModel, batch};
 use crate::observation::{Detectability, DiskContinuity, Moment, Observation};
 
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "truth",
+    statement: "A node's state equals what the reference model computes from the changes that the node has received.",
+    evidence: Evidence::Mutant("lose-writes"),
+    observer: Some(|_| Box::new(ReferenceModelCheck::default())),
+};
+
 #[derive(Default)]
-pub(crate) struct ReferenceModelCheck {
+struct ReferenceModelCheck {
     model: ReferenceModel,
     nodes: BTreeMap<usize, NodeModel>,
     /// Changes that were acknowledged to callers, each with the time.

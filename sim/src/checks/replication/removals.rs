@@ -5,14 +5,21 @@ use std::time::Duration;
 
 use anyhow::{Result, bail};
 
-use crate::checks::{CallLog, Check, RunEnd};
+use crate::checks::{CallLog, Check, Evidence, Invariant, RunEnd};
 use crate::model;
+
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "removals",
+    statement: "Nodes drop tombstones after `remove_horizon`, so that their state stays bounded.",
+    evidence: Evidence::Mutant("tombstones-kept"),
+    observer: Some(|_| Box::new(TombstoneCheck)),
+};
 
 /// How long a tombstone may outlive the removal horizon. Nodes scan for expired tombstones every two seconds, and
 /// then need a disk write.
 const PURGE_GRACE: Duration = Duration::from_secs(5);
 
-pub(crate) struct TombstoneCheck;
+struct TombstoneCheck;
 
 impl Check for TombstoneCheck {
     fn end(&mut self, end: &RunEnd<'_>, _: &CallLog) -> Result<()> {

@@ -8,14 +8,21 @@ use symbolon_core::crdt::{NodeId, VersionVector};
 use symbolon_core::state::{CutoffSubject, EntryId, EntryKind, EntryValue};
 use symbolon_core::time::Wall;
 
-use crate::checks::{Check, KindSet};
+use crate::checks::{Check, Evidence, Invariant, KindSet};
 use crate::observation::{DiskContinuity, Moment, Observation};
+
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "vector",
+    statement: "A node's state never regresses, even across a crash, as long as the node keeps its disk.",
+    evidence: Evidence::Mutant("older-record-wins"),
+    observer: Some(|_| Box::new(MonotonicityCheck::default())),
+};
 
 /// Manual: "An entry that expires more than 400 days ahead is rejected; if it is already stored, it is dropped".
 const MAX_ENTRY_LIFETIME: Duration = Duration::from_secs(400 * 24 * 3600);
 
 #[derive(Default)]
-pub(crate) struct MonotonicityCheck {
+struct MonotonicityCheck {
     nodes: BTreeMap<usize, ObservedState>,
     verdicts: u64,
 }

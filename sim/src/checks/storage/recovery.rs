@@ -17,15 +17,22 @@ use symbolon_core::replica::Fact;
 use symbolon_core::state::{CellId, Credential, EntryKind, UsersFileMarker, View};
 use symbolon_core::time::Wall;
 
-use crate::checks::{Check, KindSet};
+use crate::checks::{Check, Evidence, Invariant, KindSet};
 use crate::observation::{DiskContinuity, Moment, Observation, RecoveryStep};
 use crate::plan::{Plan, StepAction};
+
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "recovery",
+    statement: "A node whose database was lost, damaged or restored serves only with all revocations in effect.",
+    evidence: Evidence::Mutant("users-file-reimported"),
+    observer: Some(|_| Box::new(RecoveryCheck::default())),
+};
 
 /// The kinds of expiring entries that revoke credentials. They replicate outside the version vector.
 const REVOCATIONS: [EntryKind; 4] = [EntryKind::TOKEN, EntryKind::SESSION, EntryKind::CUTOFF, EntryKind::REDEMPTION];
 
 #[derive(Default)]
-pub(crate) struct RecoveryCheck {
+struct RecoveryCheck {
     /// The highest purge mark of any node. Entries that expire before it may be missing.
     purged: Wall,
     nodes: BTreeMap<usize, NodeHistory>,

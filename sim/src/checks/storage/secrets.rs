@@ -5,9 +5,16 @@ use std::collections::HashSet;
 use anyhow::{Result, bail};
 use foldhash::fast::FixedState;
 
-use crate::checks::{Check, KindSet, scans_frames, scans_rows};
+use crate::checks::{Check, Evidence, Invariant, KindSet, scans_frames, scans_rows};
 use crate::observation::{Moment, Observation};
 use crate::plan::Plan;
+
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "secrets",
+    statement: "No secret appears in clear text in a frame, a log event or a disk row.",
+    evidence: Evidence::Mutant("secret-in-row"),
+    observer: Some(|plan| Box::new(SecretLeakCheck::new(plan))),
+};
 
 /// Eight consecutive bytes of a secret. The scan looks for fragments instead of whole secrets.
 type Fragment = [u8; 8];
@@ -16,7 +23,7 @@ type Fragment = [u8; 8];
 /// offsets, so one of them is tested at any alignment.
 const STRIDE: usize = 16;
 
-pub(crate) struct SecretLeakCheck {
+struct SecretLeakCheck {
     /// True if frames are encrypted as in production. Otherwise, frames and log events are not scanned.
     frames: bool,
     rows: bool,
@@ -55,7 +62,7 @@ impl BloomFilter {
 }
 
 impl SecretLeakCheck {
-    pub(crate) fn new(plan: &Plan) -> SecretLeakCheck {
+    fn new(plan: &Plan) -> SecretLeakCheck {
         SecretLeakCheck {
             frames: scans_frames(plan),
             rows: scans_rows(plan),

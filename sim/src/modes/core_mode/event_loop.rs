@@ -10,13 +10,13 @@ use symbolon_engine::event_queue::EventQueue;
 use symbolon_engine::faults::LinkFaults;
 
 use super::logout::LogoutTask;
-use super::monitor::{GossipMonitor, Input};
 use super::node::CoreNode;
 use super::probes::ProbeInFlight;
 use super::replica_client::RunningCall;
 use super::trace::RunTrace;
 use crate::active_mutant::ActiveMutant;
 use crate::checks::Check;
+use crate::checks::gossip::monitor::{GossipMonitor, Input};
 use crate::client::jobs;
 use crate::history::Index;
 use crate::model::Batch;

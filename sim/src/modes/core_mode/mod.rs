@@ -3,24 +3,21 @@
 //! same plan always produces the same run.
 
 mod cluster;
-mod disk_copy;
 mod envelope;
 mod event_loop;
 mod forged_tokens;
 mod logout;
-mod monitor;
+mod monitoring;
 mod network;
 mod node;
 mod probes;
 mod process;
-mod receipts;
 mod recording;
-mod reload;
 mod replica_client;
 mod run;
 mod targeted_messages;
 mod trace;
-mod trials;
+mod write_concerns;
 
 pub(crate) use run::run_measurement;
 pub(crate) use run::run_with_check;

@@ -6,12 +6,11 @@ use symbolon_core::replica::{CallId, Destination, Event, ExchangeId};
 use symbolon_core::time::Wall;
 
 use super::event_loop::{CoreWorld, ReplyTo, WorldEvent};
-use crate::checks::Failure;
+use crate::checks::availability::serving::DeliveredReply;
 use crate::history::{FrameDecoder, Index, LossReason, MAX_ENTRIES};
 use crate::modes::message_faults::MessageFaults;
 use crate::modes::message_sampler::{MessageKind, Transmission};
 use crate::observation::{Observation, frame_hash};
-use crate::runner::serving::DeliveredReply;
 use crate::workload::PeerExchange;
 
 const LINK_RNG_STREAM: u64 = 300;
@@ -65,7 +64,7 @@ impl CoreWorld<'_> {
         frame: &[u8],
     ) {
         let Some(peer) = self.nodes.iter().position(|node| node.keys.node() == to.node) else { return };
-        self.check_address_is_unknown(from, peer, to);
+        self.report_former_address(from, peer, to);
 
         self.nodes[from].requests_sent += 1;
         let (message, _) = self.register_send(from, peer, frame);
@@ -91,21 +90,12 @@ impl CoreWorld<'_> {
         );
     }
 
-    /// Fails the run if the sender has stored the peer's new address. The peer's own rounds would hide this.
-    fn check_address_is_unknown(&mut self, from: usize, peer: usize, used: &Destination) {
-        let current = &self.nodes[peer].config.address;
-        let view = self.nodes[from].view.as_ref().filter(|view| view.pinned.contains_key(&used.node));
-        let record = view.and_then(|view| view.nodes.get(&used.node));
-
-        if record.is_some_and(|record| *record.address == **current) {
-            let what = format!("a request went to {}, although the peer's stored record has {current}", used.address);
-            self.run.checks.record_failure(Failure {
-                check: "connections",
-                at_ms: self.at_ms,
-                node: Some(from),
-                what,
-            });
-        }
+    fn report_former_address(&mut self, from: usize, peer: usize, used: &Destination) {
+        let Some(view) = self.nodes[from].view.clone() else { return };
+        let config = self.nodes[peer].config.clone();
+        let observation =
+            Observation::Misaddressed { view: &view, peer: used.node, used: &used.address, current: &config.address };
+        self.observe(from, &observation);
     }
 
     pub(super) fn send(&mut self, from: usize, to: usize, exchange: ExchangeId, mut frame: Vec<u8>) {

@@ -11,7 +11,8 @@ use symbolon_core::time::{Now, Wall};
 use symbolon_engine::faults::{Pause, WriteQueue};
 
 use crate::environment::crypto::{self, SeededRandom};
-use crate::modes::simulated::{self, Clock, DiskContents};
+use crate::environment::disk::DiskContents;
+use crate::modes::simulated::{self, Clock};
 use crate::observation::DiskContinuity;
 use crate::plan::{KeyedRng, Plan};
 

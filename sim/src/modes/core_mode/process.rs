@@ -9,8 +9,8 @@ use symbolon_core::testkit::{self, Disk, disk_with_pins};
 use symbolon_engine::faults::CommitOutcome;
 
 use super::event_loop::{CoreWorld, WorldEvent};
-use super::monitor::Input;
 use crate::active_mutant::ActiveMutant;
+use crate::checks::gossip::monitor::Input;
 use crate::environment;
 use crate::history::{HistoryEvent, WriteOutcome};
 use crate::modes::simulated;

@@ -13,7 +13,7 @@ use symbolon_core::request::{self, Actor, AnyQuestion, AnyResponse, Outcome, Rec
 use symbolon_engine::faults::isolate;
 
 use super::event_loop::{CoreWorld, WorldEvent};
-use super::receipts::OpenRequest;
+use crate::checks::replication::receipts::replica::OpenRequest;
 use crate::client::{CallMailbox, CallResult, ReplicaClient};
 use crate::observation::Observation;
 use crate::plan::RECONNECT_MS;
@@ -95,7 +95,7 @@ impl CoreWorld<'_> {
                 continue;
             }
 
-            let (question, request) = self.observe_request(node, request, concern);
+            let (question, request) = OpenRequest::observe(&self.scene(node), request, concern);
             pending.request = Some(request);
             let call = CallId(pending.number);
             self.pending.insert(call, pending);
@@ -139,8 +139,10 @@ impl CoreWorld<'_> {
             self.observe(node, &Observation::Answered { call, changed: receipt.changed, view: &view });
         }
         if let Some(mut pending) = self.pending.remove(&call) {
-            if let Some(request) = pending.request.take().filter(|_| response.is_ok()) {
-                self.check_response(node, &request, receipt);
+            if let Some(request) = pending.request.take().filter(|_| response.is_ok() && self.run.checks_invariants)
+                && let Err(violation) = request.check_response(&self.scene(node), receipt, &self.run.tally)
+            {
+                self.run.checks.record_violation(self.at_ms, violation);
             }
             pending.client.0.borrow_mut().answer = Some(response);
             self.poll_call(pending);

@@ -3,11 +3,11 @@
 use symbolon_engine::{Reseed, RunMode};
 
 use super::event_loop::CoreWorld;
-use super::monitor::GossipMonitor;
 use super::node::CoreNode;
 use super::trace::RunTrace;
 use crate::active_mutant::ActiveMutant;
-use crate::checks::Check;
+use crate::checks::gossip::monitor::GossipMonitor;
+use crate::checks::{Check, Invariant};
 use crate::model::LogicalOutcome;
 use crate::modes::abandoned_peers::AbandonedPeers;
 use crate::modes::{TraceStep, simulated};
@@ -63,11 +63,11 @@ pub(crate) fn run_measurement(plan: &Plan, observer: &mut dyn Check) -> Verdict 
 pub(crate) fn run_with_check(
     plan: &Plan,
     mutant: Option<ActiveMutant>,
-    name: &'static str,
+    invariant: &'static Invariant,
     check: Box<dyn Check>,
 ) -> Verdict {
     let mut world = CoreWorld::new(plan, mutant, RunMode::Plain);
-    world.run.checks.add(name, check);
+    world.run.checks.add(invariant, check);
     run_to_verdict(&mut world)
 }
 
@@ -97,7 +97,12 @@ impl<'a> CoreWorld<'a> {
             mutant,
             reseed: if let RunMode::Reseeded(reseed) = run_mode { Some(reseed) } else { None },
             at_ms: 0,
-            monitor: GossipMonitor::for_plan(plan, &nodes),
+            monitor: GossipMonitor::for_plan(
+                plan,
+                &nodes[0].envelope,
+                &crypto,
+                &Vec::from_iter(nodes.iter().map(|node| &node.keys)),
+            ),
             nodes,
             agenda: Default::default(),
             effects: Default::default(),

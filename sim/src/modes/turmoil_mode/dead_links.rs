@@ -4,18 +4,17 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use anyhow::{Result, ensure};
 use symbolon_server::cluster::link::HEAD_BYTES;
 
 use super::clock::true_ms;
 use super::event_loop::TurmoilWorld;
 use super::sessions;
 use super::socket::{self, ConnectionKey};
+use crate::observation::Observation;
+use crate::runner::SimulatedCluster;
 
 /// The first byte of a request on a replica link.
 const REQUEST_KIND: u8 = 1;
-/// Allows for the time steps between a timeout and the end of the link's task.
-const CLOSE_MARGIN_MS: u64 = 100;
 
 /// One end of a dead connection, which its node has not closed yet.
 struct DeadSocket {
@@ -77,21 +76,15 @@ impl TurmoilWorld {
         })
     }
 
-    /// Checks that a node closes a dead link when a request times out. The fallback to HTTP would hide it otherwise.
-    pub(super) fn check_dead_links(&self, node: usize) -> Result<()> {
+    /// Reports the dead links that nodes keep open after a request.
+    pub(super) fn report_dead_links(&mut self) {
         DEAD_SOCKETS.with_borrow(|dead| {
-            for socket in dead.values().filter(|socket| socket.node == node) {
-                let Some(requested_ms) = socket.requested_ms else { continue };
-                let waited_ms = self.at_ms.saturating_sub(requested_ms);
-                let timeout_ms = self.run.plan.gossip.config().round_timeout.as_millis() as u64;
-                ensure!(
-                    waited_ms <= timeout_ms + CLOSE_MARGIN_MS,
-                    "keeps its link to {} open, although a request has had no response for {waited_ms} ms",
-                    self.run.plan.nodes[socket.peer]
-                );
+            for socket in dead.values() {
+                if let Some(requested_ms) = socket.requested_ms {
+                    self.see(socket.node, &Observation::DeadLink { peer: socket.peer, requested_ms });
+                }
             }
-            Ok(())
-        })
+        });
     }
 
     fn node_with_ip(&self, ip: IpAddr) -> Option<usize> {

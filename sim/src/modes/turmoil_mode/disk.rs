@@ -17,8 +17,8 @@ use super::host_state::HostState;
 use super::record::TraceEvent;
 use super::sqlite::SqliteDisk;
 use crate::active_mutant::ActiveMutant;
+use crate::environment::disk::DiskContents;
 use crate::history::WriteOutcome;
-use crate::modes::simulated::DiskContents;
 use crate::plan::{DurationRange, KeyedRng};
 
 const DISK_STREAM: u64 = 200;

@@ -9,7 +9,7 @@ use symbolon_core::admin::PeerInfo;
 use symbolon_core::envelope::Cms;
 use symbolon_core::testkit::{self, disk_with_pins};
 use symbolon_engine::faults::{LinkFaults, Pause};
-use symbolon_engine::{Failure, RunMode, panics};
+use symbolon_engine::{RunMode, panics};
 use turmoil::Sim;
 
 use super::byzantine::ForgeryReplies as Said;
@@ -28,13 +28,13 @@ use super::record::{TraceEntry, TraceEvent, TraceLog};
 use super::responses::{Inbox, Uptime};
 use super::sessions::SessionRegistry;
 use crate::active_mutant::ActiveMutant;
+use crate::checks::availability::serving::DeliveredReply;
 use crate::environment::EPOCH_MS;
 use crate::history::{FrameDecoder, HistoryEvent, Recorder, Severity};
 use crate::model::Batch;
 use crate::modes::simulated;
 use crate::observation::{DiskContinuity, Moment, Observation, PeerChannel};
 use crate::plan::{InitialMembership, Plan};
-use crate::runner::serving::DeliveredReply;
 use crate::runner::{FaultEnd, Nodes, RunState, SimulatedCluster, conditions, inspection, recording, scheduler};
 use crate::workload::PeerExchange;
 
@@ -212,6 +212,7 @@ impl TurmoilWorld {
             self.poll_readiness();
         } else {
             self.check_liveness();
+            self.report_dead_links();
         }
         self.respawn_failed_nodes();
         if !is_idle {
@@ -301,8 +302,7 @@ impl TurmoilWorld {
     fn process_events(&mut self) {
         for TraceEntry { at_ms, node, what } in self.record.take_unchecked() {
             if let TraceEvent::StorageViolation(what) = what {
-                let failure = Failure { check: "storage", at_ms: self.at_ms, node: Some(node), what };
-                self.run.checks.record_failure(failure);
+                self.see(node, &Observation::StoreMismatch(&what));
                 continue;
             }
             if let Some(recorder) = self.run.recorder.as_deref_mut() {

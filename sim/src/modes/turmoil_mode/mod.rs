@@ -18,7 +18,7 @@ mod host_state;
 mod keyring;
 mod latency;
 mod ldap;
-mod liveness;
+pub(crate) mod liveness;
 mod messages;
 mod network;
 mod network_faults;

@@ -6,13 +6,10 @@ use anyhow::Result;
 
 use super::caller::{HttpCaller, error_status};
 use super::event_loop::TurmoilWorld;
-use crate::checks::Failure;
+use crate::checks::availability::answers;
 use crate::client::CallResult;
 use crate::client::http::TimeoutError;
 use crate::runner::{Nodes, responses};
-
-/// The name of the check that fails when a running node leaves a call unanswered.
-const CHECK_NAME: &str = "answers";
 
 /// The responses that the client host has received, each with its call number.
 pub(super) type Inbox = Arc<Mutex<Vec<(u64, Result<CallResult>)>>>;
@@ -71,12 +68,7 @@ impl TurmoilWorld {
         let Some(open) = self.run.open.get(&number) else { return };
         if self.is_active(node) && uptime == self.uptime(node) && !self.liveness.may_wait_for_disk(node, self.at_ms) {
             let message = format!("no response to the request: {}", open.verb.title());
-            self.run.checks.record_failure(Failure {
-                check: CHECK_NAME,
-                at_ms: self.at_ms,
-                node: Some(node),
-                what: message,
-            });
+            self.run.checks.record_violation(self.at_ms, answers::INVARIANT.violation(message).on(node));
         }
     }
 }

@@ -4,7 +4,7 @@ use symbolon_engine::{Reseed, RunMode};
 
 use super::event_loop::TurmoilWorld;
 use crate::active_mutant::ActiveMutant;
-use crate::checks::Check;
+use crate::checks::{Check, Invariant};
 use crate::model::LogicalOutcome;
 use crate::modes::TraceStep;
 use crate::plan::Plan;
@@ -36,11 +36,11 @@ pub fn run_with_mutant(plan: &Plan, mutant: Option<ActiveMutant>) -> Outcome {
 pub(crate) fn run_with_check(
     plan: &Plan,
     mutant: Option<ActiveMutant>,
-    name: &'static str,
+    invariant: &'static Invariant,
     check: Box<dyn Check>,
 ) -> Verdict {
     let mut world = TurmoilWorld::new(plan, mutant, RunMode::Plain);
-    world.run.checks.add(name, check);
+    world.run.checks.add(invariant, check);
     let ended = phases::run_all_phases(&mut world, mutant);
     phases::build_verdict(&mut world.run, ended, world.record.hash())
 }

@@ -41,7 +41,7 @@ const GROUP_MAPPINGS: [&str; 3] = ["all = staff", "it = admins", "support = help
 const URLS: [&str; 3] = [apps::REDIRECT_URI, "https://old.example/back", "https://test.example/back"];
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(in crate::workload) enum EditedObject {
+pub(crate) enum EditedObject {
     App(&'static str),
     User(&'static str),
     Policies,

@@ -59,13 +59,13 @@ impl Credential {
     }
 
     /// Whether [`edit_admin_group`] should try this credential.
-    pub(in crate::workload) fn is_escalation_candidate(&self) -> bool {
+    pub(crate) fn is_escalation_candidate(&self) -> bool {
         self.of.name == IN_FLIGHT_REQUEST.name
             || self.is_limited && [PASSWORD.name, SESSION.name, API_TOKEN.name].contains(&self.of.name)
     }
 
     /// The condition that the caller with this credential was granted an administrator's authority.
-    pub(in crate::workload) fn may_administer(&self) -> Condition {
+    pub(crate) fn may_administer(&self) -> Condition {
         let is_intended = match self.is_limited {
             true if self.is_limited_token() => false.into(),
             true if self.of.name != IN_FLIGHT_REQUEST.name => is_appointed(self.user),
@@ -76,7 +76,7 @@ impl Credential {
 }
 
 /// Edits the administrators' group, which no limited caller may do.
-pub(in crate::workload) async fn edit_admin_group(cx: &Client, credential: &Arc<Credential>) -> Outcome {
+pub(crate) async fn edit_admin_group(cx: &Client, credential: &Arc<Credential>) -> Outcome {
     let mut credential = credential.clone();
     if credential.of.name == PASSWORD.name {
         let progress = enter_password(cx, credential.user, &credential.secret, &Browser::default()).await?;

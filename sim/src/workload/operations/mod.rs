@@ -45,8 +45,8 @@ use symbolon_engine::report::skipped;
 
 use self::admin::api_route;
 pub(super) use self::cluster::observe_recovery;
-pub(super) use self::edits::EditedObject;
-pub(super) use self::escalation::edit_admin_group;
+pub(crate) use self::edits::EditedObject;
+pub(crate) use self::escalation::edit_admin_group;
 use super::client::{Client, OperationError, OperationFuture, Outcome, ToOperationError};
 use super::credential::*;
 use super::population::*;

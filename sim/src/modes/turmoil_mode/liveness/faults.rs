@@ -2,8 +2,8 @@
 
 use super::super::event_loop::TurmoilWorld;
 use super::period::ActivePeriod;
+use crate::checks::availability::serving::DETECTION_DELAY_MS;
 use crate::plan::{InitialMembership, Plan, PlanItem};
-use crate::runner::serving::DETECTION_DELAY_MS;
 use crate::runner::{Nodes, SimulatedCluster};
 
 /// A node without reachable peers trusts a clock that has been stable for a minute. This leaves a margin for sampling.

@@ -21,15 +21,25 @@ use self::timeline::NodeTimeline;
 use super::clock::true_ms;
 use super::event_loop::TurmoilWorld;
 use super::record::TraceEvent;
-use crate::checks::Failure;
+use crate::checks::replication::receipts::INVARIANT as RECEIPTS;
+use crate::checks::{Evidence, Invariant};
 use crate::client::api::Api;
 use crate::client::http::{HttpRequest, Reply, TIMEOUT, TimeoutError};
 use crate::plan::Plan;
 
-/// The names of the checks, as failures report them.
-const READINESS: &str = "readiness";
-const AVAILABILITY: &str = "availability";
-const RECEIPTS: &str = "receipts";
+pub(crate) static READINESS: Invariant = Invariant {
+    name: "readiness",
+    statement: "An injected fault explains each reason in /readyz, and a node that is not ready issues no token.",
+    evidence: Evidence::Mutant("ready-while-refused"),
+    observer: None,
+};
+
+pub(crate) static AVAILABILITY: Invariant = Invariant {
+    name: "availability",
+    statement: "The only 5xx status is 503, and an injected fault explains it.",
+    evidence: Evidence::Mutant("undurable-view-published"),
+    observer: None,
+};
 
 /// The state of the liveness checks in one run.
 pub(super) struct LivenessChecks {
@@ -125,9 +135,8 @@ impl TurmoilWorld {
     pub(super) fn check_liveness(&mut self) {
         faults::sample_faults(self);
         for node in 0..self.hosts.len() {
-            self.report_failure(READINESS, node, readiness::check_node(self, node));
-            self.report_failure(AVAILABILITY, node, unavailable::check_peer_refusals(self, node));
-            self.report_failure("connections", node, self.check_dead_links(node));
+            self.report_failure(&READINESS, node, readiness::check_node(self, node));
+            self.report_failure(&AVAILABILITY, node, unavailable::check_peer_refusals(self, node));
             self.liveness.nodes[node].unavailable_peers.clear();
         }
         let ended =
@@ -135,10 +144,10 @@ impl TurmoilWorld {
         for exchange in ended {
             let node = exchange.node;
             self.liveness.nodes[node].count_lookup(&exchange);
-            self.report_failure(READINESS, node, readiness::check_exchange(self, &exchange));
-            self.report_failure(AVAILABILITY, node, unavailable::check_server_error(self, &exchange));
-            self.report_failure(RECEIPTS, node, receipts::check_receipt(self, &exchange));
-            self.report_failure(RECEIPTS, node, receipts::check_default_wait(self, &exchange));
+            self.report_failure(&READINESS, node, readiness::check_exchange(self, &exchange));
+            self.report_failure(&AVAILABILITY, node, unavailable::check_server_error(self, &exchange));
+            self.report_failure(&RECEIPTS, node, receipts::check_receipt(self, &exchange));
+            self.report_failure(&RECEIPTS, node, receipts::check_default_wait(self, &exchange));
         }
         self.poll_readiness();
     }
@@ -149,10 +158,10 @@ impl TurmoilWorld {
     }
 
     /// Reports the failure of a check. Its message continues a sentence that begins with the node's name.
-    fn report_failure(&mut self, check: &'static str, node: usize, outcome: Result<()>) {
+    fn report_failure(&mut self, invariant: &'static Invariant, node: usize, outcome: Result<()>) {
         if let Err(problem) = outcome {
             let message = format!("{} {problem}", self.run.plan.nodes[node]);
-            self.run.checks.record_failure(Failure { check, at_ms: self.at_ms, node: Some(node), what: message });
+            self.run.checks.record_violation(self.at_ms, invariant.violation(message).on(node));
         }
     }
 }

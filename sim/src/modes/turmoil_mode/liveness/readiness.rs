@@ -10,9 +10,9 @@ use hyper::StatusCode;
 use super::super::event_loop::TurmoilWorld;
 use super::timeline::NodeTimeline;
 use super::{HttpExchange, json_body};
+use crate::checks::availability::serving::DETECTION_DELAY_MS;
 use crate::client::http::{HttpRequest, Reply};
 use crate::plan::InitialMembership;
-use crate::runner::serving::DETECTION_DELAY_MS;
 use crate::runner::{Nodes, SimulatedCluster};
 
 /// A replica boots again a second after a failed write. This is the latest time that is accepted.
@@ -91,7 +91,7 @@ fn required_unready_reasons(
 pub(super) fn check_node(world: &TurmoilWorld, node: usize) -> Result<()> {
     let timeline = &world.liveness.nodes[node];
     for (reason, _) in timeline.unready_reasons().filter(|(_, period)| period.is_active()) {
-        world.run.tally.add_verdicts(super::READINESS, 1);
+        world.run.tally.add_verdicts(super::READINESS.name, 1);
         let is_explained = is_explained_by_fault(world, node, reason)
             .with_context(|| format!("reports not ready with the undocumented reason `{reason}`"))?;
         ensure!(is_explained, "reports not ready (`{reason}`), which no injected fault explains");
@@ -159,11 +159,11 @@ pub(super) fn check_exchange(world: &TurmoilWorld, exchange: &HttpExchange) -> R
         }
         ("/livez", Some(reply)) => ensure!(reply.status == StatusCode::OK, "answered /livez with {}", reply.status),
         ("/readyz", Some(reply)) => {
-            world.run.tally.add_verdicts(super::READINESS, 1);
+            world.run.tally.add_verdicts(super::READINESS.name, 1);
             check_readyz(timeline, asked_ms, reply)?;
         }
         ("/token", Some(reply)) if reply.status.is_success() => {
-            world.run.tally.add_verdicts(super::READINESS, 1);
+            world.run.tally.add_verdicts(super::READINESS.name, 1);
             ensure!(
                 !timeline.disk_failed.always_active_since(asked_ms),
                 "issued a token although its disk has failed"

@@ -42,7 +42,7 @@ pub(super) fn check_server_error(world: &TurmoilWorld, exchange: &HttpExchange) 
     if exchange.route() == "/readyz" {
         return Ok(());
     }
-    world.run.tally.add_verdicts(super::AVAILABILITY, 1);
+    world.run.tally.add_verdicts(super::AVAILABILITY.name, 1);
     let (timeline, body) = (&world.liveness.nodes[exchange.node], json_body(reply));
     let detail = body["error_description"].as_str().or(body["message"].as_str());
     let detail = detail.map_or_else(String::new, |detail| format!(" ({detail})"));
@@ -70,7 +70,7 @@ pub(super) fn check_server_error(world: &TurmoilWorld, exchange: &HttpExchange) 
 pub(super) fn check_peer_refusals(world: &TurmoilWorld, node: usize) -> Result<()> {
     let nodes = &world.liveness.nodes;
     for id in &nodes[node].unavailable_peers {
-        world.run.tally.add_verdicts(super::AVAILABILITY, 1);
+        world.run.tally.add_verdicts(super::AVAILABILITY.name, 1);
         let from_ms = world.at_ms.saturating_sub(world.run.plan.gossip.config().round_timeout.as_millis() as u64);
         // A clone has the ID of another node.
         let peers = || (0..nodes.len()).filter(|peer| world.hosts[*peer].keys().node() == *id);

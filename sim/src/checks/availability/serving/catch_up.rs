@@ -1,0 +1,151 @@
+//! Checks the two guarantees for a node that returns from a gap:
+//!
+//! * When it validates again, it has every change that any peer had stored at its return, provided that the peer
+//!   stayed reachable and its transfer progressed.
+//! * A peer that is dead, broken or behind a one-way link delays it by about one round timeout, unless that peer has
+//!   announced changes or is busy.
+//!
+//! Reachability follows from the injected faults and the delivered replies, never from what a node records about its
+//! peers.
+
+use anyhow::{Result, bail, ensure};
+use symbolon_core::state::View;
+use symbolon_core::time::Wall;
+use symbolon_engine::report::describe::seconds;
+
+use super::gaps::{ClosedGap, Gap, GapCause};
+use super::missing::{may_lack_data, missing_entry, missing_op, missing_record};
+use super::{ClusterSample, DETECTION_DELAY_MS, FRESHNESS, HANDLING_MS, ServingCheck, reports};
+use crate::coverage::NamedCounters;
+use crate::history::ItemId;
+
+/// A node that is catching up retries its peers and checks their deadlines this many times per round timeout.
+const RETRIES_PER_TIMEOUT: u64 = 5;
+/// Two nodes may need this many rounds to compare and exchange their vectors, entries and records.
+const COMPARISON_ROUNDS: u64 = 4;
+
+impl ClusterSample<'_> {
+    /// Checks the gaps that a node has closed since the last sample.
+    pub(super) fn check_catch_up(
+        &self,
+        serving: &mut ServingCheck,
+        node: usize,
+        tally: &NamedCounters,
+    ) -> Result<()> {
+        let closed = std::mem::take(&mut serving.nodes[node].gaps.closed);
+        closed.iter().try_for_each(|closed| self.check_closed_gap(serving, node, closed, tally))
+    }
+
+    fn check_closed_gap(
+        &self,
+        serving: &ServingCheck,
+        node: usize,
+        closed: &ClosedGap,
+        tally: &NamedCounters,
+    ) -> Result<()> {
+        let ClosedGap { gap, view, wall, .. } = closed;
+        // A compromised member can claim that the node has all its changes.
+        let may_be_misled = serving.peers_of(node, view).any(|peer| serving.attacks.may_forge(node, peer, gap.at_ms));
+        if may_be_misled {
+            return Ok(());
+        }
+
+        let mut was_behind = false;
+        for peer in serving.peers_of(node, view).filter(|peer| self.stayed_reachable(serving, node, *peer, closed)) {
+            let (Some(before), Some(theirs)) = (&gap.stored[node], &gap.stored[peer]) else { continue };
+            if let Some(change) = Self::missing_change(view, theirs, *wall) {
+                bail!(
+                    "validates credentials without {change}, which its reachable peer {} had stored when {} {}, at {}",
+                    self.plan.nodes[peer],
+                    self.plan.nodes[node],
+                    gap.cause.description(),
+                    seconds(gap.at_ms),
+                );
+            }
+            was_behind = was_behind || Self::missing_change(before, theirs, *wall).is_some();
+        }
+
+        let label = if was_behind { "required" } else { "optional" };
+        tally.increment("outcome", &format!("{} {label}", gap.cause.counter()));
+        tally.add_verdicts(FRESHNESS.name, u64::from(was_behind));
+        Ok(())
+    }
+
+    fn missing_change(ours: &View, theirs: &View, wall: Wall) -> Option<ItemId> {
+        missing_op(ours, theirs)
+            .or_else(|| missing_entry(ours, theirs, wall))
+            .or_else(|| missing_record(ours, theirs))
+    }
+
+    /// Whether the network gave the node no reason to give up on this peer before it validated.
+    fn stayed_reachable(&self, serving: &ServingCheck, node: usize, peer: usize, closed: &ClosedGap) -> bool {
+        let gap = &closed.gap;
+        let history = &serving.nodes[node];
+        let link = &history.links[peer];
+
+        // Peers reject the first incarnation of a replaced database if they know a later one.
+        let is_undisturbed = !link.interrupted.since(gap.at_ms) && !history.may_be_unconfirmed;
+        // A peer that accepts connections has a round timeout in which to respond.
+        let may_still_respond =
+            !link.disconnected.since(gap.at_ms) && closed.at_ms + HANDLING_MS < gap.at_ms + self.round_timeout_ms;
+        let was_known = gap.cause == GapCause::UnknownMember
+            || gap.stored[node].as_ref().is_some_and(|before| serving.is_pinned(before, peer));
+
+        let is_progressing = gap.transfers.get(&peer).is_some_and(|transfer| {
+            closed.at_ms + HANDLING_MS < transfer.stalls_at_ms || !link.interrupted.since(transfer.requested_ms)
+        });
+        is_progressing || (was_known && (is_undisturbed || may_still_respond))
+    }
+
+    /// Checks that a node which must serve does not wait long for peers from which it has nothing to expect.
+    pub(super) fn check_catch_up_time(&self, serving: &ServingCheck, node: usize, view: &View) -> Result<()> {
+        let history = &serving.nodes[node];
+        let Some(gap) = history.gaps.open.as_ref().filter(|_| reports(view, "catching_up")) else { return Ok(()) };
+        let needs_witness = view.is_recovering() || serving.may_exceed_max_absence(node);
+        let awaits_clock = view.readiness.reasons.iter().any(|(reason, _)| reason.starts_with("clock_"));
+        if needs_witness || awaits_clock {
+            return Ok(());
+        }
+
+        // The node may ask its peers again once it trusts a clock that was set back.
+        let began_ms = gap.at_ms.max(history.gaps.clock_behind_ms);
+        let mut since_ms = began_ms.max(self.conditions.changed_ms()).max(history.gaps.peer_added_ms);
+        for peer in serving.peers_of(node, view) {
+            let hindered = history.links[peer].hindered;
+            if !hindered.is_true {
+                since_ms = since_ms.max(hindered.at_ms);
+            } else if self.may_extend_wait(serving, node, peer, gap) {
+                return Ok(());
+            }
+        }
+
+        // A round that was open at the gap has to end first.
+        let timeouts = if gap.cause == GapCause::Start && began_ms == gap.at_ms { 1 } else { 2 };
+        let within_ms = timeouts * self.round_timeout_ms
+            + self.round_timeout_ms / RETRIES_PER_TIMEOUT
+            + COMPARISON_ROUNDS * self.round_ms()
+            + self.transfer_ms(node, view)
+            + DETECTION_DELAY_MS;
+        ensure!(
+            self.at_ms <= since_ms + within_ms,
+            "must catch up within {within_ms} ms, because no unreachable peer has announced changes, but has been \
+             waiting since it {}, at {}",
+            gap.cause.description(),
+            seconds(gap.at_ms),
+        );
+        Ok(())
+    }
+
+    /// Whether a peer may have replied, announced changes or reported that it is busy, which allows two heartbeats.
+    fn may_extend_wait(&self, serving: &ServingCheck, node: usize, peer: usize, gap: &Gap) -> bool {
+        let link = &serving.nodes[node].links[peer];
+        let views = serving.nodes[node].gaps.stored.as_ref().zip(serving.nodes[peer].gaps.stored.as_ref());
+        let may_have_announced = link.inbound.since(gap.at_ms.saturating_sub(self.round_ms()))
+            && (gap.stored[peer].is_none() || views.is_some_and(|(ours, theirs)| may_lack_data(ours, theirs)));
+
+        may_have_announced
+            || serving.nodes[node].replies.may_have_replied_since(peer, gap.first_ms)
+            || link.busy.since(gap.at_ms)
+            || serving.attacks.may_forge(node, peer, gap.at_ms)
+    }
+}

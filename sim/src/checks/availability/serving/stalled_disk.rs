@@ -1,0 +1,175 @@
+//! Checks a node whose commit does not complete. The simulated disk shows for how long a write has waited.
+//!
+//! * The node is unready and accepts no changes if the commit is overdue, and reports `store_stalled` only then.
+//! * It stops validating soon after a reachable peer has stored a change that it lacks.
+//! * It keeps validating while no peer has had any such data.
+//! * It does not keep adding writes.
+
+use std::collections::BTreeMap;
+
+use anyhow::{Result, bail, ensure};
+use symbolon_core::state::{Activity, View, WriteKind};
+use symbolon_core::time::Wall;
+
+use super::missing::{may_lack_data, missing_entry, missing_op};
+use super::{ClusterSample, FRESHNESS, HANDLING_MS, SERVING, ServingCheck, reports};
+use crate::checks::Violation;
+use crate::coverage::NamedCounters;
+use crate::observation::Observation;
+
+/// Only rare events, such as a reload or a corrected clock, add a write during a stall.
+const MAX_WRITES_WHILE_OVERDUE: u64 = 8;
+
+/// The writes of one process that are not durable.
+#[derive(Clone, Default)]
+pub(super) struct CommitHistory {
+    pending: u64,
+    /// When the disk last completed a write, or received one while it was idle.
+    progress_ms: u64,
+    /// The latest sample at which the process was paused, or had just resumed.
+    paused_ms: u64,
+    was_paused: bool,
+    /// The number of pending writes when the commit became overdue.
+    pending_when_overdue: Option<u64>,
+    /// Since when each reachable peer has had a change that the node lacks.
+    ahead_since_ms: BTreeMap<usize, u64>,
+    /// Since the disk's last progress, the node has had a reason to doubt its data.
+    may_be_behind: bool,
+}
+
+impl CommitHistory {
+    pub(super) fn observe(&mut self, at_ms: u64, observation: &Observation<'_>) {
+        let pending = match observation {
+            Observation::Wrote(_) if self.pending > 0 => return self.pending += 1,
+            Observation::Wrote(_) => 1,
+            Observation::Landed(_) => self.pending.saturating_sub(1),
+            Observation::Booted { .. } | Observation::Ended => 0,
+            Observation::Published { after, .. } => return self.may_be_behind |= !after.is_caught_up,
+            _ => return,
+        };
+        *self =
+            CommitHistory { pending, progress_ms: at_ms, was_paused: self.was_paused, ..CommitHistory::default() };
+    }
+}
+
+impl ClusterSample<'_> {
+    pub(super) fn check_stalled_disk(
+        &self,
+        serving: &mut ServingCheck,
+        node: usize,
+        view: &View,
+        tally: &NamedCounters,
+    ) -> Result<(), Violation> {
+        let faults = self.conditions.faults(node);
+        let commits = &mut serving.nodes[node].commits;
+        if std::mem::replace(&mut commits.was_paused, faults.is_paused) || faults.is_paused {
+            commits.paused_ms = self.at_ms;
+        }
+
+        let running_ms = self.at_ms.saturating_sub(commits.progress_ms.max(commits.paused_ms));
+        if running_ms <= HANDLING_MS || faults.has_failed_disk {
+            return Ok(());
+        }
+
+        let timeout_ms = view.config.gossip.commit_timeout.as_millis() as u64;
+        let waited_ms = if commits.pending > 0 { self.at_ms - commits.progress_ms } else { 0 };
+        if reports(view, "store_stalled") && waited_ms + HANDLING_MS < timeout_ms {
+            let problem = format!("reports `store_stalled`, although no write has waited for {timeout_ms} ms");
+            return Err(self.violation(&SERVING, node, problem));
+        }
+        if waited_ms == 0 {
+            return Ok(());
+        }
+
+        self.record_doubts(serving, node, view);
+        // A node checks its commit ten times per timeout.
+        if running_ms <= timeout_ms + timeout_ms / 10 + HANDLING_MS {
+            serving.nodes[node].commits.ahead_since_ms.clear();
+            return Ok(());
+        }
+
+        tally.add_verdicts(FRESHNESS.name, 1);
+        if reports(view, "store_behind") && !serving.nodes[node].commits.may_be_behind {
+            return Err(self.violation(
+                &SERVING,
+                node,
+                "reports `store_behind`, although no peer has had newer data",
+            ));
+        }
+        check_overdue_node(&mut serving.nodes[node].commits, view, waited_ms)
+            .and_then(|()| self.check_announcements(serving, node, view))
+            .map_err(|error| self.violation(&FRESHNESS, node, error))
+    }
+
+    /// Records whether any node may have announced data that this one lacks.
+    fn record_doubts(&self, serving: &mut ServingCheck, node: usize, view: &View) {
+        if serving.nodes[node].commits.may_be_behind {
+            return;
+        }
+
+        let may_be_ahead = |peer: usize| {
+            let theirs = serving.nodes[peer].gaps.stored.as_ref();
+            serving.attacks.may_forge(node, peer, 0)
+                || theirs.is_some_and(|theirs| may_lack_data(view, theirs) || has_later_expiry(view, theirs))
+        };
+        // Manual: a node also doubts its data if a peer announces "more revocations than one message carries".
+        let may_have_backlog = self.plan.gossip.thresholds.entry_bytes.is_some();
+        // A peer may have lost what it announced.
+        let may_have_lost_data = self.plan.steps().any(|step| step.verb.loses_data());
+
+        let may_be_behind =
+            !view.is_caught_up || may_have_backlog || may_have_lost_data || (0..self.views.len()).any(may_be_ahead);
+        serving.nodes[node].commits.may_be_behind = may_be_behind;
+    }
+
+    fn check_announcements(&self, serving: &mut ServingCheck, node: usize, view: &View) -> Result<()> {
+        let earlier = std::mem::take(&mut serving.nodes[node].commits.ahead_since_ms);
+        if !view.may(Activity::Validate) || self.conditions.is_lossy() || self.plan.weather.twice > 0 {
+            return Ok(());
+        }
+
+        // An open round may have to time out. The next one starts after an interval, at a check of the commit.
+        let gossip = &view.config.gossip;
+        let limit_ms = (gossip.round_timeout * 2 + gossip.interval + gossip.commit_timeout / 5).as_millis() as u64;
+        for peer in Vec::from_iter(serving.peers_of(node, view)) {
+            let Some(theirs) = self.views[peer].as_ref().filter(|_| self.answers_polls(serving, node, peer)) else {
+                continue;
+            };
+            let lacks_entry = missing_entry(view, theirs, Wall(self.walls_ms[node])).is_some();
+            if !lacks_entry && missing_op(view, theirs).is_none() {
+                continue;
+            }
+
+            let since_ms = earlier.get(&peer).copied().unwrap_or(self.at_ms);
+            if self.at_ms > since_ms + limit_ms {
+                let peer = &self.plan.nodes[peer];
+                bail!(
+                    "validates credentials on a stalled disk, although {peer} has had newer data for {limit_ms} ms"
+                );
+            }
+            serving.nodes[node].commits.ahead_since_ms.insert(peer, since_ms);
+        }
+        Ok(())
+    }
+
+    fn answers_polls(&self, serving: &ServingCheck, node: usize, peer: usize) -> bool {
+        self.conditions.can_communicate(peer, peer)
+            && self.is_connectable(serving, node, peer)
+            && self.accepts_rounds(serving, node, peer)
+    }
+}
+
+fn has_later_expiry(ours: &View, theirs: &View) -> bool {
+    theirs.entries.iter().any(|(expiry, id, _)| ours.entries.expiry(id) < Some(expiry))
+}
+
+fn check_overdue_node(commits: &mut CommitHistory, view: &View, waited_ms: u64) -> Result<()> {
+    ensure!(
+        !view.readiness.is_ready() && !view.may(Activity::Write(WriteKind::Recovery)),
+        "is ready or accepts changes, although a commit has been blocked for {waited_ms} ms"
+    );
+
+    let added = commits.pending - *commits.pending_when_overdue.get_or_insert(commits.pending);
+    ensure!(added <= MAX_WRITES_WHILE_OVERDUE, "has queued {added} writes behind an overdue commit");
+    Ok(())
+}

@@ -1,0 +1,103 @@
+//! The invariant `provisioning`: after the faults, a SCIM app's active accounts, their full names and their group
+//! match its access rule, and its own accounts stay active. It never reads the nodes' records of their own progress.
+//!
+//! If a member never returns, or a database was accepted, it checks only that no account has too much access. It does
+//! not apply if every node that recorded an account may have lost its disk. If more than ten users lack access, the
+//! operator approves held removals once.
+
+use symbolon_core::state::View;
+use symbolon_core::time::Now;
+
+use crate::checks::{Evidence, Invariant, Violation};
+use crate::environment::receivers::host_of;
+use crate::environment::scim_app::{ScimApp, text};
+use crate::plan::Plan;
+use crate::workload::integrations::{ExpectedAccess, Leftover, UNMANAGED_PREFIX, is_in_staff};
+use crate::workload::model::Model;
+use crate::workload::population::STAFF;
+
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "provisioning",
+    statement: "After the faults, a SCIM app's accounts match its access rule and the approved adoptions.",
+    evidence: Evidence::Mutant("rejected-account-abandoned"),
+    observer: None,
+};
+
+pub(super) fn find_violation(model: &Model, plan: &Plan, node: usize, now: Now) -> Option<Violation> {
+    // A lost or older database may lack the deletion, or the app's ledger.
+    let is_intact = plan.heals.is_empty()
+        && model.integrations.lost_disks == 0
+        && !model.integrations.has_accepted_database
+        && model.nodes.iter().all(|it| !it.is_leaving);
+
+    let problem = find_wrong_account(model, plan, node, now)
+        .or_else(|| find_wrong_account_of_deleted_app(model).filter(|_| is_intact))?;
+    Some(INVARIANT.violation(problem))
+}
+
+fn find_wrong_account(model: &Model, plan: &Plan, node: usize, now: Now) -> Option<String> {
+    let (view, receivers) = (model.view(node), model.integrations.receivers.state());
+    view.provisioning_targets().filter(|target| !target.is_paused).find_map(|target| {
+        let host = host_of(&target.url);
+        let (app, access) = (receivers.apps.get(host)?, model.expected_access(&target, node, now)?);
+        let excess = access.leftovers(&view, app).first().map(Leftover::describe);
+        // While a member is missing, granting access can require an approval.
+        let is_complete = plan.heals.is_empty() && !model.integrations.has_accepted_database;
+        let missing = find_missing_access(&view, app, &access).filter(|_| is_complete);
+        excess.or_else(|| find_harmed_account(app)).or(missing).map(|problem| format!("at {host}, {problem}"))
+    })
+}
+
+/// An account of a deleted app that contradicts the administrator's choice.
+fn find_wrong_account_of_deleted_app(model: &Model) -> Option<String> {
+    let (apps, receivers) = (&model.integrations.deleted_apps, model.integrations.receivers.state());
+    let mut judged = apps.deletions.iter().filter(|deletion| {
+        apps.interventions[&deletion.app] == 2 && !receivers.hosts_with_late_writes.contains(&deletion.host)
+    });
+    judged.find_map(|deletion| {
+        receivers.apps.get(&deletion.host)?.users.by_id.values().find_map(|account| {
+            let sub = text(&account["externalId"]);
+            let was_excluded = || apps.excluded.contains(&(deletion.app.clone(), sub.to_owned()));
+            let problem = match account["active"] == true {
+                true if deletion.removed.contains(sub) => "is still active",
+                false if deletion.kept.contains(sub) && !was_excluded() => "was deactivated instead of kept",
+                _ => return None,
+            };
+            Some(format!("at the deleted app {}, the account {} {problem}", deletion.host, account["userName"]))
+        })
+    })
+}
+
+fn find_harmed_account(app: &ScimApp) -> Option<String> {
+    let is_adopted = |id: &String| {
+        let account = &app.users.by_id[id];
+        account["active"] == true && (account["externalId"].is_string() || is_in_staff(app, account))
+    };
+    // A leaver's account is deactivated by name, and is theirs if they return.
+    let is_approved = |id: &String, name| app.approved_adoptions.contains(name) || app.deactivated_users.contains(id);
+    if let Some((_, name)) = app.own_accounts.iter().find(|(id, name)| is_adopted(id) && !is_approved(id, *name)) {
+        return Some(format!("the app's own account {name} was adopted without an approval"));
+    }
+
+    let mut own = app.users.by_id.values().filter(|it| text(&it["userName"]).starts_with(UNMANAGED_PREFIX));
+    let account = own.find(|it| it["active"] != true || is_in_staff(app, it))?;
+    Some(format!("the account {} was changed, although it belongs to no user", text(&account["userName"])))
+}
+
+fn find_missing_access(view: &View, app: &ScimApp, access: &ExpectedAccess) -> Option<String> {
+    access.admitted.iter().filter(|(_, user)| access.uncertain != Some(user.as_str())).find_map(|(sub, user)| {
+        let is_taken = app.users.find("userName", user).iter().any(|it| it["externalId"] != *sub);
+        let full_name = view.user(user)?.profile.name.as_deref();
+        let problem = match app.users.find("externalId", sub)[..] {
+            // A new user never gets the account of a former user with the same name.
+            _ if is_taken => return None,
+            [] => "has no account",
+            [account] if account["active"] != true => "has a deactivated account",
+            [account] if view.is_member(user, STAFF) && !is_in_staff(app, account) => "is missing from staff",
+            [account] if full_name.is_some_and(|it| account["displayName"] != it) => "has an outdated name",
+            [_] => return None,
+            _ => "has several accounts",
+        };
+        Some(format!("{user} {problem}"))
+    })
+}

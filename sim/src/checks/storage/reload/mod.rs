@@ -1,0 +1,157 @@
+//! The invariant `reload`: a node that starts from its disk has the state that it had before, including everything
+//! derived from it, and the disk has no rows that this state does not need.
+
+mod disk_copy;
+mod trials;
+
+use std::collections::BTreeSet;
+use std::fmt::Debug;
+
+use anyhow::{Result, bail, ensure};
+use symbolon_core::config::MAX_CLOCK_CORRECTION;
+use symbolon_core::crdt::MAX_SEQ;
+use symbolon_core::replica::Table;
+use symbolon_core::state::{Group, Profile, View};
+use symbolon_core::testkit::Disk;
+use symbolon_core::wire::row;
+
+use self::disk_copy::ReplicaCopy;
+pub(crate) use self::disk_copy::StoppedNode;
+use crate::checks::{self, Evidence, Invariant, Violation};
+use crate::model::names::describe_cell;
+use crate::plan::{KeyedRng, Plan};
+
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "reload",
+    statement: "A restart preserves a node's state, or detects its damage or loss; the disk has no obsolete rows.",
+    evidence: Evidence::Mutant("lost-database-unmarked"),
+    observer: None,
+};
+
+/// Manual: "A node with more than 16 incarnations closes all but the newest 8."
+const MAX_INCARNATIONS: usize = 16;
+const TRIAL_RNG_KEY: u64 = 61;
+
+/// Checks one node, at the end of a run.
+pub(crate) fn check(plan: &Plan, node: &StoppedNode<'_>) -> Result<(), Violation> {
+    reload(plan, node).map_err(|problem| INVARIANT.violation(format!("{problem:#}")))
+}
+
+fn reload(plan: &Plan, node: &StoppedNode<'_>) -> Result<()> {
+    let running = node.view;
+    let (is_slow, rng) = (checks::runs_slow_checks(plan), KeyedRng::new(plan.seed, TRIAL_RNG_KEY));
+    // Few plans have invited members, whose admissions must survive.
+    if !running.is_cloned() && (is_slow || !plan.newcomers.is_empty()) {
+        trials::lose_database(node, rng.at(0))?;
+    }
+    if !is_slow {
+        return Ok(());
+    }
+    running.cells.assert_invariants();
+    check_rows(node.disk(), running)?;
+    check_published_keys(running)?;
+    let booted = node.boot(&node.config, node.stored.recovered_rows())?;
+    let loaded = booted.0.view();
+    compare_stored(running, &loaded)?;
+    compare_derived(running, &loaded)?;
+    if !running.is_cloned() {
+        trials::run_random_trial(node, ReplicaCopy::new(booted, node.now), rng.at(1))?;
+    }
+    Ok(())
+}
+
+/// Compares one part of the running and of the loaded state, element by element.
+fn compare<'a, T: Debug + PartialEq, I: IntoIterator<Item = T>>(
+    part: &str,
+    views: [&'a View; 2],
+    read: impl Fn(&'a View) -> I,
+) -> Result<()> {
+    let [mut before, mut after] = views.map(|view| read(view).into_iter());
+    loop {
+        match (before.next(), after.next()) {
+            (None, None) => return Ok(()),
+            (before, after) => ensure!(before == after, "a restart would change {part} from {before:?} to {after:?}"),
+        }
+    }
+}
+
+fn compare_stored(running: &View, loaded: &View) -> Result<()> {
+    let views = [running, loaded];
+    compare("a cell", views, |view| view.cells.iter())?;
+    compare("the version vector", views, |view| view.cells.vector().iter())?;
+    ensure!(
+        loaded.cells.floor().covers(running.cells.floor()),
+        "a restart would forget that tombstones were dropped"
+    );
+    compare("an expiring entry", views, |view| view.entries.iter())?;
+    compare("the purge mark", views, |view| [view.entries.purge_mark()])?;
+    compare("the digest of an epoch", views, |view| view.entries.epoch_digests(|_| true))?;
+    compare("a record", views, |view| {
+        view.nodes.values().chain(view.former.values()).map(|record| (&record.name, record.version))
+    })?;
+    compare("a pinned peer", views, |view| view.pinned.values().map(|peer| (peer.node, &peer.address)))
+}
+
+fn compare_derived(running: &View, loaded: &View) -> Result<()> {
+    let views = [running, loaded];
+    for (key, _) in running.cells.iter().filter(|(_, cell)| cell.siblings().nth(1).is_some()) {
+        let [before, after] = views.map(|view| view.value(key.collection, &key.id));
+        ensure!(before == after, "a restart would change the merged value of {}", describe_cell(key));
+    }
+    // The fields of these indexes are private. `scim_copies`, the last one, keeps obsolete hints until a restart.
+    compare("the index of merges", views, |view| {
+        format!("{:?}", view.merges).split("scim_copies").next().map(str::to_owned)
+    })?;
+    compare("the index of settings", views, |view| [format!("{:?}", view.settings)])?;
+    compare("a membership", views, |view| {
+        running.nodes.keys().map(|node| (node, view.roster.is_member(*node), view.roster.is_removed(*node)))
+    })?;
+    compare("a signing key", views, |view| {
+        view.token_keys.values().map(|key| (&key.published.kid, key.published.stage))
+    })?;
+    compare("a wrapping key", views, |view| view.wrapping.keys.iter().map(|key| key.id))?;
+    for (user, profile) in running.all::<Profile>("") {
+        let names = [running.user_name(user).to_uppercase()].into_iter().chain(profile.email.clone());
+        compare("a lookup by name", views, |view| names.clone().map(|name| (view.find_user(&name), name)))?;
+    }
+    for (group, _) in running.all::<Group>("") {
+        compare("a member of a group", views, |view| view.members_after(group, ""))?;
+    }
+    Ok(())
+}
+
+fn check_rows(disk: &Disk, view: &View) -> Result<()> {
+    let vector = view.cells.vector();
+    for entries in Vec::from_iter(vector.iter()).chunk_by(|one, other| one.0.node == other.0.node) {
+        let is_short = entries.len() <= MAX_INCARNATIONS + 1 && entries.iter().skip(1).all(|(_, seq)| *seq < MAX_SEQ);
+        ensure!(is_short, "the version vector keeps obsolete incarnations: {entries:?}");
+    }
+    let marks = BTreeSet::from_iter(vector.iter().map(|(replica, _)| row::mark_key(replica)));
+    let kids = view.nodes.get(&view.identity.node).into_iter().flat_map(|own| &own.token_keys).map(|key| &key.kid);
+    let signing = kids.flat_map(|kid| [row::token_secret_key(kid), row::jws_secret_key(kid)]);
+    let secrets =
+        BTreeSet::from_iter(signing.chain(view.wrapping.keys.iter().map(|key| row::wrapping_secret_key(&key.id.0))));
+    // A purged entry stays on disk while a correction of the clock could revive it.
+    let deleted_until = view.entries.purge_mark().before(MAX_CLOCK_CORRECTION);
+    for ((table, key), value) in disk {
+        let is_needed = match table {
+            Table::Marks => marks.contains(key),
+            Table::Secrets => secrets.contains(key),
+            Table::Expiring => row::read_entry(key, value).is_ok_and(|(_, _, expiry, _)| expiry > deleted_until),
+            _ => true,
+        };
+        if !is_needed {
+            bail!("the table `{}` keeps an obsolete row: {}", table.name(), key.escape_ascii());
+        }
+    }
+    Ok(())
+}
+
+fn check_published_keys(view: &View) -> Result<()> {
+    let mut kids = BTreeSet::new();
+    for key in view.nodes.get(&view.identity.node).into_iter().flat_map(|own| &own.token_keys) {
+        ensure!(kids.insert(&key.kid), "the node's record lists {} twice", key.kid);
+        ensure!(view.config.tokens.signs_with(key.algorithm()), "the algorithm of {} is not configured", key.kid);
+    }
+    Ok(())
+}

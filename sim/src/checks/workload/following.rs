@@ -1,0 +1,18 @@
+//! Passes observations to the workload's model, which needs them to predict responses. This check never fails.
+
+use anyhow::Result;
+
+use crate::checks::{Check, KindSet};
+use crate::observation::{Moment, Observation};
+use crate::workload::Workload;
+
+impl Check for Workload {
+    fn watches(&self) -> KindSet {
+        KindSet::BOOTED | KindSet::PUBLISHED | KindSet::RECOVERY | KindSet::NOTED | KindSet::LANDED
+    }
+
+    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+        Workload::observe(self, moment, observation);
+        Ok(())
+    }
+}
