@@ -28,8 +28,6 @@ pub trait ReplicaHosts {
     fn has_failed_disk(&self, node: usize) -> bool;
     /// Whether the replica regards its commit as overdue.
     fn is_store_stalled(&self, node: usize) -> bool;
-    /// When the disk was last replaced by a backup or an empty database.
-    fn replaced_ms(&self, node: usize) -> Option<u64>;
 }
 
 /// The run at the instant when a node handles an event.

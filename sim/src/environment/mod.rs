@@ -26,3 +26,7 @@ pub const EPOCH_MS: u64 = 1_800_000_015_000;
 pub(crate) const FILE_USER: &str = "file-user";
 /// The password of [`FILE_USER`] in the users file.
 pub(crate) const FILE_PASSWORD: &str = "first password";
+
+/// The length of a step of time in turmoil mode. In each step the hosts run one after the other, and what they send
+/// arrives in a later step.
+pub(crate) const STEP_MS: u64 = 4;

@@ -13,6 +13,12 @@ use crate::plan::FaultProfile;
 
 /// Brings the record up to date, and checks the readiness of the nodes against it.
 pub fn update(cluster: &mut dyn SimulatedCluster) {
+    record_faults(cluster);
+    check_serving_if_due(cluster);
+}
+
+/// Brings the record up to date.
+pub(crate) fn record_faults(cluster: &mut dyn SimulatedCluster) {
     let at_ms = cluster.at_ms();
     let mut ended = Vec::new();
     for node in 0..cluster.plan().nodes.len() {
@@ -40,8 +46,14 @@ pub fn update(cluster: &mut dyn SimulatedCluster) {
         run.conditions.changed_ms = at_ms;
         ended.extend((!is_lossy).then_some(EndedFault::Network));
     }
+    let duplicates_messages = !run.healed && run.plan.weather.twice > 0;
+    run.conditions.unreliable_network.set_active(is_lossy || duplicates_messages, at_ms);
     run.update_convergence(at_ms, ended);
+}
 
+pub(crate) fn check_serving_if_due(cluster: &mut dyn SimulatedCluster) {
+    let at_ms = cluster.at_ms();
+    let run = cluster.run_mut();
     if run.conditions.changed_ms == at_ms || run.conditions.is_sample_due(at_ms) {
         run.conditions.sampled_ms = at_ms;
         if run.checks_invariants {

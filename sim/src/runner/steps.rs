@@ -41,7 +41,8 @@ fn start_on_node(cluster: &mut dyn SimulatedCluster, node: usize, action: &StepA
     let at_ms = cluster.at_ms();
     let run = cluster.run_mut();
     run.script.node = Some(node);
-    run.serving.record_step(&run.plan, at_ms, node, action);
+    run.conditions.record_step(&run.plan, at_ms, node, action);
+    run.serving.record_step(node, action);
 
     if newcomers::is_waiting_to_join(cluster, node) {
         let reason = "the node has not joined yet";

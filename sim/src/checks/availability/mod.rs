@@ -2,4 +2,5 @@
 
 pub(crate) mod answers;
 pub(crate) mod clock_jumps;
+pub(crate) mod http;
 pub mod serving;

@@ -103,8 +103,4 @@ impl ReplicaHosts for Vec<CoreNode> {
     fn is_store_stalled(&self, node: usize) -> bool {
         self[node].replica.as_ref().is_some_and(|replica| replica.is_store_stalled())
     }
-
-    fn replaced_ms(&self, node: usize) -> Option<u64> {
-        self[node].disk.replaced_ms
-    }
 }

@@ -56,8 +56,6 @@ pub(super) struct CoreDisk {
     pub is_stalled: bool,
     /// The number of the commit that waits for the end of the stall.
     pub blocked_commit: Option<u64>,
-    /// When the contents were last replaced by a backup or an empty database.
-    pub replaced_ms: Option<u64>,
     pub writes: WriteQueue<(WriteId, Vec<Row>)>,
 }
 

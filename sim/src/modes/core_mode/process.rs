@@ -184,7 +184,7 @@ impl CoreWorld<'_> {
     /// Replaces the disk of a node whose process is down.
     pub(super) fn replace_disk(&mut self, node: usize, rows: Disk) {
         self.nodes[node].disk.stored.rows = rows;
-        self.nodes[node].disk.replaced_ms = Some(self.at_ms);
+        self.run.conditions.periods_mut(node).data_loss.record_instant(self.at_ms);
         self.nodes[node].continuity = DiskContinuity::Broken;
         if self.mutant == Some(ActiveMutant::RewindEntropy) {
             self.nodes[node].source.rewind();

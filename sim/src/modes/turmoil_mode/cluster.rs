@@ -18,7 +18,8 @@ use super::client_host::CLIENT_HOST;
 use super::clock::CALENDAR_START_MS;
 use super::event_loop::TurmoilWorld;
 use super::record::TraceEvent;
-use super::{disk, liveness, sessions, socket};
+use super::write_concerns::with_write_concern;
+use super::{disk, sessions, socket};
 use crate::active_mutant::ActiveMutant;
 use crate::client::{Admission, CallResult};
 use crate::environment::conditions::NodeFaults;
@@ -57,7 +58,9 @@ impl TurmoilWorld {
         });
     }
 
-    fn mark_disk_replaced(&self, node: usize) {
+    fn mark_disk_replaced(&mut self, node: usize) {
+        self.run.conditions.periods_mut(node).data_loss.set_active(true, self.at_ms);
+
         let mut incarnation = self.hosts[node].incarnation();
         incarnation.disk_replaced = true;
         if self.mutant == Some(ActiveMutant::RewindEntropy) {
@@ -428,7 +431,7 @@ impl SimulatedCluster for TurmoilWorld {
             has_slow_disk: disk.writes.slow_ms > 0,
             has_stalled_disk: disk.is_stalled,
             has_failing_disk: disk.writes.fails,
-            has_failed_disk: self.liveness.has_failed_disk(node),
+            has_failed_disk: self.run.conditions.periods(node).disk_failed.is_active(),
             clock_fault: self.hosts[node].clock().active_fault(),
             blocked: (0..self.hosts.len()).filter(is_blocked).chain(dead_links.iter().copied()).collect(),
             reconnectable: (0..self.hosts.len())
@@ -518,8 +521,7 @@ impl SimulatedCluster for TurmoilWorld {
     }
 
     fn view(&self, node: usize) -> Option<Arc<View>> {
-        let incarnation = self.hosts[node].incarnation();
-        incarnation.handle.as_ref().and(incarnation.view.clone())
+        self.hosts[node].view()
     }
 
     /// The view from which the node answers callers. After a failure of its disk, this is the view of its former
@@ -588,8 +590,7 @@ impl SimulatedCluster for TurmoilWorld {
             return;
         }
         let action = self.run.open.get(&number).map(|open| &open.verb);
-        let concern =
-            action.and_then(|action| liveness::with_write_concern(&self.run.plan, action, node, self.at_ms));
+        let concern = action.and_then(|action| with_write_concern(&self.run.plan, action, node, self.at_ms));
         let requests = requests.with_query(concern);
         self.send(node, number, |caller| caller.call_with_retries(requests, repeats));
     }

@@ -21,15 +21,15 @@ use super::gateway::RunningOperations;
 use super::host;
 use super::host_state::HostState;
 use super::latency::LinkLatencies;
-use super::liveness::LivenessChecks;
 use super::messages::MessageTracker;
+use super::monitoring::HttpMonitor;
 use super::network_faults::NetworkFaults;
 use super::record::{TraceEntry, TraceEvent, TraceLog};
 use super::responses::{Inbox, Uptime};
 use super::sessions::SessionRegistry;
 use crate::active_mutant::ActiveMutant;
 use crate::checks::availability::serving::DeliveredReply;
-use crate::environment::EPOCH_MS;
+use crate::environment::{EPOCH_MS, STEP_MS};
 use crate::history::{FrameDecoder, HistoryEvent, Recorder, Severity};
 use crate::model::Batch;
 use crate::modes::simulated;
@@ -42,9 +42,6 @@ use crate::workload::PeerExchange;
 const TCP_CAPACITY: usize = 1024;
 /// In the history, what a node writes within this time after a call is shown as caused by that call.
 const CALL_ATTRIBUTION_MS: u64 = 200;
-/// The length of a step of time. In each step the hosts run one after the other, and what they send arrives in a later
-/// step.
-pub(super) const STEP_MS: u64 = 4;
 /// The longest run, in simulated time.
 const MAX_RUN: Duration = Duration::from_secs(24 * 3600);
 /// The plan begins at this time at the latest, even if some node is not up yet.
@@ -78,7 +75,7 @@ pub(super) struct TurmoilWorld {
     /// For each open call, the node that was called, and its incarnation at that time.
     pub call_uptimes: BTreeMap<u64, (usize, Uptime)>,
     pub forgery_replies: Said,
-    pub liveness: LivenessChecks,
+    pub monitor: HttpMonitor,
     /// The number of the plan's calls that a node answered, with success or not.
     pub answered: u64,
     /// The number of frames that peers answered over a replica link, and not over HTTP.
@@ -128,9 +125,9 @@ impl TurmoilWorld {
         hosts.iter().for_each(|host| register_host(&mut sim, host, &hosts, &network, (plan, mutant)));
         let (desk, jobs) = ClientHost::new();
         sim.host(CLIENT_HOST, move || client_host::run_jobs(jobs.clone()));
-        let liveness = LivenessChecks::new(plan);
+        let monitor = HttpMonitor::new(plan);
         let caller = |(node, name): (usize, &String)| {
-            HttpCaller::new(liveness.monitor_client(node, client_host::node_api(name)))
+            HttpCaller::new(monitor.monitor_client(node, client_host::node_api(name)))
         };
         let mut world = TurmoilWorld {
             run,
@@ -143,7 +140,7 @@ impl TurmoilWorld {
             messages: MessageTracker::default(),
             client_host: desk,
             callers: plan.nodes.iter().enumerate().map(caller).collect(),
-            liveness,
+            monitor,
             answers: Inbox::default(),
             operations: RunningOperations::default(),
             wakes_ms: 0,
@@ -208,15 +205,16 @@ impl TurmoilWorld {
         self.process_events();
         self.process_responses();
         self.check_forgery_replies();
-        if is_idle {
-            self.poll_readiness();
-        } else {
-            self.check_liveness();
+        if !is_idle {
+            self.record_failed_writes();
+            conditions::record_faults(self);
+            self.check_http();
             self.report_dead_links();
         }
+        self.poll_readiness();
         self.respawn_failed_nodes();
         if !is_idle {
-            conditions::update(self);
+            conditions::check_serving_if_due(self);
             inspection::sample_verdicts(self);
         }
         self.run.is_passing()
@@ -230,7 +228,7 @@ impl TurmoilWorld {
             && !self.run.conditions.is_sample_due(self.at_ms)
             && self.respawns.is_empty()
             && !self.record.has_unchecked()
-            && !self.liveness.has_completed_exchanges()
+            && !self.monitor.has_completed_exchanges()
     }
 
     /// Advances every clock to shortly before the next event, if the plan waits a long time while no node runs.
@@ -269,6 +267,7 @@ impl TurmoilWorld {
             self.respawns.remove(&node);
             if self.incarnation(node) == incarnation {
                 self.start(node);
+                conditions::record_faults(self);
             }
         }
     }
@@ -285,7 +284,7 @@ impl TurmoilWorld {
         let keyring = &self.hosts[node].keyring;
         if keyring.has_link_port() {
             let known = keyring.secret_state();
-            self.run.serving.record_secrets(node, known);
+            self.run.conditions.attacks.record_secrets(node, known.secrets);
             self.see(node, &Observation::Entrusted(known));
         }
     }
@@ -312,7 +311,6 @@ impl TurmoilWorld {
             if matches!(what, TraceEvent::Traffic(_)) {
                 continue;
             }
-            self.liveness.observe(at_ms, node, &what);
             let observation = match &what {
                 TraceEvent::Booted { view, disk } => Observation::Booted { view, disk: *disk },
                 TraceEvent::Ended => Observation::Ended,
@@ -355,6 +353,7 @@ impl TurmoilWorld {
                 TraceEvent::LogoutSent { app, token } => Observation::Told { app, token },
             };
             self.run.counts.events += 1;
+            self.monitor.observe(at_ms, node, &observation, self.run.conditions.periods_mut(node));
             self.run.record_coverage(at_ms, node, &observation, &self.cut);
             self.run.observe_convergence(at_ms, node, &observation);
             self.run.serving.observe(at_ms, node, &observation);

@@ -135,6 +135,12 @@ impl HostState {
         self.incarnation().changed_config.clone().unwrap_or_else(|| self.config.clone())
     }
 
+    /// The view that the node publishes, while it runs.
+    pub(super) fn view(&self) -> Option<Arc<View>> {
+        let incarnation = self.incarnation();
+        incarnation.handle.as_ref().and(incarnation.view.clone())
+    }
+
     pub(super) fn keys(&self) -> IdentityKeys {
         self.keys.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }

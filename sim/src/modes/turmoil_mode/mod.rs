@@ -18,8 +18,8 @@ mod host_state;
 mod keyring;
 mod latency;
 mod ldap;
-pub(crate) mod liveness;
 mod messages;
+mod monitoring;
 mod network;
 mod network_faults;
 mod record;
@@ -32,6 +32,7 @@ mod signing;
 mod socket;
 mod sqlite;
 mod suspension;
+mod write_concerns;
 
 pub use crypto::seeded_crypto;
 pub(crate) use run::run_with_check;

@@ -6,7 +6,6 @@ use anyhow::Result;
 
 use super::caller::{HttpCaller, error_status};
 use super::event_loop::TurmoilWorld;
-use crate::checks::availability::answers;
 use crate::client::CallResult;
 use crate::client::http::TimeoutError;
 use crate::runner::{Nodes, responses};
@@ -62,13 +61,16 @@ impl TurmoilWorld {
         }
     }
 
-    /// Handles a call that timed out. This is a failure unless the node exited, was asked to stop, or was paused
-    /// meanwhile, or the client gave up before a blocked commit was overdue.
+    /// Passes a call that timed out to the checks, unless the node exited, was asked to stop, or was paused meanwhile.
     fn on_timeout(&mut self, node: usize, number: u64, uptime: Uptime) {
         let Some(open) = self.run.open.get(&number) else { return };
-        if self.is_active(node) && uptime == self.uptime(node) && !self.liveness.may_wait_for_disk(node, self.at_ms) {
-            let message = format!("no response to the request: {}", open.verb.title());
-            self.run.checks.record_violation(self.at_ms, answers::INVARIANT.violation(message).on(node));
+        if !self.is_active(node) || uptime != self.uptime(node) {
+            return;
+        }
+
+        let faults = self.run.conditions.periods(node);
+        if let Err(violation) = self.monitor.timelines[node].check_timeout(faults, self.at_ms, &open.verb.title()) {
+            self.run.checks.record_violation(self.at_ms, violation.on(node));
         }
     }
 }

@@ -20,7 +20,9 @@ impl ActionDefinition for Restore {
                 }
                 if let Some(stage) = nodes.stage().filter(|_| self.new_machine) {
                     stage.restore_members(node, &self.backup);
+                    let at_ms = stage.at_ms();
                     let run = stage.run_mut();
+                    run.conditions.periods_mut(node).members_restored.record_instant(at_ms);
                     run.serving.record_new_machine(&run.plan, node);
                 }
                 nodes.mark_restored(node);

@@ -45,7 +45,8 @@ impl ClusterSample<'_> {
     ) -> Result<()> {
         let ClosedGap { gap, view, wall, .. } = closed;
         // A compromised member can claim that the node has all its changes.
-        let may_be_misled = serving.peers_of(node, view).any(|peer| serving.attacks.may_forge(node, peer, gap.at_ms));
+        let may_be_misled =
+            serving.peers_of(node, view).any(|peer| self.conditions.attacks.may_forge(node, peer, gap.at_ms));
         if may_be_misled {
             return Ok(());
         }
@@ -84,15 +85,16 @@ impl ClusterSample<'_> {
         let link = &history.links[peer];
 
         // Peers reject the first incarnation of a replaced database if they know a later one.
-        let is_undisturbed = !link.interrupted.since(gap.at_ms) && !history.may_be_unconfirmed;
+        let is_undisturbed = !link.interrupted.was_active_since(gap.at_ms) && !history.may_be_unconfirmed;
         // A peer that accepts connections has a round timeout in which to respond.
-        let may_still_respond =
-            !link.disconnected.since(gap.at_ms) && closed.at_ms + HANDLING_MS < gap.at_ms + self.round_timeout_ms;
+        let may_still_respond = !link.disconnected.was_active_since(gap.at_ms)
+            && closed.at_ms + HANDLING_MS < gap.at_ms + self.round_timeout_ms;
         let was_known = gap.cause == GapCause::UnknownMember
             || gap.stored[node].as_ref().is_some_and(|before| serving.is_pinned(before, peer));
 
         let is_progressing = gap.transfers.get(&peer).is_some_and(|transfer| {
-            closed.at_ms + HANDLING_MS < transfer.stalls_at_ms || !link.interrupted.since(transfer.requested_ms)
+            closed.at_ms + HANDLING_MS < transfer.stalls_at_ms
+                || !link.interrupted.was_active_since(transfer.requested_ms)
         });
         is_progressing || (was_known && (is_undisturbed || may_still_respond))
     }
@@ -112,8 +114,8 @@ impl ClusterSample<'_> {
         let mut since_ms = began_ms.max(self.conditions.changed_ms()).max(history.gaps.peer_added_ms);
         for peer in serving.peers_of(node, view) {
             let hindered = history.links[peer].hindered;
-            if !hindered.is_true {
-                since_ms = since_ms.max(hindered.at_ms);
+            if !hindered.is_active() {
+                since_ms = since_ms.max(hindered.ended_ms().unwrap_or(0));
             } else if self.may_extend_wait(serving, node, peer, gap) {
                 return Ok(());
             }
@@ -140,12 +142,12 @@ impl ClusterSample<'_> {
     fn may_extend_wait(&self, serving: &ServingCheck, node: usize, peer: usize, gap: &Gap) -> bool {
         let link = &serving.nodes[node].links[peer];
         let views = serving.nodes[node].gaps.stored.as_ref().zip(serving.nodes[peer].gaps.stored.as_ref());
-        let may_have_announced = link.inbound.since(gap.at_ms.saturating_sub(self.round_ms()))
+        let may_have_announced = link.inbound.was_active_since(gap.at_ms.saturating_sub(self.round_ms()))
             && (gap.stored[peer].is_none() || views.is_some_and(|(ours, theirs)| may_lack_data(ours, theirs)));
 
         may_have_announced
             || serving.nodes[node].replies.may_have_replied_since(peer, gap.first_ms)
-            || link.busy.since(gap.at_ms)
-            || serving.attacks.may_forge(node, peer, gap.at_ms)
+            || link.busy.was_active_since(gap.at_ms)
+            || self.conditions.attacks.may_forge(node, peer, gap.at_ms)
     }
 }

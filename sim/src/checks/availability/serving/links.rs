@@ -3,40 +3,30 @@
 use symbolon_core::admission;
 
 use super::{ClusterSample, HANDLING_MS, ServingCheck, reports};
-
-/// The latest time at which a condition may have been true, given that it only changes at samples.
-#[derive(Clone, Copy, Default)]
-pub(super) struct LastSeen {
-    pub is_true: bool,
-    pub at_ms: u64,
-}
-
-impl LastSeen {
-    fn update(&mut self, is_true: bool, at_ms: u64) {
-        if std::mem::replace(&mut self.is_true, is_true) || is_true {
-            self.at_ms = at_ms;
-        }
-    }
-
-    /// Whether the condition may have been true at or after this time.
-    pub(super) fn since(self, at_ms: u64) -> bool {
-        self.is_true || self.at_ms >= at_ms
-    }
-}
+use crate::environment::conditions::ActivePeriod;
 
 /// The conditions of a node's link to one peer.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy)]
 pub(super) struct LinkHistory {
     /// A message from the peer may arrive.
-    pub inbound: LastSeen,
+    pub inbound: ActivePeriod,
     /// A round may fail.
-    pub hindered: LastSeen,
+    pub hindered: ActivePeriod,
     /// All rounds may fail. On a link that is merely slow, some succeed.
-    pub interrupted: LastSeen,
+    pub interrupted: ActivePeriod,
     /// A round may fail before its timeout, without a response from the peer.
-    pub disconnected: LastSeen,
+    pub disconnected: ActivePeriod,
     /// The peer may reject a request as `busy` or `replayed`.
-    pub busy: LastSeen,
+    pub busy: ActivePeriod,
+}
+
+impl Default for LinkHistory {
+    /// Before the first sample, any of the conditions may have been true.
+    fn default() -> LinkHistory {
+        let mut start = ActivePeriod::default();
+        start.record_instant(0);
+        LinkHistory { inbound: start, hindered: start, interrupted: start, disconnected: start, busy: start }
+    }
 }
 
 impl ServingCheck {
@@ -58,7 +48,7 @@ impl ClusterSample<'_> {
             links.resize(count, LinkHistory::default());
             for (peer, link) in links.iter_mut().enumerate().filter(|(peer, _)| *peer != node) {
                 self.record_link(serving, node, peer, link);
-                if link.hindered.is_true {
+                if link.hindered.is_active() {
                     serving.log.connected_ms.remove(&(node, peer));
                 }
             }
@@ -68,7 +58,7 @@ impl ClusterSample<'_> {
 
     fn record_link(&self, serving: &ServingCheck, node: usize, peer: usize, link: &mut LinkHistory) {
         let ends = [node, peer];
-        let is_connectable = self.is_connectable(serving, node, peer);
+        let is_connectable = self.is_connectable(node, peer);
         let is_stalled =
             ends.iter().any(|end| self.conditions.faults(*end).is_paused || self.conditions.has_disk_fault(*end));
         let is_stalled = is_stalled || self.conditions.messages.stalls(node, peer, self.at_ms);
@@ -77,9 +67,9 @@ impl ClusterSample<'_> {
         let is_lossy = self.conditions.is_lossy();
         let loses_messages = is_lossy && !self.plan.weather.is_healthy();
         let is_too_slow = ends.iter().any(|end| self.is_too_slow(*end));
-        link.hindered.update(is_refused || is_lossy, self.at_ms);
-        link.interrupted.update(is_refused || loses_messages || is_too_slow, self.at_ms);
-        link.disconnected.update(!is_connectable || loses_messages, self.at_ms);
+        link.hindered.set_active(is_refused || is_lossy, self.at_ms);
+        link.interrupted.set_active(is_refused || loses_messages || is_too_slow, self.at_ms);
+        link.disconnected.set_active(!is_connectable || loses_messages, self.at_ms);
 
         let is_inbound_open = self.may_reach(node, peer) && !self.conditions.faults(peer).blocked.contains(&node);
         // A peer also responds with `busy` to a member that presents itself.
@@ -88,9 +78,9 @@ impl ClusterSample<'_> {
             || self.conditions.faults(peer).has_slow_disk
             || self.conditions.faults(peer).has_stalled_disk
             || is_unknown;
-        link.inbound.update(is_inbound_open && !self.conditions.faults(peer).is_paused, self.at_ms);
+        link.inbound.set_active(is_inbound_open && !self.conditions.faults(peer).is_paused, self.at_ms);
         // The rejection is a response, which the peer can send without knowing the node's address.
-        link.busy.update(self.may_reach(node, peer) && may_be_busy, self.at_ms);
+        link.busy.set_active(self.may_reach(node, peer) && may_be_busy, self.at_ms);
     }
 
     /// Manual: "A link that carries less than 40 KiB per round timeout can act as a partition."
@@ -106,19 +96,19 @@ impl ClusterSample<'_> {
     }
 
     /// Whether the node's requests certainly reach a running peer, and its responses the node, apart from random loss.
-    pub(super) fn is_connectable(&self, serving: &ServingCheck, node: usize, peer: usize) -> bool {
+    pub(super) fn is_connectable(&self, node: usize, peer: usize) -> bool {
         let is_open = [(node, peer), (peer, node)].into_iter().all(|(from, to)| {
             let faults = self.conditions.faults(from);
             !faults.blocked.contains(&to)
                 && !faults.has_failing_disk
                 && !faults.has_failed_disk
-                && !serving.nodes[from].may_be_removed
+                && !self.may_be_removed(from)
                 && !self.conditions.hosts[from].has_silent_address
         });
         is_open
             && self.conditions.faults(peer).process.is_some()
             && self.views[peer].as_ref().is_some_and(|view| !reports(view, "starting"))
-            && !serving.attacks.affects(node, peer, self.at_ms)
+            && !self.conditions.attacks.affects(node, peer, self.at_ms)
     }
 
     /// Whether a peer certainly answers the node's rounds if they arrive.

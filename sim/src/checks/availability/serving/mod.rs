@@ -4,7 +4,6 @@
 //! A node that validates too early violates `freshness` (safety), and one that serves too late violates `serving`
 //! (liveness).
 
-mod attacks;
 mod catch_up;
 mod gaps;
 mod links;
@@ -22,7 +21,6 @@ use anyhow::{Result, bail, ensure};
 use symbolon_core::state::{Activity, View};
 use symbolon_core::time::Wall;
 
-use self::attacks::Attacks;
 use self::gaps::GapHistory;
 use self::links::LinkHistory;
 use self::one_way::OneWayLinks;
@@ -33,7 +31,6 @@ use crate::checks::{Evidence, Invariant, ReplicationLog, Violation};
 use crate::coverage::NamedCounters;
 use crate::environment::conditions::{FaultConditions, NodeFaults};
 use crate::history::FrameDecoder;
-use crate::observation::LinkSecretState;
 use crate::plan::action::StepAction;
 use crate::plan::{InitialMembership, Plan};
 
@@ -78,7 +75,6 @@ pub struct ServingCheck {
     nodes: Vec<NodeHistory>,
     pub(crate) log: ReplicationLog,
     decoder: Option<FrameDecoder>,
-    attacks: Attacks,
     pub(crate) one_way_links: OneWayLinks,
 }
 
@@ -101,7 +97,6 @@ struct NodeHistory {
     /// The node has served with a majority that shares its time, since `clock_set_ms`.
     is_clock_confirmed: bool,
     may_be_unconfirmed: bool,
-    may_be_removed: bool,
     /// The node has certainly been absent, and nothing can have ended its wait.
     is_absent: bool,
     /// The peers that the node may have met during that wait.
@@ -121,20 +116,8 @@ impl ServingCheck {
         ServingCheck { nodes: vec![NodeHistory::default(); plan.nodes.len()], ..ServingCheck::default() }
     }
 
-    /// Records the link secrets that a node has from now on.
-    pub(crate) fn record_secrets(&mut self, node: usize, secrets: LinkSecretState) {
-        self.attacks.record_secrets(node, secrets);
-    }
-
     /// Records the lasting effects of a step that begins.
-    pub(crate) fn record_step(&mut self, plan: &Plan, at_ms: u64, node: usize, action: &StepAction) {
-        self.attacks.record_step(plan, at_ms, node, action);
-        let removed = match action {
-            StepAction::Expel(expel) => plan.node_index(&expel.node),
-            StepAction::Leave(_) => Some(node),
-            _ => None,
-        };
-        removed.into_iter().for_each(|node| self.nodes[node].may_be_removed = true);
+    pub(crate) fn record_step(&mut self, node: usize, action: &StepAction) {
         if action.loses_data() {
             self.end_wait(node);
             let history = &mut self.nodes[node];
@@ -235,12 +218,12 @@ impl<'a> ClusterSample<'a> {
     }
 
     /// The members that the node certainly reaches.
-    fn reachable_members(&self, serving: &ServingCheck, node: usize) -> impl Iterator<Item = usize> {
+    fn reachable_members(&self, node: usize) -> impl Iterator<Item = usize> {
         self.possibly_reachable_peers(node).filter(move |peer| {
             self.conditions.can_communicate(node, *peer)
-                && !serving.nodes[*peer].may_be_removed
+                && !self.may_be_removed(*peer)
                 && self.are_peers(node, *peer)
-                && !serving.attacks.affects(node, *peer, self.at_ms)
+                && !self.conditions.attacks.affects(node, *peer, self.at_ms)
         })
     }
 
@@ -255,6 +238,10 @@ impl<'a> ClusterSample<'a> {
 
     fn is_majority(&self, node: usize, count: usize) -> bool {
         self.views[node].as_ref().is_some_and(|view| count * 2 > view.pinned.len() + 1)
+    }
+
+    fn may_be_removed(&self, node: usize) -> bool {
+        self.conditions.periods(node).removed.has_occurred()
     }
 
     fn drift_ms(&self) -> u64 {
@@ -291,12 +278,12 @@ impl<'a> ClusterSample<'a> {
 
     /// Ends the waits that a peer may have ended, and forgets the faults from which the node has recovered.
     fn record_contacts(&self, serving: &mut ServingCheck, node: usize) {
-        if (0..self.views.len()).any(|peer| serving.attacks.may_forge(node, peer, self.at_ms)) {
+        if (0..self.views.len()).any(|peer| self.conditions.attacks.may_forge(node, peer, self.at_ms)) {
             serving.end_wait(node);
         }
         let contacts: Vec<usize> = self.possibly_reachable_peers(node).collect();
         let may_be_current = contacts.iter().any(|peer| !serving.nodes[*peer].is_absent);
-        let agreeing = self.reachable_members(serving, node).filter(|peer| self.clocks_agree(node, *peer)).count();
+        let agreeing = self.reachable_members(node).filter(|peer| self.clocks_agree(node, *peer)).count();
         let history = &mut serving.nodes[node];
         history.contacted_peers.retain(|_| history.is_absent);
         history.contacted_peers.extend(&contacts);
@@ -377,16 +364,16 @@ impl<'a> ClusterSample<'a> {
         let history = &serving.nodes[node];
         // Nodes that an operator introduces one by one, or never, may reject each other whatever their links allow.
         let may_be_stranger = self.plan.start == InitialMembership::Strangers || !self.plan.is_member(node);
-        if may_be_stranger || serving.attacks.is_cloned(node) || history.faults.is_paused {
+        if may_be_stranger || self.conditions.attacks.is_cloned(node) || history.faults.is_paused {
             return ExpectedReadiness::Either;
         }
         if let Some(cause) = self.known_stale_reason(serving, node, view) {
             return ExpectedReadiness::MustNotValidate(cause);
         }
-        let is_member = !history.may_be_removed && !self.plan.is_newcomer(node);
+        let is_member = !self.may_be_removed(node) && !self.plan.is_newcomer(node);
         let is_hindered = self
             .possibly_reachable_peers(node)
-            .any(|peer| self.conditions.is_lossy() || serving.attacks.disrupts(node, peer, self.at_ms));
+            .any(|peer| self.conditions.is_lossy() || self.conditions.attacks.disrupts(node, peer, self.at_ms));
         if !is_member
             || is_hindered
             || self.conditions.has_disk_fault(node)
@@ -415,14 +402,14 @@ impl<'a> ClusterSample<'a> {
         let (history, stable_ms) = (&serving.nodes[node], self.at_ms - self.conditions.changed_ms());
         let is_opposed = |peer: &usize| self.walls_ms[node].abs_diff(self.walls_ms[*peer]) > 2 * self.drift_ms();
         let is_outvoted = || {
-            let voters: Vec<usize> = self.reachable_members(serving, node).filter(is_opposed).collect();
+            let voters: Vec<usize> = self.reachable_members(node).filter(is_opposed).collect();
             let is_unanimous = voters.iter().all(|peer| self.clocks_agree(voters[0], *peer) && self.is_ready(*peer));
             is_unanimous && self.is_majority(node, voters.len())
         };
         // With a smaller fanout, a node chooses peers at random, so no time limit applies to a vote.
         let asks_all = self.plan.gossip.config().fanout >= view.pinned.len();
         let has_voted = asks_all && stable_ms > self.plan.recovery_ms() && !self.conditions.is_lossy();
-        let awaits_member = history.unanswered.iter().flatten().any(|peer| !serving.nodes[*peer].may_be_removed);
+        let awaits_member = history.unanswered.iter().flatten().any(|peer| !self.may_be_removed(*peer));
         let causes = [
             (view.roster.is_removed(view.identity.node), "it has left or was expelled"),
             (history.faults.has_failed_disk && !view.pinned.is_empty() && stable_ms > 0, "its disk has failed"),
@@ -440,7 +427,7 @@ impl<'a> ClusterSample<'a> {
     fn may_be_unready(&self, serving: &ServingCheck, node: usize, view: &View) -> bool {
         let history = &serving.nodes[node];
         let is_intact = |peer: &usize| !serving.nodes[*peer].may_be_unconfirmed && !serving.was_far_ahead(*peer);
-        let agreeing = self.reachable_members(serving, node).filter(|peer| self.clocks_agree(node, *peer));
+        let agreeing = self.reachable_members(node).filter(|peer| self.clocks_agree(node, *peer));
         let agreeing: Vec<usize> = agreeing.filter(is_intact).collect();
         let has_source = agreeing.iter().any(|peer| self.is_ready(*peer));
         let has_majority = !agreeing.is_empty() && self.is_majority(node, agreeing.len() + 1);

@@ -99,7 +99,7 @@ impl ClusterSample<'_> {
             link.may_be_one_way = false;
         }
         link.may_be_one_way |=
-            self.is_blocked(node, peer) != self.is_blocked(peer, node) || self.is_unreliable(serving, node, peer);
+            self.is_blocked(node, peer) != self.is_blocked(peer, node) || self.is_unreliable(node, peer);
 
         link.blocked_ms = link.blocked_ms.filter(|since_ms| {
             *since_ms >= self.conditions.changed_ms() && self.is_certainly_one_way(serving, node, peer)
@@ -118,12 +118,12 @@ impl ClusterSample<'_> {
 
     fn has_recovered(&self, serving: &ServingCheck, node: usize, peer: usize) -> bool {
         let since_ms = self.at_ms.saturating_sub(self.plan.recovery_ms());
-        let was_hindered = |from: usize, to: usize| serving.nodes[from].links[to].hindered.since(since_ms);
+        let was_hindered = |from: usize, to: usize| serving.nodes[from].links[to].hindered.was_active_since(since_ms);
         self.contacts_every_peer() && !was_hindered(node, peer) && !was_hindered(peer, node)
     }
 
     /// Whether some rounds between two nodes may time out while others succeed.
-    fn is_unreliable(&self, serving: &ServingCheck, node: usize, peer: usize) -> bool {
+    fn is_unreliable(&self, node: usize, peer: usize) -> bool {
         let is_impaired = |end: usize| {
             self.conditions.has_disk_fault(end)
                 || self.conditions.hosts[end].has_silent_address
@@ -134,14 +134,13 @@ impl ClusterSample<'_> {
             || is_impaired(node)
             || is_impaired(peer)
             || self.conditions.messages.stalls(node, peer, self.at_ms)
-            || serving.attacks.affects(node, peer, self.at_ms)
+            || self.conditions.attacks.affects(node, peer, self.at_ms)
     }
 
     /// Whether the peer blocks the node's requests, while its own rounds with the node succeed.
     fn is_certainly_one_way(&self, serving: &ServingCheck, node: usize, peer: usize) -> bool {
-        let is_working = |end: usize| {
-            self.conditions.can_communicate(end, end) && self.is_ready(end) && !serving.nodes[end].may_be_removed
-        };
+        let is_working =
+            |end: usize| self.conditions.can_communicate(end, end) && self.is_ready(end) && !self.may_be_removed(end);
         self.conditions.hosts[peer].blocks_inbound
             && !self.is_blocked(peer, node)
             && is_working(node)
@@ -149,6 +148,6 @@ impl ClusterSample<'_> {
             && self.contacts_every_peer()
             && self.are_peers(node, peer)
             && self.accepts_rounds(serving, peer, node)
-            && !self.is_unreliable(serving, node, peer)
+            && !self.is_unreliable(node, peer)
     }
 }

@@ -178,7 +178,7 @@ impl ServingCheck {
         let DeliveredReply { node, peer, requested_ms, at_ms, wall, frame } = reply;
         let history = &mut self.nodes[node];
         let returned_ms = history.replies.returned_ms.insert(peer, at_ms);
-        let connects = history.links.get(peer).is_some_and(|link| !link.hindered.since(requested_ms))
+        let connects = history.links.get(peer).is_some_and(|link| !link.hindered.was_active_since(requested_ms))
             && !self.log.connected_ms.contains_key(&(node, peer));
         let may_vote = [node, peer].iter().any(|end| conditions.faults(*end).clock_fault.is_some());
         if !(connects || may_vote || history.gaps.open.is_some()) {
@@ -233,7 +233,7 @@ impl ClusterSample<'_> {
             vote.requested_ms > serving.nodes[node].clock_set_ms.max(serving.nodes[**peer].clock_set_ms)
                 && (vote.at_ms + HANDLING_MS..vote.at_ms + self.plan.gossip.heartbeat_ms()).contains(&self.at_ms)
                 && serving.is_pinned(view, **peer)
-                && !serving.attacks.may_forge(node, **peer, vote.at_ms)
+                && !self.conditions.attacks.may_forge(node, **peer, vote.at_ms)
         };
         let offsets = || serving.nodes[node].replies.votes.iter().filter(is_current).map(|(_, vote)| vote.offset_ms);
         offsets().any(|lowest| {

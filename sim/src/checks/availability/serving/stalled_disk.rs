@@ -109,7 +109,7 @@ impl ClusterSample<'_> {
 
         let may_be_ahead = |peer: usize| {
             let theirs = serving.nodes[peer].gaps.stored.as_ref();
-            serving.attacks.may_forge(node, peer, 0)
+            self.conditions.attacks.may_forge(node, peer, 0)
                 || theirs.is_some_and(|theirs| may_lack_data(view, theirs) || has_later_expiry(view, theirs))
         };
         // Manual: a node also doubts its data if a peer announces "more revocations than one message carries".
@@ -154,7 +154,7 @@ impl ClusterSample<'_> {
 
     fn answers_polls(&self, serving: &ServingCheck, node: usize, peer: usize) -> bool {
         self.conditions.can_communicate(peer, peer)
-            && self.is_connectable(serving, node, peer)
+            && self.is_connectable(node, peer)
             && self.accepts_rounds(serving, node, peer)
     }
 }

@@ -1,15 +1,24 @@
 //! The invariant `receipts`: what a response confirms is on the disks of its node and of every peer in its receipt,
 //! and the receipt agrees with the request's write concern.
+//!
+//! The rules are here. The modes differ in what they can observe: `replica` sees the decision of each request, and
+//! `http` only the request, its response and the durable writes in between.
 
+pub(crate) mod http;
 pub(crate) mod replica;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, anyhow, ensure};
 use symbolon_core::request::{Receipt, RequiredAcks, WriteConcern};
+use symbolon_core::testkit::Disk;
+use symbolon_core::time::Wall;
 
 use crate::checks::{Evidence, Invariant};
+use crate::environment::conditions::FaultConditions;
+use crate::model::postcondition::Postcondition;
+use crate::plan::Plan;
 
 pub(crate) static INVARIANT: Invariant = Invariant {
     name: "receipts",
@@ -24,9 +33,20 @@ pub(crate) static INVARIANT: Invariant = Invariant {
 /// # Errors
 /// If the receipt miscounts the peers, or if the node stopped waiting too early.
 pub fn check_receipt(concern: WriteConcern, receipt: &Receipt, elapsed: Option<Duration>) -> Result<()> {
+    check_distinct_peers(receipt)?;
+    check_concern_met(concern, receipt)?;
+    elapsed.map_or(Ok(()), |elapsed| check_wait(concern, receipt, elapsed))
+}
+
+fn check_distinct_peers(receipt: &Receipt) -> Result<()> {
+    ensure!(BTreeSet::from_iter(&receipt.held_by).len() == receipt.held_by.len(), "the receipt names a peer twice");
+    Ok(())
+}
+
+/// `concern_met` is true exactly if the receipt names enough peers.
+fn check_concern_met(concern: WriteConcern, receipt: &Receipt) -> Result<()> {
     let Receipt { held_by, peers, concern_met, .. } = receipt;
     let replicas = held_by.len();
-    ensure!(BTreeSet::from_iter(held_by).len() == replicas, "the receipt names a peer twice");
 
     let is_met = match concern.holders {
         RequiredAcks::AtLeast(required) => replicas >= required,
@@ -41,9 +61,31 @@ pub fn check_receipt(concern: WriteConcern, receipt: &Receipt, elapsed: Option<D
         "the receipt has `concern_met: {concern_met}` for {replicas} of {peers} peers and the write concern {:?}",
         concern.holders
     );
-
-    if let Some(elapsed) = elapsed.filter(|_| !is_met && *peers > 0) {
-        ensure!(elapsed >= concern.within, "the node waited for peers only {elapsed:?} of {:?}", concern.within);
-    }
     Ok(())
+}
+
+/// A node with peers gives up on the write concern only after its timeout.
+fn check_wait(concern: WriteConcern, receipt: &Receipt, elapsed: Duration) -> Result<()> {
+    let has_waited = receipt.concern_met || receipt.peers == 0 || elapsed >= concern.within;
+    ensure!(has_waited, "the node waited for peers only {elapsed:?} of {:?}", concern.within);
+    Ok(())
+}
+
+/// The peer that a receipt of `node` names.
+fn find_peer(plan: &Plan, node: usize, is_named: impl Fn(usize) -> bool) -> Result<usize> {
+    let peer = (0..plan.nodes.len()).find(|peer| *peer != node && is_named(*peer));
+    peer.context("the receipt names a node that is not a peer")
+}
+
+/// Compares a postcondition with the rows of the node that has this name and this wall clock.
+fn check_stored(
+    required: &Postcondition,
+    name: &str,
+    rows: &Disk,
+    wall: Wall,
+    conditions: &FaultConditions,
+) -> Result<()> {
+    // Wrong clocks make entries expire.
+    let now = (!conditions.has_clock_fault_since(0)).then_some(wall);
+    required.check(rows, now).map_err(|missing| anyhow!("the disk of {name} lacks {missing}"))
 }

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, anyhow, ensure};
+use anyhow::{Result, anyhow, ensure};
 use symbolon_core::crdt::ArrivalCursor;
 use symbolon_core::request::{
     AnyQuestion, AnyResponse, AuditDetails, Change, Context, Outcome, Receipt, RequiredAcks, SubjectParts,
@@ -11,7 +11,7 @@ use symbolon_core::request::{
 };
 use symbolon_core::state::{View, WriteKind};
 
-use super::{INVARIANT, check_receipt};
+use super::{INVARIANT, check_receipt, check_stored, find_peer};
 use crate::checks::{Scene, Violation};
 use crate::coverage::NamedCounters;
 use crate::model::postcondition::Postcondition;
@@ -128,9 +128,8 @@ impl OpenRequest {
         let replicated = if receipt.changed { changes } else { Postcondition::of_state(state, ArrivalCursor(0)) };
         let earliest_ack_ms = if receipt.changed { self.sent_ms } else { 0 };
         for id in &receipt.held_by {
-            let peer = (0..scene.plan.nodes.len()).find(|peer| hosts.id(*peer) == *id).filter(|peer| *peer != node);
-            let peer = peer.context("the receipt names a node that is not a peer")?;
-            if hosts.replaced_ms(peer).is_none_or(|replaced_ms| replaced_ms < earliest_ack_ms) {
+            let peer = find_peer(scene.plan, node, |peer| hosts.id(peer) == *id)?;
+            if !scene.conditions.periods(peer).data_loss.was_active_since(earliest_ack_ms) {
                 check_disk(scene, peer, &replicated).map_err(|problem| anyhow!("despite the receipt, {problem}"))?;
             }
         }
@@ -154,14 +153,20 @@ impl OpenRequest {
         }
 
         // A node responds at once if its disk fails or stalls, or if it finds that its database was replaced.
-        let must_wait = !hosts.has_failed_disk(node) && hosts.is_disk_idle(node) && hosts.replaced_ms(node).is_none();
+        let must_wait = !hosts.has_failed_disk(node)
+            && hosts.is_disk_idle(node)
+            && !scene.conditions.periods(node).data_loss.has_occurred();
         let elapsed = Duration::from_millis(scene.at_ms - self.sent_ms);
         check_receipt(concern, receipt, must_wait.then_some(elapsed))
     }
 }
 
 fn check_disk(scene: &Scene<'_>, node: usize, required: &Postcondition) -> Result<()> {
-    let now = (!scene.conditions.has_clock_fault_since(0)).then(|| scene.hosts.wall(node, scene.at_ms));
-    let outcome = required.check(scene.hosts.rows(node), now);
-    outcome.map_err(|missing| anyhow!("the disk of {} lacks {missing}", scene.name(node)))
+    check_stored(
+        required,
+        scene.name(node),
+        scene.hosts.rows(node),
+        scene.hosts.wall(node, scene.at_ms),
+        scene.conditions,
+    )
 }

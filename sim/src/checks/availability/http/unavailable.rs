@@ -9,13 +9,19 @@ use hyper::header::RETRY_AFTER;
 use symbolon_core::oauth::{ClientRequest, Form, Introspect};
 use symbolon_core::request::{Unavailable, try_from_view};
 
-use super::super::event_loop::TurmoilWorld;
-use super::period::TOLERANCE_MS;
 use super::timeline::NodeTimeline;
-use super::{HttpExchange, json_body};
+use super::{HttpExchange, HttpScene, json_body};
+use crate::checks::{Evidence, Invariant};
 use crate::client::api::SYNC_PATH;
 use crate::client::http::Reply;
-use crate::runner::SimulatedCluster;
+use crate::environment::conditions::{FaultPeriods, TOLERANCE_MS};
+
+pub(crate) static INVARIANT: Invariant = Invariant {
+    name: "availability",
+    statement: "The only 5xx status is 503, and an injected fault explains it.",
+    evidence: Evidence::Mutant("undurable-view-published"),
+    observer: None,
+};
 
 /// The error codes of a 503 in OAuth and in the node's own API.
 const ERROR_CODES: [&str; 2] = ["temporarily_unavailable", "unavailable"];
@@ -37,25 +43,25 @@ const MAX_FAST_LATENCY_MS: u64 = 10;
 const SAMPLE_MS: usize = 1000;
 
 /// Checks a response with a 5xx status.
-pub(super) fn check_server_error(world: &TurmoilWorld, exchange: &HttpExchange) -> Result<()> {
+pub(super) fn check_server_error(scene: &HttpScene<'_>, exchange: &HttpExchange) -> Result<()> {
     let Some(reply) = exchange.reply.as_ref().filter(|reply| reply.status.is_server_error()) else { return Ok(()) };
     if exchange.route() == "/readyz" {
         return Ok(());
     }
-    world.run.tally.add_verdicts(super::AVAILABILITY.name, 1);
-    let (timeline, body) = (&world.liveness.nodes[exchange.node], json_body(reply));
+    scene.tally.add_verdicts(INVARIANT.name, 1);
+    let body = json_body(reply);
     let detail = body["error_description"].as_str().or(body["message"].as_str());
     let detail = detail.map_or_else(String::new, |detail| format!(" ({detail})"));
     let answer = format!("answered {} with {}{detail}", exchange.method_and_path(), reply.status.as_u16());
     ensure!(reply.status == StatusCode::SERVICE_UNAVAILABLE, "{answer}");
     if exchange.route() == SYNC_PATH {
-        ensure!(rejects_frames(timeline, exchange.asked_ms), "{answer}, although its disk works");
+        ensure!(rejects_frames(scene, exchange.node, exchange.asked_ms), "{answer}, although its disk works");
         return Ok(());
     }
-    if exchange.route() == "/introspect" && can_serve_from_stored_state(world, exchange) {
+    if exchange.route() == "/introspect" && can_serve_from_stored_state(scene, exchange) {
         bail!("{answer} after its disk failed, although it could have responded from stored data");
     }
-    let is_explained = has_local_cause(world, exchange) || has_remote_cause(world, exchange, reply);
+    let is_explained = has_local_cause(scene, exchange) || has_remote_cause(scene, exchange, reply);
     ensure!(is_explained, "{answer}, which no injected fault explains");
     if body.is_object() {
         let code = body["error"].as_str().unwrap_or_default();
@@ -67,25 +73,28 @@ pub(super) fn check_server_error(world: &TurmoilWorld, exchange: &HttpExchange) 
 }
 
 /// Checks the 503 responses that this node received from its peers.
-pub(super) fn check_peer_refusals(world: &TurmoilWorld, node: usize) -> Result<()> {
-    let nodes = &world.liveness.nodes;
+pub(super) fn check_peer_refusals(scene: &HttpScene<'_>, node: usize) -> Result<()> {
+    let nodes = &scene.timelines;
     for id in &nodes[node].unavailable_peers {
-        world.run.tally.add_verdicts(super::AVAILABILITY.name, 1);
-        let from_ms = world.at_ms.saturating_sub(world.run.plan.gossip.config().round_timeout.as_millis() as u64);
+        scene.tally.add_verdicts(INVARIANT.name, 1);
+        let from_ms = scene.at_ms.saturating_sub(scene.plan.gossip.config().round_timeout.as_millis() as u64);
         // A clone has the ID of another node.
-        let peers = || (0..nodes.len()).filter(|peer| world.hosts[*peer].keys().node() == *id);
-        if let Some(peer) = peers().next().filter(|_| !peers().any(|peer| rejects_frames(&nodes[peer], from_ms))) {
-            bail!("received 503 for a gossip round from {}, whose disk works", world.run.plan.nodes[peer]);
+        let peers = || (0..nodes.len()).filter(|peer| scene.hosts.id(*peer) == *id);
+        if let Some(peer) = peers().next().filter(|_| !peers().any(|peer| rejects_frames(scene, peer, from_ms))) {
+            bail!("received 503 for a gossip round from {}, whose disk works", scene.plan.nodes[peer]);
         }
     }
     Ok(())
 }
 
 /// Whether the node may have been unable to take part in gossip at some instant since `from_ms`.
-fn rejects_frames(timeline: &NodeTimeline, from_ms: u64) -> bool {
-    let periods = [timeline.unwritten, timeline.disk_failed, timeline.down];
+fn rejects_frames(scene: &HttpScene<'_>, node: usize, from_ms: u64) -> bool {
+    let faults = scene.conditions.periods(node);
+    let timeline = &scene.timelines[node];
+    let periods = [timeline.unwritten, faults.disk_failed, faults.down];
     // After a restore on a new machine, a node exchanges only membership statements.
-    let is_verifying = timeline.was_on_new_machine
+    let is_verifying = scene.plan.has_cluster_key()
+        && faults.members_restored.has_occurred()
         && timeline.not_serving.get("unconfirmed").is_some_and(|period| period.maybe_active_since(from_ms));
     periods.iter().any(|period| period.maybe_active_since(from_ms))
         || is_verifying
@@ -99,29 +108,31 @@ fn was_stalled(timeline: &NodeTimeline, from_ms: u64) -> bool {
 
 /// Whether the node's disk had failed during the whole introspection request, and the state from before the failure
 /// answers that request without a peer at every instant at which the node may have handled it.
-fn can_serve_from_stored_state(world: &TurmoilWorld, exchange: &HttpExchange) -> bool {
+fn can_serve_from_stored_state(scene: &HttpScene<'_>, exchange: &HttpExchange) -> bool {
+    let faults = scene.conditions.periods(exchange.node);
     let (node, request) = (exchange.node, &exchange.request);
-    let timeline = &world.liveness.nodes[node];
+    let timeline = &scene.timelines[node];
     // With a wrong clock, credentials may have been expired at the time of the request that are valid now.
-    if !timeline.disk_failed.always_active_since(exchange.asked_ms) || timeline.had_wrong_clock {
+    if !faults.disk_failed.always_active_since(exchange.asked_ms) || faults.had_wrong_clock() {
         return false;
     }
     let form = request.body.as_ref().and_then(|(_, body)| Form::parse(body).ok());
     let (Some(view), Some(form)) = (&timeline.view, form) else { return false };
     let question = Introspect::new(ClientRequest::new(request.authorization.as_deref(), form));
     // A token with an unknown signing key requires a lookup until it expires, which may happen during the request.
-    let earlier = (exchange.asked_ms.saturating_sub(TOLERANCE_MS)..world.at_ms).step_by(SAMPLE_MS);
-    earlier.chain([world.at_ms]).all(|at_ms| {
-        let now = world.hosts[node].clock().now(at_ms);
-        try_from_view(&question, view, now, world.crypto(node)).is_some_and(|answer| answer.is_ok())
+    let earlier = (exchange.asked_ms.saturating_sub(TOLERANCE_MS)..scene.at_ms).step_by(SAMPLE_MS);
+    earlier.chain([scene.at_ms]).all(|at_ms| {
+        let now = scene.hosts.now(node, at_ms);
+        try_from_view(&question, view, now, scene.hosts.crypto(node)).is_some_and(|answer| answer.is_ok())
     })
 }
 
 /// Whether the state of the node itself explains a 503. The check `readiness` demands a fault for each logged reason.
-fn has_local_cause(world: &TurmoilWorld, exchange: &HttpExchange) -> bool {
-    let (timeline, asked_ms) = (&world.liveness.nodes[exchange.node], exchange.asked_ms);
+fn has_local_cause(scene: &HttpScene<'_>, exchange: &HttpExchange) -> bool {
+    let faults = scene.conditions.periods(exchange.node);
+    let (timeline, asked_ms) = (&scene.timelines[exchange.node], exchange.asked_ms);
     let mut reasons = timeline.not_serving.iter().filter(|(_, period)| period.maybe_active_since(asked_ms));
-    if timeline.disk_failed.maybe_active_since(asked_ms) || timeline.down.maybe_active_since(asked_ms) {
+    if faults.disk_failed.maybe_active_since(asked_ms) || faults.down.maybe_active_since(asked_ms) {
         true
     } else if exchange.route() == "/introspect" {
         // A request that needs a lookup also waits for the pending writes, and fails with them.
@@ -131,13 +142,13 @@ fn has_local_cause(world: &TurmoilWorld, exchange: &HttpExchange) -> bool {
             || reasons.any(|(reason, _)| STALE_DATA_REASONS.contains(reason) || *reason == "store")
     } else {
         // A node refuses to issue and to write as soon as it doubts its clock, even before it logs that.
-        reasons.next().is_some() || world.liveness.faults.clock
+        reasons.next().is_some() || scene.conditions.on_any_node(FaultPeriods::had_wrong_clock)
     }
 }
 
 /// Whether the response depends on peers, and a fault explains why they did not answer in time.
-fn has_remote_cause(world: &TurmoilWorld, exchange: &HttpExchange, reply: &Reply) -> bool {
-    let (timeline, plan, asked_ms) = (&world.liveness.nodes[exchange.node], &world.run.plan, exchange.asked_ms);
+fn has_remote_cause(scene: &HttpScene<'_>, exchange: &HttpExchange, reply: &Reply) -> bool {
+    let (timeline, plan, asked_ms) = (&scene.timelines[exchange.node], scene.plan, exchange.asked_ms);
     // A node cannot tell whether the creator of a new password link has ceased to be an administrator, or has only
     // just become one.
     if exchange.route().starts_with("/ui/link") {
@@ -157,8 +168,8 @@ fn has_remote_cause(world: &TurmoilWorld, exchange: &HttpExchange, reply: &Reply
     is_slow
         || plan.gossip.part_cells.is_some()
         || plan.gossip.thresholds.entry_bytes.is_some()
-        || world.liveness.faults.may_have_blocked_gossip(asked_ms.saturating_sub(plan.settle_ms()))
-        || world.liveness.nodes.iter().any(is_starting)
+        || scene.conditions.may_have_blocked_gossip(asked_ms.saturating_sub(plan.settle_ms()))
+        || scene.timelines.iter().any(is_starting)
         || timeline.lacks_wrapping_key.maybe_active_since(asked_ms)
         || timeline.lookup_limit.maybe_active_since(asked_ms)
 }

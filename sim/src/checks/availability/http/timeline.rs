@@ -1,5 +1,5 @@
-//! The history of one node as the liveness checks need it: its boots, its writes, its faults, and the readiness that
-//! it logged. Nothing is checked here.
+//! The history of one node as the checks of HTTP responses need it: its boots, its writes, and the readiness that it
+//! logged. Nothing is checked here.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -9,11 +9,10 @@ use symbolon_core::fault::Reject;
 use symbolon_core::replica::Fact;
 use symbolon_core::state::View;
 
-use super::super::record::TraceEvent;
 use super::HttpExchange;
-use super::period::ActivePeriod;
-use super::receipts::DurableChange;
-use crate::observation::DiskContinuity;
+use crate::checks::replication::receipts::http::DurableChange;
+use crate::environment::conditions::{ActivePeriod, FaultPeriods};
+use crate::observation::Observation;
 
 /// The maximum number of changes that are remembered. A plan makes far fewer at one node while a request is open.
 const MAX_CHANGES: usize = 4096;
@@ -25,35 +24,19 @@ const LOOKUP_BURST: u64 = 10;
 const LOOKUP_REFILL_MS: u64 = 1000;
 
 #[derive(Default)]
-pub(super) struct NodeTimeline {
-    /// The process does not run, or was asked to stop.
-    pub down: ActivePeriod,
-    /// Whether the process has ended, and no replica has booted since.
-    has_ended: bool,
-    pub paused: ActivePeriod,
-    pub slow_disk: ActivePeriod,
-    /// A stalled disk also counts as slow.
-    pub stalled_disk: ActivePeriod,
-    /// The database was lost, replaced or found damaged.
-    pub data_loss: ActivePeriod,
-    pub was_on_new_machine: bool,
+pub(crate) struct NodeTimeline {
     /// The instants at which the replica booted.
     pub boot: ActivePeriod,
     /// From a boot until the first write is durable.
     pub unwritten: ActivePeriod,
     /// From a boot until the node is ready for the first time.
     pub startup: ActivePeriod,
-    /// From a failed write until the next durable one, or the end of the process.
-    pub disk_failed: ActivePeriod,
     /// The time of the latest failed write, until the replica has booted again.
     pub awaits_reboot_since_ms: Option<u64>,
-    /// The number of failed writes so far, and the process in which the latest one failed.
-    pub disk_failures: u64,
+    /// The process in which the latest write failed.
     pub failed_process: u64,
     /// The instants at which the node met a later incarnation of itself.
     pub superseded: ActivePeriod,
-    /// Whether the wall clock has ever been stepped, frozen or far from true time.
-    pub had_wrong_clock: bool,
     /// The wall clock minus true time at the latest sample of this boot.
     pub clock_error_ms: Option<i64>,
     /// The wall clock has jumped far away from the clocks of all other nodes.
@@ -89,59 +72,46 @@ pub(super) struct NodeTimeline {
 }
 
 impl NodeTimeline {
-    pub(super) fn observe(&mut self, at_ms: u64, event: &TraceEvent) {
-        match event {
-            TraceEvent::Booted { view, disk } => self.record_boot(at_ms, view, *disk),
-            TraceEvent::Ended => {
-                self.has_ended = true;
-                self.down.set_active(true, at_ms);
-                self.disk_failed.set_active(false, at_ms);
-                self.awaits_reboot_since_ms = None;
-                self.forget_replica(at_ms);
+    /// Records an event of the node. The record of its faults must include this event already.
+    pub(crate) fn observe(&mut self, at_ms: u64, observation: &Observation<'_>, faults: &FaultPeriods) {
+        let has_failed_disk = faults.disk_failed.is_active();
+        match observation {
+            Observation::Booted { view, .. } => {
+                self.record_boot(at_ms);
+                if !has_failed_disk {
+                    self.record_view(at_ms, view);
+                }
             }
-            TraceEvent::Persisted(rows) => {
+            Observation::Ended => self.forget_replica(at_ms),
+            Observation::Landed(rows) => {
                 self.unwritten.set_active(false, at_ms);
-                self.disk_failed.set_active(false, at_ms);
                 self.changes.extend(DurableChange::from_rows(rows, at_ms));
                 self.changes.drain(..self.changes.len().saturating_sub(MAX_CHANGES));
             }
-            TraceEvent::Published { after, .. } if !self.disk_failed.is_active() => self.record_view(at_ms, after),
-            TraceEvent::Logged(fact) => self.record_fact(at_ms, fact),
+            Observation::Published { after, .. } if !has_failed_disk => self.record_view(at_ms, after),
+            Observation::Noted(fact) => self.record_fact(at_ms, fact),
             _ => {}
         }
     }
 
-    /// Records a write that failed in the latest step of time. A process that was stopping may have ended in the same
-    /// step, and the next process does not inherit the failure.
-    pub(super) fn write_failed(&mut self, at_ms: u64, process: u64) {
+    /// Records a write of this process that failed in the latest step of time.
+    pub(crate) fn record_failed_write(&mut self, at_ms: u64, process: u64, faults: &FaultPeriods) {
         self.failed_process = process;
-        if self.has_ended {
-            self.disk_failed.record_instant(at_ms);
-        } else {
-            self.disk_failed.set_active(true, at_ms);
-            self.awaits_reboot_since_ms = Some(at_ms);
-        }
+        self.awaits_reboot_since_ms = faults.disk_failed.is_active().then_some(at_ms);
     }
 
-    fn record_boot(&mut self, at_ms: u64, view: &Arc<View>, disk: DiskContinuity) {
+    fn record_boot(&mut self, at_ms: u64) {
         self.forget_replica(at_ms);
-        self.has_ended = false;
         self.boot.record_instant(at_ms);
         self.unwritten.set_active(true, at_ms);
         self.startup.set_active(true, at_ms);
-        self.awaits_reboot_since_ms = None;
         set_reasons(&mut self.not_serving, &["starting"], at_ms);
-        if disk == DiskContinuity::Broken {
-            self.data_loss.record_instant(at_ms);
-        }
-        if !self.disk_failed.is_active() {
-            self.record_view(at_ms, view);
-        }
     }
 
     /// Ends the conditions that last only as long as one replica.
     fn forget_replica(&mut self, at_ms: u64) {
         self.clock_error_ms = None;
+        self.awaits_reboot_since_ms = None;
         for period in [&mut self.unwritten, &mut self.clock_jumped, &mut self.refused, &mut self.expelled] {
             period.set_active(false, at_ms);
         }

@@ -1,11 +1,18 @@
-//! Records which faults are injected into each node over time, independently of the simulation mode and of the nodes'
-//! own state.
+//! The record of the injected faults: which are active now, and when each last affected a node or a link. It is the
+//! same in all simulated modes, and checks consult it to decide whether a fault explains what a node did.
+
+mod attacks;
+mod period;
+mod periods;
 
 use std::num::NonZeroU64;
 
+use self::attacks::Attacks;
+pub(crate) use self::period::{ActivePeriod, TOLERANCE_MS};
+pub(crate) use self::periods::FaultPeriods;
 use super::EPOCH_MS;
 use super::targeted_messages::TargetedMessages;
-use crate::plan::Plan;
+use crate::plan::{InitialMembership, Plan, StepAction};
 
 /// While no fault changes, the readiness of the nodes is checked at this interval.
 const SAMPLE_INTERVAL_MS: u64 = 100;
@@ -59,6 +66,7 @@ pub struct NodeFaults {
 #[derive(Clone, Default)]
 struct NodeConditions {
     faults: NodeFaults,
+    periods: FaultPeriods,
     /// The calendar time at which the process ended, while it is down.
     stopped_ms: Option<u64>,
     started_ms: u64,
@@ -74,12 +82,17 @@ pub struct FaultConditions {
     /// The time and the length of each skip of the calendar.
     pub(crate) time_skips: Vec<(u64, u64)>,
     longest_stop_ms: u64,
-    /// The latest time at which some clock had a fault.
-    clock_fault_ms: Option<u64>,
+    /// The largest error of a wall clock that no peer rejects.
+    harmless_clock_error_ms: u64,
     largest_clock_error_ms: u64,
     pub(crate) changed_ms: u64,
     pub(crate) is_lossy: bool,
+    /// The network loses, damages, delays or duplicates messages.
+    pub(crate) unreliable_network: ActivePeriod,
     pub(crate) messages: TargetedMessages,
+    pub(crate) attacks: Attacks,
+    /// Whether some node is not a member for another from the beginning.
+    starts_with_strangers: bool,
 }
 
 impl FaultConditions {
@@ -87,6 +100,11 @@ impl FaultConditions {
         FaultConditions {
             nodes: vec![NodeConditions::default(); plan.nodes.len()],
             hosts: vec![HostFaults::default(); plan.nodes.len()],
+            // Two clocks that are each within a third of the allowed drift accept each other, even over a slow link.
+            harmless_clock_error_ms: plan.gossip.config().max_clock_drift.as_millis() as u64 / 3,
+            starts_with_strangers: !plan.uninvited.is_empty()
+                || !plan.allowed_nodes.is_empty()
+                || plan.start == InitialMembership::Strangers,
             ..FaultConditions::default()
         }
     }
@@ -104,7 +122,47 @@ impl FaultConditions {
 
     /// Whether some wall clock was stepped, frozen or booted wrong at some instant from `at_ms` until now.
     pub(crate) fn has_clock_fault_since(&self, at_ms: u64) -> bool {
-        self.clock_fault_ms.is_some_and(|latest_ms| latest_ms >= at_ms)
+        self.on_any_node(|faults| faults.clock_fault.was_active_since(at_ms))
+    }
+
+    /// When each kind of fault last affected a node.
+    pub(crate) fn periods(&self, node: usize) -> &FaultPeriods {
+        &self.nodes[node].periods
+    }
+
+    /// For the faults that begin or end with an event, which a sample would miss or date too late.
+    pub(crate) fn periods_mut(&mut self, node: usize) -> &mut FaultPeriods {
+        &mut self.nodes[node].periods
+    }
+
+    pub(crate) fn on_any_node(&self, is_affected: impl Fn(&FaultPeriods) -> bool) -> bool {
+        self.nodes.iter().any(|node| is_affected(&node.periods))
+    }
+
+    /// Whether any node has had this kind of fault so far.
+    pub(crate) fn has_occurred(&self, kind: fn(&FaultPeriods) -> ActivePeriod) -> bool {
+        self.on_any_node(|faults| kind(faults).has_occurred())
+    }
+
+    /// Whether some node is not a member, or may have ceased to be one.
+    pub(crate) fn may_have_nonmembers(&self) -> bool {
+        self.starts_with_strangers
+            || self.has_occurred(|faults| faults.removed)
+            || self.has_occurred(|faults| faults.trust_file_lost)
+    }
+
+    /// Whether a fault may have kept nodes from exchanging their state at some instant between `from_ms` and now.
+    pub(crate) fn may_have_blocked_gossip(&self, from_ms: u64) -> bool {
+        // The effects of these faults spread by gossip, so they may appear at any later time.
+        let has_lasting_effect = self.may_have_nonmembers()
+            || self.on_any_node(FaultPeriods::had_wrong_clock)
+            || self.has_occurred(|faults| faults.data_loss)
+            || self.has_occurred(|faults| faults.hostile)
+            || self.has_occurred(|faults| faults.link_secret);
+
+        has_lasting_effect
+            || self.unreliable_network.maybe_active_since(from_ms)
+            || self.on_any_node(|faults| faults.may_have_delayed_gossip(from_ms))
     }
 
     /// The largest difference so far between a wall clock and the calendar, including the plan's offsets and drift.
@@ -159,21 +217,36 @@ impl FaultConditions {
         at_ms >= self.sampled_ms + SAMPLE_INTERVAL_MS
     }
 
+    /// Records a step that begins on a node.
+    pub(crate) fn record_step(&mut self, plan: &Plan, at_ms: u64, node: usize, action: &StepAction) {
+        self.attacks.record_step(plan, at_ms, node, action);
+        self.periods_mut(node).record_step(at_ms, action);
+        if let StepAction::Expel(expel) = action
+            && let Some(expelled) = plan.node_index(&expel.node)
+        {
+            self.periods_mut(expelled).removed.record_instant(at_ms);
+        }
+    }
+
     pub(crate) fn record(&mut self, at_ms: u64, node: usize, faults: NodeFaults, wall_ms: u64) {
         let calendar_ms = self.calendar_ms(at_ms);
+        let host = &self.hosts[node];
         let node = &mut self.nodes[node];
-        if faults.clock_fault.or(node.faults.clock_fault).is_some() {
-            self.clock_fault_ms = Some(at_ms);
+
+        // A restart can stop and start the process between two samples.
+        if node.faults.process != faults.process {
+            node.started_ms = at_ms;
+            node.periods.down.set_active(true, at_ms);
         }
+        node.periods.record_sample(at_ms, &faults, host);
+        node.periods.clock_error.set_active(wall_ms.abs_diff(calendar_ms) > self.harmless_clock_error_ms, at_ms);
+
         self.longest_stop_ms = self.longest_stop_ms.max(calendar_ms - node.stopped_ms.unwrap_or(calendar_ms));
         if faults.process.is_some() {
             (node.stopped_ms, node.highest_wall_ms) = (None, node.highest_wall_ms.max(wall_ms));
             self.largest_clock_error_ms = self.largest_clock_error_ms.max(wall_ms.abs_diff(calendar_ms));
         } else if node.faults.process.is_some() {
             node.stopped_ms = Some(calendar_ms);
-        }
-        if node.faults.process != faults.process {
-            node.started_ms = at_ms;
         }
         if node.faults != faults {
             (node.faults, self.changed_ms) = (faults, at_ms);

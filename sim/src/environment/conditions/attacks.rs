@@ -2,19 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::observation::LinkSecretState;
 use crate::plan::Plan;
 use crate::plan::action::StepAction;
 
-#[derive(Default)]
-pub(super) struct Attacks {
+#[derive(Clone, Default)]
+pub(crate) struct Attacks {
     /// For each pair of nodes, the time until which their rounds may fail.
     disrupted_until_ms: BTreeMap<(usize, usize), u64>,
     /// For each pair, the time until which one of them may receive frames that the other's process did not send.
     forged_until_ms: BTreeMap<(usize, usize), u64>,
     /// The nodes that share their identity with another process.
     cloned: BTreeSet<usize>,
-    secrets: BTreeMap<usize, LinkSecretState>,
+    /// The numbers of the link secrets that each node accepts. It proves the first.
+    secrets: BTreeMap<usize, [Option<u64>; 2]>,
 }
 
 fn pair(a: usize, b: usize) -> (usize, usize) {
@@ -57,7 +57,7 @@ impl Attacks {
         }
     }
 
-    pub(crate) fn record_secrets(&mut self, node: usize, secrets: LinkSecretState) {
+    pub(crate) fn record_secrets(&mut self, node: usize, secrets: [Option<u64>; 2]) {
         self.secrets.insert(node, secrets);
     }
 
@@ -68,9 +68,7 @@ impl Attacks {
     /// Whether an attack or different link secrets may make the rounds between two nodes fail.
     pub(crate) fn disrupts(&self, a: usize, b: usize, at_ms: u64) -> bool {
         let accepts = |one: usize, other: usize| match (self.secrets.get(&one), self.secrets.get(&other)) {
-            (Some(one), Some(other)) => {
-                one.secrets == other.secrets || other.secrets[0].is_some() && one.secrets.contains(&other.secrets[0])
-            }
+            (Some(one), Some(other)) => one == other || other[0].is_some() && one.contains(&other[0]),
             _ => true,
         };
         self.disrupted_until_ms.get(&pair(a, b)).is_some_and(|until_ms| at_ms <= *until_ms)
