@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use symbolon_core::replica::{IdentityKeys, Row, Table};
-use symbolon_sim::checks::Checks;
+use symbolon_sim::checks::{Checks, INVARIANTS};
 use symbolon_sim::environment::crypto::{SeededRandom, fake_crypto};
 use symbolon_sim::model::Batch;
 use symbolon_sim::observation::{Moment, Observation};
@@ -106,4 +106,11 @@ fn each_check_declares_the_observation_kinds_it_matches() {
         let kinds = identifiers_after(&text, "KindSet::").into_iter().filter(|kind| kind != "none").collect();
         assert_eq!(identifiers_after(&text, "Observation::"), kinds, "{path:?}");
     }
+}
+
+#[test]
+fn every_declared_invariant_is_registered() {
+    let sources = read_sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"));
+    let declared: usize = sources.iter().map(|(_, text)| text.matches(": Invariant = Invariant {").count()).sum();
+    assert_eq!(declared, INVARIANTS.len(), "list each invariant in sim/src/checks/registry.rs");
 }

@@ -9,6 +9,7 @@ use symbolon_engine::World as _;
 use symbolon_engine::seed_runner::{resolve_names, without_panic_output};
 use symbolon_engine::shrink::{Limit, ShrinkLimits};
 use symbolon_sim::active_mutant::ActiveMutant;
+use symbolon_sim::checks::{Evidence, INVARIANTS};
 use symbolon_sim::generators::generate;
 use symbolon_sim::modes::core_mode::{run, run_with_mutant};
 use symbolon_sim::modes::turmoil_mode;
@@ -67,12 +68,19 @@ fn replay_saved(entry: &CatalogueEntry) -> Option<SearchOutcome> {
 }
 
 fn assert_caught(entries: impl Iterator<Item = &'static CatalogueEntry>) {
-    let (mut missed, mut obscure) = (Vec::new(), Vec::new());
+    let mut missed = Vec::new();
+    let mut obscure = Vec::new();
+    let mut unshown = Vec::new();
     for entry in entries {
         let hunt =
             without_panic_output(|| replay_saved(entry).unwrap_or_else(|| find_mutant(entry, None, CPU_BUDGET)));
         let check = hunt.catch.as_ref().map(|catch| catch.failure.check);
         println!("{:<26} {check:?} after {} runs, {:?}", entry.name, hunt.runs, hunt.spent);
+        if let Some(shown) = INVARIANTS.iter().find(|it| it.evidence == Evidence::Mutant(entry.name))
+            && check != Some(shown.name)
+        {
+            unshown.push(format!("{} must violate `{}`, but violates {check:?}", entry.name, shown.name));
+        }
         match hunt.catch {
             Some(Detection { plan, failure, .. }) => {
                 let named = without_panic_output(|| resolve_names(&entry.simulation(), &plan, failure));
@@ -82,6 +90,7 @@ fn assert_caught(entries: impl Iterator<Item = &'static CatalogueEntry>) {
         }
     }
     assert!(missed.is_empty(), "not caught: {missed:?}; to search longer: make mutants");
+    assert!(unshown.is_empty(), "{unshown:#?}");
     assert!(
         obscure.is_empty(),
         "these failures contain ids or bytes instead of names of the plan:\n{}",

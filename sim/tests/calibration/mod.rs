@@ -2,6 +2,7 @@
 
 mod command;
 mod convergence;
+mod invariants;
 mod live_figures;
 mod message_faults;
 mod reports;

@@ -1,0 +1,28 @@
+//! Cases for the invariants of a run itself, whose wrong input is a plan that cannot succeed.
+
+use symbolon_sim::modes::core_mode;
+use symbolon_sim::plan::{Plan, Span};
+
+use super::{Input, Violated, plan};
+
+fn run(plan: &Plan) -> Violated {
+    core_mode::run(plan).failure.map(|failure| failure.check)
+}
+
+pub(super) fn unmet_expectation(input: Input) -> Violated {
+    let is_ready = input == Input::Correct;
+    run(&plan(&format!("expect = [{{ on = 'n1', ready = {is_ready} }}]")))
+}
+
+pub(super) fn step_that_is_not_rejected(input: Input) -> Violated {
+    let is_refused = input == Input::Wrong;
+    run(&plan(&format!("step = [{{ on = 'n1', do = {{ create-client = 'shop' }}, refused = {is_refused} }}]")))
+}
+
+pub(super) fn node_that_cannot_start(input: Input) -> Violated {
+    let mut plan = plan("");
+    if input == Input::Wrong {
+        plan.gossip.round_timeout = Some(Span(std::time::Duration::ZERO));
+    }
+    run(&plan)
+}
