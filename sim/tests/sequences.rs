@@ -32,7 +32,8 @@ fn assert_complete(mode: SimulationMode, nodes: usize, sequences: impl Iterator<
             HistoryEvent::Answer { what, step: Some(_) } => Some(what),
             _ => None,
         }));
-        if verdict.failure.is_some() || !rows.iter().any(|row| row.ends_with(": ok")) {
+        let is_complete = |row: &str| row.ends_with(": ok") || nodes == 1 && row.ends_with("requires a second node");
+        if verdict.failure.is_some() || !rows.iter().any(|row| is_complete(row)) {
             problems.push(format!("{}: {:?} {rows:?}", sequence.name, verdict.failure));
         }
     }

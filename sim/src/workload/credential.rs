@@ -70,6 +70,8 @@ pub(crate) struct Credential {
     /// The indices in the model of this credential, and of the request that issued it.
     pub number: usize,
     pub event: usize,
+    /// The number of an earlier credential that ends together with this one, such as a session's first cookie.
+    pub continues: Option<usize>,
     /// A random number from the operation that issued it, for choices among credentials.
     pub rank: u64,
     pub details: Arc<dyn Any + Send + Sync>,
@@ -105,6 +107,7 @@ impl CredentialType {
             deadline: None,
             number: 0,
             event: 0,
+            continues: None,
             rank: 0,
             details: Arc::new(()),
         }
@@ -152,7 +155,7 @@ impl Credential {
 
     /// The scope of this credential, and of those that end with it.
     pub fn scope(&self) -> RevocationScope {
-        RevocationScope(format!("credential {}", self.number))
+        RevocationScope(format!("credential {}", self.continues.unwrap_or(self.number)))
     }
 
     pub fn title(&self) -> String {

@@ -1,8 +1,13 @@
 //! Workload operations for email: address changes, mailed links, and mail server outages.
 
 use symbolon_core::admin::EditUser;
-use symbolon_core::login::{ConfirmEmailChange, ForgotPassword, ReadEmailLink, RequestEmailChange};
+use symbolon_core::login::{
+    CancelEmailChange, ConfirmEmailChange, ForgotPassword, LinkPurpose, MakeLink, MakeMailedLink, ReadEmailLink,
+    RequestEmailChange,
+};
+use symbolon_core::request::Actor;
 
+use super::admin::Admin;
 use super::edits::EditedObject;
 use super::general_settings::forbids_address_changes;
 use super::links::LINK;
@@ -19,8 +24,10 @@ pub(super) const OPERATIONS: &[Operation] = &[
     operation("change-address", 2, "USER requests a new email address", |cx| Box::pin(request_email_change(cx)))
         .routine()
         .for_users(LOCAL_USERS),
-    operation("confirm-address", 1, "a user confirms an email address", |cx| Box::pin(confirm_address(cx)))
-        .after(&["change-address"]),
+    operation("confirm-address", 1, "a user confirms an email address", |cx| {
+        Box::pin(async { confirm_address(cx, cx.pick_of_type(&EMAIL_CONFIRMATION)?).await })
+    })
+    .after(&["change-address"]),
     operation("forget-password", 2, "USER requests a reset link", |cx| Box::pin(use_forgot_password(cx)))
         .routine()
         .for_users(LOCAL_USERS),
@@ -32,6 +39,19 @@ pub(super) const OPERATIONS: &[Operation] = &[
         .for_users(&["jan", "jana"])
         .over_http()
     },
+];
+
+pub(super) const SEQUENCE_OPERATIONS: &[Operation] = &[
+    operation("confirm-latest-address", 0, "USER confirms an email address", |cx| {
+        Box::pin(async { confirm_address(cx, cx.latest_usable(&EMAIL_CONFIRMATION, cx.user)?).await })
+    })
+    .for_users(LOCAL_USERS),
+    operation("cancel-address", 0, "USER cancels the change of their email address", |cx| {
+        Box::pin(cancel_email_change(cx))
+    })
+    .for_users(LOCAL_USERS),
+    operation("mail-link", 0, "the operator emails a reset link to USER", |cx| Box::pin(mail_link(cx)))
+        .for_users(LOCAL_USERS),
 ];
 
 static EMAIL_CONFIRMATION: CredentialType =
@@ -60,6 +80,10 @@ fn new_address(cx: &Client) -> String {
     format!("{}@mail{}.example", cx.user, cx.next_serial())
 }
 
+fn requested_address(user: &str) -> RevocationScope {
+    RevocationScope(format!("the requested address of {user}"))
+}
+
 async fn set_address(cx: &Client) -> Outcome {
     let (admin, user) = (cx.admin().await?, cx.user);
     let profile = json!({ "email": new_address(cx), "email_verified": true });
@@ -86,7 +110,7 @@ async fn request_email_change(cx: &Client) -> Outcome {
             .address
             .to_string())
     };
-    let pending = RevocationScope(format!("the requested address of {}", cx.user));
+    let pending = requested_address(cx.user);
     let url =
         cx.request_with(&session).needs(!forbids_address_changes()).replaces([pending.clone()]).send(send).await?;
     cx.record_issued(
@@ -100,8 +124,18 @@ async fn request_email_change(cx: &Client) -> Outcome {
     Ok(())
 }
 
-async fn confirm_address(cx: &Client) -> Outcome {
-    let link = cx.pick_of_type(&EMAIL_CONFIRMATION)?;
+async fn cancel_email_change(cx: &Client) -> Outcome {
+    let session = cx.session_of(cx.user).await?;
+    let send = async {
+        if cx.is_http() {
+            return cx.browse(&session, post_form("/ui/account/email/cancel", &[])).await.map(drop);
+        }
+        cx.try_execute(CancelEmailChange { session: cx.open_session(&session).await? }).await
+    };
+    cx.request_with(&session).replaces([requested_address(cx.user)]).send(send).await
+}
+
+async fn confirm_address(cx: &Client, link: Arc<Credential>) -> Outcome {
     cx.retitle(format!("{} confirms an email address", link.user));
     let send = async {
         if !cx.is_http() {
@@ -130,10 +164,37 @@ async fn use_forgot_password(cx: &Client) -> Outcome {
             .ok_or_else(|| OperationError::Refused("no email is sent".into()))
     };
     let url = cx.request().needs(is_active(user) & !has_role(user, ADMINS)).send(send).await?;
-    let link = LINK.issued_to(user, last_segment(&url)).ends_with_sessions().revoked_with([address(user)]);
+    record_mailed_link(cx, &url, was_diverted);
+    Ok(())
+}
+
+async fn mail_link(cx: &Client) -> Outcome {
+    let user = cx.user;
+    let was_diverted = sections::is_mail_diverted(cx);
+    let recipient = cx.snapshot().view.user(user).and_then(|it| it.profile.email.clone());
+    let recipient = recipient.ok_or_else(|| OperationError::Skipped(format!("{user} has no email address")))?;
+
+    let send = async {
+        if cx.is_http() {
+            cx.gateway().external_services(cx.node).take_mails_to(&recipient);
+            let route = api_route(format!("POST users/{user}/reset"), Value::Null);
+            Admin { cx, credential: None }.send_http(route).await?;
+            return mailed_link(cx, &recipient, "/ui/link/").await;
+        }
+        let like = MakeLink { user: user.into(), purpose: LinkPurpose::Reset, maker: Actor::Operator };
+        let link = cx.try_execute(MakeMailedLink { like, address: recipient.clone() }).await?;
+        link.map(|link| link.address.to_string()).ok_or_else(|| OperationError::Refused("no email is sent".into()))
+    };
+    let url = cx.request().needs(is_active(user)).send(send).await?;
+    record_mailed_link(cx, &url, was_diverted);
+    Ok(())
+}
+
+fn record_mailed_link(cx: &Client, url: &str, was_diverted: bool) {
+    let user = cx.user;
+    let link = LINK.issued_to(user, last_segment(url)).ends_with_sessions().revoked_with([address(user)]);
     let link = Credential { is_limited: was_diverted && sections::is_mail_diverted(cx), ..link };
     cx.record_issued(link.requires(!has_role(user, ADMINS)).with_lifetime(DAY_S));
-    Ok(())
 }
 
 /// The queue is in memory, and this operation ends with it when the node stops.

@@ -62,22 +62,7 @@ async fn sign_up(cx: &Client) -> Outcome {
     let unused = format!("x{}x", cx.next_serial());
     let user = if cx.one_in(4) { cx.user } else { unused.as_str() };
     cx.retitle(format!("a visitor uses an invitation to join as {user}"));
-    let send = async {
-        if cx.is_http() {
-            let fields = [("username", user), ("name", user), ("password", &password)];
-            return cx.send(post_form(&format!("/ui/join/{}", invitation.secret), &fields)).await.map(drop);
-        }
-        let (secret, password) = (invitation.secret.clone().into(), password.clone().into());
-        cx.try_execute(UseInvitation {
-            secret,
-            username: user.into(),
-            name: user.into(),
-            email: String::new(),
-            password,
-        })
-        .await
-        .map(drop)
-    };
+    let send = join(cx, &invitation.secret, user, &password);
     if user != cx.user {
         return cx.request_with(&invitation).revokes([invitation.scope()]).send(send).await;
     }
@@ -89,4 +74,21 @@ async fn sign_up(cx: &Client) -> Outcome {
         .await?;
     cx.issue_password(cx.user, &password);
     Ok(())
+}
+
+/// Creates an account with an invitation.
+pub(super) async fn join(cx: &Client, secret: &str, user: &str, password: &str) -> Outcome {
+    if cx.is_http() {
+        let fields = [("username", user), ("name", user), ("password", password)];
+        return cx.send(post_form(&format!("/ui/join/{secret}"), &fields)).await.map(drop);
+    }
+
+    let question = UseInvitation {
+        secret: secret.to_owned().into(),
+        username: user.into(),
+        name: user.into(),
+        email: String::new(),
+        password: password.to_owned().into(),
+    };
+    cx.try_execute(question).await.map(drop)
 }

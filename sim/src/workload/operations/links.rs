@@ -9,9 +9,17 @@ pub(super) const OPERATIONS: &[Operation] = &[
     operation("add-link", 4, "CALLER creates a reset link for USER", |cx| Box::pin(create(cx)))
         .routine()
         .for_users(LOCAL_USERS),
-    operation("use-link", 1, "a user sets a password with a link", |cx| Box::pin(set_password(cx)))
-        .after(&["add-link"]),
+    operation("use-link", 1, "a user sets a password with a link", |cx| {
+        Box::pin(async { set_password(cx, cx.pick_of_type(&LINK)?).await })
+    })
+    .after(&["add-link"]),
 ];
+
+pub(super) const SEQUENCE_OPERATIONS: &[Operation] =
+    &[operation("use-latest-link", 0, "USER sets a password with a link", |cx| {
+        Box::pin(async { set_password(cx, cx.latest_usable(&LINK, cx.user)?).await })
+    })
+    .for_users(LOCAL_USERS)];
 
 pub(super) static LINK: CredentialType = CredentialType::new("reset link", CredentialKind::Link, |cx, it| {
     Box::pin(async {
@@ -45,8 +53,8 @@ pub(super) async fn create(cx: &Client) -> Outcome {
     Ok(())
 }
 
-async fn set_password(cx: &Client) -> Outcome {
-    let (link, secret) = (cx.pick_of_type(&LINK)?, cx.new_password());
+async fn set_password(cx: &Client, link: Arc<Credential>) -> Outcome {
+    let secret = cx.new_password();
     cx.retitle(format!("{} sets a password with a link", link.user));
     let send = async {
         if !cx.is_http() {

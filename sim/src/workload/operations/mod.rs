@@ -1,10 +1,12 @@
 //! The catalogue of workload operations. Each is one request or one flow, and first obtains its prerequisites, such
 //! as a session.
 
+mod account_conflicts;
 mod admin;
 mod api_tokens;
 mod app_passwords;
 mod apps;
+mod browser_sessions;
 mod cluster;
 mod console;
 mod deprovisioning;
@@ -88,7 +90,12 @@ const SEQUENCE_OPERATIONS: &[&[Operation]] = &[
     // Apps
 
     // Accounts
-
+    account_conflicts::SEQUENCE_OPERATIONS,
+    browser_sessions::SEQUENCE_OPERATIONS,
+    email::SEQUENCE_OPERATIONS,
+    factors::SEQUENCE_OPERATIONS,
+    links::SEQUENCE_OPERATIONS,
+    users::SEQUENCE_OPERATIONS,
     // Administration
 
     // Procedures

@@ -135,6 +135,8 @@ procedures! { SEQUENCE_OPERATIONS:
     // Apps
 
     // Accounts
+    "guess-credentials" "an attacker guesses passwords and codes until rate limited",
+    "share-tabs" "two users submit forms in two tabs of one browser",
 
     // Administration
 

@@ -65,6 +65,8 @@ pub(super) struct Browser {
     /// Whether the user has just proved a factor, which a provider's existing session does not show.
     pub is_present: bool,
     pub trusted: Option<Arc<Credential>>,
+    /// The session that the browser already has, and that a new cookie continues.
+    pub former: Option<Arc<Credential>>,
 }
 
 /// The result of a first factor.
@@ -88,7 +90,9 @@ impl Credential {
 
 impl Browser {
     pub fn cookie(&self) -> Option<String> {
-        self.trusted.as_ref().map(|trusted| format!("symbolon_trusted={}", trusted.secret))
+        let trusted = self.trusted.iter().map(|trusted| format!("symbolon_trusted={}", trusted.secret));
+        let session = self.former.iter().map(|session| format!("symbolon_session={}", session.secret));
+        trusted.chain(session).reduce(|cookies, next| cookies + "; " + &next)
     }
 
     /// Continues after the core has accepted a first factor, as the sign-in page does.
@@ -126,6 +130,11 @@ impl Client {
         }
     }
 
+    /// Signs in from a new browser, so that the session may change the user's sign-in methods.
+    pub(super) async fn sign_in_with_all_factors(&self, user: &'static str) -> Outcome<Arc<Credential>> {
+        Box::pin(sign_in_from(self, user, Browser { is_present: true, ..Browser::default() })).await
+    }
+
     pub(super) async fn open_session(&self, session: &Credential) -> Outcome<Session> {
         self.try_execute(OpenSession { cookie: session.secret.clone().into() }).await
     }
@@ -159,6 +168,8 @@ impl Client {
             .ends_with_sessions()
             .requires(meets_policy(user, is_mfa))
             .with_details(is_mfa);
+        let continues = browser.former.as_ref().map(|former| former.continues.unwrap_or(former.number));
+        let session = Credential { continues, ..session };
         // A node that lacks the record of an exposure rejects the session if its user has a role.
         let is_unexposed = Condition::from(self.expected_value(is_exposed(user)) == Some(false));
         let session = session.requires(is_unexposed.clone() | has_no_role(user) | UNKNOWN);
@@ -204,7 +215,11 @@ pub(super) async fn enter_password(
 
 pub(super) async fn sign_in(cx: &Client, user: &'static str) -> Outcome<Arc<Credential>> {
     let trusted = cx.latest_usable(&TRUSTED_BROWSER, user).ok().filter(|_| !cx.one_in(3));
-    let mut browser = Browser { stays: user != UPSTREAM_USER && cx.one_in(2), is_present: true, trusted };
+    let stays = user != UPSTREAM_USER && cx.one_in(2);
+    sign_in_from(cx, user, Browser { stays, is_present: true, trusted, former: None }).await
+}
+
+async fn sign_in_from(cx: &Client, user: &'static str, mut browser: Browser) -> Outcome<Arc<Credential>> {
     let progress = match user {
         UPSTREAM_USER => providers::sign_in_at_provider(cx, &mut browser, false).await?,
         DIRECTORY_USER => providers::sign_in_at_directory(cx, &browser).await?,
@@ -246,17 +261,20 @@ async fn enter_wrong_password(cx: &Client) -> Outcome {
 }
 
 async fn sign_out(cx: &Client) -> Outcome {
-    let session = cx.session_of(cx.user).await?;
+    end_session(cx, &cx.session_of(cx.user).await?).await
+}
+
+pub(super) async fn end_session(cx: &Client, session: &Arc<Credential>) -> Outcome {
     let send = async {
         if cx.is_http() {
             let requests =
                 [post_form("/ui/sign-out", &[]), with_json(Method::POST, "/api/auth/logout", &Value::Null)];
-            return cx.browse(&session, cx.choose(&requests)).await.map(drop);
+            return cx.browse(session, cx.choose(&requests)).await.map(drop);
         }
-        let Session { sid, expires, .. } = cx.open_session(&session).await?;
+        let Session { sid, expires, .. } = cx.open_session(session).await?;
         cx.try_execute(EndSession { sid, expires: Some(expires) }).await
     };
-    cx.request_with(&session).hides_refusal().revokes([session.scope()]).send(send).await
+    cx.request_with(session).hides_refusal().revokes([session.scope()]).send(send).await
 }
 
 async fn change_password(cx: &Client) -> Outcome {

@@ -31,6 +31,11 @@ pub(super) const OPERATIONS: &[Operation] = &[
     operation("recreate-group", 1, "CALLER deletes and re-creates staff", |cx| Box::pin(recreate_group(cx))),
 ];
 
+pub(super) const SEQUENCE_OPERATIONS: &[Operation] = &[operation("keep-disabled", 0, "CALLER disables USER", |cx| {
+    Box::pin(async { set_disabled(&cx.admin().await?, true).await })
+})
+.for_users(USERS)];
+
 fn role_of(user: &str) -> &'static str {
     if user == HELP_DESK { HELPERS } else { ADMINS }
 }
@@ -102,7 +107,7 @@ pub(super) async fn add_user(admin: &Admin<'_>, user: &'static str) -> Outcome {
     Ok(())
 }
 
-async fn delete(cx: &Client) -> Outcome {
+pub(super) async fn delete(cx: &Client) -> Outcome {
     let (admin, user) = (cx.admin().await?, cx.user);
     let route =
         api_route(format!("DELETE users/{user}"), Value::Null).or_console_page(format!("people/{user}/delete"));
@@ -112,9 +117,14 @@ async fn delete(cx: &Client) -> Outcome {
 }
 
 async fn toggle_disabled(cx: &Client) -> Outcome {
-    let user = cx.user;
     let (admin, disabled) =
-        cx.begin_toggle(is_disabled(user), ["CALLER disables USER", "CALLER enables USER"]).await?;
+        cx.begin_toggle(is_disabled(cx.user), ["CALLER disables USER", "CALLER enables USER"]).await?;
+    set_disabled(&admin, disabled).await
+}
+
+async fn set_disabled(admin: &Admin<'_>, disabled: bool) -> Outcome {
+    let cx = admin.cx;
+    let user = cx.user;
     let (method, page) = if disabled { ("PUT", "disable") } else { ("DELETE", "enable") };
     let route = api_route(format!("{method} users/{user}/disabled"), Value::Null)
         .or_console_page(format!("people/{user}/{page}"));
@@ -155,7 +165,7 @@ pub(super) async fn set_password(cx: &Client) -> Outcome {
     Ok(())
 }
 
-async fn end_sessions(cx: &Client) -> Outcome {
+pub(super) async fn end_sessions(cx: &Client) -> Outcome {
     let (admin, user) = (cx.admin().await?, cx.user);
     let route = api_route(format!("DELETE users/{user}/sessions"), Value::Null)
         .or_console_page(format!("people/{user}/sessions"));

@@ -8,7 +8,7 @@ use crate::client::CallResult;
 use crate::plan::KeyedRng;
 use crate::plan::action::{Perform, RunSequence};
 use crate::workload::client::{Client, OperationError};
-use crate::workload::population::exists;
+use crate::workload::population::{exists, is_disabled};
 use crate::workload::{Connection, PROFILED_APPS, Workload};
 
 struct SequenceRunner {
@@ -36,6 +36,7 @@ impl Workload {
         let mut runner = SequenceRunner { workload: self, connection, node, step, first_problem: None };
         runner.connection.rejoin().await;
         runner.run_part(part("populate"), 0).await;
+        runner.enable_user().await;
         runner.connection.rejoin().await;
         // Whatever the population lacks, the operations that need it will report.
         runner.first_problem = None;
@@ -54,7 +55,7 @@ impl Workload {
                 Instruction::Rejoin => is_isolated = false,
             }
             if !is_isolated {
-                runner.await_probes().await;
+                runner.workload.await_probes(&runner.connection).await;
             }
         }
 
@@ -64,6 +65,15 @@ impl Workload {
             false => outcome,
         }));
         Ok(CallResult::Done)
+    }
+
+    /// Waits for convergence, and then until every credential has been probed on every node.
+    pub(in crate::workload) async fn await_probes(&self, connection: &Connection) {
+        connection.rejoin().await;
+        self.model().wants_sweep = true;
+        while self.model().wants_sweep {
+            connection.rejoin().await;
+        }
     }
 }
 
@@ -87,6 +97,16 @@ impl SequenceRunner {
         });
 
         Perform { name: operation.name.into(), user, app, by: part.caller.into(), variant, times: None }
+    }
+
+    /// Enables a disabled user if the step's variant is odd. Otherwise one `disable` would end the user's part in a plan.
+    async fn enable_user(&mut self) {
+        let toggle = part("disable-user").variant(0);
+        let client =
+            Client::new(self.workload.clone(), self.connection.clone(), self.node, &self.resolve(&toggle, 0));
+        if self.step.variant % 2 == 1 && client.expected_value(is_disabled(client.user)) == Some(true) {
+            self.run_part(toggle, 0).await;
+        }
     }
 
     /// Creates the missing apps that these instructions use, and that `populate` does not create.
@@ -128,15 +148,6 @@ impl SequenceRunner {
         let is_problem = outcome.starts_with(skipped::PREFIX) || outcome.starts_with("rejected, ");
         if is_problem && !part.may_be_refused && part.operation != "present" {
             self.first_problem.get_or_insert((outcome, client.title.get()));
-        }
-    }
-
-    /// Waits for convergence, and then until every credential has been probed on every node.
-    async fn await_probes(&self) {
-        self.connection.rejoin().await;
-        self.workload.model().wants_sweep = true;
-        while self.workload.model().wants_sweep {
-            self.connection.rejoin().await;
         }
     }
 }
