@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde_json::{Map, Value, json};
 use symbolon_core::config::{Config, Upstream};
 use symbolon_core::login::*;
+use symbolon_core::oauth::{Authorize, SendAppLogout};
 use symbolon_core::request::{Change, DirectoryResponse};
 use symbolon_core::state::Credential;
 use symbolon_core::time::Wall;
@@ -132,6 +133,33 @@ fn recheck_revokes_app_passwords_permanently() {
     let config = Config::clone(&fixture.cluster.nodes[0].config);
     fixture.cluster.reconfigure(0, Config { directory: None, ..config });
     assert_eq!(accepted(&fixture), [false, false], "no recheck is possible without a directory");
+}
+
+#[test]
+fn recheck_logs_only_a_locked_user_out_of_their_apps() {
+    let mut fixture = Fixture::new(1, 2);
+    let profile = json!({
+        "client_name": "wiki",
+        "redirect_uris": ["https://app.example/back"],
+        "backchannel_logout_uri": "https://app.example/out",
+    });
+    fixture.cluster.add_app(0, "wiki", profile).expect("a new app");
+    let query = "client_id=wiki&response_type=code&scope=openid&code_challenge_method=S256\
+                 &code_challenge=E9Melhoa2OwvFrEMTJguCHaoeK1t8URWbuGJSstw-cM";
+    for cookie in fixture.cookies.clone() {
+        fixture.cluster.ask(0, Authorize::new(query, Some(cookie.into())));
+    }
+
+    fixture.directory.insert(username(0), DirectoryAccount::Locked);
+    fixture.recheck(0);
+
+    let view = fixture.cluster.view(0);
+    let now = fixture.cluster.now(0).wall;
+    let has_due_logout = [0, 1].map(|number| {
+        let records = view.app_session_records(&username(number));
+        records.into_iter().any(|record| !SendAppLogout::all_due(view, record, now).is_empty())
+    });
+    assert_eq!(has_due_logout, [true, false]);
 }
 
 #[test]
