@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::future::ready;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -31,7 +31,6 @@ pub(crate) struct ExternalServices {
     mail_accounts: Mutex<Vec<(String, String)>>,
     logout_tokens: Mutex<Vec<String>>,
     directory: Mutex<DirectoryState>,
-    account_scans: AtomicU64,
     has_keytab: AtomicBool,
     /// Without these, messages arrive at once instead of over SMTP.
     smtp: Option<Arc<Settings>>,
@@ -110,11 +109,6 @@ impl ExternalServices {
         self.has_keytab.store(is_installed, Ordering::Relaxed);
     }
 
-    /// The number of directory account scans that the node has started.
-    pub(crate) fn account_scan_count(&self) -> u64 {
-        self.account_scans.load(Ordering::Relaxed)
-    }
-
     fn directory(&self) -> DirectoryState {
         *self.directory.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -180,7 +174,6 @@ impl Directory for ExternalServices {
     }
 
     fn survey(&self) -> Option<Box<dyn DirectoryScan>> {
-        self.account_scans.fetch_add(1, Ordering::Relaxed);
         Some(Box::new(self.directory()))
     }
 }

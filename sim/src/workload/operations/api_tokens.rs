@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use symbolon_core::admin::{AuthenticateApiToken, CreateApiToken, RevokeApiToken};
+use symbolon_core::admin::{AuthenticateApiToken, CreateApiToken, RevokeApiToken, TransferApiToken};
 use symbolon_core::state::{TokenGrant, TokenRole};
 
 use super::admin::{Admin, Response};
@@ -14,6 +14,17 @@ pub(super) const OPERATIONS: &[Operation] = &[
         .for_users(&[ROOT, HELP_DESK]),
     operation("revoke-api-token", 1, "CALLER revokes an API token", |cx| Box::pin(revoke_token(cx)))
         .after(&["add-api-token"]),
+];
+
+pub(super) const SEQUENCE_OPERATIONS: &[Operation] = &[
+    operation("revoke-latest-token", 1, "CALLER revokes USER's latest API token", |cx| {
+        Box::pin(async { revoke(&cx.admin().await?, &*cx.latest_usable(&API_TOKEN, cx.user)?).await })
+    })
+    .for_users(&[ROOT, HELP_DESK]),
+    operation("transfer-latest-token", 1, "CALLER transfers USER's latest API token to root", |cx| {
+        Box::pin(transfer_latest_token(cx))
+    })
+    .for_users(&[HELP_DESK]),
 ];
 
 /// An API token. The credential's details contain its role.
@@ -77,8 +88,30 @@ pub(super) async fn create_with_grants(
 async fn revoke_token(cx: &Client) -> Outcome {
     let (admin, token) = (cx.admin().await?, cx.pick_of_type(&API_TOKEN)?);
     cx.retitle(format!("CALLER revokes {}", token.title()));
-    let id = token.secret.split('_').nth(2).unwrap_or_default();
+    revoke(&admin, &token).await
+}
+
+fn token_id(token: &Credential) -> &str {
+    token.secret.split('_').nth(2).unwrap_or_default()
+}
+
+async fn revoke(admin: &Admin<'_>, token: &Credential) -> Outcome {
+    let id = token_id(token);
     let route =
         api_route(format!("DELETE tokens/{id}"), Value::Null).or_console_page(format!("settings/tokens/{id}/revoke"));
     admin.request().revokes([token.scope()]).send(admin.send_change(RevokeApiToken { id: id.into() }, route)).await
+}
+
+/// The model does not record the new owner, so the token must already be revoked, on this node or on a peer.
+async fn transfer_latest_token(cx: &Client) -> Outcome {
+    let admin = cx.admin().await?;
+    let is_own = |it: &&Arc<Credential>| it.of.name == API_TOKEN.name && it.user == cx.user;
+    let token = cx.workload.model().credentials.iter().rfind(is_own).cloned();
+    let token = token.ok_or_else(|| OperationError::Skipped(format!("{} has no API token", cx.user)))?;
+
+    let id = token_id(&token);
+    let question = |by| TransferApiToken { id: id.into(), owner: ROOT.into(), by };
+    let route = api_route(format!("PUT tokens/{id}/owner"), json!({ "owner": ROOT }));
+    let request = admin.request().needs(Condition::Valid(token.clone()));
+    report_refusal(cx, request.send(admin.call(question, route)).await)
 }

@@ -10,6 +10,7 @@ mod browser_sessions;
 mod cluster;
 mod console;
 mod deprovisioning;
+mod directory;
 mod directory_import;
 mod disturbances;
 mod edits;
@@ -35,6 +36,7 @@ mod services;
 mod sessions;
 mod shared_sites;
 mod sites;
+mod tracked_secrets;
 mod users;
 mod why;
 
@@ -97,7 +99,10 @@ const SEQUENCE_OPERATIONS: &[&[Operation]] = &[
     links::SEQUENCE_OPERATIONS,
     users::SEQUENCE_OPERATIONS,
     // Administration
-
+    api_tokens::SEQUENCE_OPERATIONS,
+    directory::SEQUENCE_OPERATIONS,
+    providers::SEQUENCE_OPERATIONS,
+    sections::SEQUENCE_OPERATIONS,
     // Procedures
     procedures::SEQUENCE_OPERATIONS,
 ];

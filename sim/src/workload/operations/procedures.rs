@@ -15,6 +15,8 @@
 //! | `as NAME` | Switches to another browser. That of `root` has the administrator's session |
 //! | `isolate`, `rejoin` | Cuts the links of the step's node, or restores them and waits for convergence |
 //! | `on peer`, `on self` | Sends the following requests to another node, if there is one, or to the step's node |
+//! | `needs peer` | Skips the rest of the procedure unless another node runs |
+//! | `track …` | Has a password or a client secret probed from now on; see [`tracked_secrets::track`] |
 //! | `wait MS` | Lets time pass |
 //! | `header NAME VALUE` | Adds a header to the next request |
 //! | `let NAME FUNCTION ARGUMENT` | Sets `$NAME`; see [`ProcedureRunner::evaluate`]. `$id` is unique, and `$key` is a public JWK |
@@ -139,6 +141,18 @@ procedures! { SEQUENCE_OPERATIONS:
     "share-tabs" "two users submit forms in two tabs of one browser",
 
     // Administration
+    "merge-providers" "two nodes change the trust settings of a provider concurrently",
+    "remove-edited-provider" "a node removes a provider while another edits it and signs its user in",
+    "apply-concurrently" "two nodes apply configurations concurrently",
+    "keep-disablings" "a pipeline applies a configuration after an administrator has disabled its objects",
+    "upgrade-passwords" "imported users sign in while another node changes their passwords",
+    "upgrade-secrets" "imported apps use their secrets while another node revokes them",
+    "import-factors" "an administrator imports users with their subjects and second factors",
+    "share-subject" "two nodes import the same sub concurrently",
+    "import-deleted-records" "two nodes repeat an import whose records were deleted",
+    "import-administrators" "an administrator imports administrators with and without the option",
+    "import-namesakes" "two nodes import the same name from different sources",
+    "import-incomplete-records" "an administrator imports records that lose a factor or an access rule",
 
     // Routes
     "try-roles" "callers in several roles request a sample of routes",
@@ -165,7 +179,7 @@ struct ProcedureRunner<'a> {
     wrong_status: Option<String>,
 }
 
-async fn run(cx: &Client, file: &str, text: &'static str) -> Outcome {
+pub(super) async fn run(cx: &Client, file: &str, text: &'static str) -> Outcome {
     let (key, (session, cookies, headers, page, ldap)) = (Key(cx.next_serial() as usize), Default::default());
     let variables =
         [("id", format!("x{}x", key.0)), ("key", key.jwk().to_string()), ("cose", base64url(key.to_cose()))];
@@ -285,6 +299,11 @@ impl ProcedureRunner<'_> {
             "on" => self.cx = if name == "peer" { self.peer } else { self.home },
             "isolate" => self.home.connection.isolate(),
             "rejoin" => self.home.connection.rejoin().await,
+            "needs" if self.peer.node == self.home.node => {
+                return Err(OperationError::Skipped("it requires two nodes".into()));
+            }
+            "needs" => {}
+            "track" => tracked_secrets::track(self.cx, rest).await?,
             "wait" => self.cx.gateway().sleep(name.parse()?).await,
             "header" => self.headers.push((require_present(self.text.matches(name).next(), name)?, value.into())),
             "let" => drop(self.variables.insert(name.into(), self.evaluate(value)?)),
@@ -335,6 +354,7 @@ impl ProcedureRunner<'_> {
             "totp" => {
                 totp::code(&BASE32_NOPAD.decode(argument.replace(' ', "").as_bytes())?, cx.now().wall).to_string()
             }
+            "kerberos" => BASE64.encode(&directory::negotiate_token(cx, argument)),
             "proof" => self.key.dpop_proof(&cx.snapshot(), argument).to_signed(),
             "jwt" | "provider-jwt" => {
                 let claims: BTreeMap<String, Value> = serde_json::from_str(argument)?;

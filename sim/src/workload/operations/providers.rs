@@ -2,10 +2,11 @@
 //! fail.
 
 use symbolon_core::admin::RecheckOnBehalfOf;
-use symbolon_core::login::{LogInFromUpstream, Recheck, RecheckOutcome, RecheckUser};
+use symbolon_core::login::{ExternalIdentity, LogInFromUpstream, Recheck, RecheckOutcome, RecheckUser};
 use symbolon_core::oauth::{Form, StartUpstreamSignIn, UpstreamCallback};
 use symbolon_core::request::DirectoryQuery;
 
+use super::admin::Admin;
 use super::sessions::{Browser, SignInProgress, enter_password, progress_from_page};
 use super::*;
 use crate::client::jobs::PROVIDER_URL;
@@ -17,6 +18,12 @@ pub(super) const OPERATIONS: &[Operation] =
     &[operation("recheck", 3, "the node rechecks USER in the directory", |cx| Box::pin(recheck_directory(cx)))
         .after(&["sign-in"])
         .for_users(&[DIRECTORY_USER])];
+
+pub(super) const SEQUENCE_OPERATIONS: &[Operation] =
+    &[operation("namesake-sign-in", 1, "an upstream user who is also named USER signs in", |cx| {
+        Box::pin(sign_in_as_namesake(cx))
+    })
+    .for_users(&["jan", "jana"])];
 
 /// Sign-ins are recorded once a day.
 pub(super) fn has_recent_sign_in() -> Condition {
@@ -102,25 +109,7 @@ async fn recheck_directory(cx: &Client) -> Outcome {
         Unreachable => "the node rechecks USER while the directory is unreachable",
         _ => "the node rechecks USER while the directory returns no users",
     });
-    let send = async {
-        if cx.is_http() {
-            let _fault = cx
-                .gateway()
-                .external_services(cx.node)
-                .fail_rechecks(state)
-                .ok_or(OperationError::Refused("a recheck is running".into()))?;
-            let report = admin.send_http(api_route("POST directory/recheck", json!({}))).await?;
-            return Ok(report["revoked"] == 1);
-        }
-        let (view, mut recheck) = (cx.snapshot().view, Recheck::default());
-        while let Some(subjects) = recheck.next_batch(&view) {
-            recheck.receive(&view, cx.now().wall, state.respond_to_scan(&subjects));
-        }
-        let Some(user) = recheck.finish(0).users.pop() else { return Ok(false) };
-        let answer = state.respond_to_query(&DirectoryQuery::Person { subject: DIRECTORY_USER.into() });
-        let step = RecheckOnBehalfOf(admin.principal().await?, RecheckUser { user, answer });
-        Ok(cx.try_execute(step).await? == RecheckOutcome::Revoked)
-    };
+    let send = run_recheck(&admin, state);
     if state != EmployeeLocked {
         // An account that is already known to be locked may be revoked again.
         let ended = (cx.expected_value(is_locked(DIRECTORY_USER)) != Some(false)).then(|| sessions(DIRECTORY_USER));
@@ -130,4 +119,53 @@ async fn recheck_directory(cx: &Client) -> Outcome {
     request
         .send(async { send.await?.then_some(()).ok_or(OperationError::Inconclusive("no user is signed out".into())) })
         .await
+}
+
+/// Runs one recheck while the directory is in this state. Returns whether it revoked a user's access.
+pub(super) async fn run_recheck(admin: &Admin<'_>, state: DirectoryState) -> Outcome<bool> {
+    let cx = admin.cx;
+    if cx.is_http() {
+        let services = cx.gateway().external_services(cx.node);
+        let _fault = services.fail_rechecks(state).ok_or(OperationError::Refused("a recheck is running".into()))?;
+        let report = admin.send_http(api_route("POST directory/recheck", json!({}))).await?;
+        return Ok(report["revoked"].as_u64().is_some_and(|count| count > 0));
+    }
+
+    // The core has no directory client, so the operation drives the steps of the recheck.
+    let view = cx.snapshot().view;
+    let mut recheck = Recheck::default();
+    while let Some(subjects) = recheck.next_batch(&view) {
+        recheck.receive(&view, cx.now().wall, state.respond_to_scan(&subjects));
+    }
+
+    let mut is_revoked = false;
+    for user in recheck.finish(0).users {
+        let answer = state.respond_to_query(&DirectoryQuery::Person { subject: user.subject.clone() });
+        let step = RecheckOnBehalfOf(admin.principal().await?, RecheckUser { user, answer });
+        is_revoked |= cx.try_execute(step).await? == RecheckOutcome::Revoked;
+    }
+    Ok(is_revoked)
+}
+
+/// The provider's account has a local user's name, and claims the administrators' group, which is not mapped. It must
+/// get neither, and must become one user however many nodes it signs in at.
+async fn sign_in_as_namesake(cx: &Client) -> Outcome {
+    let namesake = if cx.user == "jan" { "jan-2" } else { "jana-2" };
+    let claims = [("preferred_username".to_owned(), json!(cx.user)), ("groups".to_owned(), json!([ADMINS]))];
+    let identity = ExternalIdentity {
+        upstream: PROVIDER.into(),
+        subject: format!("namesake-of-{}", cx.user),
+        claims: claims.into_iter().collect(),
+        authenticated: Some(cx.now().wall),
+    };
+
+    let request = cx.request().sets(exists(namesake), true);
+    let passed = request.send(cx.try_execute(LogInFromUpstream(identity))).await?;
+    let Some(issued) = passed.signed_in() else {
+        return verify(false, "a second factor is required, but the upstream user has none");
+    };
+    cx.issue_session(namesake, &issued.cookie, &Browser { is_present: true, ..Browser::default() }, false);
+
+    verify(issued.session.user == namesake, &format!("the upstream account signs in as {}", issued.session.user))?;
+    verify(!cx.snapshot().view.is_member(namesake, ADMINS), "an unmapped group makes a user an administrator")
 }
