@@ -99,7 +99,8 @@ fn read_sources(directory: &Path) -> Vec<(PathBuf, String)> {
 #[test]
 fn each_check_declares_the_observation_kinds_it_matches() {
     let mut sources = read_sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src/checks"));
-    sources.retain(|(_, text)| text.contains("impl Check for"));
+    // A check that only passes observations on matches none itself.
+    sources.retain(|(_, text)| text.contains("impl Check for") && text.contains("Observation::"));
     assert!(!sources.is_empty());
 
     for (path, text) in sources {
