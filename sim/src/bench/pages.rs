@@ -9,6 +9,7 @@ use anyhow::{Context, Result, ensure};
 use http_body_util::BodyExt;
 use hyper::{Method, StatusCode};
 use serde_json::{Value, json};
+use symbolon_core::admin::{SetDenial, SetDisabled};
 use tokio::task::JoinSet;
 
 use super::figure::{Figure, Goal};
@@ -174,8 +175,9 @@ pub(super) async fn populate(cluster: &Cluster, admin: &Session, users: u64, app
     }
     let app = clients.first().context("no app was created")?.id.clone();
     for number in 0..users.min(LONG_LIST_LEN as u64) {
-        api.set_denial(admin, &app, &login_name(number), true).await?;
-        api.set_disabled(admin, &login_name(number + users / 2), true).await?;
+        let denial = SetDenial { client: app.clone(), user: login_name(number), denied: true, by: String::new() };
+ api.change(admin, &denial).await?;
+        api.change(admin, &SetDisabled { name: login_name(number + users / 2), disabled: true }).await?;
     }
     Ok(app)
 }

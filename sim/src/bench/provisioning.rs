@@ -11,6 +11,7 @@ use axum::serve::ListenerExt;
 use bytes::Bytes;
 use hyper::{Method, StatusCode, Uri};
 use serde_json::{Value, json};
+use symbolon_core::admin::{SetDenial, SetDisabled};
 use symbolon_core::delivery::OutboundRequest;
 use tokio::net::TcpListener;
 
@@ -170,7 +171,7 @@ async fn measure_costs(
     };
     // The removal guard must not count the users of the previous measurement in the next.
     for name in (0..CHANGES).map(login_name) {
-        api.set_disabled(&admin, &name, false).await?;
+        api.change(&admin, &SetDisabled { name: name.clone(), disabled: false }).await?;
     }
     wait_until_in_sync().await?;
     let mut times = vec![cpu()?];
@@ -180,7 +181,8 @@ async fn measure_costs(
     times.push(cpu()?);
     for round in 0..SCALING_CHANGES {
         let is_denied = round.is_multiple_of(2);
-        api.set_denial(&admin, app, &user, is_denied).await?;
+        let denial = SetDenial { client: app.into(), user: user.clone(), denied: is_denied, by: String::new() };
+ api.change(&admin, &denial).await?;
         receiver.wait_until(|it| it.users.find("userName", &user).iter().any(|it| it["active"] != is_denied)).await?;
     }
     wait_until_in_sync().await?;
@@ -215,7 +217,7 @@ async fn measure_steady_state(
     let admin = api.login(USER, PASSWORD).await?;
     let (before, started) = (receiver.wait_until_quiet().await, Instant::now());
     for name in (first_user..first_user + CHANGES).map(login_name) {
-        api.set_disabled(&admin, &name, true).await?;
+        api.change(&admin, &SetDisabled { name: name.clone(), disabled: true }).await?;
         receiver.wait_until(|app| app.users.find("userName", &name).iter().any(|it| it["active"] == false)).await?;
     }
     let change_ms = started.elapsed().as_secs_f64() * 1000.0 / CHANGES as f64;

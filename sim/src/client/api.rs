@@ -8,9 +8,11 @@ use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use hyper::header::SET_COOKIE;
 use hyper::{Method, StatusCode};
 use serde_json::{Value, json};
+use symbolon_core::admin::{AddUser, Password};
 use symbolon_core::time::Wall;
 use zeroize::Zeroizing;
 
+use super::admin_routes::{AdminRoute, ApiCall};
 use super::calls::{ADMINS, CallResult, DeviceCodes};
 use super::http::{HttpClient, HttpRequest, Reply, RequestObserver};
 use crate::plan::action::{Auth, CreateClient};
@@ -171,36 +173,29 @@ impl Api {
         self.get_optional(admin, &format!("/api/admin/{collection}/{}", path_segment(id))).await
     }
 
+    /// Sends a core request in its HTTP form.
+    pub async fn change(&self, admin: &Session, request: &impl AdminRoute) -> Result<()> {
+        let ApiCall { method, path, body } = request.api_call();
+        self.send_json(admin, method, &path, body).await.map(drop)
+    }
+
     /// Creates or replaces a member of a plain collection, such as a scope.
     pub async fn put(&self, admin: &Session, collection: &str, id: &str, fields: &Value) -> Result<()> {
         let path = format!("/api/admin/{collection}/{}", path_segment(id));
         self.send_json(admin, Method::PUT, &path, fields.clone()).await.map(drop)
     }
 
-    /// Blocks or unblocks a user for a client.
-    pub async fn set_denial(&self, admin: &Session, id: &str, user: &str, denied: bool) -> Result<()> {
-        let method = if denied { Method::PUT } else { Method::DELETE };
-        let path = format!("/api/admin/clients/{id}/denied/{}", path_segment(user));
-        self.send_json(admin, method, &path, Value::Null).await.map(drop)
-    }
-
     /// Adds a user, who may be an administrator.
     pub async fn add_user(&self, admin: &Session, user: &str, password: Option<&str>, is_admin: bool) -> Result<()> {
-        let groups: &[&str] = if is_admin { &[ADMINS] } else { &[] };
-        let body = json!({ "username": user, "password": password, "groups": groups });
-        self.send_json(admin, Method::POST, "/api/admin/users", body).await.map(drop)
+        let password = password.map(|text| Password::Plain(text.to_owned().into()));
+        let groups = is_admin.then(|| ADMINS.to_owned()).into_iter().collect();
+        self.change(admin, &AddUser { name: user.into(), profile: json!({}), groups, password }).await
     }
 
     /// Sets the node's wrapping key through the admin API.
     pub(crate) async fn set_cluster_key(&self, admin: &Session, key: &[u8; 32]) -> Result<()> {
         let body = json!({ "key": URL_SAFE_NO_PAD.encode(key) });
         self.send_json(admin, Method::PUT, "/api/admin/keys/cluster", body).await.map(drop)
-    }
-
-    pub async fn set_disabled(&self, admin: &Session, user: &str, disabled: bool) -> Result<()> {
-        let method = if disabled { Method::PUT } else { Method::DELETE };
-        let path = format!("/api/admin/users/{}/disabled", path_segment(user));
-        self.send_json(admin, method, &path, Value::Null).await.map(drop)
     }
 
     /// `POST /token` with the client credentials grant. Returns the access token.

@@ -1,5 +1,6 @@
 //! Clients for a node's endpoints and for bare replicas, and the descriptions of their calls and results.
 
+pub mod admin_routes;
 pub mod api;
 pub mod browser;
 mod calls;

@@ -12,6 +12,7 @@ use symbolon_core::oauth::IssueToken;
 use symbolon_core::request::Question;
 
 use super::names::NameBindings;
+use crate::client::admin_routes::{AdminRoute, ApiCall};
 use crate::client::api::{Api, Client, Session};
 use crate::client::{AdminRequest, Call, CallResult, ReplicaClient, client_request};
 
@@ -61,6 +62,14 @@ impl StepRequest {
     }
 
     /// A call in which an administrator changes something. Its only result is success or an error.
+    pub(crate) fn admin<T, E: Error + Send + Sync + 'static>(
+        question: impl Question<Answer = Result<T, E>> + AdminRoute,
+    ) -> StepRequest {
+        let ApiCall { method, path, body } = question.api_call();
+        StepRequest::admin_change(question, method, path, body)
+    }
+
+    /// Like [`StepRequest::admin`], for a request whose fields do not determine its HTTP form.
     pub(crate) fn admin_change<T, E: Error + Send + Sync + 'static>(
         question: impl Question<Answer = Result<T, E>>,
         method: Method,

@@ -1,22 +1,18 @@
 //! Actions that control which users may use an app.
 
-use hyper::Method;
-use serde_json::{Value, json};
+use serde_json::json;
 use symbolon_core::admin::SetDenial;
 
 use super::{Action, ActionDefinition, client};
 use crate::client::Call;
-use crate::client::api::path_segment;
 use crate::plan::action::{AllowApp, DenyApp, RestrictApp};
 use crate::runner::names::NameBindings;
 use crate::runner::request::StepRequest;
 
 fn set_denial(names: &NameBindings, client: &str, user: &str, denied: bool) -> Option<StepRequest> {
     let (client, user) = (names.client(client)?.id.clone(), user.to_owned());
-    let path = format!("{}/denied/{}", client::client_path(&client), path_segment(&user));
-    let method = if denied { Method::PUT } else { Method::DELETE };
     let question = SetDenial { user: user.clone(), client: client.clone(), denied, by: "operator".into() };
-    Some(StepRequest::admin_change(question, method, path, Value::Null).observed_as(Call::SetDenial {
+    Some(StepRequest::admin(question).observed_as(Call::SetDenial {
         client,
         user,
         denied,

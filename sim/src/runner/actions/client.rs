@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use symbolon_core::admin::{self, NewClientCredentials};
 
 use super::{Action, ActionDefinition, NameRef};
+use crate::client::admin_routes::admin_path;
 use crate::client::{AdminRequest, Call, CallResult};
 use crate::plan::action::{Auth, CreateClient, CreateClients, DeleteClient, EditClient, RotateSecret};
 use crate::plan::{NodeSelector, Plan};
@@ -15,15 +16,10 @@ use crate::runner::request::StepRequest;
 /// The maximum number of clients that one step may create.
 const MAX_CLIENTS: usize = 1000;
 
-/// The path of a client in the admin API.
-pub(super) fn client_path(id: &str) -> String {
-    format!("/api/admin/clients/{id}")
-}
 
 /// Changes these fields of a client's profile.
 pub(super) fn edit_request(id: &str, profile: Value) -> StepRequest {
-    let question = admin::EditClient { id: id.to_owned(), profile: profile.clone() };
-    StepRequest::admin_change(question, Method::PATCH, client_path(id), profile)
+    StepRequest::admin(admin::EditClient { id: id.to_owned(), profile })
 }
 
 impl ActionDefinition for CreateClient {
@@ -86,7 +82,7 @@ impl ActionDefinition for RotateSecret {
                 response["client_secret"].as_str().context("the response has no client_secret")?.to_owned(),
             ))
         };
-        let (path, body) = (format!("{}/secret", client_path(&id)), Value::Null);
+        let (path, body) = (admin_path(&["clients", &id, "secret"]), Value::Null);
         let order = AdminRequest { method: Method::POST, path, body, read: Box::new(read) };
         let ask = StepRequest::admin_with_result(admin::RotateSecret { id: id.clone() }, rotated, order);
         Some(ask.on_success(move |names, result| {
@@ -106,7 +102,7 @@ impl ActionDefinition for DeleteClient {
         let id = names.client(&self.client)?.id.clone();
         let question = admin::DeleteClient { id: id.clone() };
         Some(
-            StepRequest::admin_change(question, Method::DELETE, client_path(&id), Value::Null)
+            StepRequest::admin(question)
                 .observed_as(Call::DeleteClient(id)),
         )
     }

@@ -3,7 +3,7 @@
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hyper::Method;
-use serde_json::{Value, json};
+use serde_json::json;
 use symbolon_core::admin::{self, RotateSigningKey, SetWrappingKey, SubmitStatements, WithdrawSigningKey};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::state::{Statement, StatementKind};
@@ -89,7 +89,7 @@ impl ActionDefinition for Leave {
     }
 
     fn ask(&self, _: &NameBindings) -> Option<StepRequest> {
-        Some(StepRequest::admin_change(admin::Leave, Method::POST, "/api/admin/members/leave", Value::Null))
+        Some(StepRequest::admin(admin::Leave))
     }
 }
 
@@ -99,7 +99,7 @@ impl ActionDefinition for RotateKey {
     }
 
     fn ask(&self, _: &NameBindings) -> Option<StepRequest> {
-        Some(StepRequest::admin_change(RotateSigningKey, Method::POST, "/api/admin/keys/rotate", Value::Null))
+        Some(StepRequest::admin(RotateSigningKey))
     }
 }
 
@@ -110,7 +110,6 @@ impl ActionDefinition for WithdrawKey {
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
         let kid = names.signer.clone()?;
-        let path = format!("/api/admin/keys/{kid}");
-        Some(StepRequest::admin_change(WithdrawSigningKey { kid }, Method::DELETE, path, Value::Null))
+        Some(StepRequest::admin(WithdrawSigningKey { kid }))
     }
 }

@@ -1,13 +1,11 @@
 //! Simulator actions that create, update and delete scopes and the items of other CRUD collections. A new collection
 //! needs no action of its own.
 
-use hyper::Method;
 use serde_json::{Value, json};
 use symbolon_core::admin::{PutItem, RemoveItem};
 use symbolon_core::state::{CollectionInfo, CollectionValue, Scope};
 
 use super::{Action, ActionDefinition};
-use crate::client::api::path_segment;
 use crate::plan::action::{DefineScope, Put, Remove, RemoveScope};
 use crate::plan::{NodeSelector, Plan};
 use crate::runner::names::NameBindings;
@@ -30,14 +28,11 @@ fn parse_object_path(name: &str) -> Result<(&'static CollectionInfo, &str), Stri
 }
 
 fn put_request((kind, id): (&'static CollectionInfo, &str), fields: &Value) -> StepRequest {
-    let path = format!("/api/admin/{}/{}", kind.name, path_segment(id));
-    let question = PutItem { kind, id: id.to_owned(), fields: fields.clone() };
-    StepRequest::admin_change(question, Method::PUT, path, fields.clone())
+    StepRequest::admin(PutItem { kind, id: id.to_owned(), fields: fields.clone() })
 }
 
 fn remove_request((kind, id): (&'static CollectionInfo, &str)) -> StepRequest {
-    let path = format!("/api/admin/{}/{}", kind.name, path_segment(id));
-    StepRequest::admin_change(RemoveItem { kind, id: id.to_owned() }, Method::DELETE, path, Value::Null)
+    StepRequest::admin(RemoveItem { kind, id: id.to_owned() })
 }
 
 impl ActionDefinition for DefineScope {

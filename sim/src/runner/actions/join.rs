@@ -98,10 +98,9 @@ impl ActionDefinition for RevokeNodeInvitation {
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
         let id = names.invitations.get(&self.invitation)?.id();
-        let (question, path) =
-            (admin::RevokeNodeInvitation { id: id.clone() }, format!("/api/admin/members/invitations/{id}"));
+        let question = admin::RevokeNodeInvitation { id: id.clone() };
         Some(
-            StepRequest::admin_change(question, Method::DELETE, path, Value::Null)
+            StepRequest::admin(question)
                 .observed_as(Call::RevokeNodeInvitation(id)),
         )
     }

@@ -12,7 +12,8 @@ use symbolon_core::login::{
 use symbolon_core::request::Actor;
 
 use super::session::session_result;
-use super::{Action, ActionDefinition, NameRef, user};
+use super::{Action, ActionDefinition, NameRef};
+use crate::client::admin_routes::admin_path;
 use crate::client::api::{Api, Session};
 use crate::client::browser::{Browser, redirects_to, text_between};
 use crate::client::{Call, CallResult, PasswordLink, PasswordLinkCall, ReplicaClient};
@@ -52,7 +53,7 @@ fn create_link(names: &NameBindings, link: &str, user: &str, by: &str, purpose: 
         },
         |api, (name, user, purpose, session)| async move {
             let kind = if purpose == LinkPurpose::Invitation { "invitation" } else { "reset" };
-            let path = format!("{}/{kind}", user::user_path(&user));
+            let path = admin_path(&["users", &user, kind]);
             let answer = api.send_json(&session, Method::POST, &path, Value::Null).await?;
             Ok(PasswordLink::result_from_url(
                 answer["link"].as_str().context("the response has no link")?,

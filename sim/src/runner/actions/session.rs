@@ -1,14 +1,12 @@
 //! Actions that start and end user sessions.
 
 use anyhow::Context;
-use hyper::Method;
-use serde_json::Value;
 use symbolon_core::admin::{self, EndSession};
 use symbolon_core::login::session::COOKIE;
 use symbolon_core::login::{IssuedSession, LogIn, OpenSession};
 use symbolon_core::oauth::SendLogoutTokens;
 
-use super::{Action, ActionDefinition, NameRef, user};
+use super::{Action, ActionDefinition, NameRef};
 use crate::client::api::Session;
 use crate::client::{Call, CallResult};
 use crate::plan::action::{EndEverything, EndSessions, Login, Logout, sent_password};
@@ -81,12 +79,8 @@ impl ActionDefinition for EndSessions {
     }
 
     fn ask(&self, _: &NameBindings) -> Option<StepRequest> {
-        let (user, path) = (self.user.clone(), format!("{}/sessions", user::user_path(&self.user)));
-        let question = admin::EndSessions { user: user.clone() };
-        Some(
-            StepRequest::admin_change(question, Method::DELETE, path, Value::Null)
-                .observed_as(Call::EndSessions(user)),
-        )
+        let ask = StepRequest::admin(admin::EndSessions { user: self.user.clone() });
+        Some(ask.observed_as(Call::EndSessions(self.user.clone())))
     }
 }
 
@@ -97,7 +91,7 @@ impl ActionDefinition for EndEverything {
 
     fn ask(&self, _: &NameBindings) -> Option<StepRequest> {
         let ask =
-            StepRequest::admin_change(admin::RevokeEverything, Method::DELETE, "/api/admin/sessions", Value::Null);
+            StepRequest::admin(admin::RevokeEverything);
         Some(ask.observed_as(Call::EndEverything))
     }
 }

@@ -86,44 +86,35 @@ fn token_request(name: &str, role: TokenRole, owner: &str) -> (CreateApiToken, V
 
 impl Writer<'_> {
     pub fn request(&self, path: &str, value: Value) -> Result<StepRequest> {
-        let switch = |is_on| if is_on { Method::PUT } else { Method::DELETE };
         Ok(match (&Vec::from_iter(path.split('/'))[..], value) {
-            (&["clients", id], Value::Null) => delete(DeleteClient { id: id.into() }, path),
+            (&["clients", id], Value::Null) => StepRequest::admin(DeleteClient { id: id.into() }),
             (&["clients", id], fields) => self.put_client(id, fields)?,
             (&["clients", client, "denied", user], Value::Bool(denied)) => {
                 let question = SetDenial { user: user.into(), client: client.into(), denied, by: "operator".into() };
-                change(question, switch(denied), path, Value::Null)
+                StepRequest::admin(question)
             }
-            (&["retired-hosts", host], Value::Null) => delete(ReleaseHost { host: host.into() }, path),
-            (&["users", name], Value::Null) => delete(DeleteUser { name: name.into() }, path),
+            (&["retired-hosts", host], Value::Null) => StepRequest::admin(ReleaseHost { host: host.into() }),
+            (&["users", name], Value::Null) => StepRequest::admin(DeleteUser { name: name.into() }),
             (&["users", name], Value::Object(fields)) => self.put_user(name, fields)?,
             (&["users", name, "disabled"], Value::Bool(disabled)) => {
-                change(SetDisabled { name: name.into(), disabled }, switch(disabled), path, Value::Null)
+                StepRequest::admin(SetDisabled { name: name.into(), disabled })
             }
             (&["users", user, "groups", group], Value::Bool(belongs)) => {
                 let question = SetMembership { user: user.into(), group: group.into(), belongs };
-                change(question, switch(belongs), path, Value::Null)
+                StepRequest::admin(question)
             }
-            (&["users", user, "name"], Value::String(name)) => change(
-                RenameUser { user: user.into(), name: name.clone() },
-                Method::PUT,
-                path,
-                json!({ "name": name }),
-            ),
-            (&["users", user, "merge"], Value::String(duplicate)) => {
-                let body = json!({ "duplicate": duplicate });
-                change(MergeUsers { user: user.into(), duplicate }, Method::POST, path, body)
-            }
-            (&["users", name, "offboarding"], Value::Null) => delete(CancelOffboarding { name: name.into() }, path),
+            (&["users", user, "name"], Value::String(name)) => StepRequest::admin(RenameUser { user: user.into(), name }),
+            (&["users", user, "merge"], Value::String(duplicate)) => StepRequest::admin(MergeUsers { user: user.into(), duplicate }),
+            (&["users", name, "offboarding"], Value::Null) => StepRequest::admin(CancelOffboarding { name: name.into() }),
             (&["users", name, "offboarding"], delay_s) => {
                 let at_s = self.now.wall.seconds() + 1 + from_value::<u64>(delay_s)?;
                 let by = Actor::User(USER.into());
                 let question = ScheduleOffboarding { name: name.into(), at: Wall::from_seconds(at_s), by };
                 change(question, Method::PUT, path, json!({ "at": at_s }))
             }
-            (&["groups", name], Value::Null) => delete(DeleteGroup { name: name.into() }, path),
+            (&["groups", name], Value::Null) => StepRequest::admin(DeleteGroup { name: name.into() }),
             (&["groups", name], fields) => {
-                change(EditGroup { name: name.into(), fields: fields.clone() }, Method::PUT, path, fields)
+                StepRequest::admin(EditGroup { name: name.into(), fields })
             }
             (&["settings", name], values) => self.save_section(name, values)?,
             (&["role-groups"], groups) => {
@@ -140,11 +131,10 @@ impl Writer<'_> {
                 self.resolve_conflict(&format!("{collection}/{id}"), &choice)?
             }
             (&[collection, id], Value::Null) => {
-                delete(RemoveItem { kind: plain_collection(collection)?, id: id.into() }, path)
+                StepRequest::admin(RemoveItem { kind: plain_collection(collection)?, id: id.into() })
             }
             (&[collection, id], fields) => {
-                let question = PutItem { kind: plain_collection(collection)?, id: id.into(), fields: fields.clone() };
-                change(question, Method::PUT, path, fields)
+                StepRequest::admin(PutItem { kind: plain_collection(collection)?, id: id.into(), fields })
             }
             _ => bail!("unknown path, or a value of the wrong type"),
         })
@@ -152,8 +142,7 @@ impl Writer<'_> {
 
     fn put_client(&self, id: &str, mut fields: Value) -> Result<StepRequest> {
         if self.view.get::<Client>(id).is_some() {
-            let question = EditClient { id: id.into(), profile: fields.clone() };
-            return Ok(change(question, Method::PATCH, &format!("clients/{id}"), fields));
+            return Ok(StepRequest::admin(EditClient { id: id.into(), profile: fields }));
         }
         let object = fields.as_object_mut().context("the value must be a table")?;
         object.insert("client_id".into(), json!(id));
@@ -164,15 +153,11 @@ impl Writer<'_> {
     }
 
     fn put_user(&self, name: &str, mut fields: Fields) -> Result<StepRequest> {
-        let mut body = json!(fields);
         if self.view.user(name).is_some() {
-            let question = EditUser { name: name.into(), profile: body.clone(), password: None };
-            return Ok(change(question, Method::PATCH, &format!("users/{name}"), body));
+            return Ok(StepRequest::admin(EditUser { name: name.into(), profile: fields.into(), password: None }));
         }
-        body["username"] = json!(name);
         let groups = fields.remove("groups").map(from_value).transpose()?.unwrap_or_default();
-        let question = AddUser { name: name.into(), profile: fields.into(), groups, password: None };
-        Ok(change(question, Method::POST, "users", body))
+        Ok(StepRequest::admin(AddUser { name: name.into(), profile: fields.into(), groups, password: None }))
     }
 
     fn save_section(&self, name: &str, values: Value) -> Result<StepRequest> {
@@ -219,7 +204,7 @@ impl Writer<'_> {
 
     fn put_token(&self, name: &str, owner: Option<&str>) -> Result<StepRequest> {
         Ok(match (find_token(self.view, name), owner) {
-            (Some(id), None) => delete(RevokeApiToken { id: id.into() }, &format!("tokens/{id}")),
+            (Some(id), None) => StepRequest::admin(RevokeApiToken { id: id.into() }),
             (Some(id), Some(owner)) => {
                 let question = TransferApiToken { id: id.into(), owner: owner.into(), by: Actor::Operator };
                 change(question, Method::PUT, &format!("tokens/{id}/owner"), json!({ "owner": owner }))
