@@ -9,7 +9,6 @@ mod docs;
 mod features;
 mod hooks;
 mod imports;
-mod limits;
 mod purity;
 mod revocation;
 mod shape;

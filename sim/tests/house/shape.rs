@@ -1,4 +1,4 @@
-//! Checks the shape of source files: the length of files and functions, and how a file begins.
+//! Checks the shape of source files: their length, and how they begin. Clippy limits the length of functions.
 //!
 //! Tests, benches and examples have the same limits as the code that they test.
 
@@ -7,8 +7,6 @@ use crate::{Finding, lines, uphold};
 
 /// A longer file holds more than one concept.
 const MAX_FILE_LINES: usize = 700;
-/// A longer function is a dispatcher that should be split.
-const MAX_FUNCTION_LINES: usize = 70;
 /// This table contains no code, and cannot be split, because it expands to one enum.
 const MUTANT_TABLE: &str = "core/src/mutants/table.rs";
 
@@ -21,42 +19,6 @@ fn long_files(sources: &[Source]) -> Vec<Finding> {
         Finding::new(&source.path, MAX_FILE_LINES + 1, wrong, right)
     })
     .collect()
-}
-
-fn long_functions(sources: &[Source]) -> Vec<Finding> {
-    let mut findings = Vec::new();
-    for source in sources.iter().filter(|source| source.is_rust()) {
-        let is_type = |at: usize| source.code[at..].starts_with("fn(");
-        for at in source::word_starts(&source.code, "fn").filter(|&at| !is_type(at)) {
-            let first = source::line_of(&source.code, at);
-            let length = function_text(&source.code[at..]).lines().count();
-            if length > MAX_FUNCTION_LINES {
-                let name = source.code[at + 2..].split('(').next().unwrap_or("").trim();
-                let wrong = format!("`fn {name}` has {length} lines");
-                let right = format!("at most {MAX_FUNCTION_LINES}: the branches here, the work in functions below");
-                findings.push(Finding::new(&source.path, first, wrong, right));
-            }
-        }
-    }
-    findings
-}
-
-/// The text from `fn` to the brace that closes its body, or to the semicolon if there is no body.
-fn function_text(code: &str) -> &str {
-    let (mut brackets, mut braces) = (0_i32, 0_i32);
-    for (at, c) in code.char_indices() {
-        match c {
-            '(' | '[' => brackets += 1,
-            ')' | ']' => brackets -= 1,
-            '{' => braces += 1,
-            '}' => braces -= 1,
-            _ => {}
-        }
-        if brackets <= 0 && braces <= 0 && matches!(c, '}' | ';') {
-            return &code[..=at];
-        }
-    }
-    code
 }
 
 fn bad_beginnings(sources: &[Source]) -> Vec<Finding> {
@@ -84,11 +46,6 @@ fn no_file_is_long() {
 }
 
 #[test]
-fn no_function_is_long() {
-    uphold("shape::no_function_is_long", &long_functions(source::project()));
-}
-
-#[test]
 fn files_begin_with_a_sentence() {
     uphold("shape::files_begin_with_a_sentence", &bad_beginnings(source::project()));
 }
@@ -98,24 +55,6 @@ fn a_long_file_is_found() {
     let of = |count: usize| [Source::new("core/src/x.rs", &"//\n".repeat(count))];
     assert_eq!(lines(&long_files(&of(MAX_FILE_LINES))), [0; 0]);
     assert_eq!(lines(&long_files(&of(MAX_FILE_LINES + 1))), [MAX_FILE_LINES + 1]);
-}
-
-#[test]
-fn a_long_function_is_found() {
-    let of = |header: &str, count: usize| {
-        let text = format!("trait T {{\n{header}{}    }}\n}}\n", "        x();\n".repeat(count - 2));
-        lines(&long_functions(&[Source::new("node/tests/x.rs", &text)]))
-    };
-    let plain = "    fn f(a: [u8; 4]) -> [u8; 2] {\n";
-    assert_eq!(of(plain, MAX_FUNCTION_LINES), [0; 0]);
-    assert_eq!(of(plain, MAX_FUNCTION_LINES + 1), [2]);
-    let bounded = "    fn f<T, U>(t: fn(T, U) -> u8) -> u8\n    where\n        T: A,\n        u8: B,\n    {\n";
-    assert_eq!(of(bounded, MAX_FUNCTION_LINES - 4), [0; 0]);
-    assert_eq!(of(bounded, MAX_FUNCTION_LINES - 3), [2]);
-    assert_eq!(
-        of("    fn g<A, B>() where A: C;\n    fn h(f: fn(u8) -> u8, g: u8);\n    fn f() {\n", MAX_FUNCTION_LINES + 1),
-        [4]
-    );
 }
 
 #[test]
