@@ -176,7 +176,7 @@ pub(super) async fn populate(cluster: &Cluster, admin: &Session, users: u64, app
     let app = clients.first().context("no app was created")?.id.clone();
     for number in 0..users.min(LONG_LIST_LEN as u64) {
         let denial = SetDenial { client: app.clone(), user: login_name(number), denied: true, by: String::new() };
- api.change(admin, &denial).await?;
+        api.change(admin, &denial).await?;
         api.change(admin, &SetDisabled { name: login_name(number + users / 2), disabled: true }).await?;
     }
     Ok(app)

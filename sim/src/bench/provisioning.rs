@@ -182,7 +182,7 @@ async fn measure_costs(
     for round in 0..SCALING_CHANGES {
         let is_denied = round.is_multiple_of(2);
         let denial = SetDenial { client: app.into(), user: user.clone(), denied: is_denied, by: String::new() };
- api.change(&admin, &denial).await?;
+        api.change(&admin, &denial).await?;
         receiver.wait_until(|it| it.users.find("userName", &user).iter().any(|it| it["active"] != is_denied)).await?;
     }
     wait_until_in_sync().await?;

@@ -12,11 +12,7 @@ use crate::runner::request::StepRequest;
 fn set_denial(names: &NameBindings, client: &str, user: &str, denied: bool) -> Option<StepRequest> {
     let (client, user) = (names.client(client)?.id.clone(), user.to_owned());
     let question = SetDenial { user: user.clone(), client: client.clone(), denied, by: "operator".into() };
-    Some(StepRequest::admin(question).observed_as(Call::SetDenial {
-        client,
-        user,
-        denied,
-    }))
+    Some(StepRequest::admin(question).observed_as(Call::SetDenial { client, user, denied }))
 }
 
 impl ActionDefinition for DenyApp {

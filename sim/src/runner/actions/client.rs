@@ -16,7 +16,6 @@ use crate::runner::request::StepRequest;
 /// The maximum number of clients that one step may create.
 const MAX_CLIENTS: usize = 1000;
 
-
 /// Changes these fields of a client's profile.
 pub(super) fn edit_request(id: &str, profile: Value) -> StepRequest {
     StepRequest::admin(admin::EditClient { id: id.to_owned(), profile })
@@ -101,9 +100,6 @@ impl ActionDefinition for DeleteClient {
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
         let id = names.client(&self.client)?.id.clone();
         let question = admin::DeleteClient { id: id.clone() };
-        Some(
-            StepRequest::admin(question)
-                .observed_as(Call::DeleteClient(id)),
-        )
+        Some(StepRequest::admin(question).observed_as(Call::DeleteClient(id)))
     }
 }

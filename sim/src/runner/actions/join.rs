@@ -99,10 +99,7 @@ impl ActionDefinition for RevokeNodeInvitation {
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
         let id = names.invitations.get(&self.invitation)?.id();
         let question = admin::RevokeNodeInvitation { id: id.clone() };
-        Some(
-            StepRequest::admin(question)
-                .observed_as(Call::RevokeNodeInvitation(id)),
-        )
+        Some(StepRequest::admin(question).observed_as(Call::RevokeNodeInvitation(id)))
     }
 }
 

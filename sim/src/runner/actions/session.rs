@@ -90,8 +90,7 @@ impl ActionDefinition for EndEverything {
     }
 
     fn ask(&self, _: &NameBindings) -> Option<StepRequest> {
-        let ask =
-            StepRequest::admin(admin::RevokeEverything);
+        let ask = StepRequest::admin(admin::RevokeEverything);
         Some(ask.observed_as(Call::EndEverything))
     }
 }

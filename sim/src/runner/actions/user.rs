@@ -9,7 +9,6 @@ use crate::plan::action::{AddUser, DeleteUser, DisableUser, EnableUser, SetPassw
 use crate::runner::names::NameBindings;
 use crate::runner::request::StepRequest;
 
-
 fn plaintext_password(password: &str) -> Password {
     Password::Plain(sent_password(password).into())
 }

@@ -103,9 +103,15 @@ impl Writer<'_> {
                 let question = SetMembership { user: user.into(), group: group.into(), belongs };
                 StepRequest::admin(question)
             }
-            (&["users", user, "name"], Value::String(name)) => StepRequest::admin(RenameUser { user: user.into(), name }),
-            (&["users", user, "merge"], Value::String(duplicate)) => StepRequest::admin(MergeUsers { user: user.into(), duplicate }),
-            (&["users", name, "offboarding"], Value::Null) => StepRequest::admin(CancelOffboarding { name: name.into() }),
+            (&["users", user, "name"], Value::String(name)) => {
+                StepRequest::admin(RenameUser { user: user.into(), name })
+            }
+            (&["users", user, "merge"], Value::String(duplicate)) => {
+                StepRequest::admin(MergeUsers { user: user.into(), duplicate })
+            }
+            (&["users", name, "offboarding"], Value::Null) => {
+                StepRequest::admin(CancelOffboarding { name: name.into() })
+            }
             (&["users", name, "offboarding"], delay_s) => {
                 let at_s = self.now.wall.seconds() + 1 + from_value::<u64>(delay_s)?;
                 let by = Actor::User(USER.into());
@@ -113,9 +119,7 @@ impl Writer<'_> {
                 change(question, Method::PUT, path, json!({ "at": at_s }))
             }
             (&["groups", name], Value::Null) => StepRequest::admin(DeleteGroup { name: name.into() }),
-            (&["groups", name], fields) => {
-                StepRequest::admin(EditGroup { name: name.into(), fields })
-            }
+            (&["groups", name], fields) => StepRequest::admin(EditGroup { name: name.into(), fields }),
             (&["settings", name], values) => self.save_section(name, values)?,
             (&["role-groups"], groups) => {
                 let [admin_group, helper_group] =
