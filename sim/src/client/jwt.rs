@@ -1,13 +1,10 @@
-//! The keys of simulated clients, and the JWTs and certificates that they sign.
-
-use std::sync::Arc;
+//! The keys of simulated clients, and the JWTs that they sign.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use symbolon_core::crypto::{PublicPoint, Signature};
-use symbolon_core::oauth::ClientCertificate;
 use symbolon_core::testkit::ISSUER;
 
 use super::Probe;
@@ -128,30 +125,4 @@ pub(crate) fn base64url(bytes: impl AsRef<[u8]>) -> String {
 
 pub(crate) fn sha256(text: &str) -> String {
     base64url(Sha256::digest(text))
-}
-
-/// A client certificate for a host, as a node sees it after the TLS handshake. It expires on 1 January of `year`.
-pub(crate) fn certificate(host: &str, year: i32, is_trusted: bool) -> Option<Arc<ClientCertificate>> {
-    let mut params = rcgen::CertificateParams::new([host.to_owned()]).expect("the host is ASCII");
-    params.not_after = rcgen::date_time_ymd(year, 1, 1);
-    let signed = params.self_signed(&CertificateKey(HONEST_KEY.public_point())).expect("the parameters are complete");
-    ClientCertificate::read(signed.der(), is_trusted).map(Arc::new)
-}
-
-struct CertificateKey(PublicPoint);
-
-impl rcgen::PublicKeyData for CertificateKey {
-    fn der_bytes(&self) -> &[u8] {
-        &self.0
-    }
-
-    fn algorithm(&self) -> &'static rcgen::SignatureAlgorithm {
-        &rcgen::PKCS_ECDSA_P256_SHA256
-    }
-}
-
-impl rcgen::SigningKey for CertificateKey {
-    fn sign(&self, message: &[u8]) -> Result<Vec<u8>, rcgen::Error> {
-        Ok(sign_as(&self.0, message).to_vec())
-    }
 }

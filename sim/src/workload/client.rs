@@ -347,6 +347,17 @@ impl Client {
         found.cloned().ok_or_else(|| OperationError::Skipped(format!("{user} has no valid {}", of.name)))
     }
 
+    /// The latest matching credential of one type, even if it is no longer valid.
+    pub(crate) fn latest_issued(
+        &self,
+        of: &CredentialType,
+        matches: impl Fn(&Credential) -> bool,
+    ) -> Outcome<Arc<Credential>> {
+        let model = self.workload.model();
+        let found = model.credentials.iter().rfind(|it| it.of.name == of.name && matches(it));
+        found.cloned().ok_or_else(|| OperationError::Skipped(format!("no {} was issued", of.name)))
+    }
+
     /// Keeps [`Client::latest_usable`] from returning a credential again.
     pub(crate) fn mark_spent(&self, credential: &Credential) {
         self.workload.model().spent.insert(credential.number);

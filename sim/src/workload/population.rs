@@ -22,7 +22,7 @@ pub(super) const SCRIPT: &str = "script";
 
 pub(crate) const APPS: &[&str] = &[WIKI, PHONE, AGENT, MCP_SERVER, PORTAL, MAIL, PAYROLL];
 /// The apps with other OAuth profiles. A sequence creates one when it first uses it.
-pub(crate) const PROFILED_APPS: &[&str] = &["shop", "wallet", "bank", "kiosk", "orders", "stock"];
+pub(crate) const PROFILED_APPS: &[&str] = &[SHOP, WALLET, BANK, KIOSK, ORDERS, STOCK];
 /// A confidential client that requires consent, a public client, and the client of the MCP server [`MCP_SERVER`].
 pub(super) const WIKI: &str = "wiki";
 pub(super) const PHONE: &str = "phone";
@@ -32,6 +32,14 @@ pub(super) const MCP_SERVER: &str = "tools";
 pub(super) const PORTAL: &str = "portal";
 pub(super) const MAIL: &str = "mail";
 pub(super) const PAYROLL: &str = "payroll";
+/// A client with consent and pairwise subjects, a public client with DPoP, a FAPI 2.0 client, and one with mutual TLS.
+pub(super) const SHOP: &str = "shop";
+pub(super) const WALLET: &str = "wallet";
+pub(super) const BANK: &str = "bank";
+pub(super) const KIOSK: &str = "kiosk";
+/// The service that accepts the tokens of those clients, and the service for which it exchanges them.
+pub(super) const ORDERS: &str = "orders";
+pub(super) const STOCK: &str = "stock";
 /// The client that introspects all tokens. No operation changes it.
 pub(super) const INTROSPECTOR: &str = "auditor";
 
@@ -49,6 +57,11 @@ macro_rules! vocabulary {
             $make(format!($text))
         }
     )*};
+}
+
+/// The apps of the population, and those that sequences create.
+pub(super) fn all_apps() -> impl Iterator<Item = &'static str> {
+    APPS.iter().chain(PROFILED_APPS).copied()
 }
 
 pub(super) fn cluster_scope() -> RevocationScope {

@@ -4,30 +4,35 @@ use symbolon_core::admin::*;
 use symbolon_core::oauth::RevokeConsent;
 
 use super::admin::Admin;
+use super::app_profiles::{SECRET, app_profile, has_secret};
 use super::*;
-
-pub(super) const SECRET: &str = "the-secret-of-every-simulated-app";
-pub(super) const REDIRECT_URI: &str = "https://app.example/back";
-pub(super) const MCP_URL: &str = "https://tools.example/mcp";
-pub(super) const DEVICE_GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";
 
 pub(super) const OPERATIONS: &[Operation] = &[
     operation("add-app", 1, "CALLER adds APP", |cx| Box::pin(async { add(&cx.admin().await?, cx.app).await }))
         .after(&["delete-app"])
         .for_apps(APPS)
         .with_profiled_apps(),
-    operation("delete-app", 1, "CALLER deletes APP", |cx| Box::pin(delete(cx))).for_apps(APPS),
+    operation("delete-app", 1, "CALLER deletes APP", |cx| Box::pin(delete(cx))).for_apps(APPS).with_profiled_apps(),
     operation("restrict-app", 2, "CALLER sets the access rule of APP", |cx| Box::pin(set_access_rule(cx)))
-        .for_apps(APPS),
+        .for_apps(APPS)
+        .with_profiled_apps(),
     operation("limit-scopes", 1, "CALLER changes the scopes of APP", |cx| Box::pin(limit_scopes(cx)))
         .for_apps(&[MCP_SERVER, AGENT, PHONE]),
     operation("deny-app", 2, "CALLER toggles USER's access to APP", |cx| Box::pin(toggle_denial(cx)))
         .for_users(USERS)
-        .for_apps(APPS),
+        .for_apps(APPS)
+        .with_profiled_apps(),
     operation("revoke-access", 3, "CALLER revokes APP's access to USER", |cx| Box::pin(revoke_access(cx)))
         .for_users(USERS)
-        .for_apps(APPS),
+        .for_apps(APPS)
+        .with_profiled_apps(),
 ];
+
+pub(super) const SEQUENCE_OPERATIONS: &[Operation] =
+    &[operation("revoke-consent", 0, "USER revokes consent for APP", |cx| Box::pin(revoke_consent(cx)))
+        .for_users(USERS)
+        .for_apps(APPS)
+        .with_profiled_apps()];
 
 /// The wiki is an app from Keycloak, so it gets none of its own scopes by default until `default_scopes` is set.
 pub(super) const DEFAULT_SCOPE_OPERATIONS: &[Operation] = &[
@@ -38,27 +43,6 @@ pub(super) const DEFAULT_SCOPE_OPERATIONS: &[Operation] = &[
     operation("omit-scope", 2, "APP requests a token without a scope", |cx| Box::pin(omit_scope(cx)))
         .for_apps(&[WIKI]),
 ];
-
-pub(super) fn app_profile(app: &str) -> Value {
-    let mut profile = match app {
-        WIKI => json!({ "consent_required": true, "scope": "read write register_clients", "keycloak_realm": "acme" }),
-        PHONE => json!({ "token_endpoint_auth_method": "none", "scope": "read write" }),
-        AGENT => json!({ "audience": [MCP_URL], "scope": "read write" }),
-        MCP_SERVER => json!({ "mcp_resource": MCP_URL, "scope": "read write" }),
-        PORTAL => json!({ "protect": true, "origins": ["https://portal.example"] }),
-        MAIL => json!({ "ldap": true }),
-        PAYROLL => json!({ "saml_entity_id": saml::ENTITY_ID, "saml_acs_urls": [saml::ACS_URL] }),
-        _ => json!({ "introspects_all": true }),
-    };
-    if oauth::CLIENTS.contains(&app) {
-        let grants = ["authorization_code", "refresh_token", DEVICE_GRANT, "client_credentials"];
-        profile["grant_types"] = json!(grants[..if app == PHONE { 3 } else { 4 }]);
-        (profile["redirect_uris"], profile["access_token_ttl_s"]) =
-            (json!([REDIRECT_URI]), json!(oauth::ACCESS_TTL_S));
-    }
-    profile["client_name"] = json!(app);
-    profile
-}
 
 pub(super) async fn define_scopes(admin: &Admin<'_>) -> Outcome {
     for scope in ["read", "write", "register_clients"] {
@@ -74,7 +58,7 @@ pub(super) async fn define_scopes(admin: &Admin<'_>) -> Outcome {
 pub(super) async fn add(admin: &Admin<'_>, app: &'static str) -> Outcome {
     let mut body = app_profile(app);
     body["client_id"] = json!(app);
-    if ![PHONE, PORTAL, PAYROLL].contains(&app) {
+    if has_secret(app) {
         body["client_secret"] = json!(SECRET);
     }
     let route = api_route("POST clients", body.clone());
@@ -87,6 +71,14 @@ pub(super) async fn add(admin: &Admin<'_>, app: &'static str) -> Outcome {
         .may_revoke([whole_app(app)])
         .send(admin.send_change(CreateClientWithOptions(new_client(&body)?, given), route))
         .await
+}
+
+/// Has the operator create an app on which an operation depends, unless it exists.
+pub(super) async fn add_if_missing(cx: &Client, app: &'static str) -> Outcome {
+    if cx.expected_value(exists(app)) == Some(true) {
+        return Ok(());
+    }
+    add(&Admin { cx, credential: None }, app).await
 }
 
 async fn delete(cx: &Client) -> Outcome {
@@ -165,4 +157,18 @@ async fn revoke_access(cx: &Client) -> Outcome {
         .or_console_button(format!("people/{user}/end"), format!("app={app}"));
     let send = admin.send_change(EndAppAccess(RevokeConsent { user: user.into(), client: app.into() }), route);
     admin.request().surely_revokes_if(exists(app)).revokes([access(user, app)]).send(send).await
+}
+
+async fn revoke_consent(cx: &Client) -> Outcome {
+    let session = cx.session_of(cx.user).await?;
+    let send = async {
+        if cx.is_http() {
+            return cx.browse(&session, post_form("/ui/account/apps/remove", &[("remove", cx.app)])).await.map(drop);
+        }
+        let user = cx.open_session(&session).await?.user;
+        cx.execute(RevokeConsent { user, client: cx.app.into() }).await
+    };
+
+    let request = cx.request_with(&session).surely_revokes_if(exists(cx.app));
+    request.revokes([access(cx.user, cx.app)]).send(send).await
 }

@@ -130,7 +130,7 @@ async fn session_with_apps(cx: &Client) -> Outcome<Arc<Credential>> {
     }
 
     let open_apps = async {
-        let redirect = format!("redirect_uri={}", apps::REDIRECT_URI);
+        let redirect = format!("redirect_uri={}", app_profiles::REDIRECT_URI);
         for app in LOGOUT_APPS {
             let query = format!("client_id={app}&{redirect}&response_type=code&scope=openid");
             let (url, _) = oauth::authorize(cx, &session, &query).await?;
@@ -147,8 +147,8 @@ async fn add_logout_app(cx: &Client, app: &str) -> Outcome {
     let mut body = json!({
         "client_id": app,
         "client_name": app,
-        "client_secret": apps::SECRET,
-        "redirect_uris": [apps::REDIRECT_URI],
+        "client_secret": app_profiles::SECRET,
+        "redirect_uris": [app_profiles::REDIRECT_URI],
         "pkce_optional": true,
         "backchannel_logout_uri": format!("https://{app}.example/logout"),
     });

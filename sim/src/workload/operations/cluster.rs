@@ -4,7 +4,7 @@ use symbolon_core::admin::*;
 use symbolon_core::replica::{Fact, IdentityKeys};
 use symbolon_core::testkit;
 
-use super::admin::Response;
+use super::admin::{Admin, Response};
 use super::oauth::{ACCESS_TOKEN, token_kid};
 use super::*;
 use crate::client::jwt::base64url;
@@ -23,6 +23,11 @@ pub(super) const OPERATIONS: &[Operation] = &[
     operation("revoke-node-invitation", 1, "CALLER revokes a node invitation", |cx| Box::pin(revoke_invitation(cx)))
         .after(&["invite-node"]),
 ];
+
+pub(super) const SEQUENCE_OPERATIONS: &[Operation] =
+    &[operation("rotate-signing-key", 0, "CALLER rotates the signing key", |cx| {
+        Box::pin(async { rotate_signing_key(&cx.admin().await?).await })
+    })];
 
 /// Its details are the invitation and the node that created it, which is the only one to accept it.
 static NODE_INVITATION: CredentialType =
@@ -65,18 +70,23 @@ async fn rotate_key(cx: &Client) -> Outcome {
     let (admin, key) = (cx.admin().await?, cx.snapshot().crypto.bytes::<32>());
     if cx.one_in(2) {
         cx.retitle("CALLER rotates the signing key");
-        return admin
-            .request()
-            .send(admin.send_change(RotateSigningKey, api_route("POST keys/rotate", Value::Null)))
-            .await;
+        return rotate_signing_key(&admin).await;
     }
     cx.retitle("CALLER rotates the wrapping key");
     let route = api_route("PUT keys/wrapping", json!({ "key": base64url(*key) }));
     admin.request().send(admin.send_change(SetWrappingKey { key }, route)).await
 }
 
+async fn rotate_signing_key(admin: &Admin<'_>) -> Outcome {
+    admin.request().send(admin.send_change(RotateSigningKey, api_route("POST keys/rotate", Value::Null))).await
+}
+
 async fn withdraw_key(cx: &Client) -> Outcome {
-    let (admin, kid) = (cx.admin().await?, token_kid(&cx.pick_of_type(&ACCESS_TOKEN)?.secret));
+    let admin = cx.admin().await?;
+    withdraw_signing_key(&admin, token_kid(&cx.pick_of_type(&ACCESS_TOKEN)?.secret)).await
+}
+
+pub(super) async fn withdraw_signing_key(admin: &Admin<'_>, kid: String) -> Outcome {
     let route =
         api_route(format!("DELETE keys/{kid}"), Value::Null).or_console_page(format!("advanced/keys/{kid}/withdraw"));
     let request = admin.request().revokes([signing_key(&kid)]).may_revoke([procedure_tokens()]);

@@ -38,7 +38,7 @@ const SCOPE: EditedObject = CrudItem("scopes", "print");
 pub(super) const PAGES_SECTION: EditedObject = Section("pages");
 const PROVIDER: EditedObject = Section("upstream.work");
 const GROUP_MAPPINGS: [&str; 3] = ["all = staff", "it = admins", "support = helpers"];
-const URLS: [&str; 3] = [apps::REDIRECT_URI, "https://old.example/back", "https://test.example/back"];
+const URLS: [&str; 3] = [app_profiles::REDIRECT_URI, "https://old.example/back", "https://test.example/back"];
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum EditedObject {
@@ -109,7 +109,7 @@ impl EditedObject {
     pub fn original(self) -> Value {
         match self {
             App(app) => {
-                let mut fields = apps::app_profile(app);
+                let mut fields = app_profiles::app_profile(app);
                 (fields["redirect_uris"], fields["for"]) = (json!(URLS), json!("everyone"));
                 fields
             }

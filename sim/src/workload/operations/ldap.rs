@@ -22,6 +22,12 @@ pub(super) const OPERATIONS: &[Operation] = &[
         .over_http(),
 ];
 
+pub(super) const SEQUENCE_OPERATIONS: &[Operation] =
+    &[operation("ldap-reuse", 0, "USER uses an open LDAP connection", |cx| {
+        Box::pin(async { cx.present(&cx.latest_issued(&CONNECTION, |it| it.user == cx.user)?).await })
+    })
+    .for_users(USERS)];
+
 /// Filters that match every user.
 const FILTERS: [&str; 6] = [
     "(objectClass=inetOrgPerson)",
@@ -142,7 +148,8 @@ async fn list_users(cx: &Client) -> Outcome {
     let request = search_request(cx.choose(&FILTERS), cx.choose(&[&[][..], &["*", "+"], &["uid", "memberOf"]]))?;
     let exchange = async {
         let connection = cx.gateway().connect_ldap(cx.node);
-        send(&connection, ldap::bind_request(format!("cn=service,dc={MAIL},dc=symbolon"), apps::SECRET)).await?;
+        send(&connection, ldap::bind_request(format!("cn=service,dc={MAIL},dc=symbolon"), app_profiles::SECRET))
+            .await?;
         send(&connection, request).await
     };
     let dns = cx.request().needs(exists(MAIL)).send(exchange).await?;

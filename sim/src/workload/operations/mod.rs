@@ -5,8 +5,11 @@ mod account_conflicts;
 mod admin;
 mod api_tokens;
 mod app_passwords;
+mod app_profiles;
 mod apps;
 mod browser_sessions;
+mod client_auth;
+mod client_secrets;
 mod cluster;
 mod console;
 mod deprovisioning;
@@ -23,8 +26,11 @@ mod integrations;
 mod invitations;
 mod ldap;
 mod links;
+mod logout_hints;
 mod lost_updates;
 mod oauth;
+mod oauth_flows;
+mod password_login;
 mod procedures;
 mod providers;
 mod provisioning;
@@ -32,11 +38,13 @@ mod quota;
 mod repeated_forms;
 mod saml;
 mod sections;
+mod service_tokens;
 mod services;
 mod sessions;
 mod shared_sites;
 mod sites;
 mod tracked_secrets;
+mod unknown_clients;
 mod users;
 mod why;
 
@@ -90,7 +98,16 @@ const FEATURE_OPERATIONS: &[&[Operation]] = &[
 /// The operations that only sequences run, because they partition the cluster or require a converged one.
 const SEQUENCE_OPERATIONS: &[&[Operation]] = &[
     // Apps
-
+    apps::SEQUENCE_OPERATIONS,
+    client_secrets::SEQUENCE_OPERATIONS,
+    cluster::SEQUENCE_OPERATIONS,
+    ldap::SEQUENCE_OPERATIONS,
+    logout_hints::SEQUENCE_OPERATIONS,
+    oauth_flows::SEQUENCE_OPERATIONS,
+    password_login::SEQUENCE_OPERATIONS,
+    saml::SEQUENCE_OPERATIONS,
+    service_tokens::SEQUENCE_OPERATIONS,
+    unknown_clients::SEQUENCE_OPERATIONS,
     // Accounts
     account_conflicts::SEQUENCE_OPERATIONS,
     browser_sessions::SEQUENCE_OPERATIONS,

@@ -6,9 +6,9 @@ use hyper::Method;
 use symbolon_core::admin::Register;
 use symbolon_core::oauth::*;
 
-use super::apps::{DEVICE_GRANT, MCP_URL, REDIRECT_URI, SECRET};
+use super::app_profiles::{DEVICE_GRANT, MCP_URL, REDIRECT_URI, client_and_redirect};
+use super::client_auth::AppRequest;
 use super::*;
-use crate::client::api::basic_auth_header;
 use crate::client::http::with_json;
 use crate::client::jwt::unverified_claims;
 
@@ -16,9 +16,7 @@ pub(super) const CLIENTS: &[&str] = &[WIKI, PHONE, AGENT];
 pub(super) const ACCESS_TTL_S: u64 = 2 * HOUR_S;
 const OFFLINE_TTL_S: u64 = 29 * DAY_S;
 const IDLE_TTL_S: u64 = 15 * DAY_S;
-const VERIFIER: &str = "the-same-verifier-for-every-code-of-a-simulated-app";
-/// An MCP client that identifies itself with a metadata document, and its redirect URI.
-const MCP_CLIENT: (&str, &str) = ("https://agent.example/client.json", "https://agent.example/back");
+pub(super) const VERIFIER: &str = "the-same-verifier-for-every-code-of-a-simulated-app";
 
 pub(super) const OPERATIONS: &[Operation] = &[
     operation("authorize", 8, "USER signs in to APP", |cx| Box::pin(sign_in_to_app(cx)))
@@ -35,9 +33,11 @@ pub(super) const OPERATIONS: &[Operation] = &[
         .routine()
         .for_users(USERS)
         .for_apps(CLIENTS),
-    operation("service-token", 1, "APP gets a token for itself", |cx| Box::pin(service_token(cx)))
-        .routine()
-        .for_apps(&[WIKI]),
+    operation("service-token", 1, "APP gets a token for itself", |cx| {
+        Box::pin(async { request_service_token(cx.request()).await.map(drop) })
+    })
+    .routine()
+    .for_apps(&[WIKI]),
     operation("wrong-secret", 2, "an app sends a wrong secret", |cx| Box::pin(try_wrong_secret(cx))).routine(),
     operation("register", 1, "an access token of APP registers an app", |cx| Box::pin(register_client(cx)))
         .after(&["authorize"])
@@ -47,15 +47,16 @@ pub(super) const OPERATIONS: &[Operation] = &[
         .for_apps(&[WIKI]),
 ];
 
-static CODE: CredentialType = CredentialType::new("code", CredentialKind::Grant, |cx, it| {
+pub(super) static CODE: CredentialType = CredentialType::new("code", CredentialKind::Grant, |cx, it| {
     Box::pin(async { request_tokens(cx, it.app, &redemption_form(it)).await.map(drop) })
 })
 .probe_only();
 
-static REFRESH_TOKEN: CredentialType = CredentialType::new("refresh token", CredentialKind::Grant, |cx, it| {
-    Box::pin(async { request_tokens(cx, it.app, &refresh_form(it)).await.map(drop) })
-})
-.probe_only();
+pub(super) static REFRESH_TOKEN: CredentialType =
+    CredentialType::new("refresh token", CredentialKind::Grant, |cx, it| {
+        Box::pin(async { request_tokens(cx, it.app, &refresh_form(it)).await.map(drop) })
+    })
+    .probe_only();
 
 pub(super) static ACCESS_TOKEN: CredentialType =
     CredentialType::new("access token", CredentialKind::AccessToken, |cx, it| Box::pin(use_access_token(cx, it)));
@@ -70,8 +71,8 @@ static CONSENT: CredentialType = CredentialType::new("consent", CredentialKind::
 
 /// The details of a code or a refresh token.
 #[derive(Clone)]
-struct Grant {
-    session: Arc<Credential>,
+pub(super) struct Grant {
+    pub session: Arc<Credential>,
     app: &'static str,
     is_offline: bool,
     scope: RevocationScope,
@@ -81,8 +82,15 @@ struct Grant {
     previous: Option<Arc<Credential>>,
 }
 
+/// The tokens of one response.
+pub(super) struct Tokens {
+    pub access: Arc<Credential>,
+    pub refresh: Option<Arc<Credential>>,
+    pub id_token: Option<String>,
+}
+
 impl Grant {
-    fn new(cx: &Client, session: Arc<Credential>) -> Grant {
+    pub fn new(cx: &Client, session: Arc<Credential>) -> Grant {
         Grant {
             session,
             app: cx.app,
@@ -117,7 +125,7 @@ impl Grant {
         Condition::Valid(Arc::new(Credential { scopes, condition, ..used.clone() }))
     }
 
-    fn scopes(&self, cx: &Client) -> String {
+    pub fn scopes(&self, cx: &Client) -> String {
         let own = match self.app {
             WIKI => "openid+groups+read+register_clients",
             _ if cx.one_in(3) => "read",
@@ -126,7 +134,7 @@ impl Grant {
         format!("{own}{}", if self.is_offline { "+offline_access" } else { "" })
     }
 
-    fn credential(&self, of: &'static CredentialType, secret: &str) -> Credential {
+    pub fn credential(&self, of: &'static CredentialType, secret: &str) -> Credential {
         let (user, is_mfa) = (self.session.user, self.session.is_mfa());
         let mut credential = of.issued_to(user, secret).revoked_with([self.scope.clone()]).with_details(self.clone());
         credential = credential.requires(self.session.has_known_factors() | may_use(user, self.app, false));
@@ -142,7 +150,7 @@ impl Grant {
     }
 
     /// Records the tokens in a response.
-    fn record_tokens(&self, cx: &Client, reply: &Value) -> Outcome {
+    fn record_tokens(&self, cx: &Client, reply: &Value) -> Outcome<Tokens> {
         let access = string_field(reply, "access_token")?;
         let key = [signing_key(&token_kid(&access))];
         if unverified_claims(&access)["scope"].as_str().is_some_and(|scope| scope.contains("write")) {
@@ -152,12 +160,22 @@ impl Grant {
         }
         let access = self.credential(&ACCESS_TOKEN, &access).revoked_with(key.clone());
         let lifetime_s = reply["expires_in"].as_u64().unwrap_or_default().min(ACCESS_TTL_S);
-        cx.record_issued(access.requires(exists(INTROSPECTOR) | UNKNOWN).with_lifetime(lifetime_s));
+        let access = cx.record_issued(access.requires(exists(INTROSPECTOR) | UNKNOWN).with_lifetime(lifetime_s));
 
-        if let Some(token) = reply["refresh_token"].as_str() {
-            cx.record_issued(self.refresh_token(token, cx.event.get()).revoked_with(key));
-        }
-        Ok(())
+        let refresh = reply["refresh_token"]
+            .as_str()
+            .map(|token| cx.record_issued(self.refresh_token(token, cx.event.get()).revoked_with(key)));
+        Ok(Tokens { access, refresh, id_token: reply["id_token"].as_str().map(str::to_owned) })
+    }
+
+    /// Records the code from the latest request. `key` is the [`active_key`] from before that request.
+    pub fn record_code(self, cx: &Client, secret: &str, key: Option<String>) -> Arc<Credential> {
+        let grant = Grant { event: cx.event.get(), ..self };
+        let code = grant.credential(&CODE, secret).with_lifetime(50);
+        cx.record_issued(match key.filter(|key| active_key(cx).as_ref() == Some(key)) {
+            Some(kid) => code.revoked_with([signing_key(&kid)]),
+            None => code.requires(UNKNOWN),
+        })
     }
 
     fn refresh_token(&self, secret: &str, issuance: usize) -> Credential {
@@ -177,7 +195,7 @@ fn is_token_used(issuance: usize) -> Condition {
 }
 
 /// The key with which the node signs now, as `symbolon key list` shows it. A code does not reveal its key.
-fn active_key(cx: &Client) -> Option<String> {
+pub(super) fn active_key(cx: &Client) -> Option<String> {
     cx.workload.model().view(cx.node).signer.as_ref().map(|signer| signer.kid.to_string())
 }
 
@@ -186,46 +204,22 @@ pub(super) fn token_kid(token: &str) -> String {
     string_field(&serde_json::from_slice(&header).unwrap_or_default(), "kid").unwrap_or_default()
 }
 
-/// The client ID and the redirect URI with which users reach an app.
-fn client_and_redirect(app: &str) -> (&str, &str) {
-    if app == MCP_SERVER { MCP_CLIENT } else { (app, REDIRECT_URI) }
-}
-
-/// An app's request with its credentials, for HTTP and for the core.
-fn authenticated_request(app: &str, secret: &str, path: &str, form: &str) -> Outcome<(HttpRequest, ClientRequest)> {
-    let form = format!("client_id={}&{form}", client_and_redirect(app).0);
-    let authorization = (![PHONE, MCP_SERVER].contains(&app)).then(|| basic_auth_header(app, secret));
-    let core_request = ClientRequest::new(authorization.as_deref(), Form::parse(form.as_bytes())?);
-    Ok((HttpRequest { authorization, ..post_encoded(path, form) }, core_request))
-}
-
 pub(super) async fn request_tokens(cx: &Client, app: &str, form: &str) -> Outcome<Value> {
-    let (request, core_request) = authenticated_request(app, SECRET, "/token", form)?;
-    let reply = if cx.is_http() {
-        cx.send(request).await?.json()?
-    } else {
-        json!(cx.try_execute(IssueToken(core_request)).await?.sign())
-    };
+    let reply = AppRequest::new(cx, app, "/token", form)?.request_tokens(cx).await?;
     let is_for_server = || {
         reply["access_token"].as_str().is_some_and(|it| unverified_claims(it)["aud"].to_string().contains(MCP_URL))
     };
     refuse_unless(app != AGENT || is_for_server(), "the token is not for the MCP server").map(|()| reply)
 }
 
-async fn introspect(cx: &Client, secret: &str, token: &str) -> Outcome {
-    let (request, core_request) =
-        authenticated_request(INTROSPECTOR, secret, "/introspect", &format!("token={token}"))?;
-    let reply = if cx.is_http() {
-        cx.send(request).await?.json()?
-    } else {
-        json!(cx.try_execute(Introspect::new(core_request)).await?)
-    };
-    refuse_unless(reply["active"] == true, "inactive")
+/// Introspects a token as this client. An inactive token is a refusal.
+pub(super) async fn introspect(cx: &Client, app: &str, token: &str) -> Outcome {
+    AppRequest::new(cx, app, "/introspect", &format!("token={token}"))?.introspect(cx).await
 }
 
 async fn use_access_token(cx: &Client, token: &Credential) -> Outcome {
     match (token.app == WIKI && !token.user.is_empty() && cx.one_in(2), cx.is_http()) {
-        (false, _) => introspect(cx, SECRET, &token.secret).await,
+        (false, _) => introspect(cx, INTROSPECTOR, &token.secret).await,
         (true, true) => cx.send(post_form("/userinfo", &[("access_token", &token.secret)])).await.map(drop),
         (true, false) => cx.try_execute(UserInfo::new(token.secret.clone())).await.map(drop),
     }
@@ -283,36 +277,56 @@ pub(super) async fn authorize(cx: &Client, session: &Credential, query: &str) ->
 }
 
 async fn sign_in_to_app(cx: &Client) -> Outcome {
-    let (user, app, grant) = (cx.user, cx.app, Grant::new(cx, cx.session_of(cx.user).await?));
-    let ((client, back), scope) = (client_and_redirect(app), grant.scopes(cx));
-    let resource = if app == MCP_SERVER { format!("&resource={MCP_URL}") } else { String::new() };
+    let grant = Grant::new(cx, cx.session_of(cx.user).await?);
+    let scope = grant.scopes(cx);
+    let code = request_code(cx.request(), grant, &scope).await?;
+    if cx.one_in(5) { Ok(()) } else { redeem(cx, &code).await.map(drop) }
+}
+
+/// The parameters of an authorization request, apart from the client ID.
+pub(super) fn authorization_params(redirect_uri: &str, scope: &str) -> String {
     let pkce = format!("code_challenge={}&code_challenge_method=S256", pkce_challenge(VERIFIER));
-    let query = format!("client_id={client}&redirect_uri={back}&response_type=code&scope={scope}&{pkce}{resource}");
+    format!("redirect_uri={redirect_uri}&response_type=code&scope={scope}&{pkce}")
+}
+
+/// The query with which an app sends the browser to the authorization endpoint.
+async fn authorization_query(cx: &Client, app: &str, params: &str) -> Outcome<String> {
+    if app != BANK {
+        return Ok(format!("client_id={}&{params}", client_and_redirect(app).0));
+    }
+    // FAPI 2.0 requires a pushed request (RFC 9126).
+    let request_uri = AppRequest::new(cx, app, "/par", params)?.push(cx).await?;
+    Ok(format!("client_id={app}&request_uri={request_uri}"))
+}
+
+/// Gets a code for the step's user and app, and records it with any consent that the user gives.
+pub(super) async fn request_code(request: Request<'_>, grant: Grant, scope: &str) -> Outcome<Arc<Credential>> {
+    let cx = request.client;
+    let (user, app) = (cx.user, cx.app);
+    let (client, back) = client_and_redirect(app);
+    let resource = if app == MCP_SERVER { format!("&resource={MCP_URL}") } else { String::new() };
+    let params = authorization_params(back, scope) + &resource;
+    let query = format!("client_id={client}&{params}");
     why::compare_authorization(cx, &grant.session, app, &query)?;
-    let prompted = format!("{query}{}", cx.choose(&["", "&prompt=consent"]));
+
+    let prompted = params + cx.choose(&["", "&prompt=consent"]);
+    let send = async { authorize(cx, &grant.session, &authorization_query(cx, app, &prompted).await?).await };
     // A new consent replaces the stored one, even if the request fails afterwards.
     let consent = RevocationScope(format!("the consent of {user} for {app}"));
-    let request = cx.request_with(&grant.session).needs(exists(app) & may_use(user, app, grant.session.is_mfa()));
+    let request = request.presenting(&grant.session).needs(exists(app) & may_use(user, app, grant.session.is_mfa()));
     let key = active_key(cx);
-    let (url, is_asked) =
-        request.renews(consent.clone()).applies_if_refused().send(authorize(cx, &grant.session, &prompted)).await?;
+    let (url, is_asked) = request.renews(consent.clone()).applies_if_refused().send(send).await?;
+
     let secret = query_param(&url, "code").unwrap_or_default();
     if !is_asked {
         cx.retract_revocation(&consent);
-    } else if app == WIKI {
+    } else if [WIKI, SHOP].contains(&app) {
         // The node omits scopes that are not defined yet. If the code is already revoked, only `openid` is certain.
         let granted = granted_scope(cx, &grant.credential(&CODE, &secret)).await;
-        let query = query.replace(&scope, &granted.as_deref().unwrap_or("openid").replace(' ', "+"));
+        let query = query.replace(scope, &granted.as_deref().unwrap_or("openid").replace(' ', "+"));
         cx.record_issued(CONSENT.issued_to(user, &query).for_app(app, false).revoked_with([consent]));
     }
-    let (grant, key) =
-        (Grant { event: cx.event.get(), ..grant }, key.filter(|key| active_key(cx).as_ref() == Some(key)));
-    let code = grant.credential(&CODE, &secret).with_lifetime(50);
-    let code = cx.record_issued(match key {
-        Some(kid) => code.revoked_with([signing_key(&kid)]),
-        None => code.requires(UNKNOWN),
-    });
-    if cx.one_in(5) { Ok(()) } else { redeem(cx, &code).await }
+    Ok(grant.record_code(cx, &secret, key))
 }
 
 /// The scope in the token response for a code. A probe requests it, so the code remains unused.
@@ -332,7 +346,7 @@ fn refresh_form(token: &Credential) -> String {
     format!("grant_type=refresh_token&refresh_token={}", token.secret)
 }
 
-async fn redeem(cx: &Client, code: &Arc<Credential>) -> Outcome {
+pub(super) async fn redeem(cx: &Client, code: &Arc<Credential>) -> Outcome<Tokens> {
     let grant: &Grant = code.details();
     let request =
         cx.request_with(code).otherwise_succeeds().needs_peers(cx.snapshot().view.config.tokens.strict_codes);
@@ -344,29 +358,34 @@ async fn redeem(cx: &Client, code: &Arc<Credential>) -> Outcome {
 async fn redeem_any_code(cx: &Client) -> Outcome {
     let code = cx.pick_of_type(&CODE)?;
     cx.retitle(format!("an app redeems {}", code.title()));
-    redeem(cx, &code).await
+    redeem(cx, &code).await.map(drop)
 }
 
 async fn refresh(cx: &Client) -> Outcome {
     let token = cx.latest_usable(&REFRESH_TOKEN, cx.user)?;
     cx.retitle(format!("{} refreshes USER's tokens", token.app));
-    let mut request = cx.request_with(&token).otherwise_succeeds();
+    use_refresh_token(cx, &token).await.map(drop)
+}
+
+/// Refreshes a grant. If its tokens rotate, the app sometimes reuses the previous one afterwards.
+pub(super) async fn use_refresh_token(cx: &Client, token: &Arc<Credential>) -> Outcome<Tokens> {
+    let mut request = cx.request_with(token).otherwise_succeeds();
     let grant: &Grant = token.details();
     if grant.rotates() {
-        cx.mark_spent(&token);
+        cx.mark_spent(token);
         request = request.sets(grant.is_refreshed(grant.rotation()), true).sets(is_token_used(token.event), true);
     }
-    let mut reply = request.send(request_tokens(cx, token.app, &refresh_form(&token))).await?;
+    let mut reply = request.send(request_tokens(cx, token.app, &refresh_form(token))).await?;
     if reply["scope"].as_str().is_some_and(|scope| scope.contains("write")) {
         cx.response_implies(!is_read_only(token.app), "a refreshed token has the scope write");
     }
     if !grant.rotates() {
         reply["refresh_token"].take();
     }
-    Grant { previous: Some(token.clone()), ..grant.clone() }.record_tokens(cx, &reply)?;
+    let tokens = Grant { previous: Some(token.clone()), ..grant.clone() }.record_tokens(cx, &reply)?;
     match &grant.previous {
-        Some(previous) if cx.one_in(2) => reuse_refresh_token(cx, previous).await,
-        _ => Ok(()),
+        Some(previous) if cx.one_in(2) => reuse_refresh_token(cx, previous).await.map(|()| tokens),
+        _ => Ok(tokens),
     }
 }
 
@@ -382,35 +401,52 @@ async fn reuse_refresh_token(cx: &Client, token: &Arc<Credential>) -> Outcome {
 async fn revoke(cx: &Client) -> Outcome {
     let token = cx.pick_of_type(cx.choose(&[&ACCESS_TOKEN, &REFRESH_TOKEN]))?;
     cx.retitle(format!("an app revokes {}", token.title()));
+    revoke_token(cx, &token).await
+}
+
+/// Has its app revoke an access token, or a refresh token with its whole grant.
+pub(super) async fn revoke_token(cx: &Client, token: &Arc<Credential>) -> Outcome {
     let scope =
         if token.of.name == ACCESS_TOKEN.name { token.scope() } else { token.details::<Grant>().scope.clone() };
-    let (request, core_request) =
-        authenticated_request(token.app, SECRET, "/revoke", &format!("token={}", token.secret))?;
-    let send = async {
-        if cx.is_http() { cx.send(request).await.map(drop) } else { cx.try_execute(Revoke::new(core_request)).await }
-    };
-    cx.request_with(&token).hides_refusal().applies_if_refused().revokes([scope]).send(send).await
+    let send = AppRequest::new(cx, token.app, "/revoke", &format!("token={}", token.secret))?.revoke(cx);
+    cx.request_with(token).hides_refusal().applies_if_refused().revokes([scope]).send(send).await
 }
 
 async fn approve_device(cx: &Client) -> Outcome {
+    run_device_flow(cx.request(), DeviceDecision::Approve).await
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum DeviceDecision {
+    Approve,
+    Deny,
+}
+
+/// A device of the step's app requests a code, the user decides, and the device polls for its tokens.
+pub(super) async fn run_device_flow(request: Request<'_>, decision: DeviceDecision) -> Outcome {
+    let cx = request.client;
     let grant = Grant::new(cx, cx.session_of(cx.user).await?);
-    let (_, core_request) = authenticated_request(cx.app, SECRET, "", &format!("scope={}", grant.scopes(cx)))?;
+    let presentation =
+        AppRequest::new(cx, cx.app, "/device_authorization", &format!("scope={}", grant.scopes(cx)))?.core;
+    let allows = decision == DeviceDecision::Approve;
     let send = async {
-        let codes =
-            cx.try_execute(AuthorizeDevice { presentation: core_request, address: "192.0.2.1".into() }).await?;
+        let codes = cx.try_execute(AuthorizeDevice { presentation, address: "192.0.2.1".into() }).await?;
         let session = cx.open_session(&grant.session).await?;
-        cx.try_execute(DecideDeviceRequest { typed: codes.user_code, client: cx.app.into(), session, allows: true })
+        cx.try_execute(DecideDeviceRequest { typed: codes.user_code, client: cx.app.into(), session, allows })
             .await?;
         request_tokens(cx, cx.app, &format!("grant_type={DEVICE_GRANT}&device_code={}", codes.device_code)).await
     };
-    let request = cx.request_with(&grant.session).needs(may_use(cx.user, cx.app, grant.session.is_mfa()));
-    let reply = request.send(send).await?;
-    Grant { event: cx.event.get(), ..grant }.record_tokens(cx, &reply)
+
+    let request = request.presenting(&grant.session).needs(may_use(cx.user, cx.app, grant.session.is_mfa()));
+    let reply = request.needs(allows.into()).send(send).await?;
+    Grant { event: cx.event.get(), ..grant }.record_tokens(cx, &reply).map(drop)
 }
 
-async fn service_token(cx: &Client) -> Outcome {
+/// Gets a token for the step's app itself.
+pub(super) async fn request_service_token(request: Request<'_>) -> Outcome<Arc<Credential>> {
+    let cx = request.client;
     let reply =
-        cx.request().needs(exists(cx.app)).send(request_tokens(cx, cx.app, "grant_type=client_credentials")).await?;
+        request.needs(exists(cx.app)).send(request_tokens(cx, cx.app, "grant_type=client_credentials")).await?;
     let token = string_field(&reply, "access_token")?;
     let mut credential = ACCESS_TOKEN.issued_to("", &token).revoked_with([
         cluster_scope(),
@@ -418,28 +454,33 @@ async fn service_token(cx: &Client) -> Outcome {
         signing_key(&token_kid(&token)),
     ]);
     credential.app = cx.app;
-    cx.record_issued(
+    Ok(cx.record_issued(
         credential.requires(exists(cx.app) & exists(INTROSPECTOR) | UNKNOWN).with_lifetime(ACCESS_TTL_S),
-    );
-    Ok(())
+    ))
 }
 
 async fn try_wrong_secret(cx: &Client) -> Outcome {
-    let request = cx.request().needs(false.into()).otherwise_succeeds();
-    report_refusal(cx, request.send(introspect(cx, "a wrong secret", "token")).await)
+    let send =
+        AppRequest::with_secret(cx, INTROSPECTOR, "a wrong secret", "/introspect", "token=token")?.introspect(cx);
+    report_refusal(cx, cx.request().needs(false.into()).otherwise_succeeds().send(send).await)
 }
 
 async fn register_client(cx: &Client) -> Outcome {
     let token = cx.pick_credential(|it| it.of.name == ACCESS_TOKEN.name && it.app == cx.app)?;
+    register_with_token(cx, &token).await.map(drop)
+}
+
+/// Registers a client with an access token (RFC 7591), and returns the registration.
+pub(super) async fn register_with_token(cx: &Client, token: &Arc<Credential>) -> Outcome<Value> {
     let document = json!({ "client_name": "Registered", "redirect_uris": [REDIRECT_URI] });
     let request = HttpRequest {
         authorization: Some(format!("Bearer {}", token.secret)),
         ..with_json(Method::POST, "/register", &document)
     };
     let question = Register::new(document, Some(token.secret.clone()));
-    cx.request_with(&token)
+    cx.request_with(token)
         .send(async {
-            if cx.is_http() { cx.send(request).await.map(drop) } else { cx.try_execute(question).await.map(drop) }
+            if cx.is_http() { Ok(cx.send(request).await?.json()?) } else { cx.try_execute(question).await }
         })
         .await
 }
@@ -447,7 +488,7 @@ async fn register_client(cx: &Client) -> Outcome {
 async fn sign_out(cx: &Client) -> Outcome {
     let token = cx.pick_credential(|it| it.of.name == REFRESH_TOKEN.name && it.app == cx.app)?;
     let (Grant { session, scope, .. }, form) = (token.details(), format!("refresh_token={}", token.secret));
-    let send = cx.try_execute(LogOutByRefreshToken(authenticated_request(cx.app, SECRET, "", &form)?.1));
+    let send = cx.try_execute(LogOutByRefreshToken(AppRequest::new(cx, cx.app, "", &form)?.core));
     // A revoked token may end its own grant, but not the session.
     let send = cx.request().may_revoke([scope.clone()]).send(send);
     cx.request_with(&token).hides_refusal().revokes([session.scope()]).send(send).await.map(drop)

@@ -135,6 +135,9 @@ procedures! { INTEGRATIONS:
 // Only sequences run these.
 procedures! { SEQUENCE_OPERATIONS:
     // Apps
+    "follow-redirects" "a browser follows the redirects from an app through two nodes and back",
+    "limit-ldap-binds" "failed binds and a second factor block a password over LDAP",
+    "switch-realm-urls" "an administrator turns the URLs of a Keycloak realm on and off",
 
     // Accounts
     "guess-credentials" "an attacker guesses passwords and codes until rate limited",

@@ -5,6 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 use symbolon_core::apps::saml::{SignOn, SignOnStep};
 use symbolon_core::oauth::Authorization;
 
+use super::admin::Admin;
 use super::sessions::SESSION;
 use super::*;
 use crate::client::saml::deflate;
@@ -20,6 +21,15 @@ pub(super) const OPERATIONS: &[Operation] =
         .routine()
         .for_users(USERS)
         .for_apps(&[PAYROLL])];
+
+pub(super) const SEQUENCE_OPERATIONS: &[Operation] = &[operation(
+    "replace-saml-certificate",
+    0,
+    "the operator activates a SAML certificate that a peer deletes",
+    |cx| Box::pin(replace_certificate(cx)),
+)
+.for_users(USERS)
+.over_http()];
 
 /// Requests an assertion with an authentication context, and returns the encoded response.
 async fn request_assertion(cx: &Client, session: &Credential, class: &str) -> Outcome<String> {
@@ -66,4 +76,56 @@ async fn sign_in(cx: &Client) -> Outcome {
         );
     }
     Ok(())
+}
+
+async fn call_admin_api(cx: &Client, line: &str, body: Value) -> Outcome<Value> {
+    let operator = Admin { cx, credential: None };
+    cx.request().send(operator.send_http(api_route(line, body))).await
+}
+
+fn certificates_in(xml: &str) -> Vec<String> {
+    xml.split("<ds:X509Certificate>").skip(1).filter_map(|rest| rest.split('<').next()).map(str::to_owned).collect()
+}
+
+/// Signs in to an app without an access rule, and returns the certificate that signed the response.
+async fn signing_certificate(cx: &Client, session: &Arc<Credential>, app: &str) -> Outcome<String> {
+    let send = cx.browse(session, get(&format!("/saml/{app}/login")));
+    let page = cx.request_with(session).otherwise_succeeds().send(send).await?;
+    let xml = String::from_utf8(STANDARD.decode(page.form(ACS_URL)?.get("SAMLResponse"))?)?;
+
+    match &certificates_in(&xml)[..] {
+        [response, assertion] if response == assertion => Ok(response.clone()),
+        _ => Err(OperationError::Malformed("the response and the assertion are not both signed".into())),
+    }
+}
+
+/// "A SAML certificate that the other side assigned to an app is kept."
+async fn replace_certificate(cx: &Client) -> Outcome {
+    let session = cx.session_of(cx.user).await?;
+    let app = format!("rollover{}", cx.next_serial());
+    let profile = json!({ "client_id": app, "client_name": app, "saml_entity_id": app, "saml_acs_urls": [ACS_URL] });
+    call_admin_api(cx, "POST clients", profile).await?;
+    let former = signing_certificate(cx, &session, &app).await?;
+    let id = string_field(&call_admin_api(cx, "POST saml-certificates", Value::Null).await?, "id")?;
+    let deletion = format!("DELETE saml-certificates/{id}");
+
+    let peer = cx.at_peer();
+    cx.connection.rejoin().await;
+    cx.connection.isolate();
+    if peer.node != cx.node {
+        call_admin_api(&peer, &deletion, Value::Null).await?;
+    }
+    call_admin_api(cx, &format!("POST clients/{app}/certificates/{id}/activate"), Value::Null).await?;
+    cx.connection.rejoin().await;
+
+    for cx in [cx, &peer] {
+        let signer = signing_certificate(cx, &session, &app).await?;
+        verify(signer != former, "the activation of a certificate is lost")?;
+        let metadata = cx.send(get(&format!("/saml/{app}/metadata"))).await?;
+        verify(certificates_in(&metadata.text).contains(&signer), "the metadata lacks the signing certificate")?;
+    }
+
+    // Later apps would otherwise use this certificate, and the cluster would reach its limit.
+    call_admin_api(cx, &format!("DELETE clients/{app}"), Value::Null).await?;
+    call_admin_api(cx, &deletion, Value::Null).await.map(drop)
 }

@@ -3,6 +3,7 @@
 use symbolon_core::admin::{ClientOptions, CreateClientWithOptions, DeleteClient, new_client};
 
 use super::admin::api_route;
+use super::app_profiles::SECRET;
 use super::*;
 
 pub(super) const OPERATIONS: &[Operation] = &[
@@ -11,7 +12,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
 ];
 
 /// A service's client secret. The credential's details contain the client ID.
-static CLIENT_SECRET: CredentialType =
+pub(super) static CLIENT_SECRET: CredentialType =
     CredentialType::secret("client secret", |cx, it| Box::pin(present_secret(cx, it)));
 
 async fn present_secret(cx: &Client, secret: &Credential) -> Outcome {
@@ -20,11 +21,11 @@ async fn present_secret(cx: &Client, secret: &Credential) -> Outcome {
 
 async fn add_service(cx: &Client) -> Outcome {
     let (admin, id) = (cx.admin().await?, format!("service{}", cx.next_serial()));
-    let mut body = json!({ "client_id": id, "client_name": id, "client_secret": apps::SECRET });
+    let mut body = json!({ "client_id": id, "client_name": id, "client_secret": SECRET });
     let route = api_route("POST clients", body.clone());
     let given = ClientOptions::take(&mut body)?;
     admin.request().send(admin.send_change(CreateClientWithOptions(new_client(&body)?, given), route)).await?;
-    cx.record_issued(CLIENT_SECRET.issued_to("", apps::SECRET).with_details(id));
+    cx.record_issued(CLIENT_SECRET.issued_to("", SECRET).with_details(id));
     Ok(())
 }
 

@@ -82,7 +82,7 @@ impl Request<'_> {
             self = self.sets(is_member(user, group), groups.contains(&group));
         }
         self = self.sets(is_appointed(user), groups.contains(&ADMINS));
-        let facts = APPS.iter().map(|app| is_denied(user, app)).chain([has_factor(user), is_applied(user)]);
+        let facts = all_apps().map(|app| is_denied(user, app)).chain([has_factor(user), is_applied(user)]);
         facts.fold(self, |request, fact| request.sets(fact, false))
     }
 
@@ -222,7 +222,7 @@ async fn recreate_group(cx: &Client) -> Outcome {
     let admin = cx.admin().await?;
     let route = api_route("DELETE groups/staff", Value::Null).or_console_page("groups/staff/delete".into());
     let request = USERS.iter().fold(admin.request(), |request, user| request.sets(is_member(user, STAFF), false));
-    let restricted = APPS.iter().filter(|app| cx.expected_value(is_restricted(app)) != Some(false));
+    let restricted = all_apps().filter(|app| cx.expected_value(is_restricted(app)) != Some(false));
     let request =
         restricted.fold(request, |request, app| request.sets(has_lost_staff(app), true).sets(is_edited(app), true));
     report_refusal(cx, request.send(admin.send_change(DeleteGroup { name: STAFF.into() }, route)).await)?;
