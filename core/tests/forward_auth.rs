@@ -263,6 +263,18 @@ fn code_expires_and_is_not_a_cookie() {
 }
 
 #[test]
+fn code_is_rejected_with_the_state_of_another_sign_in() {
+    let mut site = Site::new();
+    let stolen = site.begin_sign_in("/stolen");
+    site.cookies.clear();
+    let own = site.begin_sign_in("/own");
+
+    let code = |query: &str| query.split_once("code=").expect("a code").1.to_owned();
+    assert_eq!(site.finish_sign_in(&own.replace(&code(&own), &code(&stolen))), None);
+    assert_eq!(site.finish_sign_in(&own), Some(format!("{WIKI}/own")));
+}
+
+#[test]
 fn cached_cookie_expires_with_its_session_and_opens_no_other_site() {
     let mut site = Site::new();
     site.flow.world.put(&AppOrigin::id("https://other.example", "wiki"), &AppOrigin {});
