@@ -8,14 +8,14 @@ use symbolon_core::config::Upstream;
 use symbolon_core::login::*;
 #[cfg(feature = "mutants")]
 use symbolon_core::mutants::Mutant;
-use symbolon_core::request::{Change, DirectoryQuery, DirectoryResponse, Question, Work, WorkResult};
+use symbolon_core::request::{Actor, Change, DirectoryQuery, DirectoryResponse, Question, Work, WorkResult};
 use symbolon_core::state::{
     AppRule, CellId, CollectionValue, Credential, DenialReason, Group, Membership, Profile, ScimMark, status,
 };
 
 #[cfg(feature = "mutants")]
 use crate::common::mutant_checks::assert_catches;
-use crate::common::requests::login;
+use crate::common::requests::{invalid_field, login};
 use crate::oauth_fixture::flow::EVA;
 use crate::oauth_fixture::*;
 use crate::software_key::SoftwareKey;
@@ -155,6 +155,18 @@ fn directory_manages_password_until_administrator_sets_a_local_one() {
     fixture.world.put("ada", &Credential::in_directory("id of ada", ada, NOW));
     Arc::make_mut(&mut fixture.world.view.config).directory = None;
     fixture.log_in("ada", "directory").expect_err("that is no password");
+}
+
+#[test]
+fn reset_link_cannot_replace_a_directory_password() {
+    let mut fixture = Fixture::new();
+    fixture.log_in("ada", "hers").expect("the directory knows her");
+
+    let mut create_link = |user: &str| {
+        fixture.decide(&MakeLink { user: user.into(), purpose: LinkPurpose::Reset, maker: Actor::Operator })
+    };
+    assert!(create_link("eva").is_ok());
+    assert_eq!(invalid_field(create_link("ada")).as_deref(), Some("link"));
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! Invitation and reset links: made on one node, opened on another, and invalid after use.
 
+use std::time::Duration;
+
 use data_encoding::BASE32_NOPAD;
 use serde_json::{Value, json};
 use symbolon_core::admin::{AddUser, DeleteUser, EditUser, EndSessions, Password, SetDisabled, SetMembership};
@@ -486,4 +488,35 @@ fn new_address_or_phone_number_is_unverified_unless_the_request_verifies_it() {
     assert_eq!(flags(json!({ "email": "new@example.org", "email_verified": true })), (Some(true), Some(true)));
     assert_eq!(flags(json!({ "email": "typo@example.org" })), (None, Some(true)));
     assert_eq!(flags(json!({ "phone_number": "2" })), (None, None));
+}
+
+#[test]
+fn mailed_reset_links_last_one_day() {
+    let mut cluster = two_nodes();
+    edit_eva(&mut cluster, 0, json!({ "email": "eva@example.org", "email_verified": true }));
+    let like = MakeLink { user: "eva".into(), purpose: LinkPurpose::Reset, maker: Actor::Operator };
+    let sent = cluster.expect_ok(0, MakeMailedLink { like, address: "eva@example.org".into() }).expect("a key");
+    let requested = cluster.ask(0, ForgotPassword { typed: "eva".into() }).expect("a verified address").link;
+
+    for link in [sent, requested] {
+        let request = ReadLink { link: link_token(&link), session: None };
+        let fault_after = |delay_ms| cluster.predict(0, Duration::from_millis(delay_ms), &request).err();
+        assert_eq!([DAY_MS - 5_000, DAY_MS].map(fault_after), [None, Some(LinkFault::Ended)]);
+    }
+}
+
+#[test]
+fn link_is_rejected_in_a_request_for_another_user() {
+    let mut cluster = two_nodes();
+    let link = make_link(&mut cluster, 0, LinkPurpose::Reset, "").expect("she exists");
+
+    let password = VALID_PASSWORD.to_owned().into();
+    let for_ben = SetPasswordByLink { link: link.clone(), user: "ben".into(), session: None, password };
+    assert!(cluster.ask(0, for_ben).is_err());
+    set_password(&mut cluster, 0, &link, VALID_PASSWORD).expect("the link is unused");
+}
+
+#[test]
+fn invited_user_cannot_sign_in_with_an_empty_password() {
+    assert_eq!(log_in(&mut two_nodes(), 0, "").err(), Some(LoginFault::BadCredentials));
 }

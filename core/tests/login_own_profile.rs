@@ -1,12 +1,14 @@
 //! Users edit their own display name, and change their email address with a confirmation link.
 
+use std::time::Duration;
+
 use serde_json::{Value, json};
 use symbolon_core::admin::{AddUser, EditUser, EndSessions, SetDisabled};
 use symbolon_core::login::*;
 use symbolon_core::state::Profile;
 
 use crate::common::cluster::Cluster;
-use crate::common::requests::{link_token, plain};
+use crate::common::requests::{link_token, login, plain};
 
 const PASSWORD: &str = "a long enough password";
 const NEW_EMAIL: &str = "new@example.org";
@@ -137,4 +139,16 @@ fn older_session_changes_the_display_name_but_not_the_address() {
         edit_profile(&mut cluster, fields);
         assert_eq!(profile(&cluster).chosen_name.as_deref(), chosen);
     }
+}
+
+#[test]
+fn requested_address_is_not_a_login_name_and_its_link_lasts_one_day() {
+    const DAY_S: u64 = 24 * 3600;
+    let (mut cluster, session) = cluster_with_session(true);
+    let link = request_email_change(&mut cluster, &session, NEW_EMAIL).expect("a fresh session");
+    assert_eq!(cluster.ask(0, login(NEW_EMAIL, PASSWORD)).err(), Some(LoginFault::BadCredentials));
+
+    let request = ConfirmEmailChange { link: link.into(), user: "eva".into() };
+    let is_valid_after = |delay_s| cluster.predict(0, Duration::from_secs(delay_s), &request).is_ok();
+    assert_eq!([DAY_S - 5, DAY_S + 5].map(is_valid_after), [true, false]);
 }

@@ -61,6 +61,7 @@ mod login_browser;
 mod login_conflicts;
 mod login_directory;
 mod login_duplicate_names;
+mod login_factor_guards;
 mod login_factors;
 mod login_kerberos;
 mod login_labels;

@@ -199,3 +199,17 @@ fn revoked_token_lists_only_its_own_pending_offboardings() {
     cluster.ask(0, cancel()).expect("it is pending");
     assert_eq!(listed(&cluster), None);
 }
+
+#[test]
+fn protected_user_cannot_be_deleted() {
+    let mut cluster = Cluster::with_nodes(1);
+    add_admin(&mut cluster, "eva");
+
+    for protected in [true, false] {
+        let profile = json!({ "protected": protected });
+        cluster.expect_ok(0, EditUser { name: "eva".into(), profile, password: None });
+
+        let refusal = protected.then(|| Refusal::Protected { what: "user", name: "eva".into() });
+        assert_eq!(cluster.ask(0, DeleteUser { name: "eva".into() }).err(), refusal);
+    }
+}

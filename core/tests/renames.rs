@@ -110,6 +110,7 @@ fn group_cannot_take_a_name_that_grants_or_names_something_else() {
         assert!(cluster.ask(0, rename_group("guests", name)).is_err(), "{name}");
     }
     assert!(matches!(add_group(&mut cluster, 0, "employees"), Err(Refusal::Exists { .. })));
+    assert!(cluster.ask(0, EditGroup { name: "Employees".into(), fields: json!({}) }).is_err());
 
     cluster.ask(0, SetMembership { user: "eva".into(), group: "staff".into(), belongs: true }).expect("both exist");
     cluster.ask(0, restrict(&["Employees"])).expect("a rule may use the new name");

@@ -2,6 +2,7 @@
 
 use std::fmt::Debug;
 use std::sync::Arc;
+use std::time::Duration;
 
 use data_encoding::BASE32_NOPAD;
 use serde_json::{Value, json};
@@ -12,9 +13,10 @@ use symbolon_core::config::Config;
 use symbolon_core::login::{
     ConfirmAuthenticator, IssuedSession, OpenSession, PlainRecoveryCodes, Session, SetUpAuthenticator, totp,
 };
-use symbolon_core::request::{Actor, Context, Question, Refusal, WorkResults, try_from_view};
+use symbolon_core::request::{Actor, Context, Outcome, Question, Refusal, WorkResults, try_from_view};
 use symbolon_core::state::{TokenGrant, TokenRole, View};
 use symbolon_core::testkit::USER;
+use symbolon_core::time::Now;
 
 use super::cluster::Cluster;
 use super::requests::login;
@@ -73,6 +75,17 @@ impl Cluster {
         read(&Context {
             confirmed: self.confirmed,
             ..Context::new(state, WorkResults::none(), self.now(index), crypto)
+        })
+    }
+
+    /// The answer that a node would give after `delay` if its state stayed the same. No change is applied.
+    pub fn predict<Q: Question>(&self, index: usize, delay: Duration, question: &Q) -> Q::Answer {
+        self.read(index, |on| {
+            let now = Now { wall: on.now.wall.after(delay), tick: on.now.tick.after(delay) };
+            match question.decide(&Context { now, ..*on }) {
+                Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => answer,
+                Outcome::Work(work) => panic!("{} requires {work:?}", Q::NAME),
+            }
         })
     }
 
