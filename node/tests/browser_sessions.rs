@@ -12,13 +12,17 @@ use crate::software_key::SoftwareKey;
 const UNTIL_BROWSER_CLOSES: Option<u64> = None;
 const STAY_SIGNED_IN_HOURS: Option<u64> = Some(MAX_STAY_TTL.as_secs() / 3600);
 
-/// For how many hours a browser keeps the session cookie of this answer. `None` if it ends with the browser.
-fn cookie_lifetime_hours(answer: &TestResponse) -> Option<u64> {
+/// For how many seconds a browser keeps the session cookie of this answer. `None` if it ends with the browser.
+fn cookie_lifetime_s(answer: &TestResponse) -> Option<u64> {
     let mut cookies = answer.headers.get_all("set-cookie").iter().map(|cookie| cookie.to_str().expect("text"));
     let cookie = cookies.find(|cookie| cookie.starts_with("symbolon_session=")).expect("somebody is signed in");
     assert!(!cookie.contains("; Expires="), "{cookie}");
     let (_, seconds) = cookie.split_once("Max-Age=")?;
-    Some(seconds.parse::<u64>().expect("a number").div_ceil(3600))
+    Some(seconds.parse::<u64>().expect("a number"))
+}
+
+fn cookie_lifetime_hours(answer: &TestResponse) -> Option<u64> {
+    cookie_lifetime_s(answer).map(|seconds| seconds.div_ceil(3600))
 }
 
 async fn sign_in_persistently(browser: &mut Browser<'_>, password: &str) -> TestResponse {
@@ -86,6 +90,38 @@ async fn an_account_change_keeps_the_choice_to_stay_signed_in() {
         cookie_lifetime_hours(&bob.post("/ui/account/password", &[("new", "yet another password")]).await),
         STAY_SIGNED_IN_HOURS
     );
+}
+
+#[tokio::test]
+async fn cookie_expires_with_its_session_which_an_account_change_does_not_extend() {
+    let (world, clock) = TestNode::start_with_clock(&[]).await;
+    let mut bob = Browser::new(&world);
+    sign_in_persistently(&mut bob, "alice123").await.expect(200);
+    let expires_s = bob.get("/api/auth/session").await.expect(200).json()["expires"].as_u64().expect("a time");
+
+    clock.set_minutes_ahead(2);
+    let earliest_s = clock.wall().seconds();
+    let changed = bob.post("/ui/account/password", &[("new", "a much longer password")]).await.expect(303);
+    let latest_s = clock.wall().seconds();
+    assert_eq!(bob.get("/api/auth/session").await.expect(200).json()["expires"], expires_s);
+
+    // Both the expiry and `Max-Age` are rounded to seconds.
+    let set_at_s = expires_s - cookie_lifetime_s(&changed).expect("a persistent cookie");
+    assert!((earliest_s - 1..=latest_s + 1).contains(&set_at_s), "{set_at_s} is not in {earliest_s}..={latest_s}");
+}
+
+#[tokio::test]
+async fn failed_sign_in_sets_no_session_cookie_and_every_sign_out_clears_it() {
+    let world = TestNode::start_proxied(&[]).await;
+    let mut bob = Browser::new(&world);
+    bob.sign_in("to=/ui/account", "bob", "mistyped").await.expect(400);
+    assert!(!bob.cookies.contains_key("symbolon_session"));
+
+    for (path, status) in [("/ui/sign-out", 200), ("/ui/account/sign-out", 200), ("/api/auth/logout", 204)] {
+        bob.password("bob").await.expect(200);
+        bob.post(path, &[]).await.expect(status);
+        assert!(!bob.cookies.contains_key("symbolon_session"), "{path}");
+    }
 }
 
 #[tokio::test]

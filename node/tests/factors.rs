@@ -106,6 +106,42 @@ async fn wrong_codes_count_like_wrong_passwords() {
 }
 
 #[tokio::test]
+async fn wrong_passwords_and_codes_on_the_pages_count_together() {
+    let world = TestNode::start_proxied(&[]).await;
+    let (_, codes) = enroll_totp(&mut world.browser_for("bob").await).await;
+    let mut pending = Browser::new(&world);
+    pending.password("bob").await.expect(303);
+
+    // Each attempt uses a copy of the browser, so that a success does not make it a known browser.
+    let signs_in = async |code: &str, recovers: &str| {
+        let mut browser = pending.clone();
+        let form = [("request", "to=/ui/account"), ("code", code), ("recovers", recovers)];
+        browser.post("/ui/sign-in/second", &form).await;
+        browser.cookies.contains_key("symbolon_session")
+    };
+    for _ in 0..3 {
+        Browser::new(&world).sign_in("to=/ui/account", "bob", "guessed").await.expect(400);
+        assert!(!signs_in("no code", "").await);
+        assert!(!signs_in("no code", "on").await);
+    }
+    assert!(signs_in(&codes[0], "on").await, "nine guesses lock out no user");
+
+    assert!(!signs_in("no code", "").await);
+    assert!(!signs_in(&codes[1], "on").await, "a correct code is rejected after ten guesses");
+}
+
+#[tokio::test]
+async fn browser_is_trusted_only_on_request() {
+    let world = TestNode::start_proxied(&[]).await;
+    let (_, codes) = enroll_totp(&mut world.browser_for("bob").await).await;
+
+    let mut browser = Browser::new(&world);
+    browser.password("bob").await.expect(303);
+    browser.post("/ui/sign-in/second", &[("request", "to=/ui/account"), ("code", &codes[0])]).await.expect(200);
+    assert!(!browser.cookies.contains_key("symbolon_trusted"));
+}
+
+#[tokio::test]
 async fn a_passkey_is_added_and_signs_in() {
     let world = TestNode::start_proxied(&[]).await;
     let mut browser = Browser::new(&world);
@@ -210,6 +246,23 @@ async fn sign_in_never_redirects_to_another_site() {
         let page = html(&browser.post("/ui/sign-in", &form).await);
         let next = page.split_once("0;url=").map(|(_, next)| next.split('"').next().unwrap_or_default());
         assert!(next.is_none_or(|next| next.starts_with("/authorize?")), "{elsewhere}: {next:?}");
+    }
+}
+
+#[tokio::test]
+async fn passkey_sign_in_never_continues_at_another_site() {
+    let world = TestNode::start_proxied(&[]).await;
+    let mut key = SoftwareKey::new(7, "id.example");
+    use_passkey(&world, &mut key, None).await;
+
+    for request in ["to=//evil.example", "to=https://evil.example", "https://evil.example", "//evil.example"] {
+        let mut browser = Browser::new(&world);
+        let options = browser.json("/ui/sign-in/passkey", json!({})).await.expect(200).json();
+        let answer = json!({ "request": request, "credential": key.get_json(&options) });
+        let response = browser.json("/ui/sign-in/passkey/answer", answer).await.expect(200).json();
+
+        let next = response["next"].as_str().expect("a URL");
+        assert!(next.starts_with("/ui/") || next.starts_with("/authorize?"), "{request}: {next}");
     }
 }
 

@@ -266,3 +266,19 @@ async fn sign_in_page_without_mail_shows_help_contact() {
     let words = page("Eva <room 12>").await;
     assert!(words.contains("Contact Eva &#60;room 12&#62;.") && !words.contains("Forgot"), "{words}");
 }
+
+#[tokio::test]
+async fn mailed_link_ignores_the_host_headers_of_the_request() {
+    let (world, mut server) = start_node(&[("SYMBOLON_CLUSTER__ISSUER", ISSUER)]).await;
+    add_user(&world, "eva", json!({})).await;
+
+    let request = Request::post(PAGE)
+        .header("content-type", FORM_CONTENT_TYPE)
+        .header("origin", ISSUER)
+        .header("x-forwarded-host", "evil.example");
+    Browser::new(&world).send(request, "username=eva".into()).await.expect(200);
+
+    for part in server.next_mail().await.parts() {
+        assert!(part.contains(&format!("{ISSUER}/ui/link/")) && !part.contains("evil.example"), "{part}");
+    }
+}

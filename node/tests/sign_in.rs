@@ -130,6 +130,29 @@ async fn password_guessing_is_limited_without_locking_out_known_browsers() {
 }
 
 #[tokio::test]
+async fn forged_cookie_or_that_of_another_user_does_not_lift_the_guess_limit() {
+    let world = TestNode::start_proxied(&[]).await;
+    let of_bob = world.browser_for("bob").await;
+    let mut forged = Browser::new(&world);
+    forged.cookies.insert("symbolon_browser".into(), "forged".into());
+
+    // The guesses claim different client addresses, which share the user's limit.
+    let guess = json!({ "username": "alice", "password": "guessed" }).to_string();
+    for host in 1..=10 {
+        let request = Request::post("/api/auth/login")
+            .header("content-type", "application/json")
+            .header("x-forwarded-for", format!("198.51.100.{host}"));
+        Browser::new(&world).send(request, guess.clone()).await.expect_error(401, "bad_credentials");
+    }
+
+    for mut browser in [of_bob, forged] {
+        assert!(browser.cookies.contains_key("symbolon_browser"));
+        let credentials = json!({ "username": "alice", "password": "alice123" });
+        browser.json("/api/auth/login", credentials).await.expect_error(429, "too_many_guesses");
+    }
+}
+
+#[tokio::test]
 async fn cross_site_requests_and_invalid_links_are_rejected() {
     let world = TestNode::start_plain().await;
     world.login("alice", "alice123").await.expect(200);
