@@ -9,6 +9,7 @@ use symbolon_core::testkit::confirmations;
 
 use super::api_tokens::{self, API_TOKEN};
 use super::*;
+use crate::client::admin_routes::{AdminRoute, ApiCall};
 use crate::client::http::with_json;
 
 pub(super) struct Admin<'a> {
@@ -20,8 +21,26 @@ pub(super) struct Admin<'a> {
 /// The HTTP forms of an administrative request.
 pub(super) struct Route {
     api: HttpRequest,
-    /// A form of the console: its path, its fields, and whether the browser first opens the page at that path.
-    form: Option<(String, String, bool)>,
+    form: Option<ConsoleForm>,
+}
+
+/// A form of the console that has the same effect as a request to the API.
+pub(super) struct ConsoleForm {
+    path: String,
+    /// `None` if the browser opens the page at that path, and submits its form unchanged.
+    fields: Option<String>,
+}
+
+impl ConsoleForm {
+    /// A page below `/ui/` that asks for confirmation.
+    pub fn page(path: String) -> ConsoleForm {
+        ConsoleForm { path: format!("/ui/{path}"), fields: None }
+    }
+
+    /// A button that posts these fields to a path below `/ui/`.
+    pub fn button(path: String, fields: String) -> ConsoleForm {
+        ConsoleForm { path: format!("/ui/{path}"), fields: Some(fields) }
+    }
 }
 
 pub(super) enum Response<T> {
@@ -80,13 +99,14 @@ impl Route {
         self
     }
 
-    /// Adds a page below `/ui/` that asks for confirmation.
-    pub(crate) fn or_console_page(self, path: String) -> Route {
-        Route { form: Some((format!("/ui/{path}"), String::new(), true)), ..self }
+    pub(crate) fn or_console(self, form: ConsoleForm) -> Route {
+        Route { form: Some(form), ..self }
     }
 
-    pub(crate) fn or_console_button(self, path: String, fields: String) -> Route {
-        Route { form: Some((format!("/ui/{path}"), fields, false)), ..self }
+    /// The route that the fields of a core request determine.
+    pub(crate) fn of(request: &impl AdminRoute) -> Route {
+        let ApiCall { method, path, body } = request.api_call();
+        Route { api: with_json(method, &path, &body), form: None }
     }
 }
 
@@ -174,6 +194,25 @@ impl Admin<'_> {
     }
 
     /// Sends a change, and ignores the contents of the response.
+    pub(crate) async fn change<T: Send + 'static>(
+        &self,
+        request: impl Question<Answer = Result<T, Refusal>> + AdminRoute,
+    ) -> Outcome {
+        let route = Route::of(&request);
+        self.send_change(request, route).await
+    }
+
+    /// Like [`Admin::change`], but a caller with a session may use the console instead.
+    pub(crate) async fn change_or_submit<T: Send + 'static>(
+        &self,
+        request: impl Question<Answer = Result<T, Refusal>> + AdminRoute,
+        form: ConsoleForm,
+    ) -> Outcome {
+        let route = Route::of(&request).or_console(form);
+        self.send_change(request, route).await
+    }
+
+    /// Like [`Admin::change`], for a request whose fields do not determine its route.
     pub(crate) async fn send_change<T: Send + 'static>(
         &self,
         request: impl Question<Answer = Result<T, Refusal>>,
@@ -245,15 +284,15 @@ impl Admin<'_> {
                 api.authorization = Some(format!("Bearer {}", token.secret))
             }
             (Some(session), None) => return Ok(cx.browse(session, api).await?.json()?),
-            (Some(session), Some((path, fields, is_page))) => {
-                let mut request = post_encoded(&path, fields);
-                if is_page {
-                    let page = cx.browse(session, get(&path)).await?;
-                    request = page
-                        .form(&path)
-                        .map_err(|_| OperationError::Refused(page.redacted_summary()))?
-                        .submit(&path, &[]);
-                }
+            (Some(session), Some(ConsoleForm { path, fields })) => {
+                let mut request = match fields {
+                    Some(fields) => post_encoded(&path, fields),
+                    None => {
+                        let page = cx.browse(session, get(&path)).await?;
+                        let form = page.form(&path).map_err(|_| OperationError::Refused(page.redacted_summary()))?;
+                        form.submit(&path, &[])
+                    }
+                };
                 if let Some((_, fields)) = &mut request.body {
                     let confirm = |effect: SideEffect| format!("&confirm_effect={}", effect.name()).into_bytes();
                     fields.extend(confirmations().iter().flat_map(confirm));

@@ -97,9 +97,12 @@ fn token_id(token: &Credential) -> &str {
 
 async fn revoke(admin: &Admin<'_>, token: &Credential) -> Outcome {
     let id = token_id(token);
-    let route =
-        api_route(format!("DELETE tokens/{id}"), Value::Null).or_console_page(format!("settings/tokens/{id}/revoke"));
-    admin.request().revokes([token.scope()]).send(admin.send_change(RevokeApiToken { id: id.into() }, route)).await
+    let form = ConsoleForm::page(format!("settings/tokens/{id}/revoke"));
+    admin
+        .request()
+        .revokes([token.scope()])
+        .send(admin.change_or_submit(RevokeApiToken { id: id.into() }, form))
+        .await
 }
 
 /// The model does not record the new owner, so the token must already be revoked, on this node or on a peer.

@@ -75,7 +75,7 @@ async fn revoke(cx: &Client) -> Outcome {
     let one = cx.latest_usable(&APP_PASSWORD, user).ok().filter(|_| cx.one_in(2));
     let (id, scope) = one.and_then(|one| Some((one.details::<Option<String>>().clone()?, one.scope()))).unzip();
     let route = api_route(format!("DELETE users/{user}/app-passwords"), Value::Null);
-    let route = route.or_console_button(format!("people/{user}/app-passwords"), "all=yes".into());
+    let route = route.or_console(ConsoleForm::button(format!("people/{user}/app-passwords"), "all=yes".into()));
     let request = admin.request_for(user).revokes([scope.unwrap_or_else(|| app_passwords(user))]);
     request.send(admin.send_change(RevokeAppPasswords { user: user.into(), id }, route)).await
 }

@@ -47,10 +47,7 @@ pub(super) const DEFAULT_SCOPE_OPERATIONS: &[Operation] = &[
 pub(super) async fn define_scopes(admin: &Admin<'_>) -> Outcome {
     for scope in ["read", "write", "register_clients"] {
         let question = PutItem { kind: collection("scopes"), id: scope.into(), fields: json!({}) };
-        admin
-            .request()
-            .send(admin.send_change(question, api_route(format!("PUT scopes/{scope}"), json!({}))))
-            .await?;
+        admin.request().send(admin.change(question)).await?;
     }
     Ok(())
 }
@@ -84,10 +81,9 @@ pub(super) async fn add_if_missing(cx: &Client, app: &'static str) -> Outcome {
 async fn delete(cx: &Client) -> Outcome {
     let (admin, app) = (cx.admin().await?, cx.app);
     cx.workload.model().integrations.deleted_apps.note_intervention(app);
-    let route = api_route(format!("DELETE clients/{app}"), Value::Null)
-        .or_console_button(format!("apps/{app}/delete"), format!("sure={app}"));
+    let form = ConsoleForm::button(format!("apps/{app}/delete"), format!("sure={app}"));
     let request = admin.request().changes(exists(app), false).revokes([whole_app(app)]);
-    request.send(admin.send_change(DeleteClient { id: app.into() }, route)).await
+    request.send(admin.change_or_submit(DeleteClient { id: app.into() }, form)).await
 }
 
 async fn set_access_rule(cx: &Client) -> Outcome {
@@ -98,14 +94,13 @@ async fn set_access_rule(cx: &Client) -> Outcome {
     cx.retitle(format!("CALLER sets the access rule of APP to {audience}{suffix}"));
     let profile = json!({ "for": for_staff.then_some([STAFF]), "second_factor": factor });
     let who = if for_staff { "who=groups&groups=staff" } else { "who=all" };
-    let form = format!("{who}{}", if with_factor { "&second_factor=required" } else { "" });
-    let route = api_route(format!("PATCH clients/{app}"), profile.clone())
-        .or_console_button(format!("apps/{app}/access"), form);
+    let fields = format!("{who}{}", if with_factor { "&second_factor=required" } else { "" });
+    let form = ConsoleForm::button(format!("apps/{app}/access"), fields);
     let request = admin.request().sets(is_restricted(app), for_staff).sets(wants_factor(app), with_factor);
     request
         .sets(has_lost_staff(app), false)
         .sets(is_edited(app), true)
-        .send(admin.send_change(EditClient { id: app.into(), profile }, route))
+        .send(admin.change_or_submit(EditClient { id: app.into(), profile }, form))
         .await
 }
 
@@ -114,11 +109,10 @@ async fn limit_scopes(cx: &Client) -> Outcome {
         (cx.app, ["CALLER limits APP to the scope read", "CALLER allows APP the scopes read and write"]);
     let (admin, is_limited) = cx.begin_toggle(is_read_only(app), titles).await?;
     let profile = json!({ "scope": if is_limited { "read" } else { "read write" } });
-    let route = api_route(format!("PATCH clients/{app}"), profile.clone());
     admin
         .request()
         .sets(is_read_only(app), is_limited)
-        .send(admin.send_change(EditClient { id: app.into(), profile }, route))
+        .send(admin.change(EditClient { id: app.into(), profile }))
         .await
 }
 
@@ -126,9 +120,8 @@ async fn toggle_default_scopes(cx: &Client) -> Outcome {
     let titles = ["CALLER makes read the default scope of APP", "CALLER clears the default scopes of APP"];
     let (admin, is_set) = cx.begin_toggle(reads_by_default(cx.app), titles).await?;
     let profile = json!({ "default_scopes": is_set.then_some(["read"]) });
-    let route = api_route(format!("PATCH clients/{}", cx.app), profile.clone());
     let request = admin.request().sets(reads_by_default(cx.app), is_set).sets(is_edited(cx.app), true);
-    request.send(admin.send_change(EditClient { id: cx.app.into(), profile }, route)).await
+    request.send(admin.change(EditClient { id: cx.app.into(), profile })).await
 }
 
 async fn omit_scope(cx: &Client) -> Outcome {
@@ -143,18 +136,17 @@ async fn toggle_denial(cx: &Client) -> Outcome {
     let (user, app) = (cx.user, cx.app);
     let titles = ["CALLER denies USER access to APP", "CALLER restores USER's access to APP"];
     let (admin, denied) = cx.begin_toggle(is_denied(user, app), titles).await?;
-    let (method, button) = if denied { ("PUT", "denied") } else { ("DELETE", "allowed") };
-    let route = api_route(format!("{method} clients/{app}/denied/{user}"), Value::Null);
-    let route = route.or_console_button(format!("apps/{app}/access/{button}"), format!("user={user}"));
+    let button = if denied { "denied" } else { "allowed" };
+    let form = ConsoleForm::button(format!("apps/{app}/access/{button}"), format!("user={user}"));
     let question = SetDenial { user: user.into(), client: app.into(), denied, by: cx.caller.into() };
     let request = admin.request().changes(is_denied(user, app), denied).revokes(denied.then(|| access(user, app)));
-    request.send(admin.send_change(question, route)).await
+    request.send(admin.change_or_submit(question, form)).await
 }
 
 async fn revoke_access(cx: &Client) -> Outcome {
     let (admin, user, app) = (cx.admin().await?, cx.user, cx.app);
     let route = api_route(format!("DELETE users/{user}/apps/{app}"), Value::Null)
-        .or_console_button(format!("people/{user}/end"), format!("app={app}"));
+        .or_console(ConsoleForm::button(format!("people/{user}/end"), format!("app={app}")));
     let send = admin.send_change(EndAppAccess(RevokeConsent { user: user.into(), client: app.into() }), route);
     admin.request().surely_revokes_if(exists(app)).revokes([access(user, app)]).send(send).await
 }

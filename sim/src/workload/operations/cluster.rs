@@ -58,11 +58,7 @@ pub(in crate::workload) fn observe_recovery(model: &mut Model, moment: Moment<'_
 
 async fn revoke_everything(cx: &Client) -> Outcome {
     let admin = cx.admin().await?;
-    admin
-        .request()
-        .revokes([cluster_scope()])
-        .send(admin.send_change(RevokeEverything, api_route("DELETE sessions", Value::Null)))
-        .await
+    admin.request().revokes([cluster_scope()]).send(admin.change(RevokeEverything)).await
 }
 
 /// A rotation revokes nothing.
@@ -78,7 +74,7 @@ async fn rotate_key(cx: &Client) -> Outcome {
 }
 
 async fn rotate_signing_key(admin: &Admin<'_>) -> Outcome {
-    admin.request().send(admin.send_change(RotateSigningKey, api_route("POST keys/rotate", Value::Null))).await
+    admin.request().send(admin.change(RotateSigningKey)).await
 }
 
 async fn withdraw_key(cx: &Client) -> Outcome {
@@ -87,10 +83,9 @@ async fn withdraw_key(cx: &Client) -> Outcome {
 }
 
 pub(super) async fn withdraw_signing_key(admin: &Admin<'_>, kid: String) -> Outcome {
-    let route =
-        api_route(format!("DELETE keys/{kid}"), Value::Null).or_console_page(format!("advanced/keys/{kid}/withdraw"));
+    let form = ConsoleForm::page(format!("advanced/keys/{kid}/withdraw"));
     let request = admin.request().revokes([signing_key(&kid)]).may_revoke([procedure_tokens()]);
-    request.send(admin.send_change(WithdrawSigningKey { kid }, route)).await
+    request.send(admin.change_or_submit(WithdrawSigningKey { kid }, form)).await
 }
 
 async fn invite_node(cx: &Client) -> Outcome {
@@ -126,6 +121,5 @@ async fn join_cluster(cx: &Client, (invitation, inviter): &(Invitation, usize)) 
 async fn revoke_invitation(cx: &Client) -> Outcome {
     let (admin, invitation) = (cx.admin().await?, cx.pick_of_type(&NODE_INVITATION)?);
     let (id, request) = (invitation.secret.clone(), admin.request().revokes([invitation.scope()]));
-    let route = api_route(format!("DELETE members/invitations/{id}"), Value::Null);
-    request.send(admin.send_change(RevokeNodeInvitation { id }, route)).await
+    request.send(admin.change(RevokeNodeInvitation { id })).await
 }

@@ -221,20 +221,13 @@ impl EditedObject {
     }
 
     async fn patch(self, admin: &Admin<'_>, fields: Value) -> Outcome {
-        let (name, body) = (self.name().to_owned(), fields.clone());
-        let route = |prefix: &str| api_route(format!("{prefix}/{}", self.name()), body);
+        let name = self.name().to_owned();
         match self {
-            App(_) => admin.send_change(EditClient { id: name, profile: fields }, route("PATCH clients")).await,
-            User(_) => {
-                admin.send_change(EditUser { name, profile: fields, password: None }, route("PATCH users")).await
-            }
+            App(_) => admin.change(EditClient { id: name, profile: fields }).await,
+            User(_) => admin.change(EditUser { name, profile: fields, password: None }).await,
             Section(name) => sections::patch_section(admin, name, fields).await,
-            Group => admin.send_change(EditGroup { name, fields }, route("PUT groups")).await,
-            CrudItem(kind, _) => {
-                admin
-                    .send_change(PutItem { kind: collection(kind), id: name, fields }, route(&format!("PUT {kind}")))
-                    .await
-            }
+            Group => admin.change(EditGroup { name, fields }).await,
+            CrudItem(kind, _) => admin.change(PutItem { kind: collection(kind), id: name, fields }).await,
             Policies => {
                 let route = api_route("PATCH settings/policies", json!({ "values": fields }));
                 admin.send_change(SetPolicies { values: fields, replaces: false, author: None }, route).await
@@ -309,15 +302,12 @@ async fn add_or_delete(admin: &Admin<'_>, target: EditedObject, adds: bool) -> O
     let (object, read) = (target.name(), Arc::new(move |view: &View| Some(target.read(view).is_some())));
     let field = Field { object, fact: exists(object), stricter: Some(false), is_existence: true, read };
     let request = admin.request().edits(field, adds);
-    let route = |kind| api_route(format!("DELETE {kind}/{object}"), Value::Null);
     let send = async {
         match target {
             _ if adds => target.patch(admin, target.original()).await,
-            CrudItem(kind, id) => {
-                admin.send_change(RemoveItem { kind: collection(kind), id: id.into() }, route(kind)).await
-            }
+            CrudItem(kind, id) => admin.change(RemoveItem { kind: collection(kind), id: id.into() }).await,
             Section(name) => sections::remove(admin, name).await,
-            _ => admin.send_change(DeleteGroup { name: object.into() }, route("groups")).await,
+            _ => admin.change(DeleteGroup { name: object.into() }).await,
         }
     };
     request.send(send).await

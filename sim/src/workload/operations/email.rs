@@ -87,12 +87,11 @@ fn requested_address(user: &str) -> RevocationScope {
 async fn set_address(cx: &Client) -> Outcome {
     let (admin, user) = (cx.admin().await?, cx.user);
     let profile = json!({ "email": new_address(cx), "email_verified": true });
-    let route = api_route(format!("PATCH users/{user}"), profile.clone());
     admin
         .request()
         .may_edit(EditedObject::User(user))
         .replaces([address(user)])
-        .send(admin.send_change(EditUser { name: user.into(), profile, password: None }, route))
+        .send(admin.change(EditUser { name: user.into(), profile, password: None }))
         .await
 }
 

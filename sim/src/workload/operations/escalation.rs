@@ -91,5 +91,5 @@ pub(crate) async fn edit_admin_group(cx: &Client, credential: &Arc<Credential>) 
         return cx.try_execute(OnBehalfOf(credential.details::<Actor>().clone(), edit)).await.map(drop);
     }
     let admin = Admin { cx, credential: Some(credential) };
-    admin.send_change(edit, api_route(format!("PATCH groups/{ADMINS}"), fields)).await
+    admin.change(edit).await
 }

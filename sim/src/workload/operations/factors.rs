@@ -357,7 +357,7 @@ async fn add_passkey(cx: &Client, session: Arc<Credential>) -> Outcome {
 pub(super) async fn reset_factors(cx: &Client) -> Outcome {
     let (admin, user) = (cx.admin().await?, cx.user);
     let route = api_route(format!("DELETE users/{user}/factors"), Value::Null)
-        .or_console_page(format!("people/{user}/factors"));
+        .or_console(ConsoleForm::page(format!("people/{user}/factors")));
     let request = admin.request().revokes(sign_out_scopes(user)).revokes([recovery(user)]).sets(is_reset(user), true);
     let request = request.sets(has_factor(user), false).replaces([factors(user)]).revokes([factors_scope(cx)]);
     request.send(admin.send_change(ResetFactors { name: user.into() }, route)).await

@@ -48,7 +48,7 @@ async fn revoke_invitation(cx: &Client) -> Outcome {
     let (admin, invitation) = (cx.admin().await?, cx.pick_of_type(&INVITATION)?);
     let id: &String = invitation.details();
     let route = api_route(format!("DELETE invitations/{id}"), Value::Null)
-        .or_console_page(format!("invitations/{id}/revoke"));
+        .or_console(ConsoleForm::page(format!("invitations/{id}/revoke")));
     admin
         .request()
         .revokes([invitation.scope()])

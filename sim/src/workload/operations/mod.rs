@@ -55,7 +55,7 @@ use serde_json::{Value, json};
 use symbolon_core::state::{CollectionInfo, CredentialKind};
 use symbolon_engine::report::skipped;
 
-use self::admin::api_route;
+use self::admin::{ConsoleForm, api_route};
 pub(super) use self::cluster::observe_recovery;
 pub(crate) use self::edits::EditedObject;
 pub(crate) use self::escalation::edit_admin_group;

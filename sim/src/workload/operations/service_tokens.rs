@@ -52,8 +52,7 @@ async fn get_service_token(cx: &Client) -> Outcome {
 
 async fn put_item(cx: &Client, kind: &str, id: &str, fields: Value) -> Outcome {
     let operator = Admin { cx, credential: None };
-    let route = api_route(format!("PUT {kind}/{id}"), fields.clone());
-    cx.request().send(operator.send_change(PutItem { kind: collection(kind), id: id.into(), fields }, route)).await
+    cx.request().send(operator.change(PutItem { kind: collection(kind), id: id.into(), fields })).await
 }
 
 /// Creates both services and the exchange rule, and has the step's app request its tokens for the first service.
@@ -67,8 +66,7 @@ async fn prepare_exchange(cx: &Client) -> Outcome {
 
     let operator = Admin { cx, credential: None };
     let profile = json!({ "audience": [ORDERS] });
-    let route = api_route(format!("PATCH clients/{}", cx.app), profile.clone());
-    let send = operator.send_change(EditClient { id: cx.app.into(), profile }, route);
+    let send = operator.change(EditClient { id: cx.app.into(), profile });
     cx.request().sets(is_edited(cx.app), true).send(send).await
 }
 
@@ -126,7 +124,6 @@ async fn trust_issuer(cx: &Client) -> Outcome {
 async fn remove_issuer(cx: &Client) -> Outcome {
     let operator = Admin { cx, credential: None };
     let key = cx.latest_usable(&ISSUER_KEY, "")?;
-    let route = api_route(format!("DELETE trusted_issuers/{}", key.secret), Value::Null);
     let question = RemoveItem { kind: collection("trusted_issuers"), id: key.secret.clone() };
-    cx.request().revokes([key.scope()]).send(operator.send_change(question, route)).await
+    cx.request().revokes([key.scope()]).send(operator.change(question)).await
 }

@@ -32,6 +32,5 @@ async fn add_service(cx: &Client) -> Outcome {
 async fn delete(cx: &Client) -> Outcome {
     let (admin, secret) = (cx.admin().await?, cx.pick_of_type(&CLIENT_SECRET)?);
     let id: &String = secret.details();
-    let route = api_route(format!("DELETE clients/{id}"), Value::Null);
-    admin.request().revokes([secret.scope()]).send(admin.send_change(DeleteClient { id: id.clone() }, route)).await
+    admin.request().revokes([secret.scope()]).send(admin.change(DeleteClient { id: id.clone() })).await
 }

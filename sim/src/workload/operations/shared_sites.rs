@@ -83,8 +83,7 @@ async fn create_app(admin: &Admin<'_>, id: &str, mut body: Value) -> Outcome {
 }
 
 async fn edit_app(admin: &Admin<'_>, id: &str, profile: Value) -> Outcome {
-    let route = api_route(format!("PATCH clients/{id}"), profile.clone());
-    admin.send_change(EditClient { id: id.into(), profile }, route).await
+    admin.change(EditClient { id: id.into(), profile }).await
 }
 
 async fn toggle_host(cx: &Client) -> Outcome {
@@ -113,8 +112,7 @@ async fn toggle_host(cx: &Client) -> Outcome {
         request.send(edit_app(&admin, app, json!({ "origins": [own_origin] }))).await?;
     } else {
         cx.retitle(format!("CALLER deletes {app}"));
-        let route = api_route(format!("DELETE clients/{app}"), Value::Null);
-        request.send(admin.send_change(DeleteClient { id: app.into() }, route)).await?;
+        request.send(admin.change(DeleteClient { id: app.into() })).await?;
     }
 
     check_host(cx).await
@@ -122,12 +120,11 @@ async fn toggle_host(cx: &Client) -> Outcome {
 
 async fn release_host(cx: &Client) -> Outcome {
     let admin = cx.admin().await?;
-    let route = api_route(format!("DELETE retired-hosts/{HOST}"), Value::Null)
-        .or_console_button(format!("retired-hosts/{HOST}/release"), String::new());
+    let form = ConsoleForm::button(format!("retired-hosts/{HOST}/release"), String::new());
 
     let request = admin.request().needs(!has_host(NAS) & !has_host(FILES));
     let request = request.sets(awaits_release(), false).sets(may_be_retired(), false);
-    request.send(admin.send_change(ReleaseHost { host: HOST.into() }, route)).await?;
+    request.send(admin.change_or_submit(ReleaseHost { host: HOST.into() }, form)).await?;
 
     check_host(cx).await
 }

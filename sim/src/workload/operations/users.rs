@@ -96,24 +96,21 @@ pub(super) async fn add_user(admin: &Admin<'_>, user: &'static str) -> Outcome {
     let groups =
         Vec::from_iter([ROOT, HELP_DESK].contains(&user).then(|| role_of(user)).or((user == "jan").then_some(STAFF)));
     let profile = json!({ "name": user, "email": format!("{user}@example.org"), "email_verified": true });
-    let mut body = profile.clone();
-    (body["username"], body["password"], body["groups"]) = (json!(user), json!(secret), json!(groups));
     let password = Some(Password::Plain(secret.clone().into()));
     let question =
         AddUser { name: user.into(), profile, groups: groups.iter().map(|it| (*it).into()).collect(), password };
     let request = admin.request().needs(!exists(user)).creates_user(user, &groups);
-    request.send(admin.send_change(question, api_route("POST users", body))).await?;
+    request.send(admin.change(question)).await?;
     cx.issue_password(user, &secret);
     Ok(())
 }
 
 pub(super) async fn delete(cx: &Client) -> Outcome {
     let (admin, user) = (cx.admin().await?, cx.user);
-    let route =
-        api_route(format!("DELETE users/{user}"), Value::Null).or_console_page(format!("people/{user}/delete"));
+    let form = ConsoleForm::page(format!("people/{user}/delete"));
     let request = admin.request().changes(exists(user), false).sets(is_disabled(user), false).resets_user(user, &[]);
     let request = request.revokes(sign_out_scopes(user)).replaces_accounts(user, [identity(user), account(user)]);
-    request.send(admin.send_change(DeleteUser { name: user.into() }, route)).await
+    request.send(admin.change_or_submit(DeleteUser { name: user.into() }, form)).await
 }
 
 async fn toggle_disabled(cx: &Client) -> Outcome {
@@ -125,9 +122,8 @@ async fn toggle_disabled(cx: &Client) -> Outcome {
 async fn set_disabled(admin: &Admin<'_>, disabled: bool) -> Outcome {
     let cx = admin.cx;
     let user = cx.user;
-    let (method, page) = if disabled { ("PUT", "disable") } else { ("DELETE", "enable") };
-    let route = api_route(format!("{method} users/{user}/disabled"), Value::Null)
-        .or_console_page(format!("people/{user}/{page}"));
+    let page = if disabled { "disable" } else { "enable" };
+    let form = ConsoleForm::page(format!("people/{user}/{page}"));
     // "If two nodes enable a user concurrently, API tokens and app passwords that the user creates before they
     // synchronize are revoked."
     let unsynchronized = [delegations(user), app_passwords(user)];
@@ -136,7 +132,7 @@ async fn set_disabled(admin: &Admin<'_>, disabled: bool) -> Outcome {
         true => request.revokes(sign_out_scopes(user)).revokes([account(user)]),
         false => request.revokes(unsynchronized.clone()),
     };
-    request.send(admin.send_change(SetDisabled { name: user.into(), disabled }, route)).await?;
+    request.send(admin.change_or_submit(SetDisabled { name: user.into(), disabled }, form)).await?;
     // "Writing the stored value records nothing."
     if !disabled && cx.value_during_request(is_disabled(user)) == Some(false) {
         unsynchronized.iter().for_each(|scope| cx.retract_revocation(scope));
@@ -147,7 +143,7 @@ async fn set_disabled(admin: &Admin<'_>, disabled: bool) -> Outcome {
 async fn offboard(cx: &Client) -> Outcome {
     let (admin, user) = (cx.admin().await?, cx.user);
     let route = api_route(format!("PUT users/{user}/offboarding"), json!({}))
-        .or_console_page(format!("people/{user}/offboard"));
+        .or_console(ConsoleForm::page(format!("people/{user}/offboard")));
     let request =
         admin.request().changes(is_disabled(user), true).revokes(sign_out_scopes(user)).revokes([account(user)]);
     let question = |actor: Actor| OffboardUser { name: user.into(), by: actor.to_string() };
@@ -158,22 +154,20 @@ pub(super) async fn set_password(cx: &Client) -> Outcome {
     let (admin, user, secret) = (cx.admin().await?, cx.user, cx.new_password());
     let question =
         EditUser { name: user.into(), profile: json!({}), password: Some(Password::Plain(secret.clone().into())) };
-    let route = api_route(format!("PATCH users/{user}"), json!({ "password": secret }));
     let request = admin.request().sets(is_edited(user), true).sets_password(user).revokes([recovery(user)]);
-    request.send(admin.send_change(question, route)).await?;
+    request.send(admin.change(question)).await?;
     cx.issue_password(user, &secret);
     Ok(())
 }
 
 pub(super) async fn end_sessions(cx: &Client) -> Outcome {
     let (admin, user) = (cx.admin().await?, cx.user);
-    let route = api_route(format!("DELETE users/{user}/sessions"), Value::Null)
-        .or_console_page(format!("people/{user}/sessions"));
+    let form = ConsoleForm::page(format!("people/{user}/sessions"));
     admin
         .request()
         .revokes(sign_out_scopes(user))
         .revokes([recovery(user)])
-        .send(admin.send_change(EndSessions { user: user.into() }, route))
+        .send(admin.change_or_submit(EndSessions { user: user.into() }, form))
         .await
 }
 
@@ -181,13 +175,12 @@ pub(super) async fn end_sessions(cx: &Client) -> Outcome {
 async fn rename_user(cx: &Client) -> Outcome {
     let (admin, user, name) = (cx.admin().await?, cx.user, cx.choose(&["jo", "joan", cx.user]));
     cx.retitle(format!("CALLER renames USER to {name}"));
-    let route = api_route(format!("PUT users/{user}/name"), json!({ "name": name }));
-    let route = route.or_console_button(format!("people/{user}/rename"), format!("name={name}"));
+    let form = ConsoleForm::button(format!("people/{user}/rename"), format!("name={name}"));
     admin
         .request()
         .sets(is_edited(user), true)
         .chooses_password(user)
-        .send(admin.send_change(RenameUser { user: user.into(), name: name.into() }, route))
+        .send(admin.change_or_submit(RenameUser { user: user.into(), name: name.into() }, form))
         .await
 }
 
@@ -199,32 +192,32 @@ async fn toggle_membership(cx: &Client, group: &str) -> Outcome {
 
 pub(super) async fn set_membership(admin: &Admin<'_>, request: Request<'_>, group: &str, belongs: bool) -> Outcome {
     let user = admin.cx.user;
-    let (method, field, page) =
-        if belongs { ("PUT", "join", "administrator") } else { ("DELETE", "leave", "dismiss") };
-    let route = api_route(format!("{method} users/{user}/groups/{group}"), Value::Null);
-    let route = match group {
-        ADMINS => route.or_console_page(format!("people/{user}/{page}")),
-        HELPERS if belongs => route.or_console_page(format!("people/{user}/help-desk")),
-        _ => route.or_console_button(format!("people/{user}/groups"), format!("{field}={group}")),
+    let (field, page) = if belongs { ("join", "administrator") } else { ("leave", "dismiss") };
+    let form = match group {
+        ADMINS => ConsoleForm::page(format!("people/{user}/{page}")),
+        HELPERS if belongs => ConsoleForm::page(format!("people/{user}/help-desk")),
+        _ => ConsoleForm::button(format!("people/{user}/groups"), format!("{field}={group}")),
     };
     let request = if group == ADMINS { request.sets(is_appointed(user), belongs) } else { request };
     let request =
         request.changes(is_member(user, group), belongs).replaces((!belongs).then(|| membership(user, group)));
-    request.send(admin.send_change(SetMembership { user: user.into(), group: group.into(), belongs }, route)).await
+    request
+        .send(admin.change_or_submit(SetMembership { user: user.into(), group: group.into(), belongs }, form))
+        .await
 }
 
 pub(super) async fn add_group(admin: &Admin<'_>, group: &str) -> Outcome {
     let question = EditGroup { name: group.into(), fields: json!({}) };
-    admin.request().send(admin.send_change(question, api_route(format!("PUT groups/{group}"), json!({})))).await
+    admin.request().send(admin.change(question)).await
 }
 
 async fn recreate_group(cx: &Client) -> Outcome {
     let admin = cx.admin().await?;
-    let route = api_route("DELETE groups/staff", Value::Null).or_console_page("groups/staff/delete".into());
+    let form = ConsoleForm::page("groups/staff/delete".into());
     let request = USERS.iter().fold(admin.request(), |request, user| request.sets(is_member(user, STAFF), false));
     let restricted = all_apps().filter(|app| cx.expected_value(is_restricted(app)) != Some(false));
     let request =
         restricted.fold(request, |request, app| request.sets(has_lost_staff(app), true).sets(is_edited(app), true));
-    report_refusal(cx, request.send(admin.send_change(DeleteGroup { name: STAFF.into() }, route)).await)?;
+    report_refusal(cx, request.send(admin.change_or_submit(DeleteGroup { name: STAFF.into() }, form)).await)?;
     add_group(&admin, STAFF).await
 }
