@@ -128,10 +128,6 @@ impl Gateway {
     }
 
     /// The `Authorization` header of a request from a command on the node's machine.
-    pub(crate) fn sign_as_operator(&self, node: usize, request: &HttpRequest, age_ms: u64) -> String {
-        self.sign_with_nonce(node, request, age_ms, self.0.at_ms.get())
-    }
-
     pub(crate) fn sign_with_nonce(&self, node: usize, request: &HttpRequest, age_ms: u64, nonce: u64) -> String {
         let (keys, mut wall) = (self.0.hosts[node].keys(), self.now(node).wall);
         wall.0 -= age_ms;

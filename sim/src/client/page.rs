@@ -88,12 +88,6 @@ impl Page {
         (200..300).contains(&self.status)
     }
 
-    /// Fails unless the response has this status.
-    pub fn expect(self, status: u16) -> Result<Page> {
-        ensure!(self.status == status, "{}, expected {status}", self.summary());
-        Ok(self)
-    }
-
     /// The JSON body of a successful response; null if there is no body.
     pub fn json(&self) -> Result<Value> {
         ensure!(self.is_success(), "a valid request is rejected: {}", self.summary());

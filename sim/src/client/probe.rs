@@ -7,7 +7,7 @@ use symbolon_core::request::{
     self, AnyQuestion, AnyResponse, Outcome, Question, Work, WorkResult, WorkResults, downcast_answer,
 };
 use symbolon_core::state::View;
-use symbolon_core::time::{Now, Tick, Wall};
+use symbolon_core::time::Now;
 
 use super::jobs;
 
@@ -28,12 +28,6 @@ impl Probe {
         self.now.wall.seconds()
     }
 
-    /// A probe of the same state, with the clock advanced by `after_s` seconds.
-    pub(crate) fn advanced_by(&self, after_s: u64) -> Probe {
-        let now = Now { wall: Wall(self.now.wall.0 + after_s * 1000), tick: Tick(self.now.tick.0 + after_s * 1000) };
-        Probe { now, ..self.clone() }
-    }
-
     /// A random string that is unique within the run.
     pub(crate) fn unique_string(&self) -> String {
         format!("{:016x}", u64::from_le_bytes(*self.crypto.bytes()))
@@ -46,11 +40,6 @@ impl Probe {
 
     pub(crate) fn evaluate<Q: Question>(&self, question: Q) -> Q::Answer {
         self.evaluate_with(question, &mut jobs::run_job)
-    }
-
-    /// Predicts the response to a request that is about to be sent to the node.
-    pub(crate) fn predict<Q: Question>(&self, question: &Q) -> Q::Answer {
-        downcast_answer::<Q>(self.decide(question, &mut jobs::run_job))
     }
 
     /// Evaluates a request. `outside` performs the work that the node delegates, such as calls to other servers.

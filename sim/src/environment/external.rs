@@ -70,11 +70,6 @@ impl ExternalServices {
         self.mail_attempts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Removes and returns the mails that arrived since the last call.
-    pub(crate) fn take_mails(&self) -> Vec<Arc<Message>> {
-        self.take_mails_to("")
-    }
-
     pub(crate) fn take_mails_to(&self, prefix: &str) -> Vec<Arc<Message>> {
         self.mails
             .lock()

@@ -64,10 +64,6 @@ impl SharedTitle {
         self.lock().setup = Some(change);
     }
 
-    pub(crate) fn add_sequel(&self, step: &str) {
-        self.lock().text += &format!(", then {step}");
-    }
-
     /// The outcome of an operation that returned no error.
     pub fn outcome(&self) -> String {
         self.lock().outcome.clone().unwrap_or_else(|| "ok".into())
