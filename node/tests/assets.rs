@@ -37,9 +37,12 @@ fn read_sources(dir: &Path, extensions: &[&str]) -> String {
 /// This finds only names that occur nowhere, because Rust code and scripts also assemble classes.
 #[test]
 fn every_css_class_is_named_in_a_template_script_or_rust_file() {
-    let web = Path::new(env!("CARGO_MANIFEST_DIR")).join("web");
+    let node = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let css = read_sources(&node.join("web"), &["css"]);
+    let folders = ["web", "console/src", "http/src"];
+    let sources = folders.map(|folder| read_sources(&node.join(folder), &["html", "js", "rs"])).concat();
+
     let is_separator = |c: char| !c.is_ascii_alphanumeric() && c != '-';
-    let (css, sources) = (read_sources(&web, &["css"]), read_sources(&web, &["html", "js", "rs"]));
     let words: BTreeSet<&str> = sources.split(is_separator).collect();
     let classes = css.split('.').skip(1).filter_map(|rest| rest.split(is_separator).next());
     let unused = BTreeSet::from_iter(classes.filter(|it| it.starts_with(char::is_alphabetic) && !words.contains(it)));

@@ -61,7 +61,7 @@ fn fill_placeholders(sentence: &str) -> String {
 #[test]
 fn ids_are_snake_case_and_no_key_names_two_messages() {
     let entries = catalog();
-    assert_eq!(entries.len(), english_messages().count(), "node/web/http/src/i18n/catalog.rs lists every file");
+    assert_eq!(entries.len(), english_messages().count(), "node/http/src/i18n/catalog.rs lists every file");
     let mut keys = BTreeSet::new();
     for entry in &entries {
         let is_word = |word: &str| {

@@ -26,18 +26,18 @@ const MESSAGE_SOURCES: &[&str] = &[
     "node/api/src/presets.rs",
     "node/base/src/directory/probe.rs",
     "node/web/src/",
-    "node/web/console/src/",
+    "node/console/src/",
     "node/base/src/mail/smtp/probe.rs",
     "node/base/src/cluster/kubernetes.rs",
-    "node/web/http/src/recipes/leavers.rs",
-    "node/web/http/src/recipes/roles.rs",
-    "node/web/http/src/recipes/values.rs",
-    "node/web/http/src/recipes/connect.rs",
-    "node/web/http/src/saml/",
-    "node/web/http/src/setup/branding/upload.rs",
+    "node/http/src/recipes/leavers.rs",
+    "node/http/src/recipes/roles.rs",
+    "node/http/src/recipes/values.rs",
+    "node/http/src/recipes/connect.rs",
+    "node/http/src/saml/",
+    "node/http/src/setup/branding/upload.rs",
 ];
 /// The crate with the routes. All of it is a source of messages, except [`NON_ROUTE_MODULES`].
-const ROUTES_CRATE: &str = "node/web/http/src/";
+const ROUTES_CRATE: &str = "node/http/src/";
 const NON_ROUTE_MODULES: &[&str] = &["i18n/", "recipes/", "settings/", "setup/"];
 /// Sources whose sentences may have translations: the console shows those that validate settings and CSV files.
 const PARTLY_TRANSLATED_SOURCES: &[&str] = &[
@@ -47,40 +47,40 @@ const PARTLY_TRANSLATED_SOURCES: &[&str] = &[
     "node/base/src/config/",
     "node/base/src/formats/mail_message.rs",
     "node/base/src/pki/pem.rs",
-    "node/web/http/src/recipes/failover/",
-    "node/web/http/src/recipes/protocols/",
-    "node/web/http/src/settings/",
+    "node/http/src/recipes/failover/",
+    "node/http/src/recipes/protocols/",
+    "node/http/src/settings/",
     "node/server/src/node/backups.rs",
     "node/base/src/backup/destination.rs",
     "node/base/src/backup/marker.rs",
 ];
 /// The source paths whose messages only programs read.
 const MACHINE_ONLY_SOURCES: &[&str] = &[
-    "node/web/http/src/apps/forward_auth/response.rs",
+    "node/http/src/apps/forward_auth/response.rs",
     "core/src/apps/ldap/",
     "core/src/state/merge/history.rs",
-    "node/web/console/src/apps/catalog.rs",
-    "node/web/console/src/audit/history.rs",
-    "node/web/console/src/cluster/routing_advice.rs",
-    "node/web/console/src/settings/topics.rs",
-    "node/web/http/src/login/browsers.rs",
-    "node/web/http/src/peer/gossip.rs",
-    "node/web/http/src/peer/join.rs",
-    "node/web/http/src/api_schema/",
-    "node/web/http/src/audit/audit_search.rs",
-    "node/web/http/src/audit/repair_query.rs",
-    "node/web/http/src/delivery/version_vector.rs",
-    "node/web/http/src/openapi/",
-    "node/web/http/src/commit/confirmation.rs",
-    "node/web/http/src/ops/metrics_access.rs",
-    "node/web/http/src/ops/readiness_query.rs",
-    "node/web/http/src/ops/scim_health.rs",
-    "node/web/http/src/scim/",
-    "node/web/http/src/admin/ca_key.rs",
-    "node/web/http/src/admin/operator.rs",
-    "node/web/http/src/peer/query/",
-    "node/web/http/src/peer/secret.rs",
-    "node/web/http/src/peer/uploads.rs",
+    "node/console/src/apps/catalog.rs",
+    "node/console/src/audit/history.rs",
+    "node/console/src/cluster/routing_advice.rs",
+    "node/console/src/settings/topics.rs",
+    "node/http/src/login/browsers.rs",
+    "node/http/src/peer/gossip.rs",
+    "node/http/src/peer/join.rs",
+    "node/http/src/api_schema/",
+    "node/http/src/audit/audit_search.rs",
+    "node/http/src/audit/repair_query.rs",
+    "node/http/src/delivery/version_vector.rs",
+    "node/http/src/openapi/",
+    "node/http/src/commit/confirmation.rs",
+    "node/http/src/ops/metrics_access.rs",
+    "node/http/src/ops/readiness_query.rs",
+    "node/http/src/ops/scim_health.rs",
+    "node/http/src/scim/",
+    "node/http/src/admin/ca_key.rs",
+    "node/http/src/admin/operator.rs",
+    "node/http/src/peer/query/",
+    "node/http/src/peer/secret.rs",
+    "node/http/src/peer/uploads.rs",
 ];
 /// String literals after these tokens are log messages, notes for developers, or keys.
 const IGNORED_CONTEXTS: &[&str] = &[
@@ -368,7 +368,7 @@ const UNAUDITED_REQUESTS: &[&str] = &[
 fn each_action_has_an_audit_log_message() {
     let (mut missing, mut seen) = (Vec::new(), 0);
     let project = source::project();
-    let lines = project.iter().filter(|source| source.path.starts_with("node/web/console/src/audit_format/"));
+    let lines = project.iter().filter(|source| source.path.starts_with("node/console/src/audit_format/"));
     let teller: String = lines.map(|source| source.text.as_str()).collect();
     for source in project.iter().filter(|source| source.path.starts_with("core/src/")) {
         let questions = source
@@ -389,7 +389,7 @@ fn each_action_has_an_audit_log_message() {
     assert!(seen > 60, "{seen} questions");
     assert!(
         missing.is_empty(),
-        "the audit log has no sentence for these: give them one in node/web/console/src/audit_format/: {missing:?}"
+        "the audit log has no sentence for these: give them one in node/console/src/audit_format/: {missing:?}"
     );
 }
 

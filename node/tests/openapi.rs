@@ -21,7 +21,7 @@ fn belongs_in_openapi(path: &str) -> bool {
 fn routed_paths() -> BTreeSet<String> {
     let mut paths = BTreeSet::new();
     let mut directories = Vec::from(
-        ["web/src", "web/http/src", "web/console/src"]
+        ["web/src", "http/src", "console/src"]
             .map(|crate_sources| Path::new(env!("CARGO_MANIFEST_DIR")).join(crate_sources)),
     );
     while let Some(directory) = directories.pop() {
@@ -52,7 +52,7 @@ async fn every_route_is_described_with_its_methods_and_nothing_else_is() {
     assert_eq!(
         documented_paths(&document),
         paths,
-        "a route has a line in node/web/http/src/openapi, and a line has a route"
+        "a route has a line in node/http/src/openapi, and a line has a route"
     );
     for path in paths {
         let request = Request::builder().method("BREW").uri(path.replace(['{', '}'], ""));

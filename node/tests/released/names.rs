@@ -190,7 +190,7 @@ fn source_text(dir: &Path) -> String {
 #[test]
 fn every_metric_exists_or_is_in_the_changelog() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let source = ["base/src", "web/http/src"].map(|dir| source_text(&root.join(dir))).concat();
+    let source = ["base/src", "http/src"].map(|dir| source_text(&root.join(dir))).concat();
     let released = include_str!("names/metrics.txt").lines();
     assert_in_changelog(released.filter(|name| !source.contains(&format!("\"{name}\""))).map(str::to_owned));
 }

@@ -7,8 +7,8 @@ use crate::{Finding, lines, uphold};
 const SIMULATED_PATHS: &[&str] = &[
     "node/base/src/",
     "node/server/src/",
-    "node/web/console/src/",
-    "node/web/http/src/",
+    "node/console/src/",
+    "node/http/src/",
     "node/web/src/",
     "sim/src/client/",
     "sim/src/environment/",
@@ -21,7 +21,7 @@ const PRODUCTION_ONLY_PATHS: &[&str] = &[
     "node/base/src/runtime/clock.rs",
     "node/server/src/blocking_pool.rs",
     "node/base/src/directory/",
-    "node/web/http/src/setup/first_start/",
+    "node/http/src/setup/first_start/",
     "node/base/src/net/issuer_probe.rs",
     "node/base/src/ports/mod.rs",
     "node/server/src/storage/recording.rs",
@@ -81,16 +81,9 @@ fn simulated_code_has_no_source_of_nondeterminism() {
 #[test]
 fn the_node_opens_tcp_connections_in_one_place() {
     let in_node = |file: &&Source| {
-        [
-            "node/src/",
-            "node/base/src/",
-            "node/server/src/",
-            "node/web/console/src/",
-            "node/web/http/src/",
-            "node/web/src/",
-        ]
-        .iter()
-        .any(|dir| file.path.starts_with(dir))
+        ["node/src/", "node/base/src/", "node/server/src/", "node/console/src/", "node/http/src/", "node/web/src/"]
+            .iter()
+            .any(|dir| file.path.starts_with(dir))
     };
     let mut findings = Vec::new();
     for file in source::project().iter().filter(in_node).filter(|file| !file.path.ends_with("/net/tcp.rs")) {

@@ -16,7 +16,7 @@ const ROOM_PARENTS: &[&str] = &[
     "node/src/",
     "node/base/src/",
     "node/server/src/",
-    "node/web/http/src/",
+    "node/http/src/",
     "node/web/src/",
     "sim/src/",
     "sim/engine/src/",

@@ -102,7 +102,7 @@ type Layers = &'static [&'static [&'static str]];
 const LAYERED: &[(&str, Layers)] = &[
     ("node/server/src/", SERVER),
     ("node/web/src/", WEB),
-    ("node/web/http/src/", HTTP),
+    ("node/http/src/", HTTP),
     ("node/base/src/", BASE),
     ("sim/src/", TESTBED),
     ("sim/engine/src/", ENGINE_LAYERS),

@@ -27,7 +27,7 @@ const RULES: &[Rule] = &[
             "oauth/jwks.rs",
             "query.rs",
             "node/server/src/node/backups.rs",
-            "node/web/http/src/ops/backups.rs",
+            "node/http/src/ops/backups.rs",
         ],
         remedy: "call `View::may`",
     },
@@ -114,8 +114,8 @@ fn find_bypasses(sources: &[Source]) -> Vec<Finding> {
                 "node/src/",
                 "node/base/src/",
                 "node/server/src/",
-                "node/web/console/src/",
-                "node/web/http/src/",
+                "node/console/src/",
+                "node/http/src/",
                 "node/web/src/",
             ]
             .iter()

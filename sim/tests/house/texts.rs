@@ -6,13 +6,14 @@ use crate::source::{self, Source};
 use crate::{Finding, lines, uphold};
 
 const ENGLISH: &str = "node/web/texts/en.toml";
+/// The folders whose code and templates render pages.
+const PAGE_SOURCES: [&str; 4] = ["node/console/src/", "node/http/src/", "node/web/src/", "node/web/templates/"];
 /// The settings forms look up the labels in these sections by the name of the field.
 const LOOKED_UP: &str = "settings_";
 
 /// A key counts as used if a method of its name is called, so a namesake in another section can hide an unused one.
 fn unused_texts(sources: &[Source]) -> Vec<Finding> {
-    let is_code =
-        |it: &&Source| it.path.starts_with("node/web/") && (it.is_rust() || it.path.contains("/templates/"));
+    let is_code = |it: &&Source| PAGE_SOURCES.iter().any(|folder| it.path.starts_with(folder));
     let after_dots = sources.iter().filter(is_code).flat_map(|source| source.text.split('.'));
     let called: BTreeSet<&str> = after_dots.filter_map(|rest| Some(rest.split_once('(')?.0)).collect();
     let english = sources.iter().find(|source| source.path == ENGLISH).expect("the English texts exist");

@@ -28,9 +28,9 @@ use self::sentence::Sentence;
 pub use self::sentence::{PlaceholderValue, SafeHtml};
 
 /// The file with the English texts, from which translations are made.
-pub const ENGLISH: &str = include_str!("../../../texts/en.toml");
-const GERMAN: &str = include_str!("../../../texts/de.toml");
-const FRENCH: &str = include_str!("../../../texts/fr.toml");
+pub const ENGLISH: &str = include_str!("../../../web/texts/en.toml");
+const GERMAN: &str = include_str!("../../../web/texts/de.toml");
+const FRENCH: &str = include_str!("../../../web/texts/fr.toml");
 
 /// The built-in languages and their texts. English comes first.
 pub const BUILT_IN: &[(&str, &str)] = &[("en", ENGLISH), ("de", GERMAN), ("fr", FRENCH)];

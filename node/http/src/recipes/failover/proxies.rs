@@ -13,10 +13,10 @@ use crate::recipes::protocols::forward_auth::deployment::{
     CA_FILE, SYSTEM_CA_FILE, authority, escape_regex, fill_template, host_and_port, join_lines, scheme, url,
 };
 
-const HAPROXY: &str = include_str!("../../../../recipes/failover/haproxy.cfg");
-const NGINX: &str = include_str!("../../../../recipes/failover/nginx.conf");
-const CADDY: &str = include_str!("../../../../recipes/failover/caddy.Caddyfile");
-const TRAEFIK: &str = include_str!("../../../../recipes/failover/traefik.yml");
+const HAPROXY: &str = include_str!("../../../../web/recipes/failover/haproxy.cfg");
+const NGINX: &str = include_str!("../../../../web/recipes/failover/nginx.conf");
+const CADDY: &str = include_str!("../../../../web/recipes/failover/caddy.Caddyfile");
+const TRAEFIK: &str = include_str!("../../../../web/recipes/failover/traefik.yml");
 
 const HAPROXY_HTTP_BACKEND: &str = "\
 timeout server 30s

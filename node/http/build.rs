@@ -1,4 +1,4 @@
-//! Embeds the files of the folders `../recipes/` and `../logos/` in the program, by their names, and lists the keys of
+//! Embeds the files of the folders `../web/recipes/` and `../web/logos/` in the program, by their names, and lists the keys of
 //! the English texts.
 
 use std::collections::BTreeMap;
@@ -15,8 +15,8 @@ fn main() {
 
 /// Writes `texts.rs`, which calls the `texts!` macro of the `i18n` module with every key of `en.toml`.
 fn list_text_keys() {
-    println!("cargo::rerun-if-changed=../texts/en.toml");
-    let english = fs::read_to_string("../texts/en.toml").expect("en.toml can be read");
+    println!("cargo::rerun-if-changed=../web/texts/en.toml");
+    let english = fs::read_to_string("../web/texts/en.toml").expect("en.toml can be read");
     let sections: BTreeMap<String, BTreeMap<String, String>> =
         toml::from_str(&english).unwrap_or_else(|error| panic!("en.toml is invalid: {error}"));
     let mut code = String::new();
@@ -46,9 +46,9 @@ fn placeholders(text: &str) -> Vec<String> {
 /// Writes `FOLDER.rs`, a table of the names and contents of the folder's files with this extension. A slash in the
 /// folder's path becomes a dash.
 fn embed_folder(folder: &str, extension: &str) {
-    println!("cargo::rerun-if-changed=../{folder}");
+    println!("cargo::rerun-if-changed=../web/{folder}");
     let package = std::env::var_os("CARGO_MANIFEST_DIR").expect("cargo names the folder of the package");
-    let files = fs::read_dir(Path::new(&package).join("..").join(folder)).expect("the folder can be read");
+    let files = fs::read_dir(Path::new(&package).join("../web").join(folder)).expect("the folder can be read");
     let mut names: Vec<String> = files
         .map(|file| file.expect("a file of the folder can be read").path())
         .filter(|path| path.extension().is_some_and(|kind| kind == extension))
@@ -57,7 +57,7 @@ fn embed_folder(folder: &str, extension: &str) {
     names.sort();
     // The generated code omits this checkout's path, because another checkout may share the build output.
     let line = |name: &String| {
-        let path = format!("/../{folder}/{name}.{extension}");
+        let path = format!("/../web/{folder}/{name}.{extension}");
         format!("    ({name:?}, include_str!(concat!(env!(\"CARGO_MANIFEST_DIR\"), {path:?}))),\n")
     };
     let table: String = names.iter().map(line).collect();

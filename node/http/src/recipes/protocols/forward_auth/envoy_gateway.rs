@@ -9,7 +9,7 @@ use crate::recipes::FilledSetting;
 use crate::recipes::protocols::file_setting;
 use crate::recipes::quote::Syntax;
 
-const POLICY_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/envoy-gateway.yaml");
+const POLICY_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/envoy-gateway.yaml");
 
 /// A `SecurityPolicy` cannot see which host names its route lists.
 const SHARED_WARNING: &str = "\

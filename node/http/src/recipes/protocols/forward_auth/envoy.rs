@@ -10,14 +10,14 @@ use crate::recipes::FilledSetting;
 use crate::recipes::protocols::file_setting;
 use crate::recipes::quote::Syntax;
 
-const BOOTSTRAP_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/envoy.yaml");
-const LISTENER_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/envoy-listener.yaml");
-const MIDDLEWARE_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/envoy-middleware.yaml");
-const ROUTE_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/envoy-route.yaml");
-const FILTERS_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/envoy-filters.yaml");
-const NODES_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/envoy-nodes.yaml");
-const CHECK_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/envoy-check.yaml");
-const SHARED_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/envoy-shared.yaml");
+const BOOTSTRAP_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/envoy.yaml");
+const LISTENER_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/envoy-listener.yaml");
+const MIDDLEWARE_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/envoy-middleware.yaml");
+const ROUTE_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/envoy-route.yaml");
+const FILTERS_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/envoy-filters.yaml");
+const NODES_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/envoy-nodes.yaml");
+const CHECK_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/envoy-check.yaml");
+const SHARED_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/envoy-shared.yaml");
 
 /// The client's headers that a check reads, besides `Authorization`, which Envoy always sends. Omitting one can
 /// silently disable a protection, such as that against cross-origin writes.

@@ -13,25 +13,25 @@ use symbolon_core::fault::Message;
 use super::pattern::MessagePattern;
 
 /// The messages that are found only by ID. Add new messages here.
-const ID_ONLY_MESSAGES: &str = include_str!("../../../texts/messages/by_id.toml");
+const ID_ONLY_MESSAGES: &str = include_str!("../../../web/texts/messages/by_id.toml");
 
 /// The messages that are also recognized by text. Only `recipes.toml` may grow.
 const FILES: &[&str] = &[
-    include_str!("../../../texts/messages/admin.toml"),
-    include_str!("../../../texts/messages/cluster.toml"),
-    include_str!("../../../texts/messages/configuration.toml"),
-    include_str!("../../../texts/messages/csv.toml"),
-    include_str!("../../../texts/messages/http.toml"),
-    include_str!("../../../texts/messages/import.toml"),
-    include_str!("../../../texts/messages/ldap.toml"),
-    include_str!("../../../texts/messages/login.toml"),
-    include_str!("../../../texts/messages/mcp.toml"),
-    include_str!("../../../texts/messages/oauth.toml"),
-    include_str!("../../../texts/messages/recipes.toml"),
-    include_str!("../../../texts/messages/saml.toml"),
-    include_str!("../../../texts/messages/settings.toml"),
-    include_str!("../../../texts/messages/settings_test.toml"),
-    include_str!("../../../texts/messages/why.toml"),
+    include_str!("../../../web/texts/messages/admin.toml"),
+    include_str!("../../../web/texts/messages/cluster.toml"),
+    include_str!("../../../web/texts/messages/configuration.toml"),
+    include_str!("../../../web/texts/messages/csv.toml"),
+    include_str!("../../../web/texts/messages/http.toml"),
+    include_str!("../../../web/texts/messages/import.toml"),
+    include_str!("../../../web/texts/messages/ldap.toml"),
+    include_str!("../../../web/texts/messages/login.toml"),
+    include_str!("../../../web/texts/messages/mcp.toml"),
+    include_str!("../../../web/texts/messages/oauth.toml"),
+    include_str!("../../../web/texts/messages/recipes.toml"),
+    include_str!("../../../web/texts/messages/saml.toml"),
+    include_str!("../../../web/texts/messages/settings.toml"),
+    include_str!("../../../web/texts/messages/settings_test.toml"),
+    include_str!("../../../web/texts/messages/why.toml"),
 ];
 
 /// The placeholders whose values are messages themselves. That of `what` is a noun, such as `group`.

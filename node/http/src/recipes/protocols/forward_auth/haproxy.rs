@@ -10,13 +10,13 @@ use crate::recipes::FilledSetting;
 use crate::recipes::protocols::file_setting;
 use crate::recipes::quote::Syntax;
 
-const LUA_ACTION: &str = include_str!("../../../../../recipes/proxies/haproxy.lua");
-const SHARED_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/haproxy-shared.cfg");
-const APP_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/haproxy.cfg");
-const MIDDLEWARE_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/haproxy-middleware.cfg");
-const RULES_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/haproxy-rules.cfg");
-const PROTECT_ACTION_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/haproxy-protect.lua");
-const PROTECT_SECTION: &str = include_str!("../../../../../recipes/proxies/haproxy-protect.cfg");
+const LUA_ACTION: &str = include_str!("../../../../../web/recipes/proxies/haproxy.lua");
+const SHARED_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/haproxy-shared.cfg");
+const APP_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/haproxy.cfg");
+const MIDDLEWARE_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/haproxy-middleware.cfg");
+const RULES_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/haproxy-rules.cfg");
+const PROTECT_ACTION_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/haproxy-protect.lua");
+const PROTECT_SECTION: &str = include_str!("../../../../../web/recipes/proxies/haproxy-protect.cfg");
 const MAIN_FILE: &str = "/etc/haproxy/haproxy.cfg";
 
 const FRONTEND_TEMPLATE: &str = "\

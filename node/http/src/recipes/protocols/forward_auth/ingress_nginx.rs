@@ -11,8 +11,8 @@ use crate::recipes::FilledSetting;
 use crate::recipes::protocols::file_setting;
 use crate::recipes::quote::Syntax;
 
-const PATCH_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/ingress-nginx-patch.yaml");
-const RESOURCES_TEMPLATE: &str = include_str!("../../../../../recipes/proxies/ingress-nginx.yaml");
+const PATCH_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/ingress-nginx-patch.yaml");
+const RESOURCES_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/ingress-nginx.yaml");
 
 /// An annotation cannot fix the scheme for the Ingress that routes `/.symbolon/`.
 const TUNNEL_COMMENT: &str =

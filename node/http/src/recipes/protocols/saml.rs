@@ -11,9 +11,9 @@ use crate::recipes::quote::Syntax;
 use crate::recipes::{FilledSetting, Recipe, RenderContext};
 use crate::saml::parse_metadata;
 
-const MELLON_TEMPLATE: &str = include_str!("../../../../templates/saml/mellon.conf");
-const MELLON_KEY: &str = include_str!("../../../../templates/saml/mellon-key.txt");
-const PYSAML2_TEMPLATE: &str = include_str!("../../../../templates/saml/pysaml2.txt");
+const MELLON_TEMPLATE: &str = include_str!("../../../../web/templates/saml/mellon.conf");
+const MELLON_KEY: &str = include_str!("../../../../web/templates/saml/mellon-key.txt");
+const PYSAML2_TEMPLATE: &str = include_str!("../../../../web/templates/saml/pysaml2.txt");
 /// The end of the assertion consumer service URL of `mod_auth_mellon`.
 const MELLON_ACS_SUFFIX: &str = "/postResponse";
 
