@@ -39,7 +39,7 @@ fn read_sources(dir: &Path, extensions: &[&str]) -> String {
 fn every_css_class_is_named_in_a_template_script_or_rust_file() {
     let node = Path::new(env!("CARGO_MANIFEST_DIR"));
     let css = read_sources(&node.join("web"), &["css"]);
-    let folders = ["web", "console/src", "http/src"];
+    let folders = ["web", "console/src", "http/src", "server/src/http"];
     let sources = folders.map(|folder| read_sources(&node.join(folder), &["html", "js", "rs"])).concat();
 
     let is_separator = |c: char| !c.is_ascii_alphanumeric() && c != '-';

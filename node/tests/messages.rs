@@ -25,7 +25,7 @@ const MESSAGE_SOURCES: &[&str] = &[
     "core/src/state/",
     "node/api/src/presets.rs",
     "node/base/src/directory/probe.rs",
-    "node/web/src/",
+    "node/server/src/http/",
     "node/console/src/",
     "node/base/src/mail/smtp/probe.rs",
     "node/base/src/cluster/kubernetes.rs",

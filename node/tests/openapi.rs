@@ -21,7 +21,7 @@ fn belongs_in_openapi(path: &str) -> bool {
 fn routed_paths() -> BTreeSet<String> {
     let mut paths = BTreeSet::new();
     let mut directories = Vec::from(
-        ["web/src", "http/src", "console/src"]
+        ["server/src/http", "http/src", "console/src"]
             .map(|crate_sources| Path::new(env!("CARGO_MANIFEST_DIR")).join(crate_sources)),
     );
     while let Some(directory) = directories.pop() {

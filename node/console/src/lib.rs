@@ -2,7 +2,7 @@
 //! Each page has one source file and a template, and makes its changes through the same core request as the matching
 //! CLI command.
 
-// Only `symbolon-server-web` uses this crate.
+// Only `symbolon-server` uses this crate.
 #![allow(missing_docs)]
 #![allow(clippy::result_large_err, reason = "the error is the page that a browser gets instead, once for a request")]
 

@@ -1,7 +1,7 @@
 //! The HTTP interface: it parses requests, passes them to the core, and renders the responses. It contains no
-//! business logic. Each group of routes has its own module, and `symbolon-server-web` assembles them.
+//! business logic. Each group of routes has its own module, and `symbolon-server` assembles them.
 
-// Only the console and `symbolon-server-web` use this crate.
+// Only the console and `symbolon-server` use this crate.
 #![allow(missing_docs)]
 
 pub mod account;

@@ -1,5 +1,5 @@
-//! The running Symbolon node: assembles the replica of `symbolon-core`, the store, `symbolon-server-base` and
-//! `symbolon-server-web`. It is also the facade of those two crates for the command and the simulator.
+//! The running Symbolon node: assembles the replica of `symbolon-core`, the store and the HTTP router. It is also the
+//! facade of the crates below it for the command, the simulator and the tests.
 
 // Only the `symbolon` command, the simulator and the tests use this crate.
 #![allow(missing_docs)]
@@ -7,13 +7,14 @@
 pub mod blocking_pool;
 pub mod driver;
 mod failure_delay;
+pub mod http;
 pub mod join;
 pub mod node;
 pub mod storage;
 pub mod systemd;
 
 pub use symbolon_server_base::{config, crypto, directory, file_limit, formats::date, ldap, telemetry};
-pub use symbolon_server_web::{http, i18n, recipes, saml, settings, setup};
+pub use symbolon_server_http::{i18n, recipes, saml, settings, setup};
 
 pub mod cluster {
     pub use symbolon_server_base::{cluster::*, config::cluster_file};

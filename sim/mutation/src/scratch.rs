@@ -17,14 +17,8 @@ const SWITCH_FILE: &str = "core/src/mutation_switch.rs";
 /// The lines that make the switches available to the core and to the crates above it.
 const SWITCH_MODULE: &str = "extern crate self as symbolon_core;\n/// The switches.\npub mod mutation_switch;\n";
 /// Optimizing these packages would take longer than it saves.
-const UNOPTIMIZED_PACKAGES: [&str; 6] = [
-    "symbolon-api",
-    "symbolon-import",
-    "symbolon-node",
-    "symbolon-server-console",
-    "symbolon-server-http",
-    "symbolon-server-web",
-];
+const UNOPTIMIZED_PACKAGES: [&str; 6] =
+    ["symbolon-api", "symbolon-import", "symbolon-node", "symbolon-server-console", "symbolon-server-http"];
 const OPTIMIZED_PACKAGES: [&str; 5] =
     ["symbolon-core", "symbolon-engine", "symbolon-server", "symbolon-server-base", "symbolon-sim"];
 

@@ -9,7 +9,6 @@ const SIMULATED_PATHS: &[&str] = &[
     "node/server/src/",
     "node/console/src/",
     "node/http/src/",
-    "node/web/src/",
     "sim/src/client/",
     "sim/src/environment/",
     "sim/src/modes/",
@@ -106,6 +105,6 @@ fn the_node_opens_tcp_connections_in_one_place() {
 #[test]
 fn threads_and_unbiased_select_are_found_in_simulated_code_only() {
     let text = "spawn_blocking(f);\nselect! {\n biased;\n}\ntokio::select! {\n a = b => {}\n}\n// HashMap\n";
-    assert_eq!(lines(&nondeterminism(&[Source::new("node/web/src/http/x.rs", text)])), [1, 5]);
+    assert_eq!(lines(&nondeterminism(&[Source::new("node/server/src/http/x.rs", text)])), [1, 5]);
     assert_eq!(nondeterminism(&[Source::new("node/src/cli/x.rs", text)]), []);
 }

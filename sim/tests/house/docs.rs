@@ -17,7 +17,6 @@ const ROOM_PARENTS: &[&str] = &[
     "node/base/src/",
     "node/server/src/",
     "node/http/src/",
-    "node/web/src/",
     "sim/src/",
     "sim/engine/src/",
 ];

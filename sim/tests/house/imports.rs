@@ -101,7 +101,6 @@ type Layers = &'static [&'static [&'static str]];
 /// The directory of each layered crate, with its layers.
 const LAYERED: &[(&str, Layers)] = &[
     ("node/server/src/", SERVER),
-    ("node/web/src/", WEB),
     ("node/http/src/", HTTP),
     ("node/base/src/", BASE),
     ("sim/src/", TESTBED),
@@ -137,10 +136,9 @@ const ENGINE_LAYERS: Layers = &[
     &["event_queue", "rng", "history", "panics", "span", "text"],
 ];
 
-const SERVER: Layers = &[&["join", "node"], &["blocking_pool", "driver", "failure_delay", "storage", "systemd"]];
-
-const WEB: Layers = &[
-    &["http"],
+const SERVER: Layers = &[
+    &["join", "node"],
+    &["blocking_pool", "driver", "failure_delay", "http", "storage", "systemd"],
     &["http::router", "http::setup"],
     &["http::assets", "http::protocol", "http::request_log", "http::startup_hold"],
 ];

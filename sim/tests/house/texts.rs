@@ -7,7 +7,8 @@ use crate::{Finding, lines, uphold};
 
 const ENGLISH: &str = "node/web/texts/en.toml";
 /// The folders whose code and templates render pages.
-const PAGE_SOURCES: [&str; 4] = ["node/console/src/", "node/http/src/", "node/web/src/", "node/web/templates/"];
+const PAGE_SOURCES: [&str; 4] =
+    ["node/console/src/", "node/http/src/", "node/server/src/http/", "node/web/templates/"];
 /// The settings forms look up the labels in these sections by the name of the field.
 const LOOKED_UP: &str = "settings_";
 

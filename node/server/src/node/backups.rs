@@ -21,7 +21,7 @@ use symbolon_server_base::ports::{Ports, Workload};
 use symbolon_server_base::runtime::handle::Handle;
 use symbolon_server_base::runtime::shutdown::wait_for_stop;
 use symbolon_server_base::runtime::task;
-use symbolon_server_web::settings::LiveSettings;
+use symbolon_server_http::settings::LiveSettings;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::Node;

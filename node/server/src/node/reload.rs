@@ -17,7 +17,7 @@ use symbolon_server_base::pki::authority;
 use symbolon_server_base::pki::tls::{self, ServerTls, TlsError};
 use symbolon_server_base::ports::{Mail, Net};
 use symbolon_server_base::runtime::handle::Handle;
-use symbolon_server_web::settings::LiveSettings;
+use symbolon_server_http::settings::LiveSettings;
 
 use super::{Node, NodeError, load_cluster_file, load_users};
 

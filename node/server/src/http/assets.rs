@@ -10,24 +10,24 @@ use symbolon_server_http::pages::{ASSET_VERSION, cache_policy};
 
 /// The parts of the style sheet. Later ones override earlier ones.
 const STYLE_SHEET: &str = concat!(
-    include_str!("../../templates/assets/base.css"),
-    include_str!("../../templates/assets/components.css"),
-    include_str!("../../templates/assets/sign-in.css"),
-    include_str!("../../templates/assets/console.css"),
-    include_str!("../../templates/assets/search.css"),
-    include_str!("../../templates/assets/cluster.css"),
-    include_str!("../../templates/assets/apps.css"),
-    include_str!("../../templates/assets/users.css"),
-    include_str!("../../templates/assets/settings.css"),
+    include_str!("../../../web/templates/assets/base.css"),
+    include_str!("../../../web/templates/assets/components.css"),
+    include_str!("../../../web/templates/assets/sign-in.css"),
+    include_str!("../../../web/templates/assets/console.css"),
+    include_str!("../../../web/templates/assets/search.css"),
+    include_str!("../../../web/templates/assets/cluster.css"),
+    include_str!("../../../web/templates/assets/apps.css"),
+    include_str!("../../../web/templates/assets/users.css"),
+    include_str!("../../../web/templates/assets/settings.css"),
 );
 
 /// The name, media type and content of each asset.
 const ASSETS: [(&str, &str, &str); 5] = [
     ("symbolon.css", "text/css", STYLE_SHEET),
-    ("go.js", "text/javascript", include_str!("../../templates/assets/go.js")),
-    ("app.js", "text/javascript", include_str!("../../templates/assets/app.js")),
-    ("passkeys.js", "text/javascript", include_str!("../../templates/assets/passkeys.js")),
-    ("mark.svg", "image/svg+xml", include_str!("../../templates/assets/mark.svg")),
+    ("go.js", "text/javascript", include_str!("../../../web/templates/assets/go.js")),
+    ("app.js", "text/javascript", include_str!("../../../web/templates/assets/app.js")),
+    ("passkeys.js", "text/javascript", include_str!("../../../web/templates/assets/passkeys.js")),
+    ("mark.svg", "image/svg+xml", include_str!("../../../web/templates/assets/mark.svg")),
 ];
 
 /// Makes pages link to this build's assets, and returns the query string that identifies them.
