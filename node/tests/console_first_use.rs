@@ -28,8 +28,7 @@ async fn upload_beyond_a_limit_of_the_form_is_refused() {
             format!("--b\r\nContent-Disposition: form-data; name=\"a\"{attributes}\r\n\r\n{content}\r\n--b--\r\n");
         let request = hyper::Request::post("/").header("content-type", "multipart/form-data; boundary=b");
 
-        let result =
-            symbolon_server_http::middleware::read::image_uploads(request.body(body.into()).unwrap(), 1).await;
+        let result = symbolon_http::middleware::read::image_uploads(request.body(body.into()).unwrap(), 1).await;
         assert_eq!(result.err().map(|error| error.status), Some(413));
     }
 }

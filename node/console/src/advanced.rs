@@ -12,14 +12,14 @@ use symbolon_core::admin::{EditTarget, PutItem, RemoveItem, RotateSigningKey, Wi
 use symbolon_core::crypto::JwsAlgorithm;
 use symbolon_core::state::{Client, CollectionInfo, CollectionValue, KeyStage, Scope, TokenKey, View};
 use symbolon_core::time::Wall;
-use symbolon_server_http::edit_form::{self, FormBaseline, SaveAttempt, Snapshot};
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::middleware::read::{self, WaitParams};
-use symbolon_server_http::node_name::name_or_id;
-use symbolon_server_http::pages::problem::problem_page;
-use symbolon_server_http::pages::response::{reject_form, render};
-use symbolon_server_http::recipes::key_cache::{CachingApp, caching_apps};
+use symbolon_http::edit_form::{self, FormBaseline, SaveAttempt, Snapshot};
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::middleware::error::ApiError;
+use symbolon_http::middleware::read::{self, WaitParams};
+use symbolon_http::node_name::name_or_id;
+use symbolon_http::pages::problem::problem_page;
+use symbolon_http::pages::response::{reject_form, render};
+use symbolon_http::recipes::key_cache::{CachingApp, caching_apps};
 
 use super::confirmation::{ConfirmActionPage, ConfirmationTexts};
 use super::frame::{Frame, MenuItem};

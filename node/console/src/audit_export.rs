@@ -7,9 +7,9 @@ use hyper::body::Bytes;
 use hyper::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
 use serde_json::{Value, json};
 use symbolon_api::audit::{AuditGap, GapKind};
-use symbolon_server_base::formats::date::{Zone, iso_date, time_of_day};
-use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::pages::zone::browser_zone;
+use symbolon_base::formats::date::{Zone, iso_date, time_of_day};
+use symbolon_http::middleware::error::ApiError;
+use symbolon_http::pages::zone::browser_zone;
 
 use super::audit::{AuditCursor, AuditFilter, describe_gap};
 use super::audit_format::AuditFormatter;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use symbolon_core::state::View;
 use symbolon_core::time::Wall;
-use symbolon_server_http::app::App;
+use symbolon_http::app::App;
 use tokio::sync::Notify;
 
 /// How often an index catches up with changes, so that no request has much catching up to wait for.

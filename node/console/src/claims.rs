@@ -3,11 +3,11 @@
 
 use axum::response::Response;
 use serde_json::{Value, json};
+use symbolon_base::config::claim;
 use symbolon_core::state::{Claims, Client, CustomClaims, View};
-use symbolon_server_base::config::claim;
-use symbolon_server_http::edit_form::{FormBaseline, SaveAttempt, Snapshot};
-use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::middleware::read::FormFields;
+use symbolon_http::edit_form::{FormBaseline, SaveAttempt, Snapshot};
+use symbolon_http::middleware::error::ApiError;
+use symbolon_http::middleware::read::FormFields;
 
 use super::Console;
 

@@ -3,8 +3,8 @@
 
 use askama::Template;
 use symbolon_core::request::SideEffect;
-use symbolon_server_http::edit_form::FormBaseline;
-use symbolon_server_http::i18n::sentence::SafeHtml;
+use symbolon_http::edit_form::FormBaseline;
+use symbolon_http::i18n::sentence::SafeHtml;
 
 use super::frame::Frame;
 

@@ -10,9 +10,9 @@ use serde_json::Value;
 use symbolon_core::admin::ResolveConflict;
 use symbolon_core::state::{Client, CollectionValue, EditConflict, View};
 use symbolon_core::time::Wall;
-use symbolon_server_http::middleware::read::{self, WaitParams};
-use symbolon_server_http::node_name::name_or_id;
-use symbolon_server_http::pages::response::{reject_form, render};
+use symbolon_http::middleware::read::{self, WaitParams};
+use symbolon_http::node_name::name_or_id;
+use symbolon_http::pages::response::{reject_form, render};
 
 use super::Console;
 use super::frame::{Frame, MenuItem};

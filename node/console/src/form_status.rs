@@ -7,9 +7,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use axum::extract::Request;
 use axum::response::Response;
 use hyper::StatusCode;
-use symbolon_server_http::app::App;
-use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::middleware::routing::Endpoint;
+use symbolon_http::app::App;
+use symbolon_http::middleware::error::ApiError;
+use symbolon_http::middleware::routing::Endpoint;
 
 /// A request extension that records whether the node was unavailable for the request's change.
 #[derive(Clone, Default)]

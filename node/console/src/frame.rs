@@ -9,12 +9,12 @@ use askama::Template;
 use symbolon_core::admin::apply::managed_by;
 use symbolon_core::state::{Namespace, ObjectKind, View};
 use symbolon_core::time::Wall;
-use symbolon_server_http::i18n::Texts;
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::node_name::unique_node_name;
-use symbolon_server_http::pages::Site;
-use symbolon_server_http::pages::dates::{date_element, time_element};
-use symbolon_server_http::recipes::quote::{QuoteContext, Syntax};
+use symbolon_http::i18n::Texts;
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::node_name::unique_node_name;
+use symbolon_http::pages::Site;
+use symbolon_http::pages::dates::{date_element, time_element};
+use symbolon_http::recipes::quote::{QuoteContext, Syntax};
 
 use super::replication_status::ReplicationStatus;
 use super::{ConsoleUser, query_param};
@@ -144,7 +144,7 @@ impl Deref for Frame {
 impl Frame {
     /// Whether the issuer URL has a host name, which could be routed to several nodes without changing the URL.
     pub(crate) fn issuer_has_real_host(&self) -> bool {
-        symbolon_server_http::admin::issuer_url::has_real_host(&self.view.config.issuer)
+        symbolon_http::admin::issuer_url::has_real_host(&self.view.config.issuer)
     }
 
     pub(super) fn new(viewer: &ConsoleUser, menu_item: MenuItem, query: &str) -> Frame {

@@ -9,11 +9,11 @@ use serde_json::json;
 use symbolon_core::admin::{AddGroup, EditGroup, EditTarget, leftovers};
 use symbolon_core::request::Refusal;
 use symbolon_core::state::{Group, View};
-use symbolon_server_http::edit_form::{self, SaveAttempt};
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::middleware::read;
-use symbolon_server_http::pages::response::{reject_form, render};
+use symbolon_http::edit_form::{self, SaveAttempt};
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::middleware::error::ApiError;
+use symbolon_http::middleware::read;
+use symbolon_http::pages::response::{reject_form, render};
 
 use super::frame::{Frame, MenuItem};
 use super::users::group_path;

@@ -2,7 +2,7 @@
 //! for other users.
 
 use axum::response::Response;
-use symbolon_server_http::pages::response::see_other;
+use symbolon_http::pages::response::see_other;
 
 use super::ConsoleUser;
 use crate::routing::{Requirement, Routes, get};

@@ -1,9 +1,9 @@
 //! Renders warnings and the details of alarms as HTML. Their values come from users and other systems, and stay text.
 
 use symbolon_core::fault::Message;
-use symbolon_server_http::i18n::Texts;
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::recipes::quote::{QuoteContext, Syntax};
+use symbolon_http::i18n::Texts;
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::recipes::quote::{QuoteContext, Syntax};
 
 const LINK_COMMAND: &str = "symbolon scim link";
 /// The core's message in full, so that the catalog's tests fail if it is reworded.

@@ -7,10 +7,10 @@ use askama::Template;
 use axum::extract::RawQuery;
 use axum::response::Response;
 use symbolon_core::state::{AppProtocol, Client, DenialReason, View};
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::pages::app_logos;
-use symbolon_server_http::pages::launch_url::start_url;
-use symbolon_server_http::pages::response::{render, render_with_logos};
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::pages::app_logos;
+use symbolon_http::pages::launch_url::start_url;
+use symbolon_http::pages::response::{render, render_with_logos};
 
 use super::apps::{AppIcon, SearchResults, all_additional_clients, matches_search};
 use super::frame::{Frame, MenuItem};

@@ -8,10 +8,10 @@ use axum::response::{IntoResponse, Response};
 use symbolon_core::admin::{EditTarget, RenameGroup, RenameUser};
 use symbolon_core::request::Refusal;
 use symbolon_core::state::{Group, Namespace, View};
-use symbolon_server_http::edit_form::{self, FormBaseline, SaveAttempt, Snapshot};
-use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::middleware::read::{self, PathParams};
-use symbolon_server_http::pages::response::{reject_form, render};
+use symbolon_http::edit_form::{self, FormBaseline, SaveAttempt, Snapshot};
+use symbolon_http::middleware::error::ApiError;
+use symbolon_http::middleware::read::{self, PathParams};
+use symbolon_http::pages::response::{reject_form, render};
 
 use super::Console;
 use super::frame::{Frame, MenuItem};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::request::Receipt;
 use symbolon_core::state::View;
-use symbolon_server_http::node_name::unique_node_name;
+use symbolon_http::node_name::unique_node_name;
 
 /// The maximum number of nodes that a URL lists.
 const MAX_NODES_IN_URL: usize = 20;

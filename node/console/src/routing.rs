@@ -2,8 +2,8 @@
 //! extracted from the request.
 
 use axum::extract::State;
-pub(crate) use symbolon_server_http::commit::requirement::Requirement;
-use symbolon_server_http::middleware::routing::{self, Endpoint};
+pub(crate) use symbolon_http::commit::requirement::Requirement;
+use symbolon_http::middleware::routing::{self, Endpoint};
 
 use crate::form_status;
 

@@ -6,12 +6,12 @@ use axum::response::{IntoResponse, Response};
 use symbolon_api::scim::{NewScimToken, ScimSourceInfo};
 use symbolon_core::request::{Actor, Refusal};
 use symbolon_core::state::{ApiToken, View};
-use symbolon_server_http::admin::scim_sources::{describe_source, token_request};
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::middleware::read::{self, PathParams, WaitParams};
-use symbolon_server_http::ops::scim_health;
-use symbolon_server_http::pages::response::{reject_form, render};
+use symbolon_http::admin::scim_sources::{describe_source, token_request};
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::middleware::error::ApiError;
+use symbolon_http::middleware::read::{self, PathParams, WaitParams};
+use symbolon_http::ops::scim_health;
+use symbolon_http::pages::response::{reject_form, render};
 
 use super::api_tokens::{TokenRow, lifetime_s, token_row};
 use super::frame::{Frame, MenuItem};

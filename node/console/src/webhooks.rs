@@ -8,11 +8,11 @@ use axum::response::{IntoResponse, Redirect, Response};
 use hyper::StatusCode;
 use symbolon_api::webhooks::WebhookStatus;
 use symbolon_core::state::{Webhook, WebhookAttempt};
-use symbolon_server_http::admin::webhooks;
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::middleware::read::{PathParams, WaitParams};
-use symbolon_server_http::pages::problem::problem_page;
-use symbolon_server_http::pages::response::{reject_form, render};
+use symbolon_http::admin::webhooks;
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::middleware::read::{PathParams, WaitParams};
+use symbolon_http::pages::problem::problem_page;
+use symbolon_http::pages::response::{reject_form, render};
 
 use super::Console;
 use super::confirmation::ConfirmActionPage;

@@ -5,12 +5,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use symbolon_api::directory::RecheckResult;
+use symbolon_base::ports::Directory;
+use symbolon_base::runtime::shutdown::wait_for_stop;
 use symbolon_core::admin::{Principal, RecheckOnBehalfOf};
 use symbolon_core::login::{DirectoryUser, Recheck, RecheckOutcome, RecheckUser};
 use symbolon_core::request::{Actor, DirectoryQuery, DirectoryResponse};
 use symbolon_core::state::{Activity, MergedSection, SectionName};
-use symbolon_server_base::ports::Directory;
-use symbolon_server_base::runtime::shutdown::wait_for_stop;
 use tokio::sync::{Semaphore, watch};
 
 use crate::app::App;

@@ -7,7 +7,7 @@ use axum::response::{IntoResponse, Response};
 use hyper::header::{CACHE_CONTROL, CONTENT_TYPE};
 use hyper::{Method, Request, Uri};
 use serde_json::json;
-use symbolon_server_base::formats::urls;
+use symbolon_base::formats::urls;
 
 use crate::app::App;
 use crate::middleware::cors::preflight;

@@ -6,12 +6,12 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use symbolon_base::crypto::password;
+use symbolon_base::net::fetch::Fetcher;
+use symbolon_base::ports::{BlockingPool, BoxFuture, Directory, Workload};
 use symbolon_core::crypto::{Crypto, JwsAlgorithm};
 use symbolon_core::oauth::ProbeResponse;
 use symbolon_core::request::{DirectoryResponse, UpstreamRequest, Work, WorkResult};
-use symbolon_server_base::crypto::password;
-use symbolon_server_base::net::fetch::Fetcher;
-use symbolon_server_base::ports::{BlockingPool, BoxFuture, Directory, Workload};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// The number of password checks that may wait for each one that can run. A check takes about 20 ms.

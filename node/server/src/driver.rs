@@ -5,6 +5,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use symbolon_base::ports::{NetError, Payload, PeerRequest, Ports, Store, StoreReport};
+use symbolon_base::runtime::handle::{DriverInput, ReplicaResponse, SharedState};
+use symbolon_base::runtime::shutdown::wait_for_stop;
+use symbolon_base::runtime::task;
 use symbolon_core::config::MAX_FRAME_BYTES;
 use symbolon_core::fault::Reject;
 use symbolon_core::gossip::Stats;
@@ -14,10 +18,6 @@ use symbolon_core::replica::{
 };
 use symbolon_core::request::{Receipt, Unavailable, Work};
 use symbolon_core::time::Tick;
-use symbolon_server_base::ports::{NetError, Payload, PeerRequest, Ports, Store, StoreReport};
-use symbolon_server_base::runtime::handle::{DriverInput, ReplicaResponse, SharedState};
-use symbolon_server_base::runtime::shutdown::wait_for_stop;
-use symbolon_server_base::runtime::task;
 use tokio::sync::{mpsc, oneshot, watch};
 use tracing::{Instrument, Span};
 

@@ -7,14 +7,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use symbolon_base::crypto::password;
+use symbolon_base::ports::{BlockingPool, BoxFuture, Clock, Ports, Workload};
+use symbolon_base::runtime::handle::Handle;
 use symbolon_core::login::foreign_hash::SlowestHashes;
 use symbolon_core::oauth::ProbeResponse;
 use symbolon_core::request::{UpstreamRequest, Work, WorkResult};
 use symbolon_core::state::{CollectionValue, ImportedPassword};
 use symbolon_core::time::Tick;
-use symbolon_server_base::crypto::password;
-use symbolon_server_base::ports::{BlockingPool, BoxFuture, Clock, Ports, Workload};
-use symbolon_server_base::runtime::handle::Handle;
 use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore, oneshot};
 use zeroize::Zeroizing;
 

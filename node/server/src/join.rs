@@ -13,6 +13,22 @@ use hyper::body::Bytes;
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE, WWW_AUTHENTICATE};
 use hyper::{HeaderMap, Request, Response};
 use serde_json::{Value, json};
+use symbolon_base::acme::AcmeSection;
+use symbolon_base::certificate::{
+    CertificateFiles, IssuedCertificate, SignedCertificateRequest, request_signing_input,
+};
+use symbolon_base::cluster::kubernetes;
+use symbolon_base::cluster::peer_http::SECRET_HEADER;
+use symbolon_base::config::Settings;
+use symbolon_base::config::cluster_file::ClusterFile;
+use symbolon_base::crypto::secret_text::{self, SecretFileError};
+use symbolon_base::crypto::{identity, provider as crypto};
+use symbolon_base::directory;
+use symbolon_base::formats::urls::with_default_scheme;
+use symbolon_base::net::client::{Client, NodeResponse, ServerTrust};
+use symbolon_base::pki::tls::ExpectedCertificate;
+use symbolon_base::ports::{BoxFuture, Clock as _, Ticket, TicketReply};
+use symbolon_base::runtime::clock::SystemClock;
 use symbolon_core::admin::{Invitation, PeerInfo, SharedClusterSettings, fingerprint, join_message, welcome_message};
 use symbolon_core::config::host_of;
 use symbolon_core::crdt::NodeId;
@@ -23,22 +39,6 @@ use symbolon_core::link::{RequestTarget, SecretMode, Secrets, UNKNOWN_RECIPIENT}
 use symbolon_core::replica::IdentityKeys;
 use symbolon_core::state::{PinnedPeer, Roster, Statement};
 use symbolon_core::wire::row;
-use symbolon_server_base::acme::AcmeSection;
-use symbolon_server_base::certificate::{
-    CertificateFiles, IssuedCertificate, SignedCertificateRequest, request_signing_input,
-};
-use symbolon_server_base::cluster::kubernetes;
-use symbolon_server_base::cluster::peer_http::SECRET_HEADER;
-use symbolon_server_base::config::Settings;
-use symbolon_server_base::config::cluster_file::ClusterFile;
-use symbolon_server_base::crypto::secret_text::{self, SecretFileError};
-use symbolon_server_base::crypto::{identity, provider as crypto};
-use symbolon_server_base::directory;
-use symbolon_server_base::formats::urls::with_default_scheme;
-use symbolon_server_base::net::client::{Client, NodeResponse, ServerTrust};
-use symbolon_server_base::pki::tls::ExpectedCertificate;
-use symbolon_server_base::ports::{BoxFuture, Clock as _, Ticket, TicketReply};
-use symbolon_server_base::runtime::clock::SystemClock;
 use zeroize::Zeroizing;
 
 use crate::storage::store::write_peers;

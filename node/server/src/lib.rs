@@ -13,29 +13,29 @@ pub mod node;
 pub mod storage;
 pub mod systemd;
 
-pub use symbolon_server_base::{config, crypto, directory, file_limit, formats::date, ldap, telemetry};
-pub use symbolon_server_http::{i18n, recipes, saml, settings, setup};
+pub use symbolon_base::{config, crypto, directory, file_limit, formats::date, ldap, telemetry};
+pub use symbolon_http::{i18n, recipes, saml, settings, setup};
 
 pub mod cluster {
-    pub use symbolon_server_base::{cluster::*, config::cluster_file};
+    pub use symbolon_base::{cluster::*, config::cluster_file};
 
     pub use crate::join;
 }
 
 pub mod mail {
-    pub use symbolon_server_base::{formats::mail_message as message, mail::*};
+    pub use symbolon_base::{formats::mail_message as message, mail::*};
 }
 
 pub mod net {
-    pub use symbolon_server_base::{callers, formats::urls, net::*};
+    pub use symbolon_base::{callers, formats::urls, net::*};
 }
 
 pub mod pki {
-    pub use symbolon_server_base::{acme, certificate, formats::dn, pki::*};
+    pub use symbolon_base::{acme, certificate, formats::dn, pki::*};
 }
 
 pub mod runtime {
-    pub use symbolon_server_base::{ports, runtime::*};
+    pub use symbolon_base::{ports, runtime::*};
 
     pub use crate::{blocking_pool, driver, node, systemd};
 }

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use listenfd::ListenFd;
 use rustix::time::{ClockId, clock_gettime};
-use symbolon_server_base::runtime::handle::Handle;
+use symbolon_base::runtime::handle::Handle;
 
 /// The state of the node is checked for changes this often.
 const STATUS_INTERVAL: Duration = Duration::from_secs(1);

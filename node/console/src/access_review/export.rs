@@ -6,10 +6,10 @@ use std::sync::Arc;
 use axum::response::{IntoResponse, Response};
 use hyper::body::Bytes;
 use hyper::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
+use symbolon_base::formats::date::{iso_date, time_of_day};
 use symbolon_core::state::{Client, CollectionValue, Profile, View};
 use symbolon_core::time::Wall;
-use symbolon_server_base::formats::date::{iso_date, time_of_day};
-use symbolon_server_http::middleware::read::PathParams;
+use symbolon_http::middleware::read::PathParams;
 
 use super::super::Console;
 use super::super::audit_export::{BYTE_ORDER_MARK, csv_row};

@@ -7,12 +7,12 @@ use axum::extract::RawQuery;
 use axum::response::{IntoResponse, Response};
 use symbolon_core::request::Refusal;
 use symbolon_core::state::{ApiToken, Client, CollectionValue, Profile, RoleStatus, View};
-use symbolon_server_http::i18n::Texts;
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::middleware::read::PathParams;
-use symbolon_server_http::pages::dates::time_element;
-use symbolon_server_http::pages::response::render;
+use symbolon_http::i18n::Texts;
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::middleware::error::ApiError;
+use symbolon_http::middleware::read::PathParams;
+use symbolon_http::pages::dates::time_element;
+use symbolon_http::pages::response::render;
 
 use super::api_tokens::{grant_texts, role_texts};
 use super::apps::{AppIcon, SearchResults, describe_rule};

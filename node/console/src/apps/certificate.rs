@@ -8,12 +8,12 @@ use symbolon_core::apps::saml::{CertificateStep, CreateSamlCertificate, DeleteSa
 use symbolon_core::request::{Receipt, Refusal};
 use symbolon_core::state::{AppProtocol, SamlCertificate};
 use symbolon_core::time::Wall;
-use symbolon_server_http::admin::saml::describe_certificate;
-use symbolon_server_http::i18n::Texts;
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::middleware::read::{self, FormFields, PathParams, WaitParams};
-use symbolon_server_http::pages::response::{reject_form, render};
+use symbolon_http::admin::saml::describe_certificate;
+use symbolon_http::i18n::Texts;
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::middleware::error::ApiError;
+use symbolon_http::middleware::read::{self, FormFields, PathParams, WaitParams};
+use symbolon_http::pages::response::{reject_form, render};
 
 use super::launch_url::path_segment;
 use super::settings::app_not_found;

@@ -8,10 +8,10 @@ use axum::response::Response;
 use serde_json::json;
 use symbolon_core::admin::{EditClient, EditTarget};
 use symbolon_core::state::{AppProtocol, Client, View};
-use symbolon_server_http::edit_form::{self, FormBaseline, SaveAttempt, Snapshot};
-use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::middleware::read::{self, PathParams};
-use symbolon_server_http::pages::response::{reject_form, render};
+use symbolon_http::edit_form::{self, FormBaseline, SaveAttempt, Snapshot};
+use symbolon_http::middleware::error::ApiError;
+use symbolon_http::middleware::read::{self, PathParams};
+use symbolon_http::pages::response::{reject_form, render};
 
 use super::launch_url::path_segment;
 use super::mapping;

@@ -8,12 +8,12 @@ use axum::response::Response;
 use symbolon_core::admin::{DeleteClient, EditTarget};
 use symbolon_core::request::SideEffect;
 use symbolon_core::state::{Client, View};
-use symbolon_server_http::commit::confirmation::CONFIRM_FIELD;
-use symbolon_server_http::edit_form::{self, FormBaseline, SaveAttempt, Snapshot};
-use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::middleware::read::{self, PathParams};
-use symbolon_server_http::pages::response::{reject_form, render};
-use symbolon_server_http::recipes::connect::id_and_prefix;
+use symbolon_http::commit::confirmation::CONFIRM_FIELD;
+use symbolon_http::edit_form::{self, FormBaseline, SaveAttempt, Snapshot};
+use symbolon_http::middleware::error::ApiError;
+use symbolon_http::middleware::read::{self, PathParams};
+use symbolon_http::pages::response::{reject_form, render};
+use symbolon_http::recipes::connect::id_and_prefix;
 
 use super::launch_url::path_segment;
 use super::settings::{app_not_found, recipe_of};

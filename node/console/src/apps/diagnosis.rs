@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 use symbolon_core::state::Client;
-use symbolon_server_http::app::audit_events::split_error_code;
-use symbolon_server_http::audit::identify_refusal;
-use symbolon_server_http::i18n::sentence::SafeHtml;
+use symbolon_http::app::audit_events::split_error_code;
+use symbolon_http::audit::identify_refusal;
+use symbolon_http::i18n::sentence::SafeHtml;
 
 use super::launch_url::{display_host, path_segment};
 use crate::Console;

@@ -5,8 +5,8 @@ use axum::response::Response;
 use symbolon_core::admin::{RemoveAppLogo, SetAppLogo};
 use symbolon_core::request::Receipt;
 use symbolon_core::state::{Client, MAX_APP_LOGO_BYTES};
-use symbolon_server_http::middleware::read::{self, PathParams, WaitParams};
-use symbolon_server_http::setup::branding::Logo;
+use symbolon_http::middleware::read::{self, PathParams, WaitParams};
+use symbolon_http::setup::branding::Logo;
 
 use super::detail;
 use super::launch_url::path_segment;

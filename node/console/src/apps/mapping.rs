@@ -8,12 +8,12 @@ use axum::extract::Request;
 use axum::response::Response;
 use serde_json::{Value, json};
 use symbolon_core::state::{ClaimMapping, ClaimSource, ClaimTarget, View};
-use symbolon_server_http::edit_form::{self, FieldKind, FormBaseline, SaveAttempt, Snapshot};
-use symbolon_server_http::i18n::Texts;
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::middleware::read::{self, FormFields};
-use symbolon_server_http::pages::response::{reject_form, render, see_other};
+use symbolon_http::edit_form::{self, FieldKind, FormBaseline, SaveAttempt, Snapshot};
+use symbolon_http::i18n::Texts;
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::middleware::error::ApiError;
+use symbolon_http::middleware::read::{self, FormFields};
+use symbolon_http::pages::response::{reject_form, render, see_other};
 
 use super::mapping_owner::{MappingOwner, StoredMappings};
 use super::new::FieldErrors;

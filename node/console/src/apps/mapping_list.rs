@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use symbolon_core::fault::Message;
 use symbolon_core::state::{ClaimMapping, ClaimSource};
-use symbolon_server_http::i18n::sentence::SafeHtml;
+use symbolon_http::i18n::sentence::SafeHtml;
 
 use super::mapping::{source_label, target_label, wire_name};
 use super::mapping_owner::MappingOwner;

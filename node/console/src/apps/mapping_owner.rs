@@ -6,8 +6,8 @@ use axum::response::Response;
 use serde_json::Value;
 use symbolon_core::admin::{EditClient, EditTarget, PutItem};
 use symbolon_core::state::{ClaimMapping, ClaimSource, Scope, View};
-use symbolon_server_http::edit_form::{SaveAttempt, Snapshot};
-use symbolon_server_http::middleware::error::ApiError;
+use symbolon_http::edit_form::{SaveAttempt, Snapshot};
+use symbolon_http::middleware::error::ApiError;
 
 use super::claims::{claims_path, find_mappable_app};
 use super::launch_url::path_segment;

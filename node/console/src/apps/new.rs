@@ -13,16 +13,16 @@ use symbolon_core::admin::{
 use symbolon_core::fault::Message;
 use symbolon_core::request::{Receipt, Refusal};
 use symbolon_core::state::{Client, Group, NameClaimError, NameClaimant, Namespace};
-use symbolon_server_http::i18n::Texts;
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::middleware::read::{self, FormFields, WaitParams};
-use symbolon_server_http::pages::app_logos::recipe_logo_url;
-use symbolon_server_http::pages::response::{reject_form, render};
-use symbolon_server_http::recipes::connect::{
+use symbolon_http::i18n::Texts;
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::middleware::error::ApiError;
+use symbolon_http::middleware::read::{self, FormFields, WaitParams};
+use symbolon_http::pages::app_logos::recipe_logo_url;
+use symbolon_http::pages::response::{reject_form, render};
+use symbolon_http::recipes::connect::{
     ConnectRequest, RecipeValues, derive_client_id, id_and_prefix, normalize_origin, with_defaults,
 };
-use symbolon_server_http::recipes::{AddressCount, Recipe, built_in_recipe};
+use symbolon_http::recipes::{AddressCount, Recipe, built_in_recipe};
 use zeroize::Zeroizing;
 
 use super::settings::{DisplayReason, SettingsSource, common_values, replication_query, show};

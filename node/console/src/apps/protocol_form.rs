@@ -3,18 +3,18 @@
 use askama::Template;
 use axum::body::Bytes;
 use serde_json::{Map, Value, json};
+use symbolon_base::config::decode_text;
 use symbolon_core::apps::saml::attribute_warnings;
 use symbolon_core::apps::{has_field, protocol_fields};
 use symbolon_core::state::{AppProtocol, Client, schema_of};
-use symbolon_server_base::config::decode_text;
-use symbolon_server_http::edit_form::{EMPTY_LIST, FieldKind, Snapshot};
-use symbolon_server_http::i18n::Texts;
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::middleware::read::FormFields;
-use symbolon_server_http::recipes::Recipe;
-use symbolon_server_http::recipes::protocols::request::{self, METADATA_FIELD};
-use symbolon_server_http::saml::metadata::REQUESTED_FIELDS;
+use symbolon_http::edit_form::{EMPTY_LIST, FieldKind, Snapshot};
+use symbolon_http::i18n::Texts;
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::middleware::error::ApiError;
+use symbolon_http::middleware::read::FormFields;
+use symbolon_http::recipes::Recipe;
+use symbolon_http::recipes::protocols::request::{self, METADATA_FIELD};
+use symbolon_http::saml::metadata::REQUESTED_FIELDS;
 
 use super::access::split_group_names;
 use super::new::FieldErrors;

@@ -7,13 +7,13 @@ use axum::response::Response;
 use serde_json::{Map, Value};
 use symbolon_core::fault::Message;
 use symbolon_core::state::AppProtocol;
-use symbolon_server_http::i18n::Texts;
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::middleware::read::{self, FormFields, WaitParams};
-use symbolon_server_http::pages::response::see_other;
-use symbolon_server_http::recipes::protocols::request::{AppRequest, all_recipes, find_recipe};
-use symbolon_server_http::recipes::protocols::{NewApp, ProtocolRecipe, saml_recipes, setup_for};
+use symbolon_http::i18n::Texts;
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::middleware::error::ApiError;
+use symbolon_http::middleware::read::{self, FormFields, WaitParams};
+use symbolon_http::pages::response::see_other;
+use symbolon_http::recipes::protocols::request::{AppRequest, all_recipes, find_recipe};
+use symbolon_http::recipes::protocols::{NewApp, ProtocolRecipe, saml_recipes, setup_for};
 
 use super::AppKind;
 use super::new::{

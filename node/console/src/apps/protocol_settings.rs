@@ -1,11 +1,11 @@
 //! The settings of a forward auth, LDAP, SAML or MCP app, in the formats that `symbolon app settings --as` prints.
 
 use symbolon_core::state::{AppProtocol, View};
-use symbolon_server_http::apps::connection;
-use symbolon_server_http::i18n::Texts;
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::recipes::fill::FilledSetting;
-use symbolon_server_http::recipes::protocols::{self, ConnectedApp, ForwardAuthSetup, ProtocolSetup, SettingsFormat};
+use symbolon_http::apps::connection;
+use symbolon_http::i18n::Texts;
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::recipes::fill::FilledSetting;
+use symbolon_http::recipes::protocols::{self, ConnectedApp, ForwardAuthSetup, ProtocolSetup, SettingsFormat};
 
 use super::settings::{DisplayReason, SettingsSource, SetupMethod};
 use crate::{Console, query_param};

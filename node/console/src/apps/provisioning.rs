@@ -10,12 +10,12 @@ use symbolon_core::provisioning::{
 };
 use symbolon_core::request::Receipt;
 use symbolon_core::state::Client;
-use symbolon_server_http::admin::provisioning::ProvisioningReport;
-use symbolon_server_http::i18n::Texts;
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::middleware::read::{self, PathParams, WaitParams};
-use symbolon_server_http::pages::response::render;
+use symbolon_http::admin::provisioning::ProvisioningReport;
+use symbolon_http::i18n::Texts;
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::middleware::error::ApiError;
+use symbolon_http::middleware::read::{self, PathParams, WaitParams};
+use symbolon_http::pages::response::render;
 
 use super::launch_url::path_segment;
 use super::settings::app_not_found;

@@ -3,9 +3,9 @@
 use askama::Template;
 use axum::extract::{RawQuery, Request};
 use axum::response::Response;
-use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::middleware::read::PathParams;
-use symbolon_server_http::pages::response::render;
+use symbolon_http::middleware::error::ApiError;
+use symbolon_http::middleware::read::PathParams;
+use symbolon_http::pages::response::render;
 
 use super::mapping;
 use super::mapping_list::MappingList;

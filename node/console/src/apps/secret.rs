@@ -8,11 +8,11 @@ use axum::response::Response;
 use hyper::StatusCode;
 use symbolon_core::admin::{EditTarget, NewClientCredentials, RotateSecret};
 use symbolon_core::state::{Client, View};
-use symbolon_server_http::edit_form::{self, FormBaseline, SaveAttempt, Snapshot};
-use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::middleware::read::{self, PathParams};
-use symbolon_server_http::pages::problem::{message_page, unavailable_page};
-use symbolon_server_http::pages::response::{reject_form, render};
+use symbolon_http::edit_form::{self, FormBaseline, SaveAttempt, Snapshot};
+use symbolon_http::middleware::error::ApiError;
+use symbolon_http::middleware::read::{self, PathParams};
+use symbolon_http::pages::problem::{message_page, unavailable_page};
+use symbolon_http::pages::response::{reject_form, render};
 
 use super::launch_url::path_segment;
 use super::settings::{DisplayReason, SettingsSource, app_not_found, replication_query, setting_values, show};

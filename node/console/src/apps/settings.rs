@@ -9,21 +9,19 @@ use symbolon_core::oauth;
 use symbolon_core::request::Receipt;
 use symbolon_core::state::{AppProtocol, Client, DenialReason, View};
 use symbolon_core::time::Wall;
-use symbolon_server_http::app::App;
-use symbolon_server_http::apps::private_ca;
-use symbolon_server_http::i18n::Texts;
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::middleware::read::PathParams;
-use symbolon_server_http::ops::ca_certificate;
-use symbolon_server_http::pages::launch_url::{is_loopback, start_url};
-use symbolon_server_http::pages::problem::message_page;
-use symbolon_server_http::pages::response::render;
-use symbolon_server_http::recipes::connect::RecipeValues;
-use symbolon_server_http::recipes::fill::{FilledSetting, RenderContext};
-use symbolon_server_http::recipes::values::{
-    self, SECRET_PLACEHOLDER, generic_settings, omitted_secrets, random_key,
-};
-use symbolon_server_http::recipes::{EMAIL_VERIFIED, Recipe, Role, built_in_recipe, lacks_claim};
+use symbolon_http::app::App;
+use symbolon_http::apps::private_ca;
+use symbolon_http::i18n::Texts;
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::middleware::read::PathParams;
+use symbolon_http::ops::ca_certificate;
+use symbolon_http::pages::launch_url::{is_loopback, start_url};
+use symbolon_http::pages::problem::message_page;
+use symbolon_http::pages::response::render;
+use symbolon_http::recipes::connect::RecipeValues;
+use symbolon_http::recipes::fill::{FilledSetting, RenderContext};
+use symbolon_http::recipes::values::{self, SECRET_PLACEHOLDER, generic_settings, omitted_secrets, random_key};
+use symbolon_http::recipes::{EMAIL_VERIFIED, Recipe, Role, built_in_recipe, lacks_claim};
 
 use super::access;
 use super::group_apps::roles_without_access;

@@ -12,13 +12,13 @@ use symbolon_core::oauth::{Authorize, AuthorizeDevice, CheckLogoutRedirect, Issu
 use symbolon_core::request::Question;
 use symbolon_core::state::{AppProtocol, Client};
 use symbolon_core::time::Wall;
-use symbolon_server_http::audit::cluster_audit::{self, AuditRequest};
-use symbolon_server_http::edit_form::{self, SaveAttempt};
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::middleware::read::{self, PathParams};
-use symbolon_server_http::pages::launch_url::start_url;
-use symbolon_server_http::pages::response::{render, see_other};
+use symbolon_http::audit::cluster_audit::{self, AuditRequest};
+use symbolon_http::edit_form::{self, SaveAttempt};
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::middleware::error::ApiError;
+use symbolon_http::middleware::read::{self, PathParams};
+use symbolon_http::pages::launch_url::start_url;
+use symbolon_http::pages::response::{render, see_other};
 
 use super::detail;
 use super::diagnosis::{Diagnosis, FailureCause};

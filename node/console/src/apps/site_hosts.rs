@@ -2,8 +2,8 @@
 
 use axum::response::Response;
 use symbolon_core::admin::{ReleaseHost, shared_host_warnings};
-use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::middleware::read::{PathParams, WaitParams};
+use symbolon_http::middleware::error::ApiError;
+use symbolon_http::middleware::read::{PathParams, WaitParams};
 
 use crate::Console;
 use crate::routing::{Requirement, Routes, post};

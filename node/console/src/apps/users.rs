@@ -6,11 +6,11 @@ use axum::response::{IntoResponse, Response};
 use symbolon_core::request::Receipt;
 use symbolon_core::state::{AppIndex, Client, View};
 use symbolon_core::time::Wall;
-use symbolon_server_http::app::App;
-use symbolon_server_http::app::component::Component;
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::limit::BucketHashKey;
-use symbolon_server_http::middleware::read::{self, PathParams};
+use symbolon_http::app::App;
+use symbolon_http::app::component::Component;
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::limit::BucketHashKey;
+use symbolon_http::middleware::read::{self, PathParams};
 
 use super::delete::additional_clients;
 use super::launch_url::path_segment;

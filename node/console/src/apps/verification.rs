@@ -1,12 +1,12 @@
 //! Describes whether an app's setup instructions (its recipe) were tested against the real app, checked against
 //! its source code, or only written from its documentation.
 
+use symbolon_base::formats::date::parse_midnight_s;
 use symbolon_core::time::Wall;
-use symbolon_server_base::formats::date::parse_midnight_s;
-use symbolon_server_http::i18n::Texts;
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::pages::dates::format_date;
-use symbolon_server_http::recipes::Recipe;
+use symbolon_http::i18n::Texts;
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::pages::dates::format_date;
+use symbolon_http::recipes::Recipe;
 
 /// The app version and the day of the recipe's last successful test, from its field `tried`.
 fn last_test(tried: &str) -> Option<(&str, Wall)> {
@@ -46,7 +46,7 @@ impl RecipeVerification {
 
 #[cfg(test)]
 mod tests {
-    use symbolon_server_http::recipes::built_in_recipes;
+    use symbolon_http::recipes::built_in_recipes;
 
     #[test]
     fn every_built_in_recipe_has_a_readable_test_or_a_guide_to_link_to() {

@@ -5,7 +5,7 @@ use serde_json::Value;
 use symbolon_core::state::{Client, Group, Namespace, View};
 use symbolon_core::wire::audit::AuditEntry;
 use symbolon_core::wire::audit_subject::{SubjectParts, split_user_record};
-use symbolon_server_http::audit::cluster_audit::AuditRequest;
+use symbolon_http::audit::cluster_audit::AuditRequest;
 
 use crate::query_param;
 use crate::users::{display_name, group_path, url_encode, user_page_path};

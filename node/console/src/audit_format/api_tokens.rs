@@ -1,7 +1,7 @@
 //! Formats audit log entries about API tokens.
 
 use symbolon_core::state::ApiToken;
-use symbolon_server_http::i18n::sentence::SafeHtml;
+use symbolon_http::i18n::sentence::SafeHtml;
 
 use super::{AuditEvent, AuditFormatter};
 

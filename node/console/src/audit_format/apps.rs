@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use symbolon_core::state::Client;
-use symbolon_server_http::i18n::sentence::SafeHtml;
+use symbolon_http::i18n::sentence::SafeHtml;
 
 use super::{AuditEvent, AuditFormatter};
 use crate::apps::field_texts;

@@ -4,8 +4,8 @@ use serde_json::Value;
 use symbolon_core::state::{ApiToken, Client};
 use symbolon_core::time::Wall;
 use symbolon_core::wire::audit::REDACTED;
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::pages::dates::time_element;
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::pages::dates::time_element;
 
 use super::{AuditFormatter, AuditRow};
 use crate::settings::labels;

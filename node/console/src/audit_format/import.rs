@@ -1,6 +1,6 @@
 //! Formats audit log entries about imports.
 
-use symbolon_server_http::i18n::sentence::SafeHtml;
+use symbolon_http::i18n::sentence::SafeHtml;
 
 use super::{AuditEvent, AuditFormatter};
 

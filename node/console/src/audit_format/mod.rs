@@ -13,16 +13,16 @@ mod scim_source;
 use std::sync::Arc;
 
 use serde_json::Value;
+use symbolon_base::ports::AUTHENTICATING_ACTIONS;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::state::{Client, Group, Scope, View};
 use symbolon_core::time::Wall;
 use symbolon_core::wire::audit::AuditEntry;
 use symbolon_core::wire::audit_subject::{LinkKind, SubjectParts, split_user_record};
-use symbolon_server_base::ports::AUTHENTICATING_ACTIONS;
-use symbolon_server_http::app::audit_events::{MESSAGE_DETAIL_KEY, split_error_code};
-use symbolon_server_http::i18n::Texts;
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::node_name::unique_node_name;
+use symbolon_http::app::audit_events::{MESSAGE_DETAIL_KEY, split_error_code};
+use symbolon_http::i18n::Texts;
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::node_name::unique_node_name;
 
 use super::cluster::format_time;
 

@@ -1,8 +1,8 @@
 //! Audit entries about renames, conflicts and offboardings, and about the changes that users make to their own profiles.
 
 use symbolon_core::time::Wall;
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::pages::dates::time_element;
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::pages::dates::time_element;
 
 use super::{AuditEvent, AuditFormatter};
 

@@ -1,6 +1,6 @@
 //! Audit log entries about SAML certificates.
 
-use symbolon_server_http::i18n::sentence::SafeHtml;
+use symbolon_http::i18n::sentence::SafeHtml;
 
 use super::{AuditEvent, AuditFormatter};
 

@@ -1,7 +1,7 @@
 //! The overview's checklist for new installations. Every step is derived from the current state.
 
-use symbolon_server_http::admin::issuer_url;
-use symbolon_server_http::i18n::sentence::SafeHtml;
+use symbolon_http::admin::issuer_url;
+use symbolon_http::i18n::sentence::SafeHtml;
 
 use super::failover_status::FailoverStatus;
 use crate::Console;

@@ -9,10 +9,10 @@ use axum::response::{IntoResponse, Response};
 use hyper::HeaderMap;
 use hyper::body::Bytes;
 use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, COOKIE, HeaderName};
+use symbolon_base::runtime::shutdown::wait_for_stop;
 use symbolon_core::time::Tick;
-use symbolon_server_base::runtime::shutdown::wait_for_stop;
-use symbolon_server_http::pages::PageContext;
-use symbolon_server_http::session::from_cookie;
+use symbolon_http::pages::PageContext;
+use symbolon_http::session::from_cookie;
 use tokio::sync::watch;
 
 use super::format_sse_event;

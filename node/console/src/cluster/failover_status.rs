@@ -4,12 +4,12 @@ use askama::Template;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::state::{FailoverEvidence, FailoverRecord, View};
 use symbolon_core::time::Wall;
-use symbolon_server_http::admin::issuer_url;
-use symbolon_server_http::i18n::Texts;
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::node_name::name_or_id;
-use symbolon_server_http::pages::PageContext;
-use symbolon_server_http::pages::dates::date_element;
+use symbolon_http::admin::issuer_url;
+use symbolon_http::i18n::Texts;
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::node_name::name_or_id;
+use symbolon_http::pages::PageContext;
+use symbolon_http::pages::dates::date_element;
 
 use super::{ClusterMonitor, lock};
 use crate::Console;

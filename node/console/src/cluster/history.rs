@@ -11,7 +11,7 @@ use symbolon_core::crdt::{Digest, NodeId};
 use symbolon_core::gossip::{PeerStats, Stats};
 use symbolon_core::state::View;
 use symbolon_core::time::{Now, Tick, Wall};
-use symbolon_server_http::node_name::unique_node_name;
+use symbolon_http::node_name::unique_node_name;
 
 use super::probes::Probes;
 use super::status;

@@ -4,7 +4,7 @@ use std::f64::consts::TAU;
 
 use askama::Template;
 use symbolon_api::health::Health;
-use symbolon_server_http::i18n::Texts;
+use symbolon_http::i18n::Texts;
 
 use super::render::NodeRow;
 use super::status::StatusBadge;

@@ -25,12 +25,12 @@ use std::time::Duration;
 
 use hyper::body::Bytes;
 use symbolon_core::time::Tick;
-use symbolon_server_http::app::App;
-use symbolon_server_http::app::component::Component;
-use symbolon_server_http::i18n::Texts;
-use symbolon_server_http::limit::BucketHashKey;
-use symbolon_server_http::ops;
-use symbolon_server_http::pages::Site;
+use symbolon_http::app::App;
+use symbolon_http::app::component::Component;
+use symbolon_http::i18n::Texts;
+use symbolon_http::limit::BucketHashKey;
+use symbolon_http::ops;
+use symbolon_http::pages::Site;
 use tokio::sync::watch;
 
 use self::delivery_links::DeliveryLink;

@@ -6,14 +6,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use symbolon_api::readiness::{Condition, Readiness};
+use symbolon_base::cluster::members::PeerQueryError;
+use symbolon_base::runtime::task;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::fault::Reject;
 use symbolon_core::gossip::PeerStats;
 use symbolon_core::time::{Tick, Wall};
-use symbolon_server_base::cluster::members::PeerQueryError;
-use symbolon_server_base::runtime::task;
-use symbolon_server_http::app::App;
-use symbolon_server_http::ops::readiness_query::{KIND, NodeReport};
+use symbolon_http::app::App;
+use symbolon_http::ops::readiness_query::{KIND, NodeReport};
 use tokio::task::JoinHandle;
 
 use super::lock;

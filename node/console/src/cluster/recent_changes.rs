@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::Value;
+use symbolon_base::ports::OriginFilter;
 use symbolon_core::crdt::Digest;
 use symbolon_core::state::{Client, Scope, View};
 use symbolon_core::time::Tick;
-use symbolon_server_base::ports::OriginFilter;
-use symbolon_server_http::app::App;
-use symbolon_server_http::audit::cluster_audit::{self, AuditRequest};
+use symbolon_http::app::App;
+use symbolon_http::audit::cluster_audit::{self, AuditRequest};
 
 use super::lock;
 use crate::cluster::ClusterMonitor;

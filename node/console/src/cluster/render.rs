@@ -7,13 +7,13 @@ use std::sync::Arc;
 use askama::Template;
 use symbolon_api::health::Health;
 use symbolon_api::readiness::Condition;
+use symbolon_base::formats::date::time_of_day;
 use symbolon_core::crdt::Digest;
 use symbolon_core::fault::Message;
 use symbolon_core::replica::condition_message;
 use symbolon_core::time::Wall;
-use symbolon_server_base::formats::date::time_of_day;
-use symbolon_server_http::i18n::Texts;
-use symbolon_server_http::i18n::sentence::SafeHtml;
+use symbolon_http::i18n::Texts;
+use symbolon_http::i18n::sentence::SafeHtml;
 
 use super::LIVE_REGION_ID;
 use super::delivery_links::DeliveryLink;

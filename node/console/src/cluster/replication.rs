@@ -2,7 +2,7 @@
 
 use askama::Template;
 use axum::response::Response;
-use symbolon_server_http::pages::response::render;
+use symbolon_http::pages::response::render;
 
 use super::RenderedSample;
 use crate::Console;

@@ -5,8 +5,8 @@ use symbolon_core::admin::CompleteReview;
 use symbolon_core::provisioning::TargetMark;
 use symbolon_core::state::View;
 use symbolon_core::time::Wall;
-use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::middleware::read::WaitParams;
+use symbolon_http::middleware::error::ApiError;
+use symbolon_http::middleware::read::WaitParams;
 
 use super::delivery_links::DeliveryLink;
 use crate::Console;

@@ -3,17 +3,17 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use symbolon_base::formats::urls::without_brackets;
 use symbolon_core::state::View;
 use symbolon_core::uri;
-use symbolon_server_base::formats::urls::without_brackets;
-use symbolon_server_http::admin::issuer_url;
-use symbolon_server_http::i18n::Texts;
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::node_name::name_or_id;
-use symbolon_server_http::pages::PageContext;
-use symbolon_server_http::pages::launch_url::is_loopback;
-use symbolon_server_http::recipes::failover::{Layout, Member, Proxy, ProxyOptions};
-use symbolon_server_http::setup::deployment::Deployment;
+use symbolon_http::admin::issuer_url;
+use symbolon_http::i18n::Texts;
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::node_name::name_or_id;
+use symbolon_http::pages::PageContext;
+use symbolon_http::pages::launch_url::is_loopback;
+use symbolon_http::recipes::failover::{Layout, Member, Proxy, ProxyOptions};
+use symbolon_http::setup::deployment::Deployment;
 
 pub(crate) const EXAMPLE_HOST: &str = "id.example.org";
 /// The lowest port that is proposed for a load balancer on the nodes' machine.

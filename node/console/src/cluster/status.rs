@@ -3,8 +3,8 @@
 use askama::Template;
 use symbolon_api::health::{Health, Severity};
 use symbolon_core::admission::Standing;
-use symbolon_server_http::i18n::Texts;
-use symbolon_server_http::i18n::sentence::SafeHtml;
+use symbolon_http::i18n::Texts;
+use symbolon_http::i18n::sentence::SafeHtml;
 
 /// Renders as a badge. The diagram uses the same word, class and icon.
 #[derive(Template)]

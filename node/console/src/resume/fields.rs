@@ -4,7 +4,7 @@
 
 use symbolon_core::login::InterruptedForm;
 use symbolon_core::state::{TokenGrant, TokenRole};
-use symbolon_server_http::i18n::SafeHtml;
+use symbolon_http::i18n::SafeHtml;
 
 use super::FormDescriber;
 use crate::api_tokens::{grant_texts, role_texts};

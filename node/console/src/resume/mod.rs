@@ -12,11 +12,11 @@ use axum::response::Response;
 use hyper::HeaderMap;
 use symbolon_core::login::InterruptedForm;
 use symbolon_core::state::{Client, View};
-use symbolon_server_http::i18n::{SafeHtml, Texts};
-use symbolon_server_http::login::interrupted_form::{PAGE_PATH, restore};
-use symbolon_server_http::middleware::routing::{Routes, get};
-use symbolon_server_http::pages::response::render;
-use symbolon_server_http::pages::{PageContext, Site};
+use symbolon_http::i18n::{SafeHtml, Texts};
+use symbolon_http::login::interrupted_form::{PAGE_PATH, restore};
+use symbolon_http::middleware::routing::{Routes, get};
+use symbolon_http::pages::response::render;
+use symbolon_http::pages::{PageContext, Site};
 
 use self::fields::Entry;
 

@@ -1,6 +1,6 @@
 //! Names the action of an interrupted form, and the object to which it applies.
 
-use symbolon_server_http::i18n::SafeHtml;
+use symbolon_http::i18n::SafeHtml;
 
 use super::FormDescriber;
 

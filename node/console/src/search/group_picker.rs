@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use symbolon_core::state::{Group, View};
-use symbolon_server_http::middleware::read::FormFields;
+use symbolon_http::middleware::read::FormFields;
 
 /// The maximum number of unselected groups that get a tile. The search field finds the others.
 const MAX_OFFERED: usize = 36;

@@ -13,8 +13,8 @@ use axum::response::{IntoResponse, Response};
 use hyper::header::{CACHE_CONTROL, X_CONTENT_TYPE_OPTIONS};
 use serde_json::json;
 use symbolon_core::state::View;
-use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::pages::response::{reject_form, render};
+use symbolon_http::middleware::error::ApiError;
+use symbolon_http::pages::response::{reject_form, render};
 
 pub(crate) use self::group_picker::GroupPicker;
 use self::query::{MAX_QUERY_CHARS, Query};

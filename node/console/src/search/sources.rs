@@ -2,9 +2,9 @@
 
 use serde::Serialize;
 use symbolon_core::state::{Client, Group, View};
-use symbolon_server_http::i18n::Texts;
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::pages::IconData;
+use symbolon_http::i18n::Texts;
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::pages::IconData;
 
 use super::query::{Query, Rank};
 use crate::Console;

@@ -9,10 +9,10 @@ use hyper::body::Bytes;
 use serde_json::{Value, json};
 use symbolon_core::request::{Context, WorkResults};
 use symbolon_core::state::MAX_SITE_LOGO_BYTES;
-use symbolon_server_http::edit_form::FormBaseline;
-use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::middleware::read::{Files, FormFields};
-use symbolon_server_http::setup::branding::Logo;
+use symbolon_http::edit_form::FormBaseline;
+use symbolon_http::middleware::error::ApiError;
+use symbolon_http::middleware::read::{Files, FormFields};
+use symbolon_http::setup::branding::Logo;
 use zeroize::Zeroizing;
 
 use super::form::{Control, SettingsArea, SettingsForm};

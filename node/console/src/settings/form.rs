@@ -2,11 +2,11 @@
 
 use serde_json::{Value, json};
 use symbolon_api::presets::Preset;
+use symbolon_base::config::options::{self, OptionKind};
 use symbolon_core::config::Policies;
 use symbolon_core::state::{GeneralSection, SectionName};
 use symbolon_core::uri;
-use symbolon_server_base::config::options::{self, OptionKind};
-use symbolon_server_http::settings::{self, UploadKind};
+use symbolon_http::settings::{self, UploadKind};
 
 /// A page of the settings, or a list of providers or integrations with their forms.
 #[derive(Clone, Copy, PartialEq, Eq)]

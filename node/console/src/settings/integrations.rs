@@ -5,10 +5,10 @@ use axum::extract::{RawQuery, Request};
 use axum::response::{IntoResponse, Response};
 use hyper::Method;
 use symbolon_core::state::{Client, SectionName};
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::middleware::read::{self, PathParams};
-use symbolon_server_http::ops::scim_health::needs_token;
-use symbolon_server_http::pages::response::render;
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::middleware::read::{self, PathParams};
+use symbolon_http::ops::scim_health::needs_token;
+use symbolon_http::pages::response::render;
 
 use super::form::{Integration, SettingsArea, SettingsForm};
 use super::{PageResult, labels, remove, show_form, stored_section};

@@ -2,8 +2,8 @@
 //! section of `en.toml`, so a new setting needs no code here.
 
 use symbolon_core::state::{GeneralSection, SectionName};
-use symbolon_server_http::i18n::Texts;
-use symbolon_server_http::i18n::sentence::SafeHtml;
+use symbolon_http::i18n::Texts;
+use symbolon_http::i18n::sentence::SafeHtml;
 
 use super::form::{Integration, SettingsArea, SettingsForm};
 

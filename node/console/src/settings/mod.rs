@@ -20,12 +20,12 @@ use hyper::StatusCode;
 use symbolon_api::settings::{SettingsBody, SettingsSection, SettingsTestBody};
 use symbolon_core::admin::EditTarget;
 use symbolon_core::state::{GeneralSection, MAX_SITE_LOGO_BYTES, View, Webhook};
-use symbolon_server_http::admin;
-use symbolon_server_http::edit_form::{self, SaveAttempt};
-use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::middleware::read::{self, Files, FormFields, WaitParams};
-use symbolon_server_http::settings::candidate::UpdateMode;
-use symbolon_server_http::setup::branding::Logo;
+use symbolon_http::admin;
+use symbolon_http::edit_form::{self, SaveAttempt};
+use symbolon_http::middleware::error::ApiError;
+use symbolon_http::middleware::read::{self, Files, FormFields, WaitParams};
+use symbolon_http::settings::candidate::UpdateMode;
+use symbolon_http::setup::branding::Logo;
 
 use self::draft::SettingsDraft;
 use self::form::{Control, Integration, SettingsArea, SettingsForm};

@@ -2,9 +2,9 @@
 
 use askama::Template;
 use symbolon_core::state::{GeneralSection, SectionName, View};
-use symbolon_server_http::i18n::Texts;
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::pages::{IconData, Site};
+use symbolon_http::i18n::Texts;
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::pages::{IconData, Site};
 
 use super::form::{Integration, SettingsArea, SettingsForm};
 use super::labels;

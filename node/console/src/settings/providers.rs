@@ -9,9 +9,9 @@ use serde_json::Value;
 use symbolon_api::presets::Preset;
 use symbolon_api::settings::SettingsSection;
 use symbolon_core::state::SectionName;
-use symbolon_server_http::admin;
-use symbolon_server_http::middleware::read::{self, PathParams};
-use symbolon_server_http::pages::response::render;
+use symbolon_http::admin;
+use symbolon_http::middleware::read::{self, PathParams};
+use symbolon_http::pages::response::render;
 
 use super::draft::SettingsDraft;
 use super::form::{SettingsArea, SettingsForm};

@@ -4,9 +4,9 @@ use axum::response::IntoResponse;
 use hyper::Method;
 use symbolon_core::request::SideEffect;
 use symbolon_core::state::SectionName;
-use symbolon_server_http::admin;
-use symbolon_server_http::middleware::read::{PathParams, WaitParams};
-use symbolon_server_http::pages::response::{reject_form, render};
+use symbolon_http::admin;
+use symbolon_http::middleware::read::{PathParams, WaitParams};
+use symbolon_http::pages::response::{reject_form, render};
 
 use super::form::{Integration, SettingsArea, SettingsForm};
 use super::{PageResult, providers};

@@ -1,8 +1,8 @@
 //! Arranges the fields of a settings form in cards.
 
-use symbolon_server_http::i18n::Texts;
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::pages::IconData;
+use symbolon_http::i18n::Texts;
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::pages::IconData;
 
 use super::form::{SettingsArea, SettingsForm};
 

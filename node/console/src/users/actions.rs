@@ -10,10 +10,10 @@ use symbolon_core::admin::{
 };
 use symbolon_core::request::SideEffect;
 use symbolon_core::state::{AppSessionEnd, View};
-use symbolon_server_http::edit_form::{self, SaveAttempt, Snapshot};
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::middleware::read::{self, PathParams, WaitParams};
-use symbolon_server_http::pages::response::{reject_form, render};
+use symbolon_http::edit_form::{self, SaveAttempt, Snapshot};
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::middleware::read::{self, PathParams, WaitParams};
+use symbolon_http::pages::response::{reject_form, render};
 
 use super::super::Console;
 use super::super::confirmation::{ConfirmActionPage, ConfirmationTexts};

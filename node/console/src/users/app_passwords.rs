@@ -3,9 +3,9 @@
 use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use symbolon_core::login::RevokeAppPasswords;
-use symbolon_server_http::admin::app_passwords;
-use symbolon_server_http::middleware::read::{self, PathParams, WaitParams};
-use symbolon_server_http::pages::response::see_other;
+use symbolon_http::admin::app_passwords;
+use symbolon_http::middleware::read::{self, PathParams, WaitParams};
+use symbolon_http::pages::response::see_other;
 
 use super::super::Console;
 use super::user_page_path;

@@ -14,10 +14,10 @@ use symbolon_api::bulk::{BulkAction, BulkRequest, BulkResult};
 use symbolon_core::admin::UserStatus;
 use symbolon_core::login::PendingInvitation;
 use symbolon_core::state::View;
-use symbolon_server_http::admin::bulk::{apply_action, strip_error_prefix, user_summary};
-use symbolon_server_http::middleware::error::{ApiError, to_api_reason};
-use symbolon_server_http::middleware::read::{self, FormFields, WaitParams};
-use symbolon_server_http::pages::response::see_other;
+use symbolon_http::admin::bulk::{apply_action, strip_error_prefix, user_summary};
+use symbolon_http::middleware::error::{ApiError, to_api_reason};
+use symbolon_http::middleware::read::{self, FormFields, WaitParams};
+use symbolon_http::pages::response::see_other;
 
 use super::super::Console;
 use super::export::{self, download_response, users_csv};

@@ -6,12 +6,12 @@ use askama::Template;
 use axum::response::Response;
 use symbolon_api::bulk::{BulkAction, BulkRequest, DEFERRAL_PAUSE_S};
 use symbolon_core::state::View;
-use symbolon_server_http::admin::bulk::{strip_error_prefix, to_bulk_edit};
-use symbolon_server_http::i18n::Texts;
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::pages::launch_url::is_loopback;
-use symbolon_server_http::pages::response::render;
+use symbolon_http::admin::bulk::{strip_error_prefix, to_bulk_edit};
+use symbolon_http::i18n::Texts;
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::middleware::error::ApiError;
+use symbolon_http::pages::launch_url::is_loopback;
+use symbolon_http::pages::response::render;
 
 use super::super::api_tokens::owner_warning;
 use super::super::audit_export::{BYTE_ORDER_MARK, csv_row};

@@ -8,11 +8,11 @@ use axum::response::{IntoResponse, Response};
 use serde_json::{Map, Value, json};
 use symbolon_core::admin::{EditTarget, EditUser};
 use symbolon_core::state::{Profile, View};
-use symbolon_server_http::edit_form::{self, FormBaseline, PREFILLED_CHECKBOX, SaveAttempt, Snapshot};
-use symbolon_server_http::login::sign_in_pages::MAX_APP_REQUEST_BYTES;
-use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::middleware::read::{self, FormFields, PathParams};
-use symbolon_server_http::pages::response::{reject_form, render};
+use symbolon_http::edit_form::{self, FormBaseline, PREFILLED_CHECKBOX, SaveAttempt, Snapshot};
+use symbolon_http::login::sign_in_pages::MAX_APP_REQUEST_BYTES;
+use symbolon_http::middleware::error::ApiError;
+use symbolon_http::middleware::read::{self, FormFields, PathParams};
+use symbolon_http::pages::response::{reject_form, render};
 
 use super::super::Console;
 use super::super::frame::{Frame, MenuItem};

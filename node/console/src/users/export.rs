@@ -9,11 +9,11 @@ use hyper::body::Bytes;
 use hyper::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
 use serde_json::{Value, json};
 use symbolon_api::bulk::UserSummary;
+use symbolon_base::formats::date::iso_date;
 use symbolon_core::state::View;
 use symbolon_core::time::Wall;
-use symbolon_server_base::formats::date::iso_date;
-use symbolon_server_http::admin::bulk::user_summary;
-use symbolon_server_http::middleware::error::ApiError;
+use symbolon_http::admin::bulk::user_summary;
+use symbolon_http::middleware::error::ApiError;
 
 use super::super::Console;
 use super::super::audit_export::{BYTE_ORDER_MARK, csv_row};

@@ -6,8 +6,8 @@ use symbolon_api::bulk::{SORT_ORDERS, sort_key};
 use symbolon_core::admin::UserStatus;
 use symbolon_core::state::{UserRange, View};
 use symbolon_core::time::Wall;
-use symbolon_server_http::admin::bulk::strip_error_prefix;
-use symbolon_server_http::middleware::error::ApiError;
+use symbolon_http::admin::bulk::strip_error_prefix;
+use symbolon_http::middleware::error::ApiError;
 
 use super::super::{Console, query_param};
 use super::display_name;

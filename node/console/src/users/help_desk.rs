@@ -2,8 +2,8 @@
 
 use askama::Template;
 use axum::response::Response;
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::pages::response::render;
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::pages::response::render;
 
 use super::super::Console;
 use super::super::frame::{Frame, MenuItem};

@@ -6,9 +6,9 @@ use askama::Template;
 use serde_json::Value;
 use symbolon_api::bulk::BulkRequest;
 use symbolon_api::import::{ImportReport, ImportedUser, Note};
+use symbolon_http::i18n::sentence::SafeHtml;
 use symbolon_import::ParsedExport;
 use symbolon_import::csv::{self, Column};
-use symbolon_server_http::i18n::sentence::SafeHtml;
 
 use super::super::frame::Frame;
 use super::bulk_pages::InvitationOffer;

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use symbolon_core::state::{CollectionValue, Group, UserIndex, UserRange, View};
 use symbolon_core::time::Wall;
-use symbolon_server_http::app::App;
-use symbolon_server_http::app::component::Component;
-use symbolon_server_http::limit::BucketHashKey;
+use symbolon_http::app::App;
+use symbolon_http::app::component::Component;
+use symbolon_http::limit::BucketHashKey;
 
 use crate::cached_index::{CachedIndex, Index};
 

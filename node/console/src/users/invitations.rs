@@ -13,12 +13,12 @@ use symbolon_core::config::{MAX_INVITATION_USES, MAX_USER_INVITATION_TTL};
 use symbolon_core::request::{Actor, Refusal};
 use symbolon_core::state::{InvitationStatus, UserInvitation, View};
 use symbolon_core::time::Wall;
-use symbolon_server_http::admin::invitations::describe_invitation;
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::middleware::read::{self, FormFields, PathParams, WaitParams};
-use symbolon_server_http::pages::launch_url::is_loopback;
-use symbolon_server_http::pages::response::{reject_form, render};
+use symbolon_http::admin::invitations::describe_invitation;
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::middleware::error::ApiError;
+use symbolon_http::middleware::read::{self, FormFields, PathParams, WaitParams};
+use symbolon_http::pages::launch_url::is_loopback;
+use symbolon_http::pages::response::{reject_form, render};
 
 use super::super::confirmation::ConfirmActionPage;
 use super::super::frame::{Frame, MenuItem};

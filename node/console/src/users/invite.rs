@@ -9,9 +9,9 @@ use serde_json::json;
 use symbolon_core::admin::AddUser;
 use symbolon_core::state::name::{email_address, new_login_name};
 use symbolon_core::state::{Client, Group, NameClaimant, Namespace, View};
-use symbolon_server_http::middleware::read::{self, FormFields, WaitParams};
-use symbolon_server_http::pages::launch_url::is_loopback;
-use symbolon_server_http::pages::response::{reject_form, render};
+use symbolon_http::middleware::read::{self, FormFields, WaitParams};
+use symbolon_http::pages::launch_url::is_loopback;
+use symbolon_http::pages::response::{reject_form, render};
 
 use super::super::frame::{Frame, MenuItem};
 use super::super::{Console, address};

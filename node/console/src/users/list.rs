@@ -8,10 +8,10 @@ use symbolon_api::bulk::SORT_ORDERS;
 use symbolon_core::admin::UserStatus;
 use symbolon_core::login::PendingInvitation;
 use symbolon_core::state::{Group, View};
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::middleware::read::FormFields;
-use symbolon_server_http::pages::dates::date_element;
-use symbolon_server_http::pages::response::render;
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::middleware::read::FormFields;
+use symbolon_http::pages::dates::date_element;
+use symbolon_http::pages::response::render;
 
 use super::super::frame::{Frame, MenuItem};
 use super::super::{Console, query_param};

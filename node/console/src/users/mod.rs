@@ -30,8 +30,8 @@ use axum::response::{IntoResponse, Response};
 use symbolon_core::config::Upstream;
 use symbolon_core::request::Refusal;
 use symbolon_core::state::{Credential, View};
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::middleware::error::ApiError;
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::middleware::error::ApiError;
 
 pub(crate) use self::bulk_pages::action_label;
 pub use self::export::users_csv;

@@ -6,6 +6,7 @@ use askama::Template;
 use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use hyper::HeaderMap;
+use symbolon_base::formats::date::Zone;
 use symbolon_core::admin::{EditTarget, OffboardUser, ScheduleOffboarding};
 use symbolon_core::provisioning::{AccountState, AccountStatus, user_accounts};
 use symbolon_core::request::Actor;
@@ -13,16 +14,15 @@ use symbolon_core::state::{
     AppSessionEnd, CleanupApp, Client, LogoutState, LogoutStatus, MAX_APP_SESSIONS, OffboardingRecord, View,
 };
 use symbolon_core::time::Wall;
-use symbolon_server_base::formats::date::Zone;
-use symbolon_server_http::edit_form::{self, FormBaseline, SaveAttempt, Snapshot};
-use symbolon_server_http::i18n::Texts;
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::middleware::read::{self, PathParams, WaitParams};
-use symbolon_server_http::pages::dates::time_element;
-use symbolon_server_http::pages::response::{reject_form, render};
-use symbolon_server_http::pages::zone::browser_zone;
-use symbolon_server_http::recipes::leavers::RegisteredAccess;
+use symbolon_http::edit_form::{self, FormBaseline, SaveAttempt, Snapshot};
+use symbolon_http::i18n::Texts;
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::middleware::error::ApiError;
+use symbolon_http::middleware::read::{self, PathParams, WaitParams};
+use symbolon_http::pages::dates::time_element;
+use symbolon_http::pages::response::{reject_form, render};
+use symbolon_http::pages::zone::browser_zone;
+use symbolon_http::recipes::leavers::RegisteredAccess;
 
 use super::super::Console;
 use super::super::api_tokens::owner_warning;

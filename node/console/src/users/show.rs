@@ -8,12 +8,12 @@ use axum::response::{IntoResponse, Response};
 use symbolon_core::admin::{EditTarget, EditUser, EndListedSession, SetMembership};
 use symbolon_core::login::foreign_hash;
 use symbolon_core::state::{CollectionValue, Group, Namespace, Profile, View};
-use symbolon_server_http::account::{AuthorizedAppRow, SessionRow, authorized_app_rows, session_row};
-use symbolon_server_http::edit_form::{self, SaveAttempt};
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::middleware::read::{self, PathParams, WaitParams};
-use symbolon_server_http::pages::response::{reject_form, render, see_other};
-use symbolon_server_http::session::decode_session_id;
+use symbolon_http::account::{AuthorizedAppRow, SessionRow, authorized_app_rows, session_row};
+use symbolon_http::edit_form::{self, SaveAttempt};
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::middleware::read::{self, PathParams, WaitParams};
+use symbolon_http::pages::response::{reject_form, render, see_other};
+use symbolon_http::session::decode_session_id;
 
 use super::super::Console;
 use super::super::apps::{AppIcon, UsableApps};

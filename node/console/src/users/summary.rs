@@ -1,8 +1,8 @@
 //! The facts about a user that both administrators and the help desk see.
 
 use symbolon_core::state::{Profile, View};
-use symbolon_server_http::account::app_passwords::{self, AppPasswordRow};
-use symbolon_server_http::i18n::sentence::SafeHtml;
+use symbolon_http::account::app_passwords::{self, AppPasswordRow};
+use symbolon_http::i18n::sentence::SafeHtml;
 
 use super::super::Console;
 use super::{access_check, display_name, is_in_directory, sign_in_methods, user_page_path, user_path};

@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 use symbolon_api::import::Note;
-use symbolon_server_http::i18n::sentence::SafeHtml;
-use symbolon_server_http::i18n::{Texts, message_record};
+use symbolon_http::i18n::sentence::SafeHtml;
+use symbolon_http::i18n::{Texts, message_record};
 
 /// An English message in the reader's language, with a remedy that the console offers.
 pub(super) fn console_message(texts: &Texts, english: &str) -> SafeHtml<'static> {

@@ -23,6 +23,7 @@ use hyper::header::HeaderMap;
 use qrcode::QrCode;
 use qrcode::render::svg;
 use serde_json::json;
+use symbolon_base::crypto::password::MAX_PASSWORD_BYTES;
 use symbolon_core::admin::{Conditional, Precondition};
 use symbolon_core::config::Upstream;
 use symbolon_core::fault::Message;
@@ -34,7 +35,6 @@ use symbolon_core::login::{
 use symbolon_core::oauth::Form;
 use symbolon_core::request::{Actor, Context, Question, Receipt, WorkResults};
 use symbolon_core::state::{Credential, Passkey, View};
-use symbolon_server_base::crypto::password::MAX_PASSWORD_BYTES;
 use zeroize::Zeroizing;
 
 pub use self::access::{AuthorizedAppRow, SessionRow, authorized_app_rows, session_row};

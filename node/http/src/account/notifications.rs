@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use symbolon_base::formats::mail_message::is_email_address;
 use symbolon_core::login::CredentialNotice;
-use symbolon_server_base::formats::mail_message::is_email_address;
 
 use crate::app::App;
 use crate::app::component::Component;

@@ -8,6 +8,8 @@ use askama::Template;
 use axum::extract::{ConnectInfo, Request};
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
+use symbolon_base::formats::mail_message::is_email_address;
+use symbolon_base::mail::mask_address;
 use symbolon_core::admin::EditTarget;
 use symbolon_core::login::{
     CancelEmailChange, ConfirmEmailChange, EmailConfirmation, EmailLink, EmailLinkFault, ReadEmailLink,
@@ -15,8 +17,6 @@ use symbolon_core::login::{
 };
 use symbolon_core::request::{Actor, Question};
 use symbolon_core::state::{Profile, ProfileSource, View};
-use symbolon_server_base::formats::mail_message::is_email_address;
-use symbolon_server_base::mail::mask_address;
 use zeroize::Zeroizing;
 
 use super::form::AccountForm;

@@ -7,7 +7,7 @@ use axum::response::Response;
 use hyper::Uri;
 use serde_json::Value;
 use symbolon_api::audit::{AuditLog, AuditQuery};
-use symbolon_server_base::ports::AuditSearch;
+use symbolon_base::ports::AuditSearch;
 
 use super::page::{ListUrl, with_link};
 use crate::app::App;

@@ -11,14 +11,14 @@ use symbolon_api::bulk::{
     BulkAction, BulkRequest, BulkResult, InvitationSummary, PlannedRow, UpdatePlan, UpdateRow, UpdateRows, UserEdit,
     UserMatches, UserQuery, UserSummary,
 };
+use symbolon_base::formats::mail_message::Message;
+use symbolon_base::runtime::task;
 use symbolon_core::admin::{BulkEdit, BulkStep, EditTarget, Precondition, UserStatus, selected_user};
 use symbolon_core::fault;
 use symbolon_core::login::{InvitationOutcome, InviteIfNeeded, PendingInvitation, RecordDelivery};
 use symbolon_core::request::{Confirmations, MissingConfirmation, Receipt, Refusal, SideEffect, Unavailable};
 use symbolon_core::state::{CollectionValue, Group, InvitationDelivery, Permission, Profile, View};
 use symbolon_core::time::Wall;
-use symbolon_server_base::formats::mail_message::Message;
-use symbolon_server_base::runtime::task;
 use tokio::sync::oneshot;
 
 use super::page::{MAX_PAGE_SIZE, render_users};

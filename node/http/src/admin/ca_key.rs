@@ -7,9 +7,9 @@ use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use serde_json::json;
 use symbolon_api::members::{CaKeyHolders, CaKeyRecipient};
+use symbolon_base::certificate::ca_key_holders;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::request::Actor;
-use symbolon_server_base::certificate::ca_key_holders;
 
 use super::routing::Routes;
 use crate::app::App;

@@ -10,6 +10,7 @@ use symbolon_api::configuration::{
     ApplyBody, ConfigurationExport, ConfigurationObject, ConfigurationPlan, ExportQuery, MAX_BODY_BYTES, MassRemoval,
     ObjectName, PlanBody, PlanProblem, PlannedStep, ReleaseBody, ReleasedObjects, RunOptions, StepNote,
 };
+use symbolon_base::crypto::password::{MAX_PASSWORD_BYTES, validate_hash};
 use symbolon_core::admin::SectionUpdate;
 use symbolon_core::admin::apply::{
     self, ApplyProblem, ApplyRun, ApplySteps, DesiredObject, MAX_OBJECTS, Plan, PlanStep, ReleaseObjects,
@@ -18,7 +19,6 @@ use symbolon_core::admin::apply::{
 use symbolon_core::fault::Invalid;
 use symbolon_core::request::{Actor, Context, Refusal, Unavailable, WorkResults};
 use symbolon_core::state::{ObjectKind, SectionName, View, WebhookOptions};
-use symbolon_server_base::crypto::password::{MAX_PASSWORD_BYTES, validate_hash};
 
 use super::groups::delete_group_in_batches;
 use super::routing::Routes;

@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use serde_json::Value;
 use symbolon_api::settings::PendingDeletion;
+use symbolon_base::ports::AuditLog;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::fault::Message;
 use symbolon_core::request::{Refusal, Unavailable};
 use symbolon_core::state::{BackupSchedule, GeneralSection, SectionName};
 use symbolon_core::time::Wall;
 use symbolon_core::wire::audit_copy::AuditKey;
-use symbolon_server_base::ports::AuditLog;
 use tokio::task::JoinSet;
 
 use crate::app::App;

@@ -7,10 +7,10 @@ use axum::extract::State;
 use hyper::Uri;
 use serde_json::{Value, json};
 use symbolon_api::directory::{RecheckBody, RecheckResult};
+use symbolon_base::runtime::task;
 use symbolon_core::login::LoginFault;
 use symbolon_core::request::Unavailable;
 use symbolon_core::state::Permission;
-use symbolon_server_base::runtime::task;
 use tokio::sync::oneshot;
 
 use super::routing::Routes;

@@ -7,13 +7,13 @@ use axum::http::{HeaderMap, header};
 use axum::response::Response;
 use serde_json::{Map, Value, json};
 use symbolon_api::groups::{GroupResponse, RoleGroupNames};
+use symbolon_base::runtime::task;
 use symbolon_core::admin::{
     AddGroup, DeleteGroup, EditGroup, EditTarget, FinishGroupDeletion, PrepareGroupDeletion, SetRoleGroups, leftovers,
 };
 use symbolon_core::fault::Message;
 use symbolon_core::request::{Question, Receipt, Refusal, Unavailable};
 use symbolon_core::state::{Group, Namespace, View};
-use symbolon_server_base::runtime::task;
 use tokio::sync::oneshot;
 
 use super::names::{aliases, current_name};

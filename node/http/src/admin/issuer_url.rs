@@ -6,11 +6,11 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use symbolon_base::formats::urls::{origin_of, without_brackets};
+use symbolon_base::ports::{Connector, IssuerAnswer};
 use symbolon_core::config::host_of;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::state::View;
-use symbolon_server_base::formats::urls::{origin_of, without_brackets};
-use symbolon_server_base::ports::{Connector, IssuerAnswer};
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 
@@ -225,7 +225,7 @@ fn with_canonical_loopback(url: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use symbolon_server_base::ports::BoxFuture;
+    use symbolon_base::ports::BoxFuture;
 
     use super::*;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::extract::State;
 use serde_json::{Value, json};
 use symbolon_api::mail::{TestMailBody, TestMailResult};
-use symbolon_server_base::formats::mail_message::is_email_address;
+use symbolon_base::formats::mail_message::is_email_address;
 
 use super::routing::Routes;
 use crate::app::App;

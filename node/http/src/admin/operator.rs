@@ -12,11 +12,11 @@ use hyper::HeaderMap;
 use hyper::header::AUTHORIZATION;
 use sha2::{Digest, Sha256};
 use symbolon_api::configuration;
+use symbolon_base::cluster::peer_http::SECRET_HEADER;
 use symbolon_core::fault::Message;
 use symbolon_core::link::RequestTarget;
 use symbolon_core::login::operator::{self, OperatorProof, PREFLIGHT_HEADER, SCHEME, VALIDITY_WINDOW_MS};
 use symbolon_core::time::Wall;
-use symbolon_server_base::cluster::peer_http::SECRET_HEADER;
 
 use super::{import, import_batches, settings};
 use crate::app::App;

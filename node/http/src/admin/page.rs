@@ -11,7 +11,7 @@ use hyper::http::request::Parts;
 use serde::Serialize;
 use serde_json::json;
 use symbolon_api::page::{PageItem, Pagination};
-use symbolon_server_base::formats::urls::path_prefix;
+use symbolon_base::formats::urls::path_prefix;
 
 use crate::app::App;
 use crate::middleware::error::ApiError;

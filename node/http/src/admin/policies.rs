@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 use symbolon_api::settings::{NodeTestResult, SettingsSection, SettingsTestResult};
+use symbolon_base::cluster::members::PeerQueryError;
 use symbolon_core::admin::SetPolicies;
 use symbolon_core::config::Policies;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::request::{Receipt, Unavailable};
 use symbolon_core::state::{Group, Profile, View};
-use symbolon_server_base::cluster::members::PeerQueryError;
 use tokio::task::JoinSet;
 
 use crate::app::App;

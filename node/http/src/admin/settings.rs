@@ -9,11 +9,11 @@ use hyper::Method;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use symbolon_api::settings::{AdoptBody, SettingsBody, SettingsList, SettingsSection};
+use symbolon_base::ports::Workload;
 use symbolon_core::admin::{EditTarget, RemoveSettings, SaveSettings, SectionUpdate, leftovers};
 use symbolon_core::fault::{Invalid, Message};
 use symbolon_core::request::{Receipt, Refusal, Unavailable};
 use symbolon_core::state::{GeneralSection, SectionName, View};
-use symbolon_server_base::ports::Workload;
 
 use super::routing::Routes;
 use super::webhooks::redact_urls;

@@ -6,12 +6,12 @@ use std::time::Duration;
 use axum::extract::State;
 use serde_json::{Value, json};
 use symbolon_api::settings::{NodeTestResult, SettingsTestBody, SettingsTestResult};
+use symbolon_base::cluster::members::PeerQueryError;
+use symbolon_base::formats::mail_message::is_email_address;
+use symbolon_base::ports::ProbeReport;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::query::MAX_QUERY_BYTES;
 use symbolon_core::state::{GeneralSection, SectionName};
-use symbolon_server_base::cluster::members::PeerQueryError;
-use symbolon_server_base::formats::mail_message::is_email_address;
-use symbolon_server_base::ports::ProbeReport;
 use tokio::task::JoinSet;
 use zeroize::Zeroizing;
 

@@ -7,6 +7,7 @@ use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use serde_json::{Map, Value, json};
 use symbolon_api::users::{CreatedUser, LinkQuery, PasswordLink, UserBody, UserResponse};
+use symbolon_base::crypto::password::{MAX_PASSWORD_BYTES, validate_hash};
 use symbolon_core::admin::{
     AddUser, DeleteUser, EditTarget, EditUser, Password, ResetFactors, SetDisabled, SetMembership, UpdateUser,
     account_recovery,
@@ -16,7 +17,6 @@ use symbolon_core::request::{Actor, Question, Receipt, Refusal, UserDenial};
 use symbolon_core::state::name::new_login_name;
 use symbolon_core::state::{InvitationDelivery, Namespace, Permission, Profile, View};
 use symbolon_core::time::Wall;
-use symbolon_server_base::crypto::password::{MAX_PASSWORD_BYTES, validate_hash};
 use zeroize::Zeroizing;
 
 use super::names::{aliases, current_name, group_keys};

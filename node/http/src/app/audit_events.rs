@@ -3,6 +3,8 @@
 use std::net::IpAddr;
 use std::sync::{Mutex, PoisonError};
 
+use symbolon_base::ports::SUPPRESSED_REFUSALS;
+use symbolon_base::runtime::task;
 use symbolon_core::admin::API_TOKEN_PREFIX;
 use symbolon_core::fault::Message;
 use symbolon_core::login::{Session, audit_client_id};
@@ -10,8 +12,6 @@ use symbolon_core::oauth::{Authorization, Authorize, AuthorizeWithReason, CheckL
 use symbolon_core::request::{Actor, Question, Receipt, SubjectParts, Unavailable};
 use symbolon_core::time::Tick;
 use symbolon_core::wire::audit::{AuditEntry, truncate_text};
-use symbolon_server_base::ports::SUPPRESSED_REFUSALS;
-use symbolon_server_base::runtime::task;
 
 use crate::app::App;
 use crate::i18n::catalog::{message_record, record_from_message};

@@ -11,13 +11,13 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use symbolon_api::readiness::Condition;
+use symbolon_base::callers::client_network;
+use symbolon_base::ports::AddressRole;
+use symbolon_base::runtime::task;
 use symbolon_core::delivery::{Alarm, AlarmCause};
 use symbolon_core::fault::Message;
 use symbolon_core::state::{BypassAddress, View};
 use symbolon_core::time::Tick;
-use symbolon_server_base::callers::client_network;
-use symbolon_server_base::ports::AddressRole;
-use symbolon_server_base::runtime::task;
 
 use super::App;
 use super::component::Component;

@@ -2,8 +2,8 @@
 
 use hyper::HeaderMap;
 use hyper::header::{COOKIE, HeaderValue};
+use symbolon_base::formats::headers::split_header;
 use symbolon_core::mutants::{Mutant, trigger};
-use symbolon_server_base::formats::headers::split_header;
 use zeroize::Zeroizing;
 
 use crate::app::App;

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use symbolon_base::formats::mail_message::Message;
+use symbolon_base::mail::redact;
+use symbolon_base::ports::{BoxFuture, Clock, DeliveryError, Mail, Relay};
+use symbolon_base::runtime::handle::Handle;
 use symbolon_core::delivery::{Dependency, DependencyHealth, FailureKind, HealthRecord};
-use symbolon_server_base::formats::mail_message::Message;
-use symbolon_server_base::mail::redact;
-use symbolon_server_base::ports::{BoxFuture, Clock, DeliveryError, Mail, Relay};
-use symbolon_server_base::runtime::handle::Handle;
 
 /// This node's health records.
 pub(crate) struct SharedHealth {

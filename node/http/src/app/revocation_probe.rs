@@ -6,10 +6,10 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use symbolon_base::runtime::task;
+use symbolon_base::telemetry::RequestId;
 use symbolon_core::request::{self, AnyQuestion, AnyResponse, AuditDetails, Context, Outcome, Receipt, SubjectParts};
 use symbolon_core::state::{View, WriteKind};
-use symbolon_server_base::runtime::task;
-use symbolon_server_base::telemetry::RequestId;
 
 use super::submission::ActiveSubmission;
 use crate::node_name::name_or_id;

@@ -6,8 +6,8 @@ pub(crate) mod mcp;
 pub(crate) mod saml;
 
 use symbolon_api::clients::AppConnection;
+use symbolon_base::pki::tls::CLUSTER_SERVER_NAME;
 use symbolon_core::state::{AppProtocol, Client, View};
-use symbolon_server_base::pki::tls::CLUSTER_SERVER_NAME;
 
 use crate::app::App;
 use crate::middleware::routing::Routes;

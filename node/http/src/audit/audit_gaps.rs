@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use symbolon_api::audit::{AuditGap, GapKind};
+use symbolon_base::ports::{AuditSearch, Storage, StoreError, Workload};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::request::Actor;
 use symbolon_core::state::{StatementKind, View};
 use symbolon_core::wire::audit::AuditEntry;
-use symbolon_server_base::ports::{AuditSearch, Storage, StoreError, Workload};
 
 use super::MAX_RESPONSE_ENTRIES;
 use crate::app::App;

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use symbolon_base::ports::AuditLog;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::gossip::audit_repair::{
     AuditRepair, EXPIRY_INTERVAL, KeyRange, MAX_KEYS_PER_RANGE, MAX_RANGES, advance_expiry_clock, deletable_before,
@@ -18,7 +19,6 @@ use symbolon_core::time::{Tick, Wall};
 use symbolon_core::wire::audit::{AuditEntry, MAX_ENTRY_BYTES};
 use symbolon_core::wire::audit_copy::AuditKey;
 use symbolon_core::wire::compression::compress;
-use symbolon_server_base::ports::AuditLog;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use symbolon_base::ports::{AuditSearch, SearchableEntry};
 use symbolon_core::state::Sub;
 use symbolon_core::state::name::normalize_name;
-use symbolon_server_base::ports::{AuditSearch, SearchableEntry};
 
 use super::cluster_audit::AuditRequest;
 use crate::app::App;

@@ -9,10 +9,10 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use symbolon_api::audit::{AuditGap, GapKind, SilentNode};
+use symbolon_base::ports::{AuditPosition, AuditSearch, OriginFilter};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::query::MAX_ANSWER_BYTES;
 use symbolon_core::state::NodeRecord;
-use symbolon_server_base::ports::{AuditPosition, AuditSearch, OriginFilter};
 use tokio::task::JoinSet;
 
 use super::audit_gaps::{self, AuditCoverage, unbounded_gap};

@@ -8,7 +8,7 @@ pub mod cluster_audit;
 pub(crate) mod repair_query;
 
 use serde_json::{Value, json};
-use symbolon_server_base::ports::AuditSearch;
+use symbolon_base::ports::AuditSearch;
 
 use crate::app::App;
 use crate::app::audit_events::{MESSAGE_DETAIL_KEY, split_error_code};

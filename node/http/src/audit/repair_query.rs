@@ -1,11 +1,11 @@
 //! Stores the audit entries that another member sends, and compares its ranges with this node's.
 
 use serde::{Deserialize, Serialize};
+use symbolon_base::ports::{AuditLog, StoreError, Workload};
 use symbolon_core::gossip::audit_repair::{KeyRange, MAX_KEYS_PER_RANGE, MAX_RANGES};
 use symbolon_core::query::Query;
 use symbolon_core::wire::audit_copy::stored_form;
 use symbolon_core::wire::compression::decompress;
-use symbolon_server_base::ports::{AuditLog, StoreError, Workload};
 
 use crate::app::App;
 

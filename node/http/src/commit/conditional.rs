@@ -7,9 +7,9 @@ use axum::response::{IntoResponse, Response};
 use hyper::header::{ETAG, IF_MATCH, IF_NONE_MATCH};
 use hyper::http::request::Parts;
 use serde::Serialize;
+use symbolon_base::formats::headers::split_header;
 use symbolon_core::admin::{EditTarget, Precondition, PreconditionFailed};
 use symbolon_core::state::{CollectionInfo, View};
-use symbolon_server_base::formats::headers::split_header;
 
 use super::Admin;
 use crate::app::App;

@@ -5,8 +5,8 @@ use std::sync::{Arc, OnceLock};
 use hyper::HeaderMap;
 use hyper::header::HeaderName;
 use symbolon_api::error::CONFIRM_HEADER;
+use symbolon_base::formats::headers::split_header;
 use symbolon_core::request::{Confirmations, MissingConfirmation, SideEffect};
-use symbolon_server_base::formats::headers::split_header;
 
 use crate::middleware::error::ApiError;
 use crate::middleware::read::FormFields;

@@ -4,12 +4,12 @@
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
+use symbolon_base::runtime::task;
 use symbolon_core::delivery::{Alarm, AlarmCause};
 use symbolon_core::fault::Message;
 use symbolon_core::oauth::{AppLogoutSchedule, LogoutFailure, LogoutSchedule, SendAppLogout, SendLogoutTokens};
 use symbolon_core::request::Actor;
 use symbolon_core::state::{EntryId, View};
-use symbolon_server_base::runtime::task;
 use tokio::task::JoinSet;
 
 use crate::app::App;

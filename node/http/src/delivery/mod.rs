@@ -24,10 +24,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use symbolon_base::ports::BoxFuture;
 use symbolon_core::delivery::{self, Backoff};
 use symbolon_core::request::Change;
 use symbolon_core::state::{Destination, View};
-use symbolon_server_base::ports::BoxFuture;
 use tokio::task::{AbortHandle, JoinSet};
 
 pub use self::health::alarm_causes;

@@ -1,8 +1,8 @@
 //! Reports which changes this node has, so that another member can confirm that it lacks none of them.
 
+use symbolon_base::cluster::members::PeerQueryClient;
 use symbolon_core::crdt::{Incarnation, NodeId, ReplicaId, VersionVector};
 use symbolon_core::state::Activity;
-use symbolon_server_base::cluster::members::PeerQueryClient;
 
 use crate::app::App;
 

@@ -3,6 +3,8 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use symbolon_base::formats::date::{iso_date, time_of_day};
+use symbolon_base::ports::{AuditLog, StoreError};
 use symbolon_core::delivery::Verdict;
 use symbolon_core::delivery::webhook::{self, AttemptOutcome, Backlog, WebhookBatch, WebhookMessage, WebhookQueue};
 use symbolon_core::gossip::audit_repair::expired_before;
@@ -10,8 +12,6 @@ use symbolon_core::request::Change;
 use symbolon_core::state::{Destination, SectionName, View, Webhook, WebhookAttempt};
 use symbolon_core::time::Wall;
 use symbolon_core::wire::audit_copy::AuditKey;
-use symbolon_server_base::formats::date::{iso_date, time_of_day};
-use symbolon_server_base::ports::{AuditLog, StoreError};
 
 use super::sender::Delivery;
 use crate::app::App;

@@ -4,7 +4,7 @@ use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use symbolon_server_base::config::{ConfigProblem, ProblemLocation};
+use symbolon_base::config::{ConfigProblem, ProblemLocation};
 
 use super::read::{TextsError, read};
 use super::{BUILT_IN_TEXTS, Texts};

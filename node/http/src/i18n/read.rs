@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::io::Read;
 use std::path::Path;
 
+use symbolon_base::config::{ConfigProblem, ProblemLocation, text_files};
 use symbolon_core::characters::{SuspiciousChar, explain_name};
-use symbolon_server_base::config::{ConfigProblem, ProblemLocation, text_files};
 use toml::de::DeValue;
 
 use super::catalog::CATALOG;

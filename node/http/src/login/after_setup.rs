@@ -15,12 +15,12 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hyper::header::{CONNECTION, HeaderMap, HeaderValue, SET_COOKIE};
 use subtle::ConstantTimeEq;
+use symbolon_base::crypto::provider as crypto;
+use symbolon_base::formats::urls::{csp_origin, is_same_origin};
+use symbolon_base::runtime::task;
 use symbolon_core::request::Submission;
 use symbolon_core::state::Activity;
 use symbolon_core::time::Wall;
-use symbolon_server_base::crypto::provider as crypto;
-use symbolon_server_base::formats::urls::{csp_origin, is_same_origin};
-use symbolon_server_base::runtime::task;
 use zeroize::Zeroizing;
 
 use super::second_factor;

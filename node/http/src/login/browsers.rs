@@ -5,10 +5,10 @@ use std::net::IpAddr;
 
 use hyper::HeaderMap;
 use hyper::header::USER_AGENT;
+use symbolon_base::runtime::task;
 use symbolon_core::login::{AddToSessionList, Session};
 use symbolon_core::request::Actor;
 use symbolon_core::state::ListedSession;
-use symbolon_server_base::runtime::task;
 
 use crate::app::App;
 use crate::i18n::Texts;

@@ -9,11 +9,11 @@ use askama::Template;
 use axum::extract::{ConnectInfo, RawQuery, Request};
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
+use symbolon_base::formats::date::Zone;
+use symbolon_base::runtime::task;
 use symbolon_core::login::{ForgotPassword, ForgotPasswordForApp, ForgotPasswordMail, RequestedResetLink};
 use symbolon_core::request::{Actor, Question};
 use symbolon_core::state::Activity;
-use symbolon_server_base::formats::date::Zone;
-use symbolon_server_base::runtime::task;
 
 use super::pending;
 use super::session::MAX_USERNAME_BYTES;

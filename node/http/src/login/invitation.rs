@@ -6,10 +6,10 @@ use askama::Template;
 use axum::extract::{ConnectInfo, Request};
 use axum::response::{IntoResponse, Response};
 use hyper::{HeaderMap, StatusCode};
+use symbolon_base::crypto::password::MAX_PASSWORD_BYTES;
 use symbolon_core::admin::{INVITATION_PATH, InvitationFault, ReadInvitation, UseInvitation};
 use symbolon_core::request::Question;
 use symbolon_core::state::{InvitationStatus, UserInvitation};
-use symbolon_server_base::crypto::password::MAX_PASSWORD_BYTES;
 use zeroize::Zeroizing;
 
 use super::second_factor;

@@ -10,13 +10,13 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use hyper::header::{AUTHORIZATION, CACHE_CONTROL, HeaderValue, SET_COOKIE, WWW_AUTHENTICATE};
 use hyper::{HeaderMap, StatusCode};
+use symbolon_base::ports::{AcceptError, Acceptor, VerifiedTicket};
+use symbolon_base::telemetry::SignInMethod;
 use symbolon_core::login::{
     FirstFactorResult, KerberosFault, LogInWithKerberos, MayAutoStartKerberos, NegotiateToken, TokenFault,
 };
 use symbolon_core::oauth::NeedsFreshSignIn;
 use symbolon_core::request::{Actor, Question};
-use symbolon_server_base::ports::{AcceptError, Acceptor, VerifiedTicket};
-use symbolon_server_base::telemetry::SignInMethod;
 use zeroize::Zeroizing;
 
 use super::sign_in::{SignInContext, SignInStep, TICKET_COOKIE, TICKET_MAX_AGE_S};

@@ -12,6 +12,8 @@ use hyper::StatusCode;
 use hyper::header::HeaderMap;
 use serde::Deserialize;
 use serde_json::json;
+use symbolon_base::crypto::password::MAX_PASSWORD_BYTES;
+use symbolon_base::telemetry::SignInMethod;
 use symbolon_core::login::webauthn::PublicKeyCredential;
 use symbolon_core::login::{
     AccountFault, AddPasskeyByLink, DemandSecondFactor, LinkFault, LinkInfo, LinkPurpose, LoginFault,
@@ -20,8 +22,6 @@ use symbolon_core::login::{
 };
 use symbolon_core::mutants::mutate;
 use symbolon_core::request::{Actor, Question};
-use symbolon_server_base::crypto::password::MAX_PASSWORD_BYTES;
-use symbolon_server_base::telemetry::SignInMethod;
 use zeroize::Zeroizing;
 
 use self::cookies::{OpenedLinks, is_link_char, is_link_token, link_id};

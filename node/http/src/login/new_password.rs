@@ -1,8 +1,8 @@
 //! Explains on a page why a new password was refused.
 
+use symbolon_base::crypto::password::MAX_PASSWORD_BYTES;
 use symbolon_core::login::PasswordWeakness;
 use symbolon_core::state::Profile;
-use symbolon_server_base::crypto::password::MAX_PASSWORD_BYTES;
 
 use crate::i18n::Texts;
 use crate::i18n::sentence::SafeHtml;

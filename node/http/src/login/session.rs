@@ -9,11 +9,11 @@ use axum::response::{IntoResponse, Response};
 use hyper::header::{CACHE_CONTROL, HeaderValue, SET_COOKIE};
 use hyper::{HeaderMap, StatusCode};
 use symbolon_api::auth::{Credentials, CurrentSession};
+use symbolon_base::crypto::password::MAX_PASSWORD_BYTES;
 use symbolon_core::admin::EndSession;
 use symbolon_core::login::Session;
 use symbolon_core::request::Actor;
 use symbolon_core::state::View;
-use symbolon_server_base::crypto::password::MAX_PASSWORD_BYTES;
 
 use super::sign_in::{SignInContext, SignInStep};
 use crate::app::App;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use hyper::HeaderMap;
 use hyper::header::{HeaderValue, SET_COOKIE};
+use symbolon_base::telemetry::{self, SignInMethod};
 use symbolon_core::admin::DuringBootstrap;
 use symbolon_core::apps::saml::requests_second_factor;
 use symbolon_core::login::session::amr;
@@ -20,7 +21,6 @@ use symbolon_core::mutants::{Mutant, enforce};
 use symbolon_core::oauth::{IsKnownBrowser, RememberBrowser};
 use symbolon_core::request::{Actor, Question, WriteConcern, try_from_view};
 use symbolon_core::state::DenialReason;
-use symbolon_server_base::telemetry::{self, SignInMethod};
 use zeroize::Zeroizing;
 
 use super::attribution::{self, AttributedRequest};

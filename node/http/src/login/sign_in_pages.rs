@@ -7,11 +7,11 @@ use askama::Template;
 use axum::extract::{ConnectInfo, RawQuery, Request};
 use axum::response::Response;
 use hyper::header::{HeaderMap, HeaderValue, REFERRER_POLICY};
+use symbolon_base::crypto::password::MAX_PASSWORD_BYTES;
 use symbolon_core::config::Upstream;
 use symbolon_core::login::{LoginFault, Session};
 use symbolon_core::oauth::{self, Authorization, Authorize, ConfirmSignIn};
 use symbolon_core::request::Actor;
-use symbolon_server_base::crypto::password::MAX_PASSWORD_BYTES;
 use zeroize::Zeroizing;
 
 use super::session::MAX_USERNAME_BYTES;

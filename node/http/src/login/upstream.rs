@@ -8,6 +8,7 @@ use axum::extract::{ConnectInfo, Path, RawQuery};
 use axum::response::{IntoResponse, Response};
 use hyper::header::{HeaderValue, SET_COOKIE};
 use hyper::{HeaderMap, StatusCode};
+use symbolon_base::telemetry::SignInMethod;
 use symbolon_core::login::{
     ExternalIdentity, FirstFactorResult, IssuedSession, LinkUpstream, LogInFromUpstream, MAX_LINKED_ACCOUNTS,
     Session, UpstreamFault,
@@ -15,7 +16,6 @@ use symbolon_core::login::{
 use symbolon_core::oauth::{Form, MAX_FORM_BYTES, StartUpstreamSignIn, UpstreamCallback, UpstreamCallbackResult};
 use symbolon_core::request::{Actor, Question};
 use symbolon_core::uri;
-use symbolon_server_base::telemetry::SignInMethod;
 
 use super::provider_health;
 use super::sign_in::{SignInContext, SignInStep, TICKET_COOKIE, TICKET_MAX_AGE_S};

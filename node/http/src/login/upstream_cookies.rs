@@ -6,8 +6,8 @@
 use axum::response::Response;
 use hyper::HeaderMap;
 use hyper::header::{COOKIE, SET_COOKIE};
+use symbolon_base::formats::headers::split_header;
 use symbolon_core::oauth::UpstreamRedirect;
-use symbolon_server_base::formats::headers::split_header;
 use zeroize::Zeroizing;
 
 use crate::app::App;

@@ -5,11 +5,11 @@ use axum::response::{IntoResponse, Response};
 use hyper::header::{ACCEPT, CACHE_CONTROL, HeaderValue, PRAGMA, RETRY_AFTER, WWW_AUTHENTICATE};
 use hyper::{HeaderMap, StatusCode};
 use symbolon_api::error::{ErrorBody, ErrorReason};
+use symbolon_base::formats::headers::split_header;
 use symbolon_core::fault::{Message, Reject};
 use symbolon_core::login::{AccountFault, LoginFault, SessionFault};
 use symbolon_core::oauth::OAuthError;
 use symbolon_core::request::{MissingConfirmation, Refusal, Unavailable, UserDenial};
-use symbolon_server_base::formats::headers::split_header;
 
 use crate::i18n::Texts;
 

@@ -8,8 +8,8 @@ use axum::extract::FromRequestParts;
 use hyper::HeaderMap;
 use hyper::header::{HOST, HeaderName, ORIGIN};
 use hyper::http::request::Parts;
+use symbolon_base::formats::urls::{is_same_origin, matches_host};
 use symbolon_core::uri;
-use symbolon_server_base::formats::urls::{is_same_origin, matches_host};
 
 use super::error::ErrorContent;
 use crate::app::App;

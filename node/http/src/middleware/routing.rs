@@ -9,7 +9,7 @@ use axum::handler::Handler;
 use axum::response::Response;
 use axum::routing::MethodRouter;
 use hyper::Method;
-use symbolon_server_base::ports::BoxFuture;
+use symbolon_base::ports::BoxFuture;
 
 use crate::app::App;
 

@@ -10,11 +10,11 @@ use axum::response::{IntoResponse, Response};
 use hyper::HeaderMap;
 use serde::Deserialize;
 use serde_json::{Value, json};
+use symbolon_base::crypto::password::MAX_PASSWORD_BYTES;
+use symbolon_base::telemetry;
 use symbolon_core::oauth::{ClaimRequest, GrantedTokens, IssueForLogin, OAuthError, RenewLogin, TokenReply};
 use symbolon_core::request::Actor;
 use symbolon_core::state::{Client, Namespace};
-use symbolon_server_base::crypto::password::MAX_PASSWORD_BYTES;
-use symbolon_server_base::telemetry;
 use zeroize::Zeroizing;
 
 use crate::app::App;

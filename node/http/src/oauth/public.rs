@@ -13,6 +13,8 @@ use hyper::http::Extensions;
 use hyper::{HeaderMap, Method, StatusCode};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use symbolon_base::formats::headers::split_header;
+use symbolon_base::telemetry;
 use symbolon_core::login::audit_client_id;
 use symbolon_core::oauth::{
     self, BearerError, ClientCertificate, ClientRequest, DpopError, DpopProof, Form, Introspect, IntrospectSigned,
@@ -21,8 +23,6 @@ use symbolon_core::oauth::{
 use symbolon_core::request::{Actor, Question};
 use symbolon_core::state::View;
 use symbolon_core::time::Wall;
-use symbolon_server_base::formats::headers::split_header;
-use symbolon_server_base::telemetry;
 
 use super::device;
 use crate::app::App;

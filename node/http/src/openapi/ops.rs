@@ -7,7 +7,7 @@ use symbolon_api::statistics::Statistics;
 use crate::api_schema::derived::response;
 use crate::api_schema::operation::{Operation, get, post};
 
-const FRAME_CONTENT_TYPE: &str = symbolon_server_base::cluster::peer_http::FRAME_CONTENT_TYPE;
+const FRAME_CONTENT_TYPE: &str = symbolon_base::cluster::peer_http::FRAME_CONTENT_TYPE;
 
 /// The operations for orchestrators, load balancers and monitoring systems.
 pub(super) fn monitoring_operations() -> Vec<Operation> {

@@ -5,6 +5,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use symbolon_base::cluster::members::PeerQueryError;
+use symbolon_base::formats::mail_message::Message;
+use symbolon_base::ports::ProbeReport;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::delivery::webhook::{TextMessage, WebhookMessage};
 use symbolon_core::delivery::{
@@ -12,9 +15,6 @@ use symbolon_core::delivery::{
     PeerObservation, Verdict,
 };
 use symbolon_core::{fault, uri};
-use symbolon_server_base::cluster::members::PeerQueryError;
-use symbolon_server_base::formats::mail_message::Message;
-use symbolon_server_base::ports::ProbeReport;
 use tokio::task::JoinSet;
 
 use crate::app::App;

@@ -1,11 +1,11 @@
 //! Reports on this node's backups. Alarms are public, so only the test for administrators names paths and causes.
 
+use symbolon_base::backup::destination::{self, Destination};
+use symbolon_base::backup::destination_changed;
+use symbolon_base::formats::date::{hour_and_minute, iso_date};
+use symbolon_base::ports::{ProbeReport, Workload};
 use symbolon_core::fault::Message;
 use symbolon_core::time::Wall;
-use symbolon_server_base::backup::destination::{self, Destination};
-use symbolon_server_base::backup::destination_changed;
-use symbolon_server_base::formats::date::{hour_and_minute, iso_date};
-use symbolon_server_base::ports::{ProbeReport, Workload};
 
 use crate::app::App;
 use crate::i18n::Texts;

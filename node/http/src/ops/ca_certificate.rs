@@ -6,7 +6,7 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use hyper::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
-use symbolon_server_base::ports::Workload;
+use symbolon_base::ports::Workload;
 
 use crate::app::App;
 use crate::middleware::error::ApiError;

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use axum::extract::{ConnectInfo, FromRequestParts, Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use symbolon_server_base::callers::is_private_address;
-use symbolon_server_base::runtime::task;
+use symbolon_base::callers::is_private_address;
+use symbolon_base::runtime::task;
 
 use crate::app::App;
 use crate::commit::Admin;

@@ -28,12 +28,12 @@ use hyper::StatusCode;
 use hyper::header::CONTENT_TYPE;
 use serde_json::json;
 use symbolon_api::readiness::{Condition, Readiness};
+use symbolon_base::net::issuer_probe::RESPONDER_HEADER;
+use symbolon_base::pki::tls::{AcmeState, CertificateReport};
+use symbolon_base::telemetry::InfoGauges;
 use symbolon_core::fault::Message;
 use symbolon_core::state::{COLLECTIONS, View};
 use symbolon_core::time::{Now, Tick, Wall};
-use symbolon_server_base::net::issuer_probe::RESPONDER_HEADER;
-use symbolon_server_base::pki::tls::{AcmeState, CertificateReport};
-use symbolon_server_base::telemetry::InfoGauges;
 
 use self::names::NameAlarms;
 use self::protocol_alarms::{kerberos_alarm, saml_alarms};

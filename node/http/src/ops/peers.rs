@@ -3,9 +3,9 @@
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use symbolon_api::nodes;
+use symbolon_base::certificate::SignedCertificateRequest;
 use symbolon_core::admin::{PeerInfo, SharedClusterSettings};
 use symbolon_core::crypto::{ml_kem_from_spki_der, p256_from_spki_der};
-use symbolon_server_base::certificate::SignedCertificateRequest;
 
 use crate::middleware::error::ApiError;
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use symbolon_api::readiness::Readiness;
-use symbolon_server_base::acme::READINESS_QUERY;
+use symbolon_base::acme::READINESS_QUERY;
 
 use crate::app::App;
 use crate::ops;

@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use symbolon_api::readiness::Condition;
+use symbolon_base::backup::destination::full_backup_has_current_keys;
+use symbolon_base::certificate::{CA_QUERY, CaReport, CertificateFiles};
+use symbolon_base::runtime::task;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::fault::Message;
-use symbolon_server_base::backup::destination::full_backup_has_current_keys;
-use symbolon_server_base::certificate::{CA_QUERY, CaReport, CertificateFiles};
-use symbolon_server_base::runtime::task;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::backups;

@@ -5,14 +5,14 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
+use symbolon_base::config::{DirectorySettings, MailSettings};
+use symbolon_base::formats::urls;
+use symbolon_base::net::fetch;
+use symbolon_base::ports::{ProbeReport, Workload};
 use symbolon_core::config::Upstream;
 use symbolon_core::oauth::{ProbeStep, probe_upstream};
 use symbolon_core::state::{GeneralSection, SectionName};
 use symbolon_core::uri;
-use symbolon_server_base::config::{DirectorySettings, MailSettings};
-use symbolon_server_base::formats::urls;
-use symbolon_server_base::net::fetch;
-use symbolon_server_base::ports::{ProbeReport, Workload};
 use zeroize::{Zeroize, Zeroizing};
 
 use crate::app::App;

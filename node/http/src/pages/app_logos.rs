@@ -6,9 +6,9 @@ use axum::extract::{RawQuery, State};
 use axum::response::{IntoResponse, Response};
 use hyper::body::Bytes;
 use hyper::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
+use symbolon_base::formats::urls::path_prefix;
 use symbolon_core::oauth;
 use symbolon_core::state::{AppLogo, Client, View};
-use symbolon_server_base::formats::urls::path_prefix;
 
 use super::cache_policy;
 use crate::app::App;

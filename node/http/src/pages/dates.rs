@@ -1,7 +1,7 @@
 //! Formats dates and times for pages and emails.
 
+use symbolon_base::formats::date;
 use symbolon_core::time::Wall;
-use symbolon_server_base::formats::date;
 use time::Month;
 
 use crate::i18n::Texts;

@@ -1,9 +1,9 @@
 //! Finds the URL at which users open an app in a browser.
 
+use symbolon_base::formats::urls;
+use symbolon_base::net::dial::Target;
 use symbolon_core::state::{AppProtocol, Client};
 use symbolon_core::uri;
-use symbolon_server_base::formats::urls;
-use symbolon_server_base::net::dial::Target;
 
 use crate::recipes::built_in_recipe;
 

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use askama::Template;
+use symbolon_base::formats::date::{Zone, hour_and_minute};
+use symbolon_base::formats::mail_message::{Message, is_email_address};
+use symbolon_base::mail::SubmitError;
 use symbolon_core::login::{CredentialEvent, Link, LinkPurpose, LoginFault, MakeLink, MakeMailedLink};
 use symbolon_core::state::Profile;
 use symbolon_core::time::Wall;
-use symbolon_server_base::formats::date::{Zone, hour_and_minute};
-use symbolon_server_base::formats::mail_message::{Message, is_email_address};
-use symbolon_server_base::mail::SubmitError;
 
 use crate::app::App;
 use crate::app::component::Component;

@@ -20,13 +20,13 @@ use axum::extract::FromRequestParts;
 use hyper::header::ACCEPT_LANGUAGE;
 use hyper::http::request::Parts;
 use hyper::{HeaderMap, Uri};
+use symbolon_base::formats::mail_message::is_email_address;
+use symbolon_base::formats::urls;
+use symbolon_base::runtime::task;
+use symbolon_base::telemetry::RequestId;
 use symbolon_core::login::webauthn::RelyingParty;
 use symbolon_core::oauth::Form;
 use symbolon_core::uri;
-use symbolon_server_base::formats::mail_message::is_email_address;
-use symbolon_server_base::formats::urls;
-use symbolon_server_base::runtime::task;
-use symbolon_server_base::telemetry::RequestId;
 
 pub use icondata_core::IconData;
 

@@ -10,7 +10,7 @@ use hyper::header::{
     CACHE_CONTROL, CONTENT_SECURITY_POLICY, HeaderName, HeaderValue, LOCATION, REFERRER_POLICY,
     X_CONTENT_TYPE_OPTIONS, X_FRAME_OPTIONS,
 };
-use symbolon_server_base::formats::urls::csp_origin;
+use symbolon_base::formats::urls::csp_origin;
 
 use crate::middleware::error::ApiError;
 use crate::middleware::form_id::HasForms;

@@ -1,7 +1,7 @@
 //! The browser's time zone, which the pages' script reports in cookies.
 
 use hyper::HeaderMap;
-use symbolon_server_base::formats::date::Zone;
+use symbolon_base::formats::date::Zone;
 
 use crate::app::cookies::find_cookie;
 

@@ -9,16 +9,16 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hyper::HeaderMap;
 use serde::Deserialize;
 use serde_json::{Value, json};
+use symbolon_base::acme::AcmeSection;
+use symbolon_base::certificate::{
+    CertificateOwner, IssuedCertificate, SignedCertificateRequest, request_signing_input,
+};
+use symbolon_base::cluster::link::Links;
+use symbolon_base::cluster::peer_http::SECRET_HEADER;
+use symbolon_base::pki::tls::bare_host;
 use symbolon_core::admin::{self, Invitation, Join, PeerInfo, welcome_message};
 use symbolon_core::link::RequestTarget;
 use symbolon_core::request::{Actor, Question};
-use symbolon_server_base::acme::AcmeSection;
-use symbolon_server_base::certificate::{
-    CertificateOwner, IssuedCertificate, SignedCertificateRequest, request_signing_input,
-};
-use symbolon_server_base::cluster::link::Links;
-use symbolon_server_base::cluster::peer_http::SECRET_HEADER;
-use symbolon_server_base::pki::tls::bare_host;
 
 use super::{gossip, secret};
 use crate::app::App;

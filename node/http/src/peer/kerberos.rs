@@ -11,9 +11,9 @@ use hyper::HeaderMap;
 use hyper::header::{AUTHORIZATION, HeaderValue, WWW_AUTHENTICATE};
 use serde::Deserialize;
 use serde_json::json;
+use symbolon_base::ports::AcceptedTicket;
 use symbolon_core::admin::{HostFault, JoinByHost, join_message, welcome_message};
 use symbolon_core::request::{Actor, Question};
-use symbolon_server_base::ports::AcceptedTicket;
 
 use super::join;
 use crate::app::App;

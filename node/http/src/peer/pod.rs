@@ -8,10 +8,10 @@ use axum::response::{IntoResponse, Response};
 use hyper::{HeaderMap, StatusCode};
 use serde::Deserialize;
 use serde_json::json;
+use symbolon_base::ports::PodTokenError;
 use symbolon_core::admin::Invite;
 use symbolon_core::fault::Message;
 use symbolon_core::request::{Actor, Question};
-use symbolon_server_base::ports::PodTokenError;
 use zeroize::Zeroizing;
 
 use super::join;

@@ -13,10 +13,10 @@ use http_body_util::BodyExt;
 use hyper::HeaderMap;
 use hyper::header::HeaderValue;
 use sha2::{Digest, Sha256};
+use symbolon_base::cluster::peer_http::{FRAME_HEADER, RECIPIENT_HEADER, SECRET_HEADER};
 use symbolon_core::admin::fingerprint;
 use symbolon_core::fault::Reject;
 use symbolon_core::link::{RequestTarget, UNKNOWN_RECIPIENT, VerifiedRequest};
-use symbolon_server_base::cluster::peer_http::{FRAME_HEADER, RECIPIENT_HEADER, SECRET_HEADER};
 
 use crate::app::App;
 use crate::middleware::error::ApiError;

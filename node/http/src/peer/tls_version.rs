@@ -3,8 +3,8 @@
 use axum::extract::Request;
 use axum::middleware::Next;
 use axum::response::Response;
+use symbolon_base::net::server::DirectTls12;
 use symbolon_core::fault::Reject;
-use symbolon_server_base::net::server::DirectTls12;
 
 use crate::middleware::error::ApiError;
 

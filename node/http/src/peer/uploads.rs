@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use axum::body::Body;
 use http_body_util::BodyExt;
+use symbolon_base::callers::client_network;
 use symbolon_core::config::MAX_FRAME_BYTES;
 use symbolon_core::fault::Reject;
-use symbolon_server_base::callers::client_network;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 

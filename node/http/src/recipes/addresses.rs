@@ -1,7 +1,7 @@
 //! Decides whether an address leads to one node and no other server. Names are not resolved.
 
+use symbolon_base::formats::urls::origin_of;
 use symbolon_core::state::ProxyOrigin;
-use symbolon_server_base::formats::urls::origin_of;
 
 /// What a node knows about the way to its own port.
 pub(crate) struct OwnListener<'a> {

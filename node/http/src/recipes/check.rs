@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use serde_json::{Map, Value, json};
+use symbolon_base::config::text_files;
 use symbolon_core::admin::new_client;
 use symbolon_core::characters::SuspiciousChar;
 use symbolon_core::state::{Client, schema_of};
-use symbolon_server_base::config::text_files;
 
 use super::fill::next_placeholder;
 use super::leavers::SessionLimit;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
+use symbolon_base::formats::urls::with_lowercase_host;
 use symbolon_core::state::text::{check_path_segment, is_loopback_or_private_scheme};
-use symbolon_server_base::formats::urls::with_lowercase_host;
 
 use super::{Recipe, registrations};
 

@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use serde_json::{Value, json};
+use symbolon_base::crypto::provider as crypto;
+use symbolon_base::formats::urls::default_site_name;
 use symbolon_core::uri;
-use symbolon_server_base::crypto::provider as crypto;
-use symbolon_server_base::formats::urls::default_site_name;
 
 use super::connect::id_and_prefix;
 use super::{FilledSetting, Recipe, RecipeValues};

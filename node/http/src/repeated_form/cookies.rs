@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use hyper::HeaderMap;
 use hyper::header::{COOKIE, SET_COOKIE};
 use sha2::{Digest, Sha256};
+use symbolon_base::formats::headers::split_header;
 use symbolon_core::login::session;
-use symbolon_server_base::formats::headers::split_header;
 use zeroize::Zeroizing;
 
 use crate::pages::zone;

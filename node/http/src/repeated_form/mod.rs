@@ -19,10 +19,10 @@ use data_encoding::HEXLOWER;
 use hyper::header::{CACHE_CONTROL, HeaderValue, SET_COOKIE};
 use hyper::http::request::Parts;
 use hyper::{Method, StatusCode};
+use symbolon_base::ports::BoxFuture;
+use symbolon_base::runtime::task;
 use symbolon_core::login::OpenSession;
 use symbolon_core::request::{Submission, try_from_view};
-use symbolon_server_base::ports::BoxFuture;
-use symbolon_server_base::runtime::task;
 use tokio::sync::oneshot;
 use zeroize::Zeroizing;
 

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use hyper::Uri;
 use scim_v2::schema_urns;
 use serde_json::{Value, json};
+use symbolon_base::formats::date::{iso_date, time_of_day};
 use symbolon_core::admin::scim::{ScimLookup, ScimResource};
 use symbolon_core::state::{Namespace, View};
 use symbolon_core::time::Wall;
-use symbolon_server_base::formats::date::{iso_date, time_of_day};
 
 use super::error::{INVALID_VALUE, bad_request};
 use super::filter::Condition;

@@ -9,6 +9,13 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use symbolon_base::config::fields::{UploadKind, fields, to_json};
+use symbolon_base::config::sections::{self, LocalSection};
+use symbolon_base::config::{DirectorySettings, MailSettings, Settings};
+use symbolon_base::crypto::secret_text;
+use symbolon_base::formats::urls;
+use symbolon_base::net::fetch;
+use symbolon_base::pki::tls;
 use symbolon_core::admin::SectionUpdate;
 use symbolon_core::config::{MAX_VALUE_BYTES, Upstream};
 use symbolon_core::fault::Invalid;
@@ -17,13 +24,6 @@ use symbolon_core::state::{
     View, Webhook,
 };
 use symbolon_core::uri;
-use symbolon_server_base::config::fields::{UploadKind, fields, to_json};
-use symbolon_server_base::config::sections::{self, LocalSection};
-use symbolon_server_base::config::{DirectorySettings, MailSettings, Settings};
-use symbolon_server_base::crypto::secret_text;
-use symbolon_server_base::formats::urls;
-use symbolon_server_base::net::fetch;
-use symbolon_server_base::pki::tls;
 use zeroize::Zeroizing;
 
 use crate::setup::branding::Logo;

@@ -3,16 +3,16 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
 use std::sync::Arc;
 
+use symbolon_base::config::{DirectorySettings, MailSettings, Settings};
+use symbolon_base::directory::Ldap;
+use symbolon_base::mail::SmtpRelay;
+use symbolon_base::net::fetch::DeliveryClient;
+use symbolon_base::net::host_addresses::HostAddressCache;
+use symbolon_base::net::issuer_probe::IssuerProbe;
+use symbolon_base::net::resolver;
+use symbolon_base::ports::{AddressRole, BoxFuture, Connector, Directory, IssuerAnswer, Relay};
 use symbolon_core::config::host_of;
 use symbolon_core::delivery::{OutboundRequest, SendResult};
-use symbolon_server_base::config::{DirectorySettings, MailSettings, Settings};
-use symbolon_server_base::directory::Ldap;
-use symbolon_server_base::mail::SmtpRelay;
-use symbolon_server_base::net::fetch::DeliveryClient;
-use symbolon_server_base::net::host_addresses::HostAddressCache;
-use symbolon_server_base::net::issuer_probe::IssuerProbe;
-use symbolon_server_base::net::resolver;
-use symbolon_server_base::ports::{AddressRole, BoxFuture, Connector, Directory, IssuerAnswer, Relay};
 
 /// Creates clients that use the real network.
 pub struct NetworkConnector {

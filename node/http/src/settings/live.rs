@@ -5,16 +5,16 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use arc_swap::ArcSwapOption;
+use symbolon_base::config::{Settings, sections};
+use symbolon_base::formats::mail_message::Message;
+use symbolon_base::ports::{
+    BlockingPool, BoxFuture, Connector, DeliveryError, Directory, Mail, Ports, Relay, Workload,
+};
+use symbolon_base::runtime::handle::Handle;
 use symbolon_core::fault::Invalid;
 use symbolon_core::oauth::ProbeResponse;
 use symbolon_core::request::{DirectoryResponse, UpstreamRequest, Work, WorkResult};
 use symbolon_core::state::{MergedSection, SectionName, View};
-use symbolon_server_base::config::{Settings, sections};
-use symbolon_server_base::formats::mail_message::Message;
-use symbolon_server_base::ports::{
-    BlockingPool, BoxFuture, Connector, DeliveryError, Directory, Mail, Ports, Relay, Workload,
-};
-use symbolon_server_base::runtime::handle::Handle;
 use tokio::sync::OwnedSemaphorePermit;
 use zeroize::Zeroizing;
 

@@ -9,4 +9,4 @@ pub(crate) mod report;
 pub use self::candidate::{SectionCandidate, UpdateMode};
 pub use self::connector::NetworkConnector;
 pub use self::live::LiveSettings;
-pub use symbolon_server_base::config::fields::{SectionField, UploadKind, fields};
+pub use symbolon_base::config::fields::{SectionField, UploadKind, fields};

@@ -7,8 +7,8 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 use symbolon_api::readiness::Condition;
 use symbolon_api::settings::SettingsSection;
+use symbolon_base::config::fields::{fields, to_json};
 use symbolon_core::state::{SectionName, SectionSettings, View};
-use symbolon_server_base::config::fields::{fields, to_json};
 
 use super::LiveSettings;
 

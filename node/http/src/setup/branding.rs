@@ -8,7 +8,7 @@ use std::io::{Error, ErrorKind, Read};
 use std::path::{Path, PathBuf};
 
 use hyper::body::Bytes;
-use symbolon_server_base::config::{Accent, Settings};
+use symbolon_base::config::{Accent, Settings};
 
 use crate::i18n::{Languages, TextsError};
 use crate::setup::deployment::Deployment;

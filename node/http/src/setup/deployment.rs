@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use symbolon_server_base::cluster::kubernetes::SERVICE_ACCOUNT_DIR;
+use symbolon_base::cluster::kubernetes::SERVICE_ACCOUNT_DIR;
 
 use crate::recipes::quote::{QuoteContext, Syntax};
 

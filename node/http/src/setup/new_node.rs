@@ -4,10 +4,10 @@ use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use symbolon_server_base::config::Settings;
-use symbolon_server_base::pki::authority::{self, CertificateAuthority, Validity};
-use symbolon_server_base::ports::Clock as _;
-use symbolon_server_base::runtime::clock::SystemClock;
+use symbolon_base::config::Settings;
+use symbolon_base::pki::authority::{self, CertificateAuthority, Validity};
+use symbolon_base::ports::Clock as _;
+use symbolon_base::runtime::clock::SystemClock;
 use zeroize::Zeroizing;
 
 /// The default name of a cluster.

@@ -3,9 +3,9 @@
 
 use std::net::{IpAddr, Ipv4Addr, UdpSocket};
 
+use symbolon_base::config::Settings;
+use symbolon_base::formats::urls::{origin_of, without_brackets};
 use symbolon_core::uri;
-use symbolon_server_base::config::Settings;
-use symbolon_server_base::formats::urls::{origin_of, without_brackets};
 
 use super::deployment::Deployment;
 

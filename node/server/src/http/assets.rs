@@ -5,8 +5,8 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use axum::extract::{Path, RawQuery};
 use axum::response::{IntoResponse, Response};
 use hyper::header::{CACHE_CONTROL, CONTENT_TYPE};
-use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::pages::{ASSET_VERSION, cache_policy};
+use symbolon_http::middleware::error::ApiError;
+use symbolon_http::pages::{ASSET_VERSION, cache_policy};
 
 /// The parts of the style sheet. Later ones override earlier ones.
 const STYLE_SHEET: &str = concat!(

@@ -12,7 +12,7 @@ use hyper::body::Incoming;
 use hyper::header::{HOST, HeaderValue};
 use hyper::{Request, Version};
 use symbolon_core::time::Wall;
-use symbolon_server_http::middleware::error::ApiError;
+use symbolon_http::middleware::error::ApiError;
 
 pub(super) type ResponseFuture<'a> = Pin<Box<dyn Future<Output = Response<Body>> + Send + 'a>>;
 

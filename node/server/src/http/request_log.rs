@@ -2,9 +2,9 @@
 
 use axum::response::Response;
 use hyper::header::{CONTENT_TYPE, HeaderName, HeaderValue};
+use symbolon_base::telemetry::{RequestId, RequestIdGenerator, RouteGroup};
 use symbolon_core::time::Tick;
-use symbolon_server_base::telemetry::{RequestId, RequestIdGenerator, RouteGroup};
-use symbolon_server_http::limit::{BucketHashKey, Limiter};
+use symbolon_http::limit::{BucketHashKey, Limiter};
 
 /// The header is never read from a request: a client could then pass its actions off as part of another request.
 static X_REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");

@@ -5,20 +5,18 @@ use std::sync::Arc;
 use axum::Router;
 use axum::middleware::{from_fn, from_fn_with_state};
 use hyper::Method;
-use symbolon_server_http::account::{self, sign_in_methods};
-use symbolon_server_http::admin::{self, input, operator};
-use symbolon_server_http::app::App;
-use symbolon_server_http::commit::bearer;
-use symbolon_server_http::login::{
-    self, forgot, interrupted_form, link, second_factor, session, sign_in_pages, upstream,
-};
-use symbolon_server_http::middleware::error::ApiError;
-use symbolon_server_http::middleware::routing::{Routes, get};
-use symbolon_server_http::oauth::{device, keycloak, password_login, public, register};
-use symbolon_server_http::ops::{self, ca_certificate};
-use symbolon_server_http::pages::{self, branding};
-use symbolon_server_http::peer::{gossip, join, kerberos, pod, query, secret, tls_version};
-use symbolon_server_http::{apps, openapi, scim, well_known};
+use symbolon_http::account::{self, sign_in_methods};
+use symbolon_http::admin::{self, input, operator};
+use symbolon_http::app::App;
+use symbolon_http::commit::bearer;
+use symbolon_http::login::{self, forgot, interrupted_form, link, second_factor, session, sign_in_pages, upstream};
+use symbolon_http::middleware::error::ApiError;
+use symbolon_http::middleware::routing::{Routes, get};
+use symbolon_http::oauth::{device, keycloak, password_login, public, register};
+use symbolon_http::ops::{self, ca_certificate};
+use symbolon_http::pages::{self, branding};
+use symbolon_http::peer::{gossip, join, kerberos, pod, query, secret, tls_version};
+use symbolon_http::{apps, openapi, scim, well_known};
 
 use crate::http::assets::{publish_asset_version, serve_asset};
 
@@ -45,10 +43,10 @@ pub(super) fn routes(app: Option<&Arc<App>>) -> Routes {
         .merge(second_factor::routes())
         .merge(
             account::routes()
-                .merge(symbolon_server_console::routes())
+                .merge(symbolon_console::routes())
                 .wrap(app, |routes, app| routes.layer(from_fn_with_state(app, interrupted_form::preserve))),
         )
-        .merge(symbolon_server_console::resume_routes())
+        .merge(symbolon_console::resume_routes())
         .merge(link::routes())
         .merge(login::invitation::routes())
         .merge(sign_in_methods::routes())

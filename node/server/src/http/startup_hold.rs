@@ -6,10 +6,10 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use symbolon_base::ports::Clock;
+use symbolon_base::runtime::handle::Handle;
+use symbolon_base::telemetry::RouteGroup;
 use symbolon_core::state::{Activity, View};
-use symbolon_server_base::ports::Clock;
-use symbolon_server_base::runtime::handle::Handle;
-use symbolon_server_base::telemetry::RouteGroup;
 use tokio::time::Instant;
 
 /// No request waits beyond this time after the node's start.

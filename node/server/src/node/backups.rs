@@ -6,22 +6,22 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use symbolon_base::backup::Backup;
+use symbolon_base::backup::destination::{
+    Destination, ca_key_path, check_space, daily_directory, is_disk_half_full, scheduled_key,
+};
+use symbolon_base::config::Settings;
+use symbolon_base::ports::{Ports, Workload};
+use symbolon_base::runtime::handle::Handle;
+use symbolon_base::runtime::shutdown::wait_for_stop;
+use symbolon_base::runtime::task;
 use symbolon_core::admin::MarkRolledBack;
 use symbolon_core::replica::IdentityKeys;
 use symbolon_core::request::Actor;
 use symbolon_core::state::{Activity, BackupSchedule, View};
 use symbolon_core::time::Wall;
 use symbolon_core::wire::position::WritePosition;
-use symbolon_server_base::backup::Backup;
-use symbolon_server_base::backup::destination::{
-    Destination, ca_key_path, check_space, daily_directory, is_disk_half_full, scheduled_key,
-};
-use symbolon_server_base::config::Settings;
-use symbolon_server_base::ports::{Ports, Workload};
-use symbolon_server_base::runtime::handle::Handle;
-use symbolon_server_base::runtime::shutdown::wait_for_stop;
-use symbolon_server_base::runtime::task;
-use symbolon_server_http::settings::LiveSettings;
+use symbolon_http::settings::LiveSettings;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::Node;

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use symbolon_server_base::acme::{AcmeCa, HTTP01_CONNECTIONS, Http01Responder, Renewer, watch_peers};
-use symbolon_server_base::certificate;
-use symbolon_server_base::config::Settings;
-use symbolon_server_base::net::server::{Server, listen};
-use symbolon_server_base::pki::tls::{AcmeCertificate, AcmeState};
-use symbolon_server_base::ports::Clock;
-use symbolon_server_base::runtime::task;
+use symbolon_base::acme::{AcmeCa, HTTP01_CONNECTIONS, Http01Responder, Renewer, watch_peers};
+use symbolon_base::certificate;
+use symbolon_base::config::Settings;
+use symbolon_base::net::server::{Server, listen};
+use symbolon_base::pki::tls::{AcmeCertificate, AcmeState};
+use symbolon_base::ports::Clock;
+use symbolon_base::runtime::task;
 use tokio::net::TcpListener;
 
 use super::{Node, NodeError, NodeSetup};

@@ -1,10 +1,10 @@
 //! The files that a node's configuration names: the data directory, provider secrets, users and the cluster file.
 
+use symbolon_base::config::cluster_file::ClusterFile;
+use symbolon_base::config::{self, Settings, UsersError};
+use symbolon_base::permissions::create_node_dir;
 use symbolon_core::config::StaticUser;
 use symbolon_core::state::Roster;
-use symbolon_server_base::config::cluster_file::ClusterFile;
-use symbolon_server_base::config::{self, Settings, UsersError};
-use symbolon_server_base::permissions::create_node_dir;
 
 use super::NodeError;
 
@@ -15,7 +15,7 @@ pub(super) fn create_data_dir(settings: &Settings) -> Result<(), NodeError> {
 
 /// The upstream providers, with the secrets from their files.
 pub fn load_upstreams(settings: &Settings) -> Result<Vec<symbolon_core::config::Upstream>, NodeError> {
-    symbolon_server_base::config::upstreams::load_with_secrets(settings).map_err(|(path, problem)| NodeError::Io {
+    symbolon_base::config::upstreams::load_with_secrets(settings).map_err(|(path, problem)| NodeError::Io {
         key: "upstream.client_secret_file",
         path,
         source: std::io::Error::other(problem),

@@ -7,17 +7,17 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use sha2::{Digest, Sha256};
+use symbolon_base::certificate::RenewalState;
+use symbolon_base::cluster::link::Links;
+use symbolon_base::cluster::members::PeerQueryClient;
+use symbolon_base::config::Settings;
+use symbolon_base::mail;
+use symbolon_base::pki::authority;
+use symbolon_base::pki::tls::{self, ServerTls, TlsError};
+use symbolon_base::ports::{Mail, Net};
+use symbolon_base::runtime::handle::Handle;
 use symbolon_core::config::{Config, StaticUser};
-use symbolon_server_base::certificate::RenewalState;
-use symbolon_server_base::cluster::link::Links;
-use symbolon_server_base::cluster::members::PeerQueryClient;
-use symbolon_server_base::config::Settings;
-use symbolon_server_base::mail;
-use symbolon_server_base::pki::authority;
-use symbolon_server_base::pki::tls::{self, ServerTls, TlsError};
-use symbolon_server_base::ports::{Mail, Net};
-use symbolon_server_base::runtime::handle::Handle;
-use symbolon_server_http::settings::LiveSettings;
+use symbolon_http::settings::LiveSettings;
 
 use super::{Node, NodeError, load_cluster_file, load_users};
 

@@ -6,18 +6,16 @@ use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
+use symbolon_base::backup::destination::record_backup;
+use symbolon_base::backup::{ArchiveWriter, Backup, BackupCipher, DATABASE, FORMAT, Manifest, NodeFile, node_files};
+use symbolon_base::config::Settings;
+use symbolon_base::crypto::identity::ProtectionKey;
+use symbolon_base::crypto::password;
+use symbolon_base::files::{open_private_file, sync_parent_dir};
+use symbolon_base::privileges::as_caller;
 use symbolon_core::crypto::Crypto;
 use symbolon_core::replica::{IdentityKeys, StoreVerifier};
 use symbolon_core::time::Wall;
-use symbolon_server_base::backup::destination::record_backup;
-use symbolon_server_base::backup::{
-    ArchiveWriter, Backup, BackupCipher, DATABASE, FORMAT, Manifest, NodeFile, node_files,
-};
-use symbolon_server_base::config::Settings;
-use symbolon_server_base::crypto::identity::ProtectionKey;
-use symbolon_server_base::crypto::password;
-use symbolon_server_base::files::{open_private_file, sync_parent_dir};
-use symbolon_server_base::privileges::as_caller;
 
 use crate::storage::store;
 

@@ -7,10 +7,10 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
+use symbolon_base::backup::Manifest;
+use symbolon_base::config::Settings;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::wire::position::WritePosition;
-use symbolon_server_base::backup::Manifest;
-use symbolon_server_base::config::Settings;
 
 use super::store;
 

@@ -5,4 +5,4 @@ pub(crate) mod backup_position;
 pub mod recording;
 pub mod store;
 
-pub use symbolon_server_base::{backup, files, permissions, privileges};
+pub use symbolon_base::{backup, files, permissions, privileges};

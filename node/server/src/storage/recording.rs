@@ -14,15 +14,15 @@ use std::thread;
 use std::time::Duration;
 
 use serde::Serialize;
+use symbolon_base::config::Settings;
+use symbolon_base::ports::{Clock, Observer, Ports};
+use symbolon_base::runtime::handle::Handle;
+use symbolon_base::runtime::shutdown::wait_for_stop;
 use symbolon_core::crdt::Digest;
 use symbolon_core::replica::Fact;
 use symbolon_core::replica::recording::{RecordedEvent, RecordingHeader, RecordingLine, VERSION};
 use symbolon_core::state::{CollectionInfo, View};
 use symbolon_core::time::Now;
-use symbolon_server_base::config::Settings;
-use symbolon_server_base::ports::{Clock, Observer, Ports};
-use symbolon_server_base::runtime::handle::Handle;
-use symbolon_server_base::runtime::shutdown::wait_for_stop;
 use tokio::sync::{Notify, watch};
 
 /// The maximum number of lines queued for the disk. If more pile up, the disk is too slow, and the recording stops.

@@ -11,10 +11,10 @@ use axum::extract::ConnectInfo;
 use hyper::Uri;
 use hyper::http::request::Parts;
 use symbolon_api::access::SeenAddress;
+use symbolon_base::callers::{TrustedProxies, forwarded_hops};
 use symbolon_core::apps::forward_auth::{CheckEndpoint, EndpointKind};
 use symbolon_core::state::BypassAddress;
 use symbolon_core::time::Wall;
-use symbolon_server_base::callers::{TrustedProxies, forwarded_hops};
 
 use crate::app::App;
 use crate::app::client_address::bypass_address;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use axum::extract::{ConnectInfo, RawQuery, State};
 use axum::response::Response;
 use hyper::{HeaderMap, StatusCode};
+use symbolon_base::runtime::task;
 use symbolon_core::admin::EndSession;
 use symbolon_core::apps::forward_auth::{
     Callback, CallbackResult, CheckResult, Headers, RecordSiteSignIn, SignOutAtSite, SitePath, SiteSignOut,
@@ -15,7 +16,6 @@ use symbolon_core::oauth::Form;
 use symbolon_core::request::{Actor, Context, Question, WorkResults};
 use symbolon_core::state::{Client, SiteOrigin};
 use symbolon_core::uri;
-use symbolon_server_base::runtime::task;
 
 use super::response::{check_response, deny_response, redirect, unknown_site_path};
 use crate::app::App;
@@ -68,7 +68,7 @@ async fn complete_sign_in(app: &App, caller: Actor, question: Callback) -> Respo
     match answer.map_or(Err(CheckResult::Unavailable), |(answer, _)| answer) {
         Ok(CallbackResult::Continue { location, cookies, listing }) => {
             if let Some(listing) = listing {
-                count(symbolon_server_base::telemetry::OK);
+                count(symbolon_base::telemetry::OK);
                 audit_sign_in(app, &listing);
                 record_connected_site(app, *listing);
             }

@@ -6,14 +6,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use symbolon_base::ldap::Authenticate;
+use symbolon_base::ports::BoxFuture;
+use symbolon_base::runtime::task;
 use symbolon_core::apps::ldap::{Bind, BindFault, Binding, ConfirmBind, Dn, LdapResult, ResultCode, TreePosition};
 use symbolon_core::login::{AppPasswordDenial, LogIn, audit_client_id, audit_user_name};
 use symbolon_core::mutants::{Mutant, enforce};
 use symbolon_core::oauth::Authorize;
 use symbolon_core::request::{Actor, Context, Outcome, Question, Unavailable};
-use symbolon_server_base::ldap::Authenticate;
-use symbolon_server_base::ports::BoxFuture;
-use symbolon_server_base::runtime::task;
 use tokio::sync::Semaphore;
 
 use crate::app::App;

@@ -4,8 +4,8 @@ mod binds;
 
 use std::sync::Arc;
 
+use symbolon_base::ldap::Backend;
 use symbolon_core::state::{Client, View};
-use symbolon_server_base::ldap::Backend;
 
 use self::binds::BindHandler;
 use crate::app::App;

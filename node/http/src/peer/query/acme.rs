@@ -1,8 +1,8 @@
 //! Stores another member's ACME challenges, so that this node answers them if the CA connects here.
 
+use symbolon_base::acme::ChallengeAnnouncement;
+pub(super) use symbolon_base::acme::QUERY_KIND as KIND;
 use symbolon_core::query::Query;
-use symbolon_server_base::acme::ChallengeAnnouncement;
-pub(super) use symbolon_server_base::acme::QUERY_KIND as KIND;
 
 use crate::app::App;
 use crate::ops;

@@ -3,9 +3,9 @@
 
 use std::sync::Arc;
 
+pub(super) use symbolon_base::certificate::{CA_KEY_QUERY, CA_QUERY, QUERY_KIND as KIND};
+use symbolon_base::certificate::{CertificateOwner, CertificateRequest};
 use symbolon_core::query::Query;
-pub(super) use symbolon_server_base::certificate::{CA_KEY_QUERY, CA_QUERY, QUERY_KIND as KIND};
-use symbolon_server_base::certificate::{CertificateOwner, CertificateRequest};
 
 use crate::app::App;
 use crate::ops::redundancy::KeyReport;

@@ -2,7 +2,7 @@
 //! issuer on all nodes.
 
 use serde::{Deserialize, Serialize};
-use symbolon_server_base::config::IssuerLocation;
+use symbolon_base::config::IssuerLocation;
 
 use crate::app::App;
 

@@ -19,8 +19,8 @@ use std::sync::Arc;
 use axum::extract::{ConnectInfo, Request, State};
 use axum::response::{IntoResponse, Response};
 use hyper::header::{CONTENT_TYPE, HeaderValue};
+use symbolon_base::cluster::peer_http::FRAME_CONTENT_TYPE;
 use symbolon_core::query::Query;
-use symbolon_server_base::cluster::peer_http::FRAME_CONTENT_TYPE;
 
 use crate::app::App;
 use crate::audit::{audit_search, repair_query};

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 
-use symbolon_server_base::callers::Network;
+use symbolon_base::callers::Network;
 
 use super::{Generated, Layout, Node, is_loopback, is_plain};
 use crate::recipes::protocols::forward_auth::deployment::{authority, fill_template, scheme, url};

@@ -7,9 +7,9 @@
 mod keepalived;
 mod proxies;
 
+use symbolon_base::formats::urls::{origin_of, path_prefix};
 use symbolon_core::fault::Message;
 use symbolon_core::state::ProxyOrigin;
-use symbolon_server_base::formats::urls::{origin_of, path_prefix};
 
 pub use self::keepalived::FloatingOptions;
 pub use self::proxies::{NodeTrust, Proxy, ProxyOptions};

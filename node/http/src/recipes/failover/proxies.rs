@@ -5,8 +5,8 @@
 
 use std::collections::BTreeSet;
 
+use symbolon_base::pki::tls::CLUSTER_SERVER_NAME;
 use symbolon_core::fault::Message;
-use symbolon_server_base::pki::tls::CLUSTER_SERVER_NAME;
 
 use super::{Generated, Layout, Node, is_loopback, is_plain};
 use crate::recipes::protocols::forward_auth::deployment::{

@@ -8,17 +8,17 @@ use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::Path;
 
 use rcgen::KeyPair;
+use symbolon_base::acme::AcmeSection;
+use symbolon_base::config::options::{self, OptionValue};
+use symbolon_base::config::{self, Settings};
+use symbolon_base::crypto::identity::{self, write_atomically, write_new};
+use symbolon_base::files::sync_dir;
+use symbolon_base::formats::urls::origin_of;
+use symbolon_base::permissions::create_node_dir;
+use symbolon_base::pki::authority::{CA_KEY_FILE, CertificateAuthority, node_hosts};
+use symbolon_base::ports::Clock as _;
+use symbolon_base::runtime::clock::SystemClock;
 use symbolon_core::replica::IdentityKeys;
-use symbolon_server_base::acme::AcmeSection;
-use symbolon_server_base::config::options::{self, OptionValue};
-use symbolon_server_base::config::{self, Settings};
-use symbolon_server_base::crypto::identity::{self, write_atomically, write_new};
-use symbolon_server_base::files::sync_dir;
-use symbolon_server_base::formats::urls::origin_of;
-use symbolon_server_base::permissions::create_node_dir;
-use symbolon_server_base::pki::authority::{CA_KEY_FILE, CertificateAuthority, node_hosts};
-use symbolon_server_base::ports::Clock as _;
-use symbolon_server_base::runtime::clock::SystemClock;
 use zeroize::Zeroizing;
 
 use super::{CONFIG_FILE, Environment, PendingSetup, format_problems, link};

@@ -7,9 +7,9 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 use subtle::ConstantTimeEq;
+use symbolon_base::permissions::describe_write_error;
 use symbolon_core::crypto::{Crypto, Secret32, hkdf32};
 use symbolon_core::time::Wall;
-use symbolon_server_base::permissions::describe_write_error;
 use zeroize::Zeroizing;
 
 /// The file with the secret and the origin of setup links. It exists as long as a directory waits for its first start.

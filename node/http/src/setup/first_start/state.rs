@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
+use symbolon_base::config::acme::{self, AcmeSettings};
+use symbolon_base::crypto::password::{self, MAX_PASSWORD_BYTES};
+use symbolon_base::formats::urls::{origin_of, with_default_scheme};
+use symbolon_base::pki::authority::CA_KEY_FILE;
 use symbolon_core::login::{MIN_PASSWORD_CHARS, PasswordWeakness, check_password};
 use symbolon_core::state::name::new_login_name;
 use symbolon_core::time::Wall;
-use symbolon_server_base::config::acme::{self, AcmeSettings};
-use symbolon_server_base::crypto::password::{self, MAX_PASSWORD_BYTES};
-use symbolon_server_base::formats::urls::{origin_of, with_default_scheme};
-use symbolon_server_base::pki::authority::CA_KEY_FILE;
 use tokio::sync::{Mutex, watch};
 use zeroize::Zeroizing;
 

@@ -1,8 +1,8 @@
 //! The Bloom filter of a block of audit entries. Filters are stored, so a change to their contents or hash requires a
 //! new version of the block header.
 
-use symbolon_server_base::ports::{AuditSearch, SearchableEntry};
-use symbolon_server_base::telemetry::RequestId;
+use symbolon_base::ports::{AuditSearch, SearchableEntry};
+use symbolon_base::telemetry::RequestId;
 
 /// The initial size of a filter, in words of 64 bits.
 const MAX_WORDS: usize = 8192;

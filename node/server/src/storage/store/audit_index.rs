@@ -8,7 +8,7 @@
 //! index needs no table or resident memory. It is slowest for two common terms that never occur in the same entry.
 
 use rusqlite::Connection;
-use symbolon_server_base::ports::{AuditEntryKind, AuditSearch, OriginFilter, SearchableEntry};
+use symbolon_base::ports::{AuditEntryKind, AuditSearch, OriginFilter, SearchableEntry};
 
 use super::audit_filter::FilterBuilder;
 

@@ -6,11 +6,11 @@
 use std::path::PathBuf;
 
 use rusqlite::{Connection, OptionalExtension, Transaction, TransactionBehavior};
+use symbolon_base::ports::{AuditLog, StoreError};
 use symbolon_core::crdt::Digest;
 use symbolon_core::state::Identity;
 use symbolon_core::wire::audit::AuditEntry;
 use symbolon_core::wire::audit_copy::AuditKey;
-use symbolon_server_base::ports::{AuditLog, StoreError};
 
 use super::sqlite::classify_error;
 

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use rusqlite::Connection;
-use symbolon_server_base::ports::{AuditEntryKind, AuditPosition, AuditSearch, OriginFilter, SearchableEntry};
+use symbolon_base::ports::{AuditEntryKind, AuditPosition, AuditSearch, OriginFilter, SearchableEntry};
 
 use super::audit_filter::SearchTerms;
 use super::audit_index::{self, RowSpan};

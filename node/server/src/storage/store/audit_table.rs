@@ -1,9 +1,9 @@
 //! The audit log table. A node does not read it to boot, so builds without an audit log ignore it.
 
 use rusqlite::{Connection, OptionalExtension};
+use symbolon_base::ports::{AuditEntryKind, AuditExtent, SearchableEntry};
 use symbolon_core::wire::audit;
 use symbolon_core::wire::audit_copy::AuditKey;
-use symbolon_server_base::ports::{AuditEntryKind, AuditExtent, SearchableEntry};
 
 use super::audit_index;
 use super::audit_replication::{EXPIRED_UNTIL_KEY, stored_time};

@@ -6,14 +6,14 @@ use std::os::unix::fs::{MetadataExt, fchown};
 use std::path::{Path, PathBuf};
 
 use rusqlite::{Connection, OpenFlags, OptionalExtension};
+use symbolon_base::files::sync_parent_dir;
+use symbolon_base::ports::StoreError;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::replica::{BootError, Row, StoreVerifier, Table};
 use symbolon_core::state::RecoveryMark;
 use symbolon_core::time::Wall;
 use symbolon_core::wire::position::WritePosition;
 use symbolon_core::wire::row;
-use symbolon_server_base::files::sync_parent_dir;
-use symbolon_server_base::ports::StoreError;
 
 use super::lock::{DatabaseLock, lock_database};
 use super::migration::{EarlierVersion, link_with_suffix, remove_database_files, remove_wal};

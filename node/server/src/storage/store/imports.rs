@@ -5,12 +5,12 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
+use symbolon_base::config::IMPORTS_EXTENSION;
+use symbolon_base::crypto::identity::write_atomically;
+use symbolon_base::ports::StoreError;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::replica::{Row, Table};
 use symbolon_core::wire::imports::{self, ImportRecord};
-use symbolon_server_base::config::IMPORTS_EXTENSION;
-use symbolon_server_base::crypto::identity::write_atomically;
-use symbolon_server_base::ports::StoreError;
 
 /// The path of the import record of the node with this peers file.
 pub(super) fn path_for(peers: &Path) -> PathBuf {

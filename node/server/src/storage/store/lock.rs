@@ -3,8 +3,8 @@
 use std::fs::{File, TryLockError};
 use std::path::Path;
 
-use symbolon_server_base::files::open_private_file;
-use symbolon_server_base::ports::StoreError;
+use symbolon_base::files::open_private_file;
+use symbolon_base::ports::StoreError;
 
 /// Holds the lock until it is dropped.
 pub(super) struct DatabaseLock(File);

@@ -17,10 +17,10 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use rusqlite::{Connection, ErrorCode, OpenFlags, OptionalExtension};
+use symbolon_base::crypto::identity::write_atomically;
+use symbolon_base::files::sync_parent_dir;
+use symbolon_base::ports::StoreError;
 use symbolon_core::replica::{Row, StoreCheck, Table};
-use symbolon_server_base::crypto::identity::write_atomically;
-use symbolon_server_base::files::sync_parent_dir;
-use symbolon_server_base::ports::StoreError;
 
 use super::sqlite::{STORE_VERSION, for_each_row, read_user_version};
 use super::writer::upsert_sql;

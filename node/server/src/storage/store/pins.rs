@@ -9,10 +9,10 @@ use std::path::Path;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use rusqlite::Connection;
+use symbolon_base::files::sync_parent_dir;
 use symbolon_core::config::MAX_PEERS;
 use symbolon_core::replica::{Row, Table};
 use symbolon_core::wire::row;
-use symbolon_server_base::files::sync_parent_dir;
 
 use super::checksum::Checksums;
 use super::sqlite::{corruption_error, for_each_table_row};

@@ -9,14 +9,14 @@ use std::sync::{Arc, OnceLock};
 use std::thread;
 
 use rusqlite::{Connection, ErrorCode, OpenFlags, ffi};
+use symbolon_base::permissions::OTHERS_BITS;
+use symbolon_base::ports::{
+    AuditExtent, AuditLog, AuditSearch, Clock, DiskSpace, Storage, Store, StoreError, StoreReport,
+};
 use symbolon_core::mutants::{Mutant, trigger};
 use symbolon_core::replica::{DecodedRow, RecoveredRows, Row, Table};
 use symbolon_core::wire::position::WritePosition;
 use symbolon_core::wire::row;
-use symbolon_server_base::permissions::OTHERS_BITS;
-use symbolon_server_base::ports::{
-    AuditExtent, AuditLog, AuditSearch, Clock, DiskSpace, Storage, Store, StoreError, StoreReport,
-};
 use tokio::sync::mpsc;
 
 use super::audit_replication::SqliteAuditLog;

@@ -1,8 +1,8 @@
 //! The store's write loop, as a step function that both the writing thread and the simulator run. All waiting writes
 //! share one transaction, and so one sync. After an error, nothing more is written.
 
+use symbolon_base::ports::StoreReport;
 use symbolon_core::replica::{Row, RowStream, WriteId};
-use symbolon_server_base::ports::StoreReport;
 use tokio::sync::{mpsc, oneshot};
 
 /// A transaction with this many rows accepts no further batches.

@@ -8,10 +8,10 @@ use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
 use std::thread;
 
 use rusqlite::{Connection, Transaction, TransactionBehavior};
+use symbolon_base::ports::{BoxFuture, Store, StoreError, StoreReport};
 use symbolon_core::mutants::mutate;
 use symbolon_core::replica::{Row, RowStream, StoreVerifier, Table, WriteId};
 use symbolon_core::wire::row::META_KEY;
-use symbolon_server_base::ports::{BoxFuture, Store, StoreError, StoreReport};
 use tokio::sync::{mpsc, oneshot};
 
 use super::checksum::Checksums;
