@@ -69,7 +69,7 @@ const MACHINE_ONLY_SOURCES: &[&str] = &[
     "node/http/src/api_schema/",
     "node/http/src/audit/audit_search.rs",
     "node/http/src/audit/repair_query.rs",
-    "node/http/src/delivery/version_vector.rs",
+    "node/http/src/tasks/delivery/version_vector.rs",
     "node/http/src/openapi/",
     "node/http/src/commit/confirmation.rs",
     "node/http/src/ops/metrics_access.rs",

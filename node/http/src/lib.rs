@@ -11,7 +11,6 @@ pub mod app;
 pub mod apps;
 pub mod audit;
 pub mod commit;
-pub mod delivery;
 pub mod edit_form;
 pub mod i18n;
 pub mod limit;
@@ -23,7 +22,6 @@ pub mod openapi;
 pub mod ops;
 pub mod pages;
 pub mod peer;
-pub mod recheck;
 pub mod recipes;
 pub mod repeated_form;
 pub mod saml;
@@ -31,6 +29,7 @@ pub mod scim;
 pub mod session;
 pub mod settings;
 pub mod setup;
+pub mod tasks;
 pub mod well_known;
 
 // Templates call these as `crate::icon`, so that the macros of `kit.html` work in every crate.

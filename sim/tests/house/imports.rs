@@ -151,8 +151,9 @@ const HTTP: Layers = &[
     &["login", "well_known"],
     // Status and background tasks.
     &["ops"],
-    &["recheck"],
-    &["delivery"],
+    &["tasks"],
+    &["tasks::recheck"],
+    &["tasks::delivery"],
     &["audit"],
     // What the routes share.
     &["api_schema", "edit_form", "repeated_form"],

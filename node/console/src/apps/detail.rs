@@ -11,7 +11,6 @@ use axum::response::Response;
 use serde_json::{Map, Value, json};
 use symbolon_core::admin::{EditClient, EditTarget};
 use symbolon_core::state::{AppProtocol, Client, Group, Scope, View};
-use symbolon_http::delivery::provisioning::provisioning_status;
 use symbolon_http::edit_form::{self, EMPTY_LIST, FieldKind, FormBaseline, SaveAttempt, Snapshot};
 use symbolon_http::i18n::sentence::SafeHtml;
 use symbolon_http::middleware::error::ApiError;
@@ -19,6 +18,7 @@ use symbolon_http::middleware::read::{self, FormFields, PathParams};
 use symbolon_http::pages::dates::date_element;
 use symbolon_http::pages::launch_url::start_url;
 use symbolon_http::pages::response::{reject_form, render};
+use symbolon_http::tasks::delivery::provisioning::provisioning_status;
 
 use super::launch_url::path_segment;
 use super::new::FieldErrors;

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use symbolon_core::state::{Client, SectionName, View};
 use symbolon_core::uri;
 use symbolon_http::app::App;
-use symbolon_http::delivery;
 use symbolon_http::ops::scim_health;
+use symbolon_http::tasks::delivery;
 
 use crate::message_html::argument;
 

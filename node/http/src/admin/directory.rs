@@ -20,7 +20,7 @@ use crate::commit::requirement::Requirement;
 use crate::middleware::error::ApiError;
 use crate::middleware::read::Json;
 use crate::middleware::reply::to_json;
-use crate::recheck::RecheckState;
+use crate::tasks::recheck::RecheckState;
 
 /// The request waits this long for the result. A longer recheck continues in the background.
 const RESULT_TIMEOUT: Duration = Duration::from_secs(8);

@@ -24,10 +24,10 @@ use super::{apply_change, not_found};
 use crate::app::App;
 use crate::commit::Admin;
 use crate::commit::requirement::Requirement;
-use crate::delivery::provisioning::provisioning_status;
 use crate::middleware::error::ApiError;
 use crate::middleware::read::{self, Json, MAX_JSON_BYTES, Params, PathParams, WaitParams};
 use crate::middleware::reply::to_json;
+use crate::tasks::delivery::provisioning::provisioning_status;
 
 pub(super) fn routes() -> Routes {
     Routes::new()

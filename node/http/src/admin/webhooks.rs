@@ -20,12 +20,12 @@ use crate::api_schema::response;
 use crate::app::App;
 use crate::commit::Admin;
 use crate::commit::requirement::Requirement;
-use crate::delivery::webhooks as sender;
 use crate::middleware::error::ApiError;
 use crate::middleware::read::{Params, PathParams, WaitParams};
 use crate::middleware::reply::to_json;
 use crate::ops::dependencies::alarm_webhook_problem;
 use crate::settings::candidate::UpdateMode;
+use crate::tasks::delivery::webhooks as sender;
 
 pub(super) fn routes() -> Routes {
     Routes::new()

@@ -18,11 +18,11 @@ use symbolon_core::{fault, uri};
 use tokio::task::JoinSet;
 
 use crate::app::App;
-use crate::delivery::webhooks::{send_test, timestamp};
 use crate::i18n::sentence::SafeHtml;
 use crate::ops;
 use crate::ops::dependencies::PeerWebhookFailures;
 use crate::ops::readiness_query::{self, NodeReport};
+use crate::tasks::delivery::webhooks::{send_test, timestamp};
 
 /// The longest wait for the emails to other recipients.
 const MAIL_TURN_TIMEOUT: Duration = Duration::from_secs(15);

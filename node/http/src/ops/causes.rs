@@ -13,12 +13,12 @@ type CauseSource = fn(&App, &View) -> Vec<AlarmCause>;
 const SOURCES: &[CauseSource] = &[
     // One line for each source.
     crate::app::client_address::causes,
-    crate::delivery::logout::causes,
-    crate::delivery::mail_queue::causes,
+    crate::tasks::delivery::logout::causes,
+    crate::tasks::delivery::mail_queue::causes,
     super::dependencies::causes,
     super::oversized::causes,
     super::provider_admission::causes,
-    crate::delivery::refused_changes::causes,
+    crate::tasks::delivery::refused_changes::causes,
 ];
 
 pub(super) fn current(app: &App, view: &View) -> Vec<AlarmCause> {
@@ -47,7 +47,7 @@ pub(super) fn observe(app: &App, view: &View, readiness: &Readiness) -> Vec<Obse
     causes.extend(current(app, view).into_iter().map(ObservedCause::from));
     causes.extend(super::scim_alarm_details(app, view).iter().map(|(name, it)| ObservedCause::new(name, it)));
 
-    let destinations = crate::delivery::alarm_causes(app, view);
+    let destinations = crate::tasks::delivery::alarm_causes(app, view);
     for alarm in alarms {
         if causes.iter().any(|cause| cause.name == alarm.name) {
             continue;

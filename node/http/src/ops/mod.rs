@@ -43,7 +43,7 @@ use crate::audit::audit_repair::AuditBacklogs;
 use crate::limit::BucketHashKey;
 use crate::middleware::reply::to_json;
 use crate::middleware::routing::{Routes, get};
-use crate::recheck::RecheckState;
+use crate::tasks::recheck::RecheckState;
 
 /// Counting walks the whole view, so the result is cached for this long.
 const COUNTS_TTL_MS: u64 = 1000;
@@ -114,7 +114,7 @@ pub fn readiness(app: &App) -> Readiness {
     alarms.extend(app.component::<AuditBacklogs>().alarm(can_receive).iter().map(to_condition));
     alarms.extend(conflicts::conflict_alarm(&view).iter().map(to_condition));
     alarms.extend(app.component::<NameAlarms>().current_alarms(&view).iter().map(to_condition));
-    alarms.extend(crate::delivery::alarms(app, &view).iter().map(to_condition));
+    alarms.extend(crate::tasks::delivery::alarms(app, &view).iter().map(to_condition));
     alarms.extend(scim_health::alarms(app, &view).iter().map(to_condition));
     alarms.extend(kerberos_alarm(app, &view).iter().map(to_condition));
     alarms.extend(saml_alarms(&view, app.now()).iter().map(to_condition));
@@ -152,7 +152,7 @@ async fn serve_metrics(State(app): State<Arc<App>>) -> Response {
     app.metrics.set_object_counts(
         ["users", "clients", "groups"].map(|name| counts.get(name).map_or(0, |count| *count as u64)),
     );
-    crate::delivery::update_gauges(&app, &view);
+    crate::tasks::delivery::update_gauges(&app, &view);
     if let Some(space) = app.storage.room() {
         app.metrics.set_disk_space(space);
     }

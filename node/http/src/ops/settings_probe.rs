@@ -16,11 +16,11 @@ use symbolon_core::uri;
 use zeroize::{Zeroize, Zeroizing};
 
 use crate::app::App;
-use crate::delivery::{provisioning, webhooks};
 use crate::ops;
 use crate::ops::alarms::test_notifications;
 use crate::pages::mails::{MailKind, Recipient};
 use crate::settings::candidate::SectionCandidate;
+use crate::tasks::delivery::{provisioning, webhooks};
 
 /// The time for all checks of one node.
 const TIMEOUT: Duration = Duration::from_secs(7);

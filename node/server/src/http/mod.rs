@@ -31,13 +31,14 @@ use symbolon_http::account::notifications;
 use symbolon_http::app::App;
 use symbolon_http::apps::{self, ldap};
 use symbolon_http::audit::audit_repair;
-use symbolon_http::delivery::{self, logout};
 use symbolon_http::middleware::error;
 use symbolon_http::middleware::form_id::{FormIds, HasForms};
 use symbolon_http::middleware::{cors, origin};
 use symbolon_http::oauth::{keycloak, public};
 use symbolon_http::pages::{self, problem};
-use symbolon_http::{ops, recheck, repeated_form, scim, well_known};
+use symbolon_http::tasks::delivery::{self, logout};
+use symbolon_http::tasks::recheck;
+use symbolon_http::{ops, repeated_form, scim, well_known};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 

@@ -24,11 +24,11 @@ use symbolon_core::query::Query;
 
 use crate::app::App;
 use crate::audit::{audit_search, repair_query};
-use crate::delivery::version_vector;
 use crate::middleware::error::ApiError;
 use crate::middleware::routing::{Routes, post};
 use crate::ops::readiness_query;
 use crate::peer::uploads::UploadTracker;
+use crate::tasks::delivery::version_vector;
 
 pub fn routes() -> Routes {
     Routes::new().route("/api/gossip/query", post(handle_query))

@@ -10,7 +10,7 @@ use symbolon_core::state::View;
 use tokio::task::JoinSet;
 
 use crate::app::App;
-use crate::delivery::version_vector;
+use crate::tasks::delivery::version_vector;
 
 /// How long a sender waits for its peers' acknowledgements or changes.
 const PEER_TIMEOUT: Duration = Duration::from_secs(2);

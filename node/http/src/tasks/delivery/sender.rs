@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use super::health::DeliveryReport;
 use super::{COALESCING_DELAY, DestinationKind};
 use crate::app::App;
-use crate::delivery::DeliveryReports;
+use crate::tasks::delivery::DeliveryReports;
 
 /// The timeout for connecting, sending and reading together. Standard Webhooks recommends at least this.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);

@@ -19,7 +19,7 @@ use tokio::task::yield_now;
 
 use super::sender::Delivery;
 use crate::app::App;
-use crate::delivery::DeliveryReports;
+use crate::tasks::delivery::DeliveryReports;
 
 /// A batch starts no further item after this time, so that a deactivation does not wait behind it.
 const BATCH_TIME: Duration = Duration::from_secs(1);
