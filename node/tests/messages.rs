@@ -33,7 +33,7 @@ const MESSAGE_SOURCES: &[&str] = &[
     "node/http/src/recipes/roles.rs",
     "node/http/src/recipes/values.rs",
     "node/http/src/recipes/connect.rs",
-    "node/http/src/saml/",
+    "node/base/src/saml/",
     "node/http/src/setup/branding/upload.rs",
 ];
 /// The crate with the routes. All of it is a source of messages, except [`NON_ROUTE_MODULES`].

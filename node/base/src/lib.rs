@@ -22,4 +22,5 @@ pub mod pki;
 pub mod ports;
 pub mod privileges;
 pub mod runtime;
+pub mod saml;
 pub mod telemetry;

@@ -24,7 +24,6 @@ pub mod pages;
 pub mod peer;
 pub mod recipes;
 pub mod repeated_form;
-pub mod saml;
 pub mod scim;
 pub mod session;
 pub mod settings;

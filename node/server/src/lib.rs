@@ -13,8 +13,8 @@ pub mod node;
 pub mod storage;
 pub mod systemd;
 
-pub use symbolon_base::{config, crypto, directory, file_limit, formats::date, ldap, telemetry};
-pub use symbolon_http::{i18n, recipes, saml, settings, setup};
+pub use symbolon_base::{config, crypto, directory, file_limit, formats::date, ldap, saml, telemetry};
+pub use symbolon_http::{i18n, recipes, settings, setup};
 
 pub mod cluster {
     pub use symbolon_base::{cluster::*, config::cluster_file};

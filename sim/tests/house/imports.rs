@@ -166,7 +166,7 @@ const HTTP: Layers = &[
     &["settings"],
     &["setup"],
     &["recipes"],
-    &["i18n", "limit", "node_name", "saml"],
+    &["i18n", "limit", "node_name"],
 ];
 
 const BASE: Layers = &[
@@ -181,7 +181,7 @@ const BASE: Layers = &[
     &["crypto"],
     &["callers"],
     &["files"],
-    &["formats", "permissions"],
+    &["formats", "permissions", "saml"],
 ];
 
 /// The parts of the replica. Each gets what it needs as arguments.

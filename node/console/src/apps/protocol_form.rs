@@ -4,6 +4,7 @@ use askama::Template;
 use axum::body::Bytes;
 use serde_json::{Map, Value, json};
 use symbolon_base::config::decode_text;
+use symbolon_base::saml::REQUESTED_FIELDS;
 use symbolon_core::apps::saml::attribute_warnings;
 use symbolon_core::apps::{has_field, protocol_fields};
 use symbolon_core::state::{AppProtocol, Client, schema_of};
@@ -14,7 +15,6 @@ use symbolon_http::middleware::error::ApiError;
 use symbolon_http::middleware::read::FormFields;
 use symbolon_http::recipes::Recipe;
 use symbolon_http::recipes::protocols::request::{self, METADATA_FIELD};
-use symbolon_http::saml::metadata::REQUESTED_FIELDS;
 
 use super::access::split_group_names;
 use super::new::FieldErrors;

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use axum::extract::{ConnectInfo, RawQuery, Request};
 use axum::response::Response;
 use hyper::{HeaderMap, StatusCode};
+use symbolon_base::saml::{Binding, ParseError, parse_request};
 use symbolon_core::apps::saml::{AcceptRequest, NameIdSource, SignOn, SignOnStep, UnsignedResponse};
 use symbolon_core::config::MAX_SAML_REQUEST_BYTES;
 use symbolon_core::oauth::Authorization;
@@ -18,8 +19,6 @@ use crate::middleware::read::{self, BodyError, FormFields, PathParams};
 use crate::pages::PageContext;
 use crate::pages::problem::{problem_page, unavailable_page};
 use crate::pages::response::see_other;
-use crate::saml::ParseError;
-use crate::saml::request::{Binding, parse_request};
 use crate::session::read_session_cookie;
 
 /// Leaves room for Base64, percent-encoding and the `RelayState`.

@@ -2,13 +2,13 @@
 //! register the same apps.
 
 use serde_json::{Map, Value, json};
+use symbolon_base::saml::REQUESTED_FIELDS;
 use symbolon_core::fault::{Invalid, Message};
 use symbolon_core::state::{AppProtocol, Client};
 use symbolon_core::uri;
 
 use super::{NewApp, ProtocolRecipe, ProtocolSetup, setup_for};
 use crate::recipes::connect::normalize_origin;
-use crate::saml::REQUESTED_FIELDS;
 
 /// The input that holds a SAML service provider's metadata. It is converted to fields, and is not stored.
 pub const METADATA_FIELD: &str = "saml_metadata";

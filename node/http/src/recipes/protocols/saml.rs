@@ -1,6 +1,7 @@
 //! Builds the client profile of a SAML app, and the identity provider settings to enter in that app.
 
 use serde_json::{Map, Value, json};
+use symbolon_base::saml::parse_metadata;
 use symbolon_core::apps::saml::{Endpoints, NameIdSource, attribute_mapping, attribute_warnings};
 use symbolon_core::fault::Message;
 use symbolon_core::uri;
@@ -9,7 +10,6 @@ use super::saml_recipes::{self, APP_URL_PARAMETER};
 use super::{ConnectedApp, NewApp, ProtocolRecipe, ProtocolSetup, SettingsFormat, file_setting};
 use crate::recipes::quote::Syntax;
 use crate::recipes::{FilledSetting, Recipe, RenderContext};
-use crate::saml::parse_metadata;
 
 const MELLON_TEMPLATE: &str = include_str!("../../../../web/templates/saml/mellon.conf");
 const MELLON_KEY: &str = include_str!("../../../../web/templates/saml/mellon-key.txt");

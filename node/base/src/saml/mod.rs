@@ -2,8 +2,8 @@
 //! in them are ignored. The core validates the results, and writes all outgoing XML.
 
 mod document;
-pub mod metadata;
-pub(crate) mod request;
+mod metadata;
+mod request;
 
 pub use metadata::{REQUESTED_FIELDS, parse_metadata};
 pub use request::{Binding, parse_request};
