@@ -1,15 +1,11 @@
-//! Embeds the files of the folders `../web/recipes/` and `../web/logos/` in the program, by their names, and lists the keys of
-//! the English texts.
+//! Embeds the app logos in the program, and lists the keys of the English texts.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
 fn main() {
-    embed_folder("recipes", "toml");
-    embed_folder("recipes/forward-auth", "toml");
-    embed_folder("recipes/saml", "toml");
-    embed_folder("logos", "svg");
+    embed_logos();
     list_text_keys();
 }
 
@@ -43,25 +39,25 @@ fn placeholders(text: &str) -> Vec<String> {
     names
 }
 
-/// Writes `FOLDER.rs`, a table of the names and contents of the folder's files with this extension. A slash in the
-/// folder's path becomes a dash.
-fn embed_folder(folder: &str, extension: &str) {
-    println!("cargo::rerun-if-changed=../web/{folder}");
-    let package = std::env::var_os("CARGO_MANIFEST_DIR").expect("cargo names the folder of the package");
-    let files = fs::read_dir(Path::new(&package).join("../web").join(folder)).expect("the folder can be read");
-    let mut names: Vec<String> = files
-        .map(|file| file.expect("a file of the folder can be read").path())
-        .filter(|path| path.extension().is_some_and(|kind| kind == extension))
-        .filter_map(|path| Some(path.file_stem()?.to_str()?.to_owned()))
-        .collect();
+/// Writes `logos.rs`, a table of the names and contents of the SVG logos.
+fn embed_logos() {
+    const FOLDER: &str = "../web/logos";
+    println!("cargo::rerun-if-changed={FOLDER}");
+
+    let mut names = Vec::new();
+    for entry in fs::read_dir(FOLDER).expect("the folder can be read") {
+        let file_name = entry.expect("a file of the folder can be read").file_name();
+        names.extend(file_name.to_string_lossy().strip_suffix(".svg").map(str::to_owned));
+    }
     names.sort();
+
     // The generated code omits this checkout's path, because another checkout may share the build output.
-    let line = |name: &String| {
-        let path = format!("/../web/{folder}/{name}.{extension}");
-        format!("    ({name:?}, include_str!(concat!(env!(\"CARGO_MANIFEST_DIR\"), {path:?}))),\n")
-    };
-    let table: String = names.iter().map(line).collect();
-    write_output(&format!("{}.rs", folder.replace('/', "-")), &format!("&[\n{table}]\n"));
+    let mut table = String::new();
+    for name in names {
+        let path = format!("/{FOLDER}/{name}.svg");
+        table += &format!("    ({name:?}, include_str!(concat!(env!(\"CARGO_MANIFEST_DIR\"), {path:?}))),\n");
+    }
+    write_output("logos.rs", &format!("&[\n{table}]\n"));
 }
 
 fn write_output(name: &str, code: &str) {

@@ -29,16 +29,16 @@ const MESSAGE_SOURCES: &[&str] = &[
     "node/console/src/",
     "node/base/src/mail/smtp/probe.rs",
     "node/base/src/cluster/kubernetes.rs",
-    "node/http/src/recipes/leavers.rs",
-    "node/http/src/recipes/roles.rs",
-    "node/http/src/recipes/values.rs",
-    "node/http/src/recipes/connect.rs",
+    "node/recipes/src/leavers.rs",
+    "node/recipes/src/roles.rs",
+    "node/recipes/src/values.rs",
+    "node/recipes/src/connect.rs",
     "node/base/src/saml/",
     "node/http/src/setup/branding/upload.rs",
 ];
 /// The crate with the routes. All of it is a source of messages, except [`NON_ROUTE_MODULES`].
 const ROUTES_CRATE: &str = "node/http/src/";
-const NON_ROUTE_MODULES: &[&str] = &["i18n/", "recipes/", "settings/", "setup/"];
+const NON_ROUTE_MODULES: &[&str] = &["i18n/", "settings/", "setup/"];
 /// Sources whose sentences may have translations: the console shows those that validate settings and CSV files.
 const PARTLY_TRANSLATED_SOURCES: &[&str] = &[
     "core/src/replica/readiness/one_way_links.rs",
@@ -47,8 +47,8 @@ const PARTLY_TRANSLATED_SOURCES: &[&str] = &[
     "node/base/src/config/",
     "node/base/src/formats/mail_message.rs",
     "node/base/src/pki/pem.rs",
-    "node/http/src/recipes/failover/",
-    "node/http/src/recipes/protocols/",
+    "node/recipes/src/failover/",
+    "node/recipes/src/protocols/",
     "node/http/src/settings/",
     "node/server/src/node/backups.rs",
     "node/base/src/backup/destination.rs",
@@ -287,7 +287,7 @@ fn each_sentence_of_a_recipe_has_its_translations() {
         let said = said.chain(recipe.setting.iter().map(|setting| &setting.place).filter(is_checked_path));
         for sentence in said.filter(|sentence| !sentence.is_empty()) {
             if !is_in_catalog(sentence) {
-                findings.push(format!("node/web/recipes/{name}.toml: {sentence:?}"));
+                findings.push(format!("node/recipes/data/{name}.toml: {sentence:?}"));
             }
         }
     }
@@ -314,7 +314,7 @@ fn no_translation_outlives_its_sentence() {
     sentence.extend(
         source::project()
             .iter()
-            .filter(|source| source.path.starts_with("node/web/recipes/"))
+            .filter(|source| source.path.starts_with("node/recipes/data/"))
             .map(|source| source.text.clone()),
     );
     let sentence = sentence.join("\n").replace("\\\"", "\"");

@@ -43,7 +43,7 @@ fn values(recipe: &Recipe) -> BTreeMap<String, String> {
 
 #[test]
 fn each_recipe_is_without_mistakes_and_can_be_filled_in() {
-    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("web/recipes");
+    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("recipes/data");
     let mut count = 0;
     for file in std::fs::read_dir(folder).expect("the folder is there") {
         let path = file.expect("a file").path();

@@ -21,9 +21,9 @@ use symbolon_http::node_name::name_or_id;
 use symbolon_http::pages::launch_url::is_loopback;
 use symbolon_http::pages::response::render;
 use symbolon_http::peer::query::issuer::{IssuerResponse, KIND};
-use symbolon_http::recipes::quote::{QuoteContext, Syntax};
 use symbolon_http::setup::deployment::{SYSTEM_DIRS, own_program};
 use symbolon_http::setup::first_start::state::{SetupError, parse_issuer};
+use symbolon_recipes::quote::{QuoteContext, Syntax};
 use tokio::task::JoinSet;
 
 use super::frame::{Frame, MenuItem};

@@ -19,7 +19,7 @@ use symbolon_http::middleware::read::{self, WaitParams};
 use symbolon_http::node_name::name_or_id;
 use symbolon_http::pages::problem::problem_page;
 use symbolon_http::pages::response::{reject_form, render};
-use symbolon_http::recipes::key_cache::{CachingApp, caching_apps};
+use symbolon_recipes::key_cache::{CachingApp, caching_apps};
 
 use super::confirmation::{ConfirmActionPage, ConfirmationTexts};
 use super::frame::{Frame, MenuItem};

@@ -14,7 +14,7 @@ use symbolon_http::i18n::sentence::SafeHtml;
 use symbolon_http::node_name::unique_node_name;
 use symbolon_http::pages::Site;
 use symbolon_http::pages::dates::{date_element, time_element};
-use symbolon_http::recipes::quote::{QuoteContext, Syntax};
+use symbolon_recipes::quote::{QuoteContext, Syntax};
 
 use super::replication_status::ReplicationStatus;
 use super::{ConsoleUser, query_param};

@@ -3,7 +3,7 @@
 use symbolon_core::fault::Message;
 use symbolon_http::i18n::Texts;
 use symbolon_http::i18n::sentence::SafeHtml;
-use symbolon_http::recipes::quote::{QuoteContext, Syntax};
+use symbolon_recipes::quote::{QuoteContext, Syntax};
 
 const LINK_COMMAND: &str = "symbolon scim link";
 /// The core's message in full, so that the catalog's tests fail if it is reworded.

@@ -22,7 +22,7 @@ from harness.processes import Program as Program
 from harness.processes import attempt, run
 from playwright.sync_api import APIResponse, Error, Page, sync_playwright
 
-RECIPES = ROOT / "node/web/recipes"
+RECIPES = ROOT / "node/recipes/data"
 NAME, EMAIL = "Eva Example", "eva@example.org"
 PATIENCE_S = int(os.environ.get("TIMEOUT", "60"))
 BROWSER = ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"]

@@ -22,7 +22,6 @@ pub mod openapi;
 pub mod ops;
 pub mod pages;
 pub mod peer;
-pub mod recipes;
 pub mod repeated_form;
 pub mod scim;
 pub mod session;

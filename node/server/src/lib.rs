@@ -14,7 +14,8 @@ pub mod storage;
 pub mod systemd;
 
 pub use symbolon_base::{config, crypto, directory, file_limit, formats::date, ldap, saml, telemetry};
-pub use symbolon_http::{i18n, recipes, settings, setup};
+pub use symbolon_http::{i18n, settings, setup};
+pub use symbolon_recipes as recipes;
 
 pub mod cluster {
     pub use symbolon_base::{cluster::*, config::cluster_file};

@@ -18,9 +18,9 @@ const SWITCH_FILE: &str = "core/src/mutation_switch.rs";
 const SWITCH_MODULE: &str = "extern crate self as symbolon_core;\n/// The switches.\npub mod mutation_switch;\n";
 /// Optimizing these packages would take longer than it saves.
 const UNOPTIMIZED_PACKAGES: [&str; 6] =
-    ["symbolon-api", "symbolon-import", "symbolon-node", "symbolon-console", "symbolon-http"];
+    ["symbolon-api", "symbolon-console", "symbolon-http", "symbolon-import", "symbolon-node", "symbolon-recipes"];
 const OPTIMIZED_PACKAGES: [&str; 5] =
-    ["symbolon-core", "symbolon-engine", "symbolon-server", "symbolon-base", "symbolon-sim"];
+    ["symbolon-base", "symbolon-core", "symbolon-engine", "symbolon-server", "symbolon-sim"];
 
 /// A program of the mutated build.
 pub struct Program {

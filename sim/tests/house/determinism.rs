@@ -9,6 +9,7 @@ const SIMULATED_PATHS: &[&str] = &[
     "node/server/src/",
     "node/console/src/",
     "node/http/src/",
+    "node/recipes/src/",
     "sim/src/client/",
     "sim/src/environment/",
     "sim/src/modes/",

@@ -165,7 +165,6 @@ const HTTP: Layers = &[
     // These do not depend on a running node's `App`.
     &["settings"],
     &["setup"],
-    &["recipes"],
     &["i18n", "limit", "node_name"],
 ];
 

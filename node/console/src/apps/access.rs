@@ -19,7 +19,7 @@ use symbolon_http::i18n::sentence::SafeHtml;
 use symbolon_http::middleware::error::ApiError;
 use symbolon_http::middleware::read::{self, FormFields, PathParams, WaitParams};
 use symbolon_http::pages::response::{reject_form, render, see_other};
-use symbolon_http::recipes::roles::admitted_groups;
+use symbolon_recipes::roles::admitted_groups;
 
 use super::delete::additional_clients;
 use super::detail;

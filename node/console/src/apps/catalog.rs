@@ -6,7 +6,7 @@ use symbolon_http::i18n::Texts;
 use symbolon_http::i18n::sentence::SafeHtml;
 use symbolon_http::pages::app_logos::recipe_logo_url;
 use symbolon_http::pages::response::render;
-use symbolon_http::recipes::built_in_recipes;
+use symbolon_recipes::built_in_recipes;
 
 use super::protocol_new::ProtocolChoice;
 use super::verification::test_label;

@@ -13,7 +13,7 @@ use symbolon_http::edit_form::{self, FormBaseline, SaveAttempt, Snapshot};
 use symbolon_http::middleware::error::ApiError;
 use symbolon_http::middleware::read::{self, PathParams};
 use symbolon_http::pages::response::{reject_form, render};
-use symbolon_http::recipes::connect::id_and_prefix;
+use symbolon_recipes::connect::id_and_prefix;
 
 use super::launch_url::path_segment;
 use super::settings::{app_not_found, recipe_of};

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use symbolon_core::state::{Client, View};
 use symbolon_http::i18n::Texts;
 use symbolon_http::i18n::sentence::SafeHtml;
-use symbolon_http::recipes::Role;
+use symbolon_recipes::Role;
 
 use super::access::AccessSummary;
 use super::launch_url::path_segment;

@@ -42,8 +42,8 @@ use symbolon_http::pages::dates::date_element;
 use symbolon_http::pages::icons::initial;
 use symbolon_http::pages::launch_url::start_url;
 use symbolon_http::pages::response::render;
-use symbolon_http::recipes::built_in_recipe;
-use symbolon_http::recipes::connect::id_and_prefix;
+use symbolon_recipes::built_in_recipe;
+use symbolon_recipes::connect::id_and_prefix;
 
 pub(crate) use self::access::describe_rule;
 pub(crate) use self::access::set_denial;

@@ -19,10 +19,10 @@ use symbolon_http::middleware::error::ApiError;
 use symbolon_http::middleware::read::{self, FormFields, WaitParams};
 use symbolon_http::pages::app_logos::recipe_logo_url;
 use symbolon_http::pages::response::{reject_form, render};
-use symbolon_http::recipes::connect::{
+use symbolon_recipes::connect::{
     ConnectRequest, RecipeValues, derive_client_id, id_and_prefix, normalize_origin, with_defaults,
 };
-use symbolon_http::recipes::{AddressCount, Recipe, built_in_recipe};
+use symbolon_recipes::{AddressCount, Recipe, built_in_recipe};
 use zeroize::Zeroizing;
 
 use super::settings::{DisplayReason, SettingsSource, common_values, replication_query, show};
@@ -177,7 +177,7 @@ fn render_form(console: &Console, chosen: &str, typed: NewAppForm<'_>) -> Respon
     let (frame, has_errors) = (console.frame(MenuItem::Apps, ""), !typed.problems.is_empty());
     match built_in_recipe(chosen) {
         Some(recipe) => {
-            let recipe = &recipe.localized(&console.app.text);
+            let recipe = &console.app.text.localize_recipe(recipe);
             let suggested = recipe.suggested_values(&console.view());
             let inputs = recipe_inputs(&console.app.text, recipe, &suggested);
             form_response(&RecipePage { frame, recipe, known_as: chosen, asked: inputs, typed }, has_errors)

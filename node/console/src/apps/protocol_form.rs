@@ -13,8 +13,8 @@ use symbolon_http::i18n::Texts;
 use symbolon_http::i18n::sentence::SafeHtml;
 use symbolon_http::middleware::error::ApiError;
 use symbolon_http::middleware::read::FormFields;
-use symbolon_http::recipes::Recipe;
-use symbolon_http::recipes::protocols::request::{self, METADATA_FIELD};
+use symbolon_recipes::Recipe;
+use symbolon_recipes::protocols::request::{self, METADATA_FIELD};
 
 use super::access::split_group_names;
 use super::new::FieldErrors;

@@ -12,8 +12,8 @@ use symbolon_http::i18n::sentence::SafeHtml;
 use symbolon_http::middleware::error::ApiError;
 use symbolon_http::middleware::read::{self, FormFields, WaitParams};
 use symbolon_http::pages::response::see_other;
-use symbolon_http::recipes::protocols::request::{AppRequest, all_recipes, find_recipe};
-use symbolon_http::recipes::protocols::{NewApp, ProtocolRecipe, saml_recipes, setup_for};
+use symbolon_recipes::protocols::request::{AppRequest, all_recipes, find_recipe};
+use symbolon_recipes::protocols::{NewApp, ProtocolRecipe, saml_recipes, setup_for};
 
 use super::AppKind;
 use super::new::{

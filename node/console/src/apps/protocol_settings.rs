@@ -4,8 +4,8 @@ use symbolon_core::state::{AppProtocol, View};
 use symbolon_http::apps::connection;
 use symbolon_http::i18n::Texts;
 use symbolon_http::i18n::sentence::SafeHtml;
-use symbolon_http::recipes::fill::FilledSetting;
-use symbolon_http::recipes::protocols::{self, ConnectedApp, ForwardAuthSetup, ProtocolSetup, SettingsFormat};
+use symbolon_recipes::fill::FilledSetting;
+use symbolon_recipes::protocols::{self, ConnectedApp, ForwardAuthSetup, ProtocolSetup, SettingsFormat};
 
 use super::settings::{DisplayReason, SettingsSource, SetupMethod};
 use crate::{Console, query_param};

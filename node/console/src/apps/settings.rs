@@ -18,10 +18,10 @@ use symbolon_http::ops::ca_certificate;
 use symbolon_http::pages::launch_url::{is_loopback, start_url};
 use symbolon_http::pages::problem::message_page;
 use symbolon_http::pages::response::render;
-use symbolon_http::recipes::connect::RecipeValues;
-use symbolon_http::recipes::fill::{FilledSetting, RenderContext};
-use symbolon_http::recipes::values::{self, SECRET_PLACEHOLDER, generic_settings, omitted_secrets, random_key};
-use symbolon_http::recipes::{EMAIL_VERIFIED, Recipe, Role, built_in_recipe, lacks_claim};
+use symbolon_recipes::connect::RecipeValues;
+use symbolon_recipes::fill::{FilledSetting, RenderContext};
+use symbolon_recipes::values::{self, SECRET_PLACEHOLDER, generic_settings, omitted_secrets, random_key};
+use symbolon_recipes::{EMAIL_VERIFIED, Recipe, Role, built_in_recipe, lacks_claim};
 
 use super::access;
 use super::group_apps::roles_without_access;
@@ -203,7 +203,7 @@ fn oauth_methods(text: &Texts, source: &SettingsSource<'_>) -> Vec<SetupMethod> 
         draw: generate_key,
         has_private_ca: values.contains_key("ca"),
     };
-    let methods = recipe_of(client).and_then(|recipe| setup_methods(&recipe.localized(text), &context).ok());
+    let methods = recipe_of(client).and_then(|recipe| setup_methods(&text.localize_recipe(recipe), &context).ok());
     methods.unwrap_or_else(|| vec![SetupMethod::new(0, "", vec![settings_without_recipe(text, values, client)])])
 }
 
@@ -270,7 +270,7 @@ fn setup_notes<'a>(
     values: &RecipeValues,
     issuer: &str,
 ) -> Vec<SafeHtml<'a>> {
-    let recipe = recipe_of(client).map(|recipe| recipe.localized(text));
+    let recipe = recipe_of(client).map(|recipe| text.localize_recipe(recipe));
     let translate = |note: &String| SafeHtml::with_code(&text.localize_text(note));
     let (text, mut notes) = (&text.app_settings, Vec::new());
     if let Some(recipe) = recipe {

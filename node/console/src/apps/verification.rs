@@ -6,7 +6,7 @@ use symbolon_core::time::Wall;
 use symbolon_http::i18n::Texts;
 use symbolon_http::i18n::sentence::SafeHtml;
 use symbolon_http::pages::dates::format_date;
-use symbolon_http::recipes::Recipe;
+use symbolon_recipes::Recipe;
 
 /// The app version and the day of the recipe's last successful test, from its field `tried`.
 fn last_test(tried: &str) -> Option<(&str, Wall)> {
@@ -46,7 +46,7 @@ impl RecipeVerification {
 
 #[cfg(test)]
 mod tests {
-    use symbolon_http::recipes::built_in_recipes;
+    use symbolon_recipes::built_in_recipes;
 
     #[test]
     fn every_built_in_recipe_has_a_readable_test_or_a_guide_to_link_to() {

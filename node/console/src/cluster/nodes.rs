@@ -21,9 +21,9 @@ use symbolon_http::pages::launch_url::is_loopback;
 use symbolon_http::pages::problem::problem_page;
 use symbolon_http::pages::response::{reject_form, render};
 use symbolon_http::peer::join;
-use symbolon_http::recipes::key_cache::{CachingApp, caching_apps};
 use symbolon_http::setup::deployment::{InstallMethod, same_machine_join_command};
 use symbolon_http::setup::own_address::shares_issuer_host;
+use symbolon_recipes::key_cache::{CachingApp, caching_apps};
 
 use super::failover_status::FailoverStatus;
 use super::history::NodeSample;

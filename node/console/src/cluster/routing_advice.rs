@@ -12,8 +12,8 @@ use symbolon_http::i18n::sentence::SafeHtml;
 use symbolon_http::node_name::name_or_id;
 use symbolon_http::pages::PageContext;
 use symbolon_http::pages::launch_url::is_loopback;
-use symbolon_http::recipes::failover::{Layout, Member, Proxy, ProxyOptions};
 use symbolon_http::setup::deployment::Deployment;
+use symbolon_recipes::failover::{Layout, Member, Proxy, ProxyOptions};
 
 pub(crate) const EXAMPLE_HOST: &str = "id.example.org";
 /// The lowest port that is proposed for a load balancer on the nodes' machine.

@@ -15,7 +15,7 @@ use symbolon_http::middleware::read::{self, PathParams};
 use symbolon_http::pages::dates::time_element;
 use symbolon_http::pages::problem::unavailable_page;
 use symbolon_http::pages::response::render;
-use symbolon_http::recipes::roles::missing_groups;
+use symbolon_recipes::roles::missing_groups;
 
 use super::super::apps::{inaccessible_apps, set_denial};
 use super::super::audit_format::encode_path_segment;

@@ -22,7 +22,7 @@ use symbolon_http::middleware::read::{self, PathParams, WaitParams};
 use symbolon_http::pages::dates::time_element;
 use symbolon_http::pages::response::{reject_form, render};
 use symbolon_http::pages::zone::browser_zone;
-use symbolon_http::recipes::leavers::RegisteredAccess;
+use symbolon_recipes::leavers::RegisteredAccess;
 
 use super::super::Console;
 use super::super::api_tokens::owner_warning;

@@ -16,6 +16,7 @@ use symbolon_core::apps::forward_auth::{DescribedRequest, ProxyDecision};
 use symbolon_core::login::IsDirectoryAccountInactive;
 use symbolon_core::request::{Actor, Context, Refusal, WorkResults};
 use symbolon_core::state::{AppRule, DenialReason, Group, SecondFactor, View};
+use symbolon_recipes::roles::missing_groups;
 
 use super::apply_change;
 use super::routing::{Routes, describe_action};
@@ -28,7 +29,6 @@ use crate::commit::target::resolve_user;
 use crate::middleware::error::ApiError;
 use crate::middleware::read::{Params, PathParams, WaitParams};
 use crate::middleware::reply::to_json;
-use crate::recipes::roles::missing_groups;
 
 /// Callers wait this long for the directory, and then get an answer from this node's data.
 const DIRECTORY_TIMEOUT: Duration = Duration::from_secs(1);

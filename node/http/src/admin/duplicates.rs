@@ -10,6 +10,7 @@ use symbolon_api::readiness::Condition;
 use symbolon_core::admin::{MergeUsers, SeparateUser};
 use symbolon_core::fault::{Message, list_names};
 use symbolon_core::state::{DuplicatePair, View};
+use symbolon_recipes::quote::{QuoteContext, Syntax};
 
 use super::apply_change;
 use super::routing::Routes;
@@ -20,7 +21,6 @@ use crate::commit::target::resolve_user;
 use crate::middleware::error::ApiError;
 use crate::middleware::read::{Json, Params, PathParams, WaitParams};
 use crate::ops::scim_health::unmanaged_users_warning;
-use crate::recipes::quote::{QuoteContext, Syntax};
 
 /// The most warnings of each kind that the status lists.
 const MAX_WARNINGS: usize = 100;

@@ -119,7 +119,7 @@ async fn status(State(app): State<Arc<App>>, _: Admin) -> Response {
             ops::provider_admission::warnings(&app, &view),
             ops::conflicts::conflict_warnings(&view),
             role_warnings(&view),
-            crate::recipes::role_claims::shared_claim_warnings(&view),
+            symbolon_recipes::role_claims::shared_claim_warnings(&view),
             redundancy.warnings(view.backup_schedule().is_some()),
             super::names::warnings(&view),
             super::duplicates::warnings(&view),

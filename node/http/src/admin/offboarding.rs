@@ -15,6 +15,7 @@ use symbolon_core::provisioning::{AccountStatus, user_accounts};
 use symbolon_core::request::Receipt;
 use symbolon_core::state::{AppSessionEnd, CleanupApp, LogoutState, LogoutStatus, MAX_APP_SESSIONS, UserRange};
 use symbolon_core::time::Wall;
+use symbolon_recipes::leavers::RegisteredAccess;
 
 use super::routing::{Routes, describe_action};
 use super::{not_found, receipt_response};
@@ -25,7 +26,6 @@ use crate::commit::{Admin, commit_change};
 use crate::middleware::error::ApiError;
 use crate::middleware::read::{Json, Params, PathParams, WaitParams};
 use crate::middleware::reply::to_json;
-use crate::recipes::leavers::RegisteredAccess;
 
 const LAST_ADMIN_WARNING: &str = "no administrator remains after the offboarding: appoint another one, if necessary with a command on a node's host";
 const UNREPLICATED_WARNING: &str =

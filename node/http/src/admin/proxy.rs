@@ -8,6 +8,7 @@ use serde::Deserialize;
 use serde_json::json;
 use symbolon_api::proxy::{PATH, ProxyFile, SharedProxySettings};
 use symbolon_core::fault::Message;
+use symbolon_recipes::protocols::{SHARED_PROXY_FORMATS, shared_settings};
 
 use super::routing::Routes;
 use crate::api_schema::shape::one_of;
@@ -18,7 +19,6 @@ use crate::commit::requirement::Requirement;
 use crate::middleware::error::ApiError;
 use crate::middleware::read::Params;
 use crate::middleware::reply::to_json;
-use crate::recipes::protocols::{SHARED_PROXY_FORMATS, shared_settings};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]

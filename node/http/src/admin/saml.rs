@@ -14,6 +14,7 @@ use symbolon_core::apps::saml::{
 use symbolon_core::request::Refusal;
 use symbolon_core::state::{AppCertificates, Client, SamlCertificate, View};
 use symbolon_core::time::Wall;
+use symbolon_recipes::protocols::request::merge_metadata;
 
 use super::page::Page;
 use super::routing::{Routes, describe_action};
@@ -24,7 +25,6 @@ use crate::commit::requirement::Requirement;
 use crate::commit::{Admin, commit_change};
 use crate::middleware::error::ApiError;
 use crate::middleware::read::{Params, PathParams, WaitParams};
-use crate::recipes::protocols::request::merge_metadata;
 
 const METADATA_FIELD: &str = "saml_metadata";
 

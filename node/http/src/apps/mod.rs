@@ -8,14 +8,14 @@ pub(crate) mod saml;
 use symbolon_api::clients::AppConnection;
 use symbolon_base::pki::tls::CLUSTER_SERVER_NAME;
 use symbolon_core::state::{AppProtocol, Client, View};
+use symbolon_recipes::addresses::OwnListener;
+use symbolon_recipes::connect::RecipeValues;
+use symbolon_recipes::protocols::{PROXIED_ISSUER_FACT, PROXIED_NODE_FACT, SERVER_NAME_FACT};
+use symbolon_recipes::values;
 
 use crate::app::App;
 use crate::middleware::routing::Routes;
 use crate::ops;
-use crate::recipes::addresses::OwnListener;
-use crate::recipes::connect::RecipeValues;
-use crate::recipes::protocols::forward_auth::deployment::{PROXIED_ISSUER_FACT, PROXIED_NODE_FACT, SERVER_NAME_FACT};
-use crate::recipes::values;
 
 pub fn routes() -> Routes {
     forward_auth::routes().merge(ldap::routes()).merge(saml::routes()).merge(mcp::routes())

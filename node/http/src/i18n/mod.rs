@@ -18,6 +18,7 @@ use std::sync::{Arc, LazyLock};
 
 use symbolon_api::error::ErrorReason;
 use symbolon_core::fault::Message;
+use symbolon_recipes::Recipe;
 
 pub(crate) use self::catalog::record_from_message;
 pub use self::catalog::{RecognizedMessage, message_record, recognize};
@@ -61,6 +62,11 @@ impl Texts {
     /// Translates an English message, such as the reason for a refusal.
     pub fn localize_text<'a>(&self, english: &'a str) -> Cow<'a, str> {
         self.messages.localize_text(english)
+    }
+
+    /// A copy of a recipe with its descriptions translated.
+    pub fn localize_recipe(&self, recipe: &Recipe) -> Recipe {
+        recipe.localized(|english| self.localize_text(english))
     }
 
     /// Translates an error's message, by its ID if it has one.

@@ -7,11 +7,11 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use hyper::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
 use symbolon_base::ports::Workload;
+use symbolon_recipes::values::read_private_ca;
 
 use crate::app::App;
 use crate::middleware::error::ApiError;
 use crate::middleware::routing::{Routes, get};
-use crate::recipes::values::read_private_ca;
 
 /// The path below the issuer URL that serves the CA certificate, without authentication.
 pub const PATH: &str = "/ca.pem";

@@ -5,7 +5,7 @@ use symbolon_base::net::dial::Target;
 use symbolon_core::state::{AppProtocol, Client};
 use symbolon_core::uri;
 
-use crate::recipes::built_in_recipe;
+use symbolon_recipes::built_in_recipe;
 
 /// The page of an app where a sign-in begins, or else its home page. `None` if a browser cannot open the app.
 pub fn start_url(id: &str, client: &Client, issuer: &str) -> Option<String> {

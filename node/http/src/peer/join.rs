@@ -19,6 +19,7 @@ use symbolon_base::pki::tls::bare_host;
 use symbolon_core::admin::{self, Invitation, Join, PeerInfo, welcome_message};
 use symbolon_core::link::RequestTarget;
 use symbolon_core::request::{Actor, Question};
+use symbolon_recipes::key_cache;
 
 use super::{gossip, secret};
 use crate::app::App;
@@ -29,7 +30,6 @@ use crate::middleware::read::Json;
 use crate::middleware::routing::{Routes, post};
 use crate::ops;
 use crate::ops::peers::{Peer, peer_info};
-use crate::recipes::key_cache;
 
 /// The burst size and refill interval for join requests from one address.
 const JOIN_BURST: u64 = 50;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use symbolon_base::cluster::kubernetes::SERVICE_ACCOUNT_DIR;
 
-use crate::recipes::quote::{QuoteContext, Syntax};
+use symbolon_recipes::quote::{QuoteContext, Syntax};
 
 /// The directories of a system-wide node. Commands search them by default.
 pub const SYSTEM_DIRS: [&str; 2] = ["/etc/symbolon", "/var/lib/symbolon"];

@@ -6,8 +6,8 @@ use serde_json::{Map, Value, json};
 use symbolon_api::clients::ClientResponse;
 use symbolon_api::groups::GroupResponse;
 use symbolon_api::users::UserResponse;
-use symbolon_server::recipes::role_claims::{RoleMappings, stored_values};
-use symbolon_server::recipes::{Recipe, RecipeValues};
+use symbolon_recipes::role_claims::{RoleMappings, stored_values};
+use symbolon_recipes::{Recipe, RecipeValues};
 
 use super::apps::extra_clients;
 use super::connection::{RemoteNode, path_segment};

@@ -16,13 +16,11 @@ use super::recipes::load_recipe;
 use super::settings::{common_values, print_notes, print_rendered_settings, print_settings, use_realm_urls};
 use super::{AppliedChange, WaitArgs, apply_change, clients, replication_note, show, submit_change};
 use crate::cli::Failure;
+use symbolon_recipes::connect::{self, ConnectRequest, derive_client_id, id_and_prefix, slugify};
+use symbolon_recipes::protocols::{self, ForwardAuthSetup};
+use symbolon_recipes::values::{self, RANDOM_KEY_PLACEHOLDER, SECRET_PLACEHOLDER, generic_settings, random_key};
+use symbolon_recipes::{AddressCount, Recipe, RecipeValues, RenderContext, suggest_name};
 use symbolon_server::net::dial::Target;
-use symbolon_server::recipes::connect::{self, ConnectRequest, derive_client_id, id_and_prefix, slugify};
-use symbolon_server::recipes::protocols::{self, ForwardAuthSetup};
-use symbolon_server::recipes::values::{
-    self, RANDOM_KEY_PLACEHOLDER, SECRET_PLACEHOLDER, generic_settings, random_key,
-};
-use symbolon_server::recipes::{AddressCount, Recipe, RecipeValues, RenderContext, suggest_name};
 
 /// `recipe=none` connects an app without a recipe, even if a recipe of that name exists.
 pub(super) const NO_RECIPE: &str = "none";

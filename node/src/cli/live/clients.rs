@@ -19,8 +19,8 @@ use super::{
 };
 use crate::cli::Failure;
 use crate::cli::reply::Reply;
-use symbolon_server::recipes::connect::ACCESS_RULE_FIELDS;
-use symbolon_server::recipes::protocols::{METADATA_FIELD, protocol_from_fields};
+use symbolon_recipes::connect::ACCESS_RULE_FIELDS;
+use symbolon_recipes::protocols::{METADATA_FIELD, protocol_from_fields};
 
 /// The fields that can be set for a new client beside its profile.
 pub(super) const CREDENTIAL_FIELDS: [&str; 2] = ["client_id", "client_secret"];

@@ -3,7 +3,7 @@
 use clap::Subcommand;
 use symbolon_api::clients::ClientResponse;
 use symbolon_api::keys::SigningKeyInfo;
-use symbolon_server::recipes::key_cache::{self, CachingApp};
+use symbolon_recipes::key_cache::{self, CachingApp};
 
 use super::connection::{RemoteNode, path_segment};
 use super::show::{self, field};

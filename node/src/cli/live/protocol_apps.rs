@@ -8,13 +8,13 @@ use symbolon_api::clients::{AppConnection, ClientSecret};
 use symbolon_core::apps::saml::{attribute_warnings, derived_attributes};
 use symbolon_core::state::text::is_loopback_or_private_scheme;
 use symbolon_core::state::{AppProtocol, Client};
-use symbolon_server::config::{self, ProxySettings};
-use symbolon_server::net::fetch::Fetcher;
-use symbolon_server::recipes::RecipeValues;
-use symbolon_server::recipes::connect::slugify;
-use symbolon_server::recipes::protocols::{
+use symbolon_recipes::RecipeValues;
+use symbolon_recipes::connect::slugify;
+use symbolon_recipes::protocols::{
     self, AppRequest, ConnectedApp, ForwardAuthSetup, METADATA_FIELD, NewApp, ProtocolSetup,
 };
+use symbolon_server::config::{self, ProxySettings};
+use symbolon_server::net::fetch::Fetcher;
 use symbolon_server::saml::REQUESTED_FIELDS;
 
 use super::apps::{AddAppArgs, NO_RECIPE, access_note, register_client};

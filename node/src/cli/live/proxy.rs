@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use clap::Subcommand;
 use clap::builder::PossibleValuesParser;
 use symbolon_api::proxy::{PATH, SharedProxySettings};
-use symbolon_server::recipes::protocols::SHARED_PROXY_FORMATS;
-use symbolon_server::recipes::{FilledSetting, RecipeValues};
+use symbolon_recipes::protocols::SHARED_PROXY_FORMATS;
+use symbolon_recipes::{FilledSetting, RecipeValues};
 
 use super::connection::RemoteNode;
 use super::proxy_files::write_own_files;

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use symbolon_server::recipes::FilledSetting;
+use symbolon_recipes::FilledSetting;
 use symbolon_server::storage::privileges::as_caller;
 
 use crate::cli::Failure;

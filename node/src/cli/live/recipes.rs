@@ -11,9 +11,9 @@ use super::show::{self, column, field};
 use crate::cli::Failure;
 use crate::cli::node_user::with_settings;
 use symbolon_core::state::AppProtocol;
+use symbolon_recipes::{AddressCount, Recipe, protocols, read, suggest_name, values};
 use symbolon_server::config::Settings;
 use symbolon_server::pki::certificate::CertificateFiles;
-use symbolon_server::recipes::{self, AddressCount, Recipe, protocols, read, suggest_name, values};
 
 #[derive(Subcommand)]
 pub(in crate::cli) enum RecipeCommand {
@@ -45,7 +45,7 @@ impl RecipeCommand {
                     let tried = protocols::setup_for(protocol).map_or("", |setup| setup.tested_with(recipe.name));
                     json!({ "app": recipe.name, "protocol": protocol.name(), "about": recipe.about, "tried": tried })
                 });
-                let rows: Vec<Value> = recipes::all().map(row).chain(others).collect();
+                let rows: Vec<Value> = symbolon_recipes::all().map(row).chain(others).collect();
                 match globals.json {
                     true => show::json(&rows.into()),
                     false => show::table(
@@ -67,7 +67,7 @@ impl RecipeCommand {
                 load_recipe(&file.to_string_lossy())?;
                 show::line(&format!("{}: no problems", file.display()))
             }
-            RecipeCommand::Docs => show::line(recipes::docs::render_markdown().trim_end()),
+            RecipeCommand::Docs => show::line(symbolon_recipes::docs::render_markdown().trim_end()),
         }
     }
 }
@@ -126,11 +126,11 @@ fn describe_protocol_recipe(name: &str) -> Option<Value> {
 /// The recipe of this name, or in this file; `None` if there is none of the name.
 pub(super) fn load_recipe(name: &str) -> Result<Option<Recipe>, Failure> {
     if !name.contains('/') && !name.ends_with(".toml") {
-        return Ok(recipes::find(name));
+        return Ok(symbolon_recipes::find(name));
     }
     let text = symbolon_server::config::read_text(name.as_ref())
         .map_err(|problem| Failure::Usage(format!("{name}: {problem}")))?;
-    let invalid = |errors: Vec<recipes::RecipeError>| {
+    let invalid = |errors: Vec<symbolon_recipes::RecipeError>| {
         let lines: Vec<String> = errors.iter().map(|error| format!("{name}:{error}")).collect();
         Failure::Usage(lines.join("\n"))
     };

@@ -7,9 +7,7 @@ use super::connection::{GlobalArgs, RemoteNode};
 use super::recipes::{private_ca, site_name};
 use super::{fetch_all, show};
 use crate::cli::Failure;
-use symbolon_server::recipes::{
-    EMAIL_VERIFIED, FilledSetting, Recipe, RecipeValues, RenderContext, lacks_claim, values,
-};
+use symbolon_recipes::{EMAIL_VERIFIED, FilledSetting, Recipe, RecipeValues, RenderContext, lacks_claim, values};
 
 /// The maximum number of users listed in the warning that an app would refuse them.
 const MAX_LISTED_USERS: usize = 5;

@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use symbolon_base::ldap::Backend;
 use symbolon_core::state::{Client, View};
+use symbolon_recipes::connect::RecipeValues;
 
 use self::binds::BindHandler;
 use crate::app::App;
 use crate::middleware::routing::Routes;
 use crate::ops;
-use crate::recipes::connect::RecipeValues;
 
 pub(super) fn routes() -> Routes {
     Routes::new()

@@ -1,10 +1,10 @@
 //! The HTTP interface for MCP apps.
 
 use symbolon_core::state::{Client, View};
+use symbolon_recipes::connect::RecipeValues;
 
 use crate::app::App;
 use crate::middleware::routing::Routes;
-use crate::recipes::connect::RecipeValues;
 
 pub(super) fn routes() -> Routes {
     Routes::new()

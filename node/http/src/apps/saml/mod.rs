@@ -11,12 +11,12 @@ use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
 use symbolon_core::apps::saml::{IdentityProvider, ReadIdentityProvider};
 use symbolon_core::request::{Actor, Refusal, Unavailable};
 use symbolon_core::state::{Activity, Client, View};
+use symbolon_recipes::connect::RecipeValues;
 
 use crate::app::App;
 use crate::middleware::error::ApiError;
 use crate::middleware::read::PathParams;
 use crate::middleware::routing::{Routes, get};
-use crate::recipes::connect::RecipeValues;
 
 pub(super) fn routes() -> Routes {
     Routes::new()

@@ -11,12 +11,10 @@ use clap::{Args, Subcommand, ValueEnum};
 use serde_json::json;
 use symbolon_api::status::ClusterStatus;
 use symbolon_core::state::ProxyOrigin;
+use symbolon_recipes::failover::{FloatingOptions, Generated, Layout, Member, NodeTrust, Proxy, ProxyOptions};
 use symbolon_server::config::Settings;
 use symbolon_server::net::resolver;
 use symbolon_server::pki::certificate::CertificateFiles;
-use symbolon_server::recipes::failover::{
-    FloatingOptions, Generated, Layout, Member, NodeTrust, Proxy, ProxyOptions,
-};
 use symbolon_server::setup::deployment::Deployment;
 
 use super::connection::{GlobalArgs, RemoteNode};

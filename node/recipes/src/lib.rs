@@ -1,7 +1,10 @@
 //! Recipes describe how to connect a known app: the clients to register, and the settings to enter in the app. Each
-//! is a file in `node/web/recipes/`; the code is not specific to any app.
+//! is a file in `node/recipes/data/`; the code is not specific to any app.
 
-pub(crate) mod addresses;
+// Only the other crates of the node use this crate.
+#![allow(missing_docs)]
+
+pub mod addresses;
 mod check;
 pub mod connect;
 pub mod docs;
@@ -15,13 +18,12 @@ pub mod role_claims;
 pub mod roles;
 pub mod values;
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use serde::Deserialize;
 use serde_json::{Map, Value};
-
-use crate::i18n::Texts;
 
 pub use check::{RecipeError, read};
 pub use connect::RecipeValues;
@@ -29,7 +31,7 @@ pub use fill::{FilledSetting, RenderContext, registrations};
 pub use roles::Demotion;
 
 /// The recipes of this build, by name.
-const RECIPE_FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/recipes.rs"));
+const RECIPE_FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/openid.rs"));
 
 /// The claim that is true if the user's email address is verified.
 pub const EMAIL_VERIFIED: &str = "email_verified";
@@ -211,15 +213,15 @@ impl Recipe {
         defaults.chain(self.role.iter().map(|role| (role.name.clone(), role.group.clone()))).collect()
     }
 
-    /// A copy of the recipe with its descriptions translated into the language of `text`.
-    pub fn localized(&self, text: &Texts) -> Recipe {
+    /// A copy of the recipe with its descriptions translated.
+    pub fn localized(&self, translate: impl Fn(&str) -> Cow<'_, str>) -> Recipe {
         let mut recipe = self.clone();
         let sentences = [&mut recipe.about, &mut recipe.accounts, &mut recipe.fallback].into_iter();
         let sentences = sentences.chain(&mut recipe.limits).chain([&mut recipe.demotion_note]);
         let sentences = sentences.chain(recipe.ask.values_mut().map(|parameter| &mut parameter.about));
         let sentences = sentences.chain(recipe.role.iter_mut().map(|role| &mut role.about));
         let sentences = sentences.chain(recipe.setting.iter_mut().map(|setting| &mut setting.place));
-        sentences.for_each(|sentence| *sentence = text.localize_text(sentence).into_owned());
+        sentences.for_each(|sentence| *sentence = translate(sentence).into_owned());
         recipe
     }
 

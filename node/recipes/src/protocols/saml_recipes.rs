@@ -1,4 +1,4 @@
-//! Loads the built-in setup instructions (recipes) for SAML apps from `node/web/recipes/saml/`. Their parameters are
+//! Loads the built-in setup instructions (recipes) for SAML apps from `node/recipes/data/saml/`. Their parameters are
 //! fields of the app's profile.
 
 use std::collections::BTreeMap;
@@ -7,10 +7,10 @@ use std::sync::LazyLock;
 use serde_json::{Map, Value};
 use symbolon_core::fault::{Invalid, Message};
 
-use crate::recipes::connect::normalize_origin;
-use crate::recipes::{Recipe, RecipeValues, registrations};
+use crate::connect::normalize_origin;
+use crate::{Recipe, RecipeValues, registrations};
 
-const RECIPE_FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/recipes-saml.rs"));
+const RECIPE_FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/saml.rs"));
 /// The parameter with the app's URL.
 pub(super) const APP_URL_PARAMETER: &str = "client_uri";
 

@@ -224,7 +224,7 @@ impl Recipe {
 
 /// Warns about each custom claim through which a role in one app applies to another. The other app may have been
 /// deleted, because its groups keep the claim.
-pub(crate) fn shared_claim_warnings(view: &View) -> Vec<Condition> {
+pub fn shared_claim_warnings(view: &View) -> Vec<Condition> {
     let mut warnings = Vec::new();
     let mut readers: BTreeMap<String, Vec<(&str, RoleClaim)>> = BTreeMap::new();
     for (id, client) in view.all::<Client>("") {

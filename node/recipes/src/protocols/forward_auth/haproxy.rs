@@ -6,17 +6,17 @@ use super::deployment::{
     AMBIGUOUS_PATH_PATTERN, ProxyCluster, ProxyDeployment, RESERVED_HEADERS, SITE_COOKIE_PATTERN, SYSTEM_CA_FILE,
     fill_template, host_and_port, host_pattern, join_lines,
 };
-use crate::recipes::FilledSetting;
-use crate::recipes::protocols::file_setting;
-use crate::recipes::quote::Syntax;
+use crate::FilledSetting;
+use crate::protocols::file_setting;
+use crate::quote::Syntax;
 
-const LUA_ACTION: &str = include_str!("../../../../../web/recipes/proxies/haproxy.lua");
-const SHARED_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/haproxy-shared.cfg");
-const APP_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/haproxy.cfg");
-const MIDDLEWARE_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/haproxy-middleware.cfg");
-const RULES_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/haproxy-rules.cfg");
-const PROTECT_ACTION_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/haproxy-protect.lua");
-const PROTECT_SECTION: &str = include_str!("../../../../../web/recipes/proxies/haproxy-protect.cfg");
+const LUA_ACTION: &str = include_str!("../../../data/proxies/haproxy.lua");
+const SHARED_TEMPLATE: &str = include_str!("../../../data/proxies/haproxy-shared.cfg");
+const APP_TEMPLATE: &str = include_str!("../../../data/proxies/haproxy.cfg");
+const MIDDLEWARE_TEMPLATE: &str = include_str!("../../../data/proxies/haproxy-middleware.cfg");
+const RULES_TEMPLATE: &str = include_str!("../../../data/proxies/haproxy-rules.cfg");
+const PROTECT_ACTION_TEMPLATE: &str = include_str!("../../../data/proxies/haproxy-protect.lua");
+const PROTECT_SECTION: &str = include_str!("../../../data/proxies/haproxy-protect.cfg");
 const MAIN_FILE: &str = "/etc/haproxy/haproxy.cfg";
 
 const FRONTEND_TEMPLATE: &str = "\

@@ -7,12 +7,12 @@ use symbolon_core::state::ProxyOrigin;
 
 use super::chart::ChartService;
 use super::deployment::{ProxyDeployment, fill_template, scheme, url};
-use crate::recipes::FilledSetting;
-use crate::recipes::protocols::file_setting;
-use crate::recipes::quote::Syntax;
+use crate::FilledSetting;
+use crate::protocols::file_setting;
+use crate::quote::Syntax;
 
-const PATCH_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/ingress-nginx-patch.yaml");
-const RESOURCES_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/ingress-nginx.yaml");
+const PATCH_TEMPLATE: &str = include_str!("../../../data/proxies/ingress-nginx-patch.yaml");
+const RESOURCES_TEMPLATE: &str = include_str!("../../../data/proxies/ingress-nginx.yaml");
 
 /// An annotation cannot fix the scheme for the Ingress that routes `/.symbolon/`.
 const TUNNEL_COMMENT: &str =

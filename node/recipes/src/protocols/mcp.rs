@@ -4,8 +4,8 @@ use serde_json::{Map, Value, json};
 use symbolon_core::uri;
 
 use super::{ConnectedApp, NewApp, ProtocolSetup, SettingsFormat};
-use crate::recipes::FilledSetting;
-use crate::recipes::quote::Syntax;
+use crate::FilledSetting;
+use crate::quote::Syntax;
 
 /// The fact that lists the other apps with the same URL, which concurrent changes can create.
 const DUPLICATES_KEY: &str = "mcp_duplicates";

@@ -4,18 +4,18 @@ use symbolon_base::formats::urls::origin_of;
 use symbolon_core::state::ProxyOrigin;
 
 /// What a node knows about the way to its own port.
-pub(crate) struct OwnListener<'a> {
+pub struct OwnListener<'a> {
     /// Its `http.address`.
-    pub(crate) address: &'a str,
-    pub(crate) port: u16,
-    pub(crate) is_tls: bool,
+    pub address: &'a str,
+    pub port: u16,
+    pub is_tls: bool,
     /// Whether `http.proxies` is set.
-    pub(crate) has_proxies: bool,
+    pub has_proxies: bool,
 }
 
 impl OwnListener<'_> {
     /// The first of the members' addresses that leads through a proxy instead of to that member.
-    pub(crate) fn find_proxied<'a>(&self, issuer: &str, addresses: &'a [String]) -> Option<&'a String> {
+    pub fn find_proxied<'a>(&self, issuer: &str, addresses: &'a [String]) -> Option<&'a String> {
         let issuer = ProxyOrigin::parse(&origin_of(issuer))?;
         let origins = Vec::from_iter(addresses.iter().filter_map(|address| ProxyOrigin::parse(address)));
 
@@ -32,7 +32,7 @@ impl OwnListener<'_> {
     }
 
     /// Whether an HTTP proxy may serve the issuer URL.
-    pub(crate) fn may_be_behind_proxy(&self, issuer: &str) -> bool {
+    pub fn may_be_behind_proxy(&self, issuer: &str) -> bool {
         let issuer = ProxyOrigin::parse(&origin_of(issuer));
         self.has_proxies || issuer.is_some_and(|issuer| self.requires_termination(&issuer))
     }

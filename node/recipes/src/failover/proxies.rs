@@ -9,14 +9,14 @@ use symbolon_base::pki::tls::CLUSTER_SERVER_NAME;
 use symbolon_core::fault::Message;
 
 use super::{Generated, Layout, Node, is_loopback, is_plain};
-use crate::recipes::protocols::forward_auth::deployment::{
+use crate::protocols::forward_auth::deployment::{
     CA_FILE, SYSTEM_CA_FILE, authority, escape_regex, fill_template, host_and_port, join_lines, scheme, url,
 };
 
-const HAPROXY: &str = include_str!("../../../../web/recipes/failover/haproxy.cfg");
-const NGINX: &str = include_str!("../../../../web/recipes/failover/nginx.conf");
-const CADDY: &str = include_str!("../../../../web/recipes/failover/caddy.Caddyfile");
-const TRAEFIK: &str = include_str!("../../../../web/recipes/failover/traefik.yml");
+const HAPROXY: &str = include_str!("../../data/failover/haproxy.cfg");
+const NGINX: &str = include_str!("../../data/failover/nginx.conf");
+const CADDY: &str = include_str!("../../data/failover/caddy.Caddyfile");
+const TRAEFIK: &str = include_str!("../../data/failover/traefik.yml");
 
 const HAPROXY_HTTP_BACKEND: &str = "\
 timeout server 30s

@@ -4,8 +4,8 @@ use serde_json::{Map, Value};
 use symbolon_core::apps::ldap::{DnBuilder, TreePosition};
 
 use super::{ConnectedApp, NewApp, ProtocolSetup, SettingsFormat, file_setting};
-use crate::recipes::FilledSetting;
-use crate::recipes::quote::{QuoteContext, Syntax};
+use crate::FilledSetting;
+use crate::quote::{QuoteContext, Syntax};
 
 /// Where the settings expect the certificate of a private CA.
 const CA_FILE: &str = "/etc/ssl/symbolon-ca.pem";

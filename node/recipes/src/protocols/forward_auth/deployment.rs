@@ -8,7 +8,7 @@ use symbolon_core::apps::forward_auth::{AMBIGUOUS_PATH_PARTS, SHARED_CHECK_PATH}
 use symbolon_core::state::{ProxyOrigin, is_public_path};
 use symbolon_core::uri;
 
-use crate::recipes::protocols::ConnectedApp;
+use crate::protocols::ConnectedApp;
 
 /// The upstream of an app that has no `upstream_url`.
 pub(super) const DEFAULT_UPSTREAM: &str = "http://127.0.0.1:8080";
@@ -18,11 +18,11 @@ pub(crate) const CA_FILE: &str = "/etc/symbolon/ca.pem";
 pub(crate) const SYSTEM_CA_FILE: &str = "/etc/ssl/certs/ca-certificates.crt";
 
 /// The fact with the name that selects each node's certificate from the cluster CA, if the node has one.
-pub(crate) const SERVER_NAME_FACT: &str = "server_name";
+pub const SERVER_NAME_FACT: &str = "server_name";
 /// The fact with a member's address that leads through a proxy, if there is one.
-pub(crate) const PROXIED_NODE_FACT: &str = "proxied_node";
+pub const PROXIED_NODE_FACT: &str = "proxied_node";
 /// The fact that is present if an HTTP proxy may serve the issuer URL.
-pub(crate) const PROXIED_ISSUER_FACT: &str = "proxied_issuer";
+pub const PROXIED_ISSUER_FACT: &str = "proxied_issuer";
 
 /// Matches a path that is never public. The pattern must be applied without regard to case, and is valid in both RE2
 /// and PCRE.

@@ -8,19 +8,19 @@ use super::deployment::{
     AMBIGUOUS_PATH_PATTERN, CA_FILE, ProxyCluster, ProxyDeployment, RESERVED_HEADERS, fill_template, host_pattern,
     join_lines, scheme, url,
 };
-use crate::recipes::FilledSetting;
-use crate::recipes::protocols::file_setting;
-use crate::recipes::quote::Syntax;
+use crate::FilledSetting;
+use crate::protocols::file_setting;
+use crate::quote::Syntax;
 
-const STATIC_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/traefik-static.yml");
-const DYNAMIC_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/traefik.yml");
-const MIDDLEWARE_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/traefik-middleware.yml");
-const NODES_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/traefik-nodes.yml");
-const CHECK_ROUTERS_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/traefik-check-routers.yml");
+const STATIC_TEMPLATE: &str = include_str!("../../../data/proxies/traefik-static.yml");
+const DYNAMIC_TEMPLATE: &str = include_str!("../../../data/proxies/traefik.yml");
+const MIDDLEWARE_TEMPLATE: &str = include_str!("../../../data/proxies/traefik-middleware.yml");
+const NODES_TEMPLATE: &str = include_str!("../../../data/proxies/traefik-nodes.yml");
+const CHECK_ROUTERS_TEMPLATE: &str = include_str!("../../../data/proxies/traefik-check-routers.yml");
 /// Nodes recognize the loop through the entry point `symbolon` by the check's first parameter, and skip that hop when
 /// they determine the client's address.
-const CHAIN_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/traefik-chain.yml");
-const COMPOSE_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/traefik-compose.yml");
+const CHAIN_TEMPLATE: &str = include_str!("../../../data/proxies/traefik-chain.yml");
+const COMPOSE_TEMPLATE: &str = include_str!("../../../data/proxies/traefik-compose.yml");
 
 const STATIC_FILE: &str = "/etc/traefik/traefik.yml";
 

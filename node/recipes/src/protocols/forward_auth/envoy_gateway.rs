@@ -5,11 +5,11 @@ use symbolon_core::state::ProxyOrigin;
 use super::chart::ChartService;
 use super::deployment::{ProxyCluster, ProxyDeployment, fill_template, join_lines};
 use super::envoy::CHECKED_HEADERS;
-use crate::recipes::FilledSetting;
-use crate::recipes::protocols::file_setting;
-use crate::recipes::quote::Syntax;
+use crate::FilledSetting;
+use crate::protocols::file_setting;
+use crate::quote::Syntax;
 
-const POLICY_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/envoy-gateway.yaml");
+const POLICY_TEMPLATE: &str = include_str!("../../../data/proxies/envoy-gateway.yaml");
 
 /// A `SecurityPolicy` cannot see which host names its route lists.
 const SHARED_WARNING: &str = "\

@@ -13,7 +13,7 @@ pass its redirect URI as the URL.
 
 Apps without OpenID Connect support have [forward auth recipes](forward-auth.md#recipes).
 
-The built-in recipes are in `node/web/recipes`. To use your own, run `symbolon app add NAME URL recipe=./FILE.toml`.
+The built-in recipes are in `node/recipes/data`. To use your own, run `symbolon app add NAME URL recipe=./FILE.toml`.
 
 The *Tested* column gives the app version and the date of a successful life cycle test by `node/e2e/apps`, which uses
 only the printed settings. The other recipes are untested and follow each app's documentation, and its source code

@@ -6,16 +6,16 @@ use super::deployment::{
     AMBIGUOUS_PATH_PATTERN, ProxyCluster, ProxyDeployment, SITE_COOKIE_PATTERN, SYSTEM_CA_FILE, fill_template,
     host_and_port, host_pattern, join_lines, scheme, url,
 };
-use crate::recipes::FilledSetting;
-use crate::recipes::protocols::file_setting;
-use crate::recipes::quote::Syntax;
+use crate::FilledSetting;
+use crate::protocols::file_setting;
+use crate::quote::Syntax;
 
 /// It uses `set` instead of `map`, because a map's variable would need another name in each app.
-const SERVER_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/nginx.conf");
-const ENDPOINTS_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/nginx-server.conf");
-const LOCATION_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/nginx-location.conf");
-const CHECK_SERVER_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/nginx-check.conf");
-const SHARED_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/nginx-shared.conf");
+const SERVER_TEMPLATE: &str = include_str!("../../../data/proxies/nginx.conf");
+const ENDPOINTS_TEMPLATE: &str = include_str!("../../../data/proxies/nginx-server.conf");
+const LOCATION_TEMPLATE: &str = include_str!("../../../data/proxies/nginx-location.conf");
+const CHECK_SERVER_TEMPLATE: &str = include_str!("../../../data/proxies/nginx-check.conf");
+const SHARED_TEMPLATE: &str = include_str!("../../../data/proxies/nginx-shared.conf");
 
 /// Differs from the names of all apps' upstreams, and from `symbolon`, which the failover configuration uses.
 const SHARED_UPSTREAM: &str = "symbolon_auth";

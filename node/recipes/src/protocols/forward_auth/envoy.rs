@@ -6,18 +6,18 @@ use super::deployment::{
     AMBIGUOUS_PATH_PATTERN, ProxyCluster, ProxyDeployment, SYSTEM_CA_FILE, authority, fill_template, join_lines,
     scheme, url,
 };
-use crate::recipes::FilledSetting;
-use crate::recipes::protocols::file_setting;
-use crate::recipes::quote::Syntax;
+use crate::FilledSetting;
+use crate::protocols::file_setting;
+use crate::quote::Syntax;
 
-const BOOTSTRAP_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/envoy.yaml");
-const LISTENER_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/envoy-listener.yaml");
-const MIDDLEWARE_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/envoy-middleware.yaml");
-const ROUTE_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/envoy-route.yaml");
-const FILTERS_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/envoy-filters.yaml");
-const NODES_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/envoy-nodes.yaml");
-const CHECK_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/envoy-check.yaml");
-const SHARED_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/envoy-shared.yaml");
+const BOOTSTRAP_TEMPLATE: &str = include_str!("../../../data/proxies/envoy.yaml");
+const LISTENER_TEMPLATE: &str = include_str!("../../../data/proxies/envoy-listener.yaml");
+const MIDDLEWARE_TEMPLATE: &str = include_str!("../../../data/proxies/envoy-middleware.yaml");
+const ROUTE_TEMPLATE: &str = include_str!("../../../data/proxies/envoy-route.yaml");
+const FILTERS_TEMPLATE: &str = include_str!("../../../data/proxies/envoy-filters.yaml");
+const NODES_TEMPLATE: &str = include_str!("../../../data/proxies/envoy-nodes.yaml");
+const CHECK_TEMPLATE: &str = include_str!("../../../data/proxies/envoy-check.yaml");
+const SHARED_TEMPLATE: &str = include_str!("../../../data/proxies/envoy-shared.yaml");
 
 /// The client's headers that a check reads, besides `Authorization`, which Envoy always sends. Omitting one can
 /// silently disable a protection, such as that against cross-origin writes.

@@ -5,8 +5,8 @@ use symbolon_core::state::Client;
 
 use super::deployment::ProxyCluster;
 use super::{ForwardAuthSetup, GATEWAY, caddy, envoy, envoy_gateway, haproxy, nginx, traefik};
-use crate::recipes::FilledSetting;
-use crate::recipes::protocols::{ConnectedApp, ProtocolSetup, SettingsFormat};
+use crate::FilledSetting;
+use crate::protocols::{ConnectedApp, ProtocolSetup, SettingsFormat};
 
 /// The formats of the configuration for all apps. The first is the default.
 pub const SHARED_PROXY_FORMATS: &[SettingsFormat] = &[
@@ -20,7 +20,7 @@ pub const SHARED_PROXY_FORMATS: &[SettingsFormat] = &[
 ];
 
 /// The files and notes in one of [`SHARED_PROXY_FORMATS`], without the settings of any app.
-pub(crate) fn shared_settings(
+pub fn shared_settings(
     cluster: &AppConnection,
     format: &str,
     is_behind_tunnel: bool,

@@ -4,20 +4,20 @@ use super::deployment::{
     AMBIGUOUS_PATH_PATTERN, CA_FILE, ProxyCluster, ProxyDeployment, SITE_COOKIE_PATTERN, authority, fill_template,
     join_lines, scheme, url,
 };
-use crate::recipes::FilledSetting;
-use crate::recipes::protocols::file_setting;
-use crate::recipes::quote::Syntax;
+use crate::FilledSetting;
+use crate::protocols::file_setting;
+use crate::quote::Syntax;
 
-const SITE_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/caddy.Caddyfile");
+const SITE_TEMPLATE: &str = include_str!("../../../data/proxies/caddy.Caddyfile");
 /// A named route, because Caddy runs `invoke` before a site's `handle` blocks, but an imported `route` after them.
 /// A named route cannot import a snippet, so it repeats the nodes.
-const MIDDLEWARE_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/caddy-middleware.Caddyfile");
+const MIDDLEWARE_TEMPLATE: &str = include_str!("../../../data/proxies/caddy-middleware.Caddyfile");
 /// A snippet wraps the named route, because only a snippet accepts the route's hosts as arguments.
-const SHARED_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/caddy-shared.Caddyfile");
-const NODES_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/caddy-nodes.Caddyfile");
-const PREPARE_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/caddy-prepare.Caddyfile");
+const SHARED_TEMPLATE: &str = include_str!("../../../data/proxies/caddy-shared.Caddyfile");
+const NODES_TEMPLATE: &str = include_str!("../../../data/proxies/caddy-nodes.Caddyfile");
+const PREPARE_TEMPLATE: &str = include_str!("../../../data/proxies/caddy-prepare.Caddyfile");
 /// It spells out `forward_auth`, whose handling of absent and empty headers differs between versions.
-const CHECK_TEMPLATE: &str = include_str!("../../../../../web/recipes/proxies/caddy-check.Caddyfile");
+const CHECK_TEMPLATE: &str = include_str!("../../../data/proxies/caddy-check.Caddyfile");
 
 /// Matches the URI as it was sent, because Caddy's path matchers decode and clean it first.
 const NON_PUBLIC_MATCHER: &str = "\

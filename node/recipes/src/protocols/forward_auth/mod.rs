@@ -1,5 +1,5 @@
 //! The profile and the settings of forward auth apps. The templates of the proxy configurations are in
-//! `node/web/recipes/proxies/`, and the recipes of known apps are in `node/web/recipes/forward-auth/`.
+//! `node/recipes/data/proxies/`, and the recipes of known apps are in `node/recipes/data/forward-auth/`.
 
 mod caddy;
 mod chart;
@@ -20,10 +20,10 @@ use serde_json::{Map, Value};
 use self::deployment::{CA_FILE, DEFAULT_UPSTREAM, ProxyCluster, ProxyDeployment};
 use self::shared::SHARED_PROXY_FORMATS;
 use super::{ConnectedApp, NewApp, ProtocolRecipe, ProtocolSetup, SettingsFormat, file_setting};
-use crate::recipes::quote::Syntax;
-use crate::recipes::{FilledSetting, Recipe, RecipeValues, RenderContext, read};
+use crate::quote::Syntax;
+use crate::{FilledSetting, Recipe, RecipeValues, RenderContext, read};
 
-const RECIPE_FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/recipes-forward-auth.rs"));
+const RECIPE_FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/forward-auth.rs"));
 
 static RECIPES: LazyLock<BTreeMap<&'static str, Recipe>> = LazyLock::new(|| {
     RECIPE_FILES.iter().map(|(name, text)| (*name, read(text).expect("a test reads each recipe"))).collect()

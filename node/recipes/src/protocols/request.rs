@@ -8,7 +8,7 @@ use symbolon_core::state::{AppProtocol, Client};
 use symbolon_core::uri;
 
 use super::{NewApp, ProtocolRecipe, ProtocolSetup, setup_for};
-use crate::recipes::connect::normalize_origin;
+use crate::connect::normalize_origin;
 
 /// The input that holds a SAML service provider's metadata. It is converted to fields, and is not stored.
 pub const METADATA_FIELD: &str = "saml_metadata";

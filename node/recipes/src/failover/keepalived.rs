@@ -8,12 +8,12 @@ use std::net::{IpAddr, SocketAddr};
 use symbolon_base::callers::Network;
 
 use super::{Generated, Layout, Node, is_loopback, is_plain};
-use crate::recipes::protocols::forward_auth::deployment::{authority, fill_template, scheme, url};
+use crate::protocols::forward_auth::deployment::{authority, fill_template, scheme, url};
 
-const TEMPLATE: &str = include_str!("../../../../web/recipes/failover/keepalived.conf");
-const DIRECT_CHECK: &str = include_str!("../../../../web/recipes/failover/keepalived-direct.conf");
-const PROXY_CHECK: &str = include_str!("../../../../web/recipes/failover/keepalived-proxy.conf");
-const NODE_CHECK: &str = include_str!("../../../../web/recipes/failover/keepalived-node.conf");
+const TEMPLATE: &str = include_str!("../../data/failover/keepalived.conf");
+const DIRECT_CHECK: &str = include_str!("../../data/failover/keepalived-direct.conf");
+const PROXY_CHECK: &str = include_str!("../../data/failover/keepalived-proxy.conf");
+const NODE_CHECK: &str = include_str!("../../data/failover/keepalived-node.conf");
 
 /// The checks do not leave the machine, so they need not verify the certificate.
 const CURL: &str = "/usr/bin/curl -q -gks -m 3 -o /dev/null";

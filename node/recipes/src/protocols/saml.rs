@@ -8,12 +8,12 @@ use symbolon_core::uri;
 
 use super::saml_recipes::{self, APP_URL_PARAMETER};
 use super::{ConnectedApp, NewApp, ProtocolRecipe, ProtocolSetup, SettingsFormat, file_setting};
-use crate::recipes::quote::Syntax;
-use crate::recipes::{FilledSetting, Recipe, RenderContext};
+use crate::quote::Syntax;
+use crate::{FilledSetting, Recipe, RenderContext};
 
-const MELLON_TEMPLATE: &str = include_str!("../../../../web/templates/saml/mellon.conf");
-const MELLON_KEY: &str = include_str!("../../../../web/templates/saml/mellon-key.txt");
-const PYSAML2_TEMPLATE: &str = include_str!("../../../../web/templates/saml/pysaml2.txt");
+const MELLON_TEMPLATE: &str = include_str!("../../data/saml/mellon.conf");
+const MELLON_KEY: &str = include_str!("../../data/saml/mellon-key.txt");
+const PYSAML2_TEMPLATE: &str = include_str!("../../data/saml/pysaml2.txt");
 /// The end of the assertion consumer service URL of `mod_auth_mellon`.
 const MELLON_ACS_SUFFIX: &str = "/postResponse";
 
@@ -30,7 +30,7 @@ struct SamlParameters<'a> {
 }
 
 impl ProtocolSetup for SamlSetup {
-    fn recipe(&self, name: &str) -> Option<&'static crate::recipes::Recipe> {
+    fn recipe(&self, name: &str) -> Option<&'static crate::Recipe> {
         super::saml_recipes().get(name)
     }
 

@@ -14,8 +14,8 @@ use symbolon_core::fault::Message;
 use symbolon_core::state::{AppProtocol, Client};
 
 pub use self::forward_auth::ForwardAuthSetup;
-pub use self::forward_auth::shared::SHARED_PROXY_FORMATS;
-pub(crate) use self::forward_auth::shared::shared_settings;
+pub use self::forward_auth::deployment::{PROXIED_ISSUER_FACT, PROXIED_NODE_FACT, SERVER_NAME_FACT};
+pub use self::forward_auth::shared::{SHARED_PROXY_FORMATS, shared_settings};
 pub use self::request::{
     AppRequest, METADATA_FIELD, add_metadata, all_recipes, find_recipe, merge_metadata, normalize_address,
     protocol_from_fields, recipe_of,
