@@ -2,6 +2,7 @@
 
 use std::process::Command;
 
+use symbolon_core::replica::ReplicaAlarm;
 use symbolon_sim::modes::{core_mode, turmoil_mode};
 use symbolon_sim::plan::{Plan, PlanError};
 
@@ -233,7 +234,7 @@ fn status_has_only_the_log_events_and_audit_entries_of_the_current_scene() {
 fn invalid_alarm_user_or_path_is_rejected_with_its_cause() {
     for (keys, problem) in [
         (r#"alarm = { id = "edit-conflict", is = "raised" }"#, "did you mean `edit_conflict`?"),
-        (r#"alarm = { id = "xyz", is = "clear" }"#, "unknown alarm `xyz`; the alarms are changes_missing, "),
+        (r#"alarm = { id = "xyz", is = "clear" }"#, "unknown alarm `xyz`; the alarms are acme_failed, "),
         ("status.fields.reason = []", "unknown status field `reason`; did you mean `reasons`?"),
         ("status = {}", "`status` is empty"),
         (r#"user = { id = "evaa", is = "gone" }"#, "no earlier step creates the user `evaa`"),
@@ -248,22 +249,19 @@ fn invalid_alarm_user_or_path_is_rejected_with_its_cause() {
     }
 }
 
-/// The product exports no list of alarm codes, so the simulator's lists are compared with the manual and the core.
 #[test]
 fn alarm_codes_match_the_manual_and_core_mode_accepts_exactly_those_of_the_replica() {
-    let read = |file: &str| std::fs::read_to_string(format!("{}/../{file}", env!("CARGO_MANIFEST_DIR"))).unwrap();
-    let (manual, source) = (read("docs/reference/readiness.md"), read("core/src/replica/readiness/conditions.rs"));
-    let replica = source.split_once("fn alarms(").unwrap().1.split_once("\n    }\n").unwrap().0;
-    let replica = replica.to_owned() + &read("core/src/replica/readiness/one_way_links.rs");
+    let manual = include_str!("../../docs/reference/readiness.md");
     let rows = manual.split_once("## Alarms").unwrap().1.lines().filter_map(|row| row.split('|').nth(1));
     let mut codes = Vec::from_iter(rows.flat_map(|cell| cell.split('`').skip(1).step_by(2)));
     for code in &codes {
         let plan = expecting(&format!("alarm = {{ id = \"{code}\", is = \"clear\" }}"));
-        assert_eq!(core_mode::find_unsupported(&plan).is_none(), replica.contains(&format!("\"{code}\"")), "{code}");
+        let is_replica_alarm = ReplicaAlarm::ALL.iter().any(|alarm| alarm.code() == *code);
+        assert_eq!(core_mode::find_unsupported(&plan).is_none(), is_replica_alarm, "{code}");
     }
+
     let problem = parse("[[expect]]\nalarm = { id = \"xyz\", is = \"clear\" }\n").unwrap_err().problem;
-    let mut known = Vec::from_iter(problem.split_once("the alarms are ").unwrap().1.split(", "));
-    known.sort_unstable();
+    let known = Vec::from_iter(problem.split_once("the alarms are ").unwrap().1.split(", "));
     codes.sort_unstable();
     assert_eq!(known, codes);
 }

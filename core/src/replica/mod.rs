@@ -25,6 +25,7 @@ pub use event::{CallId, Destination, Event, WriteId};
 pub use fact::Fact;
 pub use membership::roster::ClusterKeyError;
 pub use parts::RowStream;
+pub use readiness::alarm::ReplicaAlarm;
 pub use readiness::conditions::condition_message;
 pub use startup::boot::BootError;
 pub use startup::identity::IdentityKeys;

@@ -1,6 +1,7 @@
 //! Determines why this node is not ready, and which alarms it raises. [`View::may`](crate::state::View::may) decides
 //! what the node still does for each reason.
 
+use super::alarm::ReplicaAlarm;
 use super::one_way_links;
 use crate::crdt::NodeId;
 use crate::crypto::JwsAlgorithm;
@@ -26,6 +27,12 @@ const KEY_PENDING_MESSAGE: &str =
     "one of this node's signing keys is not active yet: it is being generated or replicated to peers";
 const KEY_UNCONFIRMED_MESSAGE: &str = "this node waits up to two heartbeats for a peer to confirm that its signing keys were \
                              not withdrawn while it was off";
+const IMPERSONATED_ALARM: &str = "another process is signing with a copy of this node's identity: expel this node with \
+    `symbolon node expel --compromised`";
+const REUSED_INVITATION_ALARM: &str =
+    "two members joined with the same invitation: if you recognize only one of them, expel the other";
+const CLOCK_TIE_ALARM: &str = "this node and its peers disagree about the time, so changes do not replicate between \
+    them: correct the wrong clock";
 const ROLE_CONFLICT_ALARM: &str = "the nodes disagree about the administrator or help desk group: set both with \
     `symbolon group roles` on a node's host";
 const EMPTY_ROLE_OPTION_ALARM: &str = "this node's users.helper_group is now empty, but the cluster keeps its help \
@@ -234,45 +241,47 @@ impl HealthFlags {
         }
     }
 
-    /// Problems that need an operator's attention at once, even if the node keeps serving.
+    /// The code and description of each raised alarm.
     fn alarms(&self) -> Vec<(&'static str, String)> {
-        let copied = "another process is signing with a copy of this node's identity: expel this node with `symbolon \
-             node expel --compromised`";
-        let reused =
-            "two members joined with the same invitation: if you recognize only one of them, expel the other";
-        let clock_tie = "this node and its peers disagree about the time, so changes do not replicate between them: \
-                         correct the wrong clock";
-        let nodes = &self.peers_with_lost_changes;
-        let undelivered = format!(
-            "these nodes became unreachable before they sent their latest changes: {nodes}. Start them, or repeat \
-             the changes"
-        );
-        let unconfirmed = self.describe_unconfirmed();
-        let invitee_rejected = invitee_rejected_message().text;
-        let cloned = cloned_message().text;
-        let (no_administrator, issuer_mismatch) = (no_administrator_message().text, issuer_mismatch_message().text);
-        let store_stalled = store_stalled_message().text;
-        let version_mismatch = format!("({}) {}", self.peers_with_other_version, version_mismatch_message().text);
-        let all = [
-            (self.stall.is_some(), "store_stalled", store_stalled.as_str()),
-            (self.cloned, "cloned", cloned.as_str()),
-            (self.impersonated, "impersonated", copied),
-            (self.invitation_reused, "invitation_used_twice", reused),
-            (!self.rejected_invitees.is_empty(), "invitee_rejected", invitee_rejected.as_str()),
-            (self.unconfirmed, "unconfirmed", unconfirmed.as_str()),
-            (self.offline_too_long, "long_absence", LONG_ABSENCE_MESSAGE),
-            (self.clock_vote_tied, "clock_disagreement", clock_tie),
-            (!self.peers_with_lost_changes.is_empty(), "changes_missing", undelivered.as_str()),
-            (self.one_way_links.is_some(), one_way_links::ALARM, self.one_way_links.as_deref().unwrap_or_default()),
-            (self.role_groups == Some(RoleGroupConflict::Disagreement), "role_groups", ROLE_CONFLICT_ALARM),
-            (self.role_groups == Some(RoleGroupConflict::IgnoredOption), "role_groups", IGNORED_ROLE_OPTION_ALARM),
-            (self.role_groups == Some(RoleGroupConflict::EmptiedOption), "role_groups", EMPTY_ROLE_OPTION_ALARM),
-            (self.role_groups == Some(RoleGroupConflict::DeletedGroup), "role_groups", DELETED_ROLE_GROUP_ALARM),
-            (self.no_administrator, "no_administrator", no_administrator.as_str()),
-            (self.issuer_mismatch, "issuer_mismatch", issuer_mismatch.as_str()),
-            (!self.peers_with_other_version.is_empty(), "version_mismatch", version_mismatch.as_str()),
-        ];
-        all.into_iter().filter(|(applies, _, _)| *applies).map(|(_, name, text)| (name, text.to_owned())).collect()
+        ReplicaAlarm::ALL.iter().filter_map(|alarm| Some((alarm.code(), self.describe_alarm(*alarm)?))).collect()
+    }
+
+    /// The description of an alarm; `None` unless it is raised.
+    fn describe_alarm(&self, alarm: ReplicaAlarm) -> Option<String> {
+        match alarm {
+            ReplicaAlarm::StoreStalled => self.stall.is_some().then(|| store_stalled_message().text),
+            ReplicaAlarm::Cloned => self.cloned.then(|| cloned_message().text),
+            ReplicaAlarm::Impersonated => self.impersonated.then(|| IMPERSONATED_ALARM.into()),
+            ReplicaAlarm::InvitationUsedTwice => self.invitation_reused.then(|| REUSED_INVITATION_ALARM.into()),
+            ReplicaAlarm::InviteeRejected => {
+                (!self.rejected_invitees.is_empty()).then(|| invitee_rejected_message().text)
+            }
+            ReplicaAlarm::Unconfirmed => self.unconfirmed.then(|| self.describe_unconfirmed()),
+            ReplicaAlarm::LongAbsence => self.offline_too_long.then(|| LONG_ABSENCE_MESSAGE.into()),
+            ReplicaAlarm::ClockDisagreement => self.clock_vote_tied.then(|| CLOCK_TIE_ALARM.into()),
+            ReplicaAlarm::ChangesMissing => {
+                let nodes = &self.peers_with_lost_changes;
+                (!nodes.is_empty()).then(|| {
+                    format!(
+                        "these nodes became unreachable before they sent their latest changes: {nodes}. Start them, \
+                         or repeat the changes"
+                    )
+                })
+            }
+            ReplicaAlarm::OneWayLink => self.one_way_links.clone(),
+            ReplicaAlarm::RoleGroups => self.role_groups.as_ref().map(|conflict| match conflict {
+                RoleGroupConflict::Disagreement => ROLE_CONFLICT_ALARM.into(),
+                RoleGroupConflict::IgnoredOption => IGNORED_ROLE_OPTION_ALARM.into(),
+                RoleGroupConflict::EmptiedOption => EMPTY_ROLE_OPTION_ALARM.into(),
+                RoleGroupConflict::DeletedGroup => DELETED_ROLE_GROUP_ALARM.into(),
+            }),
+            ReplicaAlarm::NoAdministrator => self.no_administrator.then(|| no_administrator_message().text),
+            ReplicaAlarm::IssuerMismatch => self.issuer_mismatch.then(|| issuer_mismatch_message().text),
+            ReplicaAlarm::VersionMismatch => {
+                let nodes = &self.peers_with_other_version;
+                (!nodes.is_empty()).then(|| format!("({nodes}) {}", version_mismatch_message().text))
+            }
+        }
     }
 
     /// The reason why this node does not take part in its cluster.

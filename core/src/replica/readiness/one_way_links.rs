@@ -1,11 +1,12 @@
 //! Describes the `one_way_link` alarm, and logs its start and its end.
 
+use super::alarm::ReplicaAlarm;
 use crate::fault::Message;
 use crate::replica::{Fact, Replica};
 use crate::state::Readiness;
 use crate::wire::message::LinkStatus;
 
-pub(super) const ALARM: &str = "one_way_link";
+pub(super) const ALARM: &str = ReplicaAlarm::OneWayLink.code();
 
 /// The problem and its remedy. The alarm lists the links before it.
 pub(super) fn message() -> Message {

@@ -3,29 +3,12 @@
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use symbolon_core::replica::ReplicaAlarm;
 
 use super::mismatch::Mismatch;
 use crate::plan::hints::closest_match;
 
-/// The alarms that a replica publishes in its view.
-const CORE_ALARMS: &[&str] = &[
-    "changes_missing",
-    "clock_disagreement",
-    "cloned",
-    "impersonated",
-    "invitation_used_twice",
-    "invitee_rejected",
-    "issuer_mismatch",
-    "version_mismatch",
-    "long_absence",
-    "no_administrator",
-    "one_way_link",
-    "role_groups",
-    "store_stalled",
-    "unconfirmed",
-];
-
-/// The alarms that the server adds to them in `/readyz`.
+/// The alarms that the server adds to those of the replica in `/readyz`.
 const SERVER_ALARMS: &[&str] = &[
     "acme_failed",
     "acme_pending",
@@ -97,7 +80,11 @@ impl AlarmState {
 impl AlarmExpectation {
     /// Rejects an unknown code, which would always be clear.
     pub(crate) fn validate(&self) -> Result<(), String> {
-        let (id, codes) = (self.id.as_str(), [CORE_ALARMS, SERVER_ALARMS].concat());
+        let id = self.id.as_str();
+        let mut codes = Vec::from_iter(ReplicaAlarm::ALL.iter().map(|alarm| alarm.code()));
+        codes.extend(SERVER_ALARMS);
+        codes.sort_unstable();
+
         if codes.contains(&id) {
             return Ok(());
         }
@@ -109,7 +96,7 @@ impl AlarmExpectation {
 
     /// Whether a replica's view shows this alarm, so that it can be checked without HTTP.
     pub(crate) fn is_in_view(&self) -> bool {
-        CORE_ALARMS.contains(&self.id.as_str())
+        ReplicaAlarm::ALL.iter().any(|alarm| alarm.code() == self.id)
     }
 
     /// Compares the codes of a node's raised alarms with this expectation.
