@@ -130,12 +130,14 @@ packages: PROFILE = dist
 packages: tools ## build archives, .deb files and container images for x86-64 and ARM: make packages [VERSION=1.2.3] [ARCHES=amd64] [PROFILE=demo] [FEATURES=kerberos] [PROGRAM=…]
 	@VERSION='$(VERSION)' ARCHES='$(ARCHES)' PROFILE='$(PROFILE)' FEATURES='$(FEATURES)' PROGRAM='$(PROGRAM)' packages/all
 
+# The simulator only generates the load, so it is built without link-time optimization.
 .PHONY: bench
 bench: PROFILE = dist
 bench: tools ## run the benchmarks; prints a table and writes target/bench/summary.json
-	$(BUILD)
+	$(CARGO) build --locked --profile $(PROFILE) --package symbolon-node --package symbolon-baseline
+	$(CARGO) build --locked --release --package symbolon-sim
 	$(CARGO) bench --locked --profile $(PROFILE) -p symbolon-core-tests --features bench
-	$(SIM) bench
+	SYMBOLON=$(TARGET)/$(PROFILE:dev=debug)/symbolon $(TARGET)/release/symbolon-sim bench
 
 .PHONY: mutants
 mutants: tools ## search for every mutant with fresh seeds, shrink its plan, and compare guided search on the ten slowest; ARGS='--only floor-lost --json'

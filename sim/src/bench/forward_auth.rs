@@ -2,17 +2,11 @@
 //! same request, in alternating periods of load. The shared endpoint is compared with one app's in the same way.
 
 use std::ops::Range;
-use std::sync::Arc;
 
-use anyhow::{Context, Result, anyhow};
-use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
-use axum::Router;
-use axum::extract::{Request, State};
-use axum::http::{HeaderValue, Method, StatusCode, header};
-use axum::routing::get;
-use base64::Engine;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use anyhow::{Context, Result};
+use axum::http::{Method, header};
 use serde_json::json;
+use symbolon_baseline::forward_auth::{CHECK_PATH, cookie_of_length};
 
 use super::BenchConfig;
 use super::figure::{Figure, Goal};
@@ -23,14 +17,10 @@ use crate::modes::live::cluster::{PASSWORD, USER};
 use crate::modes::live::{Cluster, ClusterLayout};
 use crate::report::print_note;
 
-const CHECK_PATH: &str = "/forward-auth/app0/check";
 const SHARED_PATH: &str = "/forward-auth-shared/relay";
-const COOKIE: &str = "__Host-symbolon_site=";
 const APPS: usize = 100;
 const MANY_APPS: usize = 1_000;
 const GROUPS: [&str; 5] = ["engineering", "family", "media", "on-call", "staff"];
-const NONCE: [u8; 12] = [0; 12];
-const TAG_BYTES: usize = 16;
 /// What Chromium sends for a page, and what Traefik adds.
 const HEADERS: [(&str, &str); 14] = [
     ("user-agent", "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140.0.0.0"),
@@ -55,7 +45,7 @@ pub(super) async fn measure(config: &BenchConfig) -> Result<Vec<Figure>> {
     let node = cluster.nodes().first().context("the cluster has no nodes")?;
     let cookie = sign_in(&node.api).await?;
     let (process, port) = launch_baseline(&[], Some(workers), &cluster.dir().join("bare.log")).await?;
-    let baseline_request = build_request(CHECK_PATH, &baseline_cookie(cookie.len())?);
+    let baseline_request = build_request(CHECK_PATH, &cookie_of_length(cookie.len())?);
     let mut sides = [
         (LoadTarget::new(node.port, node.pid().await?), build_request(CHECK_PATH, &cookie), LoadTotals::default()),
         (LoadTarget::new(port, process.pid()), baseline_request, LoadTotals::default()),
@@ -161,34 +151,4 @@ fn first_cookie(reply: &Reply) -> Result<String> {
 fn build_request(path: &str, cookie: &str) -> Vec<u8> {
     let headers: String = HEADERS.iter().flat_map(|(name, value)| [*name, ": ", *value, "\r\n"]).collect();
     format!("GET {path} HTTP/1.1\r\nhost: 127.0.0.1\r\n{headers}cookie: theme=dark; {cookie}\r\n\r\n").into_bytes()
-}
-
-fn baseline_key() -> Result<LessSafeKey> {
-    UnboundKey::new(&AES_256_GCM, &[7; 32]).map(LessSafeKey::new).map_err(|_| anyhow!("cannot create a key"))
-}
-
-/// A cookie for the bare handler that is as long as the node's. It starts with the username.
-fn baseline_cookie(length: usize) -> Result<String> {
-    let mut content = b"eva".to_vec();
-    content.resize((length - COOKIE.len()) * 3 / 4 - NONCE.len() - TAG_BYTES, 0);
-    let sealed =
-        baseline_key()?.seal_in_place_append_tag(Nonce::assume_unique_for_key(NONCE), Aad::empty(), &mut content);
-    sealed.map_err(|_| anyhow!("cannot encrypt a cookie"))?;
-    Ok(format!("{COOKIE}{}", URL_SAFE_NO_PAD.encode([&NONCE[..], &content].concat())))
-}
-
-/// The bare handler. Its key is expanded once, it checks nothing, and it returns one header.
-pub(super) fn baseline_routes() -> Result<Router> {
-    let check = |State(key): State<Arc<LessSafeKey>>, request: Request| async move {
-        baseline_user(&key, &request).map(|user| [("remote-user", user)]).ok_or(StatusCode::UNAUTHORIZED)
-    };
-    Ok(Router::new().route(CHECK_PATH, get(check)).with_state(Arc::new(baseline_key()?)))
-}
-
-fn baseline_user(key: &LessSafeKey, request: &Request) -> Option<HeaderValue> {
-    let mut cookies = request.headers().get(header::COOKIE)?.to_str().ok()?.split("; ");
-    let mut bytes = URL_SAFE_NO_PAD.decode(cookies.find_map(|pair| pair.strip_prefix(COOKIE))?).ok()?;
-    let (nonce, sealed) = bytes.split_first_chunk_mut::<12>()?;
-    let content = key.open_in_place(Nonce::assume_unique_for_key(*nonce), Aad::empty(), sealed).ok()?;
-    HeaderValue::from_bytes(content.split(|byte| *byte == 0).next()?).ok()
 }

@@ -3,8 +3,6 @@
 //! too.
 
 mod audit;
-mod bare;
-mod bare_flow;
 mod criterion;
 mod figure;
 mod flow;
@@ -34,7 +32,6 @@ use tokio::task::JoinSet;
 use crate::modes::live::Cluster;
 use crate::plan::action::Authorize;
 use crate::report::{out, print_note};
-pub(crate) use bare::{BaselineArgs, serve_baseline};
 use figure::Figure;
 use symbolon_engine::cli::CommandStatus;
 

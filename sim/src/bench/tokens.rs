@@ -1,6 +1,7 @@
 //! Measures how fast one node issues and introspects tokens over plain HTTP. Short periods of load (slices) alternate
 //! between the node and minimal baseline handlers, so that noise on the machine affects both equally.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
@@ -11,7 +12,7 @@ use super::{BenchConfig, load};
 use crate::client::api::{Api, Client, basic_auth_header};
 use crate::modes::live::cluster::{PASSWORD, USER};
 use crate::modes::live::dial::{TlsTrust, loopback_client};
-use crate::modes::live::process::Process;
+use crate::modes::live::process::{Process, node_binary};
 use crate::modes::live::{Cluster, ClusterLayout, PortSelection, proc};
 use crate::numbers::quantile;
 use crate::plan::action::Auth;
@@ -116,10 +117,9 @@ pub(super) async fn launch_baseline(
     log: &std::path::Path,
 ) -> Result<(Process, u16)> {
     let port = PortSelection::find_free_port()?;
-    let own = std::env::current_exe()?;
     let number = port.to_string();
-    let arguments = [&["bare", "--port", &number], options].concat();
-    let process = Process::start(&own, &arguments, workers, log)?;
+    let arguments = [&["--port", &number], options].concat();
+    let process = Process::start(&baseline_binary()?, &arguments, workers, log)?;
     let begin = std::time::Instant::now();
     while tokio::net::TcpStream::connect(("127.0.0.1", port)).await.is_err() {
         if begin.elapsed() > STARTUP_TIMEOUT {
@@ -128,6 +128,15 @@ pub(super) async fn launch_baseline(
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     Ok((process, port))
+}
+
+/// The baseline beside the node's executable, so that both are built with the same profile.
+fn baseline_binary() -> Result<PathBuf> {
+    let path = node_binary()?.with_file_name("symbolon-baseline");
+    if !path.is_file() {
+        bail!("{} is missing; build the package symbolon-baseline with the same profile as the node", path.display());
+    }
+    Ok(path)
 }
 
 /// A client of the bare handlers. Its id and its secret are as long as real ones.

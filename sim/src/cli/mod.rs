@@ -84,9 +84,6 @@ enum SimCommand {
     Convergence(crate::measure::MeasureOptions),
     /// Measures the performance of nodes, clusters and the simulator.
     Bench(crate::bench::BenchOptions),
-    /// Serves the plain HTTP handlers that `bench` uses as a baseline.
-    #[command(hide = true)]
-    Bare(crate::bench::BaselineArgs),
 }
 
 /// The arguments of a command, and the world in which it runs.
@@ -134,7 +131,6 @@ pub fn main() -> ExitCode {
         SimCommand::Mutants(mutants) => mutants::mutants(&mutants),
         SimCommand::Convergence(arguments) => crate::measure::measure(&arguments),
         SimCommand::Bench(bench) => crate::bench::bench(&bench),
-        SimCommand::Bare(bare) => crate::bench::serve_baseline(&bare),
     };
     to_exit_code("symbolon-sim", done)
 }

@@ -136,11 +136,16 @@ pub(crate) fn log_tail(log: &Path) -> String {
     lines.iter().skip(lines.len().saturating_sub(TAIL_LINES)).map(|line| format!("      │ {line}\n")).collect()
 }
 
-/// The node's executable: beside our own, or further up for tests, which Cargo builds in `build/PACKAGE/HASH/out`.
+/// The node's executable. Unless the environment variable `SYMBOLON` names it, it is beside our own, or further up for
+/// tests, which Cargo builds in `build/PACKAGE/HASH/out`.
 ///
 /// # Errors
 /// The executable is missing; the error names the command that builds it.
 pub(crate) fn node_binary() -> Result<PathBuf> {
+    if let Some(path) = std::env::var_os("SYMBOLON").filter(|path| !path.is_empty()) {
+        return Ok(std::path::absolute(path)?);
+    }
+
     let own = std::env::current_exe()?;
     let found = own.ancestors().skip(1).take(5).map(|dir| dir.join("symbolon")).find(|path| path.is_file());
     found.ok_or_else(|| {

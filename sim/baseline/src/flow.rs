@@ -24,7 +24,7 @@ use tokio::sync::oneshot;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
-use super::bare::{BaselineKeys, basic_client_id, issue_token};
+use crate::tokens::{BaselineKeys, basic_client_id, issue_token};
 
 struct FlowState {
     keys: BaselineKeys,
@@ -65,7 +65,7 @@ struct TlsListener {
 }
 
 /// Serves the handlers until the process ends, with the certificate of the node in this directory.
-pub(super) async fn serve(keys: BaselineKeys, listener: TcpListener, dir: &Path) -> Result<()> {
+pub(crate) async fn serve(keys: BaselineKeys, listener: TcpListener, dir: &Path) -> Result<()> {
     let mut key = [0; 32];
     aws_lc_rs::rand::fill(&mut key)?;
     let cipher = LessSafeKey::new(UnboundKey::new(&AES_256_GCM, &key)?);

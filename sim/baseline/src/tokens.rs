@@ -1,8 +1,5 @@
-//! Minimal HTTP handlers that serve as the baseline for benchmarks. They use the same web framework and cryptography
-//! as a node, but have no state and enforce no policy.
+//! Baseline handlers that issue and introspect tokens. They have no state, and accept any client.
 
-use std::net::Ipv4Addr;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -17,28 +14,11 @@ use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::IntoResponse;
 use axum::routing::post;
-use axum::serve::ListenerExt;
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
-use clap::Args;
 use serde::{Deserialize, Serialize};
 
-use super::bare_flow;
-use symbolon_engine::cli::CommandStatus;
-
-/// The options of the bare handlers.
-#[derive(Args)]
-pub(crate) struct BaselineArgs {
-    /// The port on 127.0.0.1.
-    #[arg(long)]
-    port: u16,
-    /// Serves authorization code flows instead, over TLS with the certificate in this directory. Also creates a
-    /// database there.
-    #[arg(long)]
-    flows: Option<PathBuf>,
-}
-
-pub(super) struct BaselineKeys {
+pub(crate) struct BaselineKeys {
     pair: EcdsaKeyPair,
     public: ParsedPublicKey,
     random: SystemRandom,
@@ -46,7 +26,16 @@ pub(super) struct BaselineKeys {
 }
 
 impl BaselineKeys {
-    pub(super) fn sign(&self, message: &[u8]) -> Option<Signature> {
+    pub(crate) fn generate() -> Result<BaselineKeys> {
+        let pair = EcdsaKeyPair::generate(&ECDSA_P256_SHA256_FIXED_SIGNING)
+            .map_err(|_| anyhow!("cannot generate a signing key"))?;
+        let public = ParsedPublicKey::new(&ECDSA_P256_SHA256_FIXED, pair.public_key().as_ref())?;
+        let header = URL_SAFE_NO_PAD
+            .encode(r#"{"alg":"ES256","kid":"-x0bare0x-x0bare0x-x0bare0x-x0bare0x-x0bare0x-","typ":"at+jwt"}"#);
+        Ok(BaselineKeys { pair, public, random: SystemRandom::new(), header })
+    }
+
+    pub(crate) fn sign(&self, message: &[u8]) -> Option<Signature> {
         self.pair.sign(&self.random, message).ok()
     }
 }
@@ -80,31 +69,8 @@ struct TokenReply {
     expires_in: u64,
 }
 
-/// Serves the handlers until the process ends. `TOKIO_WORKER_THREADS` sets the number of threads, as for the node.
-pub(crate) fn serve_baseline(arguments: &BaselineArgs) -> Result<CommandStatus> {
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-    runtime.block_on(async {
-        let pair = EcdsaKeyPair::generate(&ECDSA_P256_SHA256_FIXED_SIGNING)
-            .map_err(|_| anyhow!("cannot generate a signing key"))?;
-        let public = ParsedPublicKey::new(&ECDSA_P256_SHA256_FIXED, pair.public_key().as_ref())?;
-        let header = URL_SAFE_NO_PAD
-            .encode(r#"{"alg":"ES256","kid":"-x0bare0x-x0bare0x-x0bare0x-x0bare0x-x0bare0x-","typ":"at+jwt"}"#);
-        let keys = BaselineKeys { pair, public, random: SystemRandom::new(), header };
-        let listener = tokio::net::TcpListener::bind((Ipv4Addr::LOCALHOST, arguments.port)).await?;
-        if let Some(dir) = &arguments.flows {
-            bare_flow::serve(keys, listener, dir).await?;
-            return Ok(CommandStatus::Well);
-        }
-        let router = Router::new()
-            .route("/token", post(token))
-            .route("/introspect", post(introspect))
-            .with_state(Arc::new(keys))
-            .merge(super::forward_auth::baseline_routes()?);
-        // Setting `TCP_NODELAY` fails only for a connection that is closed already.
-        let listener = listener.tap_io(|stream| drop(stream.set_nodelay(true)));
-        axum::serve(listener, router).await?;
-        Ok(CommandStatus::Well)
-    })
+pub(crate) fn routes(keys: BaselineKeys) -> Router {
+    Router::new().route("/token", post(token)).route("/introspect", post(introspect)).with_state(Arc::new(keys))
 }
 
 async fn token(
@@ -136,7 +102,7 @@ async fn introspect(
 }
 
 /// The client id in the `Authorization` header. Any secret is accepted, but not an empty one.
-pub(super) fn basic_client_id(headers: &HeaderMap) -> Option<String> {
+pub(crate) fn basic_client_id(headers: &HeaderMap) -> Option<String> {
     let encoded = headers.get(header::AUTHORIZATION)?.to_str().ok()?.strip_prefix("Basic ")?;
     let pair = String::from_utf8(STANDARD.decode(encoded).ok()?).ok()?;
     let (id, secret) = pair.split_once(':')?;
@@ -144,7 +110,7 @@ pub(super) fn basic_client_id(headers: &HeaderMap) -> Option<String> {
 }
 
 /// A signed token for this client.
-pub(super) fn issue_token(keys: &BaselineKeys, client: &str) -> Option<String> {
+pub(crate) fn issue_token(keys: &BaselineKeys, client: &str) -> Option<String> {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).ok()?;
     let mut jti = [0; 16];
     aws_lc_rs::rand::fill(&mut jti).ok()?;
