@@ -81,9 +81,16 @@ fn simulated_code_has_no_source_of_nondeterminism() {
 #[test]
 fn the_node_opens_tcp_connections_in_one_place() {
     let in_node = |file: &&Source| {
-        ["node/src/", "node/base/src/", "node/server/src/", "node/console/src/", "node/http/src/", "node/web/src/"]
-            .iter()
-            .any(|dir| file.path.starts_with(dir))
+        [
+            "node/src/",
+            "node/base/src/",
+            "node/server/src/",
+            "node/console/src/",
+            "node/http/src/",
+            "node/recipes/src/",
+        ]
+        .iter()
+        .any(|dir| file.path.starts_with(dir))
     };
     let mut findings = Vec::new();
     for file in source::project().iter().filter(in_node).filter(|file| !file.path.ends_with("/net/tcp.rs")) {

@@ -109,9 +109,17 @@ const RULES: &[Rule] = &[
 fn find_bypasses(sources: &[Source]) -> Vec<Finding> {
     let is_product = |source: &&Source| {
         source.is_rust()
-            && ["core/src/", "node/src/", "node/base/src/", "node/server/src/", "node/console/src/", "node/http/src/"]
-                .iter()
-                .any(|root| source.path.starts_with(root))
+            && [
+                "core/src/",
+                "node/src/",
+                "node/base/src/",
+                "node/server/src/",
+                "node/console/src/",
+                "node/http/src/",
+                "node/recipes/src/",
+            ]
+            .iter()
+            .any(|root| source.path.starts_with(root))
     };
     let mut findings = Vec::new();
     for source in sources.iter().filter(is_product) {
