@@ -49,13 +49,16 @@ impl Area {
                 "core/src/keys/",
                 "core/src/replica/",
                 "core/src/state/merge/",
-                "core/src/state/settings_merge.rs",
-                "core/src/state/validity.rs",
+                "core/src/state/settings/merged_section.rs",
+                "core/src/state/credentials/validity.rs",
                 "node/server/src/driver.rs",
             ],
-            Area::Authorization => {
-                &["core/src/admin/authorize.rs", "core/src/login/", "core/src/oauth/", "core/src/state/guard.rs"]
-            }
+            Area::Authorization => &[
+                "core/src/admin/authorize.rs",
+                "core/src/login/",
+                "core/src/oauth/",
+                "core/src/state/store/guard.rs",
+            ],
         }
     }
 

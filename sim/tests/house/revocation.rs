@@ -21,7 +21,7 @@ const RULES: &[Rule] = &[
         patterns: &[".is_caught_up", ".readiness.is_ready(", ".is_recovering("],
         // Public keys, status queries between members and the backup schedule are not credentials.
         permitted: &[
-            "state/availability.rs",
+            "state/cluster/availability.rs",
             "replica/",
             "admin/recovery.rs",
             "oauth/jwks.rs",
@@ -41,7 +41,7 @@ const RULES: &[Rule] = &[
             "::has_cutoff_after",
         ],
         // Recovery compares acceptances, which concern the node's keys and not a credential.
-        permitted: &["state/validity.rs", "replica/readiness/recovery.rs"],
+        permitted: &["state/credentials/validity.rs", "replica/readiness/recovery.rs"],
         remedy: VALIDATION_REMEDY,
     },
     Rule {
@@ -54,7 +54,7 @@ const RULES: &[Rule] = &[
             ".contains(&EntryId::token(",
         ],
         // Session lists are informational, and the password login detects reuse in entries of the same kind.
-        permitted: &["state/validity.rs", "state/session_list.rs", "oauth/password_login.rs"],
+        permitted: &["state/credentials/validity.rs", "state/credentials/session_list.rs", "oauth/password_login.rs"],
         remedy: VALIDATION_REMEDY,
     },
     Rule {
@@ -94,7 +94,7 @@ const RULES: &[Rule] = &[
         ],
         // Authorization only classifies changes, and a join may saturate a cutoff.
         permitted: &[
-            "state/entry.rs",
+            "state/store/entry.rs",
             "admin/authorize.rs",
             "request/revoke.rs",
             "request/classify.rs",
@@ -147,7 +147,7 @@ fn a_bypass_is_found() {
     let code = "// view.voids(a, b)\nview.voids(a, b);\nChange::deny(\n    status::API_TOKENS, id);\n";
     let found_in = |path| lines(&find_bypasses(&[Source::new(path, code)]));
     assert_eq!(found_in("core/src/apps/new.rs"), [2, 3]);
-    assert_eq!(found_in("node/server/src/state/validity.rs"), [2, 3]);
-    assert_eq!(found_in("core/src/state/validity.rs"), [3]);
+    assert_eq!(found_in("node/server/src/state/credentials/validity.rs"), [2, 3]);
+    assert_eq!(found_in("core/src/state/credentials/validity.rs"), [3]);
     assert_eq!(found_in("core/tests/new.rs"), [0; 0]);
 }

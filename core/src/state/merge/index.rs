@@ -12,8 +12,8 @@ use crate::compact::CompactSort;
 use crate::crdt::{Cell, Dot, Hlc, NodeId, ReplicaId, Sibling};
 use crate::fault::Invalid;
 use crate::mutants::{Mutant, trigger};
-use crate::state::cell_id::CellName;
-use crate::state::site_host::HostIndex;
+use crate::state::apps::site_host::HostIndex;
+use crate::state::store::cell_id::CellName;
 use crate::state::{
     CellId, Client, Collection, CollectionValue, ExchangeRule, FailoverRecord, Group, Membership, Profile, Scope,
     StoredSection, Sub, TrustedIssuer, Value, View, status,

@@ -8,7 +8,7 @@ use super::Editable;
 use super::rules::{Merger, merge_fields};
 use crate::compact::CollectTree;
 use crate::config::{Policies, TwoFactorScope};
-use crate::state::settings_merge::{KEYS_REQUIRING_AGREEMENT, TRUST_FLAGS};
+use crate::state::settings::merged_section::{KEYS_REQUIRING_AGREEMENT, TRUST_FLAGS};
 use crate::state::{ClusterPolicies, GeneralSettingKey, SectionSettings, SettingValue, StoredSection, Webhook};
 
 /// The keys that neither grant access nor depend on the server.

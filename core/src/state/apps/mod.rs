@@ -1,0 +1,65 @@
+//! Apps of all protocols, and what belongs to one app: its secret, access rule, consents, logouts and SCIM ledger.
+//!
+//! What shapes the tokens of apps is here too: scopes, claim mappings, exchange rules and trusted issuers.
+
+mod access;
+mod access_review;
+mod app_index;
+mod app_logo;
+mod app_logouts;
+mod app_protocol;
+pub(super) mod app_sessions;
+mod bypass;
+pub(crate) mod claim_mapping;
+mod client;
+mod client_auth;
+mod consent;
+mod deleted_app;
+mod exchange;
+mod ip_network;
+mod issuer;
+mod keycloak;
+mod mcp;
+pub(super) mod name_id;
+mod open_removals;
+pub(crate) mod provisioning;
+mod proxy_target;
+mod saml;
+mod scope;
+mod site;
+pub(super) mod site_host;
+mod subject_salt;
+
+pub use access::{AppDenial, AppRule, DenialReason, SecondFactor};
+pub use access_review::{AppAccess, RoleStatus};
+pub use app_index::AppIndex;
+pub use app_logo::{AppLogo, MAX_APP_LOGO_BYTES};
+pub use app_logouts::{LogoutState, LogoutStatus};
+pub use app_protocol::AppProtocol;
+pub(crate) use app_sessions::AppSessionsCursor;
+pub use app_sessions::{AppSession, AppSessions, MAX_APP_SESSIONS};
+pub use bypass::{BypassAddress, normalized_bypass_entry, normalized_bypass_network, parse_bypass_entries};
+pub(crate) use bypass::{BypassPart, BypassRequest, covers_path};
+pub use claim_mapping::{ClaimMapping, ClaimSource, ClaimTarget, ClaimType, MAX_CLAIM_MAPPINGS};
+pub use client::{Client, MAX_ACCESS_TTL_S};
+pub use client_auth::{ClientAuthMethod, ClientSecret, PreviousSecret, SharedSecrets};
+pub use consent::Consent;
+pub(crate) use deleted_app::FinalProvisioning;
+pub use deleted_app::{AccountDisposal, DeletedApp};
+pub use exchange::ExchangeRule;
+pub use ip_network::IpNetwork;
+pub use issuer::TrustedIssuer;
+pub(crate) use keycloak::check_wildcard_uri;
+pub use keycloak::{REALM_ENDPOINTS, REALM_PROTOCOL_PATH, RealmEndpoint};
+pub(crate) use mcp::{MCP_REGISTRATION_PREFIX, McpClientOrigin, is_mcp_client_key};
+pub(crate) use mcp::{McpClientKind, canonical_mcp_resource};
+pub use mcp::{McpServerMark, mcp_client_key};
+pub use open_removals::{OpenRemoval, UnmanagedAccount};
+pub use provisioning::{ProvisionedGroup, ProvisionedUser, ProvisioningMark};
+pub use proxy_target::{ProxyOrigin, is_public_path};
+pub use saml::{AppCertificates, SAML_EXPIRY_WARNING, SamlCertificate};
+pub use scope::Scope;
+pub use site::{AppOrigin, SiteLookupError, SiteOrigin, normalized_origin};
+pub use site_host::{AppHost, HostLookupError, RetiredHost};
+pub(crate) use site_host::{exact_hosts, origin_host};
+pub use subject_salt::SubjectSalt;
