@@ -9,7 +9,6 @@ mod event;
 mod fact;
 mod keys;
 mod membership;
-mod parts;
 mod periodic;
 mod readiness;
 pub mod recording;
@@ -24,9 +23,9 @@ pub use effect::{Effect, Endpoint, Row, Table};
 pub use event::{CallId, Destination, Event, WriteId};
 pub use fact::Fact;
 pub use membership::roster::ClusterKeyError;
-pub use parts::RowStream;
 pub use readiness::alarm::ReplicaAlarm;
 pub use readiness::conditions::condition_message;
+pub use replication::parts::RowStream;
 pub use startup::boot::BootError;
 pub use startup::identity::IdentityKeys;
 pub use startup::recovered::{DecodedRow, RecoveredRows, StoreCheck, StoreVerifier};
@@ -36,12 +35,19 @@ use crate::crypto::Crypto;
 use crate::gossip::Gossip;
 use crate::state::View;
 use crate::time::{Now, Tick};
-use parts::{
-    CatchUp, Clock, Downtime, ForwardedClaims, FrameCodec, Journal, LocalMembership, MaintenanceSchedule, OpenCodes,
-    PendingRequests, Presentations, RecoveryState, SigningState, WrappingState,
-};
+use keys::parts::{SigningState, WrappingState};
+use membership::parts::{LocalMembership, Presentations};
+use periodic::parts::MaintenanceSchedule;
+use readiness::parts::{CatchUp, Clock, Downtime, RecoveryState};
+use replication::parts::{FrameCodec, Journal};
+use requests::parts::{ForwardedClaims, OpenCodes, PendingRequests};
 
-/// The pure state machine. It consists of parts that own their fields: see `parts`.
+/// The pure state machine.
+///
+/// # Parts
+///
+/// Its state is divided into parts, each in the `parts` folder of its job. A part owns its state and has no access to
+/// the replica: it receives what it needs as arguments, and returns a plan or a result for the replica to apply.
 pub struct Replica {
     crypto: Crypto,
     keys: IdentityKeys,

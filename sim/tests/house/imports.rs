@@ -183,8 +183,8 @@ const BASE: Layers = &[
     &["formats", "permissions", "saml"],
 ];
 
-/// The parts of the replica. Each gets what it needs as arguments.
-const PARTS: &str = "core/src/replica/parts/";
+/// The replica. Each of its jobs keeps its parts in a folder named `parts`.
+const REPLICA: &str = "core/src/replica/";
 
 /// The engine runs worlds of anybody, so it names nothing of this project.
 const ENGINE: &str = "sim/engine/";
@@ -248,9 +248,13 @@ fn forbidden_imports(
     findings
 }
 
+fn is_part(source: &Source) -> bool {
+    source.is_rust() && source.path.starts_with(REPLICA) && source.path.contains("/parts/")
+}
+
 /// A part of the replica must not import the replica itself, or it could change the state of other parts.
 fn parts_alone(sources: &[Source]) -> Vec<Finding> {
-    let parts = sources.iter().filter(|source| source.is_rust() && source.path.starts_with(PARTS));
+    let parts = sources.iter().filter(|source| is_part(source));
     let named =
         parts.flat_map(|part| source::lines_with_word(&part.code, "Replica").into_iter().map(move |at| (part, at)));
     let right = "a part takes what it needs as arguments, and returns a plan or a result";
@@ -371,6 +375,7 @@ fn an_import_from_the_same_or_a_higher_layer_is_found() {
 
 #[test]
 fn parts_never_see_the_replica() {
+    assert!(source::project().iter().any(is_part), "no file below {REPLICA} is in a folder named `parts`");
     uphold("imports::parts_never_see_the_replica", &parts_alone(source::project()));
 }
 
@@ -420,10 +425,10 @@ fn an_import_upwards_is_found() {
 #[test]
 fn a_part_that_sees_the_replica_is_found() {
     let part = Source::new(
-        "core/src/replica/parts/clock.rs",
+        "core/src/replica/readiness/parts/clock.rs",
         "// Replica\nuse crate::crdt::ReplicaId;\nfn f(r: &Replica) {}\n",
     );
-    let duty = Source::new("core/src/replica/keys.rs", "impl Replica {}\n");
+    let duty = Source::new("core/src/replica/readiness/clock_repair.rs", "impl Replica {}\n");
     assert_eq!(lines(&parts_alone(&[part, duty])), [3]);
 }
 

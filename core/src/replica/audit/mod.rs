@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 
 use self::split::EntrySplitter;
 use super::Replica;
-use super::parts::ChangeScope;
+use super::replication::parts::ChangeScope;
 use super::requests::decide::UndecidedRequest;
 use crate::delivery::webhook::queue_early_entry;
 use crate::request::{Actor, Change};

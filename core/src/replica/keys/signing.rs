@@ -12,13 +12,14 @@
 
 use std::collections::BTreeMap;
 
+use super::parts::{KeyStepOutcome, ReplicaContext, SigningState};
 use super::token_keys;
 use crate::crypto::JwsAlgorithm;
 use crate::gossip::Peer;
 use crate::keys::MAX_ACCESS_TTL;
 use crate::keys::signing::{KeyStep, OwnKey};
 use crate::mutants::perform;
-use crate::replica::parts::{DeferredEffect, KeyStepOutcome, ReplicaContext, SigningState};
+use crate::replica::replication::parts::DeferredEffect;
 use crate::replica::{Fact, Replica};
 use crate::state::{NodeRecord, WrappingKeyId};
 use crate::time::Wall;

@@ -9,7 +9,7 @@ use crate::admission;
 use crate::compact::CompactSort;
 use crate::crypto::Crypto;
 use crate::keys::thumbprint;
-use crate::replica::parts::last_token_expiry_of;
+use crate::replica::replication::parts::last_token_expiry_of;
 use crate::state::{KeyStage, NodeRecord, PublishedKey, TokenKey, View};
 
 /// The keys that verify tokens on this view; `None` if the view already has exactly these keys.

@@ -2,6 +2,7 @@
 //! fetches it from a peer. A wrapping key is only ever sent encrypted to one node's KEM key, and is never part of the
 //! gossiped state.
 
+use super::parts::{KeyFetch, encryption_key_index};
 use crate::config::MAX_WRAPPING_KEYS;
 use crate::crdt::NodeId;
 use crate::crypto::Secret32;
@@ -9,7 +10,8 @@ use crate::envelope::{Packet, Purpose};
 use crate::fault::Reject;
 use crate::gossip::Peer;
 use crate::mutants::{Mutant, perform, trigger};
-use crate::replica::parts::{Freshness, KeyFetch, RejectedFrame, encryption_key_index, is_confirmed_by_majority};
+use crate::replica::readiness::parts::is_confirmed_by_majority;
+use crate::replica::replication::parts::{Freshness, RejectedFrame};
 use crate::replica::{CallId, Effect, Endpoint, ExchangeId, Fact, Replica};
 use crate::state::{CellId, Value, WrappingKeyId, WrappingKeyMeta};
 use crate::wire::{message, row};

@@ -4,12 +4,12 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::parts::SentRequest;
 use crate::config::MAX_ARRIVALS_PER_FRAME;
 use crate::crdt::NodeId;
 use crate::crypto::KemPublicKey;
 use crate::envelope::Purpose;
 use crate::mutants::mutate;
-use crate::replica::parts::SentRequest;
 use crate::replica::{CallId, Destination, Effect, Endpoint, Replica};
 use crate::state::{EntryKind, PinnedPeer, StatementKind};
 use crate::wire::message::{self, Message, Nonce, WireEntry};

@@ -4,7 +4,7 @@
 
 use crate::crdt::{Delta, MAX_SEQ, NodeId, ReplicaId};
 use crate::mutants::perform;
-use crate::replica::parts::DeferredEffect;
+use crate::replica::replication::parts::DeferredEffect;
 use crate::replica::{Fact, Replica};
 use crate::state::{CellId, EntryId, EntryKind, EntryValue, NodeRecord, Statement, Value};
 use crate::time::Wall;

@@ -2,6 +2,7 @@
 
 pub(super) mod expulsion_notice;
 mod impersonation;
+pub(super) mod parts;
 mod presentation;
 mod restored_members;
 pub(super) mod roster;

@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::expulsion_notice::ExpelledPeer;
+use super::parts::{Presenter, SentRequest};
 use super::roster::statement_id_range;
 use crate::admission;
 use crate::config::{MAX_ARRIVALS_PER_FRAME, MAX_FRAME_BYTES};
@@ -20,7 +21,8 @@ use crate::crypto::{KemPublicKey, PublicPoint};
 use crate::envelope::Purpose;
 use crate::fault::Reject;
 use crate::mutants::mutate;
-use crate::replica::parts::{DeferredEffect, Gap, Presenter, RejectedFrame, SentRequest};
+use crate::replica::readiness::parts::Gap;
+use crate::replica::replication::parts::{DeferredEffect, RejectedFrame};
 use crate::replica::{CallId, Destination, Effect, Endpoint, Fact, Replica};
 use crate::request::Change;
 use crate::state::{EntryId, EntryKind, RecoveryMark, RejectedInvitee, Roster, Statement, StatementKind};

@@ -2,6 +2,7 @@
 
 mod cutoff_retention;
 mod offboarding;
+pub(super) mod parts;
 mod policies;
 mod roles;
 mod scim;

@@ -7,7 +7,7 @@ use crate::admin::OffboardUser;
 use crate::oauth::record_lost_access;
 use crate::replica::Replica;
 use crate::replica::audit::implicit::cell_name;
-use crate::replica::parts::ChangeScope;
+use crate::replica::replication::parts::ChangeScope;
 use crate::request::{Change, Context, Decision, WorkResults};
 use crate::state::{Activity, OffboardingSchedule, WriteKind};
 use crate::wire::audit::MAX_ENTRIES;

@@ -6,7 +6,7 @@ use crate::admin::scim::merge_next_copies;
 use crate::login::provisioned::{follow_group_mappings, withdraw_unmapped_memberships};
 use crate::replica::Replica;
 use crate::replica::audit::implicit::cell_name;
-use crate::replica::parts::ChangeScope;
+use crate::replica::replication::parts::ChangeScope;
 use crate::request::{Change, Context, WorkResults};
 use crate::state::{CollectionValue, ScimMark, Sub};
 use crate::wire::audit::MAX_ENTRIES;

@@ -3,12 +3,12 @@
 
 use std::time::Duration;
 
+use super::parts::Downtime;
 use crate::config::MAX_SHORT_STOP;
 use crate::crdt::NodeId;
 use crate::gossip::Peer;
 use crate::mutants::{Mutant, trigger};
 use crate::replica::Replica;
-use crate::replica::parts::Downtime;
 use crate::time::Wall;
 
 /// The interval at which an idle node records that it is running. Purges also record this, at a shorter interval.

@@ -4,10 +4,11 @@
 //! A database that is lost, restored, new or long absent also needs a witness: a peer with an intact database, all of
 //! whose data this node has. The modules `recovery` and `absence` wait for it.
 
+use super::parts::{CatchUp, Downtime, Gap, RoundFailure, WaitContext, WaitEvent};
 use crate::crdt::NodeId;
 use crate::gossip::{Announcement, ExchangeId, Peer, VectorAge};
 use crate::replica::Replica;
-use crate::replica::parts::{CatchUp, Downtime, Gap, Journal, RoundFailure, WaitContext, WaitEvent};
+use crate::replica::replication::parts::Journal;
 use crate::time::Tick;
 
 pub(super) fn wait_context(journal: &Journal, now: Tick) -> WaitContext<'_> {

@@ -9,12 +9,13 @@
 
 use std::time::Duration;
 
+use super::parts::{Gap, is_confirmed_by_majority};
 use crate::config::FRAME_WINDOW;
 use crate::crdt::Epoch;
 use crate::gossip::Peer;
 use crate::mutants::{Mutant, mutate, trigger};
 use crate::replica::Replica;
-use crate::replica::parts::{Gap, MAX_ENTRY_AHEAD, is_confirmed_by_majority};
+use crate::replica::replication::parts::MAX_ENTRY_AHEAD;
 use crate::replica::startup::boot::fresh_incarnation;
 use crate::request::Revocation;
 use crate::time::{Now, Wall};

@@ -3,11 +3,13 @@
 
 use super::alarm::ReplicaAlarm;
 use super::one_way_links;
+use super::parts::ClockDoubts;
 use crate::crdt::NodeId;
 use crate::crypto::JwsAlgorithm;
 use crate::fault::Message;
 use crate::mutants::{Mutant, trigger};
-use crate::replica::parts::{ClockDoubts, SigningState, Stall};
+use crate::replica::keys::parts::SigningState;
+use crate::replica::replication::parts::Stall;
 use crate::replica::{Fact, Replica};
 use crate::state::{Readiness, RejectedInvitee, RoleGroupConflict, View};
 

@@ -8,5 +8,6 @@ mod clock_repair;
 pub(super) mod conditions;
 mod one_way_links;
 mod overdue_commit;
+pub(super) mod parts;
 mod reachability;
 mod recovery;

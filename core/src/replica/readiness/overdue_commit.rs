@@ -7,7 +7,7 @@
 use crate::crdt::{Incarnation, NodeId};
 use crate::fault::Reject;
 use crate::gossip::IncomingMessage;
-use crate::replica::parts::Stall;
+use crate::replica::replication::parts::Stall;
 use crate::replica::{CallId, Effect, Replica};
 use crate::state::EntryId;
 use crate::wire::message::{DeltaPart, Message};

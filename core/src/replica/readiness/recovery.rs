@@ -2,10 +2,11 @@
 //! unconfirmed. The node does not serve until a peer with an intact database has confirmed its state, or the operator
 //! has accepted it. The same applies to a database that was rolled back.
 
+use super::parts::RestoredKeys;
 use crate::gossip::Peer;
 use crate::mutants::{mutate, perform};
 use crate::provisioning::hold_activations;
-use crate::replica::parts::{DeferredEffect, RestoredKeys};
+use crate::replica::replication::parts::DeferredEffect;
 use crate::replica::{Fact, Replica};
 use crate::request::{Change, Revocation};
 use crate::state::{CellId, CutoffSubject, PendingReview, RecoveryMark, status};

@@ -1,12 +1,13 @@
 //! Runs gossip rounds, in which two nodes each send the data that the other lacks. The peer's data is merged and made
 //! durable before this node responds.
 
+use super::parts::{DeferredEffect, Freshness, OpenedFrame, RejectedFrame};
 use crate::crdt::{Incarnation, NodeId};
 use crate::envelope::{Packet, Purpose};
 use crate::fault::Reject;
 use crate::gossip::{AbortedTransfer, IncomingMessage, LocalState, Peer, PeerDigests, SentSummary};
 use crate::mutants::{Mutant, enforce, trigger};
-use crate::replica::parts::{DeferredEffect, Freshness, OpenedFrame, RejectedFrame, RoundFailure, WaitEvent};
+use crate::replica::readiness::parts::{RoundFailure, WaitEvent};
 use crate::replica::{CallId, Destination, Effect, Endpoint, ExchangeId, Fact, Replica};
 use crate::time::{Tick, Wall};
 use crate::wire::message::{self, Body, FrameRefusal, Message, Nonce};

@@ -5,12 +5,12 @@
 //! Replies are not checked against the clock window: the request's nonce proves freshness, and a node with a wrong
 //! clock must be able to learn that it is wrong.
 
+use super::parts::{Freshness, OpenedFrame, OutboundMessage, RejectedFrame};
 use crate::crdt::{Incarnation, NodeId};
 use crate::crypto::KemPublicKey;
 use crate::envelope::Purpose;
 use crate::fault::Reject;
 use crate::gossip::Peer;
-use crate::replica::parts::{Freshness, OpenedFrame, OutboundMessage, RejectedFrame};
 use crate::replica::{CallId, Effect, Fact, Replica};
 use crate::time::Wall;
 use crate::wire::message::{self, Body, FrameRefusal, Nonce};

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::parts::{DeferredEffect, MAX_ENTRY_AHEAD};
 use crate::admission;
 use crate::config::{MAX_MEMBERS, MAX_OUT, MAX_PEERS};
 use crate::crdt::{Delta, NodeId, ReplicaId, VersionVector};
@@ -14,7 +15,6 @@ use crate::crypto::{PublicPoint, Signature};
 use crate::fault::Reject;
 use crate::gossip::{Peer, ReceivedDelta};
 use crate::mutants::{self, Mutant, enforce, mutate};
-use crate::replica::parts::{DeferredEffect, MAX_ENTRY_AHEAD};
 use crate::replica::{Fact, Replica};
 use crate::request::{Change, Revocation};
 use crate::state::{CellId, EntryId, NodeRecord, Value, View};

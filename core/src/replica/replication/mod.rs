@@ -3,6 +3,7 @@
 mod exchange;
 mod frames;
 mod merge;
+pub(super) mod parts;
 mod probes;
 mod pull;
 mod release;

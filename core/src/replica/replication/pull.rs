@@ -9,8 +9,8 @@ use crate::compact::CollectTree;
 use crate::config::PULL_PEERS;
 use crate::crdt::{Hlc, NodeId};
 use crate::mutants::mutate;
-use crate::replica::parts::{PendingPull, PullResult};
 use crate::replica::requests::decide::UndecidedRequest;
+use crate::replica::requests::parts::{PendingPull, PullResult};
 use crate::replica::{CallId, Replica};
 use crate::state::{DataKey, LookupQuorum, MissingData};
 

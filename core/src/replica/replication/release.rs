@@ -3,10 +3,10 @@
 
 use std::sync::Arc;
 
+use super::parts::{AckRequirement, ChangeScope, Continuation, DeferredEffect, PendingWrite, WaitingCaller};
 use crate::crdt::{ArrivalCursor, NodeId, VersionVector};
 use crate::fault::Reject;
 use crate::gossip::BATCHED_PUSH_DELAY;
-use crate::replica::parts::{AckRequirement, ChangeScope, Continuation, DeferredEffect, PendingWrite, WaitingCaller};
 use crate::replica::{CallId, Effect, Fact, Replica, WriteId};
 use crate::request::{AnyResponse, Receipt, RequiredAcks, Unavailable, WriteConcern};
 

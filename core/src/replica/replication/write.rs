@@ -1,10 +1,10 @@
 //! Makes changes durable: it gives each change a timestamp, and combines all changes of one event, and everything derived from them, into
 //! one write.
 
+use super::parts::{BatchOutcome, DeferredEffect};
 use crate::crdt::NodeId;
 use crate::gossip::Peer;
 use crate::replica::membership::expulsion_notice::ExpelledPeer;
-use crate::replica::parts::{BatchOutcome, DeferredEffect};
 use crate::replica::{Replica, RowStream, WriteId};
 use crate::state::{CellId, Value};
 use crate::wire::row::MetaRow;

@@ -11,7 +11,7 @@ use crate::crdt::NodeId;
 use crate::envelope::{Packet, Purpose};
 use crate::fault::Reject;
 use crate::mutants::{Mutant, enforce, mutate};
-use crate::replica::parts::{Freshness, OpenedFrame, RejectedFrame};
+use crate::replica::replication::parts::{Freshness, OpenedFrame, RejectedFrame};
 use crate::replica::{CallId, Effect, Endpoint, ExchangeId, Replica};
 use crate::request::{ArbiterReply, ArbiterRequest, Receipt, Unavailable, WorkResult};
 use crate::state::{ClaimStatus, CodeClaim, GrantId, Sub};

@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use super::parts::PullResult;
 use crate::config::{CLAIM_TIMEOUT, CUTOFF_TTL, MAX_REDEEMED, MAX_VOIDED};
 use crate::delivery::CommitProgress;
 use crate::login::CredentialNotice;
@@ -12,7 +13,7 @@ use crate::login::provisioned::follow_group_mappings;
 use crate::mutants::{Mutant, mutate, perform, trigger};
 use crate::oauth::record_lost_access;
 use crate::replica::audit::AuditDraft;
-use crate::replica::parts::{ChangeScope, Continuation, DeferredEffect, PullResult};
+use crate::replica::replication::parts::{ChangeScope, Continuation, DeferredEffect};
 use crate::replica::{CallId, Effect, Fact, Replica};
 use crate::request::{
     Actor, AnyQuestion, AnyResponse, Change, Context, Outcome, Question, RequiredAcks, Unavailable, Work, WorkResult,

@@ -3,4 +3,5 @@
 mod arbiter;
 pub(super) mod decide;
 mod notices;
+pub(super) mod parts;
 mod revoke;

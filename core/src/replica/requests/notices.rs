@@ -1,7 +1,7 @@
 //! Reports the security notifications that a request causes.
 
 use crate::login::CredentialNotice;
-use crate::replica::parts::DeferredEffect;
+use crate::replica::replication::parts::DeferredEffect;
 use crate::replica::{Fact, Replica};
 
 impl Replica {

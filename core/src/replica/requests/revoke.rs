@@ -4,7 +4,7 @@
 use crate::config::CUTOFF_TTL;
 use crate::crdt::{NodeId, ReplicaId};
 use crate::replica::Replica;
-use crate::replica::parts::ChangeScope;
+use crate::replica::replication::parts::ChangeScope;
 use crate::request::{Change, Revocation};
 use crate::state::{CutoffVector, EntryId};
 use crate::time::Wall;

@@ -16,10 +16,12 @@ use crate::crypto::{Crypto, JwsAlgorithm};
 use crate::envelope::Envelope;
 use crate::gossip::{ExchangeId, Gossip};
 use crate::mutants::{Mutant, mutate, perform, trigger};
-use crate::replica::parts::{
-    CatchUp, Clock, DeferredEffect, Downtime, FrameCodec, Gap, Journal, LocalMembership, MaintenanceSchedule,
-    PendingRequests, RecordRewrite, RecoveryState, SigningState, WrappingState,
-};
+use crate::replica::keys::parts::{SigningState, WrappingState};
+use crate::replica::membership::parts::LocalMembership;
+use crate::replica::periodic::parts::MaintenanceSchedule;
+use crate::replica::readiness::parts::{CatchUp, Clock, Downtime, Gap, RecoveryState};
+use crate::replica::replication::parts::{DeferredEffect, FrameCodec, Journal, RecordRewrite};
+use crate::replica::requests::parts::PendingRequests;
 use crate::replica::{Effects, Fact, IdentityKeys, Replica};
 use crate::state::{
     Identity, NodeRecord, PinnedPeer, Readiness, RecoveryMark, SettingsIndex, UserNameIndex, View, WrappingKeys,

@@ -12,7 +12,7 @@ use crate::crdt::{
     Cell, Digest, DigestBuilder, DottedStore, ExpiringMap, Incarnation, NodeId, ReplicaId, VersionVector,
 };
 use crate::crypto::{Crypto, Signature};
-use crate::replica::parts::PurgedEntries;
+use crate::replica::replication::parts::PurgedEntries;
 use crate::replica::{IdentityKeys, Row, Table};
 use crate::state::{CellId, EntryId, EntryKind, EntryValue, NodeRecord, PinnedPeer, Statement, Value};
 use crate::time::Wall;

@@ -7,13 +7,13 @@ use std::sync::Arc;
 use zeroize::Zeroizing;
 
 use super::ReplicaContext;
-use super::journal::{former_records_of, is_retired_in, is_unretired, last_token_expiry_of};
 use crate::compact::CollectTree;
 use crate::config::MAX_TOKEN_KEYS;
 use crate::crypto::{Crypto, JwsAlgorithm};
 use crate::gossip::Peer;
 use crate::keys::signing::{self, KeyStep, OwnKey, RotationContext, max_keys};
 use crate::mutants::mutate;
+use crate::replica::replication::parts::{former_records_of, is_retired_in, is_unretired, last_token_expiry_of};
 use crate::state::{Client, JwsSigner, KeyStage, KeyWait, NodeRecord, PublishedKey, Signer, View};
 use crate::time::{Now, Wall};
 use crate::wire::row;

@@ -1,43 +1,4 @@
-//! The components of a replica. Each owns its state and has no access to the replica: it receives what it needs as
-//! arguments, and returns a plan or a result for the replica to apply.
-
-mod absence;
-mod catch_up;
-mod clock;
-mod forwarded_claims;
-mod frames;
-mod journal;
-mod maintenance;
-mod members;
-mod open_codes;
-mod pending_requests;
-mod presentations;
-mod recovery;
-mod rejected_invitees;
-mod signing;
-mod wrapping;
-
-pub use absence::Downtime;
-pub use catch_up::Gap;
-pub(crate) use catch_up::{CatchUp, RoundFailure, WaitContext, WaitEvent};
-pub use clock::Clock;
-pub(crate) use clock::{ClockDoubts, is_confirmed_by_majority};
-pub(crate) use forwarded_claims::ForwardedClaims;
-pub use frames::Freshness;
-pub(crate) use frames::{FrameCodec, OpenedFrame, OutboundMessage, RejectedFrame};
-pub(crate) use journal::{
-    AckRequirement, BatchOutcome, Journal, MAX_ENTRY_AHEAD, PendingWrite, PurgedEntries, RecordRewrite,
-    WaitingCaller, last_token_expiry_of,
-};
-pub use journal::{ChangeScope, Continuation, DeferredEffect, RowStream, Stall};
-pub(crate) use maintenance::MaintenanceSchedule;
-pub(crate) use members::LocalMembership;
-pub(crate) use open_codes::OpenCodes;
-pub(crate) use pending_requests::{PendingPull, PendingRequests, PullResult};
-pub(crate) use presentations::{Presentations, Presenter, SentRequest};
-pub(crate) use recovery::{RecoveryState, RestoredKeys};
-pub(crate) use signing::{KeyStepOutcome, SigningState};
-pub(crate) use wrapping::{KeyFetch, WrappingState, encryption_key_index};
+//! The state outside its own that a part reads when it plans changes to keys.
 
 use crate::crdt::NodeId;
 use crate::gossip::{Gossip, Peer};

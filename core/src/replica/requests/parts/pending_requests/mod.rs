@@ -11,11 +11,11 @@ use std::collections::BTreeMap;
 use pulls::PullTracker;
 use quota::Quotas;
 
-use super::journal::WaitingCaller;
 use crate::config::MAX_WAITING;
 use crate::crdt::NodeId;
 use crate::gossip::{Gossip, WakeReason};
 use crate::replica::CallId;
+use crate::replica::replication::parts::WaitingCaller;
 use crate::replica::requests::decide::UndecidedRequest;
 use crate::state::EntryId;
 use crate::time::Tick;
