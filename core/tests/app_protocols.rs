@@ -60,7 +60,7 @@ fn every_profile_field_belongs_to_a_protocol() {
     let fields = || schema["properties"].as_object().expect("properties").keys();
     for field in fields() {
         let is_listed = AppProtocol::ALL.into_iter().any(|protocol| has_field(protocol, field));
-        assert!(is_listed, "add {field} to the fields of its protocol in core/src/apps/");
+        assert!(is_listed, "the row of {field} in the table of app fields lists no protocol");
     }
     for field in AppProtocol::ALL.into_iter().flat_map(symbolon_core::apps::protocol_fields) {
         assert!(fields().any(|known| known == field), "{field} is not a profile field");

@@ -518,7 +518,7 @@ fn check_urls(client: &Client, stored: &Client) -> Result<(), Invalid> {
             }
         }
     }
-    for ((field, address), (_, stored)) in client.url_fields().into_iter().zip(stored.url_fields()) {
+    for ((field, address), (_, stored)) in client.url_fields().zip(stored.url_fields()) {
         let Some(address) = address.as_deref().filter(|_| address != stored) else { continue };
         match field {
             "backchannel_logout_uri" if is_trusted => check_logout_uri(field, address)?,

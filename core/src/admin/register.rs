@@ -25,49 +25,11 @@ use crate::oauth::{
 };
 use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation, UrlSource, Work};
 use crate::state::text::check_https_url;
-use crate::state::{Client, ClientAuthMethod, ClientSecret, DataKey, SharedSecrets, Sub};
+use crate::state::{AppField, Client, ClientAuthMethod, ClientSecret, DataKey, SetBy, SharedSecrets, Sub};
 
 /// The scope of an access token that allows its bearer to register apps.
 pub(crate) const REGISTRATION_SCOPE: &str = "register_clients";
 
-/// The client metadata that an app may register. All other fields are ignored, as both standards require.
-const METADATA_FIELDS: [&str; 35] = [
-    "application_type",
-    "backchannel_logout_session_required",
-    "backchannel_logout_uri",
-    "client_name",
-    "client_uri",
-    "contacts",
-    "default_acr_values",
-    "default_max_age",
-    "dpop_bound_access_tokens",
-    "id_token_signed_response_alg",
-    "initiate_login_uri",
-    "introspection_signed_response_alg",
-    "jwks",
-    "jwks_uri",
-    "logo_uri",
-    "policy_uri",
-    "post_logout_redirect_uris",
-    "redirect_uris",
-    "request_object_signing_alg",
-    "require_auth_time",
-    "require_pushed_authorization_requests",
-    "require_signed_request_object",
-    "sector_identifier_uri",
-    "subject_type",
-    "tls_client_auth_san_dns",
-    "tls_client_auth_san_email",
-    "tls_client_auth_san_ip",
-    "tls_client_auth_san_uri",
-    "tls_client_auth_subject_dn",
-    "tls_client_certificate_bound_access_tokens",
-    "token_endpoint_auth_method",
-    "token_endpoint_auth_signing_alg",
-    "tos_uri",
-    "userinfo_signed_response_alg",
-    "fapi2",
-];
 /// The grant types that every self-registered app may use.
 const ALLOWED_GRANT_TYPES: [&str; 2] = ["authorization_code", "refresh_token"];
 const ALLOWED_SCOPES: &str = "openid profile email address phone offline_access";
@@ -254,8 +216,10 @@ fn parse_metadata(on: &Context<'_>, document: &Value, stored: &Client) -> Result
     let Value::Object(metadata) = document else {
         return Err(invalid_metadata("the client metadata must be a JSON object").into());
     };
+    // All other fields are ignored, as both standards require.
     let is_accepted = |name: &String, value: &Value| {
-        METADATA_FIELDS.contains(&name.as_str()) && is_supported_metadata(on, name, value)
+        AppField::named(name).is_some_and(|field| field.set_by == SetBy::App)
+            && is_supported_metadata(on, name, value)
     };
     let mut accepted: Map<String, Value> =
         metadata.clone().into_iter().filter(|(name, value)| is_accepted(name, value)).collect_tree();

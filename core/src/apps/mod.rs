@@ -11,21 +11,10 @@ pub mod saml;
 pub use identity::AppIdentity;
 pub(crate) use identity::subject_for_app;
 pub(crate) use profile::{check_auth_method, check_profile, foreign_field_error};
-pub use profile::{has_field, is_foreign_field};
+pub use profile::{has_field, is_foreign_field, protocol_fields};
 
 use crate::request::{Change, Context, Refusal};
 use crate::state::{AppProtocol, Client};
-
-/// The profile fields of a protocol, by their JSON names, beyond those that every app has.
-pub fn protocol_fields(protocol: AppProtocol) -> &'static [&'static str] {
-    match protocol {
-        AppProtocol::OpenId => profile::OAUTH_FIELDS,
-        AppProtocol::ForwardAuth => forward_auth::PROFILE_FIELDS,
-        AppProtocol::Ldap => ldap::PROFILE_FIELDS,
-        AppProtocol::Saml => saml::PROFILE_FIELDS,
-        AppProtocol::Mcp => mcp::PROFILE_FIELDS,
-    }
-}
 
 /// Normalizes and validates the protocol's fields of a new or edited app. `known` is the stored app, and `None` for a
 /// new one. Returns the app to store, and further changes for the same transaction.

@@ -1,80 +1,24 @@
-//! Defines which fields of an app's settings (its profile) belong to which protocol. An app has one protocol, and no
-//! fields of any other.
+//! Checks that an app has one protocol, and that its settings (its profile) contain no fields of any other.
 
 use serde_json::{Value as Json, json};
 
-use super::protocol_fields;
 use crate::fault::Invalid;
 use crate::request::Refusal;
-use crate::state::{AppProtocol, Client, ClientAuthMethod, View};
+use crate::state::{AppField, AppProtocol, Client, ClientAuthMethod, Protocols, View};
 
 const AUTH_METHOD_FIELD: &str = "token_endpoint_auth_method";
-/// The fields of every app.
-const COMMON_FIELDS: [&str; 5] = ["client_name", "client_uri", "contacts", "logo_uri", "recipe"];
-/// The fields that shape the identity that an app receives. An MCP server receives tokens of other clients instead.
-const IDENTITY_FIELDS: [&str; 2] = ["current_names", "token_groups"];
-/// The fields of OAuth 2.0 and OpenID Connect clients.
-pub(super) const OAUTH_FIELDS: &[&str] = &[
-    "access_token_claims",
-    "access_token_ttl_s",
-    "application_type",
-    "audience",
-    "authorization_details_types",
-    "backchannel_logout_session_required",
-    "backchannel_logout_uri",
-    "claim_mappings",
-    "consent_required",
-    "default_acr_values",
-    "default_max_age",
-    "default_scopes",
-    "dpop_bound_access_tokens",
-    "fapi2",
-    "grant_types",
-    "id_token_claims",
-    "id_token_signed_response_alg",
-    "initiate_login_uri",
-    "introspection_signed_response_alg",
-    "introspects_all",
-    "jwks",
-    "jwks_uri",
-    "keycloak_default_scopes",
-    "keycloak_realm",
-    "keycloak_roles",
-    "keycloak_scope_roles",
-    "keycloak_service_roles",
-    "keycloak_unlisted_scopes",
-    "mapped_claims_only",
-    "pkce_exempt",
-    "pkce_optional",
-    "policy_uri",
-    "post_logout_redirect_uris",
-    "redirect_uris",
-    "request_object_signing_alg",
-    "require_auth_time",
-    "require_pushed_authorization_requests",
-    "require_signed_request_object",
-    "scope",
-    "sector_identifier_uri",
-    "service_attributes",
-    "service_subject",
-    "subject_type",
-    "tls_client_auth_san_dns",
-    "tls_client_auth_san_email",
-    "tls_client_auth_san_ip",
-    "tls_client_auth_san_uri",
-    "tls_client_auth_subject_dn",
-    "tls_client_certificate_bound_access_tokens",
-    AUTH_METHOD_FIELD,
-    "token_endpoint_auth_signing_alg",
-    "tos_uri",
-    "userinfo_signed_response_alg",
-];
+
+/// The JSON names of a protocol's profile fields, without the common ones, such as the app's name and the groups
+/// that it can see.
+pub fn protocol_fields(protocol: AppProtocol) -> impl Iterator<Item = &'static str> {
+    AppField::all()
+        .filter(move |field| matches!(field.protocols, Protocols::Only(listed) if listed.contains(&protocol)))
+        .map(|field| field.name)
+}
 
 /// Whether apps of this protocol have the profile field with this JSON name.
 pub fn has_field(protocol: AppProtocol, field: &str) -> bool {
-    COMMON_FIELDS.contains(&field)
-        || protocol_fields(protocol).contains(&field)
-        || (protocol != AppProtocol::Mcp && IDENTITY_FIELDS.contains(&field))
+    AppField::named(field).is_some_and(|field| field.protocols.contains(protocol))
 }
 
 /// Whether the field belongs only to other protocols.

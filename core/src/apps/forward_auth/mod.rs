@@ -43,10 +43,6 @@ pub use self::sign_in::{
 use crate::request::{Change, Context, Refusal};
 use crate::state::{AppOrigin, Client, exact_hosts};
 
-/// The JSON names of this protocol's profile fields, including any OAuth fields that it also uses.
-pub(super) const PROFILE_FIELDS: &[&str] =
-    &["protect", "origins", "upstream_url", "public_paths", "bypass", "trust_own_origins"];
-
 /// Normalizes and validates a new or edited app. See [`super::prepare_app`].
 pub(super) fn prepare_app(
     on: &Context<'_>,

@@ -45,9 +45,6 @@ pub const WHO_AM_I: &str = "1.3.6.1.4.1.4203.1.11.3";
 /// The OID of the paged results control (RFC 2696).
 pub const PAGED_RESULTS: &str = "1.2.840.113556.1.4.319";
 
-/// The JSON names of this protocol's profile fields, including any OAuth fields that it also uses.
-pub(super) const PROFILE_FIELDS: &[&str] = &["ldap"];
-
 /// The result codes that this server returns (RFC 4511, appendix A).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "each variant is the code of its name")]

@@ -11,16 +11,6 @@ use crate::request::{Change, Context, Refusal, Revocation};
 use crate::state::text::{check_https_url, check_redirect_uri, exceeds_limit};
 use crate::state::{Client, McpServerMark, View, canonical_mcp_resource};
 
-/// The JSON names of this protocol's profile fields, including any OAuth fields that it also uses.
-pub(super) const PROFILE_FIELDS: &[&str] = &[
-    "mcp_resource",
-    "scope",
-    "access_token_ttl_s",
-    "mcp_clients",
-    "mcp_blocked_clients",
-    "mcp_reuse_refresh_tokens",
-];
-
 /// Normalizes and validates a new or edited app. See [`super::prepare_app`].
 pub(super) fn prepare_app(
     on: &Context<'_>,

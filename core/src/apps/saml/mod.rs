@@ -22,7 +22,7 @@ pub use certificates::{
 };
 pub use claims::{NameIdSource, attribute_mapping};
 pub use metadata::{Endpoints, IdentityProvider, ReadIdentityProvider};
-pub(super) use profile::{PROFILE_FIELDS, deletion_changes, prepare_app};
+pub(super) use profile::{deletion_changes, prepare_app};
 pub use request::{AcceptRequest, AuthnRequest};
 pub use requested::{attribute_warnings, derived_attributes};
 pub use response::{Status, UnsignedResponse};

@@ -12,17 +12,6 @@ use crate::request::{Change, Context, Refusal};
 use crate::state::text::{MAX_URI_BYTES, check_edited_list, check_redirect_uri, check_text};
 use crate::state::{AppCertificates, Client, CollectionValue, TOKEN_CLAIMS};
 
-/// The JSON names of this protocol's profile fields, including any OAuth fields that it also uses.
-pub(in crate::apps) const PROFILE_FIELDS: &[&str] = &[
-    "saml_entity_id",
-    "saml_acs_urls",
-    "saml_acs_indexes",
-    "saml_name_id",
-    "saml_attributes",
-    "saml_required_attributes",
-    "saml_optional_attributes",
-];
-
 /// Normalizes and validates a new or edited app. See [`crate::apps::prepare_app`].
 pub(in crate::apps) fn prepare_app(
     _on: &Context<'_>,

@@ -9,7 +9,7 @@ use std::borrow::Cow;
 use crate::fault::Invalid;
 use crate::mutants::mutate;
 use crate::state::text::{check_https_url, check_redirect_uri, check_text_list};
-use crate::state::{Client, MAX_ATTRIBUTE_VALUES, SectionName, SectionSettings, View};
+use crate::state::{Client, SectionName, SectionSettings, View};
 use crate::uri::{self, UriComponents};
 
 /// The maximum number of realms in the settings.
@@ -19,7 +19,7 @@ const MAX_REALM_BYTES: usize = 64;
 /// The maximum number of entries in each of an app's Keycloak lists that a build without claim mappings can read.
 const MAX_LIST_ENTRIES: usize = 128;
 /// The longest entry of such a list, in bytes.
-const MAX_ENTRY_BYTES: usize = 512;
+pub(super) const MAX_KEYCLOAK_ENTRY_BYTES: usize = 512;
 
 /// The path below a realm's issuer that contains its OpenID Connect endpoints.
 pub const REALM_PROTOCOL_PATH: &str = "/protocol/openid-connect";
@@ -124,7 +124,7 @@ impl SectionSettings {
 }
 
 /// A realm's name is a path segment that needs no encoding.
-fn check_realm_name(field: &'static str, realm: &str) -> Result<(), Invalid> {
+pub(super) fn check_realm_name(field: &'static str, realm: &str) -> Result<(), Invalid> {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
     if (1..=MAX_REALM_BYTES).contains(&realm.len()) && realm.bytes().all(is_plain) && !matches!(realm, "." | "..") {
         return Ok(());
@@ -154,19 +154,6 @@ impl Client {
         ]
     }
 
-    /// Checks the bounds of the Keycloak fields.
-    pub(super) fn check_keycloak_bounds(&self) -> Result<(), Invalid> {
-        self.keycloak_realm.iter().try_for_each(|realm| check_realm_name("keycloak_realm", realm))?;
-        self.check_keycloak_lists(MAX_ATTRIBUTE_VALUES)
-    }
-
-    fn check_keycloak_lists(&self, max_entries: usize) -> Result<(), Invalid> {
-        let mut lists = self.keycloak_lists().into_iter();
-        lists.try_for_each(|(field, list)| {
-            check_text_list(field, list.unwrap_or_default().iter(), max_entries, MAX_ENTRY_BYTES)
-        })
-    }
-
     /// Checks that only an app from Keycloak has the other Keycloak fields.
     pub(crate) fn check_keycloak_fields(&self) -> Result<(), Invalid> {
         if self.is_from_keycloak() && self.is_self_registered == Some(true) {
@@ -177,7 +164,9 @@ impl Client {
         }
         // Builds without claim mappings accept only shorter lists, and must still be able to read this app.
         if !self.maps_claims() {
-            self.check_keycloak_lists(MAX_LIST_ENTRIES)?;
+            for (field, list) in self.keycloak_lists() {
+                check_text_list(field, list.unwrap_or_default().iter(), MAX_LIST_ENTRIES, MAX_KEYCLOAK_ENTRY_BYTES)?;
+            }
         }
         let lists = self.keycloak_lists().into_iter().map(|(field, list)| (field, list.is_some()));
         let mut fields = lists.chain([("keycloak_scope_roles", self.keycloak_scope_roles.is_some())]);

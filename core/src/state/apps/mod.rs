@@ -41,6 +41,8 @@ pub use app_sessions::{AppSession, AppSessions, MAX_APP_SESSIONS};
 pub use bypass::{BypassAddress, normalized_bypass_entry, normalized_bypass_network, parse_bypass_entries};
 pub(crate) use bypass::{BypassPart, BypassRequest, covers_path};
 pub use claim_mapping::{ClaimMapping, ClaimSource, ClaimTarget, ClaimType, MAX_CLAIM_MAPPINGS};
+pub(super) use client::Bundle;
+pub(crate) use client::{AppField, Protocols, SetBy};
 pub use client::{Client, MAX_ACCESS_TTL_S};
 pub use client_auth::{ClientAuthMethod, ClientSecret, PreviousSecret, SharedSecrets};
 pub use consent::Consent;

@@ -74,18 +74,23 @@ pub fn is_public_path(path: &str) -> bool {
     path.len() <= MAX_PUBLIC_PATH_BYTES && segments.peek() != Some(&".symbolon") && segments.all(is_segment)
 }
 
-/// Validates an app's `upstream_url` and `public_paths`.
-pub(super) fn check_proxy_target(upstream_url: Option<&str>, public_paths: &[String]) -> Result<(), Invalid> {
+/// Validates an app's `upstream_url`.
+pub(super) fn check_upstream_url(field: &'static str, upstream_url: &Option<String>) -> Result<(), Invalid> {
     let is_upstream = |url| ProxyOrigin::parse(url).is_some_and(|origin| origin.wildcard_domain().is_none());
-    if !upstream_url.is_none_or(is_upstream) {
-        return Err(Invalid::new("upstream_url", "must be a URL without a path, such as http://127.0.0.1:8080"));
+    if !upstream_url.as_deref().is_none_or(is_upstream) {
+        return Err(Invalid::new(field, "must be a URL without a path, such as http://127.0.0.1:8080"));
     }
+    Ok(())
+}
+
+/// Validates an app's `public_paths`.
+pub(super) fn check_public_paths(field: &'static str, public_paths: &[String]) -> Result<(), Invalid> {
     if public_paths.len() > MAX_PUBLIC_PATHS {
-        return Err(Invalid::new("public_paths", format!("an app can have at most {MAX_PUBLIC_PATHS} public paths")));
+        return Err(Invalid::new(field, format!("an app can have at most {MAX_PUBLIC_PATHS} public paths")));
     }
     match public_paths.iter().position(|path| !is_public_path(path)) {
         Some(index) => Err(Invalid::new(
-            "public_paths",
+            field,
             format!(
                 "entry {} must be a path such as /health or a prefix such as /share/, outside /.symbolon/, with up \
                  to {MAX_PUBLIC_PATH_BYTES} letters, digits and -._~@",

@@ -1,30 +1,44 @@
-//! Merges concurrent edits of an app.
+//! Merges concurrent edits of an app. The table of app fields names the rule of each field.
 
 use serde_json::{Value as Json, json};
 
 use super::Editable;
 use super::claim_mappings::{keep_manual_restrictions, merge_app_mappings};
 use super::objects::keep_claim_removals;
-use super::rules::{ConflictPolicy, Merger, merge_fields};
-use crate::state::{AppProtocol, Client, ClientAuthMethod};
-
-type OptText = Option<String>;
-type ClientAuthFields = (ClientAuthMethod, OptText, OptText, OptText, OptText, OptText, OptText, OptText, OptText);
+use super::rules::{ConflictPolicy, Merger};
+use crate::state::{AppProtocol, Bundle, Client, ClientAuthMethod};
 
 impl Merger<'_> {
-    fn merge_authentication(&mut self, field: &str, ours: &mut ClientAuthFields, theirs: &ClientAuthFields) {
-        self.apply_without_loosening(theirs.0 == ClientAuthMethod::None, |merger| {
-            merger.merge_credentials(field, ours, theirs)
-        });
-    }
-
     /// An empty audience stands for the issuer, so a first audience replaces a grant instead of adding one.
-    fn merge_audience(&mut self, field: &str, ours: &mut Vec<String>, theirs: &Vec<String>) {
+    pub(in crate::state) fn merge_audience(&mut self, field: &str, ours: &mut Vec<String>, theirs: &Vec<String>) {
         match ours.is_empty() && self.conflict_policy == ConflictPolicy::Theirs {
             true => _ = self.merge_sensitive(field, ours, theirs),
             false => self.merge_grants(field, ours, theirs),
         }
     }
+}
+
+/// Merges the fields of a bundle as one unit. The unit's name is part of the stored format.
+fn merge_bundle(bundle: Bundle, ours: &mut Client, theirs: &Client, merger: &mut Merger<'_>) {
+    let mut own = bundle_of(ours, bundle);
+    let other = bundle_of(theirs, bundle);
+
+    match bundle {
+        Bundle::Authentication => merger
+            .apply_without_loosening(other.auth_method == ClientAuthMethod::None, |merger| {
+                merger.merge_credentials("token_endpoint_auth_method", &mut own, &other)
+            }),
+        Bundle::Subject => _ = merger.merge_sensitive("subject_type", &mut own, &other),
+    }
+
+    ours.copy_bundle(&own, bundle);
+}
+
+/// An app whose fields outside the bundle have their defaults, so that comparisons ignore them.
+fn bundle_of(app: &Client, bundle: Bundle) -> Client {
+    let mut fields = Client::default();
+    fields.copy_bundle(app, bundle);
+    fields
 }
 
 /// An MCP server without scopes allows all of them.
@@ -49,38 +63,12 @@ impl Editable for Client {
         if self.protocol() != theirs.protocol() {
             return merger.later_wins("protocol", self, theirs);
         }
-        merge_fields! { Client, self, theirs, merger;
-            merge_authentication: "token_endpoint_auth_method" = auth_method + jwks + jwks_uri
-                + token_endpoint_auth_signing_alg + tls_client_auth_subject_dn + tls_client_auth_san_dns
-                + tls_client_auth_san_uri + tls_client_auth_san_ip + tls_client_auth_san_email;
-            merge_grants: "grant_types" = grants, redirect_uris, post_logout_redirect_uris,
-                authorization_details_types, origins, public_paths, bypass, saml_required_attributes,
-                saml_optional_attributes;
-            merge_audience: audience;
-            merge_optional_grants: keycloak_service_roles;
-            merge_credentials: service_subject;
-            merge_scope_roles: keycloak_scope_roles;
-            merge_attributes: service_attributes;
-            merge_allowlist: token_groups, default_scopes, keycloak_default_scopes, keycloak_roles, saml_attributes,
-                mcp_clients;
-            merge_restrictions: mcp_blocked_clients, keycloak_unlisted_scopes;
-            merge_lifetime: access_token_ttl_s;
-            lower_limit_wins: default_max_age;
-            lesser_wins: introspects_all;
-            false_wins: pkce_optional, pkce_exempt, id_token_claims, access_token_claims, current_names,
-                mcp_reuse_refresh_tokens, trust_own_origins;
-            true_wins: require_auth_time, backchannel_logout_session_required, dpop_bound_access_tokens,
-                require_pushed_authorization_requests, require_signed_request_object, consent_required, fapi2,
-                tls_client_certificate_bound_access_tokens, has_given_secret, is_self_registered, mapped_claims_only,
-                is_id_reused;
-            merge_constraint: request_object_signing_alg;
-            merge_sensitive: subject_type + sector_identifier_uri, default_acr_values, keycloak_realm, saml_entity_id,
-                saml_name_id, mcp_resource;
-            later_wins: "client_name" = name, id_token_signed_response_alg, userinfo_signed_response_alg,
-                introspection_signed_response_alg, initiate_login_uri, client_uri, logo_uri, policy_uri, tos_uri,
-                contacts, application_type, recipe, upstream_url, protect, ldap, backchannel_logout_uri;
-            => except created, creation, scopes, claim_mappings, saml_acs_urls, saml_acs_indexes
-        }
+
+        self.merge_single_fields(theirs, merger);
+        merge_bundle(Bundle::Authentication, self, theirs, merger);
+        merge_bundle(Bundle::Subject, self, theirs, merger);
+
+        // These rules involve other fields, and the first two need their merged values.
         merge_scopes(self, theirs, merger);
         merge_app_mappings(self, theirs, merger);
         merge_acs_urls(self, theirs, merger);

@@ -93,7 +93,12 @@ pub(super) fn keep_manual_restrictions(wanted: &mut ClaimMappings, applied: &Cla
 
 impl Merger<'_> {
     /// An entry reveals roles, but also restricts its scope to their holders. An empty entry is the strictest.
-    pub(super) fn merge_scope_roles(&mut self, field: &str, ours: &mut Option<Claims>, theirs: &Option<Claims>) {
+    pub(in crate::state) fn merge_scope_roles(
+        &mut self,
+        field: &str,
+        ours: &mut Option<Claims>,
+        theirs: &Option<Claims>,
+    ) {
         if ours == theirs {
             return;
         }

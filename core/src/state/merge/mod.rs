@@ -29,7 +29,8 @@ use self::history::{MergeUnit, MergeUnitSet};
 pub(super) use self::index::is_deleted;
 pub(crate) use self::index::suspension_error;
 pub use self::index::{ConflictVersion, EditConflict, MergeIndex};
-use self::rules::{ChangedSide, ConflictPolicy, Merger};
+pub(super) use self::rules::Merger;
+use self::rules::{ChangedSide, ConflictPolicy};
 pub(super) use self::siblings::merge_section;
 use super::CollectionValue;
 
@@ -43,7 +44,7 @@ pub(crate) trait Editable: CollectionValue + Clone {
         None
     }
 
-    /// Applies the rule of each field. Implementations destructure `self`, so that a new field needs a rule.
+    /// Applies the rule of each field. Implementations use a macro that requires a rule for every field.
     fn merge(&mut self, theirs: &Self, merger: &mut Merger<'_>);
 
     /// For a unit of which a configuration edited only one part, keeps the protective changes to the other parts.

@@ -14,7 +14,12 @@ type TypedClaims = (Option<Claims>, Option<ClaimTypes>);
 
 impl Merger<'_> {
     /// Attributes merge like custom claims.
-    pub(super) fn merge_attributes(&mut self, field: &str, ours: &mut Option<Claims>, theirs: &Option<Claims>) {
+    pub(in crate::state) fn merge_attributes(
+        &mut self,
+        field: &str,
+        ours: &mut Option<Claims>,
+        theirs: &Option<Claims>,
+    ) {
         let mut merged = (ours.take(), None);
         self.merge_claims(field, &mut merged, &(theirs.clone(), None));
         *ours = merged.0;

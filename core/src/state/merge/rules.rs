@@ -104,7 +104,7 @@ impl<'a> Merger<'a> {
     }
 
     /// The field grants nothing, and the later value wins.
-    pub(super) fn later_wins<T: Clone + PartialEq>(&mut self, field: &str, ours: &mut T, theirs: &T) {
+    pub(in crate::state) fn later_wins<T: Clone + PartialEq>(&mut self, field: &str, ours: &mut T, theirs: &T) {
         self.merge_unless_conflict(field, None, ours, theirs);
     }
 
@@ -112,27 +112,27 @@ impl<'a> Merger<'a> {
         self.merge_by_rank(field, ours, theirs, T::clone);
     }
 
-    pub(super) fn lesser_wins<T: Clone + Ord>(&mut self, field: &str, ours: &mut T, theirs: &T) {
+    pub(in crate::state) fn lesser_wins<T: Clone + Ord>(&mut self, field: &str, ours: &mut T, theirs: &T) {
         self.merge_by_rank(field, ours, theirs, |value| std::cmp::Reverse(value.clone()));
     }
 
     /// A flag whose stricter value is true.
-    pub(super) fn true_wins(&mut self, field: &str, ours: &mut Option<bool>, theirs: &Option<bool>) {
+    pub(in crate::state) fn true_wins(&mut self, field: &str, ours: &mut Option<bool>, theirs: &Option<bool>) {
         self.merge_by_rank(field, ours, theirs, |value| *value == Some(true));
     }
 
     /// A flag whose stricter value is false, whatever its default.
-    pub(super) fn false_wins(&mut self, field: &str, ours: &mut Option<bool>, theirs: &Option<bool>) {
+    pub(in crate::state) fn false_wins(&mut self, field: &str, ours: &mut Option<bool>, theirs: &Option<bool>) {
         self.merge_by_rank(field, ours, theirs, |value| value.map_or(1, |is_on| if is_on { 0 } else { 2 }));
     }
 
     /// An optional upper bound.
-    pub(super) fn lower_limit_wins(&mut self, field: &str, ours: &mut Option<u32>, theirs: &Option<u32>) {
+    pub(in crate::state) fn lower_limit_wins(&mut self, field: &str, ours: &mut Option<u32>, theirs: &Option<u32>) {
         self.merge_by_rank(field, ours, theirs, |value| value.map(std::cmp::Reverse));
     }
 
     /// The lifetime of access tokens.
-    pub(super) fn merge_lifetime(&mut self, field: &str, ours: &mut Option<u32>, theirs: &Option<u32>) {
+    pub(in crate::state) fn merge_lifetime(&mut self, field: &str, ours: &mut Option<u32>, theirs: &Option<u32>) {
         let default = self.default_lifetime_s;
         self.merge_by_rank(field, ours, theirs, |value| std::cmp::Reverse(value.map_or(default, u64::from)));
     }
@@ -148,12 +148,22 @@ impl<'a> Merger<'a> {
     }
 
     /// Any value is stricter than none.
-    pub(super) fn merge_constraint(&mut self, field: &str, ours: &mut Option<String>, theirs: &Option<String>) {
+    pub(in crate::state) fn merge_constraint(
+        &mut self,
+        field: &str,
+        ours: &mut Option<String>,
+        theirs: &Option<String>,
+    ) {
         self.merge_by_rank(field, ours, theirs, Option::is_some);
     }
 
     /// A value that affects access, but has no order. Returns true if neither side's value can be trusted.
-    pub(super) fn merge_sensitive<T: Clone + PartialEq>(&mut self, field: &str, ours: &mut T, theirs: &T) -> bool {
+    pub(in crate::state) fn merge_sensitive<T: Clone + PartialEq>(
+        &mut self,
+        field: &str,
+        ours: &mut T,
+        theirs: &T,
+    ) -> bool {
         let is_contested = self.merge_unless_conflict(field, None, ours, theirs);
         if is_contested && self.conflict_policy == ConflictPolicy::Theirs {
             ours.clone_from(theirs);
@@ -162,7 +172,12 @@ impl<'a> Merger<'a> {
     }
 
     /// Merges credentials, such as keys. Conflicting values suspend the object.
-    pub(super) fn merge_credentials<T: Clone + PartialEq>(&mut self, field: &str, ours: &mut T, theirs: &T) {
+    pub(in crate::state) fn merge_credentials<T: Clone + PartialEq>(
+        &mut self,
+        field: &str,
+        ours: &mut T,
+        theirs: &T,
+    ) {
         self.has_unsafe_conflict |= self.merge_sensitive(field, ours, theirs);
     }
 
@@ -179,17 +194,17 @@ impl<'a> Merger<'a> {
     }
 
     /// A list in which each element grants something, so that a removal wins.
-    pub(super) fn merge_grants<L: StringList>(&mut self, field: &str, ours: &mut L, theirs: &L) {
+    pub(in crate::state) fn merge_grants<L: StringList>(&mut self, field: &str, ours: &mut L, theirs: &L) {
         self.merge_elements(field, ours, theirs, false);
     }
 
     /// A list in which an addition wins.
-    pub(super) fn merge_restrictions<L: StringList>(&mut self, field: &str, ours: &mut L, theirs: &L) {
+    pub(in crate::state) fn merge_restrictions<L: StringList>(&mut self, field: &str, ours: &mut L, theirs: &L) {
         self.merge_elements(field, ours, theirs, true);
     }
 
     /// A list of grants whose absence grants everything, or the defaults.
-    pub(super) fn merge_allowlist(
+    pub(in crate::state) fn merge_allowlist(
         &mut self,
         field: &str,
         ours: &mut Option<Vec<String>>,
@@ -202,7 +217,7 @@ impl<'a> Merger<'a> {
     }
 
     /// A list of grants whose absence grants nothing.
-    pub(super) fn merge_optional_grants(
+    pub(in crate::state) fn merge_optional_grants(
         &mut self,
         field: &str,
         ours: &mut Option<Vec<String>>,
@@ -271,7 +286,10 @@ impl<'a> Merger<'a> {
     }
 }
 
-pub(super) trait StringList: Clone + PartialEq + IntoIterator<Item = String> + FromIterator<String> {}
+pub(in crate::state) trait StringList:
+    Clone + PartialEq + IntoIterator<Item = String> + FromIterator<String>
+{
+}
 
 impl StringList for Vec<String> {}
 impl StringList for BTreeSet<String> {}

@@ -21,6 +21,9 @@ use super::new::FieldErrors;
 
 /// The fields that select a protocol, that the core keeps in step with another field, or that metadata provides.
 const HIDDEN_FIELDS: [&str; 5] = ["protect", "ldap", "saml_acs_indexes", REQUESTED_FIELDS[0], REQUESTED_FIELDS[1]];
+/// The fields that a form shows first. The others follow in the order of their declaration.
+const LEADING_FIELDS: [&str; 5] =
+    ["mcp_resource", "scope", "access_token_ttl_s", "mcp_clients", "mcp_blocked_clients"];
 
 /// The kind of control that edits a profile field.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -87,11 +90,11 @@ impl ProtocolForm {
     /// The fields of a registered app, with their current values.
     pub(super) fn for_edit(text: &Texts, client: &Client) -> ProtocolForm {
         let protocol = client.protocol();
-        let own = protocol_fields(protocol).iter().copied().filter(|field| !HIDDEN_FIELDS.contains(field));
+        let mut own = Vec::from_iter(protocol_fields(protocol).filter(|field| !HIDDEN_FIELDS.contains(field)));
+        own.sort_by_key(|field| LEADING_FIELDS.iter().position(|leading| leading == field).unwrap_or(usize::MAX));
+
         let home = matches!(protocol, AppProtocol::ForwardAuth | AppProtocol::Saml).then_some("client_uri");
-        let identity = ["token_groups", "current_names"].into_iter();
-        let identity =
-            identity.filter(|field| has_field(protocol, field) && !protocol_fields(protocol).contains(field));
+        let identity = ["token_groups", "current_names"].into_iter().filter(|field| has_field(protocol, field));
         let warnings =
             attribute_warnings(client).iter().map(|warning| text.localize_text(warning).into_owned()).collect();
         ProtocolForm {
@@ -99,7 +102,7 @@ impl ProtocolForm {
             ..ProtocolForm::with_fields(
                 text,
                 protocol,
-                &Vec::from_iter(own.chain(home).chain(identity)),
+                &Vec::from_iter(own.into_iter().chain(home).chain(identity)),
                 &json!(client),
             )
         }

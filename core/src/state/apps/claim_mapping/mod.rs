@@ -12,9 +12,9 @@ use serde_json::Value;
 
 pub(crate) use self::escalation::IDENTITY_CLAIMS;
 use crate::fault::{Invalid, Message};
-use crate::state::attributes::{self, CLIENT_ROLES, REALM_ROLES};
+use crate::state::attributes::{CLIENT_ROLES, REALM_ROLES};
 use crate::state::text::{MAX_URI_BYTES, check_scope_token, check_text};
-use crate::state::{AppProtocol, Client, FormerSubjects, TOKEN_CLAIMS, View};
+use crate::state::{AppProtocol, Client, TOKEN_CLAIMS, View};
 
 /// The mappings of an app or a scope, by name.
 pub(crate) type ClaimMappings = BTreeMap<String, ClaimMapping>;
@@ -385,6 +385,11 @@ impl ClaimMapping {
 
 const FIELD_NOT_APPLICABLE: &str = "this field does not apply to the mapping's source: omit it";
 
+/// Checks the mappings of an app.
+pub(super) fn check_app_mappings(mappings: &ClaimMappings) -> Result<(), Invalid> {
+    check_mappings(mappings, ClaimMapping::check)
+}
+
 /// Checks the number and the names of the mappings, and each of them with `check`.
 pub(super) fn check_mappings(
     mappings: &ClaimMappings,
@@ -435,14 +440,6 @@ impl Client {
         self.mapped_claims_only == Some(true)
             || mappings
                 .any(|it| it.claim_path() == [claim] && (it.source != ClaimSource::Omit || it.applies_to(target)))
-    }
-
-    pub(super) fn check_claim_mappings(&self) -> Result<(), Invalid> {
-        check_mappings(&self.claim_mappings, ClaimMapping::check)?;
-        let subject = self.service_subject.as_deref().map_or(Ok(()), FormerSubjects::check_subject);
-        subject.map_err(|invalid| Invalid { field: "service_subject".into(), ..invalid })?;
-        attributes::validate_attributes("service_attributes", self.service_attributes.as_ref())?;
-        attributes::validate_attributes("keycloak_scope_roles", self.keycloak_scope_roles.as_ref())
     }
 }
 
