@@ -61,13 +61,13 @@ pub fn perform_work(work: Work) -> WorkResult {
         Work::HashPassword { password } => WorkResult::Hashed(password.to_string()),
         Work::GenerateRsaKey => WorkResult::RsaKey(b"a key for fake RSA".to_vec().into()),
         Work::Call(call) => WorkResult::Called { address: call.address, text: None, is_new: true },
-        Work::AskDirectory(_) => WorkResult::Attested(DirectoryResponse::Silent),
+        Work::QueryDirectory(_) => WorkResult::DirectoryResponse(DirectoryResponse::Silent),
         Work::Settle(_) => unreachable!("the replica does this itself"),
         Work::Arbitrate(ArbiterRequest::Choose { .. }) => WorkResult::Arbitrated(ArbiterReply::Majority),
         Work::Arbitrate(ArbiterRequest::Claim { .. }) => {
             WorkResult::Arbitrated(ArbiterReply::Claimed(ClaimStatus::Granted))
         }
-        Work::Tell { app, .. } => WorkResult::Told { app, status: Some(200) },
+        Work::SendLogoutToken { app, .. } => WorkResult::LogoutTokenSent { app, status: Some(200) },
         Work::Fetch { address, .. } => WorkResult::Fetched { address, text: None, is_fresh: true },
     }
 }

@@ -24,7 +24,7 @@ fn write_concern_waits_for_a_backlog_of_entries() {
     cluster.set_partitioned(0, 1, true);
     (0..200).for_each(|number| cluster.define_scope(0, &format!("scope{number}")));
     cluster.set_partitioned(0, 1, false);
-    cluster.weather = Some(FaultProfile::new(1, 0, 100, 20));
+    cluster.faults = Some(FaultProfile::new(1, 0, 100, 20));
     let concern = WriteConcern { holders: RequiredAcks::All, within: Duration::from_secs(60) };
     let call = cluster.begin_request(0, scope("last"), Some(concern));
     while !cluster.answers.contains_key(&call) {
@@ -37,7 +37,7 @@ fn write_concern_waits_for_a_backlog_of_entries() {
 #[test]
 fn entries_arrive_after_restarts_and_lost_messages() {
     let mut cluster = Cluster::with_nodes(2);
-    cluster.weather = Some(FaultProfile::new(2, 200, 100, 20));
+    cluster.faults = Some(FaultProfile::new(2, 200, 100, 20));
     for round in 0..6 {
         cluster.reboot(round % 2);
         cluster.run_ms(60_000);

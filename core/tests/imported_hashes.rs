@@ -39,8 +39,8 @@ impl Decision for ImportUser {
 
     const NAME: &'static str = "import_user";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
-        let (sub, mut changes) = new_user(self.0, &[], None).judge(on)?;
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
+        let (sub, mut changes) = new_user(self.0, &[], None).evaluate(on)?;
         changes.extend(foreign_hash::password_changes(on, self.0, sub, &parse(&self.1)?)?);
         Ok(((), changes))
     }
@@ -55,7 +55,7 @@ impl Decision for ImportSecret {
 
     const NAME: &'static str = "import_secret";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let client = on.state.get::<Client>(&self.0).expect("the client exists");
         Ok(((), foreign_hash::secret_changes(on, &self.0, client, &parse(IMPORTED_HASH)?)?))
     }

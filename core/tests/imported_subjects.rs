@@ -48,7 +48,7 @@ impl Decision for ImportUser {
 
     const NAME: &'static str = "import_user";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<Sub> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<Sub> {
         let (name, sub, by_app) = (self.name.as_str(), self.sub.as_deref(), &self.by_app);
         let source = SourceSubjects { source: "csv", sub, by_app, email: None, is_disabled: self.is_disabled };
         let imported::ImportedSubjects { sub, mut changes, .. } = imported::derive_subjects(on.state, name, source)?;
@@ -219,7 +219,7 @@ fn tokens_hints_and_logout_tokens_use_the_former_subject() {
 
         let sid = flow.session().sid;
         delete_eva(&mut flow);
-        let Outcome::Work(Work::Tell { text, .. }) = flow.world.decide(&SendLogoutTokens { sid }) else {
+        let Outcome::Work(Work::SendLogoutToken { text, .. }) = flow.world.decide(&SendLogoutTokens { sid }) else {
             panic!("the app gets a logout token")
         };
         assert_eq!(claims(&text)["sub"], expected);

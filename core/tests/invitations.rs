@@ -55,7 +55,7 @@ fn decide<D: Decision>(
 ) -> DecisionResult<D::Value, D::Fault> {
     let (node, mut now) = (&cluster.nodes[0], cluster.now(0));
     now.wall = now.wall.after(after);
-    request.judge(&Context::new(&node.view, &WorkResults::from(known), now, &node.crypto))
+    request.evaluate(&Context::new(&node.view, &WorkResults::from(known), now, &node.crypto))
 }
 
 #[test]
@@ -233,7 +233,7 @@ fn username_is_accepted_only_if_the_directory_confirms_that_it_is_unused() {
     for (answer, is_accepted) in
         [(DirectoryResponse::Nobody, true), (person, false), (DirectoryResponse::Silent, false)]
     {
-        let known = vec![WorkResult::Attested(answer.clone()), WorkResult::Hashed(PASSWORD.into())];
+        let known = vec![WorkResult::DirectoryResponse(answer.clone()), WorkResult::Hashed(PASSWORD.into())];
         assert_eq!(
             decide(&cluster, Duration::ZERO, known, &form(&invitation, "eva")).is_ok(),
             is_accepted,

@@ -56,7 +56,7 @@ fn requests_beyond_the_limits_of_readers_are_refused() {
         [
             Change::deny(status::KEYS, &"x".repeat(MAX_CELL_ID_BYTES + excess)),
             Change::Put(CellId::of::<Scope>("large"), Value::from_bytes(&vec![1; MAX_VALUE_BYTES + excess])),
-            Change::Enter { entry: EntryId::pushed([1; 16]), value, expiry, owner: None },
+            Change::InsertEntry { entry: EntryId::pushed([1; 16]), value, expiry, owner: None },
         ]
     };
     for (within, beyond) in changes(0).into_iter().zip(changes(1)) {

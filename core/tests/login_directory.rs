@@ -54,12 +54,12 @@ impl Fixture {
 
     fn decide<Q: Question>(&mut self, question: &Q) -> Q::Answer {
         let (answer, changes) = self.world.run(question, |work| match work {
-            Work::AskDirectory(inquiry) => {
+            Work::QueryDirectory(inquiry) => {
                 self.directory_queries.push(match inquiry {
                     DirectoryQuery::Password { username, .. } | DirectoryQuery::Named { username } => username,
                     DirectoryQuery::Person { subject: name } | DirectoryQuery::Principal { principal: name } => name,
                 });
-                WorkResult::Attested(self.directory_response.clone())
+                WorkResult::DirectoryResponse(self.directory_response.clone())
             }
             Work::VerifyPassword { password, hash } => WorkResult::Verified { matches: *password == hash, hash },
             work => panic!("{work:?}"),
@@ -76,7 +76,7 @@ impl Fixture {
                     self.world.remove::<Membership>(&id);
                 }
                 Change::Remove(CellId { collection: ScimMark::COLLECTION, id }) => self.world.remove::<ScimMark>(&id),
-                Change::Void { .. } | Change::CutOff(..) => {}
+                Change::Invalidate { .. } | Change::CutOff(..) => {}
                 other => panic!("{other:?}"),
             }
         }

@@ -535,7 +535,7 @@ fn authenticator_setup_lasts_15_minutes_in_the_session_that_began_it() {
             now.wall = now.wall.after(std::time::Duration::from_secs(minutes * 60));
             let code = totp::code(&secret, now.wall);
             let request = ConfirmAuthenticator { session: session.clone(), hidden: started.hidden.clone(), code };
-            request.judge(&Context { now, ..*on }).is_ok()
+            request.evaluate(&Context { now, ..*on }).is_ok()
         })
     };
     assert!(is_accepted(&cluster, &session, 14));

@@ -17,13 +17,13 @@ fn operator_proof_is_valid_only_for_its_request() {
     let (own, stranger) = (crypto.generate_signing_key().1, crypto.generate_signing_key().1);
     let key = |owner: &dyn SigningKey| crypto.ecdsa.verifying_key(&owner.public()).expect("a point");
     let header = sign(&REQUEST, &*own, NOW, [7; 16]);
-    let judge = |header: &str, request: Request<'_>, now| verify(header, &request, &*key(&*own), now);
-    assert_eq!(judge(&header, REQUEST, NOW).expect("as it was signed").nonce, [7; 16]);
+    let evaluate = |header: &str, request: Request<'_>, now| verify(header, &request, &*key(&*own), now);
+    assert_eq!(evaluate(&header, REQUEST, NOW).expect("as it was signed").nonce, [7; 16]);
     for now in [NOW.0 - VALIDITY_WINDOW_MS, NOW.0 + VALIDITY_WINDOW_MS] {
-        assert!(judge(&header, REQUEST, Wall(now)).is_ok());
+        assert!(evaluate(&header, REQUEST, Wall(now)).is_ok());
     }
     for now in [NOW.0 - VALIDITY_WINDOW_MS - 1, NOW.0 + VALIDITY_WINDOW_MS + 1] {
-        assert!(judge(&header, REQUEST, Wall(now)).is_err_and(|why| why.contains("has expired")));
+        assert!(evaluate(&header, REQUEST, Wall(now)).is_err_and(|why| why.contains("has expired")));
     }
     let others = [
         Request { node: [2; 16], ..REQUEST },
@@ -32,11 +32,11 @@ fn operator_proof_is_valid_only_for_its_request() {
         Request { body: b"{ }", ..REQUEST },
         Request { method: "PUT/", target: "api/admin/scopes/read?wait=1", ..REQUEST },
     ];
-    assert!(others.iter().all(|other| judge(&header, *other, NOW).is_err()));
+    assert!(others.iter().all(|other| evaluate(&header, *other, NOW).is_err()));
     assert!(verify(&header, &REQUEST, &*key(&*stranger), NOW).is_err(), "another identity");
     for broken in
         ["", SCHEME, &format!("{SCHEME} "), &format!("{SCHEME} !"), &header[..header.len() - 4], "Basic YTpi"]
     {
-        assert!(judge(broken, REQUEST, NOW).is_err(), "{broken}");
+        assert!(evaluate(broken, REQUEST, NOW).is_err(), "{broken}");
     }
 }

@@ -21,7 +21,7 @@ fn execute<Q: Question>(flow: &mut Flow, question: Q) -> Q::Answer {
     let Outcome::Done { answer, changes } = flow.world.decide(&question) else { panic!("{} is undecided", Q::NAME) };
     for change in changes {
         match change {
-            Change::Void { entry, expiry, .. } => {
+            Change::Invalidate { entry, expiry, .. } => {
                 flow.world.view.entries.insert(expiry, entry, Default::default());
             }
             change => flow.apply(vec![change]),

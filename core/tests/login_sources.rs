@@ -56,9 +56,9 @@ impl Server {
 
     fn ask<Q: Question>(&mut self, question: Q) -> Q::Answer {
         let (answer, changes) = self.world.run(&question, |work| {
-            assert!(matches!(work, Work::AskDirectory(_)), "{work:?}");
+            assert!(matches!(work, Work::QueryDirectory(_)), "{work:?}");
             let ExternalIdentity { subject, claims, .. } = work_identity("1", &self.directory_entry);
-            WorkResult::Attested(DirectoryResponse::Person { subject, claims })
+            WorkResult::DirectoryResponse(DirectoryResponse::Person { subject, claims })
         });
         self.world.apply_cell_changes(changes.clone());
         self.changes = changes;

@@ -61,7 +61,7 @@ fn upstream_user_does_not_take_over_concurrently_created_user() {
         let mut cluster = two_nodes();
         let mut faults = FaultProfile::new(1, 0, 0, 0);
         faults.least_ms = 20;
-        cluster.weather = Some(faults);
+        cluster.faults = Some(faults);
         let coming = cluster.begin_request(0, bob_login(), None);
         cluster.run_ms(added_after_ms);
         let given = new_user("bob", &[], None);
@@ -90,7 +90,7 @@ fn upstream_user_shares_no_password_or_groups_with_a_namesake() {
     cluster.add_group(0, "staff");
     let mut faults = FaultProfile::new(1, 0, 0, 0);
     faults.least_ms = 20;
-    cluster.weather = Some(faults);
+    cluster.faults = Some(faults);
     let coming = cluster.begin_request(0, bob_login(), None);
     cluster.run_ms(45);
     let (answer, _) = cluster.answers.remove(&coming).expect("he has an answer");

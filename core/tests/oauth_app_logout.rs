@@ -96,9 +96,9 @@ impl Node {
     fn send(&mut self, request: &impl Question, status: Option<u16>) -> Vec<Value> {
         let mut sent = Vec::new();
         let (_, changes) = self.flow.world.run(request, |work| {
-            let Work::Tell { app, text, signer, .. } = work else { panic!("only tokens are sent") };
+            let Work::SendLogoutToken { app, text, signer, .. } = work else { panic!("only tokens are sent") };
             sent.push(claims(&signer.sign(text))["sid"].clone());
-            WorkResult::Told { app, status }
+            WorkResult::LogoutTokenSent { app, status }
         });
         self.flow.apply(changes);
         sent
@@ -303,9 +303,9 @@ fn sign_out_reaches_every_app_of_a_session_with_more_than_its_entry_lists() {
         let mut send = |confirms: &dyn Fn(&String) -> bool| {
             let mut sent = BTreeSet::new();
             let (is_done, changes) = node.flow.world.run(&SendLogoutTokens { sid: session.sid }, |work| {
-                let Work::Tell { app, .. } = work else { panic!("only tokens are sent") };
+                let Work::SendLogoutToken { app, .. } = work else { panic!("only tokens are sent") };
                 sent.insert(app.clone());
-                WorkResult::Told { status: confirms(&app).then_some(200), app }
+                WorkResult::LogoutTokenSent { status: confirms(&app).then_some(200), app }
             });
             node.flow.apply(changes);
             assert_eq!(node.flow.world.view.pending_logouts().is_empty(), is_done);
@@ -467,7 +467,8 @@ fn app_that_is_added_again_receives_no_token_of_the_deleted_one() {
         let records = view.app_session_records("eva").into_iter();
         let mut sent = Vec::new();
         for request in records.flat_map(|record| SendAppLogout::all_due(&view, record, node.flow.world.now)) {
-            let Outcome::Work(Work::Tell { address, text, signer, .. }) = node.flow.world.decide(&request) else {
+            let Outcome::Work(Work::SendLogoutToken { address, text, signer, .. }) = node.flow.world.decide(&request)
+            else {
                 panic!("a token is due")
             };
             assert_eq!(address, "https://app.example/out");

@@ -161,7 +161,7 @@ fn a_pushed_request_gives_one_code_to_its_own_client() {
         panic!("it goes on")
     };
     assert!(address.starts_with(&format!("{APP_REDIRECT_URI}?code=")));
-    let [Change::Void { entry, expiry, .. }] = &changes[..] else { panic!("{changes:?}") };
+    let [Change::Invalidate { entry, expiry, .. }] = &changes[..] else { panic!("{changes:?}") };
     flow.world.view.entries.insert(*expiry, *entry, Default::default());
     assert!(matches!(flow.authorize(&request, true), Authorization::Broken { .. }), "it gave its code");
 

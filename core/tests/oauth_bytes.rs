@@ -68,10 +68,10 @@ fn forms_are_bounded() {
 fn token_header_must_match_exactly() {
     let world = World::new();
     let (header, claims) = valid_header_and_claims(&world);
-    let judge = |header: &str| {
+    let evaluate = |header: &str| {
         verify(&world.view, &signed_token(&world, header, &claims), NOW, &SignatureCache::default()).map(drop)
     };
-    assert_eq!(judge(&header), Ok(()));
+    assert_eq!(evaluate(&header), Ok(()));
     let kid = &*world.keys[0].published.kid;
     let with = |rest: &str| format!(r#"{{"kid":"{kid}",{rest}}}"#);
     for rest in [
@@ -85,11 +85,11 @@ fn token_header_must_match_exactly() {
         r#""alg":"ES256""#,
         r#""typ":"at+jwt""#,
     ] {
-        assert_eq!(judge(&with(rest)), Err(TokenError::Malformed), "{rest}");
+        assert_eq!(evaluate(&with(rest)), Err(TokenError::Malformed), "{rest}");
     }
     for kid in ["", "short", &"A".repeat(44), &"!".repeat(43)] {
         let header = format!(r#"{{"typ":"at+jwt","alg":"ES256","kid":"{kid}"}}"#);
-        assert_eq!(judge(&header), Err(TokenError::Malformed), "a peer is not asked for {kid:?}");
+        assert_eq!(evaluate(&header), Err(TokenError::Malformed), "a peer is not asked for {kid:?}");
     }
 }
 
@@ -97,30 +97,30 @@ fn token_header_must_match_exactly() {
 fn claims_are_complete_and_sane() {
     let world = World::new();
     let (header, claims) = valid_header_and_claims(&world);
-    let judge = |from: &str, to: &str| {
+    let evaluate = |from: &str, to: &str| {
         let changed = claims.replace(from, to);
         assert_ne!(changed, claims);
         verify(&world.view, &signed_token(&world, &header, &changed), NOW, &SignatureCache::default()).map(drop)
     };
     assert_eq!(
-        judge("\"aud\":\"https://id.example\"", "\"aud\":[\"x\",\"y\"],\"more\":{}"),
+        evaluate("\"aud\":\"https://id.example\"", "\"aud\":[\"x\",\"y\"],\"more\":{}"),
         Ok(()),
         "more is ignored"
     );
     for claim in ["iss", "sub", "aud", "client_id", "exp", "iat", "jti"] {
         assert_eq!(
-            judge(&format!("\"{claim}\":"), &format!("\"no_{claim}\":")),
+            evaluate(&format!("\"{claim}\":"), &format!("\"no_{claim}\":")),
             Err(TokenError::Malformed),
             "{claim}"
         );
     }
-    assert_eq!(judge("https://id.example\",\"jti", "https://id.example/\",\"jti"), Err(TokenError::ForeignIssuer));
-    assert_eq!(judge("\"exp\":1", "\"exp\":-1"), Err(TokenError::Malformed));
-    assert_eq!(judge("\"exp\":1", "\"exp\":1e999,\"x\":1"), Err(TokenError::Malformed));
-    assert_eq!(judge("\"iat\":1", "\"iat\":9"), Err(TokenError::NotYetValid));
+    assert_eq!(evaluate("https://id.example\",\"jti", "https://id.example/\",\"jti"), Err(TokenError::ForeignIssuer));
+    assert_eq!(evaluate("\"exp\":1", "\"exp\":-1"), Err(TokenError::Malformed));
+    assert_eq!(evaluate("\"exp\":1", "\"exp\":1e999,\"x\":1"), Err(TokenError::Malformed));
+    assert_eq!(evaluate("\"iat\":1", "\"iat\":9"), Err(TokenError::NotYetValid));
     let nbf = format!("\"nbf\":{},\"iat\"", NOW.seconds() + 11);
-    assert_eq!(judge("\"iat\"", &nbf), Err(TokenError::NotYetValid));
-    assert_eq!(judge("\"jti\":\"", "\"jti\":\"A"), Err(TokenError::Malformed));
+    assert_eq!(evaluate("\"iat\"", &nbf), Err(TokenError::NotYetValid));
+    assert_eq!(evaluate("\"jti\":\"", "\"jti\":\"A"), Err(TokenError::Malformed));
 }
 
 #[test]

@@ -78,7 +78,7 @@ fn exceeding_revocation_quota_affects_only_that_user() {
     let Outcome::Done { answer: Ok(()), changes } = flow.world.decide(&question) else { panic!("it is its own") };
     // The replica counts revocations by owner, and beyond the quota it revokes all of the owner's tokens.
     let eva = CutoffSubject::Access { user: "eva", client: "web" }.entry();
-    assert!(matches!(&changes[..], [Change::Void { owner: Some(owner), .. }] if *owner == eva), "{changes:?}");
+    assert!(matches!(&changes[..], [Change::Invalidate { owner: Some(owner), .. }] if *owner == eva), "{changes:?}");
 }
 
 #[test]

@@ -53,7 +53,7 @@ fn signed_userinfo_and_logout_tokens_have_the_realms_issuer() {
     assert_eq!(claims(userinfo.as_str().expect("a JWT"))["iss"], REALM);
     let sid = flow.session().sid;
     flow.world.view.entries.insert(now_plus_s(99_999), EntryId::session(sid), Default::default());
-    let Outcome::Work(Work::Tell { text, .. }) = flow.world.decide(&SendLogoutTokens { sid }) else {
+    let Outcome::Work(Work::SendLogoutToken { text, .. }) = flow.world.decide(&SendLogoutTokens { sid }) else {
         panic!("no token")
     };
     assert_eq!((&claims(&text)["iss"], &claims(&text)["sid"]), (&json!(REALM), &json!(tokens.session_state)));

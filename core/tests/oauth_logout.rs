@@ -86,7 +86,7 @@ fn every_app_of_a_session_is_notified_of_logout() {
     let before = flow.world.view.clone();
     flow.world.view.entries.insert(now_plus_s(99_999), EntryId::session(sid), Default::default());
     assert_eq!(flow.world.view.pending_logouts(), [sid]);
-    let Outcome::Work(Work::Tell { app, address, text, signer, source }) =
+    let Outcome::Work(Work::SendLogoutToken { app, address, text, signer, source }) =
         flow.world.decide(&SendLogoutTokens { sid })
     else {
         panic!("the app is told")
@@ -96,7 +96,7 @@ fn every_app_of_a_session_is_notified_of_logout() {
     let web = flow.world.view.get::<Client>("web").expect("it is registered").clone();
     flow.world.put("web", &Client { is_self_registered: Some(true), ..web.clone() });
     assert!(
-        matches!(flow.world.decide(&SendLogoutTokens { sid }), Outcome::Work(Work::Tell { source: of, .. }) if of != source)
+        matches!(flow.world.decide(&SendLogoutTokens { sid }), Outcome::Work(Work::SendLogoutToken { source: of, .. }) if of != source)
     );
     flow.world.put("web", &web);
     let token = signer.sign(text);
@@ -141,9 +141,11 @@ fn session_records_each_client_once() {
         changes
     };
     let changes = visit(&flow);
-    assert!(matches!(&changes[..], [Change::Enter { .. }, Change::Enter { .. }]));
+    assert!(matches!(&changes[..], [Change::InsertEntry { .. }, Change::InsertEntry { .. }]));
     flow.apply(changes);
-    assert!(matches!(&visit(&flow)[..], [Change::Enter { entry, .. }] if entry.kind == EntryKind::APP_SESSIONS));
+    assert!(
+        matches!(&visit(&flow)[..], [Change::InsertEntry { entry, .. }] if entry.kind == EntryKind::APP_SESSIONS)
+    );
 }
 
 #[test]

@@ -65,7 +65,9 @@ impl McpFixture {
                 Change::Remove(cell) => {
                     world.put_value(cell.collection, &cell.id, symbolon_core::state::status::denied_value())
                 }
-                Change::Enter { entry, value, expiry, .. } => drop(world.view.entries.insert(expiry, entry, value)),
+                Change::InsertEntry { entry, value, expiry, .. } => {
+                    _ = world.view.entries.insert(expiry, entry, value)
+                }
                 _ => {}
             }
         }

@@ -174,7 +174,7 @@ fn due_or_completed_offboarding_cannot_be_canceled_or_postponed() {
         let mut now = cluster.now(0);
         now.wall = wall;
         let on = Context::new(&node.view, WorkResults::none(), now, &node.crypto);
-        assert_eq!([cancel().judge(&on).is_ok(), postpone.judge(&on).is_ok()], [is_accepted; 2]);
+        assert_eq!([cancel().evaluate(&on).is_ok(), postpone.evaluate(&on).is_ok()], [is_accepted; 2]);
     }
     cluster.run_ms(70_000);
     assert!(cluster.ask(0, postpone).is_err());

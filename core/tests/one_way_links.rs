@@ -84,7 +84,7 @@ fn restarts_and_partitions_raise_no_alarm() {
 #[test]
 fn lossy_link_raises_no_alarm() {
     let mut cluster = Cluster::with_nodes(2);
-    cluster.weather = Some(FaultProfile::new(1, 300, 0, 20));
+    cluster.faults = Some(FaultProfile::new(1, 300, 0, 20));
     for change in 0..200 {
         cluster.define_scope(change % 2, &format!("scope-{change}"));
         cluster.run_ms(3_000);

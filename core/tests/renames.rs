@@ -206,8 +206,8 @@ fn directory_sign_in(flow: &mut Flow, typed: &str, (name, id): (&str, &str)) -> 
     let person =
         DirectoryResponse::Person { subject: id.into(), claims: claims.as_object().expect("an object").clone() };
     let (answer, changes) = flow.world.run(&login(typed, "hers"), |work| {
-        let Work::AskDirectory(DirectoryQuery::Password { username, .. }) = &work else { panic!("{work:?}") };
-        WorkResult::Attested(if username == name { person.clone() } else { DirectoryResponse::Nobody })
+        let Work::QueryDirectory(DirectoryQuery::Password { username, .. }) = &work else { panic!("{work:?}") };
+        WorkResult::DirectoryResponse(if username == name { person.clone() } else { DirectoryResponse::Nobody })
     });
     flow.world.apply_puts(changes);
     Some(answer.ok()?.signed_in()?.session.user)

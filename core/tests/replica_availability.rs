@@ -423,7 +423,7 @@ fn restored_member_merges_no_revocation_before_it_has_verified_its_members() {
 fn restart_beside_healthy_peers_waits_for_no_timer() {
     for seed in 0..8 {
         let mut cluster = Cluster::with_nodes(3);
-        cluster.weather = Some(FaultProfile::new(seed, 0, 0, 10));
+        cluster.faults = Some(FaultProfile::new(seed, 0, 0, 10));
         cluster.reboot(1);
 
         cluster.run_ms(200);

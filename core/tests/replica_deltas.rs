@@ -132,7 +132,7 @@ fn start_catching_up(scopes: usize) -> Cluster {
     for index in 0..2 {
         cluster.edit_config(index, |config| config.gossip.part_cells = 50);
     }
-    cluster.weather = Some(FaultProfile::new(1, 0, 0, 100));
+    cluster.faults = Some(FaultProfile::new(1, 0, 0, 100));
     cluster.boot(2).expect("its disk is intact");
     cluster
 }
@@ -170,7 +170,7 @@ fn large_deltas_in_both_directions_do_not_wait_for_the_interval() {
     // A delta is pulled only once its receiver opens a round, so the transfer must outlast both nodes' intervals.
     let mut faults = FaultProfile::new(1, 0, 0, 20);
     faults.least_ms = 50;
-    cluster.weather = Some(faults);
+    cluster.faults = Some(faults);
     cluster.run_ms(3_000);
     assert!(!cluster.converged(), "the transfer is too short for both nodes to pull");
     cluster.run_ms(12_000);
@@ -199,12 +199,12 @@ fn interrupted_transfer_resumes_at_the_failed_part() {
     cluster.frames.clear();
     cluster.pin_all();
     // Every third frame to the joining node is silently dropped, so each part fails sooner or later.
-    cluster.weather = Some(FaultProfile::new(3, 330, 0, 5));
+    cluster.faults = Some(FaultProfile::new(3, 330, 0, 5));
     for n in 0..30 {
         cluster.define_scope(0, &format!("more-{n}"));
         cluster.run_ms(5_000);
     }
-    cluster.weather = None;
+    cluster.faults = None;
     cluster.run_ms(40_000);
     cluster.assert_converged();
     let large = cluster.frames.iter().filter(|(_, _, frame)| frame.len() > 50_000).count();
@@ -247,7 +247,7 @@ fn a_lost_push_and_a_lost_reply_are_found_within_a_heartbeat() {
 fn cluster_converges_and_idles_despite_network_faults() {
     for seed in 0..12 {
         let mut cluster = Cluster::with_nodes(3);
-        cluster.weather = Some(FaultProfile::new(seed, 150, 100, 40));
+        cluster.faults = Some(FaultProfile::new(seed, 150, 100, 40));
         for n in 0..25 {
             let last = &cluster.nodes[2];
             let up = if last.replica.is_some() && last.view.readiness.is_ready() { 3 } else { 2 };
@@ -266,7 +266,7 @@ fn cluster_converges_and_idles_despite_network_faults() {
             }
             cluster.run_ms(300);
         }
-        cluster.weather = None;
+        cluster.faults = None;
         cluster.run_ms(90_000);
         cluster.assert_converged();
         cluster.frames.clear();
@@ -283,7 +283,7 @@ fn cluster_converges_and_idles_despite_network_faults() {
 fn the_same_script_gives_the_same_frames() {
     let play = || {
         let mut cluster = Cluster::with_nodes(3);
-        cluster.weather = Some(FaultProfile::new(9, 100, 50, 20));
+        cluster.faults = Some(FaultProfile::new(9, 100, 50, 20));
         for n in 0..10 {
             cluster.create_client(n % 3);
             cluster.run_ms(500);

@@ -200,7 +200,7 @@ const EVA: CutoffSubject<'_> = CutoffSubject::User("eva");
 
 /// Revokes one entry that a client owns.
 fn revoke_one(n: u64, expiry: Wall) -> Write {
-    Write(vec![Change::Void { entry: session_id(n), expiry, owner: Some(SHOP.entry()) }])
+    Write(vec![Change::Invalidate { entry: session_id(n), expiry, owner: Some(SHOP.entry()) }])
 }
 
 /// Redeems codes for one user.
@@ -208,7 +208,7 @@ fn redeem_all(codes: std::ops::Range<u32>, expiry: Wall) -> Write {
     let entered = |n: u32| {
         let mut id = [0; 16];
         id[..4].copy_from_slice(&n.to_be_bytes());
-        Change::Enter {
+        Change::InsertEntry {
             entry: GrantId(id).entry(),
             value: EntryValue::new(&[1; 8]),
             expiry,

@@ -1,7 +1,7 @@
 //! An expelled node is notified at once, over any open route, and stops serving. Only the cluster key can make it stop.
 
 use symbolon_core::admin::SubmitStatements;
-use symbolon_core::admission::{self, Standing};
+use symbolon_core::admission::{self, MembershipStatus};
 use symbolon_core::state::{Statement, StatementKind};
 
 use crate::members_common::{PublishStatements, World};
@@ -101,8 +101,8 @@ fn removed_nodes_stay_listed_for_a_day() {
     world.expel(0, 2);
     world.cluster.run_ms(STOP_DEADLINE_MS);
     let view = world.cluster.nodes[0].view.clone();
-    assert_eq!(admission::standing(&view, out), Standing::PutOut);
-    assert_eq!(admission::standing(&view, world.id(1)), Standing::Member);
+    assert_eq!(admission::membership_status(&view, out), MembershipStatus::PutOut);
+    assert_eq!(admission::membership_status(&view, world.id(1)), MembershipStatus::Member);
     let hours = |hours: u64| now.after(std::time::Duration::from_secs(hours * 3600));
     assert!(admission::is_listed(&view, out, hours(23)));
     assert!(!admission::is_listed(&view, out, hours(25)));

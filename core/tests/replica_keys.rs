@@ -111,7 +111,7 @@ fn cold_start(count: usize) -> Cluster {
     }
     let mut faults = FaultProfile::new(1, 0, 0, 20);
     faults.least_ms = 1;
-    cluster.weather = Some(faults);
+    cluster.faults = Some(faults);
     cluster.run_ms(1);
     (0..count).for_each(|index| cluster.unblock_disk(index));
     cluster

@@ -214,7 +214,7 @@ impl Question for InsertEntry {
     fn decide(&self, on: &Context<'_>) -> Outcome<()> {
         let InsertEntry(entry, value) = self;
         let expiry = on.now.wall.after(std::time::Duration::from_secs(7200));
-        let change = Change::Enter { entry: *entry, value: value.clone(), expiry, owner: None };
+        let change = Change::InsertEntry { entry: *entry, value: value.clone(), expiry, owner: None };
         Outcome::Done { answer: (), changes: vec![change] }
     }
 }

@@ -31,7 +31,7 @@ fn write_unknown_data(cluster: &mut Cluster) {
 
     let expiry = Wall(cluster.now(0).wall.0 + HOUR_MS);
     let cell = Change::Put(unknown_cell(), Value::from_bytes(CONTENT));
-    let entry = Change::Enter { entry: unknown_entry(), value: EntryValue::new(CONTENT), expiry, owner: None };
+    let entry = Change::InsertEntry { entry: unknown_entry(), value: EntryValue::new(CONTENT), expiry, owner: None };
     cluster.ask(0, Write(vec![cell, entry]));
     cluster.run_ms(30_000);
 }

@@ -50,7 +50,7 @@ impl BlockingPool for VerifyOnlyPool {
 struct StalledMail;
 
 impl Mail for StalledMail {
-    fn is_there(&self) -> bool {
+    fn is_configured(&self) -> bool {
         true
     }
 

@@ -35,7 +35,7 @@ pub struct SearchOutcome {
 pub fn find_mutant(mutant: &CatalogueEntry, first: Option<u64>, cpu_limit: Duration) -> SearchOutcome {
     let known = match mutant.shown {
         DetectionMethod::BySeeds(known) | DetectionMethod::ByTurmoilSeeds(known) => known,
-        DetectionMethod::ByPlan(scenario) | DetectionMethod::InWhole(scenario) => {
+        DetectionMethod::ByPlan(scenario) | DetectionMethod::InTurmoil(scenario) => {
             let (before, plan) = (thread_cpu_time(), scenario.plan());
             let failure = mutant_failure(&mutant.simulation(), &plan);
             let catch = failure.map(|failure| Detection { found: scenario.file.to_owned(), plan, failure });
@@ -55,7 +55,7 @@ pub fn find_mutant(mutant: &CatalogueEntry, first: Option<u64>, cpu_limit: Durat
 impl CatalogueEntry {
     /// A simulation with this mutant enabled, in the mode that can detect it.
     pub fn simulation(&self) -> Simulation {
-        let is_turmoil = matches!(self.shown, DetectionMethod::InWhole(_) | DetectionMethod::ByTurmoilSeeds(_));
+        let is_turmoil = matches!(self.shown, DetectionMethod::InTurmoil(_) | DetectionMethod::ByTurmoilSeeds(_));
         if is_turmoil { SimulationMode::Turmoil } else { SimulationMode::Core }.with_mutant(Some(self.planted))
     }
 }

@@ -41,7 +41,7 @@ pub enum Observation<'a> {
     /// A node starts to write this batch to its disk.
     Wrote(Batch<'a>),
     /// A batch is durable.
-    Landed(&'a [Row]),
+    Durable(&'a [Row]),
     Published {
         before: &'a Arc<View>,
         after: &'a Arc<View>,
@@ -56,7 +56,7 @@ pub enum Observation<'a> {
     },
     /// The node accepted a request of a peer. `name` is a hash of the bytes as they arrived, and `began` is the time at
     /// which the node's incarnation began.
-    Took {
+    RequestAccepted {
         name: u64,
         wall: Wall,
         began: Wall,
@@ -70,28 +70,28 @@ pub enum Observation<'a> {
         view: &'a Arc<View>,
     },
     /// A call of the plan succeeded, and its caller got the answer.
-    Heard {
+    CallSucceeded {
         call: &'a Call,
         asked_ms: u64,
         heard: &'a CallResult,
     },
     /// A node notifies an app, given by its client id, that a session ended (OpenID Connect Back-Channel Logout). The
     /// logout token has no signature here.
-    Told {
+    LogoutTokenSent {
         app: &'a str,
         token: &'a str,
     },
     Noted(&'a Fact),
     Issued(&'a MintedToken),
     /// A node answered an introspection by a client that may introspect the token. The node decided on this view.
-    Judged {
+    Introspected {
         token: &'a MintedToken,
         active: bool,
         view: &'a Arc<View>,
         wall: Wall,
     },
     /// A client introspected a token that it is not allowed to introspect.
-    Overheard {
+    IntrospectedUnauthorized {
         token: &'a MintedToken,
         active: bool,
     },
@@ -103,17 +103,17 @@ pub enum Observation<'a> {
     },
     /// A Byzantine member signed a forged message for this node, in the frame with this hash. The frame has not
     /// arrived yet.
-    Lied {
+    MessageForged {
         name: u64,
         lie: &'a ForgedChange,
     },
     /// This node started as a clone, with the identity of another node that is still running.
     Cloned,
     /// The link secrets that this node has from now on. They may be unchanged.
-    Entrusted(LinkSecretState),
+    LinkSecretsSet(LinkSecretState),
     /// This node accepted a frame or a connection from another node, or from an attacker with that node's identity.
     /// The request was made at `asked_ms`.
-    LetIn {
+    PeerAdmitted {
         from: usize,
         asked_ms: u64,
         way: PeerChannel,

@@ -110,8 +110,8 @@ fn a_plan_that_fails_at_a_step_is_shrunk_to_one_that_does() {
 #[test]
 fn shrinking_stops_at_its_limit_and_reports_it() {
     let plan = generate(1);
-    let judge = |plan: &Plan| run_with_mutant(plan, Some(ActiveMutant::LoseWrites)).failure;
-    let bounded = |bound| shrink_with(&plan, bound, judge).expect("a disk that loses writes is noticed");
+    let evaluate = |plan: &Plan| run_with_mutant(plan, Some(ActiveMutant::LoseWrites)).failure;
+    let bounded = |bound| shrink_with(&plan, bound, evaluate).expect("a disk that loses writes is noticed");
     let runs = bounded(ShrinkLimits { runs: 5, ..ShrinkLimits::QUICK });
     assert_eq!((runs.runs, runs.limit), (5, Some(Limit::Runs(5))));
     let time = bounded(ShrinkLimits { time: Duration::ZERO, ..ShrinkLimits::QUICK });
@@ -120,7 +120,7 @@ fn shrinking_stops_at_its_limit_and_reports_it() {
     let tried = Cell::new(0);
     let whole = shrink_with(&plan, ShrinkLimits::QUICK, |plan| {
         tried.set(tried.get() + 1);
-        judge(plan).filter(|_| !plan.acts.is_empty())
+        evaluate(plan).filter(|_| !plan.acts.is_empty())
     });
     let whole = whole.expect("the plan fails");
     assert_eq!((whole.plan.acts.len(), whole.limit, whole.runs), (1, None, tried.get()));

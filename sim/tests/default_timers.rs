@@ -7,7 +7,7 @@ use symbolon_sim::simulation::SimulationMode;
 const SEED_COUNT: usize = 200;
 
 fn has_default_timers_and_silent_loss(plan: &Plan) -> bool {
-    GossipSettings { part_cells: None, ..plan.gossip } == GossipSettings::default() && plan.weather.silent == 1000
+    GossipSettings { part_cells: None, ..plan.gossip } == GossipSettings::default() && plan.faults.silent == 1000
 }
 
 /// Whether a partition lasts for at least two minutes.

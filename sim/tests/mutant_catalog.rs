@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use symbolon_sim::mutants::DetectionMethod::{ByPlan, BySeeds, ByTurmoilSeeds, InWhole};
+use symbolon_sim::mutants::DetectionMethod::{ByPlan, BySeeds, ByTurmoilSeeds, InTurmoil};
 use symbolon_sim::mutants::{CATALOGUE, CatalogueEntry};
 use symbolon_sim::plan::Plan;
 
@@ -29,14 +29,14 @@ fn saved_plans() -> Vec<(String, Plan)> {
 fn mode(entry: &CatalogueEntry) -> &'static str {
     match entry.shown {
         BySeeds(_) | ByPlan(_) => "core",
-        ByTurmoilSeeds(_) | InWhole(_) => "turmoil",
+        ByTurmoilSeeds(_) | InTurmoil(_) => "turmoil",
     }
 }
 
 fn recorded_seed(entry: &CatalogueEntry) -> Option<u64> {
     match entry.shown {
         BySeeds(seed) | ByTurmoilSeeds(seed) => Some(seed),
-        ByPlan(_) | InWhole(_) => None,
+        ByPlan(_) | InTurmoil(_) => None,
     }
 }
 

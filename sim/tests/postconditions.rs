@@ -89,10 +89,10 @@ struct FinalStates {
 }
 
 impl Check for FinalStates {
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> anyhow::Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> anyhow::Result<()> {
         match observation {
             Observation::Published { after, .. } => self.views[moment.node] = Some(Arc::clone(after)),
-            Observation::Landed(rows) => self.disks[moment.node]
+            Observation::Durable(rows) => self.disks[moment.node]
                 .extend(rows.iter().filter_map(|row| Some(((row.table, row.key.clone()), row.value.clone()?)))),
             _ => {}
         }
@@ -125,7 +125,7 @@ fn postcondition_of_a_change_requires_its_entry_until_it_expires() {
     let (expiry, entry, value) = state.entries.iter().find(|(_, id, _)| id.kind == EntryKind::CUTOFF).unwrap();
     let now = Some(state.read.wall);
 
-    let redundant = Change::Enter { entry: *entry, value: value.clone(), expiry, owner: None };
+    let redundant = Change::InsertEntry { entry: *entry, value: value.clone(), expiry, owner: None };
     let required = Postcondition::of_changes(&state, &[redundant]);
     required.check(&stored, now).unwrap();
     required.check(&stale, Some(expiry)).unwrap();

@@ -124,7 +124,7 @@ fn one_more_millisecond_of_latency_changes_few_snapshot_lines() {
         plan.story.clear();
         let before = render(&plan);
 
-        let latency = &mut plan.weather.latency;
+        let latency = &mut plan.faults.latency;
         latency.min = Span::from_ms(latency.min.ms() + 1);
         latency.max = Span::from_ms(latency.max.ms() + 1);
         total += before.lines().count();

@@ -43,7 +43,7 @@ fn every_scenario_of_the_tour_is_tested_here() {
 fn tour_scenarios_use_default_timers_and_silent_loss() {
     for file in [GONE_TOO_EARLY, "scenarios/tour/lab.toml"] {
         let plan = read(file);
-        assert_eq!((plan.gossip, plan.weather.silent), (GossipSettings::default(), 1000), "{file}");
+        assert_eq!((plan.gossip, plan.faults.silent), (GossipSettings::default(), 1000), "{file}");
     }
 }
 

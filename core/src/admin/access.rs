@@ -129,7 +129,7 @@ impl Decision for SetDenial {
         Some(SubjectParts::Denial { user: self.user.clone(), app: self.client.clone(), is_denied: self.denied })
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let SetDenial { user, client, denied, by } = self;
         let sub = on.state.user(user).ok_or_else(|| Refusal::not_found("user", user.as_str()))?.sub;
         on.state.get::<Client>(client).ok_or_else(|| Refusal::not_found("client", client.as_str()))?;

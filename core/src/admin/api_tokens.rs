@@ -254,7 +254,7 @@ impl Decision for CreateApiToken {
         ])
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<CreatedApiToken> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<CreatedApiToken> {
         self.create(on, None)
     }
 }
@@ -275,7 +275,7 @@ impl Decision for CreateScimToken {
         details
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<CreatedApiToken> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<CreatedApiToken> {
         let source = on.state.scim_source(&self.source);
         let source = source.ok_or_else(|| Refusal::not_found("section", format!("scim.{}", self.source)))?;
         self.token.create(on, Some((source.name, source.generation)))
@@ -338,7 +338,7 @@ impl Decision for RevokeApiToken {
         non_null_details([("name", json!(before.get::<ApiToken>(&self.id).map(|token| &token.name)))])
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         find_token(on.state, &self.id)?;
         Ok(((), Change::revoke(Revocation::ApiToken(&self.id), on.state)))
     }
@@ -363,7 +363,7 @@ impl Decision for TransferApiToken {
         ])
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let (state, id) = (on.state, self.id.as_str());
         let by = managing_user(state, &self.by)?;
         let mut token = find_token(state, id)?;
@@ -393,7 +393,7 @@ impl Decision for AuthenticateApiToken {
 
     const NAME: &'static str = "use_api_token";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<TokenAccess, ApiTokenFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<TokenAccess, ApiTokenFault> {
         let state = on.state;
         if !state.may(Activity::Validate) {
             return Err(ApiTokenFault::NotReady.into());

@@ -158,7 +158,8 @@ pub fn authorize(principal: &Principal, before: &Context<'_>, changes: &[Change]
     // A source is exempt from what follows, because saving its mappings authorized their effects.
     let derived = derive_mapped_changes(before.state, changes);
     let needed = caller_permissions(before.state, changes, &derived);
-    let only_admits = changes.iter().all(|it| matches!(it, Change::Pin(_) | Change::Say(StatementKind::Admit, ..)));
+    let only_admits =
+        changes.iter().all(|it| matches!(it, Change::Pin(_) | Change::SignStatement(StatementKind::Admit, ..)));
     let permitted = match only_admits {
         // The administrators of a joining node's users file may introduce peers before that file is imported.
         true => principal.require(&bootstrap_view(before.state), before.now.wall, &needed),
@@ -218,15 +219,15 @@ pub(super) fn permissions_for(state: &View, changes: &[Change]) -> Vec<Permissio
         Change::Remove(cell) => guard(cell).permissions(state, &cell.id, None),
         // A caller who knows a wrapping key can forge an administrator's session.
         Change::AddWrappingKey(_) => &[Permission::Granted(TokenGrant::Administrators)],
-        Change::Pin(_) | Change::Say(..) | Change::Tell(_) | Change::Invite(_) => {
+        Change::Pin(_) | Change::SignStatement(..) | Change::AddStatement(_) | Change::Invite(_) => {
             &[Permission::Granted(TokenGrant::Nodes)]
         }
         Change::AcceptDatabase | Change::Resume(_) | Change::MarkRolledBack | Change::ClearClone => {
             &[Permission::Never]
         }
         Change::Audit => &[],
-        Change::Void { .. }
-        | Change::Enter { .. }
+        Change::Invalidate { .. }
+        | Change::InsertEntry { .. }
         | Change::CutOff(_)
         | Change::CutOffForFirstFactor(_)
         | Change::ReplaceWrappingKeys
@@ -261,8 +262,8 @@ where
         self.1.details(before)
     }
 
-    fn is_worth_a_line(answer: &Self::Answer) -> bool {
-        Q::is_worth_a_line(answer)
+    fn is_audited(answer: &Self::Answer) -> bool {
+        Q::is_audited(answer)
     }
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {

@@ -163,7 +163,7 @@ impl Decision for CreateClient {
         self.0.name.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<NewClientCredentials> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<NewClientCredentials> {
         create_client(on, &self.0, &ClientOptions::default())
     }
 }
@@ -179,7 +179,7 @@ impl Decision for CreateClientWithOptions {
         supplied.id.clone().unwrap_or_else(|| client.name.clone())
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<NewClientCredentials> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<NewClientCredentials> {
         // An import is exempt, because it may precede the proxy's setup, and cannot be edited.
         on.state.check_bypass_networks(&self.0, &Client::default())?;
         create_client(on, &self.0, &self.1)
@@ -314,7 +314,7 @@ impl Decision for EditClient {
         details
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<Client> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<Client> {
         let stored = on.state.get::<Client>(&self.id).ok_or_else(|| not_found(&self.id))?;
         on.state.check_not_suspended(Client::COLLECTION, &self.id)?;
         let keys = stored.jwks.as_deref().and_then(|keys| serde_json::from_str(keys).ok());
@@ -370,7 +370,7 @@ impl Decision for DeleteClient {
         self.id.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let client = on.state.get::<Client>(&self.id).ok_or_else(|| not_found(&self.id))?;
         // These come first, so that no node sees the deletion without them, and discards the app's ledger.
         let mut changes = super::app_deletion::keep_deliveries(on, &self.id, client)?;
@@ -401,7 +401,7 @@ impl Decision for RotateSecret {
         self.id.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<NewClientCredentials> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<NewClientCredentials> {
         let (secret, hash) = generate_secret(on, "client secret", &self.id);
         let changes = replace_secret(on, &self.id, (&secret, hash), None)?;
         Ok((NewClientCredentials { id: self.id.clone(), secret: Some(secret) }, changes))

@@ -39,7 +39,7 @@ impl Decision for ResolveConflict {
             .collect_tree()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let change = self
             .find_conflict(on.state)
             .and_then(|it| Some(Change::Put(it.cell.clone(), it.resolving_value(self.version)?)));

@@ -39,7 +39,7 @@ impl Decision for PutItem {
     }
 
     /// Returns the item as it is after the change.
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<Json> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<Json> {
         let crud = crud_operations(self.kind)?;
         (crud.check_id)(&self.id)?;
         on.state.check_not_suspended(self.kind.collection, &self.id)?;
@@ -87,7 +87,7 @@ impl Decision for RemoveItem {
         Some(SubjectParts::Record { collection: self.kind.name.to_owned(), id: vec![self.id.clone()] })
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let crud = crud_operations(self.kind)?;
         let found: Option<&Value> = on.state.value(self.kind.collection, &self.id);
         found.ok_or_else(|| Refusal::not_found(crud.noun, self.id.as_str()))?;

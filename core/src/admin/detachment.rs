@@ -43,7 +43,7 @@ pub(super) fn settle_provider_users<'a>(
     if on.confirmed.contains(SideEffect::DisabledUsers) {
         let mut changes = Vec::new();
         for (key, _) in enabled {
-            changes.extend(SetDisabled { name: (*key).to_owned(), disabled: true }.judge(on)?.1);
+            changes.extend(SetDisabled { name: (*key).to_owned(), disabled: true }.evaluate(on)?.1);
         }
         return Ok(changes);
     }

@@ -74,7 +74,7 @@ impl Decision for MergeUsers {
         [("name".to_owned(), json!(self.duplicate))].into_iter().collect_tree()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let state = on.state;
         let sub = subject_of(state, &self.user)?;
         let duplicate_sub = subject_of(state, &self.duplicate)?;
@@ -157,7 +157,7 @@ impl MergeUsers {
         let replaced = directory_subject(on.state, &self.duplicate).and(directory_subject(on.state, &self.user));
         let Some(subject) = replaced.map(str::to_owned) else { return Ok(()) };
         match on.known.directory_response() {
-            None => Err(EarlyExit::Work(Work::AskDirectory(DirectoryQuery::Person { subject }))),
+            None => Err(EarlyExit::Work(Work::QueryDirectory(DirectoryQuery::Person { subject }))),
             Some(DirectoryResponse::Nobody) => Ok(()),
             Some(DirectoryResponse::Silent) => Err(Refusal::Unavailable.into()),
             Some(DirectoryResponse::Person { .. }) => {
@@ -184,7 +184,7 @@ impl MergeUsers {
     fn delete_unmanaged_duplicate(&self, on: &Context<'_>, sub: Sub) -> DecisionResult {
         let mut changes = Vec::new();
         if on.state.is_denied(status::USERS, &self.duplicate) && !on.state.is_awaiting_approval(&self.duplicate) {
-            changes.extend(SetDisabled { name: self.user.clone(), disabled: true }.judge(on)?.1);
+            changes.extend(SetDisabled { name: self.user.clone(), disabled: true }.evaluate(on)?.1);
         }
         if let Some(schedule) = on.state.offboarding_schedule(&self.duplicate)
             && on.state.offboarding_schedule(&self.user).is_none_or(|own| own.at > schedule.at)
@@ -192,7 +192,7 @@ impl MergeUsers {
             changes.push(Change::put(self.user.as_str(), &OffboardingSchedule { sub, ..schedule.clone() })?);
         }
 
-        changes.extend(DeleteUser { name: self.duplicate.clone() }.judge(on)?.1);
+        changes.extend(DeleteUser { name: self.duplicate.clone() }.evaluate(on)?.1);
         Ok(((), changes))
     }
 
@@ -240,7 +240,7 @@ impl Decision for SeparateUser {
         details
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let state = on.state;
         let sub = subject_of(state, &self.user)?;
         let mut marks = Vec::new();

@@ -119,7 +119,7 @@ impl Decision for ExplainAccess {
         format!("{} at {}", self.user, self.client)
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<AccessExplanation> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<AccessExplanation> {
         let (view, id) = (on.state, self.client.as_str());
         let app = view.get::<Client>(id).ok_or_else(|| Refusal::not_found("client", id))?;
         let key = view.find_user(&self.user);

@@ -23,7 +23,7 @@ impl Decision for ResetFactors {
         self.name.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let user = on.state.user(&self.name).ok_or_else(|| Refusal::not_found("user", self.name.as_str()))?;
         let mut changes = Change::revoke(Revocation::User(&self.name), on.state);
         changes.extend(Change::revoke(Revocation::Recovery(&self.name, on.now.wall), on.state));

@@ -48,7 +48,7 @@ impl Decision for RecordFailoverTest {
 
     const NAME: &'static str = "test_failover";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         record(on, FailoverEvidence::Observed, self.nodes.iter().copied())
     }
 }
@@ -59,7 +59,7 @@ impl Decision for RecordFailoverDrill {
 
     const NAME: &'static str = "drill_failover";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let is_member = |id: &String| on.state.current_nodes().any(|node| node.to_string() == *id);
         if let Some(unknown) = self.nodes.iter().chain(&self.survivors).find(|id| !is_member(id)) {
             return Err(Refusal::not_found("node", unknown).into());
@@ -97,7 +97,7 @@ impl Decision for ConfirmFailover {
 
     const NAME: &'static str = "confirm_failover";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         record(on, FailoverEvidence::Confirmed, on.state.current_nodes())
     }
 }
@@ -108,7 +108,7 @@ impl Decision for WithdrawFailoverConfirmation {
 
     const NAME: &'static str = "withdraw_failover_confirmation";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let removal = Change::remove_if_present::<FailoverRecord>(on.state, FailoverEvidence::Confirmed.id());
         Ok(((), Vec::from_iter(removal)))
     }

@@ -79,7 +79,7 @@ impl Decision for EditGroup {
         self.name.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<Group> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<Group> {
         self.save(on, NameClaimant::Automation)
     }
 }
@@ -94,7 +94,7 @@ impl Decision for AddGroup {
         self.0.subject()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<Group> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<Group> {
         self.0.save(on, NameClaimant::Administrator)
     }
 }
@@ -125,7 +125,7 @@ impl Decision for DeleteGroup {
         self.name.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         check_deletable(on.state, &self.name)?;
         let mut changes = vec![Change::remove::<Group>(&self.name)];
         changes.extend(on.state.alias_cells(Namespace::Groups, &self.name).into_iter().map(Change::Remove));
@@ -192,7 +192,7 @@ impl Decision for PrepareGroupDeletion {
         [("deleting".to_owned(), true.into())].collect_tree()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         check_deletable(on.state, &self.name)?;
         self.check_same_group(on.state)?;
         // Removing a user with a role can require a grant. Such users go first, so that a caller without the grant is
@@ -220,9 +220,9 @@ impl Decision for FinishGroupDeletion {
         self.0.subject()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         self.0.check_same_group(on.state)?;
-        DeleteGroup { name: self.0.name.clone() }.judge(on)
+        DeleteGroup { name: self.0.name.clone() }.evaluate(on)
     }
 }
 
@@ -240,7 +240,7 @@ impl Decision for SetMembership {
         Some(SubjectParts::Membership { user: self.user.clone(), group: self.group.clone(), is_added: self.belongs })
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let user = on.state.user(&self.user).ok_or_else(|| Refusal::not_found("user", self.user.as_str()))?;
         on.state.get::<Group>(&self.group).ok_or_else(|| Refusal::not_found("group", self.group.as_str()))?;
         let id = Membership::id(&self.user, &self.group);

@@ -46,7 +46,7 @@ impl Decision for JoinByHost {
         Some(SubjectParts::Host { node: self.node.node.to_string(), principal: self.principal.clone() })
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<(), HostFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<(), HostFault> {
         let (state, name) = (on.state, principal_hash(&self.principal));
         self.check_host(state)?;
         // The ticket authenticates only the host. The signature proves that the node has the private gossip key.

@@ -153,7 +153,7 @@ impl Decision for CreateInvitation {
         fields.into_iter().map(|(key, value)| (key.to_owned(), value)).collect_tree()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<NewInvitation> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<NewInvitation> {
         let (state, now) = (on.state, on.now.wall);
         let forbidden = || Refusal::invalid("invitation", "only an administrator can create an invitation link");
         let creator = match &self.creator {
@@ -216,7 +216,7 @@ impl Decision for RevokeInvitation {
         self.id.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         if on.state.value(UserInvitation::COLLECTION, &self.id).is_none() {
             // The invitation may have been created on another node and not replicated yet.
             let missing = on.state.newer_lookup(DataKey::Invitation(self.id.clone()));
@@ -254,7 +254,7 @@ impl Decision for ReadInvitation {
 
     const NAME: &'static str = "read_invitation";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<(), InvitationFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<(), InvitationFault> {
         find_usable_invitation(on, &self.secret).map(|_| ((), Vec::new()))
     }
 }
@@ -292,7 +292,7 @@ fn reject_directory_username(on: &Context<'_>, user: &str) -> Result<(), EarlyEx
         (None, _) | (_, Some(DirectoryResponse::Nobody)) => Ok(()),
         (_, Some(DirectoryResponse::Person { .. })) => Err(name_taken_error().into()),
         (_, Some(DirectoryResponse::Silent)) => Err(InvitationFault::DirectoryUnreachable.into()),
-        (_, None) => Err(EarlyExit::Work(Work::AskDirectory(DirectoryQuery::Named { username: user.to_owned() }))),
+        (_, None) => Err(EarlyExit::Work(Work::QueryDirectory(DirectoryQuery::Named { username: user.to_owned() }))),
     }
 }
 
@@ -311,7 +311,7 @@ impl Decision for UseInvitation {
         [("invitation".to_owned(), json!(UserInvitation::id_from_secret(&self.secret)))].collect_tree()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<String, InvitationFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<String, InvitationFault> {
         let (state, (id, invitation)) = (on.state, find_usable_invitation(on, &self.secret)?);
         let (user, profile) = (name::normalize_name(&self.username), self.new_user_profile(state)?);
         let add = |password| {

@@ -28,7 +28,7 @@ impl Decision for RotateSigningKey {
 
     const NAME: &'static str = "rotate_signing_key";
 
-    fn judge(&self, _: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, _: &Context<'_>) -> DecisionResult {
         Ok(((), vec![Change::RotateSigningKey]))
     }
 }
@@ -47,7 +47,7 @@ impl Decision for WithdrawSigningKey {
         self.kid.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let is_retired =
             on.state.retired_key(&self.kid, on.now.wall).is_some() && !on.state.key_is_withdrawn(&self.kid);
         match is_retired || on.state.token_keys.contains_key(self.kid.as_str()) {
@@ -63,7 +63,7 @@ impl Decision for SetWrappingKey {
 
     const NAME: &'static str = "set_wrapping_key";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let max = on.state.config.gossip.thresholds.wrapping_keys;
         let ids = Vec::from_iter(on.state.wrapping_keys().map(|(id, _)| id));
         if ids.len() >= max && !ids.contains(&WrappingKeyId::of(&self.key)) {

@@ -32,7 +32,7 @@ impl Decision for SetAppLogo {
         self.id.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let client = on.state.get::<Client>(&self.id).ok_or_else(|| Refusal::not_found("client", &self.id))?;
         let version = Sha256::digest(&self.image)[..8].iter().fold(0, |all, byte| (all << 8) | u64::from(*byte));
         let (media_type, image) = (self.media_type.to_owned(), self.image.clone());
@@ -54,7 +54,7 @@ impl Decision for RemoveAppLogo {
         self.id.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         on.state.get::<Client>(&self.id).ok_or_else(|| Refusal::not_found("client", &self.id))?;
         Ok(((), logo_removal(on.state, &self.id).into_iter().collect()))
     }

@@ -115,11 +115,11 @@ impl Decision for Invite {
 
     /// A missing cluster key is not audited: it is normal on a standalone node, and `symbolon node invite` responds
     /// by creating one.
-    fn is_worth_a_line(answer: &Result<Self::Value, Refusal>) -> bool {
+    fn is_audited(answer: &Result<Self::Value, Refusal>) -> bool {
         !matches!(answer, Err(Refusal::Invalid(invalid)) if invalid.field == "cluster")
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<Invitation> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<Invitation> {
         let own = on.state.nodes.get(&on.state.identity.node);
         let (Some(key), Some(own)) = (on.state.roster.key(), own) else { return Err(no_cluster_key().into()) };
         if !on.state.roster.is_member(on.state.identity.node) {
@@ -147,7 +147,7 @@ impl Decision for FoundCluster {
         WriteKind::Recovery
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<PublicPoint> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<PublicPoint> {
         let FoundCluster(statement) = self;
         let reject = |problem: &str| Err(Refusal::invalid("cluster", problem).into());
         if on.state.roster.key().is_some() {
@@ -229,7 +229,7 @@ impl Decision for Join {
         self.node.node.to_string()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let refuse = |problem: &str| Err(Refusal::invalid("invitation", problem).into());
         let (state, name) = (on.state, invitation_id(&self.invitation));
         let entry = EntryId::new(EntryKind::INVITATION, name);
@@ -302,9 +302,9 @@ pub(super) fn admit_node(on: &Context<'_>, node: &PeerInfo, invitation: [u8; 16]
         let problem = "the list of former members is full: run `symbolon node renew` first";
         return Err(Refusal::invalid("invitation", problem).into());
     }
-    let ((), changes) = PinPeer(node.clone()).judge(on)?;
+    let ((), changes) = PinPeer(node.clone()).evaluate(on)?;
     let pinned = changes.into_iter().filter(|change| matches!(change, Change::Pin(_)));
-    let statement = (!is_known).then_some(Change::Say(StatementKind::Admit, node.node, Some(invitation)));
+    let statement = (!is_known).then_some(Change::SignStatement(StatementKind::Admit, node.node, Some(invitation)));
     Ok(((), pinned.chain(statement).collect()))
 }
 
@@ -318,7 +318,7 @@ impl Decision for Leave {
         WriteKind::Recovery
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<LeaveOutcome> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<LeaveOutcome> {
         let (own, roster) = (on.state.identity.node, &on.state.roster);
         if roster.key().is_none() {
             return Err(no_cluster_key().into());
@@ -351,10 +351,10 @@ impl Decision for Leave {
         let dependent: Vec<NodeId> =
             roster.members().filter(|node| *node != own && !independent.contains(node)).collect();
         let (answer, changes) = match (dependent.is_empty(), independent.is_empty()) {
-            (true, _) => (LeaveOutcome::Left, vec![Change::Say(StatementKind::Remove, own, None)]),
+            (true, _) => (LeaveOutcome::Left, vec![Change::SignStatement(StatementKind::Remove, own, None)]),
             (false, true) => (LeaveOutcome::NeedsKey(dependent), Vec::new()),
             (false, false) => {
-                let request_takeover = |node: &NodeId| Change::Say(StatementKind::TakeOver, *node, None);
+                let request_takeover = |node: &NodeId| Change::SignStatement(StatementKind::TakeOver, *node, None);
                 let needs_request = |node: &&NodeId| !roster.is_takeover_requested(own, **node);
                 let changes = dependent.iter().filter(needs_request).map(request_takeover).collect();
                 (LeaveOutcome::Waits(dependent), changes)
@@ -378,7 +378,7 @@ impl Decision for SubmitStatements {
         self.0.iter().map(|statement| statement.subject().to_string()).collect::<Vec<_>>().join(", ")
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let SubmitStatements(statements) = self;
         let Some(key) = on.state.roster.key() else { return Err(no_cluster_key().into()) };
         let reject = |problem: &str| Err(Refusal::invalid("statements", problem).into());
@@ -396,7 +396,8 @@ impl Decision for SubmitStatements {
             );
         }
         let is_new = |statement: &&Statement| !on.state.entries.contains(&statement.entry().0);
-        let changes = statements.iter().filter(is_new).map(|statement| Change::Tell(Arc::new(statement.clone())));
+        let changes =
+            statements.iter().filter(is_new).map(|statement| Change::AddStatement(Arc::new(statement.clone())));
         Ok(((), changes.collect()))
     }
 }

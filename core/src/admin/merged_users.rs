@@ -92,7 +92,7 @@ fn share_disabling(on: &Context<'_>, duplicate: Sub, users: &[MergedUser<'_>]) -
 
     if users.iter().any(|user| on.state.is_denied(status::USERS, user.key)) {
         for user in users.iter().filter(|user| !on.state.is_denied(status::USERS, user.key)) {
-            changes.extend(SetDisabled { name: user.key.to_owned(), disabled: true }.judge(on).ok()?.1);
+            changes.extend(SetDisabled { name: user.key.to_owned(), disabled: true }.evaluate(on).ok()?.1);
         }
     }
     changes.push(Change::scim_mark(mark));
@@ -113,14 +113,14 @@ fn inherit_restrictions(on: &Context<'_>, duplicate: MergedUser<'_>) -> Option<V
     let mut changes = Vec::new();
 
     if state.is_denied(status::USERS, duplicate.key) {
-        changes.extend(SetDisabled { name: user.key.to_owned(), disabled: true }.judge(on).ok()?.1);
+        changes.extend(SetDisabled { name: user.key.to_owned(), disabled: true }.evaluate(on).ok()?.1);
         changes.push(Change::reinstate(status::USERS, duplicate.key));
     }
 
     if has_concurrent_factor(state, duplicate) {
         // The factor would have prevented a merge that lets the duplicate's accounts sign in without one.
         for user in users.iter().filter(|user| !state.asks_second_factor(user.key)) {
-            changes.extend(SetDisabled { name: user.key.to_owned(), disabled: true }.judge(on).ok()?.1);
+            changes.extend(SetDisabled { name: user.key.to_owned(), disabled: true }.evaluate(on).ok()?.1);
         }
         changes.extend(state.factor_cells(duplicate.key).into_iter().map(Change::Remove));
     }

@@ -55,7 +55,7 @@ pub(super) fn record_inviter(on: &Context<'_>, actor: &Actor, changes: &mut Vec<
     let api_token = if let Actor::ApiToken(token) = actor { Some(token.id.clone()) } else { None };
     let recoveries = on.state.known_recoveries(user);
     let (entry, value) = NodeInviter { account, api_token, resets: on.state.token_resets(), recoveries }.to_entry(id);
-    changes.push(Change::Enter { entry, value, expiry: on.now.wall.after(INVITATION_TTL), owner: None });
+    changes.push(Change::InsertEntry { entry, value, expiry: on.now.wall.after(INVITATION_TTL), owner: None });
     Ok(())
 }
 
@@ -100,7 +100,7 @@ impl Decision for RevokeNodeInvitation {
         self.id.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let (state, unknown) = (on.state, || Refusal::not_found("invitation", self.id.as_str()));
         let name = HEXLOWER_PERMISSIVE.decode(self.id.as_bytes()).ok().and_then(|bytes| bytes.try_into().ok());
         let entry = EntryId::new(EntryKind::INVITATION, name.ok_or_else(unknown)?);

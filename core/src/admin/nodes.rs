@@ -87,7 +87,7 @@ impl Decision for PinPeer {
         self.0.node.to_string()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let PinPeer(PeerInfo { node, gossip_key, kem_key, address, terms }) = self;
         terms.check_name(&on.state.config)?;
         if on.crypto.ecdsa.verifying_key(gossip_key).is_none() {
@@ -113,7 +113,7 @@ impl Decision for PinPeer {
         }
         // A peer that an administrator introduces to a member becomes a member of the whole cluster.
         let should_admit = roster.is_member(on.state.identity.node) && !roster.is_member(*node);
-        let admission = should_admit.then_some(Change::Say(StatementKind::Admit, *node, None));
+        let admission = should_admit.then_some(Change::SignStatement(StatementKind::Admit, *node, None));
         let peer = PinnedPeer::new(*node, *gossip_key, kem_key.clone(), address.trim_end_matches('/'));
         let is_known = on.state.pinned.get(node).is_some_and(|known| **known == peer);
         let pinned = (!is_known).then(|| Change::Pin(Arc::new(peer)));

@@ -60,10 +60,10 @@ impl Decision for OffboardUser {
         self.name.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let (state, name, now) = (on.state, self.name.as_str(), on.now.wall);
         let user = state.user(name).ok_or_else(|| Refusal::not_found("user", name))?;
-        let ((), mut changes) = SetDisabled { name: self.name.clone(), disabled: true }.judge(on)?;
+        let ((), mut changes) = SetDisabled { name: self.name.clone(), disabled: true }.evaluate(on)?;
         perform!(OffboardingKeepsSchedule, {
             changes.extend(Change::remove_if_present::<OffboardingSchedule>(state, name));
         });
@@ -100,7 +100,7 @@ impl Decision for ScheduleOffboarding {
         [("scheduled_ms".to_owned(), json!(self.at.0))].collect_tree()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let (state, name) = (on.state, self.name.as_str());
         let user = state.user(name).ok_or_else(|| Refusal::not_found("user", name))?;
         let pending = state.offboarding_schedule(name);
@@ -131,7 +131,7 @@ impl Decision for CancelOffboarding {
         self.name.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         on.state.user(&self.name).ok_or_else(|| Refusal::not_found("user", self.name.as_str()))?;
         check_not_offboarded(on, &self.name)?;
         Ok(((), Vec::from_iter(Change::remove_if_present::<OffboardingSchedule>(on.state, &self.name))))

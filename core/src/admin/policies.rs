@@ -81,7 +81,7 @@ impl Decision for SetPolicies {
         values.into_iter().filter(|(key, value)| former[key] != *value).collect_tree()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let (state, id) = (on.state, ClusterPolicies::ID);
         let (policies, former) = (self.resulting_policies(state)?, state.cluster_policies());
         let stored: Vec<&ClusterPolicies> = state.stored_policies().collect();

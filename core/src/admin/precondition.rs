@@ -131,8 +131,8 @@ impl<Q: Question> Question for Conditional<Q> {
         self.1.answer_permission(state)
     }
 
-    fn is_worth_a_line(answer: &Self::Answer) -> bool {
-        answer.as_ref().is_ok_and(Q::is_worth_a_line)
+    fn is_audited(answer: &Self::Answer) -> bool {
+        answer.as_ref().is_ok_and(Q::is_audited)
     }
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {

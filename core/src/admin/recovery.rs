@@ -48,7 +48,7 @@ impl Decision for AcceptDatabase {
         WriteKind::Recovery
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<RecoveryReview> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<RecoveryReview> {
         if on.state.own_recovery_mark().is_none() {
             let problem = "this node's database is already confirmed, so there is nothing to accept";
             return Err(Refusal::invalid("database", problem).into());
@@ -71,7 +71,7 @@ impl Decision for MarkRolledBack {
         WriteKind::Recovery
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         if on.state.own_recovery_mark().is_some() {
             let message = Message::new(
                 "database_already_unconfirmed",
@@ -98,7 +98,7 @@ impl Decision for ClearClone {
         WriteKind::Recovery
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         if !on.state.is_cloned() {
             let message = Message::new(
                 "no_clone_detected",
@@ -121,7 +121,7 @@ impl Decision for CompleteReview {
 
     const NAME: &'static str = "review_restore";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let remove = |id: &str| Change::remove_if_present::<PendingReview>(on.state, id);
         Ok(((), PendingReview::IDS.into_iter().filter_map(remove).collect()))
     }
@@ -148,7 +148,7 @@ impl Decision for ResumeWithoutPeers {
         self.peer.clone().unwrap_or_default()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let problem = match (&self.peer, on.state.is_recovering()) {
             (Some(name), true) => return Ok(((), vec![Change::Resume(Some(find_peer(on.state, name.trim())?))])),
             (None, false) if on.state.has_stale_data() => return Ok(((), vec![Change::Resume(None)])),
@@ -224,8 +224,8 @@ impl<Q: Question> Question for DuringBootstrap<Q> {
         self.0.subject_parts()
     }
 
-    fn is_worth_a_line(answer: &Self::Answer) -> bool {
-        Q::is_worth_a_line(answer)
+    fn is_audited(answer: &Self::Answer) -> bool {
+        Q::is_audited(answer)
     }
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {

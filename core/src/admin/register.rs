@@ -120,7 +120,7 @@ impl Decision for Register {
         self.document.get("client_name").and_then(Value::as_str).unwrap_or_default().chars().take(80).collect()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<Value, OAuthError> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<Value, OAuthError> {
         if self.is_for_mcp(on) {
             let mut record = McpClient::register(&self.document)?;
             record["client_id_issued_at"] = on.now.wall.seconds().into();
@@ -184,7 +184,7 @@ impl Decision for ManageRegistration {
         self.id.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<Value, OAuthError> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<Value, OAuthError> {
         let bad_token = || invalid_token("the registration access token is not valid for this client");
         let unknown = || EarlyExit::Missing(on.state.newer_lookup(DataKey::Client(self.id.clone())), bad_token());
         let (client, secrets) = (on.state.get::<Client>(&self.id), on.state.get::<ClientSecret>(&self.id));

@@ -46,7 +46,7 @@ impl Decision for RenameUser {
         rename_details(before.user_name(&self.user), &name)
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let (state, key) = (on.state, self.user.as_str());
         let user = state.user(key).ok_or_else(|| Refusal::not_found("user", key))?;
         rename(on, Namespace::Users, key, Some(user.sub), &self.name)
@@ -67,7 +67,7 @@ impl Decision for RenameGroup {
         rename_details(before.group_name(&self.group), &self.name)
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let (state, key, name) = (on.state, self.group.as_str(), self.name.as_str());
         state.get::<Group>(key).ok_or_else(|| Refusal::not_found("group", key))?;
         rename(on, Namespace::Groups, key, None, name)

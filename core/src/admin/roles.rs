@@ -33,7 +33,7 @@ impl Decision for SetRoleGroups {
         fields.map(|(field, key)| (field.to_owned(), json!(key))).collect_tree()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let (state, [admin, helper]) = (on.state, self.group_keys(on.state));
         // Role 0 is the administrator role, and role 1 is the help desk role.
         let differs = |role: usize| {

@@ -68,7 +68,7 @@ impl Decision for EndSession {
         WriteKind::Restriction
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         Ok(((), sign_out(on, self.sid, self.expires).into_iter().collect()))
     }
 }
@@ -88,11 +88,12 @@ impl Decision for EndListedSession {
     }
 
     /// If the session is not listed here, a peer is asked: it may have listed the session a moment ago.
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let entry = EntryId::session(self.sid);
         match on.state.listed_session(&self.user, self.sid, on.now.wall) {
             Some(session) => {
-                let end = Change::Void { entry, expiry: sign_out_expiry(on, Some(session.expires)), owner: None };
+                let end =
+                    Change::Invalidate { entry, expiry: sign_out_expiry(on, Some(session.expires)), owner: None };
                 Ok(((), vec![end]))
             }
             None if on.state.entries.contains(&entry) => Ok(((), Vec::new())),
@@ -121,7 +122,7 @@ impl Decision for EndSessions {
         self.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         check_name("user", &self.user)?;
         let mut changes = Change::revoke(Revocation::User(&self.user), on.state);
         changes.extend(Change::revoke(Revocation::Recovery(&self.user, on.now.wall), on.state));
@@ -143,7 +144,7 @@ impl Decision for EndOwnSessions {
         self.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         Ok(((), Change::revoke(Revocation::User(&self.user), on.state)))
     }
 }
@@ -158,7 +159,7 @@ impl Decision for RevokeEverything {
         WriteKind::Restriction
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<Vec<String>> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<Vec<String>> {
         // A withheld role can take effect later, with the same credentials.
         let group = on.state.admin_group();
         let administrators = on.state.members_after(group, "").map(str::to_owned).collect();

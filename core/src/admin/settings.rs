@@ -88,7 +88,7 @@ impl Decision for SaveSettings {
         details
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let stored = on.state.sections().map(|(name, _)| name);
         let names: BTreeSet<&SectionName> =
             stored.chain(self.updates.iter().map(|update| &update.section)).collect_tree();
@@ -351,7 +351,7 @@ impl Decision for RemoveSettings {
         self.section.to_string()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let (state, section) = (on.state, &self.section);
         let Some(current) = state.section(section) else {
             if let Some(change) = stop_final_provisioning(state, section) {
@@ -409,7 +409,7 @@ pub(super) fn provisioning_removal(on: &Context<'_>, app: &str) -> Result<Vec<Ch
     if on.state.section(&section).is_none() {
         return Ok(Vec::new());
     }
-    Ok(RemoveSettings { section }.judge(on)?.1)
+    Ok(RemoveSettings { section }.evaluate(on)?.1)
 }
 
 /// How often a section has been removed.

@@ -39,7 +39,7 @@ impl Decision for ReleaseHost {
         AuditDetails::from_iter(app.map(|app| ("wildcard_app".to_owned(), json!(app))))
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let host = self.normalized_host();
 
         if let Some((app, _)) = on.state.apps_with_host(&host).next() {

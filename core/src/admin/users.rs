@@ -92,7 +92,7 @@ impl Decision for AddUser {
         self.name.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<Sub> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<Sub> {
         self.add_user(on, NameClaimant::Administrator)
     }
 }
@@ -129,7 +129,7 @@ impl Decision for EditUser {
         self.name.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let user = on.state.user(&self.name).ok_or_else(|| not_found(&self.name))?;
         let mut profile = patch_profile(user.profile, &self.profile)?;
         if user.profile.verified_address().is_some_and(|old| profile.email.as_deref().is_some_and(|new| new != old))
@@ -195,12 +195,12 @@ impl Decision for UpdateUser {
             .collect_tree()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
-        let ((), mut changes) = self.edit.judge(on)?;
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
+        let ((), mut changes) = self.edit.evaluate(on)?;
         for (groups, belongs) in self.membership_diff(on.state).into_iter().zip([true, false]) {
             for group in groups {
                 let membership = SetMembership { user: self.edit.name.clone(), group: group.to_owned(), belongs };
-                changes.extend(membership.judge(on)?.1);
+                changes.extend(membership.evaluate(on)?.1);
             }
         }
         // Each membership was decided on the same record, so the last one would replace the others' acceptance.
@@ -226,7 +226,7 @@ impl Decision for SetDisabled {
         Some(SubjectParts::UserStatus { user: self.name.clone(), is_disabled: self.disabled })
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let Some(user) = on.state.user(&self.name) else {
             return Err(not_found(&self.name).into());
         };
@@ -288,7 +288,7 @@ impl Decision for DeleteUser {
         self.name.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let Some(user) = on.state.user(&self.name) else {
             return Err(not_found(&self.name).into());
         };

@@ -18,7 +18,7 @@ const LISTED: Duration = Duration::from_secs(24 * 3600);
 
 /// The membership status of a node, according to this node's state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Standing {
+pub enum MembershipStatus {
     /// The node belongs to the cluster, or is a pinned peer where there is no cluster key.
     Member,
     /// It left by itself.
@@ -29,26 +29,28 @@ pub enum Standing {
     Stranger,
 }
 
-impl Standing {
+impl MembershipStatus {
     /// The stable name in answers.
     pub fn name(self) -> &'static str {
         match self {
-            Standing::Member => "member",
-            Standing::Left => "left",
-            Standing::PutOut => "expelled",
-            Standing::Stranger => "unknown",
+            MembershipStatus::Member => "member",
+            MembershipStatus::Left => "left",
+            MembershipStatus::PutOut => "expelled",
+            MembershipStatus::Stranger => "unknown",
         }
     }
 }
 
 /// The membership status of `node` in the cluster.
-pub fn standing(view: &View, node: NodeId) -> Standing {
+pub fn membership_status(view: &View, node: NodeId) -> MembershipStatus {
     let roster = &view.roster;
     match () {
-        () if roster.has_left(node) => Standing::Left,
-        () if roster.is_removed(node) => Standing::PutOut,
-        () if roster.key().is_none() || roster.is_member(node) || view.pinned.contains_key(&node) => Standing::Member,
-        () => Standing::Stranger,
+        () if roster.has_left(node) => MembershipStatus::Left,
+        () if roster.is_removed(node) => MembershipStatus::PutOut,
+        () if roster.key().is_none() || roster.is_member(node) || view.pinned.contains_key(&node) => {
+            MembershipStatus::Member
+        }
+        () => MembershipStatus::Stranger,
     }
 }
 
@@ -162,7 +164,7 @@ pub(crate) fn departed_keys(view: &View, record: &NodeRecord) -> Vec<PublishedKe
 ///
 /// # Errors
 /// [`Reject::Forged`].
-pub fn judge(record: &NodeRecord, key: &dyn VerifyingKey, cluster: &[u8; 16]) -> Result<(), Reject> {
+pub fn evaluate(record: &NodeRecord, key: &dyn VerifyingKey, cluster: &[u8; 16]) -> Result<(), Reject> {
     let names_itself = record.node == NodeId(node_id(&record.gossip_key));
     if names_itself && record::verify(record, key, cluster) { Ok(()) } else { Err(Reject::Forged) }
 }

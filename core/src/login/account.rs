@@ -249,7 +249,7 @@ impl Decision for ChangePassword {
         self.session.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<(), AccountFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<(), AccountFault> {
         set_password(on, &self.session, &self.password)
     }
 }
@@ -284,7 +284,7 @@ impl Decision for SetUpAuthenticator {
 
     const NAME: &'static str = "set_up_authenticator";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<AuthenticatorSetup, AccountFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<AuthenticatorSetup, AccountFault> {
         self.session.require_recent_sign_in(on)?;
         Ok((begin_totp_setup(on, &self.session.user, self.session.sub, Some(self.session.sid))?, Vec::new()))
     }
@@ -301,7 +301,7 @@ impl Decision for ConfirmAuthenticator {
         self.session.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<PlainRecoveryCodes, AccountFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<PlainRecoveryCodes, AccountFault> {
         // Installing an authenticator app takes time, so a sign-in that was recent at the start of the setup suffices.
         if began_in_session(on, &self.hidden, &self.session) && self.session.has_all_factors(on.state) {
             self.session.revalidate(on)?;
@@ -364,7 +364,7 @@ impl Decision for NewRecoveryCodes {
         self.session.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<PlainRecoveryCodes, AccountFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<PlainRecoveryCodes, AccountFault> {
         self.session.require_recent_sign_in(on)?;
         let user = &self.session.user;
         if on.state.authenticator(user).is_none() && on.state.usable_passkeys(user).is_empty() {
@@ -386,7 +386,7 @@ impl Decision for DisableSecondFactor {
         self.session.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<(), AccountFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<(), AccountFault> {
         self.session.require_recent_sign_in(on)?;
         let user = &self.session.user;
         check_factor_removable(on.state, user, "second_factor")?;
@@ -403,7 +403,7 @@ impl Decision for BeginPasskeyRegistration {
 
     const NAME: &'static str = "new_passkey";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<Value, AccountFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<Value, AccountFault> {
         self.session.require_recent_sign_in(on)?;
         let Session { sid, user, sub, .. } = &self.session;
         Ok((passkey_options(on, user, *sub, sid)?, Vec::new()))
@@ -437,7 +437,7 @@ impl Decision for AddPasskey {
         self.session.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<(), AccountFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<(), AccountFault> {
         self.session.require_enrolled(on.state)?;
         self.register_passkey(on, on.state.must_enrol(&self.session.user)).map(|(_, changes)| ((), changes))
     }
@@ -525,7 +525,7 @@ impl Decision for RemovePasskey {
         self.session.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<(), AccountFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<(), AccountFault> {
         self.session.require_recent_sign_in(on)?;
         let user = &self.session.user;
         let own = on.state.passkeys(user);
@@ -562,7 +562,7 @@ impl Decision for UnlinkUpstream {
         self.session.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<(), AccountFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<(), AccountFault> {
         self.session.require_recent_sign_in(on)?;
         let user = &self.session.user;
         let own = on.state.upstream_identities(user);
@@ -598,9 +598,9 @@ impl Decision for ContinueSession {
 
     const NAME: &'static str = "continue_session";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<IssuedSession, LoginFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<IssuedSession, LoginFault> {
         let receipt = Receipt { last_cutoff: u64::MAX, ..Receipt::default() };
-        ReissueSession { session: self.session.clone(), receipt }.judge(on)
+        ReissueSession { session: self.session.clone(), receipt }.evaluate(on)
     }
 }
 
@@ -610,7 +610,7 @@ impl Decision for ReissueSession {
 
     const NAME: &'static str = "continue_session";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<IssuedSession, LoginFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<IssuedSession, LoginFault> {
         let known = on.state.with_own_cutoffs(&self.session.user, &self.session.known, self.receipt.last_cutoff);
         let session = Session { sid: *on.crypto.bytes(), known, ..self.session.clone() };
         let cookie = session::encrypt_cookie(on, &session).ok_or(LoginFault::NotReady)?;

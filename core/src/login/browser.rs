@@ -25,7 +25,7 @@ impl Decision for IssueBrowserSession {
 
     const NAME: &'static str = "keep_in_browser";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<IssuedSession, LoginFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<IssuedSession, LoginFault> {
         let stays = self.stays && on.state.allows_stay_signed_in();
         let mut session = Session { in_browser: true, stays, ..self.session.clone() };
         if stays {

@@ -34,7 +34,7 @@ pub(crate) fn directory_status(on: &Context<'_>, user: &str) -> DirectoryStatus 
     let Some(directory) = on.state.directory() else { return DirectoryStatus::Unavailable };
     match on.known.directory_response() {
         None => {
-            DirectoryStatus::NeedsQuery(Work::AskDirectory(DirectoryQuery::Person { subject: subject.to_owned() }))
+            DirectoryStatus::NeedsQuery(Work::QueryDirectory(DirectoryQuery::Person { subject: subject.to_owned() }))
         }
         Some(DirectoryResponse::Person { subject: found, claims })
             if found == subject && !claims.contains_key(ExternalIdentity::DENIAL_CLAIM) =>
@@ -106,7 +106,7 @@ pub(crate) fn new_user_status(on: &Context<'_>, username: &str) -> NewUserStatus
     let Some(directory) = on.state.directory() else { return NewUserStatus::NotFound };
     match on.known.directory_response() {
         None => {
-            NewUserStatus::NeedsQuery(Work::AskDirectory(DirectoryQuery::Named { username: username.to_owned() }))
+            NewUserStatus::NeedsQuery(Work::QueryDirectory(DirectoryQuery::Named { username: username.to_owned() }))
         }
         Some(DirectoryResponse::Person { claims, .. }) if claims.contains_key(ExternalIdentity::DENIAL_CLAIM) => {
             NewUserStatus::Inactive

@@ -182,7 +182,7 @@ impl Decision for ReadEnrolment {
 
     const NAME: &'static str = "read_enrolment";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<EnrolmentStatus, LoginFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<EnrolmentStatus, LoginFault> {
         let (PendingLogin { user, .. }, needs_link) = self.0.verify_ticket_and_link(on)?;
         Ok((EnrolmentStatus { user, needs_link }, Vec::new()))
     }
@@ -194,7 +194,7 @@ impl Decision for BeginAuthenticatorEnrolment {
 
     const NAME: &'static str = "begin_authenticator_enrolment";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<AuthenticatorSetup, AccountFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<AuthenticatorSetup, AccountFault> {
         let PendingLogin { user, sub, .. } = self.0.check_may_enrol(on)?;
         Ok((totp_setup::begin_totp_setup(on, &user, sub, None)?, Vec::new()))
     }
@@ -207,7 +207,7 @@ impl Decision for BeginPasskeyEnrolment {
 
     const NAME: &'static str = "begin_passkey_enrolment";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<Value, AccountFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<Value, AccountFault> {
         let PendingLogin { user, sub, .. } = self.0.check_may_enrol(on)?;
         Ok((account::passkey_options(on, &user, sub, &self.0.challenge_binding())?, Vec::new()))
     }
@@ -223,7 +223,7 @@ impl Decision for Enrol {
         self.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<EnrolmentResult, AccountFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<EnrolmentResult, AccountFault> {
         let PendingLogin { user, sub, first_method: first, .. } = self.proof.check_may_enrol(on)?;
         // The caller supplies the name that `subject` reports, so it must match the user in the ticket.
         if user != self.user {
@@ -259,7 +259,7 @@ impl Decision for DemandSecondFactor {
 
     const NAME: &'static str = "demand_second_factor";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<Ticket, LoginFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<Ticket, LoginFault> {
         let Session { user, sub, amr, .. } = &self.session;
         on.state.check(&self.session, on.now.wall).map_err(second_factor::to_login_fault)?;
         let first = PendingLogin::new(on, user, *sub, amr.first().ok_or(LoginFault::TooLate)?);
@@ -278,7 +278,7 @@ impl Decision for ResumeEnrolment {
 
     const NAME: &'static str = "resume_enrolment";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<Ticket, LoginFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<Ticket, LoginFault> {
         let Outcome::Done { answer: Ok(session), .. } = self.0.validate_without_policy(on) else {
             return Err(LoginFault::TooLate.into());
         };
@@ -289,7 +289,7 @@ impl Decision for ResumeEnrolment {
         {
             return Err(LoginFault::TooLate.into());
         }
-        DemandSecondFactor { session, is_permitted: false }.judge(on)
+        DemandSecondFactor { session, is_permitted: false }.evaluate(on)
     }
 }
 

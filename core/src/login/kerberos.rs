@@ -83,7 +83,7 @@ impl Decision for LogInWithKerberos {
         self.principal[..self.principal.floor_char_boundary(MAX_PRINCIPAL_BYTES)].to_owned()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<FirstFactorResult, KerberosFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<FirstFactorResult, KerberosFault> {
         // A node that is catching up may not know yet that the authenticator was used.
         if !on.state.may(Activity::Issue(on.now)) {
             return Err(KerberosFault::NotReady.into());
@@ -108,7 +108,7 @@ impl Decision for LogInWithKerberos {
             // This crate does no I/O: the node queries the directory, and then evaluates this request again.
             None => {
                 let principal = self.principal.clone();
-                return Err(EarlyExit::Work(Work::AskDirectory(DirectoryQuery::Principal { principal })));
+                return Err(EarlyExit::Work(Work::QueryDirectory(DirectoryQuery::Principal { principal })));
             }
         };
         let identity = ExternalIdentity { upstream: directory.name.clone(), subject, claims, authenticated: None };
@@ -124,7 +124,7 @@ impl Decision for LogInWithKerberos {
         changes.extend(clear_revocation(on.state, directory, &identity.subject));
         // This replicated entry is the replay cache that is checked above, so other nodes reject the authenticator
         // too.
-        changes.push(Change::Void { entry, expiry: on.now.wall.after(KERBEROS_REPLAY_TTL), owner: None });
+        changes.push(Change::Invalidate { entry, expiry: on.now.wall.after(KERBEROS_REPLAY_TTL), owner: None });
         Ok((first_factor, changes))
     }
 }

@@ -466,7 +466,7 @@ impl Decision for MakeLink {
         Some(state.link_permission(&self.user))
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<Option<Link>, Refusal> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<Option<Link>, Refusal> {
         self.create_link(on, None)
     }
 }
@@ -481,7 +481,7 @@ impl Decision for MakeMailedLink {
         Decision::subject_parts(&self.like)
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<Option<Link>, Refusal> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<Option<Link>, Refusal> {
         self.like.create_link(on, Some(&self.address))
     }
 }
@@ -492,7 +492,7 @@ impl Decision for ReadLink {
 
     const NAME: &'static str = "read_link";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<LinkInfo, LinkFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<LinkInfo, LinkFault> {
         let payload = LinkPayload::decrypt_and_validate(on, &self.link)?;
         let ticket = payload.sign_in_by_link(on, self.session.as_ref())?.err();
         let (expires, purpose) = (payload.expires_at(), payload.purpose);
@@ -515,7 +515,7 @@ impl Decision for SetPasswordByLink {
         self.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<Session, LinkFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<Session, LinkFault> {
         let set = |session: &Session| set_password(on, session, &self.password);
         let ((session, ()), changes) =
             with_link_session(on, &PASSWORD_PURPOSES, &self.link, &self.user, self.session.as_ref(), set)?;
@@ -530,9 +530,9 @@ impl Decision for NewPasskeyByLink {
 
     const NAME: &'static str = "new_passkey_by_link";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<Value, LinkFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<Value, LinkFault> {
         enrolment::check_invitation_may_enrol(on, &self.link)?;
-        let action = |session: &Session| BeginPasskeyRegistration { session: session.clone() }.judge(on);
+        let action = |session: &Session| BeginPasskeyRegistration { session: session.clone() }.evaluate(on);
         let ((_, mut options), changes) =
             with_link_session(on, &[LinkPurpose::Invitation], &self.link, &self.user, self.session.as_ref(), action)?;
         // Without a password, the browser has to find the passkey by itself, and the passkey has to verify its owner.
@@ -553,7 +553,7 @@ impl Decision for AddPasskeyByLink {
         self.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<Session, LinkFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<Session, LinkFault> {
         enrolment::check_invitation_may_enrol(on, &self.link)?;
         let add = |session: &Session| {
             let (name, answer) = (self.name.clone(), self.answer.clone());

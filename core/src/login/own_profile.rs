@@ -136,7 +136,7 @@ impl Decision for SetDisplayName {
         self.session.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<(), AccountFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<(), AccountFault> {
         let (user, key) = (session_user(on, &self.session)?, &self.session.user);
         check_profile_is_local(on.state, key, "name")?;
         let name = Some(display_name(&self.name)).filter(|name| !name.is_empty());
@@ -183,7 +183,7 @@ impl Decision for RequestEmailChange {
         email_address(&self.address).into_iter().map(|address| ("email".to_owned(), json!(address))).collect_tree()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<EmailConfirmation, AccountFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<EmailConfirmation, AccountFault> {
         // The address receives password reset links, so changing it requires a recent sign-in.
         self.session.require_recent_sign_in(on)?;
         let (user, key) = (session_user(on, &self.session)?, &self.session.user);
@@ -218,7 +218,7 @@ impl Decision for CancelEmailChange {
         self.session.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<(), AccountFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<(), AccountFault> {
         session_user(on, &self.session)?;
         let key = &self.session.user;
         let stored = on.state.value(EmailChange::COLLECTION, key);
@@ -262,7 +262,7 @@ impl Decision for ReadEmailLink {
 
     const NAME: &'static str = "read_email_link";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<EmailLink, EmailLinkFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<EmailLink, EmailLinkFault> {
         Ok((validate_email_link(on, &self.link)?.0, Vec::new()))
     }
 }
@@ -277,7 +277,7 @@ impl Decision for ConfirmEmailChange {
         self.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<EmailLink, EmailLinkFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<EmailLink, EmailLinkFault> {
         let (link, user) = validate_email_link(on, &self.link)?;
         let (key, address) = (link.user.as_str(), link.address.as_str());
         if key != self.user {

@@ -109,7 +109,7 @@ pub(super) fn consume_challenge(
     // The record must outlive the challenge on every clock within the allowed drift, or the response could be
     // replayed.
     let expiry = expires.after(on.state.config.gossip.max_clock_drift * 2);
-    Ok(Change::Void { entry, expiry, owner: None })
+    Ok(Change::Invalidate { entry, expiry, owner: None })
 }
 
 /// The relying party of this cluster.
@@ -147,7 +147,7 @@ impl Decision for BeginPasskeyLogin {
 
     const NAME: &'static str = "ask_for_passkey";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<Value, LoginFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<Value, LoginFault> {
         let ticket = PendingLogin::from_ticket(on, &self.browser).ok();
         let user_passkeys =
             ticket.as_ref().map(|first_factor| on.state.usable_passkeys(&first_factor.user)).unwrap_or_default();
@@ -188,7 +188,7 @@ impl Decision for LogInWithPasskey {
 
     const NAME: &'static str = "passkey_login";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<IssuedSession, LoginFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<IssuedSession, LoginFault> {
         let (logged_in, mut changes) = self.log_in(on)?;
         // After a first factor, the user's external account has already been checked.
         if PendingLogin::from_ticket(on, &self.browser).is_err() {

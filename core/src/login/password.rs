@@ -124,7 +124,7 @@ impl Decision for LogIn {
         self.username.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<FirstFactorResult, LoginFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<FirstFactorResult, LoginFault> {
         // A node that may lack the current password checks none, so that the attempt does not count.
         if !on.state.may(Activity::Validate) {
             return Err(LoginFault::NotReady.into());
@@ -254,7 +254,7 @@ impl LogIn {
             None => {
                 let username = retry.map_or(self.username.as_str(), |(key, _)| key).to_owned();
                 let password = self.password.clone();
-                return Err(EarlyExit::Work(Work::AskDirectory(DirectoryQuery::Password { username, password })));
+                return Err(EarlyExit::Work(Work::QueryDirectory(DirectoryQuery::Password { username, password })));
             }
         };
         if self.would_duplicate_local_user(on.state, directory, &subject) {

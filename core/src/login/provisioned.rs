@@ -74,7 +74,7 @@ impl<'a> ProvisionedAccount<'a> {
             return UpstreamFault::Disabled.into();
         };
         self.changes.push(Change::scim_mark(mark));
-        EarlyExit::Punished(UpstreamFault::Disabled, self.changes)
+        EarlyExit::RefusedWithChanges(UpstreamFault::Disabled, self.changes)
     }
 }
 

@@ -42,7 +42,7 @@ impl Decision for RenewSession {
         self.session.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<RenewedSession, LoginFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<RenewedSession, LoginFault> {
         let previous = session::revocable_session(on, &self.former);
         let previous = mutate!(SessionNotContinued, previous, { None });
         let (session, replaced, change) =
@@ -96,5 +96,5 @@ fn extend_session_clients(view: &View, session: &Session) -> Option<Change> {
         is_needed.then(|| SessionClients { user, sub, known, ..SessionClients::default() })
     })?;
     let owner = Some(CutoffSubject::User(&session.user).entry());
-    Some(Change::Enter { entry, value: clients.write(), expiry: session.expires, owner })
+    Some(Change::InsertEntry { entry, value: clients.write(), expiry: session.expires, owner })
 }

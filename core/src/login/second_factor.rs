@@ -310,7 +310,7 @@ pub(super) fn consume_totp_code(on: &Context<'_>, user: &str, sub: Sub, key: &To
     // A code must not be accepted twice (RFC 6238, section 5.2), so its time step is recorded until it expires.
     let entry = used_factor_id(&[b"code", &sub.0, user.as_bytes(), &step.to_be_bytes()]);
     let expiry = totp::step_expiry(key, step, on.state.config.gossip.max_clock_drift);
-    (!on.state.entries.contains(&entry)).then_some(Change::Void { entry, expiry, owner: None })
+    (!on.state.entries.contains(&entry)).then_some(Change::Invalidate { entry, expiry, owner: None })
 }
 
 /// Derives the ID of the entry that records the use of a single-use factor.
@@ -331,7 +331,7 @@ impl Decision for VerifySecondFactor {
 
     const NAME: &'static str = "second_factor";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<IssuedSession, LoginFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<IssuedSession, LoginFault> {
         mutate!(EnrolmentTicketOpensSession, {
             if let Ok(EnrolmentTicket { pending_login: first, .. }) =
                 EnrolmentTicket::decrypt_and_validate(on, &self.ticket)
@@ -375,7 +375,7 @@ impl Decision for ReadTicket {
 
     const NAME: &'static str = "read_ticket";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<SecondFactorOptions, LoginFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<SecondFactorOptions, LoginFault> {
         let PendingLogin { user, .. } = PendingLogin::from_ticket(on, &self.ticket)?;
         let has_app = on.state.authenticator(&user).is_some();
         let has_passkey = !on.state.usable_passkeys(&user).is_empty();

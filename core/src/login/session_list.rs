@@ -35,7 +35,7 @@ impl Question for AddToSessionList {
         let entries = [(entry, value, list_entry_expiry(expires))]
             .into_iter()
             .chain(on.state.sign_in_records(session.sub, on.now.wall));
-        let changes = entries.map(|(entry, value, expiry)| Change::Enter { entry, value, expiry, owner: None });
+        let changes = entries.map(|(entry, value, expiry)| Change::InsertEntry { entry, value, expiry, owner: None });
         Outcome::Done { answer: (), changes: changes.collect() }
     }
 }

@@ -14,7 +14,7 @@ const DAY_MS: u64 = 24 * 3600 * 1000;
 /// The change that ends a session; `None` if it has ended already. `known_expiry` is the expiry of one of its cookies.
 pub(crate) fn sign_out(on: &Context<'_>, sid: [u8; 16], known_expiry: Option<Wall>) -> Option<Change> {
     let (entry, expiry) = (EntryId::session(sid), sign_out_expiry(on, known_expiry));
-    (!on.state.entries.contains(&entry)).then_some(Change::Void { entry, expiry, owner: None })
+    (!on.state.entries.contains(&entry)).then_some(Change::Invalidate { entry, expiry, owner: None })
 }
 
 /// When a sign-out may be forgotten: after every cookie of the session has expired, including those that a node has yet

@@ -124,7 +124,7 @@ impl Decision for LogInFromUpstream {
         Some(SubjectParts::Account { account: self.0.subject.clone(), provider: self.0.upstream.clone() })
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<FirstFactorResult, UpstreamFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<FirstFactorResult, UpstreamFault> {
         match self.0.provider(on.state) {
             Some(upstream) => sign_in(&self.0, upstream, on, amr::UPSTREAM),
             None => Err(UpstreamFault::Unknown.into()),
@@ -146,7 +146,7 @@ pub(super) fn sign_in(
     let id = UpstreamIdentity::id(upstream.account_issuer(), &identity.subject);
     if !identity.is_in_allowed_group(upstream) {
         let changes = identity.withdraw_access(on, upstream, &id);
-        return Err(EarlyExit::Punished(UpstreamFault::NotAllowed, changes));
+        return Err(EarlyExit::RefusedWithChanges(UpstreamFault::NotAllowed, changes));
     }
     if on.state.is_upstream_disabled(&id) {
         return Err(UpstreamFault::Disabled.into());
@@ -161,7 +161,7 @@ pub(super) fn sign_in(
         // The new user lacks the person's restrictions and factors, so an administrator must merge or enable them.
         changes.insert(0, Change::deny(status::USERS, &user));
         changes.push(Change::scim_mark(ScimMark::awaiting_approval_id(&user, sub)));
-        return Err(EarlyExit::Punished(UpstreamFault::Disabled, changes));
+        return Err(EarlyExit::RefusedWithChanges(UpstreamFault::Disabled, changes));
     }
     changes.extend(confirm_user(on, &id, &user)?);
     if let Some(removal) = remove_exposed_password(identity, upstream, on.state, &user) {
@@ -277,7 +277,7 @@ impl Decision for LinkUpstream {
         })
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<(), UpstreamFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<(), UpstreamFault> {
         let Some(upstream) = self.who.provider(on.state) else { return Err(UpstreamFault::Unknown.into()) };
         if !self.who.is_in_allowed_group(upstream) {
             return Err(UpstreamFault::NotAllowed.into());

@@ -68,25 +68,25 @@ mutant_table! {
 
     // LDAP.
     /// An open LDAP connection keeps its access after its credentials are revoked.
-    LdapBindingUnchecked "ldap-binding-unchecked" InWhole("regressions/ldap-access"),
+    LdapBindingUnchecked "ldap-binding-unchecked" InTurmoil("regressions/ldap-access"),
         "guarantee: signing a user out ends their LDAP connections on every node";
     /// A user binds to an app whose access rule does not admit them.
-    LdapBindSkipsRule "ldap-bind-skips-rule" InWhole("regressions/ldap-access"),
+    LdapBindSkipsRule "ldap-bind-skips-rule" InTurmoil("regressions/ldap-access"),
         "guarantee: every way to reach an app passes its access rule";
     /// A user who has a second factor binds with their account password.
-    LdapBindSkipsSecondFactor "ldap-bind-skips-factor" InWhole("regressions/ldap-access"),
+    LdapBindSkipsSecondFactor "ldap-bind-skips-factor" InTurmoil("regressions/ldap-access"),
         "guarantee: a password alone never signs in a user who has a second factor";
     /// A connection keeps its previous identity after a failed bind.
-    LdapFailedBindKeepsIdentity "ldap-keeps-identity" InWhole("regressions/ldap-access"),
+    LdapFailedBindKeepsIdentity "ldap-keeps-identity" InTurmoil("regressions/ldap-access"),
         "guarantee: a failed LDAP bind leaves the connection anonymous";
     /// Failed LDAP binds are not rate limited.
-    LdapGuessesUnlimited "ldap-guesses-unlimited" InWhole("regressions/ldap-access"),
+    LdapGuessesUnlimited "ldap-guesses-unlimited" InTurmoil("regressions/ldap-access"),
         "manual: a node allows ten failed binds for each user";
     /// An LDAP app lists users whom its access rule does not admit.
-    LdapListsAllUsers "ldap-lists-all-users" InWhole("regressions/ldap-access"),
+    LdapListsAllUsers "ldap-lists-all-users" InTurmoil("regressions/ldap-access"),
         "guarantee: an LDAP app sees only its own users";
     /// A connection that is bound as a user reads the entries of other users.
-    LdapUserReadsAll "ldap-user-reads-all" InWhole("regressions/ldap-access"),
+    LdapUserReadsAll "ldap-user-reads-all" InTurmoil("regressions/ldap-access"),
         "guarantee: only an app's bind account searches its users";
 
     // The explanation of access.
@@ -322,7 +322,7 @@ mutant_table! {
     /// A node that every peer rejects reports itself as ready.
     ReadyWhileRefused "ready-while-refused" ByTurmoilSeeds(0), "manual: readiness";
     /// After a failed write, a node serves the state of its new incarnation before any of that state is durable.
-    UndurableViewPublished "undurable-view-published" InWhole("regressions/lone-node-with-full-disk"),
+    UndurableViewPublished "undurable-view-published" InTurmoil("regressions/lone-node-with-full-disk"),
         "manual: a node without peers and with a full disk still validates tokens";
 
     // Keys.
@@ -331,10 +331,10 @@ mutant_table! {
     /// A retired key is removed immediately, before its last token expires.
     KeyForgottenEarly "key-forgotten-early" BySeeds(3), "design: tokens and keys";
     /// An ID token stops serving as a logout hint when its key leaves the JWK Set.
-    RetiredKeyHintRejected "retired-key-hint-rejected" InWhole("regressions/logout-hint-after-key-rotation"),
+    RetiredKeyHintRejected "retired-key-hint-rejected" InTurmoil("regressions/logout-hint-after-key-rotation"),
         "guarantee: an ID token is a valid hint for as long as its session lasts";
     /// A retired key still verifies logout hints after it was withdrawn.
-    WithdrawnKeyHintTrusted "withdrawn-key-hint-trusted" InWhole("regressions/logout-hint-after-key-rotation"),
+    WithdrawnKeyHintTrusted "withdrawn-key-hint-trusted" InTurmoil("regressions/logout-hint-after-key-rotation"),
         "guarantee: a withdrawn key verifies nothing";
     /// A new key is used for signing before caches have had time to fetch it.
     SignBeforePublish "sign-before-publish" BySeeds(3), "design: tokens and keys";
@@ -384,28 +384,28 @@ mutant_table! {
 
     // Kerberos and HBAC.
     /// A Kerberos authenticator that has opened a session opens another.
-    KerberosReplayAccepted "kerberos-replay-accepted" InWhole("regressions/kerberos"),
+    KerberosReplayAccepted "kerberos-replay-accepted" InTurmoil("regressions/kerberos"),
         "guarantee: a Kerberos authenticator is used once in a connected cluster";
     /// A used Kerberos token is accepted again after its unauthenticated parts are changed.
-    KerberosWrappingHashed "kerberos-wrapping-hashed" InWhole("regressions/kerberos"),
+    KerberosWrappingHashed "kerberos-wrapping-hashed" InTurmoil("regressions/kerberos"),
         "guarantee: a Kerberos authenticator is used once in a connected cluster";
     /// A principal of another realm signs in as the directory user with the same name.
-    KerberosRealmUnchecked "kerberos-realm-unchecked" InWhole("regressions/kerberos"),
+    KerberosRealmUnchecked "kerberos-realm-unchecked" InTurmoil("regressions/kerberos"),
         "guarantee: a ticket maps only to the directory user with that principal";
     /// A principal signs in as the local user with the same name.
-    KerberosMatchesLocalUser "kerberos-matches-local-user" InWhole("regressions/kerberos"),
+    KerberosMatchesLocalUser "kerberos-matches-local-user" InTurmoil("regressions/kerberos"),
         "guarantee: a ticket maps only to the directory user with that principal";
     /// A Kerberos session satisfies a request for a recent sign-in.
-    KerberosCountsAsFresh "kerberos-counts-as-fresh" InWhole("regressions/kerberos"),
+    KerberosCountsAsFresh "kerberos-counts-as-fresh" InTurmoil("regressions/kerberos"),
         "guarantee: Kerberos is never a fresh sign-in";
     /// The sign-in page requests a ticket right after the user has signed out.
-    KerberosUndoesSignOut "kerberos-undoes-sign-out" InWhole("regressions/kerberos"),
+    KerberosUndoesSignOut "kerberos-undoes-sign-out" InTurmoil("regressions/kerberos"),
         "manual: after signing out, the form is shown";
     /// A disabled HBAC rule grants access.
-    DisabledHbacRuleAllows "disabled-hbac-rule-allows" InWhole("regressions/kerberos"),
+    DisabledHbacRuleAllows "disabled-hbac-rule-allows" InTurmoil("regressions/kerberos"),
         "manual: only enabled HBAC rules grant access";
     /// A recheck keeps the members of the HBAC group when the rules allow no user.
-    HbacRemovalDeferred "hbac-removal-deferred" InWhole("regressions/kerberos"),
+    HbacRemovalDeferred "hbac-removal-deferred" InTurmoil("regressions/kerberos"),
         "guarantee: unreadable HBAC rules grant no access";
 
     // Authorization codes, refresh tokens, devices and consent.
@@ -445,7 +445,7 @@ mutant_table! {
     /// An app can refresh its tokens after the user has revoked consent.
     TakenBackServed "taken-back-served" BySeeds(945), "guarantee: revoking consent revokes the app's tokens";
     /// A retry after a lost or late response is treated as refresh token theft.
-    RetryIsTheft "retry-is-theft" InWhole("regressions/refresh-retried"),
+    RetryIsTheft "retry-is-theft" InTurmoil("regressions/refresh-retried"),
         "guarantee: a lost response does not sign a user out";
     /// A back-channel logout is marked as delivered although it was never sent.
     VisitedAppUntold "visited-app-untold" BySeeds(303), "OpenID Connect Back-Channel Logout, section 2.5";
@@ -456,22 +456,22 @@ mutant_table! {
     /// A user who was denied access to an app can still use it.
     AppDenialUnread "app-denial-unread" BySeeds(75), "guarantee: a denied user cannot use the app";
     /// Introspection reports a token as active to an app that the token's user cannot access.
-    IntrospectorRuleUnread "introspector-rule-unread" InWhole("regressions/exchange-after-revocation-and-denial"),
+    IntrospectorRuleUnread "introspector-rule-unread" InTurmoil("regressions/exchange-after-revocation-and-denial"),
         "guarantee: introspection rejects a denied user's tokens";
 
     // The replica link.
     /// A proof of the link secret from one session is accepted in any other session.
-    ExporterUnbound "exporter-unbound" InWhole("link-stolen-keys"), "design: the replica link";
+    ExporterUnbound "exporter-unbound" InTurmoil("link-stolen-keys"), "design: the replica link";
     /// A caller on the replica link can claim node IDs other than those of the session.
-    LinkIdsUnread "link-ids-unread" InWhole("link-stolen-keys"), "design: the replica link";
+    LinkIdsUnread "link-ids-unread" InTurmoil("link-stolen-keys"), "design: the replica link";
     /// Nodes without the link secret are accepted although it is required.
-    UnprovedLetIn "unproved-let-in" InWhole("link-secret-lost"),
+    UnprovedLetIn "unproved-let-in" InTurmoil("link-secret-lost"),
         "guarantee: a stolen identity alone cannot open a replica link";
     /// A replica link stays open after its link secret is removed.
-    WithdrawnSecretKept "withdrawn-secret-kept" InWhole("link-secret-lost"),
+    WithdrawnSecretKept "withdrawn-secret-kept" InTurmoil("link-secret-lost"),
         "guarantee: removing a link secret closes the links that use it";
     /// The additional link secret that is valid during a rotation is rejected.
-    PreviousSecretRefused "previous-secret-refused" InWhole("link-secret-changes"),
+    PreviousSecretRefused "previous-secret-refused" InTurmoil("link-secret-changes"),
         "guarantee: rotating the link secret causes no downtime";
 
     // Links, forward auth, API tokens, app passwords, MCP, SAML and second factors.
@@ -481,31 +481,31 @@ mutant_table! {
     LinkMakerUnjudged "link-maker-unjudged" ByPlan("reset-by-mail"),
         "guarantee: a link depends on its creator's permissions";
     /// A protected site's cookie is accepted after its session has ended.
-    SiteCookieOutlivesSession "site-cookie-outlives-session" InWhole("regressions/forward-auth"),
+    SiteCookieOutlivesSession "site-cookie-outlives-session" InTurmoil("regressions/forward-auth"),
         "guarantee: signing out closes protected sites with the next request";
     /// A protected site's cookie works again after a denial is lifted.
-    SiteCookieOutlivesDenial "site-cookie-outlives-denial" InWhole("regressions/forward-auth"),
+    SiteCookieOutlivesDenial "site-cookie-outlives-denial" InTurmoil("regressions/forward-auth"),
         "guarantee: lifting a denial revives no credential";
     /// The cookie of one host of a wildcard app is accepted on the other hosts.
-    SiteCookieOpensOtherHost "site-cookie-opens-other-host" InWhole("regressions/forward-auth"),
+    SiteCookieOpensOtherHost "site-cookie-opens-other-host" InTurmoil("regressions/forward-auth"),
         "guarantee: a site's cookie is bound to its origin";
     /// A forward auth check ignores the app's access rule.
-    SiteRuleUnchecked "site-rule-unchecked" InWhole("regressions/forward-auth"),
+    SiteRuleUnchecked "site-rule-unchecked" InTurmoil("regressions/forward-auth"),
         "guarantee: every check applies the current access rule";
     /// A code for a protected site is accepted in a browser that did not request it.
-    SiteCodeUnbound "site-code-unbound" InWhole("regressions/forward-auth"),
+    SiteCodeUnbound "site-code-unbound" InTurmoil("regressions/forward-auth"),
         "guarantee: a code counts only with the cookie of its sign-in";
     /// A code for a protected site is valid as long as its session.
-    SiteCodeNeverExpires "site-code-never-expires" InWhole("regressions/forward-auth"),
+    SiteCodeNeverExpires "site-code-never-expires" InTurmoil("regressions/forward-auth"),
         "manual: the callback accepts a code for 50 seconds";
     /// A wildcard app serves a host that another app has registered.
-    WildcardBeatsExactOrigin "wildcard-beats-exact-origin" InWhole("regressions/forward-auth"),
+    WildcardBeatsExactOrigin "wildcard-beats-exact-origin" InTurmoil("regressions/forward-auth"),
         "guarantee: the most specific app decides who may open a host";
     /// A request that already has an identity header is admitted.
-    ForgedHeaderAdmitted "forged-header-admitted" InWhole("regressions/forward-auth"),
+    ForgedHeaderAdmitted "forged-header-admitted" InTurmoil("regressions/forward-auth"),
         "guarantee: an app receives no identity header from a client";
     /// A page of another origin can write to a protected site, and open WebSockets.
-    CrossOriginWriteAdmitted "cross-origin-write-admitted" InWhole("regressions/forward-auth"),
+    CrossOriginWriteAdmitted "cross-origin-write-admitted" InTurmoil("regressions/forward-auth"),
         "manual: cross-origin writes and WebSockets get 403";
     /// A check believes an X-Original-URL with another host than the proxy routed by.
     OriginalUrlSelectsSite "original-url-selects-site" ByTurmoilSeeds(206),
@@ -520,65 +520,65 @@ mutant_table! {
     LinkOutlivesRole "link-outlives-role" BySeeds(125),
         "guarantee: a link is revoked when its creator loses their role";
     /// A password link stays valid after the API token that created it is revoked.
-    LinkOutlivesApiToken "link-outlives-api-token" InWhole("regressions/api-token-rights"),
+    LinkOutlivesApiToken "link-outlives-api-token" InTurmoil("regressions/api-token-rights"),
         "manual: revoking an API token ends the links that it created";
     /// An API token is accepted after its expiry time.
-    ApiTokenNeverExpires "api-token-never-expires" InWhole("regressions/api-token-rights"), "manual: API tokens expire";
+    ApiTokenNeverExpires "api-token-never-expires" InTurmoil("regressions/api-token-rights"), "manual: API tokens expire";
     /// An API token works again after its owner is disabled and enabled.
-    ApiTokenOutlivesOwner "api-token-outlives-owner" InWhole("regressions/api-token-partition"),
+    ApiTokenOutlivesOwner "api-token-outlives-owner" InTurmoil("regressions/api-token-partition"),
         "guarantee: enabling a user revives no API token";
     /// An API token keeps its role after its owner has lost theirs.
-    ApiTokenExceedsOwner "api-token-exceeds-owner" InWhole("regressions/api-token-rights"),
+    ApiTokenExceedsOwner "api-token-exceeds-owner" InTurmoil("regressions/api-token-rights"),
         "guarantee: an API token never exceeds its owner's current role";
     /// An API token with the admin role has all grants.
-    ApiTokenGrantUnchecked "api-token-grant-unchecked" InWhole("regressions/api-token-rights"),
+    ApiTokenGrantUnchecked "api-token-grant-unchecked" InTurmoil("regressions/api-token-rights"),
         "guarantee: an API token needs a separate grant to appoint administrators";
     /// A transfer on one side of a partition overrides an earlier revocation on the other side.
-    TransferRevivesApiToken "transfer-revives-api-token" InWhole("regressions/api-token-partition"),
+    TransferRevivesApiToken "transfer-revives-api-token" InTurmoil("regressions/api-token-partition"),
         "guarantee: a partition never revives a revoked API token";
     /// An app password is accepted after its expiry time.
-    AppPasswordNeverExpires "app-password-never-expires" InWhole("regressions/app-passwords"),
+    AppPasswordNeverExpires "app-password-never-expires" InTurmoil("regressions/app-passwords"),
         "manual: an app password can expire";
     /// An app password is accepted by all of its user's apps.
-    AppPasswordOpensOtherApp "app-password-opens-other-app" InWhole("regressions/app-passwords"),
+    AppPasswordOpensOtherApp "app-password-opens-other-app" InTurmoil("regressions/app-passwords"),
         "guarantee: an app password opens one app only";
     /// An app password stays valid after its user is signed out everywhere.
-    AppPasswordOutlivesRevocation "app-password-outlives-revocation" InWhole("regressions/app-passwords"),
+    AppPasswordOutlivesRevocation "app-password-outlives-revocation" InTurmoil("regressions/app-passwords"),
         "guarantee: signing a user out everywhere revokes their app passwords";
     /// An app password opens an app whose access rule excludes its user.
-    AppPasswordSkipsRule "app-password-skips-rule" InWhole("regressions/app-passwords"),
+    AppPasswordSkipsRule "app-password-skips-rule" InTurmoil("regressions/app-passwords"),
         "guarantee: every way to reach an app passes its access rule";
     /// An app password is checked against cutoffs, but not against permanent revocation marks.
-    AppPasswordIgnoresMarks "app-password-ignores-marks" InWhole("regressions/app-passwords"),
+    AppPasswordIgnoresMarks "app-password-ignores-marks" InTurmoil("regressions/app-passwords"),
         "guarantee: a revocation beats the concurrent creation of an app password";
     /// An MCP client refreshes its tokens after the server's access rule has excluded the user.
-    McpRuleUnread "mcp-rule-unread" InWhole("regressions/mcp-clients"),
+    McpRuleUnread "mcp-rule-unread" InTurmoil("regressions/mcp-clients"),
         "guarantee: an MCP server's access rule applies to every use of a grant";
     /// An MCP client's refresh token works again after the user's denial is lifted.
-    McpCutoffUnread "mcp-cutoff-unread" InWhole("regressions/mcp-clients"),
+    McpCutoffUnread "mcp-cutoff-unread" InTurmoil("regressions/mcp-clients"),
         "guarantee: lifting a denial revives no token";
     /// A blocked MCP client keeps its access.
-    McpClientListUnread "mcp-client-list-unread" InWhole("regressions/mcp-clients"),
+    McpClientListUnread "mcp-client-list-unread" InTurmoil("regressions/mcp-clients"),
         "manual: blocking an MCP client suspends its tokens";
     /// Consent for one MCP server also covers all others.
-    McpConsentShared "mcp-consent-shared" InWhole("regressions/mcp-clients"),
+    McpConsentShared "mcp-consent-shared" InTurmoil("regressions/mcp-clients"),
         "manual: consent applies to one MCP server";
     /// A revoked refresh token works while its MCP server allows reuse.
     ReusableRefreshOutlivesRevocation "reusable-refresh-outlives-revocation" ByTurmoilSeeds(7), REVOCATION_RULE;
     /// A client ID metadata document is accepted at a URL other than its own.
-    McpDocumentIdUnchecked "mcp-document-id-unchecked" InWhole("regressions/mcp-clients"),
+    McpDocumentIdUnchecked "mcp-document-id-unchecked" InTurmoil("regressions/mcp-clients"),
         "manual: a metadata document must name its own URL";
     /// A user who is denied access to a SAML app still gets assertions for it.
-    SamlAccessUnchecked "saml-access-unchecked" InWhole("regressions/saml"),
+    SamlAccessUnchecked "saml-access-unchecked" InTurmoil("regressions/saml"),
         "guarantee: every way to reach an app passes its access rule";
     /// An assertion is posted to any URL that the request names.
-    SamlConsumerUnchecked "saml-consumer-unchecked" InWhole("regressions/saml"),
+    SamlConsumerUnchecked "saml-consumer-unchecked" InTurmoil("regressions/saml"),
         "guarantee: SAML responses go only to registered URLs";
     /// An existing session satisfies a request with ForceAuthn.
-    SamlForceAuthnIgnored "saml-force-authn-ignored" InWhole("regressions/saml"),
+    SamlForceAuthnIgnored "saml-force-authn-ignored" InTurmoil("regressions/saml"),
         "manual: ForceAuthn requires a new sign-in";
     /// An app loses its certificate if another node deletes it while it is being activated.
-    SamlDeletionBeatsSwitch "saml-deletion-beats-switch" InWhole("regressions/saml"),
+    SamlDeletionBeatsSwitch "saml-deletion-beats-switch" InTurmoil("regressions/saml"),
         "guarantee: a partition never leaves a SAML app without its certificate";
     /// An emailed link still works after the email address has changed.
     LinkOutlivesAddress "link-outlives-address" BySeeds(15),
@@ -587,42 +587,42 @@ mutant_table! {
     MailedLinkOpensAdministrator "mailed-link-opens-admin" BySeeds(155),
         "guarantee: an emailed link never gives access to an administrator's account";
     /// Presenting a link and a second factor starts a full session without consuming the link.
-    LinkSessionServed "link-session-served" InWhole("regressions/link-with-a-second-factor"),
+    LinkSessionServed "link-session-served" InTurmoil("regressions/link-with-a-second-factor"),
         "guarantee: a link is single-use";
     /// A new email address inherits the previous address's verified status.
     NewAddressStaysVerified "new-address-stays-verified" BySeeds(65),
         "guarantee: reset links go only to a verified address";
     /// An email confirmation link still works after the user's password was changed.
-    EmailLinkOutlivesCutoff "email-link-outlives-cutoff" InWhole("regressions/own-email-change"),
+    EmailLinkOutlivesCutoff "email-link-outlives-cutoff" InTurmoil("regressions/own-email-change"),
         "guarantee: a credential is invalid once what it depends on has changed";
     /// An email confirmation link is accepted again after it was used.
-    EmailLinkReusable "email-link-reusable" InWhole("regressions/own-email-change"), "guarantee: a link is single-use";
+    EmailLinkReusable "email-link-reusable" InTurmoil("regressions/own-email-change"), "guarantee: a link is single-use";
     /// An emailed link works again when a provider changes the user's address and changes it back.
-    SourceChangeKeepsLinks "source-change-keeps-links" InWhole("regressions/upstream-profile-changes"),
+    SourceChangeKeepsLinks "source-change-keeps-links" InTurmoil("regressions/upstream-profile-changes"),
         "guarantee: an emailed link is valid only for its email address";
     /// A provider verifies an email address that is another user's verified address.
-    SourceTakesAddress "source-takes-address" InWhole("regressions/upstream-profile-changes"),
+    SourceTakesAddress "source-takes-address" InTurmoil("regressions/upstream-profile-changes"),
         "guarantee: a provider cannot affect other users";
     /// Signing in with a linked account replaces the user's name and email address.
-    LinkedAccountUpdatesProfile "linked-account-updates-profile" InWhole("regressions/upstream-profile-changes"),
+    LinkedAccountUpdatesProfile "linked-account-updates-profile" InTurmoil("regressions/upstream-profile-changes"),
         "guarantee: only the source that created a user updates their profile";
     /// Setting a new password does not revoke the user's sessions and tokens, or the link that was used.
     NewPasswordEndsNothing "new-password-ends-nothing" BySeeds(35), "guarantee: a link sets a password at most once";
     /// An administrator can assign a common password although a password policy is set.
-    PasswordPolicyIgnored "password-policy-ignored" InWhole("regressions/two-factor-policy"), "manual: password checks";
+    PasswordPolicyIgnored "password-policy-ignored" InTurmoil("regressions/two-factor-policy"), "manual: password checks";
     /// The second factor is never required.
     SecondFactorUnasked "second-factor-unasked" BySeeds(15),
         "guarantee: a link replaces only the password, not the second factor";
     /// A user who has a passkey meets an app's two-factor requirement, although their password alone works.
-    AnyPasskeyIsTwoFactors "any-passkey-is-two-factors" InWhole("regressions/passkey-beside-a-password"),
+    AnyPasskeyIsTwoFactors "any-passkey-is-two-factors" InTurmoil("regressions/passkey-beside-a-password"),
         "guarantee: an app's access rule is enforced";
 
     // Imports.
     /// A repeated import creates a user again who was deleted after the first one.
-    ImportRestoresUser "import-restores-user" InWhole("regressions/import-repeated"),
+    ImportRestoresUser "import-restores-user" InTurmoil("regressions/import-repeated"),
         "guarantee: a repeated import skips what it already wrote";
     /// An administrator of the source becomes an administrator without the option that allows it.
-    ImportGrantsRole "import-grants-role" InWhole("regressions/import-roles"),
+    ImportGrantsRole "import-grants-role" InTurmoil("regressions/import-roles"),
         "guarantee: an import grants no role without the administrators option";
     /// A repeated bulk invitation sends a second email.
     BulkInvitesTwice "bulk-invites-twice" ByTurmoilSeeds(14),
@@ -640,81 +640,81 @@ mutant_table! {
     ScimIdDependsOnNode "scim-id-depends-on-node" ByTurmoilSeeds(88),
         "manual: a person whom a source creates on two nodes is one user";
     /// Namesakes from two sources, imported concurrently, become one user with the groups of both.
-    ImportMergesSources "import-merges-sources" InWhole("regressions/import-roles"),
+    ImportMergesSources "import-merges-sources" InTurmoil("regressions/import-roles"),
         "guarantee: an import grants no role without the administrators option";
     /// A user who is disabled in the source is imported as enabled.
-    ImportEnablesUser "import-enables-user" InWhole("regressions/import-stays-closed"),
+    ImportEnablesUser "import-enables-user" InTurmoil("regressions/import-stays-closed"),
         "guarantee: what cannot be imported stays closed";
     /// A user whose second factor cannot be imported signs in with the password alone.
-    ImportDropsFactor "import-drops-factor" InWhole("regressions/import-stays-closed"),
+    ImportDropsFactor "import-drops-factor" InTurmoil("regressions/import-stays-closed"),
         "guarantee: what cannot be imported stays closed";
     /// An app whose access rule is lost admits all users.
-    ImportOpensApp "import-opens-app" InWhole("regressions/import-stays-closed"),
+    ImportOpensApp "import-opens-app" InTurmoil("regressions/import-stays-closed"),
         "guarantee: what cannot be imported stays closed";
     /// An upgraded hash is written as the app's current secret, and overrides a concurrent rotation.
-    UpgradeRewritesSecret "upgrade-rewrites-secret" InWhole("regressions/imported-secret"),
+    UpgradeRewritesSecret "upgrade-rewrites-secret" InTurmoil("regressions/imported-secret"),
         "guarantee: a hash upgrade never revives a client secret";
 
     // Imported identities.
     /// Apps receive a new sub for an imported user.
-    FormerSubjectIgnored "former-subject-ignored" InWhole("regressions/imported-identities"),
+    FormerSubjectIgnored "former-subject-ignored" InTurmoil("regressions/imported-identities"),
         "guarantee: an imported user keeps their sub";
     /// A new user gets the imported sub of a deleted user with the same name.
-    FormerSubjectInherited "former-subject-inherited" InWhole("regressions/imported-identities"),
+    FormerSubjectInherited "former-subject-inherited" InTurmoil("regressions/imported-identities"),
         "guarantee: a sub is never reused";
     /// A user who is imported without a sub gets the one that was derived for a deleted namesake.
-    ImportedSubReused "imported-sub-reused" InWhole("regressions/imported-identities"),
+    ImportedSubReused "imported-sub-reused" InTurmoil("regressions/imported-identities"),
         "guarantee: a sub is never reused";
     /// Two users who got the same sub on both sides of a partition can both sign in.
-    SharedSubjectServed "shared-subject-served" InWhole("regressions/imported-identities"),
+    SharedSubjectServed "shared-subject-served" InTurmoil("regressions/imported-identities"),
         "guarantee: a sub is never reused";
     /// A user whose authenticator app was imported signs in with the password alone.
-    ImportedAuthenticatorSkipped "imported-totp-skipped" InWhole("regressions/imported-identities"),
+    ImportedAuthenticatorSkipped "imported-totp-skipped" InTurmoil("regressions/imported-identities"),
         "guarantee: an imported user needs every factor that the source demanded";
     /// A user whose security key was a second factor at the source signs in with the password alone.
-    ImportedPasskeyOptional "imported-passkey-optional" InWhole("regressions/imported-identities"),
+    ImportedPasskeyOptional "imported-passkey-optional" InTurmoil("regressions/imported-identities"),
         "guarantee: an imported user needs every factor that the source demanded";
 
     // Renames.
     /// An app that was not switched to current names receives the new name of a user or a group.
-    RenameReachesAllApps "rename-reaches-all-apps" InWhole("regressions/rename-and-apps"),
+    RenameReachesAllApps "rename-reaches-all-apps" InTurmoil("regressions/rename-and-apps"),
         "guarantee: apps keep receiving original names";
     /// A name that two users got concurrently finds one of them.
-    ContestedAliasResolves "contested-alias-resolves" InWhole("regressions/conflicting-renames"),
+    ContestedAliasResolves "contested-alias-resolves" InTurmoil("regressions/conflicting-renames"),
         "guarantee: a contested name finds no one";
     /// A renamed user takes precedence over a user who was created with that name concurrently.
-    AliasBeatsKey "alias-beats-key" InWhole("regressions/conflicting-renames"),
+    AliasBeatsKey "alias-beats-key" InTurmoil("regressions/conflicting-renames"),
         "guarantee: an original name always finds its owner";
     /// A re-created user has the name that their predecessor got while being deleted.
-    AliasInherited "alias-inherited" InWhole("regressions/conflicting-renames"),
+    AliasInherited "alias-inherited" InTurmoil("regressions/conflicting-renames"),
         "guarantee: a new user inherits nothing from a deleted one";
     /// A visitor with an invitation link takes the name of a deleted user.
     DeletedNameClaimed "deleted-name-claimed" ByTurmoilSeeds(1431), "guarantee: a visitor cannot pass for another user";
 
     // Invitations of users and nodes.
     /// A reusable invitation creates more accounts than its limit allows.
-    InvitationLimitIgnored "invite-limit-ignored" InWhole("regressions/invitation-used-up"),
+    InvitationLimitIgnored "invite-limit-ignored" InTurmoil("regressions/invitation-used-up"),
         "guarantee: a node admits only the uses that an invitation has left";
     /// Concurrent uses of an invitation overwrite each other in the merge.
-    InvitationUsesLostInMerge "invite-uses-lost" InWhole("regressions/invitation-in-a-partition"),
+    InvitationUsesLostInMerge "invite-uses-lost" InTurmoil("regressions/invitation-in-a-partition"),
         "guarantee: after a partition, every use of an invitation counts and an excess is shown";
     /// A revoked invitation link still creates accounts.
-    InvitationOutlivesRevocation "invite-outlives-revocation" InWhole("regressions/invitation-ended"),
+    InvitationOutlivesRevocation "invite-outlives-revocation" InTurmoil("regressions/invitation-ended"),
         "guarantee: a revocation is permanent";
     /// An invitation works again when its demoted creator becomes an administrator again.
-    InvitationOutlivesRole "invite-outlives-role" InWhole("regressions/invitation-ended"),
+    InvitationOutlivesRole "invite-outlives-role" InTurmoil("regressions/invitation-ended"),
         "guarantee: an invitation ends with its creator's role";
     /// An invitation works again when its disabled creator is enabled.
-    InvitationOutlivesDisabling "invite-outlives-disabling" InWhole("regressions/invitation-ended"),
+    InvitationOutlivesDisabling "invite-outlives-disabling" InTurmoil("regressions/invitation-ended"),
         "guarantee: enabling a user revives nothing";
     /// An invitation can have the administrator or help desk group as a preset group.
-    InvitationGrantsRole "invite-grants-role" InWhole("regressions/invitation-used-up"),
+    InvitationGrantsRole "invite-grants-role" InTurmoil("regressions/invitation-used-up"),
         "guarantee: an invitation never creates an administrator or a help desk member";
     /// An invitation grants a new group that has the name of a deleted preset group.
-    InvitationGrantsRecreatedGroup "invite-grants-recreated-group" InWhole("regressions/invitation-used-up"),
+    InvitationGrantsRecreatedGroup "invite-grants-recreated-group" InTurmoil("regressions/invitation-used-up"),
         "guarantee: a group that is created again starts without members";
     /// A node joins with an invitation that was revoked.
-    RevokedNodeInvitationAccepted "revoked-invite-admits-node" InWhole("regressions/node-invitation-revoked"),
+    RevokedNodeInvitationAccepted "revoked-invite-admits-node" InTurmoil("regressions/node-invitation-revoked"),
         "guarantee: every node that has received a revocation refuses the invitation";
 
     // Concurrent changes to one account.
@@ -727,22 +727,22 @@ mutant_table! {
 
     // Policies.
     /// Of two concurrent policies, the later one applies even if it is laxer.
-    LaterPolicyWins "later-policy-wins" InWhole("regressions/two-factor-policy"),
+    LaterPolicyWins "later-policy-wins" InTurmoil("regressions/two-factor-policy"),
         "guarantee: a partition never weakens a policy";
     /// A session with one factor stays valid after a policy requires two.
-    PolicyUncheckedOnSession "policy-unchecked-on-session" InWhole("regressions/two-factor-policy"),
+    PolicyUncheckedOnSession "policy-unchecked-on-session" InTurmoil("regressions/two-factor-policy"),
         "guarantee: a policy applies to existing sessions and tokens";
     /// Tokens from a sign-in with one factor stay valid after a policy requires two.
-    PolicyUncheckedOnGrant "policy-unchecked-on-grant" InWhole("regressions/two-factor-policy"),
+    PolicyUncheckedOnGrant "policy-unchecked-on-grant" InTurmoil("regressions/two-factor-policy"),
         "guarantee: a policy applies to existing sessions and tokens";
     /// The second-factor check accepts an enrolment ticket with any code.
-    EnrolmentTicketOpensSession "enrolment-ticket-opens-session" InWhole("regressions/enrolment"),
+    EnrolmentTicketOpensSession "enrolment-ticket-opens-session" InTurmoil("regressions/enrolment"),
         "guarantee: an enrolment ticket opens only the enrolment pages";
     /// After a user's factors were reset, their password is enough to set up a new one.
-    EnrolmentAfterResetNeedsNoLink "enrolment-after-reset-needs-no-link" InWhole("regressions/enrolment"),
+    EnrolmentAfterResetNeedsNoLink "enrolment-after-reset-needs-no-link" InTurmoil("regressions/enrolment"),
         "guarantee: enrolment after a reset requires a link";
     /// Two concurrent first enrolments do not invalidate each other.
-    ConcurrentEnrolmentsValid "concurrent-enrolments-valid" InWhole("regressions/enrolment"),
+    ConcurrentEnrolmentsValid "concurrent-enrolments-valid" InTurmoil("regressions/enrolment"),
         "guarantee: the safer value wins";
 
     // The node's HTTP interface.
@@ -750,32 +750,32 @@ mutant_table! {
     SessionAlwaysPersistent "session-always-persistent" ByTurmoilSeeds(5),
         "guarantee: sessions last 8 hours unless the user chooses otherwise";
     /// The session cookie has a Max-Age even without "Stay signed in".
-    CookieOutlivesBrowser "cookie-outlives-browser" InWhole("regressions/sign-in-over-another-session"),
+    CookieOutlivesBrowser "cookie-outlives-browser" InTurmoil("regressions/sign-in-over-another-session"),
         "guarantee: closing the browser discards the session unless the user chooses otherwise";
     /// Cookies lack the Secure attribute where a proxy terminates TLS.
     CookieInsecureBehindProxy "cookie-insecure-behind-proxy" ByTurmoilSeeds(5),
         "guarantee: cookies are Secure under an https issuer";
     /// The admin API lets the help desk reset a user's second factors.
-    HelpDeskResetsFactors "help-desk-resets-factors" InWhole("regressions/help-desk-routes"),
+    HelpDeskResetsFactors "help-desk-resets-factors" InTurmoil("regressions/help-desk-routes"),
         "guarantee: the help desk can only view users and create links";
     /// A form acts on the user who has since signed in from another tab.
-    ShownUserUnchecked "shown-user-unchecked" InWhole("regressions/two-users-share-a-browser"),
+    ShownUserUnchecked "shown-user-unchecked" InTurmoil("regressions/two-users-share-a-browser"),
         "guarantee: a form acts only on the user whom its page shows";
     /// The password form of a link uses the link that the browser opened last.
-    LinkFormUsesLatestLink "link-form-uses-latest-link" InWhole("regressions/two-users-share-a-browser"),
+    LinkFormUsesLatestLink "link-form-uses-latest-link" InTurmoil("regressions/two-users-share-a-browser"),
         "guarantee: a form acts only on the user whom its page shows";
     /// Denying all users access to an app in the console allows all users instead.
-    ConsoleDenyAllAllowsAll "console-deny-all-allows-all" InWhole("regressions/console-denies-all-users"),
+    ConsoleDenyAllAllowsAll "console-deny-all-allows-all" InTurmoil("regressions/console-denies-all-users"),
         "guarantee: an app's access rule is enforced";
     /// A form saves all its fields, and undoes the changes made while it was open.
     StaleFormOverwrites "stale-form-overwrites" ByTurmoilSeeds(679), DURABILITY_RULE;
 
     // Groups and claims.
     /// Access tokens and introspection responses contain the claims of scopes that were not granted.
-    AccessTokenClaimsUnscoped "access-token-claims-unscoped" InWhole("regressions/access-token-claims"),
+    AccessTokenClaimsUnscoped "access-token-claims-unscoped" InTurmoil("regressions/access-token-claims"),
         "guarantee: a token contains only the claims that were granted";
     /// The access tokens of an app from Keycloak name the cluster's issuer instead of the realm's.
-    RealmIssuerIgnored "realm-issuer-ignored" InWhole("regressions/keycloak-urls"),
+    RealmIssuerIgnored "realm-issuer-ignored" InTurmoil("regressions/keycloak-urls"),
         "guarantee: an app receives one issuer in all responses and tokens, from every node";
     /// A public app may still omit PKCE after its exemption is turned off.
     PkceExemptionStays "pkce-exemption-stays" ByTurmoilSeeds(107),
@@ -790,26 +790,26 @@ mutant_table! {
     RemovedMappingReturns "removed-mapping-returns" ByTurmoilSeeds(16),
         "guarantee: an acknowledged change is undone only by a change that saw it";
     /// A provider's users sign in even if they are in none of its allowed groups.
-    AllowedGroupsUnchecked "allowed-groups-unchecked" InWhole("regressions/upstream-profile-changes"),
+    AllowedGroupsUnchecked "allowed-groups-unchecked" InTurmoil("regressions/upstream-profile-changes"),
         "guarantee: only members of a provider's allowed groups sign in through it";
 
     // Replicated settings.
     /// A concurrent edit restores a removed provider.
-    ProviderOutlivesRemoval "provider-outlives-removal" InWhole("regressions/provider-removed-during-edit"),
+    ProviderOutlivesRemoval "provider-outlives-removal" InTurmoil("regressions/provider-removed-during-edit"),
         "guarantee: removing a provider beats concurrent edits";
     /// The later of two concurrent provider settings applies, even if it grants more.
-    LaxerSettingWins "laxer-setting-wins" InWhole("regressions/concurrent-settings"),
+    LaxerSettingWins "laxer-setting-wins" InTurmoil("regressions/concurrent-settings"),
         "guarantee: concurrent trust flags and group mappings combine to the stricter result";
     /// A stored secret is kept when its server or account changes.
-    SecretFollowsServer "secret-follows-server" InWhole("regressions/settings-after-restart"),
+    SecretFollowsServer "secret-follows-server" InTurmoil("regressions/settings-after-restart"),
         "guarantee: a stored secret is sent only to the server for which it was entered";
     /// Nodes serve the main logo in place of the logo for dark mode.
     DarkLogoIgnored "dark-logo-ignored" ByTurmoilSeeds(704), "manual: dark mode shows the dark logo";
     /// The users of a removed provider stay signed in.
-    RemovedProviderKeepsSessions "removed-provider-keeps-sessions" InWhole("regressions/provider-removed-during-edit"),
+    RemovedProviderKeepsSessions "removed-provider-keeps-sessions" InTurmoil("regressions/provider-removed-during-edit"),
         "guarantee: removing a provider ends its sessions";
     /// A node stores the settings that it receives from a peer, but does not apply them.
-    SettingsAppliedOnlyLocally "settings-applied-only-locally" InWhole("regressions/settings-after-restart"),
+    SettingsAppliedOnlyLocally "settings-applied-only-locally" InTurmoil("regressions/settings-after-restart"),
         "guarantee: a saved setting applies on every node";
     /// A node uses its own session lifetime instead of the cluster's.
     ClusterLifetimeIgnored "cluster-lifetime-ignored" BySeeds(46),
@@ -826,30 +826,30 @@ mutant_table! {
 
     // Declarative configuration.
     /// A configuration changes and removes the objects of other configurations.
-    ApplyIgnoresOwner "apply-ignores-owner" InWhole("regressions/concurrent-applies"),
+    ApplyIgnoresOwner "apply-ignores-owner" InTurmoil("regressions/concurrent-applies"),
         "guarantee: a configuration removes only what it owns";
     /// A configuration deletes a group that another one created concurrently.
-    ApplyRemovesShared "apply-removes-shared" InWhole("regressions/concurrent-applies"),
+    ApplyRemovesShared "apply-removes-shared" InTurmoil("regressions/concurrent-applies"),
         "guarantee: a configuration removes only what it owns";
     /// A configuration owns any user who has the name of one that it created.
-    OwnershipByName "ownership-by-name" InWhole("regressions/concurrent-applies"),
+    OwnershipByName "ownership-by-name" InTurmoil("regressions/concurrent-applies"),
         "guarantee: a configuration changes only what it owns";
     /// A configuration enables a user or an app that an administrator has disabled.
-    ApplyAlwaysOverwrites "apply-always-overwrites" InWhole("regressions/apply-after-disabling"),
+    ApplyAlwaysOverwrites "apply-always-overwrites" InTurmoil("regressions/apply-after-disabling"),
         "guarantee: applying a configuration never reverses an administrator's disabling";
     /// A configuration that disabled a user also lifts an administrator's concurrent disabling.
-    ApplyLiftsConcurrentDisabling "apply-lifts-concurrent-disabling" InWhole("regressions/apply-after-disabling"),
+    ApplyLiftsConcurrentDisabling "apply-lifts-concurrent-disabling" InTurmoil("regressions/apply-after-disabling"),
         "guarantee: applying a configuration never reverses an administrator's disabling";
 
     // Rechecks of directory users.
     /// A user who was removed from the directory or locked there keeps their sessions and tokens.
-    RemovedUserKeepsAccess "removed-user-keeps-access" InWhole("regressions/directory-outage-and-removal"),
+    RemovedUserKeepsAccess "removed-user-keeps-access" InTurmoil("regressions/directory-outage-and-removal"),
         "guarantee: a recheck revokes the access of users who left the directory";
     /// A recheck signs out all directory users when the directory is unreachable.
-    OutageSignsOut "outage-signs-out" InWhole("regressions/directory-outage-and-removal"),
+    OutageSignsOut "outage-signs-out" InTurmoil("regressions/directory-outage-and-removal"),
         "guarantee: a directory outage signs no one out";
     /// A recheck signs out missing users however many there are.
-    PartialAnswerSignsOut "partial-answer-signs-out" InWhole("regressions/directory-outage-and-removal"),
+    PartialAnswerSignsOut "partial-answer-signs-out" InTurmoil("regressions/directory-outage-and-removal"),
         "guarantee: a recheck stops when more than a tenth of the users are missing";
 
     // Credentials and their revocation.
@@ -857,16 +857,16 @@ mutant_table! {
     OfflineOutlivesCutoff "offline-outlives-cutoff" BySeeds(5),
         "guarantee: signing out everywhere revokes the tokens of all apps";
     /// Signing in again starts a new session, and leaves the former one open.
-    SessionNotContinued "session-not-continued" InWhole("regressions/sign-out-of-an-extended-session"),
+    SessionNotContinued "session-not-continued" InTurmoil("regressions/sign-out-of-an-extended-session"),
         "guarantee: one sign-out reaches every app of a browser";
     /// A sign-in continues the browser's session even if it belongs to another user.
-    OtherUsersSessionContinued "other-users-session-continued" InWhole("regressions/sign-in-over-another-session"),
+    OtherUsersSessionContinued "other-users-session-continued" InTurmoil("regressions/sign-in-over-another-session"),
         "guarantee: a session belongs to one user";
     /// A sign-out is forgotten when the presented cookie expires, although a renewed cookie lasts longer.
-    SignOutExpiresWithCookie "sign-out-expires-with-cookie" InWhole("regressions/sign-out-during-sign-in"),
+    SignOutExpiresWithCookie "sign-out-expires-with-cookie" InTurmoil("regressions/sign-out-during-sign-in"),
         "guarantee: a sign-out outlives every cookie of the session";
     /// The record of a session's apps expires with the session's first cookie.
-    RenewedSessionForgetsApps "renewed-session-forgets-apps" InWhole("regressions/sign-out-of-an-extended-session"),
+    RenewedSessionForgetsApps "renewed-session-forgets-apps" InTurmoil("regressions/sign-out-of-an-extended-session"),
         "guarantee: one sign-out reaches every app of a browser";
     /// A code can be redeemed after its user has signed out or been disabled.
     CodeUnjudged "code-unjudged" BySeeds(65), "guarantee: a code is valid only while its session is valid";
@@ -875,10 +875,10 @@ mutant_table! {
     /// When two users with the same name are created concurrently, one can sign in to the other's account.
     OtherPasswordOpens "other-password-opens" BySeeds(135), "guarantee: a password belongs to one user";
     /// An upgraded hash counts although the imported password was replaced concurrently.
-    RehashOutlivesPassword "rehash-outlives-password" InWhole("regressions/imported-hash"),
+    RehashOutlivesPassword "rehash-outlives-password" InTurmoil("regressions/imported-hash"),
         "guarantee: a rehash never revives an old password";
     /// An upgraded hash is written as a new password, and conflicts with a concurrent password change.
-    RehashRewritesCredential "rehash-rewrites-credential" InWhole("regressions/imported-hash"),
+    RehashRewritesCredential "rehash-rewrites-credential" InTurmoil("regressions/imported-hash"),
         "guarantee: a rehash is not a new password";
     /// Consent also covers scopes that the app requests later.
     ConsentCoversMore "consent-covers-more" BySeeds(5), "guarantee: additional scopes require new consent";
@@ -895,7 +895,7 @@ mutant_table! {
     /// A refresh grants more scopes than the user consented to.
     RefreshWidensScope "refresh-widens-scope" BySeeds(65), "guarantee: an app gets only the scopes that it was granted";
     /// An exchanged token outlives the grant of the original token.
-    ExchangeOwnGrant "exchange-own-grant" InWhole("regressions/exchange-after-revocation-and-denial"),
+    ExchangeOwnGrant "exchange-own-grant" InTurmoil("regressions/exchange-after-revocation-and-denial"),
         "guarantee: revoking a grant revokes all tokens derived from it";
 
     // Nodes with stale data.

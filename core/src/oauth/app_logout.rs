@@ -91,7 +91,7 @@ fn sendable_sessions<'a>(
 
 pub(super) fn store(update: &AppSessions, expiry: Wall) -> Change {
     // No quota is needed, because a user has at most one entry for each app.
-    Change::Enter { entry: update.id(), value: update.write(), expiry, owner: None }
+    Change::InsertEntry { entry: update.id(), value: update.write(), expiry, owner: None }
 }
 
 /// Records a sign-in to an app. A session that is already recorded is written again, because another node may have

@@ -70,7 +70,7 @@ impl Question for SendLogoutTokens {
                 Some(is_notified) => *is_notified = true,
                 None => {
                     let entry = SessionClients::delivery_id(self.sid, app);
-                    deliveries.push(Change::Enter { entry, value: EntryValue::default(), expiry, owner: None });
+                    deliveries.push(Change::InsertEntry { entry, value: EntryValue::default(), expiry, owner: None });
                 }
             }
         }
@@ -121,12 +121,12 @@ pub(super) fn logout_work(
     }
     let header = format!(r#"{{"typ":"logout+jwt","alg":"{}","kid":"{}"}}"#, signer.algorithm.name(), signer.kid);
     let text = encode_unsigned(&URL_SAFE_NO_PAD.encode(header), &claims);
-    Some(Work::Tell { app: app.to_owned(), address, text, signer, source: UrlSource::for_client(client) })
+    Some(Work::SendLogoutToken { app: app.to_owned(), address, text, signer, source: UrlSource::for_client(client) })
 }
 
 fn store_session_clients(sid: [u8; 16], clients: &SessionClients, expiry: Wall) -> Change {
     let owner = CutoffSubject::User(&clients.user).entry();
-    Change::Enter { entry: SessionClients::entry_id(sid), value: clients.write(), expiry, owner: Some(owner) }
+    Change::InsertEntry { entry: SessionClients::entry_id(sid), value: clients.write(), expiry, owner: Some(owner) }
 }
 
 /// Remembers that an app was used in a session, if it has a back-channel logout address.

@@ -42,7 +42,7 @@ pub(super) fn record_connected_app(
         token_expires: Some(token_expires),
     };
     let known = KnownCutoffs::parse(&sign_in.encoded_cutoffs).unwrap_or_default();
-    Change::Enter {
+    Change::InsertEntry {
         entry: list_entry_id(sign_in.sub),
         value: listing.write(on.now.wall, expires, &known),
         expiry: list_entry_expiry(listing.listed_until(expires)),

@@ -132,7 +132,7 @@ impl Decision for AuthorizeDevice {
         self.presentation.client_id()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<DeviceAuthorization, OAuthError> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<DeviceAuthorization, OAuthError> {
         let signer = current_signer(on.state, on.now)?;
         let caller = authenticate(on, &self.presentation)?;
         if !caller.client.grants.contains(GRANT.name) {
@@ -186,7 +186,7 @@ impl Decision for AuthorizeDevice {
             expires_in: DEVICE_CODE_TTL_S,
             interval: POLL_INTERVAL_S,
         };
-        Ok((answer, vec![Change::Enter { entry, value, expiry: expires, owner: None }]))
+        Ok((answer, vec![Change::InsertEntry { entry, value, expiry: expires, owner: None }]))
     }
 }
 
@@ -220,7 +220,7 @@ impl Decision for FindDeviceRequest {
 
     const NAME: &'static str = "find_device";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<PendingDeviceInfo, DeviceFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<PendingDeviceInfo, DeviceFault> {
         let PendingRequest { params, client, .. } = PendingRequest::find(on, &self.typed)?;
         let resources = if params.resources.is_empty() { client.audience.clone() } else { params.resources };
         let describe = |name: &str| {
@@ -252,7 +252,7 @@ impl Decision for DecideDeviceRequest {
         self.client.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<(), DeviceFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<(), DeviceFault> {
         let pending = PendingRequest::find(on, &self.typed)?;
         // The decision applies only to the client that the user saw on the approval page.
         if pending.params.client != self.client {
@@ -274,7 +274,7 @@ impl Decision for DecideDeviceRequest {
         };
         let Some(value) = answer.write() else { return Err(DeviceFault::TooLong.into()) };
         let owner = Some(CutoffSubject::User(&self.session.user).entry());
-        let enter = Change::Enter { entry: pending.entry, value, expiry: pending.expiry, owner };
+        let enter = Change::InsertEntry { entry: pending.entry, value, expiry: pending.expiry, owner };
         let logout_tracking = backchannel_logout::track_for_logout(on, &self.session, &self.client, pending.client);
         let logout_tracking = logout_tracking.into_iter().filter(|_| self.allows);
         Ok(((), [enter].into_iter().chain(logout_tracking).collect()))

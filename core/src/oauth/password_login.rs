@@ -90,7 +90,7 @@ impl Decision for IssueForLogin {
         self.session.user.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
         let id = login_client_id(on.state)?;
         let client = find_login_client(on, id)?;
         let sign_in = SignIn::new(on, &self.session, id, granted_scopes(on, client, None));
@@ -106,7 +106,7 @@ impl Decision for RenewLogin {
 
     const NAME: &'static str = "renew_login";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
         let invalid = OAuthError::invalid_grant;
         let id = login_client_id(on.state)?;
         let renewal = RenewalPayload::decrypt(on, &self.renewal)?;
@@ -121,7 +121,7 @@ impl Decision for RenewLogin {
         // The server cannot tell the legitimate client from a thief, so reuse revokes the tokens of both.
         if renewal.is_reused(on.state) {
             let error = invalid("the refresh token was reused, so the session has been revoked: sign in again");
-            return Err(EarlyExit::Punished(error, vec![renewal.revocation_change()]));
+            return Err(EarlyExit::RefusedWithChanges(error, vec![renewal.revocation_change()]));
         }
         let client = find_login_client(on, id)?;
         let listing = record_connected_app(on, id, client, &renewal.sign_in, TokenSource::PasswordLogin);
@@ -194,7 +194,7 @@ impl RenewalPayload {
     /// Remembers that this renewal was used.
     fn mark_used(&self) -> Change {
         let (entry, value) = (self.redemption_id(self.index).entry(), EntryValue::new(&self.tag));
-        Change::Enter {
+        Change::InsertEntry {
             entry,
             value,
             expiry: self.sign_in.expires,
@@ -206,7 +206,7 @@ impl RenewalPayload {
     fn revocation_change(&self) -> Change {
         let (entry, value) = (GrantId(self.grant).entry(), GrantId::revoked_value());
         let expiry = refresh_token::last_token_expiry(&self.sign_in);
-        Change::Enter { entry, value, expiry, owner: Some(CutoffSubject::User(&self.sign_in.user).entry()) }
+        Change::InsertEntry { entry, value, expiry, owner: Some(CutoffSubject::User(&self.sign_in.user).entry()) }
     }
 }
 

@@ -65,7 +65,7 @@ impl Revoke {
                     }
                     Ok(None) | Err(_) => CutoffSubject::Client(&caller.id).entry(),
                 };
-                done(vec![Change::Void { entry: verified.id, expiry: verified.expires, owner: Some(owner) }])
+                done(vec![Change::Invalidate { entry: verified.id, expiry: verified.expires, owner: Some(owner) }])
             }
             Err(TokenError::UnknownKey(kid)) => {
                 mutate!(UnknownKeyRevoked, unknown(DataKey::TokenKey(kid)), { done(Vec::new()) })

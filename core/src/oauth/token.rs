@@ -116,11 +116,11 @@ impl Decision for IssueToken {
     }
 
     /// Polling for a pending authorization is not a rejection, so it gets no audit entry.
-    fn is_worth_a_line(answer: &Result<GrantedTokens, OAuthError>) -> bool {
+    fn is_audited(answer: &Result<GrantedTokens, OAuthError>) -> bool {
         !answer.as_ref().is_err_and(OAuthError::is_pending)
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<GrantedTokens, OAuthError> {
         let IssueToken(request) = self;
         let signer = current_signer(on.state, on.now)?;
         let caller = authenticate_for_tokens(on, request)?;

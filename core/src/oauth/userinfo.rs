@@ -121,7 +121,7 @@ impl Decision for UserInfo {
 
     const NAME: &'static str = "userinfo";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<UserInfoReply, BearerError> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<UserInfoReply, BearerError> {
         let AcceptedToken { claims, user } = validate_access_token(on, &self.token, &self.signature_cache)
             .map_err(|fault| fault.into_early_exit(BearerError::InvalidToken, BearerError::NotYet))?;
         self.check_sender_constraint(on, &claims)?;

@@ -159,7 +159,7 @@ impl Decision for ApproveProvisioning {
         details
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let (view, target) = (on.state, require_target(on.state, &self.app)?);
         let is_first_run = TargetMark::Started.get(view, &target).is_none();
         let mark = if is_first_run || !self.adoptions.is_empty() {
@@ -199,7 +199,7 @@ impl Decision for SyncProvisioning {
         self.app.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let target = require_target(on.state, &self.app)?;
         Ok(((), Vec::from_iter(TargetMark::SyncRequested.set(on.state, &target, on.now.wall, 0))))
     }

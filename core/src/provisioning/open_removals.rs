@@ -276,7 +276,7 @@ impl Decision for DismissRemovals {
         [("dismissed".to_owned(), json!(users))].collect_tree()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         if !(1..=MAX_STATUS_ITEMS).contains(&self.users.len()) {
             let message = Message::new("dismissal_size", "name 1 to {count} users to dismiss", &[&MAX_STATUS_ITEMS]);
             return Err(Invalid::with_message("users", message).into());

@@ -55,7 +55,7 @@ pub enum Effect {
         /// The counters.
         stats: Box<Stats>,
     },
-    /// Do slow work off the replica's task, then report [`super::Event::Worked`].
+    /// Do slow work off the replica's task, then report [`super::Event::WorkFinished`].
     Work {
         /// For which question.
         call: CallId,

@@ -43,7 +43,7 @@ pub enum Event {
         reason: Option<crate::fault::Reject>,
     },
     /// A caller asks this node a question.
-    Ask {
+    Request {
         /// Names the question.
         call: CallId,
         /// Who asks, for the audit.
@@ -61,7 +61,7 @@ pub enum Event {
         reason: String,
     },
     /// Slow work came back.
-    Worked {
+    WorkFinished {
         /// The question that the slow work was done for.
         call: CallId,
         /// The result; `None` if too much was waiting, and the work was not begun.

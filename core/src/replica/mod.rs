@@ -105,7 +105,7 @@ impl Replica {
             Event::Returned { exchange, bytes } => self.on_reply(exchange, &bytes),
             Event::Failed { exchange, status, reason } => self.on_exchange_failed(exchange, status, reason),
             Event::ProbeAnswered { peer, sent } => self.on_probe_answered(peer, sent),
-            Event::Ask { call, actor, question, concern } => self.handle_call(call, actor, question, concern),
+            Event::Request { call, actor, question, concern } => self.handle_call(call, actor, question, concern),
             Event::Report { call } => {
                 let stats = Box::new(self.stats());
                 self.out.push(Effect::Report { call, stats });
@@ -116,7 +116,7 @@ impl Replica {
             Event::Written(id) => self.on_write_durable(id),
             Event::WriteProgressed => self.journal.record_write_progress(),
             Event::WriteFailed { reason } => self.on_write_failed(&reason),
-            Event::Worked { call, outcome } => self.on_work_done(call, outcome),
+            Event::WorkFinished { call, outcome } => self.on_work_done(call, outcome),
             Event::Tick => {}
             Event::Reconfigure(config) => self.reconfigure(config),
             Event::Scrubbed { sound } => self.on_scrub_done(sound),

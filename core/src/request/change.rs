@@ -22,7 +22,7 @@ pub enum Change {
     /// Remove an item from a collection.
     Remove(CellId),
     /// Record that a credential is revoked or has been used.
-    Void {
+    Invalidate {
         /// The entry that identifies the credential.
         entry: EntryId,
         /// When the credential expires, after which the entry is not needed.
@@ -32,7 +32,7 @@ pub enum Change {
         owner: Option<EntryId>,
     },
     /// Insert an expiring entry with a value. The entry's kind determines how concurrent values merge.
-    Enter {
+    InsertEntry {
         /// The entry's ID.
         entry: EntryId,
         /// Its value.
@@ -65,9 +65,9 @@ pub enum Change {
     /// Pin this peer, and exchange frames with it from now on.
     Pin(Arc<PinnedPeer>),
     /// Sign a membership statement about a node. The last field is the ID of the invitation that it used, if any.
-    Say(StatementKind, NodeId, Option<[u8; 16]>),
+    SignStatement(StatementKind, NodeId, Option<[u8; 16]>),
     /// Store a membership statement signed by another node or by the cluster key.
-    Tell(Arc<Statement>),
+    AddStatement(Arc<Statement>),
     /// Create a node invitation. The ID is a hash of the public key with which a node may join.
     Invite([u8; 16]),
     /// Publish a new signing key; it starts to sign once peers and JWKS caches have it, and then the current one
@@ -80,8 +80,8 @@ impl Change {
     pub fn cell(&self) -> Option<&CellId> {
         match self {
             Change::Put(cell, _) | Change::Remove(cell) => Some(cell),
-            Change::Void { .. }
-            | Change::Enter { .. }
+            Change::Invalidate { .. }
+            | Change::InsertEntry { .. }
             | Change::CutOff(_)
             | Change::CutOffForFirstFactor(_)
             | Change::AddWrappingKey(_)
@@ -92,8 +92,8 @@ impl Change {
             | Change::ClearClone
             | Change::Audit
             | Change::Pin(_)
-            | Change::Say(..)
-            | Change::Tell(_)
+            | Change::SignStatement(..)
+            | Change::AddStatement(_)
             | Change::Invite(_)
             | Change::RotateSigningKey => None,
         }
@@ -103,7 +103,7 @@ impl Change {
     pub(crate) fn check_limits(&self) -> Result<(), Invalid> {
         match self {
             Change::Put(cell, value) => check_cell_limits(cell, value),
-            Change::Enter { value, .. } => check_entry_limit(value),
+            Change::InsertEntry { value, .. } => check_entry_limit(value),
             // The other changes store values of a fixed size, or none.
             _ => Ok(()),
         }
@@ -209,19 +209,19 @@ impl Change {
 
     /// Whether this change ends a grant, with all its tokens.
     pub(crate) fn ends_grant(&self) -> bool {
-        matches!(self, Change::Enter { value, .. } if *value == GrantId::revoked_value())
+        matches!(self, Change::InsertEntry { value, .. } if *value == GrantId::revoked_value())
     }
 
     /// Whether this change only records a sign-in to an app, or a logout token that the app has not confirmed.
     pub(crate) fn tracks_app_session(&self) -> bool {
-        let Change::Enter { entry, value, .. } = self else { return false };
+        let Change::InsertEntry { entry, value, .. } = self else { return false };
         entry.kind == EntryKind::APP_SESSIONS
             && AppSessions::read(value).is_some_and(|update| !update.has_confirmation())
     }
 
     /// Whether this change only records that a TOTP code or a passkey challenge was used.
     pub(crate) fn marks_factor_used(&self) -> bool {
-        matches!(self, Change::Void { entry, .. } if entry.kind == EntryKind::USED_FACTOR)
+        matches!(self, Change::Invalidate { entry, .. } if entry.kind == EntryKind::USED_FACTOR)
     }
 }
 
@@ -231,8 +231,8 @@ impl std::fmt::Debug for Change {
         match self {
             Change::Put(cell, _) => write!(f, "Put({cell:?})"),
             Change::Remove(cell) => write!(f, "Remove({cell:?})"),
-            Change::Void { entry, .. } => write!(f, "Void({entry:?})"),
-            Change::Enter { entry, .. } => write!(f, "Enter({entry:?})"),
+            Change::Invalidate { entry, .. } => write!(f, "Invalidate({entry:?})"),
+            Change::InsertEntry { entry, .. } => write!(f, "InsertEntry({entry:?})"),
             Change::CutOff(entry) => write!(f, "CutOff({entry:?})"),
             Change::CutOffForFirstFactor(entry) => write!(f, "CutOffForFirstFactor({entry:?})"),
             Change::AddWrappingKey(_) => f.write_str("AddWrappingKey"),
@@ -243,8 +243,10 @@ impl std::fmt::Debug for Change {
             Change::ClearClone => f.write_str("ClearClone"),
             Change::Audit => f.write_str("Audit"),
             Change::Pin(peer) => write!(f, "Pin({})", peer.node),
-            Change::Say(kind, node, _) => write!(f, "Say({kind:?}, {node})"),
-            Change::Tell(statement) => write!(f, "Tell({:?}, {})", statement.word, statement.subject()),
+            Change::SignStatement(kind, node, _) => write!(f, "SignStatement({kind:?}, {node})"),
+            Change::AddStatement(statement) => {
+                write!(f, "AddStatement({:?}, {})", statement.word, statement.subject())
+            }
             Change::Invite(_) => f.write_str("Invite"),
             Change::RotateSigningKey => f.write_str("RotateSigningKey"),
         }

@@ -38,13 +38,15 @@ pub fn is_revocation(changes: &[Change], before: &View) -> bool {
     changes.iter().any(|change| match change {
         Change::Put(cell, value) => restricts_access(cell, value, before),
         Change::Remove(cell) => GRANT_COLLECTIONS.contains(&cell.collection),
-        Change::Void { entry, .. } => [EntryKind::TOKEN, EntryKind::SESSION].contains(&entry.kind),
+        Change::Invalidate { entry, .. } => [EntryKind::TOKEN, EntryKind::SESSION].contains(&entry.kind),
         // Unless a node invitation is being created, only a revocation writes its entries.
-        Change::Enter { entry, .. } => change.ends_grant() || (entry.kind == EntryKind::INVITATION && !is_inviting),
+        Change::InsertEntry { entry, .. } => {
+            change.ends_grant() || (entry.kind == EntryKind::INVITATION && !is_inviting)
+        }
         Change::CutOff(entry) => !redundant.contains(entry),
         Change::CutOffForFirstFactor(_) | Change::ReplaceWrappingKeys | Change::AcceptDatabase => true,
-        Change::Tell(statement) => [StatementKind::Remove, StatementKind::Reset].contains(&statement.word),
-        Change::Say(kind, ..) => *kind == StatementKind::Remove,
+        Change::AddStatement(statement) => [StatementKind::Remove, StatementKind::Reset].contains(&statement.word),
+        Change::SignStatement(kind, ..) => *kind == StatementKind::Remove,
         Change::AddWrappingKey(_)
         | Change::Pin(_)
         | Change::Audit

@@ -33,8 +33,8 @@ impl<Q: Question> Question for Confirmed<Q> {
         self.1.answer_permission(state)
     }
 
-    fn is_worth_a_line(answer: &Self::Answer) -> bool {
-        Q::is_worth_a_line(answer)
+    fn is_audited(answer: &Self::Answer) -> bool {
+        Q::is_audited(answer)
     }
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {

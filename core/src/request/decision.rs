@@ -16,7 +16,7 @@ pub enum EarlyExit<E> {
     /// The request is refused, and no other node would decide otherwise.
     Refused(E),
     /// The request is refused, but these changes are still committed. For example, reusing a code revokes its grant.
-    Punished(E, Vec<Change>),
+    RefusedWithChanges(E, Vec<Change>),
     /// A peer may have data that this node lacks. If no peer has it, the request is refused.
     Missing(MissingData, E),
     /// Slow work has to be done first.
@@ -58,8 +58,8 @@ pub trait Decision: Send + Sync + 'static {
         None
     }
 
-    /// Whether a refusal is recorded in the audit log. See [`Question::is_worth_a_line`].
-    fn is_worth_a_line(_: &Result<Self::Value, Self::Fault>) -> bool {
+    /// Whether a refusal is recorded in the audit log. See [`Question::is_audited`].
+    fn is_audited(_: &Result<Self::Value, Self::Fault>) -> bool {
         true
     }
 
@@ -68,7 +68,7 @@ pub trait Decision: Send + Sync + 'static {
     ///
     /// # Errors
     /// Returns an [`EarlyExit`] if the request is refused or cannot be decided yet.
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<Self::Value, Self::Fault>;
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<Self::Value, Self::Fault>;
 }
 
 impl<D: Decision> Question for D {
@@ -96,12 +96,12 @@ impl<D: Decision> Question for D {
         Decision::answer_permission(self, state)
     }
 
-    fn is_worth_a_line(answer: &Self::Answer) -> bool {
-        D::is_worth_a_line(answer)
+    fn is_audited(answer: &Self::Answer) -> bool {
+        D::is_audited(answer)
     }
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
-        self.judge(on).into()
+        self.evaluate(on).into()
     }
 }
 
@@ -110,7 +110,7 @@ impl<E> EarlyExit<E> {
     pub fn map<F>(self, convert: impl FnOnce(E) -> F) -> EarlyExit<F> {
         match self {
             EarlyExit::Refused(fault) => EarlyExit::Refused(convert(fault)),
-            EarlyExit::Punished(fault, changes) => EarlyExit::Punished(convert(fault), changes),
+            EarlyExit::RefusedWithChanges(fault, changes) => EarlyExit::RefusedWithChanges(convert(fault), changes),
             EarlyExit::Missing(missing, fault) => EarlyExit::Missing(missing, convert(fault)),
             EarlyExit::Work(work) => EarlyExit::Work(work),
         }
@@ -131,7 +131,7 @@ impl<E> EarlyExit<E> {
     pub(crate) fn into_outcome<A>(self, answer: impl FnOnce(E) -> A) -> Outcome<A> {
         match self {
             EarlyExit::Refused(fault) => Outcome::answer(answer(fault)),
-            EarlyExit::Punished(fault, changes) => Outcome::Done { answer: answer(fault), changes },
+            EarlyExit::RefusedWithChanges(fault, changes) => Outcome::Done { answer: answer(fault), changes },
             EarlyExit::Missing(missing, fault) => Outcome::Missing(missing, answer(fault)),
             EarlyExit::Work(work) => Outcome::Work(work),
         }

@@ -82,7 +82,7 @@ pub trait Question: Send + Sync + 'static {
     }
 
     /// Whether a refusal is recorded in the audit log.
-    fn is_worth_a_line(_: &Self::Answer) -> bool {
+    fn is_audited(_: &Self::Answer) -> bool {
         true
     }
 

@@ -90,13 +90,13 @@ pub enum Work {
     /// Send a request to an upstream OpenID provider.
     Call(UpstreamRequest),
     /// Query the LDAP directory for a user.
-    AskDirectory(DirectoryQuery),
+    QueryDirectory(DirectoryQuery),
     /// Commit these changes, and wait until they have replicated to a quorum. The replica does this itself.
     Settle(Vec<Change>),
     /// Choose or consult the arbiter of an authorization code. The replica does this itself.
     Arbitrate(ArbiterRequest),
     /// Sign a logout token, and send it to an app.
-    Tell {
+    SendLogoutToken {
         /// The app's id.
         app: String,
         /// Its back-channel logout URL.
@@ -219,13 +219,13 @@ pub enum WorkResult {
     /// A request to an upstream provider failed for a known reason, and no cached response replaces it.
     CallFailed(Box<FailedCall>),
     /// The directory's response.
-    Attested(DirectoryResponse),
+    DirectoryResponse(DirectoryResponse),
     /// Whether the changes have replicated to a quorum.
     Settled(bool),
     /// The result of [`Work::Arbitrate`].
     Arbitrated(ArbiterReply),
     /// A logout token was sent to an app.
-    Told {
+    LogoutTokenSent {
         /// The app's id.
         app: String,
         /// The status of the app's response; `None` if there was none.
@@ -344,7 +344,8 @@ impl WorkResults {
         let is_wrong = |result: &WorkResult| {
             matches!(
                 result,
-                WorkResult::Verified { matches: false, .. } | WorkResult::Attested(DirectoryResponse::Nobody)
+                WorkResult::Verified { matches: false, .. }
+                    | WorkResult::DirectoryResponse(DirectoryResponse::Nobody)
             )
         };
         self.results.iter().any(is_wrong)
@@ -358,7 +359,7 @@ impl WorkResults {
     /// All answers of the directory, in the order of the queries.
     pub(crate) fn directory_responses(&self) -> impl Iterator<Item = &DirectoryResponse> {
         self.results.iter().filter_map(|result| match result {
-            WorkResult::Attested(response) => Some(response),
+            WorkResult::DirectoryResponse(response) => Some(response),
             _ => None,
         })
     }
@@ -437,7 +438,7 @@ impl WorkResults {
     /// The outcome of an app's logout token; `None` if none was sent yet.
     pub(crate) fn logout_outcome(&self, wanted: &str) -> Option<LogoutOutcome> {
         self.results.iter().find_map(|result| match result {
-            WorkResult::Told { app, status } if app == wanted => Some(LogoutOutcome::from_status(*status)),
+            WorkResult::LogoutTokenSent { app, status } if app == wanted => Some(LogoutOutcome::from_status(*status)),
             _ => None,
         })
     }
@@ -467,10 +468,10 @@ impl std::fmt::Debug for Work {
             Work::GenerateRsaKey => "GenerateRsaKey",
             Work::Fetch { .. } => "Fetch",
             Work::Call(_) => "Call",
-            Work::AskDirectory(_) => "AskDirectory",
+            Work::QueryDirectory(_) => "QueryDirectory",
             Work::Settle(_) => "Settle",
             Work::Arbitrate(_) => "Arbitrate",
-            Work::Tell { .. } => "Tell",
+            Work::SendLogoutToken { .. } => "SendLogoutToken",
         })
     }
 }
@@ -484,10 +485,10 @@ impl std::fmt::Debug for WorkResult {
             WorkResult::Fetched { .. } => "Fetched",
             WorkResult::Called { .. } => "Called",
             WorkResult::CallFailed(_) => "CallFailed",
-            WorkResult::Attested(_) => "Attested",
+            WorkResult::DirectoryResponse(_) => "DirectoryResponse",
             WorkResult::Settled(_) => "Settled",
             WorkResult::Arbitrated(_) => "Arbitrated",
-            WorkResult::Told { .. } => "Told",
+            WorkResult::LogoutTokenSent { .. } => "LogoutTokenSent",
         })
     }
 }

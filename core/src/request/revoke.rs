@@ -221,7 +221,7 @@ fn revoke_invitations(state: &View, matches: impl Fn(NodeInviter) -> bool) -> Ve
 
 fn revoke_invitation(invitation: NodeInvitation<'_>) -> Option<Change> {
     let NodeInvitation { entry, expiry, is_revoked, .. } = invitation;
-    (!is_revoked).then(|| Change::Enter { entry, value: invitation.revoked_value(), expiry, owner: None })
+    (!is_revoked).then(|| Change::InsertEntry { entry, value: invitation.revoked_value(), expiry, owner: None })
 }
 
 fn sweep_cut_off_credentials(consents: &[String], state: &View) -> Vec<Change> {

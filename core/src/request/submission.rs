@@ -71,7 +71,12 @@ impl Submission {
             && on.state.may(Activity::Write(WriteKind::Ordinary))
         {
             let expiry = on.now.wall.after(RECORD_TTL);
-            changes.push(Change::Enter { entry: self.entry(), value: EntryValue::default(), expiry, owner: None });
+            changes.push(Change::InsertEntry {
+                entry: self.entry(),
+                value: EntryValue::default(),
+                expiry,
+                owner: None,
+            });
         }
         outcome.map(Ok)
     }

@@ -44,7 +44,8 @@ impl Question for RevokeAll {
     const NAME: &'static str = "void_all";
 
     fn decide(&self, _: &Context<'_>) -> Outcome<()> {
-        let void = |(entry, expiry): &(EntryId, Wall)| Change::Void { entry: *entry, expiry: *expiry, owner: None };
+        let void =
+            |(entry, expiry): &(EntryId, Wall)| Change::Invalidate { entry: *entry, expiry: *expiry, owner: None };
         Outcome::Done { answer: (), changes: self.0.iter().map(void).collect() }
     }
 }
@@ -155,7 +156,7 @@ pub struct Cluster {
     pub behind_nat: BTreeSet<usize>,
     /// Nodes at whose address another host rejects every request for this reason.
     pub rejecting: BTreeMap<usize, Reject>,
-    pub weather: Option<FaultProfile>,
+    pub faults: Option<FaultProfile>,
     /// The bandwidth of each connection, in bytes per millisecond.
     pub bandwidth: Option<u64>,
     /// Nodes that receive no requests for wrapping keys.
@@ -209,7 +210,7 @@ impl Cluster {
             silent: BTreeSet::new(),
             behind_nat: BTreeSet::new(),
             rejecting: BTreeMap::new(),
-            weather: None,
+            faults: None,
             bandwidth: None,
             withholding: BTreeSet::new(),
             frames: Vec::new(),
@@ -370,7 +371,7 @@ impl Cluster {
         let call = self.next_call_id();
         self.handle(
             index,
-            Event::Ask { call, actor, question: Box::new(Confirmed(self.confirmed, question)), concern },
+            Event::Request { call, actor, question: Box::new(Confirmed(self.confirmed, question)), concern },
         );
         self.deliver();
         call
@@ -504,7 +505,7 @@ impl Cluster {
                 self.reports.insert(call, *stats);
             }
             Effect::Work { call, work } => {
-                self.handle(index, Event::Worked { call, outcome: Some(testkit::perform_work(work)) });
+                self.handle(index, Event::WorkFinished { call, outcome: Some(testkit::perform_work(work)) });
             }
             Effect::Note(fact) => self.nodes[index].facts.push(fact),
         }
@@ -528,7 +529,7 @@ impl Cluster {
             NetworkMessage::Response { .. } | NetworkMessage::ProbeAnswer { .. } => 0,
         };
         let mut arrivals = vec![self.elapsed_ms + self.bandwidth.map_or(0, |bandwidth| bytes / bandwidth)];
-        if let Some(faults) = self.weather.as_mut() {
+        if let Some(faults) = self.faults.as_mut() {
             if faults.occurs(faults.lost_per_mille) {
                 return;
             }

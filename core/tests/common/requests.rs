@@ -53,7 +53,7 @@ impl<Q: Question> Question for WithDirectoryResponse<Q> {
     const NAME: &'static str = Q::NAME;
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Q::Answer> {
-        let mut known = WorkResults::from(vec![WorkResult::Attested(self.1.clone())]);
+        let mut known = WorkResults::from(vec![WorkResult::DirectoryResponse(self.1.clone())]);
         loop {
             match self.0.decide(&Context { known: &known, ..*on }) {
                 Outcome::Missing(wanted, _) if !known.is_not_found(&wanted) => known.record_not_found(wanted),

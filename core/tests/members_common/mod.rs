@@ -40,7 +40,7 @@ impl Question for PublishStatements {
     const NAME: &'static str = "utter";
 
     fn decide(&self, _: &Context<'_>) -> Outcome<()> {
-        let changes = self.0.iter().map(|statement| Change::Tell(Arc::new(statement.clone()))).collect();
+        let changes = self.0.iter().map(|statement| Change::AddStatement(Arc::new(statement.clone()))).collect();
         Outcome::Done { answer: (), changes }
     }
 }

@@ -53,7 +53,7 @@ impl World {
     /// Applies changes that must all store an expiring entry.
     pub fn apply_entries(&mut self, changes: Vec<Change>) {
         for change in changes {
-            let Change::Enter { entry, value, expiry, .. } = change else { panic!("{change:?}") };
+            let Change::InsertEntry { entry, value, expiry, .. } = change else { panic!("{change:?}") };
             self.view.entries.insert(expiry, entry, value);
         }
     }

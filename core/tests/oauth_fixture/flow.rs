@@ -72,7 +72,7 @@ impl Flow {
         };
         // Every sign-in to an app with back-channel logout renews the record of its session.
         let is_renewal =
-            |it: &Change| matches!(it, Change::Enter { entry, .. } if entry.kind == EntryKind::APP_SESSIONS);
+            |it: &Change| matches!(it, Change::InsertEntry { entry, .. } if entry.kind == EntryKind::APP_SESSIONS);
         match outcome {
             Outcome::Done { answer, changes } if changes.iter().all(is_renewal) => answer,
             Outcome::Missing(_, answer) => answer,

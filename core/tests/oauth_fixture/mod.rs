@@ -250,7 +250,7 @@ impl World {
     pub fn revoke(&self, authorization: Option<&str>, body: &str) -> Verdict<Option<(EntryId, Wall)>> {
         let (verdict, changes) = self.send_request(authorization, body, Revoke::new, |()| None);
         match (verdict, &changes[..]) {
-            (Verdict::Done(_), [Change::Void { entry, expiry, .. }]) => Verdict::Done(Some((*entry, *expiry))),
+            (Verdict::Done(_), [Change::Invalidate { entry, expiry, .. }]) => Verdict::Done(Some((*entry, *expiry))),
             (verdict, []) => verdict,
             (_, changes) => panic!("{changes:?}"),
         }

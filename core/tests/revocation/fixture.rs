@@ -46,8 +46,8 @@ impl ViewProbe {
         loop {
             match question.decide(&Context::new(&self.view, &known, self.now, &self.crypto)) {
                 Outcome::Done { answer, .. } | Outcome::Missing(_, answer) => return answer,
-                Outcome::Work(Work::AskDirectory(_)) => {
-                    known.record_result(WorkResult::Attested(self.directory.clone()))
+                Outcome::Work(Work::QueryDirectory(_)) => {
+                    known.record_result(WorkResult::DirectoryResponse(self.directory.clone()))
                 }
                 Outcome::Work(work) => known.record_result(testkit::perform_work(work)),
             }

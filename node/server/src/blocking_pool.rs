@@ -83,11 +83,11 @@ impl BlockingPool for WorkerPool {
 
     fn work(&self, work: Work) -> BoxFuture<Option<WorkResult>> {
         // Network requests take no hashing slot, so a slow server cannot block password checks.
-        if let Work::Tell { app, address, text, signer, source } = work {
+        if let Work::SendLogoutToken { app, address, text, signer, source } = work {
             let fetcher = self.fetcher.clone();
             return Box::pin(async move {
                 let status = fetcher.send_logout_token(source, &address, &signer.sign(text)).await;
-                Some(WorkResult::Told { app, status })
+                Some(WorkResult::LogoutTokenSent { app, status })
             });
         }
         if let Work::Call(call) = work {
@@ -101,12 +101,12 @@ impl BlockingPool for WorkerPool {
         if let Work::GenerateRsaKey = work {
             return Box::pin(generate_rsa_key(self.crypto.clone()));
         }
-        if let Work::AskDirectory(query) = work {
+        if let Work::QueryDirectory(query) = work {
             let Some(directory) = &self.directory else {
-                return Box::pin(std::future::ready(Some(WorkResult::Attested(DirectoryResponse::Silent))));
+                return Box::pin(std::future::ready(Some(WorkResult::DirectoryResponse(DirectoryResponse::Silent))));
             };
             let response = directory.attest(query);
-            return Box::pin(async move { response.await.map(WorkResult::Attested) });
+            return Box::pin(async move { response.await.map(WorkResult::DirectoryResponse) });
         }
         let before = self.pending.fetch_add(1, Ordering::Relaxed);
         // The guard is created before the check, so that a rejected job also undoes the increment.
@@ -148,7 +148,7 @@ fn run_password_work(work: Work, crypto: &Crypto) -> Option<WorkResult> {
             Some(WorkResult::Verified { hash, matches })
         }
         Work::HashPassword { password } => password::hash(&password, crypto).ok().map(WorkResult::Hashed),
-        Work::AskDirectory(_) | Work::Fetch { .. } | Work::Call(_) | Work::Tell { .. } => None,
+        Work::QueryDirectory(_) | Work::Fetch { .. } | Work::Call(_) | Work::SendLogoutToken { .. } => None,
         Work::Settle(_) | Work::Arbitrate(_) | Work::GenerateRsaKey => None,
     }
 }

@@ -217,7 +217,7 @@ impl Driver {
             DriverInput::Report { .. } if full => {}
             DriverInput::Ask { actor, question, concern, answer } => {
                 self.waiters.insert(call, ResponseChannel::Caller(answer));
-                self.handle_event(Event::Ask { call, actor, question, concern });
+                self.handle_event(Event::Request { call, actor, question, concern });
             }
             DriverInput::Report { answer } => {
                 self.waiters.insert(call, ResponseChannel::Report(answer));
@@ -243,7 +243,7 @@ impl Driver {
     }
 
     fn handle_event(&mut self, event: Event) {
-        if let Event::Worked { call, .. } = &event {
+        if let Event::WorkFinished { call, .. } = &event {
             self.cancel_abandoned_checks(*call);
         }
         let progress = self.store.progress();
@@ -304,7 +304,7 @@ impl Driver {
                 _ = canceled, if is_cancelable => None,
                 outcome = work => outcome,
             };
-            done.send((Event::Worked { call, outcome }, Span::none())).ok();
+            done.send((Event::WorkFinished { call, outcome }, Span::none())).ok();
         });
     }
 

@@ -36,7 +36,7 @@ pub(super) struct Fixture {
 struct MailCounter(AtomicUsize);
 
 impl Mail for MailCounter {
-    fn is_there(&self) -> bool {
+    fn is_configured(&self) -> bool {
         true
     }
 

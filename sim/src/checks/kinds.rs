@@ -15,12 +15,12 @@ impl KindSet {
     pub(crate) const RECOVERY: KindSet = KindSet(1 << 31);
     pub(crate) const WROTE: KindSet = KindSet(1 << 2);
     // A batch of writes became durable.
-    pub(crate) const LANDED: KindSet = KindSet(1 << 3);
+    pub(crate) const DURABLE: KindSet = KindSet(1 << 3);
     pub(crate) const PUBLISHED: KindSet = KindSet(1 << 4);
     pub(crate) const SENT: KindSet = KindSet(1 << 5);
     pub(crate) const REQUESTED: KindSet = KindSet(1 << 6);
     // A node accepted a peer's request.
-    pub(crate) const TOOK: KindSet = KindSet(1 << 7);
+    pub(crate) const REQUEST_ACCEPTED: KindSet = KindSet(1 << 7);
     pub(crate) const ASKED: KindSet = KindSet(1 << 8);
     /// Calls have a method of their own, [`super::Check::heard`].
     const CALL_RESULT: KindSet = KindSet(1 << 9);
@@ -29,20 +29,20 @@ impl KindSet {
     pub(crate) const NOTED: KindSet = KindSet(1 << 11);
     pub(crate) const ISSUED: KindSet = KindSet(1 << 12);
     // A node answered a token introspection.
-    pub(crate) const JUDGED: KindSet = KindSet(1 << 13);
+    pub(crate) const INTROSPECTED: KindSet = KindSet(1 << 13);
     pub(crate) const FORGED: KindSet = KindSet(1 << 14);
     // A Byzantine member signed a forged message.
-    pub(crate) const LIED: KindSet = KindSet(1 << 15);
+    pub(crate) const MESSAGE_FORGED: KindSet = KindSet(1 << 15);
     pub(crate) const CLONED: KindSet = KindSet(1 << 16);
     pub(crate) const SECRETS: KindSet = KindSet(1 << 17);
     // A client introspected a token without permission.
-    pub(crate) const OVERHEARD: KindSet = KindSet(1 << 18);
+    pub(crate) const INTROSPECTED_UNAUTHORIZED: KindSet = KindSet(1 << 18);
     // A node sent a back-channel logout token to an app.
-    pub(crate) const TOLD: KindSet = KindSet(1 << 19);
+    pub(crate) const LOGOUT_TOKEN_SENT: KindSet = KindSet(1 << 19);
     // A node's link secrets were set.
-    pub(crate) const ENTRUSTED: KindSet = KindSet(1 << 20);
+    pub(crate) const LINK_SECRETS_SET: KindSet = KindSet(1 << 20);
     // A node accepted a frame or a connection.
-    pub(crate) const LET_IN: KindSet = KindSet(1 << 21);
+    pub(crate) const PEER_ADMITTED: KindSet = KindSet(1 << 21);
     pub(crate) const MISADDRESSED: KindSet = KindSet(1 << 22);
     pub(crate) const DEAD_LINK: KindSet = KindSet(1 << 23);
     pub(crate) const STORE_MISMATCH: KindSet = KindSet(1 << 24);
@@ -53,25 +53,25 @@ impl KindSet {
             Observation::Ended => KindSet::ENDED,
             Observation::Recovery(_) => KindSet::RECOVERY,
             Observation::Wrote(_) => KindSet::WROTE,
-            Observation::Landed(_) => KindSet::LANDED,
+            Observation::Durable(_) => KindSet::DURABLE,
             Observation::Published { .. } => KindSet::PUBLISHED,
             Observation::Sent(_) => KindSet::SENT,
             Observation::Requested { .. } => KindSet::REQUESTED,
-            Observation::Took { .. } => KindSet::TOOK,
+            Observation::RequestAccepted { .. } => KindSet::REQUEST_ACCEPTED,
             Observation::Asked(_) => KindSet::ASKED,
-            Observation::Heard { .. } => KindSet::CALL_RESULT,
+            Observation::CallSucceeded { .. } => KindSet::CALL_RESULT,
             Observation::Answered { .. } => KindSet::ANSWERED,
             Observation::Noted(_) => KindSet::NOTED,
             Observation::Issued(_) => KindSet::ISSUED,
-            Observation::Judged { .. } => KindSet::JUDGED,
-            Observation::Overheard { .. } => KindSet::OVERHEARD,
+            Observation::Introspected { .. } => KindSet::INTROSPECTED,
+            Observation::IntrospectedUnauthorized { .. } => KindSet::INTROSPECTED_UNAUTHORIZED,
             Observation::Forged { .. } => KindSet::FORGED,
-            Observation::Lied { .. } => KindSet::LIED,
+            Observation::MessageForged { .. } => KindSet::MESSAGE_FORGED,
             Observation::Cloned => KindSet::CLONED,
             Observation::Secrets(_) => KindSet::SECRETS,
-            Observation::Told { .. } => KindSet::TOLD,
-            Observation::Entrusted(_) => KindSet::ENTRUSTED,
-            Observation::LetIn { .. } => KindSet::LET_IN,
+            Observation::LogoutTokenSent { .. } => KindSet::LOGOUT_TOKEN_SENT,
+            Observation::LinkSecretsSet(_) => KindSet::LINK_SECRETS_SET,
+            Observation::PeerAdmitted { .. } => KindSet::PEER_ADMITTED,
             Observation::Misaddressed { .. } => KindSet::MISADDRESSED,
             Observation::DeadLink { .. } => KindSet::DEAD_LINK,
             Observation::StoreMismatch(_) => KindSet::STORE_MISMATCH,

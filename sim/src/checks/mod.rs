@@ -42,13 +42,13 @@ use crate::plan::{KeyedRng, Plan};
 
 /// The check of an invariant that follows the events of a run. Each method fails with a description of what is wrong.
 pub trait Check {
-    /// The kinds of observations that [`Check::see`] is called for.
-    fn watches(&self) -> KindSet {
+    /// The kinds of observations that [`Check::observe`] is called for.
+    fn observed_kinds(&self) -> KindSet {
         KindSet::NONE
     }
 
     /// Checks one observation of the run.
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         let _ = (moment, observation);
         Ok(())
     }
@@ -150,7 +150,7 @@ impl Checks {
 
     /// Adds a check after all others. Its errors violate this invariant.
     pub(crate) fn add(&mut self, invariant: &'static Invariant, check: Box<dyn Check>) {
-        for kind in (0..KindSet::COUNT).filter(|kind| check.watches().contains(*kind)) {
+        for kind in (0..KindSet::COUNT).filter(|kind| check.observed_kinds().contains(*kind)) {
             self.checks_by_kind[kind].push(self.all.len());
         }
         self.all.push((invariant, check));
@@ -163,8 +163,8 @@ impl Checks {
         }
         match observation {
             // Calls that are answered after the final state was taken are ignored: that state may lack their changes.
-            Observation::Heard { .. } if self.is_final => return,
-            Observation::Heard { call, asked_ms, heard } => {
+            Observation::CallSucceeded { .. } if self.is_final => return,
+            Observation::CallSucceeded { call, asked_ms, heard } => {
                 self.log.record_call(moment, call, heard, *asked_ms);
                 return self.check_last_call(moment);
             }
@@ -173,7 +173,7 @@ impl Checks {
         }
         for index in &self.checks_by_kind[KindSet::from_observation(observation).index()] {
             let (invariant, check) = &mut self.all[*index];
-            if let Err(problem) = check.see(moment, observation) {
+            if let Err(problem) = check.observe(moment, observation) {
                 self.failure = Some(invariant.violation(problem).on(moment.node).into_failure(moment.at_ms));
                 return;
             }

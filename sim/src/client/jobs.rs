@@ -43,7 +43,7 @@ fn matches_salted_sha256(password: &str, hash: &str) -> bool {
 /// Runs a blocking job synchronously. Directory lookups go to the simulated directory.
 pub(crate) fn run_job(work: Work) -> WorkResult {
     match work {
-        Work::AskDirectory(query) => WorkResult::Attested(directory::directory_response(&query)),
+        Work::QueryDirectory(query) => WorkResult::DirectoryResponse(directory::directory_response(&query)),
         Work::Fetch { address, .. } => {
             WorkResult::Fetched { text: client_document(&address), address, is_fresh: true }
         }

@@ -114,7 +114,7 @@ impl ExternalServices {
 }
 
 impl Mail for ExternalServices {
-    fn is_there(&self) -> bool {
+    fn is_configured(&self) -> bool {
         true
     }
 

@@ -71,12 +71,12 @@ fn configure(plan: &mut Plan, rng: KeyedRng) {
     plan.gossip.interval = Some(Span::from_ms(250));
     plan.gossip.heartbeat = Some(Span::from_ms(1_000));
     plan.gossip.round_timeout = Some(Span::from_ms(one_of(rng.at(0), &[500, 2_000])));
-    plan.weather.latency = range(1, one_of(rng.at(1), &[5, 30]));
-    plan.weather.commit = range(1, one_of(rng.at(2), &[5, 40]));
-    plan.weather.lost_requests = random_rate(rng.at(3), 100);
-    plan.weather.lost_replies = random_rate(rng.at(4), 200);
-    plan.weather.twice = random_rate(rng.at(5), 200);
-    plan.weather.silent = one_of(rng.at(6), &[0, 500, 1000]);
+    plan.faults.latency = range(1, one_of(rng.at(1), &[5, 30]));
+    plan.faults.commit = range(1, one_of(rng.at(2), &[5, 40]));
+    plan.faults.lost_requests = random_rate(rng.at(3), 100);
+    plan.faults.lost_replies = random_rate(rng.at(4), 200);
+    plan.faults.twice = random_rate(rng.at(5), 200);
+    plan.faults.silent = one_of(rng.at(6), &[0, 500, 1000]);
     if rng.at(7).below(10) == 0 {
         plan.tokens.codes = CodePolicy::Strict;
     }

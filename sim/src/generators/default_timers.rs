@@ -17,7 +17,7 @@ pub(super) fn uses_default_timers(seed: u64) -> bool {
 pub(super) fn apply_settings(plan: &mut Plan) {
     plan.gossip = GossipSettings { part_cells: plan.gossip.part_cells, ..GossipSettings::default() };
     plan.tokens = TokenSettings { codes: plan.tokens.codes, ..TokenSettings::default() };
-    plan.weather.silent = 1000;
+    plan.faults.silent = 1000;
 }
 
 /// The length of a partition that outlasts several heartbeats, for half of the seeds with default timers.

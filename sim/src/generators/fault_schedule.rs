@@ -50,7 +50,7 @@ pub(super) fn generate_faults(seed: u64, is_turmoil: bool) -> (Plan, Vec<Range<u
         5..=7 if is_cluster => schedule.add_long_outage(period),
         8..=10 if is_cluster => schedule.add_node_removal(period),
         11..=12 => schedule.add_restore(period),
-        13..=14 if is_cluster && !is_turmoil && schedule.plan.weather.is_healthy() => {
+        13..=14 if is_cluster && !is_turmoil && schedule.plan.faults.is_healthy() => {
             schedule.add_slow_transfer(period)
         }
         15..=16 if is_cluster => schedule.add_long_absence(period),
@@ -68,7 +68,7 @@ pub(super) fn generate_faults(seed: u64, is_turmoil: bool) -> (Plan, Vec<Range<u
 pub(super) fn generate_partition(seed: u64, is_turmoil: bool) -> (Plan, Vec<Range<u64>>) {
     let rng = KeyedRng::new(seed, SCHEDULE_RNG_KEY);
     let nodes = one_of(rng.at(1), &[2, 3, 3, 3, 4]);
-    let mut plan = Plan { weather: Default::default(), ..base_plan(seed, rng.at(0), nodes, is_turmoil) };
+    let mut plan = Plan { faults: Default::default(), ..base_plan(seed, rng.at(0), nodes, is_turmoil) };
     plan.gossip.heartbeat = Some(Span::from_ms(2_000));
     let mut schedule = ScheduleBuilder::new(plan, is_turmoil);
     let wait = |schedule: &mut ScheduleBuilder, rng: KeyedRng| {
@@ -111,7 +111,7 @@ fn base_plan(seed: u64, rng: KeyedRng, nodes: u64, is_turmoil: bool) -> Plan {
         ..Plan::with_nodes(nodes as usize)
     };
     if rng.at(2).permille(500) {
-        plan.weather = generate::random_profile(rng.at(3), rng.at(4));
+        plan.faults = generate::random_profile(rng.at(3), rng.at(4));
     }
     let clocks = (0..nodes).map(|node| (default_node_name(node), generate::random_clock_error(rng.at(5), node)));
     plan.clocks = clocks.filter(|(_, error)| *error != ClockError::default()).collect();
@@ -202,7 +202,7 @@ impl ScheduleBuilder {
             self.add_on_nodes(0..self.nodes, Silence { what: SilenceMode::Host });
         }
         // With a high latency as well, no connection would open within the shortest round timeout.
-        if self.is_turmoil && self.plan.weather.is_healthy() && rng.at(1).permille(200) {
+        if self.is_turmoil && self.plan.faults.is_healthy() && rng.at(1).permille(200) {
             self.add_on_nodes(0..self.nodes, Silence { what: SilenceMode::Address });
         }
     }

@@ -93,7 +93,7 @@ pub(super) fn complete_plan(seed: u64, count: usize, mut steps: Vec<Step>) -> Pl
         heals: (0..healing).map(default_node_name).collect(),
         gossip,
         tokens,
-        weather: random_profile(root.at(NETWORK_RNG_KEY), root.at(DISK_RNG_KEY)),
+        faults: random_profile(root.at(NETWORK_RNG_KEY), root.at(DISK_RNG_KEY)),
         ..Plan::with_nodes(count)
     };
     if count > 2 && healing == 0 && members_rng.permille(60) {

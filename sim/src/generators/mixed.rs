@@ -270,7 +270,7 @@ pub fn generate_integrations(seed: u64) -> Plan {
     let perform = |name: &str, rng| mix.generate_step(Operation::find_by_name(name).expect("a valid name"), rng);
     let connections = ["connect-webhook", "connect-scim", "connect-source"];
     // On a slow network, creating the population takes longer.
-    let at = Some(Span::from_ms(if plan.weather.is_healthy() { FIRST_OPERATION_MS } else { SETUP_MS[1] + 1_500 }));
+    let at = Some(Span::from_ms(if plan.faults.is_healthy() { FIRST_OPERATION_MS } else { SETUP_MS[1] + 1_500 }));
     for (number, name) in (0..).zip(connections) {
         let verb = Perform { by: String::new(), ..perform(name, rng.at(5).at(number)) }.into();
         steps.push(Step { at, verb, ..steps[0].clone() });

@@ -126,9 +126,9 @@ fn vary_settings(plan: &mut Plan, rng: KeyedRng) {
     let (gossip, _) = timing_settings(rng.at(0));
     plan.gossip.interval = plan.gossip.interval.or(gossip.interval);
     plan.gossip.fanout = plan.gossip.fanout.or(gossip.fanout);
-    if plan.weather == FaultProfile::default() {
+    if plan.faults == FaultProfile::default() {
         let (min, max) = (Span::from_ms(rng.at(1).below(2)), Span::from_ms(one_of(rng.at(2), &[2, 5, 12])));
-        (plan.weather.latency, plan.weather.twice) = (DurationRange { min, max }, one_of(rng.at(3), &[0, 0, 100]));
+        (plan.faults.latency, plan.faults.twice) = (DurationRange { min, max }, one_of(rng.at(3), &[0, 0, 100]));
     }
     if plan.start == InitialMembership::Cluster && plan.absent.is_empty() {
         (plan.start, plan.cluster_key) = (InitialMembership::Acquainted, true);

@@ -39,7 +39,7 @@ pub fn generate_race_free(seed: u64) -> Plan {
             jwks_max_age: ms(4, &[500, 2000]),
             ..TokenSettings::default()
         },
-        weather: fault_profile(root.at(5)),
+        faults: fault_profile(root.at(5)),
         ..Plan::with_nodes(nodes)
     };
     for node in 0..nodes as u64 {

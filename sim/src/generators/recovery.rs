@@ -52,11 +52,11 @@ pub(crate) fn generate_recoveries(seed: u64) -> Plan {
         forgiving: true,
         start: InitialMembership::Acquainted,
         until: Span::from_ms(last_ms + 2 * RECOVERY_MS),
-        weather: random_profile(rng.at(7), rng.at(8)),
+        faults: random_profile(rng.at(7), rng.at(8)),
         acts: steps.into_iter().map(|step| PlanEntry { line: 0, scene: None, what: PlanItem::Step(step) }).collect(),
         ..Plan::with_nodes(nodes as usize)
     };
-    plan.weather.lost_replies = rng.at(9).between(100, 400);
+    plan.faults.lost_replies = rng.at(9).between(100, 400);
     plan.gossip.interval = Some(Span::from_ms(250));
     plan.gossip.heartbeat = Some(Span::from_ms(1_000));
     plan.gossip.round_timeout = Some(Span::from_ms(one_of(rng.at(10), &[500, 2_000])));

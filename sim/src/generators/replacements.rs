@@ -64,7 +64,7 @@ pub(crate) fn generate_replacements(seed: u64) -> Plan {
         heals: survivors.into_iter().map(default_node_name).collect(),
         gossip,
         tokens,
-        weather: if rng.at(14).permille(400) { random_profile(rng.at(15), rng.at(16)) } else { Default::default() },
+        faults: if rng.at(14).permille(400) { random_profile(rng.at(15), rng.at(16)) } else { Default::default() },
         clocks: clocks.filter(|(_, error)| *error != Default::default()).collect(),
         acts: steps.into_iter().map(|step| PlanEntry { line: 0, scene: None, what: PlanItem::Step(step) }).collect(),
         ..Plan::with_nodes(nodes as usize)

@@ -145,6 +145,6 @@ fn keep_single_fault(plan: &mut Plan, rng: KeyedRng) {
     let kept = pick(rng, &faults).clone();
 
     plan.acts.retain(|entry| !matches!(&entry.what, PlanItem::Step(step) if step.verb.is_fault() && *step != kept));
-    let FaultProfile { latency, commit, silent, .. } = plan.weather;
-    plan.weather = FaultProfile { latency, commit, silent, ..FaultProfile::default() };
+    let FaultProfile { latency, commit, silent, .. } = plan.faults;
+    plan.faults = FaultProfile { latency, commit, silent, ..FaultProfile::default() };
 }

@@ -61,7 +61,7 @@ fn unusual_settings(plan: &Plan) -> [Option<&'static str>; 8] {
         (!plan.absent.is_empty()).then_some("a node starts late"),
         (!plan.uninvited.is_empty()).then_some("a node is no member"),
         plan.gossip.part_cells.map(|_| "deltas in parts"),
-        (plan.weather.truncated + plan.weather.bandwidth > 0).then_some("rare network faults"),
+        (plan.faults.truncated + plan.faults.bandwidth > 0).then_some("rare network faults"),
     ]
 }
 

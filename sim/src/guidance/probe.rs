@@ -80,15 +80,20 @@ impl ProbeState {
 }
 
 impl Check for CoverageProbe {
-    fn watches(&self) -> KindSet {
+    fn observed_kinds(&self) -> KindSet {
         let process = KindSet::BOOTED | KindSet::ENDED | KindSet::RECOVERY | KindSet::PUBLISHED | KindSet::NOTED;
-        process | KindSet::WROTE | KindSet::LANDED | KindSet::SENT | KindSet::JUDGED | KindSet::TOLD
+        process
+            | KindSet::WROTE
+            | KindSet::DURABLE
+            | KindSet::SENT
+            | KindSet::INTROSPECTED
+            | KindSet::LOGOUT_TOKEN_SENT
     }
 
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         let (state, Moment { at_ms, node, .. }) = (&mut *self.0.borrow_mut(), moment);
         let detail = match observation {
-            Observation::Wrote(_) | Observation::Landed(_) => {
+            Observation::Wrote(_) | Observation::Durable(_) => {
                 let begins = matches!(observation, Observation::Wrote(_));
                 state.nodes[node].is_writing = begins;
                 if begins && state.is_fault_phase(moment) {
@@ -117,7 +122,7 @@ impl Check for CoverageProbe {
                 u64::from(std::mem::take(&mut state.nodes[node].is_writing))
             }
             Observation::Recovery(step) => *step as u64,
-            Observation::Judged { active, .. } => u64::from(*active),
+            Observation::Introspected { active, .. } => u64::from(*active),
             Observation::Noted(fact) => fingerprint((discriminant(*fact), event_detail_key(fact))),
             _ => 0,
         };

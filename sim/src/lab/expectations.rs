@@ -35,7 +35,7 @@ struct EndState {
 }
 
 impl Check for EndState {
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         // The error stops the run, whose remainder is not needed.
         ensure!(moment.at_ms <= self.end_ms, "the plan has ended");
         match observation {

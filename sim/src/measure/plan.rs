@@ -25,8 +25,8 @@ const PHASE_RNG_KEY: u64 = 70;
 /// A cluster whose nodes take turns making changes, issuing tokens and revoking them.
 pub(super) fn busy(nodes: usize, loss_percent: u64, changes: u64, seed: u64) -> Plan {
     let mut plan = base(nodes, seed);
-    plan.weather.lost_requests = 10 * loss_percent;
-    plan.weather.lost_replies = 10 * loss_percent;
+    plan.faults.lost_requests = 10 * loss_percent;
+    plan.faults.lost_replies = 10 * loss_percent;
     plan.until = Span::from_ms(START_MS + changes * CHANGE_INTERVAL_MS + LOSS_TAIL_MS);
 
     for turn in 0..changes {
@@ -68,7 +68,7 @@ fn base(nodes: usize, seed: u64) -> Plan {
         seed,
         forgiving: true,
         start: InitialMembership::Acquainted,
-        weather: FaultProfile {
+        faults: FaultProfile {
             latency: DurationRange { min: Span::from_ms(1), max: Span::from_ms(10) },
             commit: DurationRange { min: Span::from_ms(1), max: Span::from_ms(4) },
             silent: 1000,

@@ -80,7 +80,7 @@ impl ReplicationProbe {
 }
 
 impl Check for ReplicationProbe {
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
             Observation::Issued(minted) => {
                 self.tokens.insert(minted.name.clone(), minted.id);

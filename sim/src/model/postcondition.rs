@@ -60,11 +60,11 @@ impl Postcondition {
                     Some(tombstone) => required.writes.extend(tombstone.context()),
                     None => {}
                 },
-                Change::Void { entry, expiry, owner } => required.entries.push(RequiredEntry {
+                Change::Invalidate { entry, expiry, owner } => required.entries.push(RequiredEntry {
                     substitute: owner.map(|owner| Box::new(RequiredEntry::next_cutoff(state, owner))),
                     ..RequiredEntry::new(*entry, EntryValue::default(), *expiry)
                 }),
-                Change::Enter { entry, value, expiry, .. } => {
+                Change::InsertEntry { entry, value, expiry, .. } => {
                     required.entries.push(RequiredEntry::new(*entry, value.clone(), *expiry));
                 }
                 Change::CutOff(entry) => required.entries.push(RequiredEntry::next_cutoff(state, *entry)),

@@ -28,7 +28,7 @@ pub enum DetectionMethod {
     /// A dedicated scenario detects the mutant in core mode. No seeds are searched.
     ByPlan(&'static DirectedScenario),
     /// A dedicated scenario detects the mutant in turmoil mode. No seeds are searched.
-    InWhole(&'static DirectedScenario),
+    InTurmoil(&'static DirectedScenario),
 }
 
 /// A scenario file that reproduces the history needed to detect a mutant.
@@ -49,7 +49,7 @@ impl CatalogueEntry {
     pub(crate) fn directed_scenario(&self) -> Option<&'static DirectedScenario> {
         match self.shown {
             DetectionMethod::BySeeds(_) | DetectionMethod::ByTurmoilSeeds(_) => None,
-            DetectionMethod::ByPlan(scenario) | DetectionMethod::InWhole(scenario) => Some(scenario),
+            DetectionMethod::ByPlan(scenario) | DetectionMethod::InTurmoil(scenario) => Some(scenario),
         }
     }
 }

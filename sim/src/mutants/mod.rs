@@ -20,8 +20,8 @@ macro_rules! detection {
     (ByPlan($name:literal)) => {
         DetectionMethod::ByPlan(plan!($name))
     };
-    (InWhole($name:literal)) => {
-        DetectionMethod::InWhole(plan!($name))
+    (InTurmoil($name:literal)) => {
+        DetectionMethod::InTurmoil(plan!($name))
     };
     ($method:ident($seed:literal)) => {
         DetectionMethod::$method($seed)

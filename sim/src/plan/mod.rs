@@ -120,8 +120,8 @@ pub struct Plan {
     pub link: LinkSetting,
     #[serde(default, skip_serializing_if = "is_default")]
     pub callers: CallerSettings,
-    #[serde(default, rename = "faults", skip_serializing_if = "is_default")]
-    pub weather: FaultProfile,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub faults: FaultProfile,
     /// The error of each inaccurate clock, by node name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub clocks: BTreeMap<String, ClockError>,
@@ -192,7 +192,7 @@ impl Plan {
             tokens: TokenSettings::default(),
             link: LinkSetting::default(),
             callers: CallerSettings::default(),
-            weather: FaultProfile::default(),
+            faults: FaultProfile::default(),
             clocks: BTreeMap::new(),
             promise: None,
             acts: Vec::new(),
@@ -285,7 +285,7 @@ impl Plan {
 
     /// The time that a transfer of this many cells takes beyond one round, in milliseconds.
     pub(crate) fn transfer_ms(&self, cells: usize) -> u64 {
-        let round_ms = 2 * (self.weather.latency.max.ms() + self.weather.commit.max.ms());
+        let round_ms = 2 * (self.faults.latency.max.ms() + self.faults.commit.max.ms());
         (cells / self.gossip.config().part_cells.max(1)) as u64 * round_ms
     }
 
@@ -294,7 +294,7 @@ impl Plan {
     pub(crate) fn settle_ms(&self) -> u64 {
         let gossip = self.gossip.config();
         let ms = |span: std::time::Duration| span.as_millis() as u64;
-        let slow = self.weather.latency.max.ms().max(self.weather.slow.up_to.ms()) + self.weather.commit.max.ms();
+        let slow = self.faults.latency.max.ms().max(self.faults.slow.up_to.ms()) + self.faults.commit.max.ms();
         3_000 + 3 * ms(gossip.round_timeout) + 4 * ms(gossip.heartbeat) + 10 * ms(gossip.interval) + 20 * slow
     }
 }

@@ -38,7 +38,7 @@ pub(crate) fn record_faults(cluster: &mut dyn SimulatedCluster) {
         cluster.run_mut().conditions.record(at_ms, node, faults, wall.0);
     }
     let run = cluster.run_mut();
-    let FaultProfile { slow, lost_requests, lost_replies, corrupt, truncated, bandwidth, .. } = run.plan.weather;
+    let FaultProfile { slow, lost_requests, lost_replies, corrupt, truncated, bandwidth, .. } = run.plan.faults;
     let is_lossy =
         !run.healed && [slow.permille, lost_requests, lost_replies, corrupt, truncated, bandwidth] != [0; 6];
     let is_lossy = is_lossy || run.conditions.hosts.iter().any(|host| host.kib_per_s.is_some());
@@ -46,7 +46,7 @@ pub(crate) fn record_faults(cluster: &mut dyn SimulatedCluster) {
         run.conditions.changed_ms = at_ms;
         ended.extend((!is_lossy).then_some(EndedFault::Network));
     }
-    let duplicates_messages = !run.healed && run.plan.weather.twice > 0;
+    let duplicates_messages = !run.healed && run.plan.faults.twice > 0;
     run.conditions.unreliable_network.set_active(is_lossy || duplicates_messages, at_ms);
     run.update_convergence(at_ms, ended);
 }

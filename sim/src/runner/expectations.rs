@@ -74,8 +74,8 @@ pub(super) fn record_met(cluster: &mut dyn SimulatedCluster, expect: &Expect, no
         let Some(view) = cluster.view(node) else { continue };
         let Ok(active) = node_snapshot(cluster, node, &view).introspect(&caller, &token) else { continue };
         let observation = match caller.id == token.client || caller.audits {
-            true => Observation::Judged { token: &token, active, view: &view, wall: cluster.now(node).wall },
-            false => Observation::Overheard { token: &token, active },
+            true => Observation::Introspected { token: &token, active, view: &view, wall: cluster.now(node).wall },
+            false => Observation::IntrospectedUnauthorized { token: &token, active },
         };
 
         let at_ms = cluster.at_ms();

@@ -105,7 +105,7 @@ pub trait SimulatedCluster: Nodes {
     fn run(&self) -> &RunState;
     fn run_mut(&mut self) -> &mut RunState;
     /// Reports an observation at this node to all invariant checks.
-    fn see(&mut self, node: usize, observation: &Observation<'_>);
+    fn observe(&mut self, node: usize, observation: &Observation<'_>);
     /// The recorder of the history, if there is one.
     fn recorder(&mut self) -> Option<&mut Recorder>;
 

@@ -94,10 +94,10 @@ pub trait Nodes {
     fn verify_clock(&mut self, _node: usize) {}
 
     /// Partitions the network by cutting these links, so that messages on them are lost. Returns the number of the
-    /// cut, for `mend`.
+    /// cut, for `heal`.
     fn sever(&mut self, links: &[(usize, usize)]) -> u64;
     /// Heals a partition: ends one cut of each of these links.
-    fn mend(&mut self, links: &[(usize, usize)], cut: u64);
+    fn heal(&mut self, links: &[(usize, usize)], cut: u64);
     /// Clogs these links, so that messages on them wait until the clog ends.
     fn clog(&mut self, links: &[(usize, usize)]);
     /// Ends one clog of each of these links.

@@ -31,9 +31,9 @@ impl AppOutages {
 
     /// The result of this job if it is a request to an app that is down.
     pub(crate) fn outage_result(&self, work: &Work, now_ms: u64) -> Option<WorkResult> {
-        let Work::Tell { app, .. } = work else { return None };
+        let Work::SendLogoutToken { app, .. } = work else { return None };
         let status = self.table().get(app).filter(|outage| now_ms < outage.until_ms)?.status;
-        Some(WorkResult::Told { app: app.clone(), status })
+        Some(WorkResult::LogoutTokenSent { app: app.clone(), status })
     }
 
     fn table(&self) -> MutexGuard<'_, BTreeMap<String, Outage>> {

@@ -20,7 +20,7 @@ pub(super) const READINESS_POLL_MS: u64 = 1000;
 /// Reports a step of a recovery to the checks, if the world has any.
 pub(crate) fn report_recovery_step(nodes: &mut dyn Nodes, node: usize, step: RecoveryStep) {
     if let Some(cluster) = nodes.stage() {
-        cluster.see(node, &Observation::Recovery(step));
+        cluster.observe(node, &Observation::Recovery(step));
     }
 }
 

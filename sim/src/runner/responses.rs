@@ -154,9 +154,9 @@ pub(crate) fn handle_result(cluster: &mut dyn SimulatedCluster, number: u64, res
             {
                 cluster.run_mut().coverage.hit(Situation::LinkUsedApart);
             }
-            cluster.see(
+            cluster.observe(
                 pending.node,
-                &Observation::Heard { call: &pending.call, asked_ms: pending.asked_ms, heard: result },
+                &Observation::CallSucceeded { call: &pending.call, asked_ms: pending.asked_ms, heard: result },
             );
             cluster.run_mut().targets.record(&pending.verb);
             let learn = pending.bind_names.take();
@@ -213,7 +213,7 @@ fn on_token_issued(cluster: &mut dyn SimulatedCluster, node: usize, name: &str, 
     match decode_token(value, name, node) {
         Some(minted) => {
             cluster.with_recorder(|recorder| recording::token_issued(recorder, node, &minted));
-            cluster.see(node, &Observation::Issued(&minted));
+            cluster.observe(node, &Observation::Issued(&minted));
             let run = cluster.run_mut();
             run.named.insert(name.to_owned(), run.tokens.len());
             run.tokens.push(minted);
@@ -238,7 +238,7 @@ fn on_introspection(cluster: &mut dyn SimulatedCluster, pending: &PendingCall, n
     cluster.run_mut().cover_introspection(&token, view);
     if !may_know {
         cluster.with_recorder(|recorder| recording::foreign_token_introspected(recorder, node, &token, active));
-        return cluster.see(node, &Observation::Overheard { token: &token, active });
+        return cluster.observe(node, &Observation::IntrospectedUnauthorized { token: &token, active });
     }
     cluster.with_recorder(|recorder| recording::token_introspected(recorder, node, &token, active));
     if is_missing_changes(view) && pending.later.iter().any(|view| !is_missing_changes(view)) {
@@ -259,7 +259,7 @@ fn on_introspection(cluster: &mut dyn SimulatedCluster, pending: &PendingCall, n
             return;
         }
     }
-    cluster.see(node, &Observation::Judged { token: &token, active, view, wall: asked });
+    cluster.observe(node, &Observation::Introspected { token: &token, active, view, wall: asked });
     cluster.show_forgeries(node, &token, view);
 }
 

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value, json};
-use symbolon_core::admission::{self, Standing};
+use symbolon_core::admission::{self, MembershipStatus};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::JwsAlgorithm;
 use symbolon_core::oauth;
@@ -70,7 +70,7 @@ impl RunState {
     }
 
     pub(super) fn record_logs(&mut self, node: usize, observation: &Observation<'_>) {
-        if !self.logs.is_needed || !matches!(observation, Observation::Noted(_) | Observation::Landed(_)) {
+        if !self.logs.is_needed || !matches!(observation, Observation::Noted(_) | Observation::Durable(_)) {
             return;
         }
         let scene = self.current_scene();
@@ -84,7 +84,7 @@ impl RunState {
                     logs.events.extend(event);
                 }
             }
-            Observation::Landed(rows) => {
+            Observation::Durable(rows) => {
                 logs.writes += 1;
                 let lines = rows.iter().filter(|row| row.table == Table::Audit).filter_map(|row| row.value.as_ref());
                 let entries = lines.filter_map(|line| serde_json::from_slice::<Value>(line).ok());
@@ -156,11 +156,11 @@ fn accepted_changes(view: &View) -> &'static str {
 }
 
 fn membership(view: &View, node: NodeId) -> &'static str {
-    match admission::standing(view, node) {
-        Standing::Member => "member",
-        Standing::Left => "left",
-        Standing::PutOut => "expelled",
-        Standing::Stranger => "unknown",
+    match admission::membership_status(view, node) {
+        MembershipStatus::Member => "member",
+        MembershipStatus::Left => "left",
+        MembershipStatus::PutOut => "expelled",
+        MembershipStatus::Stranger => "unknown",
     }
 }
 

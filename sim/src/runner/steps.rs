@@ -86,7 +86,7 @@ fn send_call(cluster: &mut dyn SimulatedCluster, node: usize, action: &StepActio
         StepAction::SetClusterKey(set) => {
             let key = *blake3::hash(&cluster.run().chance.at(400).to_u64().to_le_bytes()).as_bytes();
             let key = *blake3::keyed_hash(&key, set.key.as_bytes()).as_bytes();
-            cluster.see(node, &Observation::Secrets(&[key]));
+            cluster.observe(node, &Observation::Secrets(&[key]));
             cluster.run_mut().names.keys.insert(set.key.clone(), key);
         }
         StepAction::Repeat(_) => return cluster.skip("no earlier request"),

@@ -69,7 +69,7 @@ fn check_settings(plan: &Plan) -> Result<(), (String, String)> {
         require_node(plan, name).map_err(|problem| (format!("clocks.{name}"), problem))?;
     }
     plan.gossip.thresholds.validate()?;
-    plan.weather.validation_error().map_or(Ok(()), Err)
+    plan.faults.validation_error().map_or(Ok(()), Err)
 }
 
 fn require_node(plan: &Plan, name: &str) -> Result<(), String> {

@@ -199,8 +199,8 @@ pub(super) fn control_plans(plan: &Plan, failure: &Failure) -> Vec<Plan> {
     let (before, after) = plan.acts[..index].split_at(plan.acts[..index].iter().position(is_fault).unwrap_or(index));
     let mut acts: Vec<PlanEntry> = before.iter().cloned().chain(after.iter().filter_map(without_faults)).collect();
     acts.push(plan.acts[index].clone());
-    let (weather, until) = (FaultProfile::default(), Span::default());
-    let mut calm = Plan { acts, weather, until, heals: Vec::new(), ..plan.clone() };
+    let (faults, until) = (FaultProfile::default(), Span::default());
+    let mut calm = Plan { acts, faults, until, heals: Vec::new(), ..plan.clone() };
     calm.clocks.clear();
     let mut later = calm.clone();
     match later.acts.last_mut().map(|act| &mut act.what) {

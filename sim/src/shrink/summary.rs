@@ -15,7 +15,7 @@ pub(crate) fn describe_size(plan: &Plan) -> String {
 /// Describes the conditions of a plan, with one line each for network and disks, timers, wrong clocks, nodes that do
 /// not have to converge, and the replica link.
 pub(crate) fn describe_conditions(plan: &Plan) -> Vec<String> {
-    let mut lines = vec![plan.weather.describe()];
+    let mut lines = vec![plan.faults.describe()];
     lines.extend(plan.describe_timer_overrides());
     lines.extend(plan.gossip.thresholds.describe());
     let clocks: Vec<String> =

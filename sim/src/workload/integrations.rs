@@ -70,7 +70,7 @@ impl Model {
             Observation::Booted { disk: DiskContinuity::Broken, .. } => self.integrations.lost_disks += 1,
             Observation::Recovery(RecoveryStep::Accepting) => self.integrations.has_accepted_database = true,
             Observation::Published { before, after, .. } => self.integrations.deleted_apps.observe(before, after),
-            Observation::Landed(rows) => {
+            Observation::Durable(rows) => {
                 for webhook in self.nodes[node].view.iter().flat_map(|view| view.webhooks()) {
                     let lines = rows.iter().filter(|it| it.table == Table::Audit).filter_map(|it| it.value.as_ref());
                     let entries = lines.filter_map(|line| {

@@ -180,7 +180,7 @@ fn wrapping_key_id(view: &View) -> Option<WrappingKeyId> {
 impl Model {
     pub fn new(plan: &Plan, tally: NamedCounters) -> Model {
         let node = |node| ModeledNode { is_leaving: !plan.is_in_healed_set(node), ..ModeledNode::default() };
-        let (has_audit_log, has_slow_network) = (plan.sqlite, !plan.weather.is_healthy());
+        let (has_audit_log, has_slow_network) = (plan.sqlite, !plan.faults.is_healthy());
         let nodes = Vec::from_iter((0..plan.nodes.len()).map(node));
         Model {
             is_healthy: has_audit_log && !has_slow_network,

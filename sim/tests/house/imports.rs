@@ -190,7 +190,7 @@ const REPLICA: &str = "core/src/replica/";
 const ENGINE: &str = "sim/engine/";
 
 /// The only module that uses the simulated network, and that runs the node inside the testbed.
-const WHOLE: &str = "sim/src/modes/turmoil_mode";
+const TURMOIL_MODE: &str = "sim/src/modes/turmoil_mode";
 
 /// The layers that connect to the ports of a simulated node, and so need the types of the server.
 const AT_PORTS: [&str; 2] = ["sim/src/client/", "sim/src/environment/"];
@@ -290,7 +290,7 @@ fn kept_in_place(sources: &[Source]) -> Vec<Finding> {
             let lines = source::lines_with_word(&source.code, name).into_iter();
             findings.extend(lines.map(|line| Finding::new(&source.path, line, &wrong, right)));
         };
-        if !source.path.strip_prefix(WHOLE).is_some_and(|rest| rest.starts_with(['/', '.'])) {
+        if !source.path.strip_prefix(TURMOIL_MODE).is_some_and(|rest| rest.starts_with(['/', '.'])) {
             refuse("turmoil", "only sim/src/modes/turmoil_mode knows the simulated network");
             if source.path.starts_with("sim/") && !AT_PORTS.iter().any(|folder| source.path.starts_with(folder)) {
                 refuse(

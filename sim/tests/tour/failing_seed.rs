@@ -25,7 +25,7 @@ fn readme_seed_has_default_timers_and_fails_only_with_its_bug() {
     let (seed, bug) = readme_seed_and_bug();
     let plan = SimulationMode::Core.with_mutant(None).draw(seed.parse().expect("the seed is a number"));
     assert_eq!(GossipSettings { part_cells: None, ..plan.gossip }, GossipSettings::default());
-    assert_eq!(plan.weather.silent, 1000);
+    assert_eq!(plan.faults.silent, 1000);
 
     let output = symbolon_sim(&["replay", &seed, "--bug", &bug]);
     let report = String::from_utf8_lossy(&output.stdout);

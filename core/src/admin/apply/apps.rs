@@ -139,7 +139,7 @@ pub(super) fn apply_app(draft: &mut Draft<'_>, fields: &Fields) -> DraftResult {
                 diff_as_patch(wanted, &current, |_| true).map(|profile| EditClient { id: id.to_owned(), profile })
             };
             // The decision normalizes the fields, so that they can be compared.
-            let declared = edit(&wanted).map(|edit| edit.judge(&draft.context())).transpose()?;
+            let declared = edit(&wanted).map(|edit| edit.evaluate(&draft.context())).transpose()?;
             let result = draft.reconcile(
                 declared.as_ref().map_or(app, |(declared, _)| declared),
                 Some(app),

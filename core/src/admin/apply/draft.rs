@@ -52,7 +52,7 @@ impl Draft<'_> {
         // Only a promotion by hand accepts credentials that a lesser role could have chosen. This one leaves the role
         // withheld, and so has no such side effect.
         let confirmed = self.on.confirmed.with(SideEffect::ExposedCredentials);
-        let (_, mut changes) = decision.judge(&Context { confirmed, ..self.context() })?;
+        let (_, mut changes) = decision.evaluate(&Context { confirmed, ..self.context() })?;
         changes.retain(|change| !matches!(change, Change::Put(cell, _) if cell.collection == Exposure::COLLECTION));
         changes.into_iter().try_for_each(|change| self.write(change))
     }

@@ -256,11 +256,11 @@ impl Decision for PreparePlannedGroupDeletion {
         self.batch.details(before)
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         if !step::deletes_group_with_members(on.state, &self.run, &self.key, &self.digest) {
             return Err(refuse_outdated_step(&self.key).into());
         }
-        self.batch.judge(on)
+        self.batch.evaluate(on)
     }
 }
 
@@ -282,7 +282,7 @@ impl Decision for ApplySteps {
         [("steps".to_owned(), json!(self.steps.iter().map(describe).collect::<Vec<_>>()))].collect_tree()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         ApplyRun::check_name(&self.run.configuration)?;
         // A request receives only one password hash from the node.
         let passwords = self.steps.iter().filter(|(object, _)| users::has_password(object)).count();

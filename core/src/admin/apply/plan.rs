@@ -59,7 +59,11 @@ pub fn plan(on: &Context<'_>, run: &ApplyRun, objects: &[DesiredObject]) -> Resu
                 state = after;
                 plan.steps.extend((step.action != Action::None || !step.notes.is_empty()).then_some((index, step)));
             }
-            Err(EarlyExit::Refused(refusal) | EarlyExit::Punished(refusal, _) | EarlyExit::Missing(_, refusal)) => {
+            Err(
+                EarlyExit::Refused(refusal)
+                | EarlyExit::RefusedWithChanges(refusal, _)
+                | EarlyExit::Missing(_, refusal),
+            ) => {
                 plan.problems.push(problem(index, object, refusal));
             }
             Err(EarlyExit::Work(_)) => return Err(Refusal::invalid("objects", "this change cannot be planned")),

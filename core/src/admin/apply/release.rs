@@ -53,7 +53,7 @@ impl Decision for ReleaseObjects {
         [("objects".to_owned(), json!(Vec::from_iter(objects)))].collect_tree()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<ReleaseSelection> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<ReleaseSelection> {
         let name = &self.configuration;
         ApplyRun::check_name(name)?;
         let released = self.select(on.state);

@@ -87,9 +87,9 @@ fn creation_changes(
     match clients::create_client(on, client, options) {
         Ok((_, changes)) => Ok(changes),
         Err(EarlyExit::Refused(Refusal::Exists { .. })) => Err(name_taken_error(MARKER_KIND, id)),
-        Err(EarlyExit::Refused(refusal) | EarlyExit::Punished(refusal, _) | EarlyExit::Missing(_, refusal)) => {
-            Err(refusal.into())
-        }
+        Err(
+            EarlyExit::Refused(refusal) | EarlyExit::RefusedWithChanges(refusal, _) | EarlyExit::Missing(_, refusal),
+        ) => Err(refusal.into()),
         Err(EarlyExit::Work(_)) => Err(RecordProblem(Message::new(
             "import_app_unsupported",
             "this app cannot be imported: skip it, and add it later",

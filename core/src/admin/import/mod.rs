@@ -146,7 +146,7 @@ impl Decision for Import {
         details
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<Report> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<Report> {
         let ImportPass { report, changes, .. } = self.run_pass(on, false)?;
         if let Some(RecordError { location, message, reason }) = report.errors.first() {
             // The location takes the place of the field, so translating by ID would omit the record's own field.

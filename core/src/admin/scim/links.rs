@@ -124,7 +124,7 @@ impl Decision for ApproveScimLink {
         fields.into_iter().map(|(field, value)| (field.to_owned(), value)).collect_tree()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let (state, name) = (on.state, self.user_name.as_str());
         let source = state.scim_source(&self.source);
         let source = source.ok_or_else(|| Refusal::not_found("section", format!("scim.{}", self.source)))?;

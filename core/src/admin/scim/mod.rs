@@ -141,7 +141,7 @@ impl<'a> Transaction<'a> {
     }
 
     fn changes_of(&self, decision: &impl Decision<Fault = Refusal>) -> StepResult<Vec<Change>> {
-        Ok(decision.judge(&Context { state: &self.state, ..*self.on })?.1)
+        Ok(decision.evaluate(&Context { state: &self.state, ..*self.on })?.1)
     }
 
     fn run(&mut self, decision: &impl Decision<Fault = Refusal>) -> StepResult {
@@ -152,7 +152,7 @@ impl<'a> Transaction<'a> {
     /// Makes a change that the request does not depend on, such as a rename, if the local rules allow it. The record has
     /// the source's values in either case.
     fn try_run(&mut self, decision: &impl Decision<Fault = Refusal>) -> StepResult {
-        match decision.judge(&Context { state: &self.state, ..*self.on }) {
+        match decision.evaluate(&Context { state: &self.state, ..*self.on }) {
             Ok((_, changes)) => self.write(changes),
             Err(EarlyExit::Refused(Refusal::Invalid(_))) => {}
             Err(exit) => return Err(exit),
@@ -328,7 +328,7 @@ impl Decision for CreateScimResource {
         audit_details(before, &self.source, self.kind, "")
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<ScimResource> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<ScimResource> {
         let mut transaction = Transaction::begin(on, &self.source, self.kind)?;
         let absent = ScimRecord { source: self.source.clone(), ..ScimRecord::default() };
         let (mut record, mut input) = (absent.with_attributes(&self.input.attributes)?, self.input.clone());
@@ -359,7 +359,7 @@ impl Decision for UpdateScimResource {
         audit_details(before, &self.source, self.kind, &self.id)
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<ScimResource> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<ScimResource> {
         let mut transaction = Transaction::begin(on, &self.source, self.kind)?;
         let (key, old) = transaction.open(&self.id)?;
         let input = (self.edit)(&transaction.state, &read(&transaction.state, &self.source, self.kind, &self.id)?)?;
@@ -387,7 +387,7 @@ impl Decision for DeleteScimResource {
         audit_details(before, &self.source, self.kind, &self.id)
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let mut transaction = Transaction::begin(on, &self.source, self.kind)?;
         let (key, record) = transaction.open(&self.id)?;
         transaction.write(transaction.deletion(key)?);
@@ -408,11 +408,11 @@ impl Decision for ReadScimResource {
 
     const NAME: &'static str = "scim_read";
 
-    fn is_worth_a_line(_: &Result<ScimResource, Refusal>) -> bool {
+    fn is_audited(_: &Result<ScimResource, Refusal>) -> bool {
         false
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<ScimResource> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<ScimResource> {
         Ok((read(on.state, &self.source, self.kind, &self.id)?, Vec::new()))
     }
 }

@@ -97,7 +97,7 @@ impl Decision for Callback {
 
     const NAME: &'static str = "forward_auth_callback";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<CallbackResult, CheckResult> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<CallbackResult, CheckResult> {
         let request = ProxyRequest::read(self.headers.iter()).ok_or(CheckResult::BadRequest)?;
         let form = Form::parse(self.query.as_bytes()).map_err(|_| CheckResult::BadRequest)?;
         let field = |name| form.get(name).ok_or(CheckResult::BadRequest);
@@ -176,7 +176,7 @@ impl Question for RecordSiteSignIn {
         let record = AppListing { client: &self.app, sid: session.sid, ..AppListing::default() };
         let known = KnownCutoffs([&session.known.0[..], &app_cutoffs.0].concat());
         let (entry, value) = (list_entry_id(session.sub), record.write(on.now.wall, session.expires, &known));
-        let change = Change::Enter { entry, value, expiry: list_entry_expiry(session.expires), owner: None };
+        let change = Change::InsertEntry { entry, value, expiry: list_entry_expiry(session.expires), owner: None };
         Outcome::Done { answer: (), changes: vec![change] }
     }
 }
@@ -187,7 +187,7 @@ impl Decision for SignOutAtSite {
 
     const NAME: &'static str = "sign_out";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<SiteSignOut, CheckResult> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<SiteSignOut, CheckResult> {
         let request = ProxyRequest::read(self.headers.iter()).ok_or(CheckResult::BadRequest)?;
         let site = site_if_up_to_date(on, &request)?;
         let cookie = cookies::read_session(&request, &site).filter(|_| request.is_user_initiated(&site));

@@ -119,7 +119,7 @@ impl Bind {
         name: &str,
     ) -> DecisionResult<BindProof, BindFault> {
         let log_in = LogIn { username: name.to_owned(), password: self.password.clone() };
-        let (first_factor, changes) = log_in.judge(on).map_err(|exit| exit.map(BindFault::Login))?;
+        let (first_factor, changes) = log_in.evaluate(on).map_err(|exit| exit.map(BindFault::Login))?;
         let user: Arc<str> = on.state.resolve_login_name(name);
         let needs_app_password =
             || missing_data_error(on, DataKey::User(user.to_string()), BindFault::NeedsAppPassword);
@@ -147,7 +147,7 @@ impl Decision for Bind {
         self.name_to_throttle().unwrap_or_default().to_owned()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<UnconfirmedBinding, BindFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<UnconfirmedBinding, BindFault> {
         check_available(on.state, on.now).map_err(|_| BindFault::Unavailable)?;
         let Dn::InApp(app, position @ (TreePosition::Service | TreePosition::User(_))) = &self.dn else {
             return Err(BindFault::UnknownName.into());
@@ -192,7 +192,7 @@ impl Decision for ConfirmBind {
         self.0.0.app.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<Binding, BindFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<Binding, BindFault> {
         let UnconfirmedBinding(binding) = &self.0;
         match (binding.check_validity(on.state, on.now.wall), binding.user()) {
             (Ok(_), _) => Ok((binding.clone(), Vec::new())),

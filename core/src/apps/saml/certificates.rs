@@ -83,7 +83,7 @@ impl Decision for CreateSamlCertificate {
 
     const NAME: &'static str = "create_saml_certificate";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<String> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<String> {
         generate_certificate(on)
     }
 }
@@ -153,7 +153,7 @@ impl Decision for DeleteSamlCertificate {
         self.id.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         require_certificate(on.state, &self.id)?;
         let dependents = on.state.saml_apps().filter(|(_, certificates)| certificates.ids().any(|id| id == self.id));
         let apps = dependents.map(|(app, _)| app).collect::<Vec<_>>().join(", ");
@@ -179,7 +179,7 @@ impl Decision for MarkCertificateCompromised {
         self.id.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         require_certificate(on.state, &self.id)?;
         let is_new = !on.state.is_certificate_compromised(&self.id);
         Ok(((), is_new.then(|| Change::deny(status::SAML_CERTIFICATES, &self.id)).into_iter().collect()))
@@ -200,7 +200,7 @@ impl Decision for SetAppCertificate {
         [(CERTIFICATE_FIELD.into(), json!(self.certificate)), ("step".into(), json!(self.step.name()))].collect_tree()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let (view, id) = (on.state, self.certificate.as_str());
         let client = view.app_using(AppProtocol::Saml, &self.app);
         let creation = client.ok_or_else(|| Refusal::not_found("SAML app", &self.app))?.creation;

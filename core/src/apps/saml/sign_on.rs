@@ -203,7 +203,7 @@ fn record_app_session(on: &Context<'_>, app: &str, session: &Session) -> Change 
     let listing = AppListing { client: app, sid: session.sid, ..AppListing::default() };
     let value =
         listing.write(on.now.wall, session.expires, &on.state.cutoffs(&Consent::cutoff_subjects(&session.user, app)));
-    Change::Enter {
+    Change::InsertEntry {
         entry: list_entry_id(session.sub),
         value,
         expiry: list_entry_expiry(session.expires),

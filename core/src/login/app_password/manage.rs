@@ -131,7 +131,7 @@ impl Decision for CreateAppPassword {
         details
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<CreatedAppPassword, AccountFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<CreatedAppPassword, AccountFault> {
         let (state, now, Session { user, sub, .. }) = (on.state, on.now.wall, &self.session);
         if !state.may(Activity::Validate) {
             return Err(LoginFault::NotReady.into());
@@ -181,7 +181,7 @@ impl Decision for RevokeAppPasswords {
         password.map(|password| password_audit_details(&password.name, &password.client)).unwrap_or_default()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let (state, user) = (on.state, self.user.as_str());
         if state.user(user).is_none() {
             return Err(EarlyExit::Missing(

@@ -245,7 +245,7 @@ impl Question for RecheckUser {
             }
         }
         // Supplying the response as completed work lets `directory_status` decide without another query.
-        let known = WorkResults::from(vec![WorkResult::Attested(self.answer.clone())]);
+        let known = WorkResults::from(vec![WorkResult::DirectoryResponse(self.answer.clone())]);
         let (is_revoked, changes) = match directory_status(&Context { known: &known, ..*on }, &self.user.name) {
             DirectoryStatus::Active(changes) => (false, changes),
             DirectoryStatus::Inactive if self.user.may_revoke => account.revoke_access(on.now.wall),

@@ -80,7 +80,7 @@ impl Decision for MakeEnrolmentLink {
         Some(state.link_permission(&self.user))
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<Option<Link>, Refusal> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<Option<Link>, Refusal> {
         let (view, name) = (on.state, self.user.as_str());
         let Some(user) = view.user(name) else {
             return Err(EarlyExit::Missing(
@@ -130,7 +130,7 @@ impl Decision for ReadEnrolmentLink {
 
     const NAME: &'static str = "read_enrolment_link";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<String, LinkFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<String, LinkFault> {
         Ok((LinkPayload::decrypt_and_validate_as(on, ENCRYPTION_LABEL, &self.link)?.user, Vec::new()))
     }
 }

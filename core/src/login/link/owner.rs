@@ -18,7 +18,7 @@ impl Decision for ReadLinkOwner {
 
     const NAME: &'static str = "read_link_owner";
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<String, LinkFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<String, LinkFault> {
         let decrypt = |label| encrypted::decrypt_value::<LinkPayload>(on, label, &self.link).ok();
         let payload = [ENCRYPTION_LABEL, enrolment::ENCRYPTION_LABEL]
             .into_iter()

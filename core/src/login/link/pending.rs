@@ -79,7 +79,7 @@ impl Decision for RecordInvitation {
         audit_details(&self.like.user, self.delivery)
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         Ok(((), invitation_changes(&self.like.build_payload(on, self.address.as_deref())?, self.delivery)?))
     }
 }
@@ -127,7 +127,7 @@ impl Decision for InviteIfNeeded {
         self.link_request().subject_parts()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<InvitationOutcome> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<InvitationOutcome> {
         if on.state.has_sign_in_method(&self.user) {
             return Ok((InvitationOutcome::AlreadySetUp, Vec::new()));
         }
@@ -184,7 +184,7 @@ impl Decision for RecordDelivery {
         audit_details(&self.user, self.delivery_status())
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult {
         let Some((record, _)) =
             stored_invitation(on.state, &self.user).filter(|(_, payload)| payload.created == self.created)
         else {

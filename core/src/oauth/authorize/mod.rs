@@ -367,7 +367,7 @@ impl AuthorizationRequest<'_> {
     /// Marks a pushed request as used, because it may yield only one code.
     fn consume_pushed_request(&self) -> Vec<Change> {
         let expiry = Wall(self.on.now.wall.0.saturating_add(USED_REQUEST_TTL_MS));
-        let mark_used = |id| Change::Void { entry: EntryId::pushed(id), expiry, owner: None };
+        let mark_used = |id| Change::Invalidate { entry: EntryId::pushed(id), expiry, owner: None };
         self.raw.pushed_id.map(mark_used).into_iter().collect()
     }
 }

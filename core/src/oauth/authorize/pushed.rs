@@ -204,7 +204,7 @@ impl Decision for PushRequest {
         self.0.client_id()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<ParResponse, OAuthError> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<ParResponse, OAuthError> {
         let PushRequest(request) = self;
         let caller = authenticate(on, request)?;
         // RFC 9126, section 2.1 forbids this parameter here.

@@ -196,7 +196,7 @@ fn redeem_at_issuing_node(
 /// Rejects a code that was redeemed before, and revokes its grant.
 fn reject_reused_code(request: &GrantRequest<'_>, code: &CodePayload) -> EarlyExit<OAuthError> {
     let revocation = record_redemption(request, code, GrantId::revoked_value());
-    EarlyExit::Punished(
+    EarlyExit::RefusedWithChanges(
         invalid_grant("the authorization code has already been used; its tokens have been revoked"),
         vec![revocation],
     )
@@ -227,7 +227,7 @@ fn record_redemption(request: &GrantRequest<'_>, code: &CodePayload, value: Entr
             Wall(on.now.wall.0.saturating_add(access_token::token_ttl_s(on.state, client) * 1000)).max(code.expires)
         }
     };
-    Change::Enter {
+    Change::InsertEntry {
         entry: GrantId(code.grant).entry(),
         value,
         expiry,

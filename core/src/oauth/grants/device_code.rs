@@ -109,7 +109,7 @@ fn issue_tokens(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAu
     let mut issued = sign_in.issue_tokens(request, grant, &sign_in.scope, None)?;
     issued.refresh_token = refresh_token::initial_token(request, grant, &sign_in, redemption);
     // Each poll after the approval writes the same value, so none looks like a second redemption.
-    let record = || Change::Enter {
+    let record = || Change::InsertEntry {
         entry: grant.entry(),
         value: EntryValue::new(&redemption),
         expiry: refresh_token::last_token_expiry(&sign_in),

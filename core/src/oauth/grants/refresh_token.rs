@@ -256,14 +256,14 @@ fn mark_used(on: &Context<'_>, refresh: &RefreshPayload) -> Result<Vec<Change>, 
         // A used token has been replayed. The server cannot tell the client from a thief, so it revokes the whole
         // grant.
         Some(last) if last.index >= *index => {
-            let revoke = Change::Enter { entry: grant.entry(), value: GrantId::revoked_value(), expiry, owner };
+            let revoke = Change::InsertEntry { entry: grant.entry(), value: GrantId::revoked_value(), expiry, owner };
             let error =
                 OAuthError::invalid_grant("the refresh token has already been used; the user must sign in again");
-            Err(EarlyExit::Punished(error, vec![revoke]))
+            Err(EarlyExit::RefusedWithChanges(error, vec![revoke]))
         }
         Some(_) | None => {
             let value = RefreshRotation { index: *index, tag: *tag, when: now }.write();
-            Ok(vec![Change::Enter { entry: RefreshRotation::entry_id(grant), value, expiry, owner }])
+            Ok(vec![Change::InsertEntry { entry: RefreshRotation::entry_id(grant), value, expiry, owner }])
         }
     }
 }
@@ -327,5 +327,10 @@ pub(in crate::oauth) fn end_grant(
 
 fn grant_revocation(grant: GrantId, sign_in: &SignIn) -> Change {
     let owner = Some(CutoffSubject::User(&sign_in.user).entry());
-    Change::Enter { entry: grant.entry(), value: GrantId::revoked_value(), expiry: last_token_expiry(sign_in), owner }
+    Change::InsertEntry {
+        entry: grant.entry(),
+        value: GrantId::revoked_value(),
+        expiry: last_token_expiry(sign_in),
+        owner,
+    }
 }

@@ -22,7 +22,7 @@ impl Decision for LogOutByRefreshToken {
         self.0.audit_name()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<[u8; 16], OAuthError> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<[u8; 16], OAuthError> {
         let caller = authenticate_for_protocols(on, &self.0, &[AppProtocol::OpenId])?;
         if !caller.client.is_from_keycloak() {
             let problem = "only apps with keycloak_realm can end a session with a refresh token";

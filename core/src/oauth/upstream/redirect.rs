@@ -49,7 +49,7 @@ impl Decision for StartUpstreamSignIn {
         self.upstream.clone()
     }
 
-    fn judge(&self, on: &Context<'_>) -> DecisionResult<UpstreamRedirect, UpstreamFault> {
+    fn evaluate(&self, on: &Context<'_>) -> DecisionResult<UpstreamRedirect, UpstreamFault> {
         Ok((self.build_redirect(on)?, Vec::new()))
     }
 }

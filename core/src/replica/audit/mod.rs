@@ -135,10 +135,10 @@ impl Replica {
 /// The user of the session whose list of apps a change updates.
 fn session_user(change: &Change) -> Option<String> {
     match change {
-        Change::Enter { entry, value, .. } if entry.kind == EntryKind::SESSION_CLIENTS => {
+        Change::InsertEntry { entry, value, .. } if entry.kind == EntryKind::SESSION_CLIENTS => {
             Some(SessionClients::read(value)?.user)
         }
-        Change::Enter { entry, value, .. } if entry.kind == EntryKind::APP_SESSIONS => {
+        Change::InsertEntry { entry, value, .. } if entry.kind == EntryKind::APP_SESSIONS => {
             Some(AppSessions::read(value)?.user)
         }
         _ => None,

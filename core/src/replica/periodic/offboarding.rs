@@ -38,7 +38,7 @@ impl Replica {
     fn offboard_user(&mut self, user: String, schedule: OffboardingSchedule) {
         let (state, request) = (self.newest_view(), OffboardUser { name: user.clone(), by: schedule.by.clone() });
         let on = Context::new(&state, WorkResults::none(), self.clock.now(), &self.crypto);
-        let Ok(((), mut changes)) = request.judge(&on) else { return };
+        let Ok(((), mut changes)) = request.evaluate(&on) else { return };
         record_lost_access(&state, &mut changes, self.clock.wall());
         let mut draft = self.draft_operator_audit(OffboardUser::NAME, &changes);
         let entry = &mut draft.entry;

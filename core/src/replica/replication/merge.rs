@@ -47,7 +47,7 @@ impl Replica {
 
     fn verify_record(&self, record: &NodeRecord) -> Result<(), Reject> {
         let key = self.frames.verifier(record.node, &record.gossip_key).ok_or(Reject::Forged)?;
-        admission::judge(record, &*key, self.frames.cluster())
+        admission::evaluate(record, &*key, self.frames.cluster())
     }
 
     /// Stores received records that have passed the checks.

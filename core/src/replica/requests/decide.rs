@@ -90,8 +90,8 @@ impl Replica {
             !matches!(
                 change,
                 Change::Pin(_)
-                    | Change::Say(..)
-                    | Change::Tell(_)
+                    | Change::SignStatement(..)
+                    | Change::AddStatement(_)
                     | Change::Resume(_)
                     | Change::Audit
                     | Change::ClearClone
@@ -141,7 +141,7 @@ impl Replica {
         let max_delays = match outcome {
             Outcome::Work(Work::Call(_)) => MAX_UPSTREAM_CALLS,
             // A request sends one token to each app, and a session may have any number of apps.
-            Outcome::Work(Work::Tell { .. }) => usize::MAX,
+            Outcome::Work(Work::SendLogoutToken { .. }) => usize::MAX,
             _ => MAX_DEFERRALS,
         };
         match outcome {
@@ -321,7 +321,7 @@ impl Replica {
                 basis.cells = true;
             }
             Change::Remove(cell) => basis.cells |= self.remove(cell),
-            Change::Void { entry, expiry, owner } => {
+            Change::Invalidate { entry, expiry, owner } => {
                 // Beyond the owner's quota, a single cutoff replaces further entries, which bounds the replicated
                 // state.
                 let over_quota =
@@ -331,7 +331,7 @@ impl Replica {
                     None => self.journal.revoke(entry, expiry, self.clock.wall()),
                 };
             }
-            Change::Enter { entry, value, expiry, owner } => {
+            Change::InsertEntry { entry, value, expiry, owner } => {
                 basis.entries |= self.journal.add_entry(expiry, entry, value, true) && !entry.kind.is_best_effort();
                 let over_quota =
                     owner.filter(|owner| !self.questions.try_consume_quota(*owner, MAX_REDEEMED, self.clock.tick()));
@@ -374,8 +374,10 @@ impl Replica {
                 self.journal.mark_roster_dirty(); // The peer's admission is stored with its pin.
                 basis.local = true;
             }
-            Change::Say(kind, node, invitation) => basis.entries |= self.sign_statement(kind, node, invitation),
-            Change::Tell(statement) => basis.entries |= self.add_statement(&statement),
+            Change::SignStatement(kind, node, invitation) => {
+                basis.entries |= self.sign_statement(kind, node, invitation)
+            }
+            Change::AddStatement(statement) => basis.entries |= self.add_statement(&statement),
             Change::Invite(id) => basis.entries |= self.sign_invitation(id),
             Change::RotateSigningKey => basis.record |= self.rotate_signing_keys(),
         }

@@ -87,7 +87,7 @@ impl Mailer {
 
     /// Whether a mail server is configured.
     pub fn is_configured(&self) -> bool {
-        self.server.is_there()
+        self.server.is_configured()
     }
 
     /// Follows the recipients of the mails that have no final outcome yet.
@@ -169,7 +169,7 @@ impl Mailer {
                     Ok(_) => (Some("sent"), String::new()),
                     Err(DeliveryError { problem, is_unconfirmed: true, .. }) => (Some("unconfirmed"), problem),
                     Err(DeliveryError { is_final, problem, .. }) => {
-                        ((is_final || !server.is_there()).then_some("failed"), problem)
+                        ((is_final || !server.is_configured()).then_some("failed"), problem)
                     }
                 };
                 // A fast attempt clears the flag, so that callers wait for first attempts again.

@@ -432,7 +432,7 @@ impl Smtp {
 }
 
 impl Mail for Smtp {
-    fn is_there(&self) -> bool {
+    fn is_configured(&self) -> bool {
         self.0.load().is_some()
     }
 

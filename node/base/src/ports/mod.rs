@@ -376,7 +376,7 @@ pub trait Directory: Send + Sync {
 /// The mail server through which this node sends email.
 pub trait Mail: Send + Sync {
     // Whether a mail server is configured.
-    fn is_there(&self) -> bool;
+    fn is_configured(&self) -> bool;
 
     /// Sends a mail in one attempt. Returns the last reply of the server.
     fn send(&self, message: Arc<Message>) -> BoxFuture<Result<String, DeliveryError>>;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use symbolon_api::health::Health;
 use symbolon_api::readiness::{Condition, Readiness};
-use symbolon_core::admission::{self, Standing};
+use symbolon_core::admission::{self, MembershipStatus};
 use symbolon_core::crdt::{Digest, NodeId};
 use symbolon_core::gossip::{PeerStats, Stats};
 use symbolon_core::state::View;
@@ -60,7 +60,7 @@ pub(super) struct NodeSample {
     pub(super) peer: Option<PeerStats>,
     /// The readiness that the node reported recently, if any.
     readiness: Option<Readiness>,
-    standing: Standing,
+    membership_status: MembershipStatus,
 }
 
 impl NodeSample {
@@ -170,7 +170,7 @@ impl ClusterSample {
                 is_unreachable: is_peer_unreachable(peer, probes.has_failed(*id, peer), now.wall),
                 peer: Some(peer.clone()),
                 readiness: probes.readiness(*id, now.tick).cloned(),
-                standing: admission::standing(view, *id),
+                membership_status: admission::membership_status(view, *id),
             })
             .collect();
         nodes.push(NodeSample {
@@ -181,7 +181,7 @@ impl ClusterSample {
             is_unreachable: false,
             peer: None,
             readiness: Some(readiness),
-            standing: admission::standing(view, own),
+            membership_status: admission::membership_status(view, own),
         });
         nodes.sort_by(|one, other| (&one.name, one.id).cmp(&(&other.name, other.id)));
         ClusterSample { now, written: stats.generation, nodes }
@@ -266,7 +266,7 @@ impl ClusterHistory {
 
     /// The status of a node of the latest sample.
     pub(super) fn health(&self, node: &NodeSample, now: Tick) -> Health {
-        if let Some(health) = status::for_former_member(node.standing) {
+        if let Some(health) = status::for_former_member(node.membership_status) {
             return health;
         }
         if node.is_unreachable {
@@ -332,7 +332,7 @@ mod tests {
             is_unreachable: is_unreachable && peer.is_some(),
             peer,
             readiness: None,
-            standing: Standing::Member,
+            membership_status: MembershipStatus::Member,
         };
         let nodes = vec![node(1, b"new", None), node(2, state, Some(PeerStats::default()))];
         ClusterSample { now: Now { tick: Tick(at_ms), wall: Wall(at_ms) }, written: 0, nodes }

@@ -202,7 +202,7 @@ async fn revoke(console: Console, Path(id): Path<String>) -> Response {
 /// The former members that `symbolon status` also lists, except those that are already `shown`.
 fn former_members(view: &View, text: &Texts, shown: &[NodeCounters], now: Wall) -> Vec<FormerMember> {
     let former = |record: &Arc<NodeRecord>| {
-        let health = status::for_former_member(admission::standing(view, record.node))?;
+        let health = status::for_former_member(admission::membership_status(view, record.node))?;
         let id = record.node.to_string();
         let is_listed = admission::is_listed(view, record.node, now) && shown.iter().all(|node| node.id != id);
         is_listed.then(|| FormerMember {

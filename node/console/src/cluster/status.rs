@@ -2,7 +2,7 @@
 
 use askama::Template;
 use symbolon_api::health::{Health, Severity};
-use symbolon_core::admission::Standing;
+use symbolon_core::admission::MembershipStatus;
 use symbolon_http::i18n::Texts;
 use symbolon_http::i18n::sentence::SafeHtml;
 
@@ -52,10 +52,10 @@ impl StatusBadge {
 }
 
 /// The status of a node that left or was expelled; `None` for any other node.
-pub(super) fn for_former_member(standing: Standing) -> Option<Health> {
-    match standing {
-        Standing::Left => Some(Health::Left),
-        Standing::PutOut => Some(Health::Expelled),
-        Standing::Member | Standing::Stranger => None,
+pub(super) fn for_former_member(membership_status: MembershipStatus) -> Option<Health> {
+    match membership_status {
+        MembershipStatus::Left => Some(Health::Left),
+        MembershipStatus::PutOut => Some(Health::Expelled),
+        MembershipStatus::Member | MembershipStatus::Stranger => None,
     }
 }

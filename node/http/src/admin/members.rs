@@ -173,7 +173,7 @@ async fn list(State(app): State<Arc<App>>, _: Admin) -> axum::Json<Value> {
         address: view.nodes.get(&node).map(|record| record.address.to_string()),
         is_self: node == own,
         member: roster.is_member(node),
-        status: admission::standing(&view, node).name().to_owned(),
+        status: admission::membership_status(&view, node).name().to_owned(),
         listed: Some(admission::is_listed(&view, node, app.now())),
         brought_in_by: inviters(node),
         by_cluster_key: roster.is_admitted_by_cluster_key(node),
@@ -202,7 +202,7 @@ async fn list(State(app): State<Arc<App>>, _: Admin) -> axum::Json<Value> {
 fn can_leave(app: &App) -> bool {
     let view = app.handle.view();
     let on = Context::new(&view, WorkResults::none(), app.clock.now(), &app.crypto);
-    matches!(Leave.judge(&on), Ok((LeaveOutcome::Left, _)))
+    matches!(Leave.evaluate(&on), Ok((LeaveOutcome::Left, _)))
 }
 
 async fn leave(

@@ -98,7 +98,7 @@ async fn status(State(app): State<Arc<App>>, _: Admin) -> Response {
                 address: address.unwrap_or(&view.config.address).to_owned(),
                 is_self: id == own,
                 owns_issuer: Some(issuer_node == Some(id)),
-                status: admission::standing(&view, id).name().to_owned(),
+                status: admission::membership_status(&view, id).name().to_owned(),
                 ready: (id == own).then(|| ops::readiness(&app)),
                 peer: stats.as_ref().and_then(|stats| stats.peers.get(&id)).map(gossip::peer_status),
             }

@@ -42,8 +42,8 @@ pub(super) struct MonitoredMail {
 }
 
 impl Mail for MonitoredMail {
-    fn is_there(&self) -> bool {
-        self.server.is_there()
+    fn is_configured(&self) -> bool {
+        self.server.is_configured()
     }
 
     fn send(&self, message: Arc<Message>) -> BoxFuture<Result<String, DeliveryError>> {

@@ -250,7 +250,7 @@ impl App {
         Q: Question<Answer = Result<T, OAuthError>>,
     {
         if let Err(error) = answer
-            && Q::is_worth_a_line(answer)
+            && Q::is_audited(answer)
         {
             self.audit_refusal_message(&actor(), Q::NAME, subject(&self.handle.view()), &error.message());
         }

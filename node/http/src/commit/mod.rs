@@ -151,7 +151,7 @@ where
         admin.3.record_missing(missing);
     }
     if let Err(refusal) = &answer
-        && Q::is_worth_a_line(&answer)
+        && Q::is_audited(&answer)
     {
         app.audit_refusal_message(&actor, Q::NAME, subject, &refusal.message());
     }

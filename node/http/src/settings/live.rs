@@ -162,10 +162,10 @@ struct OverridablePort<T: ?Sized> {
 }
 
 impl Mail for OverridablePort<dyn Mail> {
-    fn is_there(&self) -> bool {
+    fn is_configured(&self) -> bool {
         let view = self.settings.handle.view();
         let has_server = |section: &Arc<MergedSection>| !section.settings.text("server").is_empty();
-        view.applied_section(&SectionName::Mail).is_some_and(has_server) || self.local.is_there()
+        view.applied_section(&SectionName::Mail).is_some_and(has_server) || self.local.is_configured()
     }
 
     fn send(&self, message: Arc<Message>) -> BoxFuture<Result<String, DeliveryError>> {
@@ -192,16 +192,18 @@ impl BlockingPool for OverridablePort<dyn BlockingPool> {
     }
 
     fn work(&self, work: Work) -> BoxFuture<Option<WorkResult>> {
-        let Work::AskDirectory(inquiry) = work else { return self.local.work(work) };
+        let Work::QueryDirectory(inquiry) = work else { return self.local.work(work) };
         let view = self.settings.handle.view();
         match self.settings.cluster_directory(&view) {
             Ok(Some(directory)) => {
                 let attested = directory.attest(inquiry);
-                Box::pin(async move { attested.await.map(WorkResult::Attested) })
+                Box::pin(async move { attested.await.map(WorkResult::DirectoryResponse) })
             }
-            Ok(None) if view.directory().is_some() => self.local.work(Work::AskDirectory(inquiry)),
+            Ok(None) if view.directory().is_some() => self.local.work(Work::QueryDirectory(inquiry)),
             // A password must not reach the server that only lists the hosts of nodes.
-            Ok(None) | Err(_) => Box::pin(std::future::ready(Some(WorkResult::Attested(DirectoryResponse::Silent)))),
+            Ok(None) | Err(_) => {
+                Box::pin(std::future::ready(Some(WorkResult::DirectoryResponse(DirectoryResponse::Silent))))
+            }
         }
     }
 

@@ -151,14 +151,14 @@ fn check_user_sync(entry: &AuditEntry) -> Result<()> {
 }
 
 impl Check for AuditContentCheck {
-    fn watches(&self) -> KindSet {
-        if self.is_enabled { KindSet::LANDED | KindSet::PUBLISHED | KindSet::ENDED } else { KindSet::NONE }
+    fn observed_kinds(&self) -> KindSet {
+        if self.is_enabled { KindSet::DURABLE | KindSet::PUBLISHED | KindSet::ENDED } else { KindSet::NONE }
     }
 
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         let node = self.nodes.entry(moment.node).or_default();
         match observation {
-            Observation::Landed(rows) => {
+            Observation::Durable(rows) => {
                 let origin = format!("\"origin_name\":\"{}\"", moment.name());
                 let lines = rows.iter().filter(|row| row.table == Table::Audit).filter_map(|row| row.value.as_ref());
                 let lines = lines.filter_map(|line| str::from_utf8(line).ok()).filter(|line| line.contains(&origin));

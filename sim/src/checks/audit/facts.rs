@@ -61,11 +61,11 @@ impl LogEventCheck {
 }
 
 impl Check for LogEventCheck {
-    fn watches(&self) -> KindSet {
+    fn observed_kinds(&self) -> KindSet {
         KindSet::BOOTED | KindSet::NOTED | KindSet::PUBLISHED
     }
 
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         if let Observation::Published { after, .. } = observation {
             self.views.insert(moment.node, Arc::clone(after));
         }

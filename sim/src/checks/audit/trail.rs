@@ -42,13 +42,13 @@ struct AuditCheck {
 }
 
 impl Check for AuditCheck {
-    fn watches(&self) -> KindSet {
-        KindSet::LANDED | KindSet::NOTED
+    fn observed_kinds(&self) -> KindSet {
+        KindSet::DURABLE | KindSet::NOTED
     }
 
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
-            Observation::Landed(rows) => {
+            Observation::Durable(rows) => {
                 let lines = rows.iter().filter(|row| row.table == Table::Audit).filter_map(|row| row.value.as_ref());
                 // Lines about changes that came from peers begin with the name of a node.
                 let own = lines.filter(|line| !line.starts_with(b"{\"actor\":\"node "));

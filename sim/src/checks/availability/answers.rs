@@ -25,11 +25,11 @@ struct ResponseCheck {
 }
 
 impl Check for ResponseCheck {
-    fn watches(&self) -> KindSet {
+    fn observed_kinds(&self) -> KindSet {
         KindSet::ENDED | KindSet::ASKED | KindSet::ANSWERED
     }
 
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
             Observation::Asked(call) => {
                 self.pending_calls.insert((moment.node, *call), moment.at_ms);

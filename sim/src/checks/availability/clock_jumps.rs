@@ -44,11 +44,11 @@ fn has_unready_reason(view: &View, reason: &str) -> bool {
 }
 
 impl Check for ClockJumpCheck {
-    fn watches(&self) -> KindSet {
+    fn observed_kinds(&self) -> KindSet {
         KindSet::BOOTED | KindSet::NOTED | KindSet::PUBLISHED | KindSet::WROTE
     }
 
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         // Peers may confirm the new time in the same event, so that no published view shows the jump.
         let is_reported = matches!(observation, Observation::Noted(Fact::Readiness { reasons }) if reasons.contains(&"clock_jumped"));
         if is_reported || matches!(observation, Observation::Booted { .. }) {

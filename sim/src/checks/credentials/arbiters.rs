@@ -85,11 +85,11 @@ impl ArbiterCheck {
 }
 
 impl Check for ArbiterCheck {
-    fn watches(&self) -> KindSet {
+    fn observed_kinds(&self) -> KindSet {
         if self.nodes.is_empty() { KindSet::NONE } else { KindSet::ENDED | KindSet::PUBLISHED | KindSet::NOTED }
     }
 
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         let node = &mut self.nodes[moment.node];
         match observation {
             Observation::Ended => *node = Node::default(),

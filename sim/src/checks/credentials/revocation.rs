@@ -28,22 +28,22 @@ struct RevocationCheck {
 }
 
 impl Check for RevocationCheck {
-    fn watches(&self) -> KindSet {
-        KindSet::BOOTED | KindSet::PUBLISHED | KindSet::JUDGED
+    fn observed_kinds(&self) -> KindSet {
+        KindSet::BOOTED | KindSet::PUBLISHED | KindSet::INTROSPECTED
     }
 
     fn verdicts(&self) -> u64 {
         self.verdicts
     }
 
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         let known = self.known.entry(moment.node).or_default();
         match observation {
             Observation::Published { before, after, .. } if before.entries.len() != after.entries.len() => {
                 known.extend(after.entries.iter().map(|(_, id, _)| *id));
             }
             Observation::Booted { disk: DiskContinuity::Broken, .. } => known.clear(),
-            Observation::Judged { token, active, .. } if known.contains(&token.id) => {
+            Observation::Introspected { token, active, .. } if known.contains(&token.id) => {
                 self.verdicts += 1;
                 ensure!(!active, "token {} was revoked on this node, but is valid again", token.name);
             }

@@ -24,23 +24,23 @@ struct TokenValidityCheck {
 }
 
 impl Check for TokenValidityCheck {
-    fn watches(&self) -> KindSet {
-        KindSet::ISSUED | KindSet::JUDGED
+    fn observed_kinds(&self) -> KindSet {
+        KindSet::ISSUED | KindSet::INTROSPECTED
     }
 
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
             Observation::Issued(token) if !self.ids.insert(token.id) => {
                 bail!("token {} has the same ID (jti) as an earlier token", token.name)
             }
-            Observation::Judged { token, active: true, wall, .. } if *wall >= token.expires => {
+            Observation::Introspected { token, active: true, wall, .. } if *wall >= token.expires => {
                 bail!(
                     "token {} is accepted {} ms after it expired",
                     token.name,
                     wall.distance(token.expires).as_millis()
                 )
             }
-            Observation::Judged { token, active: true, view, .. }
+            Observation::Introspected { token, active: true, view, .. }
                 if view.is_denied(status::CLIENTS, &token.client) =>
             {
                 bail!("token {} is accepted, although its client was deleted on {}", token.name, moment.name())

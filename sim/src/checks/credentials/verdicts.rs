@@ -21,16 +21,16 @@ pub(crate) static INVARIANT: Invariant = Invariant {
 struct TokenVerdictCheck;
 
 impl Check for TokenVerdictCheck {
-    fn watches(&self) -> KindSet {
-        KindSet::JUDGED | KindSet::OVERHEARD | KindSet::FORGED
+    fn observed_kinds(&self) -> KindSet {
+        KindSet::INTROSPECTED | KindSet::INTROSPECTED_UNAUTHORIZED | KindSet::FORGED
     }
 
-    fn see(&mut self, _: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, _: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
-            Observation::Judged { token, view, .. } if is_missing_changes(view) => {
+            Observation::Introspected { token, view, .. } if is_missing_changes(view) => {
                 bail!("token {} was validated by a node that knows that it is missing changes", token.name)
             }
-            Observation::Judged { token, active, view, wall } => {
+            Observation::Introspected { token, active, view, wall } => {
                 match (rejection_reason(view, token, *wall), *active) {
                     (None, true) | (Some(_), false) => Ok(()),
                     (None, false) if is_issued_during_revocation(view, token) => Ok(()),
@@ -38,7 +38,7 @@ impl Check for TokenVerdictCheck {
                     (Some(reason), true) => bail!("token {} is accepted, although {reason}", token.name),
                 }
             }
-            Observation::Overheard { token, active: true } => {
+            Observation::IntrospectedUnauthorized { token, active: true } => {
                 bail!("introspection reports token {} as active to a client that may not inspect it", token.name)
             }
             Observation::Forged { what, accepted: true } => bail!("the node accepts a token that {what}"),

@@ -19,11 +19,11 @@ const CLOSE_MARGIN_MS: u64 = 100;
 struct ConnectionCheck;
 
 impl Check for ConnectionCheck {
-    fn watches(&self) -> KindSet {
+    fn observed_kinds(&self) -> KindSet {
         KindSet::MISADDRESSED | KindSet::DEAD_LINK
     }
 
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
             Observation::Misaddressed { view, peer, used, current } => {
                 let record = view.nodes.get(peer).filter(|_| view.pinned.contains_key(peer));

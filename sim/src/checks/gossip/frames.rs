@@ -57,11 +57,11 @@ impl FrameCheck {
 }
 
 impl Check for FrameCheck {
-    fn watches(&self) -> KindSet {
-        KindSet::BOOTED | KindSet::ENDED | KindSet::REQUESTED | KindSet::TOOK
+    fn observed_kinds(&self) -> KindSet {
+        KindSet::BOOTED | KindSet::ENDED | KindSet::REQUESTED | KindSet::REQUEST_ACCEPTED
     }
 
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
             Observation::Requested { name: frame_hash, wall } => {
                 self.sent.insert(*frame_hash, (*wall, moment.at_ms));
@@ -69,7 +69,7 @@ impl Check for FrameCheck {
             Observation::Booted { .. } => {
                 self.booted_ms.insert(moment.node, moment.at_ms);
             }
-            Observation::Took { name: frame_hash, wall, began: booted } => {
+            Observation::RequestAccepted { name: frame_hash, wall, began: booted } => {
                 return self.check_accepted(moment, *frame_hash, *wall, *booted);
             }
             Observation::Ended => {

@@ -121,11 +121,11 @@ impl BackchannelLogoutCheck {
 }
 
 impl Check for BackchannelLogoutCheck {
-    fn watches(&self) -> KindSet {
-        KindSet::TOLD | KindSet::BOOTED | KindSet::PUBLISHED
+    fn observed_kinds(&self) -> KindSet {
+        KindSet::LOGOUT_TOKEN_SENT | KindSet::BOOTED | KindSet::PUBLISHED
     }
 
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         if let Observation::Booted { view, .. } | Observation::Published { after: view, .. } = observation {
             let now_ms = view.read.wall.0;
             let (first, last) = self.clock_range_ms.unwrap_or((now_ms, now_ms));
@@ -135,7 +135,7 @@ impl Check for BackchannelLogoutCheck {
         if let Observation::Published { before, after, .. } = observation {
             self.note_denials(moment.node, before, after);
         }
-        if let Observation::Told { app, token } = observation {
+        if let Observation::LogoutTokenSent { app, token } = observation {
             let Some(sid) = claim(token, "sid") else { return self.note_subject_logout(moment, app, token) };
             let visit = ((*app).to_owned(), sid);
             self.sender_views.entry(visit.clone()).or_default().extend(self.views.get(&moment.node).cloned());

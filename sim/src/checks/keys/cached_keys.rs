@@ -71,11 +71,11 @@ impl CachingAppCheck {
 }
 
 impl Check for CachingAppCheck {
-    fn watches(&self) -> KindSet {
+    fn observed_kinds(&self) -> KindSet {
         if self.is_disabled { KindSet::NONE } else { KindSet::PUBLISHED | KindSet::ISSUED }
     }
 
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
             Observation::Published { before, after, wall } => {
                 self.calendar_offset_ms = wall.0.saturating_sub(moment.at_ms);

@@ -57,11 +57,11 @@ fn have_same_keys(one: &View, other: &View) -> bool {
 }
 
 impl Check for SigningKeyCheck {
-    fn watches(&self) -> KindSet {
+    fn observed_kinds(&self) -> KindSet {
         KindSet::BOOTED | KindSet::PUBLISHED | KindSet::ISSUED
     }
 
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
             Observation::Booted { view, .. } => self.record_keys(moment, view),
             Observation::Published { before, after, .. } => {

@@ -117,11 +117,11 @@ impl KeyLifecycleCheck {
 }
 
 impl Check for KeyLifecycleCheck {
-    fn watches(&self) -> KindSet {
+    fn observed_kinds(&self) -> KindSet {
         KindSet::BOOTED | KindSet::PUBLISHED
     }
 
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
             Observation::Booted { view, disk: DiskContinuity::Broken } => {
                 let own = view.nodes.get(&view.identity.node).into_iter().flat_map(|record| &record.token_keys);

@@ -28,11 +28,11 @@ struct WrappingKeyCheck {
 }
 
 impl Check for WrappingKeyCheck {
-    fn watches(&self) -> KindSet {
+    fn observed_kinds(&self) -> KindSet {
         KindSet::NOTED
     }
 
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         if let Observation::Noted(Fact::WrappingKey { .. }) = observation {
             self.last_received_ms.insert(moment.node, moment.at_ms);
         }

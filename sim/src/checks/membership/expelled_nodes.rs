@@ -79,11 +79,11 @@ impl ExpelledNodeCheck {
 }
 
 impl Check for ExpelledNodeCheck {
-    fn watches(&self) -> KindSet {
+    fn observed_kinds(&self) -> KindSet {
         KindSet::PUBLISHED | KindSet::ISSUED
     }
 
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
             Observation::Published { after, .. } if moment.plan.has_expulsion() => {
                 for (replica, seq) in after.cells.vector().iter() {

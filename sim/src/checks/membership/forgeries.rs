@@ -145,19 +145,24 @@ impl ForgeryCheck {
 }
 
 impl Check for ForgeryCheck {
-    fn watches(&self) -> KindSet {
+    fn observed_kinds(&self) -> KindSet {
         if !self.is_needed {
             return KindSet::NONE;
         }
-        KindSet::ENDED | KindSet::PUBLISHED | KindSet::TOOK | KindSet::NOTED | KindSet::LIED | KindSet::CLONED
+        KindSet::ENDED
+            | KindSet::PUBLISHED
+            | KindSet::REQUEST_ACCEPTED
+            | KindSet::NOTED
+            | KindSet::MESSAGE_FORGED
+            | KindSet::CLONED
     }
 
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
-            Observation::Lied { name: frame_hash, lie: forgery } => {
+            Observation::MessageForged { name: frame_hash, lie: forgery } => {
                 self.in_flight.insert(*frame_hash, (*forgery).clone());
             }
-            Observation::Took { name: frame_hash, .. } if !self.in_flight.is_empty() => {
+            Observation::RequestAccepted { name: frame_hash, .. } if !self.in_flight.is_empty() => {
                 self.record_accepted(moment, *frame_hash)
             }
             Observation::Published { before, after, wall } => {

@@ -29,11 +29,11 @@ struct InviteeCheck {
 }
 
 impl Check for InviteeCheck {
-    fn watches(&self) -> KindSet {
+    fn observed_kinds(&self) -> KindSet {
         KindSet::BOOTED | KindSet::PUBLISHED
     }
 
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         if let Observation::Booted { view, .. } = observation {
             self.ids.insert(moment.node, view.identity.node);
         }

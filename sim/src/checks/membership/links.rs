@@ -39,17 +39,19 @@ impl LinkSecretCheck {
 }
 
 impl Check for LinkSecretCheck {
-    fn watches(&self) -> KindSet {
-        KindSet::ENTRUSTED | KindSet::LET_IN
+    fn observed_kinds(&self) -> KindSet {
+        KindSet::LINK_SECRETS_SET | KindSet::PEER_ADMITTED
     }
 
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         let (from, asked_ms, channel) = match observation {
-            Observation::Entrusted(secrets) => {
+            Observation::LinkSecretsSet(secrets) => {
                 self.nodes[moment.node] = (*secrets, moment.at_ms);
                 return Ok(());
             }
-            Observation::LetIn { from, asked_ms, way: channel } if !self.has_clone => (*from, *asked_ms, *channel),
+            Observation::PeerAdmitted { from, asked_ms, way: channel } if !self.has_clone => {
+                (*from, *asked_ms, *channel)
+            }
             _ => return Ok(()),
         };
         let name = &moment.plan.nodes[from];

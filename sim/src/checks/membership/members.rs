@@ -25,11 +25,11 @@ struct ExpulsionCheck {
 }
 
 impl Check for ExpulsionCheck {
-    fn watches(&self) -> KindSet {
+    fn observed_kinds(&self) -> KindSet {
         KindSet::PUBLISHED
     }
 
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         let Observation::Published { after, .. } = observation else { return Ok(()) };
         let is_known = |(statement, node): &&(EntryId, NodeId)| {
             after.entries.contains(statement) && *node != after.identity.node

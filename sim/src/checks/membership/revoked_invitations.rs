@@ -24,11 +24,11 @@ struct RevokedInvitationCheck {
 }
 
 impl Check for RevokedInvitationCheck {
-    fn watches(&self) -> KindSet {
+    fn observed_kinds(&self) -> KindSet {
         KindSet::BOOTED | KindSet::PUBLISHED
     }
 
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         if let Observation::Booted { .. } = observation {
             // The disk may have been lost or restored.
             self.published_ms.retain(|(node, _), _| *node != moment.node);

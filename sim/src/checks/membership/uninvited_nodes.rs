@@ -24,11 +24,11 @@ struct UninvitedNodeCheck {
 }
 
 impl Check for UninvitedNodeCheck {
-    fn watches(&self) -> KindSet {
+    fn observed_kinds(&self) -> KindSet {
         KindSet::BOOTED | KindSet::PUBLISHED | KindSet::CLONED
     }
 
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
             Observation::Cloned => {
                 self.clones.insert(moment.node);

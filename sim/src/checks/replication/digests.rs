@@ -38,11 +38,11 @@ impl DigestCheck {
 }
 
 impl Check for DigestCheck {
-    fn watches(&self) -> KindSet {
+    fn observed_kinds(&self) -> KindSet {
         KindSet::PUBLISHED
     }
 
-    fn see(&mut self, _: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, _: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         let Observation::Published { before, after, .. } = observation else { return Ok(()) };
         if before.cells.vector() == after.cells.vector() && before.cells.root() == after.cells.root() {
             return Ok(());

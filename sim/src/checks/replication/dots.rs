@@ -50,11 +50,11 @@ fn is_import(op: &Op<Value>) -> bool {
 }
 
 impl Check for UniqueDotCheck {
-    fn watches(&self) -> KindSet {
+    fn observed_kinds(&self) -> KindSet {
         KindSet::BOOTED | KindSet::WROTE
     }
 
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
             Observation::Booted { view, .. } => {
                 let node = view.identity.node;

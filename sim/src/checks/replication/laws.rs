@@ -32,12 +32,12 @@ struct MergeLawCheck {
 }
 
 impl Check for MergeLawCheck {
-    fn watches(&self) -> KindSet {
+    fn observed_kinds(&self) -> KindSet {
         KindSet::PUBLISHED
     }
 
     /// Keeps the 27th and the 81st view, so that one is early and one is late.
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         if let Observation::Published { after, .. } = observation {
             self.views_seen += 1;
             if self.views_seen == 3_u64.pow(3 + self.samples.len() as u32) && self.samples.len() < SAMPLED_VIEWS {

@@ -70,17 +70,17 @@ fn latest_own_change(view: &View) -> (ReplicaId, u64) {
 }
 
 impl Check for ReferenceModelCheck {
-    fn watches(&self) -> KindSet {
+    fn observed_kinds(&self) -> KindSet {
         KindSet::BOOTED
             | KindSet::WROTE
-            | KindSet::LANDED
+            | KindSet::DURABLE
             | KindSet::PUBLISHED
-            | KindSet::LIED
+            | KindSet::MESSAGE_FORGED
             | KindSet::ANSWERED
             | KindSet::NOTED
     }
 
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         let node = self.nodes.entry(moment.node).or_default();
         match observation {
             Observation::Booted { view, disk } => {
@@ -90,7 +90,7 @@ impl Check for ReferenceModelCheck {
                 self.compare_all_cells(view)?;
             }
             Observation::Wrote(batch) => self.model.record_write(node.id, &mut node.pending, batch),
-            Observation::Landed(rows) => {
+            Observation::Durable(rows) => {
                 self.model.record_durable(node.id.node, rows);
                 let (keys, published) = &mut node.last_commit;
                 if std::mem::take(published) {
@@ -99,7 +99,9 @@ impl Check for ReferenceModelCheck {
                 keys.extend(batch::keys(rows));
             }
             Observation::Published { before, after, .. } => self.check_published(moment.node, before, after)?,
-            Observation::Lied { lie, .. } if lie.shows != Detectability::Always => self.model.record_forgery(lie.dot),
+            Observation::MessageForged { lie, .. } if lie.shows != Detectability::Always => {
+                self.model.record_forgery(lie.dot)
+            }
             // A response without a change may confirm that of an earlier request.
             Observation::Answered { view, .. } => {
                 self.acknowledged.push((moment.at_ms, latest_own_change(view)));

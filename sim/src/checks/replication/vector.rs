@@ -38,7 +38,7 @@ struct ObservedState {
 }
 
 impl Check for MonotonicityCheck {
-    fn watches(&self) -> KindSet {
+    fn observed_kinds(&self) -> KindSet {
         KindSet::BOOTED | KindSet::PUBLISHED
     }
 
@@ -46,7 +46,7 @@ impl Check for MonotonicityCheck {
         self.verdicts
     }
 
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         let (view, same_records) = match observation {
             Observation::Booted { disk: DiskContinuity::Broken, .. } => {
                 self.nodes.remove(&moment.node);

@@ -212,11 +212,11 @@ fn may_set_password(plan: &Plan, password: &str) -> bool {
 }
 
 impl Check for RecoveryCheck {
-    fn watches(&self) -> KindSet {
+    fn observed_kinds(&self) -> KindSet {
         KindSet::BOOTED | KindSet::PUBLISHED | KindSet::RECOVERY | KindSet::NOTED
     }
 
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         let node = self.nodes.entry(moment.node).or_default();
         match observation {
             Observation::Booted { view, disk } => self.on_boot(moment, view, *disk),

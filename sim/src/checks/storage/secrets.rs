@@ -81,7 +81,7 @@ impl SecretLeakCheck {
 }
 
 impl Check for SecretLeakCheck {
-    fn watches(&self) -> KindSet {
+    fn observed_kinds(&self) -> KindSet {
         match (self.frames, self.rows) {
             (true, _) => KindSet::WROTE | KindSet::SENT | KindSet::NOTED | KindSet::SECRETS,
             (false, true) => KindSet::WROTE | KindSet::SECRETS,
@@ -89,7 +89,7 @@ impl Check for SecretLeakCheck {
         }
     }
 
-    fn see(&mut self, _: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, _: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
             Observation::Secrets(secrets) => {
                 for secret in *secrets {

@@ -16,11 +16,11 @@ pub(crate) static INVARIANT: Invariant = Invariant {
 struct StoreCheck;
 
 impl Check for StoreCheck {
-    fn watches(&self) -> KindSet {
+    fn observed_kinds(&self) -> KindSet {
         KindSet::STORE_MISMATCH
     }
 
-    fn see(&mut self, _: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, _: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
             Observation::StoreMismatch(difference) => bail!("{difference}"),
             _ => Ok(()),

@@ -7,11 +7,11 @@ use crate::observation::{Moment, Observation};
 use crate::workload::Workload;
 
 impl Check for Workload {
-    fn watches(&self) -> KindSet {
-        KindSet::BOOTED | KindSet::PUBLISHED | KindSet::RECOVERY | KindSet::NOTED | KindSet::LANDED
+    fn observed_kinds(&self) -> KindSet {
+        KindSet::BOOTED | KindSet::PUBLISHED | KindSet::RECOVERY | KindSet::NOTED | KindSet::DURABLE
     }
 
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         Workload::observe(self, moment, observation);
         Ok(())
     }

@@ -204,7 +204,7 @@ impl InvariantInput<'_> {
         if self.rules.needs_peers || self.model.may_replace_keys(self.knowledge) {
             return true;
         }
-        let (faults, profile, gossip) = (&self.model.conditions, &self.plan.weather, self.plan.gossip.config());
+        let (faults, profile, gossip) = (&self.model.conditions, &self.plan.faults, self.plan.gossip.config());
         let detection_ms = (gossip.heartbeat * 2 + gossip.interval + gossip.round_timeout).as_millis() as u64;
         // A peer behind a one-way link keeps announcing changes that it cannot deliver.
         let is_one_way = |peer: &usize| !faults.faults(*peer).blocked.contains(&self.knowledge.node);

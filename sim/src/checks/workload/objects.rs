@@ -73,11 +73,11 @@ impl Workload {
 }
 
 impl Check for ObjectCheck {
-    fn watches(&self) -> KindSet {
+    fn observed_kinds(&self) -> KindSet {
         KindSet::BOOTED | KindSet::PUBLISHED
     }
 
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         let (before, after) = match observation {
             Observation::Booted { view, .. } => (None, view),
             Observation::Published { before, after, .. } if before.cells.vector() != after.cells.vector() => {

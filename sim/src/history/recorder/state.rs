@@ -4,7 +4,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use symbolon_core::admission::{Standing, standing};
+use symbolon_core::admission::{MembershipStatus, membership_status};
 use symbolon_core::crdt::{Dot, Hlc, MAX_SEQ, NodeId, ReplicaId};
 use symbolon_core::state::{Client, EntryKind, Group, Scope, View, status};
 use symbolon_engine::history::Fields;
@@ -132,13 +132,13 @@ impl<'a> StateFormatter<'a> {
         let known: BTreeSet<(usize, NodeId)> = known.map(|id| (self.recorder.node_index(*id), *id)).collect();
         let mut groups: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
         for (peer, id) in known {
-            let status = match standing(view, id) {
-                Standing::Left => "left",
-                Standing::PutOut => "expelled",
-                Standing::Stranger => "not admitted",
-                Standing::Member if unreachable.contains(&id) => "unreachable",
-                Standing::Member if !view.nodes.contains_key(&id) => "no record yet",
-                Standing::Member => "member",
+            let status = match membership_status(view, id) {
+                MembershipStatus::Left => "left",
+                MembershipStatus::PutOut => "expelled",
+                MembershipStatus::Stranger => "not admitted",
+                MembershipStatus::Member if unreachable.contains(&id) => "unreachable",
+                MembershipStatus::Member if !view.nodes.contains_key(&id) => "no record yet",
+                MembershipStatus::Member => "member",
             };
             groups.entry(status).or_default().push(self.recorder.writer.history.node(peer));
         }

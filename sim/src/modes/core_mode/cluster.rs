@@ -179,7 +179,7 @@ impl Nodes for CoreWorld<'_> {
         self.run.recorder.as_mut().map_or(0, |recorder| recorder.record_cut(None, links.to_vec()))
     }
 
-    fn mend(&mut self, links: &[(usize, usize)], cut: u64) {
+    fn heal(&mut self, links: &[(usize, usize)], cut: u64) {
         if !self.run.healed {
             self.with_recorder(|recorder| recorder.record_heal(Some(cut)));
             self.cut.remove(links);
@@ -239,7 +239,7 @@ impl SimulatedCluster for CoreWorld<'_> {
         &mut self.run
     }
 
-    fn see(&mut self, node: usize, observation: &Observation<'_>) {
+    fn observe(&mut self, node: usize, observation: &Observation<'_>) {
         CoreWorld::observe(self, node, observation);
     }
 
@@ -385,7 +385,7 @@ impl SimulatedCluster for CoreWorld<'_> {
 
     fn bring(&mut self, ForgedFrame { from, to, frame, sent, lie }: ForgedFrame) {
         self.with_recorder(|recorder| recorder.record_forgery(from, lie.dot, &lie.key));
-        CoreWorld::observe(self, to, &Observation::Lied { name: frame_hash(&frame), lie: &lie });
+        CoreWorld::observe(self, to, &Observation::MessageForged { name: frame_hash(&frame), lie: &lie });
         let (message, name) = self.register_send_at(from, to, &frame, sent);
         let (bytes, name) = (frame, Some(name));
         let event = WorldEvent::Request { from, to, bytes, name, reply_to: None, message };

@@ -167,7 +167,7 @@ impl CoreWorld<'_> {
             self.run.checks.observe(moment, observation);
         }
         if let Some(observer) = &mut self.observer
-            && let Err(what) = observer.see(moment, observation)
+            && let Err(what) = observer.observe(moment, observation)
         {
             self.run.trouble = Some(what.to_string());
         }
@@ -225,7 +225,7 @@ impl CoreWorld<'_> {
         if let Some(name) = frame
             && !self.effects.range(from..).any(|(_, _, effect)| is_rejection(effect))
         {
-            self.observe(node, &Observation::Took { name, wall: now.wall, began });
+            self.observe(node, &Observation::RequestAccepted { name, wall: now.wall, began });
         }
         self.apply_effects();
         self.schedule_tick(node, self.at_ms);
@@ -274,14 +274,14 @@ impl CoreWorld<'_> {
             Effect::Answer { call, answer, receipt } => self.deliver_response(node, call, answer, &receipt),
             Effect::Work { call, work } => {
                 if let Some(failure) = self.run.app_outages.outage_result(&work, self.at_ms) {
-                    return self.handle_event(node, Event::Worked { call, outcome: Some(failure) });
+                    return self.handle_event(node, Event::WorkFinished { call, outcome: Some(failure) });
                 }
-                if let Work::Tell { app, text, .. } = &work {
+                if let Work::SendLogoutToken { app, text, .. } = &work {
                     self.with_recorder(|recorder| recording::logout_sent(recorder, node, app));
-                    self.observe(node, &Observation::Told { app, token: text });
+                    self.observe(node, &Observation::LogoutTokenSent { app, token: text });
                 }
                 let outcome = Some(jobs::run_job(work));
-                self.handle_event(node, Event::Worked { call, outcome });
+                self.handle_event(node, Event::WorkFinished { call, outcome });
             }
             Effect::Report { .. } => {} // The monitor has checked it.
             Effect::Note(fact) => {

@@ -29,7 +29,7 @@ impl CoreWorld<'_> {
         let message = Transmission { link: (from, to), kind, bytes, at_ms: self.at_ms };
         let hosts = &self.run.conditions.hosts;
         let rng = self.run.chance.at(LINK_RNG_STREAM);
-        let mut faults = self.sampler.sample(message, &self.run.plan.weather, hosts, self.run.healed, rng);
+        let mut faults = self.sampler.sample(message, &self.run.plan.faults, hosts, self.run.healed, rng);
 
         let is_blocked = hosts[to].blocks_inbound && matches!(kind, MessageKind::Request);
         let is_cut = is_blocked || self.cut.has_fault((from, to));

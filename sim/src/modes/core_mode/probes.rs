@@ -26,7 +26,7 @@ impl CoreWorld<'_> {
         }
 
         let run = &self.run;
-        let Some(duration_ms) = sample_probe_ms(&run.plan.weather, run.healed, (from, to), self.at_ms, run.chance)
+        let Some(duration_ms) = sample_probe_ms(&run.plan.faults, run.healed, (from, to), self.at_ms, run.chance)
         else {
             return;
         };

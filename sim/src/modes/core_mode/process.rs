@@ -26,7 +26,7 @@ impl CoreWorld<'_> {
     /// Begins to commit all waiting writes, unless a commit is under way.
     pub(super) fn begin_commit(&mut self, node: usize) {
         let rng = self.run.chance.at(DISK_RNG_STREAM).at(node as u64);
-        let latency = self.run.plan.weather.commit;
+        let latency = self.run.plan.faults.commit;
         let Some(commit) = self.nodes[node].disk.writes.begin_commit(rng, (latency.min.ms(), latency.max.ms()))
         else {
             return;
@@ -73,7 +73,7 @@ impl CoreWorld<'_> {
             return self.with_recorder(|recorder| recorder.write_ended(node, WriteOutcome::Lost));
         }
         self.with_recorder(|recorder| recorder.write_ended(node, WriteOutcome::Durable));
-        self.observe(node, &Observation::Landed(&batch));
+        self.observe(node, &Observation::Durable(&batch));
         self.nodes[node].disk.stored.apply(batch);
     }
 

@@ -100,7 +100,7 @@ impl CoreWorld<'_> {
             let call = CallId(pending.number);
             self.pending.insert(call, pending);
             self.observe(node, &Observation::Asked(call));
-            return self.handle_event(node, Event::Ask { call, actor: Actor::Operator, question, concern });
+            return self.handle_event(node, Event::Request { call, actor: Actor::Operator, question, concern });
         }
     }
 
@@ -111,7 +111,7 @@ impl CoreWorld<'_> {
         }
         let links = isolate(pending.first_node, self.nodes.len());
         match pending.cut.take() {
-            Some(cut) => self.mend(&links, cut),
+            Some(cut) => self.heal(&links, cut),
             None => pending.cut = Some(self.sever(&links)),
         }
         pending.cut.is_none()

@@ -258,7 +258,7 @@ impl Nodes for JobQueue {
         0
     }
 
-    fn mend(&mut self, links: &[(usize, usize)], _cut: u64) {
+    fn heal(&mut self, links: &[(usize, usize)], _cut: u64) {
         self.change_links(|faults| faults.cut.remove(links));
     }
 

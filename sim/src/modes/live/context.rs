@@ -87,7 +87,7 @@ impl LiveContext {
             }
         }
         if let Some(network) = self.cluster.network() {
-            network.set_profile(self.plan.weather);
+            network.set_profile(self.plan.faults);
         }
         Ok(summary)
     }

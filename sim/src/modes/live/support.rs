@@ -62,7 +62,7 @@ pub(super) fn unsupported_reason(action: &StepAction) -> Option<String> {
 /// Whether the plan has network faults, and so needs a proxy in front of each node.
 pub(super) fn needs_network(plan: &Plan) -> bool {
     // The time of commits does not matter: here they take as long as the disk takes.
-    let profile = FaultProfile { commit: DurationRange::default(), ..plan.weather };
+    let profile = FaultProfile { commit: DurationRange::default(), ..plan.faults };
     let disturbs = |action: &StepAction| {
         matches!(
             action,

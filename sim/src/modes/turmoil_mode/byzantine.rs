@@ -51,9 +51,9 @@ impl TurmoilWorld {
     pub(super) fn post_forgery(&mut self, ForgedFrame { from, to, frame, sent, lie }: ForgedFrame) {
         let name = frame_hash(&frame);
         self.with_recorder(|recorder| recorder.record_forgery(from, lie.dot, &lie.key));
-        self.see(to, &Observation::Lied { name, lie: &lie });
-        self.see(from, &Observation::Sent(&frame));
-        self.see(from, &Observation::Requested { name, wall: sent });
+        self.observe(to, &Observation::MessageForged { name, lie: &lie });
+        self.observe(from, &Observation::Sent(&frame));
+        self.observe(from, &Observation::Requested { name, wall: sent });
         self.record.hash_frame(self.at_ms, from, &frame);
         self.network.capture_frame(&frame);
         if !self.runs(to) || self.cut.has_fault((from, to)) {
@@ -132,7 +132,7 @@ impl TurmoilWorld {
         let is_alike = forgery.is_within_clock_drift(signed, &self.run.plan)
             == forgery.is_within_clock_drift(answered, &self.run.plan);
         if is_alike && receiver == ReceiverState::from_host(&self.hosts[to]) {
-            self.see(to, &Observation::Took { name, wall: signed, began: receiver.booted_at });
+            self.observe(to, &Observation::RequestAccepted { name, wall: signed, began: receiver.booted_at });
         }
     }
 }

@@ -273,7 +273,7 @@ impl Nodes for TurmoilWorld {
         self.recorder().map_or(0, |recorder| recorder.record_cut(None, links.to_vec()))
     }
 
-    fn mend(&mut self, links: &[(usize, usize)], cut: u64) {
+    fn heal(&mut self, links: &[(usize, usize)], cut: u64) {
         if !self.run.healed {
             self.with_recorder(|recorder| recorder.record_heal(Some(cut)));
             self.cut.remove(links);
@@ -375,7 +375,7 @@ impl SimulatedCluster for TurmoilWorld {
         &mut self.run
     }
 
-    fn see(&mut self, node: usize, observation: &Observation<'_>) {
+    fn observe(&mut self, node: usize, observation: &Observation<'_>) {
         self.run.checks.observe(Moment { at_ms: self.at_ms, node, plan: &self.run.plan }, observation);
     }
 
@@ -571,7 +571,7 @@ impl SimulatedCluster for TurmoilWorld {
         self.mark_disk_replaced(node);
         self.start(node);
         self.with_recorder(|recorder| recorder.record_impersonation(node, id));
-        self.see(node, &Observation::Cloned);
+        self.observe(node, &Observation::Cloned);
         true
     }
 

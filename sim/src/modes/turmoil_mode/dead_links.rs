@@ -81,7 +81,7 @@ impl TurmoilWorld {
         DEAD_SOCKETS.with_borrow(|dead| {
             for socket in dead.values() {
                 if let Some(requested_ms) = socket.requested_ms {
-                    self.see(socket.node, &Observation::DeadLink { peer: socket.peer, requested_ms });
+                    self.observe(socket.node, &Observation::DeadLink { peer: socket.peer, requested_ms });
                 }
             }
         });

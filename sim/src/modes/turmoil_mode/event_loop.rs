@@ -285,7 +285,7 @@ impl TurmoilWorld {
         if keyring.has_link_port() {
             let known = keyring.secret_state();
             self.run.conditions.attacks.record_secrets(node, known.secrets);
-            self.see(node, &Observation::Entrusted(known));
+            self.observe(node, &Observation::LinkSecretsSet(known));
         }
     }
 
@@ -301,7 +301,7 @@ impl TurmoilWorld {
     fn process_events(&mut self) {
         for TraceEntry { at_ms, node, what } in self.record.take_unchecked() {
             if let TraceEvent::StorageViolation(what) = what {
-                self.see(node, &Observation::StoreMismatch(&what));
+                self.observe(node, &Observation::StoreMismatch(&what));
                 continue;
             }
             if let Some(recorder) = self.run.recorder.as_deref_mut() {
@@ -324,7 +324,7 @@ impl TurmoilWorld {
                     let host = &self.hosts[node];
                     Observation::Wrote(Batch::new(rows, &host.keys(), &host.crypto))
                 }
-                TraceEvent::Persisted(rows) => Observation::Landed(rows),
+                TraceEvent::Persisted(rows) => Observation::Durable(rows),
                 TraceEvent::Published { before, after, wall } => {
                     let waiting = self.run.open.values_mut().filter(|open| open.node == node);
                     waiting.for_each(|open| open.later.push(after.clone()));
@@ -347,10 +347,10 @@ impl TurmoilWorld {
                 TraceEvent::Logged(fact) => Observation::Noted(fact),
                 TraceEvent::Admitted { from, asked_ms, channel: way } => {
                     self.linked += u64::from(*way == PeerChannel::Link);
-                    Observation::LetIn { from: *from, asked_ms: *asked_ms, way: *way }
+                    Observation::PeerAdmitted { from: *from, asked_ms: *asked_ms, way: *way }
                 }
                 TraceEvent::Secrets(secrets) => Observation::Secrets(secrets),
-                TraceEvent::LogoutSent { app, token } => Observation::Told { app, token },
+                TraceEvent::LogoutSent { app, token } => Observation::LogoutTokenSent { app, token },
             };
             self.run.counts.events += 1;
             self.monitor.observe(at_ms, node, &observation, self.run.conditions.periods_mut(node));
@@ -408,8 +408,8 @@ fn build_simulation(plan: &Plan) -> Sim<'static> {
         .rng_seed(plan.seed)
         .simulation_duration(MAX_RUN)
         .tick_duration(Duration::from_millis(STEP_MS))
-        .min_message_latency(plan.weather.latency.min.0)
-        .max_message_latency(plan.weather.latency.max.0)
+        .min_message_latency(plan.faults.latency.min.0)
+        .max_message_latency(plan.faults.latency.max.0)
         .tcp_capacity(TCP_CAPACITY)
         .build()
 }

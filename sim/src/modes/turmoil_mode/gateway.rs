@@ -147,7 +147,7 @@ impl TurmoilWorld {
                 let gossip = self.run.plan.gossip.config();
                 self.operations.recovered_ms =
                     self.at_ms + (gossip.round_timeout + gossip.interval).as_millis() as u64;
-                self.mend(&links, cut);
+                self.heal(&links, cut);
             }
             None => operation.cut = Some(self.sever(&links)),
         }

@@ -180,7 +180,7 @@ impl BlockingPool for InlinePool {
             let key = self.0.crypto.bytes::<40>().to_vec();
             return Box::pin(std::future::ready(Some(WorkResult::RsaKey(key.into()))));
         }
-        if let Work::Tell { app, text, .. } = &work {
+        if let Work::SendLogoutToken { app, text, .. } = &work {
             self.0.outside.receive_logout_token(text);
             let (app, token) = (app.clone(), text.clone());
             self.0.record.add(true_ms(), self.0.index, TraceEvent::LogoutSent { app, token });

@@ -120,7 +120,7 @@ impl HostState {
             outside: Arc::new(ExternalServices::new(plan)),
             has_services: plan.has_workload(),
             suspension: Suspension::default(),
-            disk: Mutex::new(TurmoilDisk::new(plan.weather.commit, mutant, sqlite)),
+            disk: Mutex::new(TurmoilDisk::new(plan.faults.commit, mutant, sqlite)),
             clock: Mutex::new(Clock::new(plan, index)),
             incarnation: Mutex::default(),
         }

@@ -95,7 +95,7 @@ impl HttpMonitor {
                 faults.down.set_active(true, at_ms);
                 faults.disk_failed.set_active(false, at_ms);
             }
-            Observation::Landed(_) => faults.disk_failed.set_active(false, at_ms),
+            Observation::Durable(_) => faults.disk_failed.set_active(false, at_ms),
             _ => {}
         }
         self.timelines[node].observe(at_ms, observation, faults);

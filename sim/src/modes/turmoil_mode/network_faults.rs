@@ -52,7 +52,7 @@ impl NetworkFaults {
     pub(super) fn new(plan: &Plan, mutant: Option<ActiveMutant>, reseed: Option<Reseed>) -> NetworkFaults {
         let rng = ReseedableRng { rng: KeyedRng::new(plan.seed, 50).at(LINK_STREAM), reseed };
         let state = FaultState { abandoned: AbandonedPeers::new(mutant), ..FaultState::default() };
-        NetworkFaults { profile: plan.weather, rng, nodes: plan.nodes.clone(), state: Mutex::new(state) }
+        NetworkFaults { profile: plan.faults, rng, nodes: plan.nodes.clone(), state: Mutex::new(state) }
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, FaultState> {

@@ -35,8 +35,8 @@ impl Decision for InviteWithId {
 
     const NAME: &'static str = admin::Invite::NAME;
 
-    fn judge(&self, on: &request::Context<'_>) -> DecisionResult<NodeInvitation> {
-        let (invitation, changes) = admin::Invite.judge(on)?;
+    fn evaluate(&self, on: &request::Context<'_>) -> DecisionResult<NodeInvitation> {
+        let (invitation, changes) = admin::Invite.evaluate(on)?;
         let id = invitation.id(on.crypto);
         Ok((NodeInvitation::Core(invitation, id), changes))
     }

@@ -28,7 +28,7 @@ pub(super) fn one_way_link(nodes: &dyn Nodes, node: usize, to: &str) -> Links {
 /// Cuts links, for a limited time if one is given.
 fn cut_links_for(nodes: &mut dyn Nodes, links: Links, lasts: Option<Span>) {
     let cut = nodes.sever(&links);
-    nodes.schedule_fault_end(lasts, move |nodes| nodes.mend(&links, cut));
+    nodes.schedule_fault_end(lasts, move |nodes| nodes.heal(&links, cut));
 }
 
 /// Flips one bit.

@@ -72,8 +72,8 @@ impl<T: Send + 'static, Q: Question<Answer = Result<T, Refusal>>> Question for R
         self.0.write_kind()
     }
 
-    fn is_worth_a_line((answer, _): &Self::Answer) -> bool {
-        Q::is_worth_a_line(answer)
+    fn is_audited((answer, _): &Self::Answer) -> bool {
+        Q::is_audited(answer)
     }
 
     fn decide(&self, on: &Context<'_>) -> request::Outcome<Self::Answer> {

@@ -214,7 +214,7 @@ async fn expect_logout(cx: &Client, session: &Credential, end: impl Future<Outpu
 fn due_logout_tokens(cx: &Client, session: &Session) -> Vec<String> {
     let mut tokens = Vec::new();
     cx.snapshot().evaluate_with(SendLogoutTokens { sid: session.sid }, &mut |work| {
-        if let Work::Tell { text, .. } = &work {
+        if let Work::SendLogoutToken { text, .. } = &work {
             tokens.push(text.to_string());
         }
         jobs::run_job(work)

@@ -30,7 +30,11 @@ impl Question for RevokeUnissuedTokens {
         let expiry = on.now.wall.after(Duration::from_secs(ACCESS_TTL_S));
         let revoke = |number: u32| {
             let id = u128::from(self.serial) << 64 | u128::from(number);
-            Change::Void { entry: EntryId::new(EntryKind::TOKEN, id.to_be_bytes()), expiry, owner: Some(self.owner) }
+            Change::Invalidate {
+                entry: EntryId::new(EntryKind::TOKEN, id.to_be_bytes()),
+                expiry,
+                owner: Some(self.owner),
+            }
         };
         request::Outcome::Done { answer: (), changes: (0..=MAX_VOIDED).map(revoke).collect() }
     }

@@ -80,7 +80,7 @@ impl Shadow {
     /// Reports that the first node has confirmed a later call, which it never received.
     pub(super) fn report_call(&mut self, call: Call, result: CallResult) {
         self.at_ms += 1;
-        self.report(&Observation::Heard { call: &call, asked_ms: self.at_ms, heard: &result });
+        self.report(&Observation::CallSucceeded { call: &call, asked_ms: self.at_ms, heard: &result });
     }
 
     /// Runs the final checks on the real state of the nodes.
@@ -115,17 +115,17 @@ impl Shadow {
 }
 
 impl Check for Shadow {
-    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> anyhow::Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> anyhow::Result<()> {
         self.at_ms = moment.at_ms;
         match observation {
             Observation::Published { after, .. } => self.views[moment.node] = Some(Arc::clone(after)),
-            Observation::Heard { heard, .. } => self.results.push((*heard).clone()),
+            Observation::CallSucceeded { heard, .. } => self.results.push((*heard).clone()),
             _ => {}
         }
 
-        if let Observation::Landed(rows) = observation {
+        if let Observation::Durable(rows) = observation {
             let rows = Vec::from_iter(rows.iter().map(|row| self.edited(row)));
-            self.checks.observe(moment, &Observation::Landed(&rows));
+            self.checks.observe(moment, &Observation::Durable(&rows));
         } else {
             self.checks.observe(moment, observation);
         }

@@ -93,7 +93,7 @@ fn is_explained_by_fault(scene: &HttpScene<'_>, node: usize, reason: &str) -> Op
     let is_misled = conditions.on_any_node(FaultPeriods::had_wrong_clock) || had_hostile_member;
     let may_lose_keys = is_misled || conditions.may_have_nonmembers() || had_data_loss;
     // A damaged frame may name an unknown sender.
-    let is_garbled = plan.weather.corrupt > 0;
+    let is_garbled = plan.faults.corrupt > 0;
     // Members refuse a node until they have pinned it, or have received the statement that admits it. A member
     // may lose both with its data.
     let may_be_unknown = plan.start != InitialMembership::Acquainted || plan.is_newcomer(node) || had_data_loss;

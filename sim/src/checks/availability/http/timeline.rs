@@ -83,7 +83,7 @@ impl NodeTimeline {
                 }
             }
             Observation::Ended => self.forget_replica(at_ms),
-            Observation::Landed(rows) => {
+            Observation::Durable(rows) => {
                 self.unwritten.set_active(false, at_ms);
                 self.changes.extend(DurableChange::from_rows(rows, at_ms));
                 self.changes.drain(..self.changes.len().saturating_sub(MAX_CHANGES));

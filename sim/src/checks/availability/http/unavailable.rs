@@ -161,7 +161,7 @@ fn has_remote_cause(scene: &HttpScene<'_>, exchange: &HttpExchange, reply: &Repl
     if !is_lookup && !is_redemption {
         return false;
     }
-    let is_slow = plan.weather.latency.max.ms() + plan.weather.commit.max.ms() > MAX_FAST_LATENCY_MS;
+    let is_slow = plan.faults.latency.max.ms() + plan.faults.commit.max.ms() > MAX_FAST_LATENCY_MS;
     // A round that failed because a peer was still starting delays the next one.
     let round_ms = plan.gossip.config().round_timeout.as_millis() as u64 + plan.gossip.heartbeat_ms();
     let is_starting = |node: &NodeTimeline| node.startup.maybe_active_since(asked_ms.saturating_sub(round_ms));

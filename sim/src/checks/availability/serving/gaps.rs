@@ -127,8 +127,8 @@ impl ServingCheck {
         match observation {
             Observation::Booted { view, disk } => self.record_boot(at_ms, node, view, *disk),
             Observation::Ended => self.record_process_end(at_ms, node),
-            Observation::Took { name, .. } => self.record_accepted_request(node, *name),
-            Observation::Landed(rows) => {
+            Observation::RequestAccepted { name, .. } => self.record_accepted_request(node, *name),
+            Observation::Durable(rows) => {
                 let gaps = &mut self.nodes[node].gaps;
                 gaps.has_admitted_member |= gaps.stored.as_ref().is_some_and(|view| admits_member(view, rows));
             }

@@ -65,7 +65,7 @@ impl ClusterSample<'_> {
         let is_refused = !is_connectable || is_stalled || !self.accepts_rounds(serving, node, peer);
 
         let is_lossy = self.conditions.is_lossy();
-        let loses_messages = is_lossy && !self.plan.weather.is_healthy();
+        let loses_messages = is_lossy && !self.plan.faults.is_healthy();
         let is_too_slow = ends.iter().any(|end| self.is_too_slow(*end));
         link.hindered.set_active(is_refused || is_lossy, self.at_ms);
         link.interrupted.set_active(is_refused || loses_messages || is_too_slow, self.at_ms);
@@ -74,7 +74,7 @@ impl ClusterSample<'_> {
         let is_inbound_open = self.may_reach(node, peer) && !self.conditions.faults(peer).blocked.contains(&node);
         // A peer also responds with `busy` to a member that presents itself.
         let is_unknown = self.views[peer].as_ref().is_some_and(|view| !serving.is_pinned(view, node));
-        let may_be_busy = self.plan.weather.twice > 0
+        let may_be_busy = self.plan.faults.twice > 0
             || self.conditions.faults(peer).has_slow_disk
             || self.conditions.faults(peer).has_stalled_disk
             || is_unknown;
@@ -92,7 +92,7 @@ impl ClusterSample<'_> {
 
     /// The longest time that a round takes without a fault, including the opening of a connection.
     pub(super) fn round_ms(&self) -> u64 {
-        4 * self.plan.weather.latency.max.ms() + 2 * self.plan.weather.commit.max.ms() + HANDLING_MS
+        4 * self.plan.faults.latency.max.ms() + 2 * self.plan.faults.commit.max.ms() + HANDLING_MS
     }
 
     /// Whether the node's requests certainly reach a running peer, and its responses the node, apart from random loss.

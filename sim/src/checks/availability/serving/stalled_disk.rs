@@ -42,7 +42,7 @@ impl CommitHistory {
         let pending = match observation {
             Observation::Wrote(_) if self.pending > 0 => return self.pending += 1,
             Observation::Wrote(_) => 1,
-            Observation::Landed(_) => self.pending.saturating_sub(1),
+            Observation::Durable(_) => self.pending.saturating_sub(1),
             Observation::Booted { .. } | Observation::Ended => 0,
             Observation::Published { after, .. } => return self.may_be_behind |= !after.is_caught_up,
             _ => return,
@@ -124,7 +124,7 @@ impl ClusterSample<'_> {
 
     fn check_announcements(&self, serving: &mut ServingCheck, node: usize, view: &View) -> Result<()> {
         let earlier = std::mem::take(&mut serving.nodes[node].commits.ahead_since_ms);
-        if !view.may(Activity::Validate) || self.conditions.is_lossy() || self.plan.weather.twice > 0 {
+        if !view.may(Activity::Validate) || self.conditions.is_lossy() || self.plan.faults.twice > 0 {
             return Ok(());
         }
 

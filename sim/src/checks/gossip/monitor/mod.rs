@@ -112,7 +112,7 @@ impl Input {
             Event::Returned { exchange, bytes } => Input::Reply { exchange: *exchange, hash: frame_hash(bytes) },
             Event::Failed { exchange, .. } => Input::Failure(*exchange),
             Event::ProbeAnswered { .. } => Input::ProbeAnswer,
-            Event::Ask { .. } | Event::Worked { .. } => Input::Call,
+            Event::Request { .. } | Event::WorkFinished { .. } => Input::Call,
             Event::Written(id) => Input::Written(*id),
             _ => Input::Other,
         }
@@ -374,7 +374,7 @@ impl Process {
 
     /// The latest time at which a commit was overdue. A slow commit can outlast its fault.
     fn last_stall_ms(&self, scene: &Scene<'_>) -> u64 {
-        let is_overdue = scene.at_ms > self.commit_began_ms + scene.plan.weather.commit.max.ms();
+        let is_overdue = scene.at_ms > self.commit_began_ms + scene.plan.faults.commit.max.ms();
         if is_overdue && self.pending_write.is_some() { scene.at_ms } else { self.stalled_ms }
     }
 }

@@ -227,7 +227,7 @@ impl GossipMonitor {
         let directions = [(scene.node, peer), (peer, scene.node)];
         let [own, other] = directions.map(|(node, peer)| &self.processes[node].links[peer]);
         // The last message may have waited for a commit in progress, and then for its own.
-        let margin_ms = 2 * scene.plan.weather.commit.max.ms() + PUSH_DELAY_MS;
+        let margin_ms = 2 * scene.plan.faults.commit.max.ms() + PUSH_DELAY_MS;
         let stalls = directions.map(|(node, _)| self.processes[node].last_stall_ms(scene));
         let calm_ms = stalls.into_iter().fold(scene.conditions.changed_ms(), u64::max);
         let is_peer =

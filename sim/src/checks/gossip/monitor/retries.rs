@@ -97,7 +97,7 @@ impl GossipMonitor {
 
 /// Checks for how long the peer was reachable before the round that begins now.
 fn check_retry_delay(scene: &Scene<'_>, peer: usize, failed_ms: u64) -> Result<(), Violation> {
-    let profile = &scene.plan.weather;
+    let profile = &scene.plan.faults;
     let is_lossy = profile.lost_requests > 0 || profile.lost_replies > 0;
     if is_lossy || scene.plan.nodes.len() > PUSH_PEERS + 1 || !scene.conditions.can_communicate(scene.node, peer) {
         return Ok(());

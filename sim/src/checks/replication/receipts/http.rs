@@ -177,7 +177,7 @@ pub(crate) fn check_default_wait(scene: &HttpScene<'_>, exchange: &HttpExchange)
 fn has_returned(scene: &HttpScene<'_>, node: usize, peer: usize, asked_ms: u64) -> bool {
     let HttpScene { conditions, plan, .. } = *scene;
     let started_ms = conditions.started_ms(peer);
-    let delay_ms = plan.weather.latency.max.ms() + STEP_MS + plan.weather.commit.max.ms();
+    let delay_ms = plan.faults.latency.max.ms() + STEP_MS + plan.faults.commit.max.ms();
     let ready_ms = asked_ms.saturating_sub(CONTACT_DELAYS * delay_ms);
     let is_connected = |from: usize, to: usize| {
         let (timeline, to) = (&scene.timelines[from], scene.hosts.id(to));
@@ -297,7 +297,7 @@ fn check_response_time(
     let is_starting = timeline.boot.maybe_active_since(asked_ms.saturating_sub(STARTUP_HOLD_MS));
     let hold_ms = if is_starting { STARTUP_HOLD_MS } else { 0 };
     // A message arrives only at the beginning of a step.
-    let delay_ms = scene.plan.weather.latency.max.ms() + STEP_MS + scene.plan.weather.commit.max.ms();
+    let delay_ms = scene.plan.faults.latency.max.ms() + STEP_MS + scene.plan.faults.commit.max.ms();
     let latest_ms = concern.within.as_millis() as u64 + LOOKUPS_MS + 6 * delay_ms + hold_ms + handover_ms;
     ensure!(took_ms <= latest_ms || is_delayed, "only after {took_ms} ms, long after the timeout");
     Ok(())

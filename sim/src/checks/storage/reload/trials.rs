@@ -148,7 +148,7 @@ fn accept_joining_node(node: &StoppedNode<'_>) -> Result<()> {
     ensure!(mark == Some(RecoveryMark::Joining), "a joining node would start with the mark {mark:?}");
     copy.run_alone();
     let question = Box::new(AcceptDatabase);
-    copy.handle(Event::Ask { call: CallId(1), actor: Actor::Operator, question, concern: None });
+    copy.handle(Event::Request { call: CallId(1), actor: Actor::Operator, question, concern: None });
     if copy.view().own_recovery_mark().is_some() {
         return Ok(()); // The node doubts its clock, or still expects a peer to confirm it.
     }
