@@ -80,7 +80,7 @@ fn restore(cluster: &mut Cluster, index: usize, mut disk: Disk, backup_time: Wal
 fn restore_events(cluster: &Cluster, index: usize) -> Vec<(Wall, bool)> {
     let facts = cluster.nodes[index].facts.iter();
     let events = facts.filter_map(|fact| match fact {
-        Fact::PutBack { made: backup_time, is_alone } => Some((*backup_time, *is_alone)),
+        Fact::RestoredFromBackup { made: backup_time, is_alone } => Some((*backup_time, *is_alone)),
         _ => None,
     });
     events.collect()

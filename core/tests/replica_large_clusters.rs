@@ -35,7 +35,7 @@ fn new_node_receives_more_author_records_than_fit_in_a_frame() {
     cluster.run_ms(5_000);
     assert!(cluster.converged(), "the newcomer holds what they wrote");
     assert_eq!(cluster.nodes[newcomer].view.nodes.len(), MEMBERS + 1);
-    let put_off = |fact: &&Fact| matches!(fact, Fact::PutOff { .. });
+    let put_off = |fact: &&Fact| matches!(fact, Fact::DeltaDeferred { .. });
     let times = cluster.nodes[newcomer].facts.iter().filter(put_off).count();
     assert!((1..=3).contains(&times), "it waited for the records of some: {times} times");
     let rejected = |fact: &Fact| matches!(fact, Fact::Rejected { reason: Reject::Forged, .. });

@@ -130,12 +130,12 @@ impl Coverage {
     pub(crate) fn record_event(&mut self, fact: &Fact) {
         match fact {
             Fact::Merged { full: true, .. } => self.hit(Situation::FullSync),
-            Fact::BrokenOff { .. } => self.hit(Situation::BrokenOff),
+            Fact::DeltaAborted { .. } => self.hit(Situation::BrokenOff),
             Fact::Dropped { .. } => self.hit(Situation::CellsDropped),
             Fact::Restored { .. } | Fact::Impersonated { .. } => self.hit(Situation::MetLaterIncarnation),
             Fact::Superseded { .. } => self.hit(Situation::Renewed),
             Fact::RoundFailed { .. } => self.hit(Situation::RoundFailed),
-            Fact::PutOff { .. } => self.hit(Situation::DeltaPutOff),
+            Fact::DeltaDeferred { .. } => self.hit(Situation::DeltaPutOff),
             Fact::Learned { .. } => self.hit(Situation::RevocationsLearned),
             Fact::StoreFailed { .. } => self.hit(Situation::StoreFailed),
             Fact::Diverged { .. } => self.hit(Situation::Alarm),

@@ -53,7 +53,8 @@ pub enum Fact {
         full: bool,
     },
     /// A delta of a peer was given up before it was complete: the peer started another one, restarted, or was silent for too long.
-    BrokenOff {
+    #[serde(rename = "broken_off")]
+    DeltaAborted {
         /// From whom.
         from: NodeId,
         /// Parts that had come.
@@ -62,7 +63,8 @@ pub enum Fact {
         after_ms: u64,
     },
     /// A delta of a peer was not merged yet, because it has authors whose records are still missing here.
-    PutOff {
+    #[serde(rename = "put_off")]
+    DeltaDeferred {
         /// From whom.
         from: NodeId,
     },
@@ -79,7 +81,8 @@ pub enum Fact {
         node: NodeId,
     },
     /// A node is no member any more: it left, or was expelled.
-    Parted {
+    #[serde(rename = "parted")]
+    MemberRemoved {
         /// Which.
         node: NodeId,
     },
@@ -161,7 +164,8 @@ pub enum Fact {
         ops: u64,
     },
     /// The store was restored from a backup, and this is the first boot since.
-    PutBack {
+    #[serde(rename = "put_back")]
+    RestoredFromBackup {
         /// When the backup was made.
         made: Wall,
         /// Whether there is no peer that could send what changed since the backup. Then all sessions and grants have
@@ -206,7 +210,8 @@ pub enum Fact {
         reasons: Vec<&'static str>,
     },
     /// This node has stopped taking part in its cluster, or takes part again.
-    Apart {
+    #[serde(rename = "apart")]
+    Isolated {
         /// `not_admitted` or `not_joined`; `None` if the node is part of its cluster, or alone.
         #[serde(borrow)]
         reason: Option<&'static str>,
@@ -217,7 +222,8 @@ pub enum Fact {
         reason: String,
     },
     /// The data on disk does not match its own digest; the node must come back empty.
-    Unsound,
+    #[serde(rename = "unsound")]
+    DigestMismatch,
     /// The `one_way_link` alarm was raised, has changed or has ended.
     OneWayLinks {
         /// The links and the remedy; `None` if the alarm has ended.

@@ -357,7 +357,7 @@ impl Driver {
         self.ports.observer.noted(fact);
         match fact {
             Fact::CredentialsChanged { notice } => self.shared.queue_notice(notice),
-            Fact::Unsound => self.exit_reason = Some(ExitReason::Unsound),
+            Fact::DigestMismatch => self.exit_reason = Some(ExitReason::Unsound),
             _ => {}
         }
     }

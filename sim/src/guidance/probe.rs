@@ -153,13 +153,13 @@ fn event_detail_key(fact: &Fact) -> u64 {
         | Fact::WrappingKey { how: name, .. }
         | Fact::Impersonated { what: name, .. } => fingerprint(name),
         Fact::Merged { full: flag, .. }
-        | Fact::PutBack { is_alone: flag, .. }
+        | Fact::RestoredFromBackup { is_alone: flag, .. }
         | Fact::Unconfirmed { is_alone: flag, .. }
         | Fact::Superseded { stops: flag, .. } => u64::from(*flag),
         Fact::Rejected { reason, .. } => fingerprint(reason),
         Fact::RoundFailed { reason, .. } | Fact::PeerLost { reason, .. } => fingerprint(reason),
         Fact::Readiness { reasons } => fingerprint(reasons),
-        Fact::Apart { reason } => fingerprint(reason),
+        Fact::Isolated { reason } => fingerprint(reason),
         _ => 0,
     }
 }

@@ -64,7 +64,7 @@ impl RunState {
                 dropped_ms.insert(node, at_ms);
                 coverage.hit_if(Situation::DroppedWhileCut, cut.affects_node(node));
             }
-            Observation::Noted(Fact::BrokenOff { from, after_ms, .. }) => {
+            Observation::Noted(Fact::DeltaAborted { from, after_ms, .. }) => {
                 let mut ends = dropped_ms.iter().filter(|(end, _)| **end == node || ids.get(end) == Some(from));
                 coverage.hit_if(Situation::DroppedInTransfer, ends.any(|(_, ms)| ms + after_ms >= at_ms));
             }

@@ -261,7 +261,7 @@ impl Replica {
             self.presentations.stop_awaiting(node);
             self.questions.note_round_failed(node, false);
         }
-        self.note(Fact::Parted { node });
+        self.note(Fact::MemberRemoved { node });
     }
 
     /// Vouches for the members that a leaving node had vouched for, and renews statements before they expire.

@@ -332,7 +332,7 @@ impl Replica {
             self.note(Fact::Readiness { reasons: names });
         }
         if former.apart != readiness.apart {
-            self.note(Fact::Apart { reason: readiness.apart.map(|(name, _)| name) });
+            self.note(Fact::Isolated { reason: readiness.apart.map(|(name, _)| name) });
         }
     }
 

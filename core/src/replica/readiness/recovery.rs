@@ -85,7 +85,7 @@ impl Replica {
         let mut draft = self.draft_operator_audit("restore_backup", &[Change::Audit]);
         draft.entry.written_ms = Some(backup_time.0);
         self.commit_audit(draft, false);
-        self.journal.defer(DeferredEffect::LogEvent(Fact::PutBack { made: backup_time, is_alone }));
+        self.journal.defer(DeferredEffect::LogEvent(Fact::RestoredFromBackup { made: backup_time, is_alone }));
     }
 
     /// Returns true while the mark keeps this node from serving, which is until its removal is durable.

@@ -271,7 +271,7 @@ impl Replica {
         let received = received?;
         let complete = received.complete.map(|complete| self.verify_delta(complete, &records)).transpose()?;
         if let Some(None) = complete {
-            self.note(Fact::PutOff { from });
+            self.note(Fact::DeltaDeferred { from });
         }
         self.merge_records(from, records);
         received.audit_entries.iter().for_each(|(at, line)| self.journal.copy_audit_entry(*at, line));
@@ -298,7 +298,11 @@ impl Replica {
     pub(in crate::replica) fn log_aborted_delta(&mut self, from: NodeId) {
         let aborted = self.gossip.peers.get_mut(&from).and_then(|peer| peer.take_aborted_transfer());
         if let Some(AbortedTransfer { parts, begun }) = aborted {
-            self.note(Fact::BrokenOff { from, parts, after_ms: self.clock.tick().since(begun).as_millis() as u64 });
+            self.note(Fact::DeltaAborted {
+                from,
+                parts,
+                after_ms: self.clock.tick().since(begun).as_millis() as u64,
+            });
         }
     }
 

@@ -258,7 +258,7 @@ impl Replica {
     /// Handles the result of the scrub, which compares the data on disk with its digest in the background.
     pub(in crate::replica) fn on_scrub_done(&mut self, sound: bool) {
         if !sound {
-            self.note(Fact::Unsound);
+            self.note(Fact::DigestMismatch);
             self.on_write_failed("the data on disk does not match its digest");
         }
     }

@@ -115,8 +115,10 @@ impl EventLogger {
                 self.merged_cells.increment(*cells as u64);
                 debug!(%from, cells, full, "merged");
             }
-            Fact::PutOff { from } => debug!(%from, "delta deferred until the records of its authors arrive"),
-            Fact::BrokenOff { from, parts, after_ms } => debug!(%from, parts, after_ms, "incomplete delta discarded"),
+            Fact::DeltaDeferred { from } => debug!(%from, "delta deferred until the records of its authors arrive"),
+            Fact::DeltaAborted { from, parts, after_ms } => {
+                debug!(%from, parts, after_ms, "incomplete delta discarded")
+            }
             Fact::Learned { from, entries } => {
                 self.learned.increment(*entries as u64);
                 debug!(%from, entries, "received revocations");
@@ -132,7 +134,7 @@ impl EventLogger {
             Fact::OneWayLinks { problem: Some(problem) } => warn!(problem, "a link works in one direction only"),
             Fact::OneWayLinks { problem: None } => info!("the one_way_link alarm has ended"),
             Fact::Joined { node } => info!(%node, "a node joined the cluster"),
-            Fact::Parted { node } => warn!(%node, "a node left the cluster or was expelled"),
+            Fact::MemberRemoved { node } => warn!(%node, "a node left the cluster or was expelled"),
             Fact::InvitedTwice { one, other } => {
                 error!(%one, %other, "two nodes joined with the same invitation: expel any you do not recognize");
             }
@@ -149,7 +151,7 @@ impl EventLogger {
                 let why = "the database was replaced with an older copy, or this node's identity is compromised";
                 warn!(%from, ops, why, "{message}");
             }
-            Fact::PutBack { made: backup_time, is_alone } => log_restore(*backup_time, *is_alone),
+            Fact::RestoredFromBackup { made: backup_time, is_alone } => log_restore(*backup_time, *is_alone),
             Fact::RolledBack { is_alone } => log_rollback(*is_alone),
             Fact::Unconfirmed { cause, is_alone } => log_unconfirmed_database(*cause, *is_alone),
             Fact::Confirmed { by } => info!(peer = %by, "a peer has confirmed this node's database"),
@@ -162,12 +164,14 @@ impl EventLogger {
             // Every retried boot reports the same reasons, which would flood the log.
             Fact::Readiness { .. } if self.outage.is_down() => {}
             Fact::Readiness { reasons } => self.log_readiness(reasons),
-            Fact::Apart { reason: Some(reason) } => {
+            Fact::Isolated { reason: Some(reason) } => {
                 warn!(reason, "this node is isolated from the cluster; /readyz reports it as not ready")
             }
-            Fact::Apart { reason: None } => info!("this node is no longer isolated from the cluster"),
+            Fact::Isolated { reason: None } => info!("this node is no longer isolated from the cluster"),
             Fact::StoreFailed { reason } => self.store_failed(reason),
-            Fact::Unsound => error!("the data on disk does not match its digest; starting with an empty database"),
+            Fact::DigestMismatch => {
+                error!("the data on disk does not match its digest; starting with an empty database")
+            }
         }
     }
 }

@@ -41,11 +41,11 @@ impl LoggedState {
         match fact {
             Fact::Dropped { cells } => *cells > 0,
             Fact::Joined { node } => self.joined.insert(*node),
-            Fact::Parted { node } => {
+            Fact::MemberRemoved { node } => {
                 self.joined.remove(node);
                 true
             }
-            Fact::Apart { .. } => self.isolation.replace(fact.clone()).as_ref() != Some(fact),
+            Fact::Isolated { .. } => self.isolation.replace(fact.clone()).as_ref() != Some(fact),
             _ => true,
         }
     }
@@ -77,7 +77,7 @@ impl Check for LogEventCheck {
         ensure!(is_new, "the node logs an event although nothing has changed: {fact:?}");
         let planned = |wanted: fn(&StepAction) -> bool| moment.plan.steps().any(|step| wanted(&step.verb));
         let is_expected = match fact {
-            Fact::Unsound => false,
+            Fact::DigestMismatch => false,
             Fact::Diverged { .. } => planned(|action| matches!(action, StepAction::Equivocate(_))),
             Fact::StoreFailed { .. } => {
                 planned(|action| matches!(action, StepAction::FailDisk(_) | StepAction::FillDisk(_)))
@@ -109,7 +109,7 @@ impl Check for LogEventCheck {
 /// The reason why a fact means a defect.
 fn describe_defect(fact: &Fact) -> String {
     match fact {
-        Fact::Unsound => "the disk does not contain what was written to it".into(),
+        Fact::DigestMismatch => "the disk does not contain what was written to it".into(),
         Fact::Diverged { with } => format!("the node has the same changes as {with}, but a different digest"),
         Fact::StoreFailed { reason } => format!("the disk failed without an injected fault: {reason}"),
         Fact::Superseded { .. } => "the node reports a clone, but its identity was never copied".into(),

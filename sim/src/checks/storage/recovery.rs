@@ -235,7 +235,7 @@ impl Check for RecoveryCheck {
             }
             Observation::Noted(Fact::Confirmed { by }) => node.check_revocations(*by, self.purged)?,
             Observation::Noted(
-                Fact::Changed { request: "accept_database", .. } | Fact::PutBack { is_alone: true, .. },
+                Fact::Changed { request: "accept_database", .. } | Fact::RestoredFromBackup { is_alone: true, .. },
             ) => {
                 node.check_acceptance()?;
             }

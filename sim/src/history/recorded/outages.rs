@@ -78,7 +78,7 @@ fn infer_for_node(incident: &Incident<'_>, node: usize) -> Vec<Outage> {
         }
         match &event.line.what {
             RecordedEvent::Fact(Fact::StoreFailed { .. }) => failed_ms = failed_ms.or(Some(event.at_ms)),
-            RecordedEvent::Fact(Fact::Unsound) => is_unsound = true,
+            RecordedEvent::Fact(Fact::DigestMismatch) => is_unsound = true,
             RecordedEvent::Recording(head) => digest = Some(&*head.digest),
             RecordedEvent::Digest(changed) => digest = Some(changed),
             _ => {}
@@ -122,7 +122,7 @@ fn replaced_database(events: &[IncidentEvent<'_>], start: usize, former: Option<
         Fact::Booted { cells: 0, .. } | Fact::Unconfirmed { cause: RecoveryMark::Lost, .. } if is_changed => {
             Some(OutageCause::LostDatabase)
         }
-        Fact::PutBack { made, .. } => {
+        Fact::RestoredFromBackup { made, .. } => {
             let made_ms = i64::try_from(made.0).unwrap_or(i64::MAX).saturating_sub(event.offset_ms);
             Some(OutageCause::Restore { made_ms, is_marked: true })
         }

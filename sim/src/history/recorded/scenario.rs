@@ -328,7 +328,9 @@ impl ScenarioBuilder<'_> {
         let mut counts: BTreeMap<String, usize> = BTreeMap::new();
         for (_, _, fact) in self.incident.facts().filter(|(at_ms, ..)| self.is_in_window(*at_ms)) {
             let what = match fact {
-                Fact::Joined { .. } | Fact::Parted { .. } | Fact::InvitedTwice { .. } => "membership changes".into(),
+                Fact::Joined { .. } | Fact::MemberRemoved { .. } | Fact::InvitedTwice { .. } => {
+                    "membership changes".into()
+                }
                 Fact::Rejected { reason, .. } => format!("messages rejected as {}", reason.name()),
                 Fact::Diverged { .. } => "divergence alarms".into(),
                 Fact::Impersonated { .. } | Fact::Superseded { .. } => "signs of a cloned node".into(),

@@ -24,19 +24,19 @@ impl Recorder {
         let alarm = |what: String| HistoryEvent::Noted { what, weight: Severity::Alarm };
         let kind = match fact {
             // Other entries already cover these facts: starts, failed rounds and refused messages.
-            Fact::Booted { .. } | Fact::Apart { .. } | Fact::PeerLost { .. } | Fact::PeerBack { .. } => return,
+            Fact::Booted { .. } | Fact::Isolated { .. } | Fact::PeerLost { .. } | Fact::PeerBack { .. } => return,
             Fact::CredentialsChanged { .. } => return,
             Fact::Changed { request, .. } => return self.record_change(node, request),
             Fact::Merged { from, cells, full } => {
                 let what = format!("merge {cells} {}", plural(*cells, "change", "changes"));
                 return self.record_merge(node, *from, what, *full, CELL_CHANNEL);
             }
-            Fact::PutOff { from } => plain(format!(
+            Fact::DeltaDeferred { from } => plain(format!(
                 "defer a transfer from {} that contains changes by unknown nodes",
                 self.node_name(*from)
             )),
             // This needs no fault: another peer may have sent the same changes first. Missing changes are sent again.
-            Fact::BrokenOff { from, parts, .. } => {
+            Fact::DeltaAborted { from, parts, .. } => {
                 let (from, unit) = (self.node_name(*from), plural(*parts as usize, "part", "parts"));
                 routine(format!("discard a superseded or stalled transfer from {from} after {parts} {unit}"))
             }
@@ -49,7 +49,7 @@ impl Recorder {
                 HistoryEvent::RoundFailed { with: self.node_index(*with), reason: reason.map(Reject::name) }
             }
             Fact::Joined { node: other } => plain(format!("{} is a member", self.node_name(*other))),
-            Fact::Parted { node: other } => plain(format!("{} is no longer a member", self.node_name(*other))),
+            Fact::MemberRemoved { node: other } => plain(format!("{} is no longer a member", self.node_name(*other))),
             Fact::KeyStage { kid, stage } => return self.record_key_stage(node, kid, stage),
             Fact::WrappingKey { id, how } => return self.record_wrapping_key(node, id, how),
             Fact::Dropped { cells } => routine(format!("drop {cells} empty {}", plural(*cells, "cell", "cells"))),
@@ -59,7 +59,7 @@ impl Recorder {
                 let changes = if *ops == 1 { "a change" } else { &format!("{ops} changes") };
                 plain(format!("learn from {from} that the local disk lost {changes} made by this node"))
             }
-            Fact::PutBack { .. } => plain("start from a backup".into()),
+            Fact::RestoredFromBackup { .. } => plain("start from a backup".into()),
             Fact::RolledBack { .. } => plain("detect that the database was rolled back".into()),
             Fact::Unconfirmed { .. } => return, // The reasons for not being ready show it.
             Fact::Confirmed { by } => plain(format!("{} confirms this node's database", self.node_name(*by))),
@@ -82,7 +82,7 @@ impl Recorder {
             }
             Fact::Readiness { reasons } => return self.record_readiness(node, reasons),
             Fact::StoreFailed { reason } => alarm(format!("the disk failed: {reason}")),
-            Fact::Unsound => alarm("the disk does not contain what was written to it".into()),
+            Fact::DigestMismatch => alarm("the disk does not contain what was written to it".into()),
         };
         self.add_entry(Some(node), kind);
     }

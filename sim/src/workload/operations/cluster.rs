@@ -47,7 +47,7 @@ pub(in crate::workload) fn observe_recovery(model: &mut Model, moment: Moment<'_
         Observation::Recovery(RecoveryStep::Accepting | RecoveryStep::AcceptingClock) => {}
         Observation::Recovery(RecoveryStep::Restored) if is_alone() => {}
         Observation::Noted(
-            Fact::Changed { request: "accept_database", .. } | Fact::PutBack { is_alone: true, .. },
+            Fact::Changed { request: "accept_database", .. } | Fact::RestoredFromBackup { is_alone: true, .. },
         ) => {
             return model.confirm_command(moment);
         }

@@ -141,7 +141,7 @@ impl NodeTimeline {
                     self.startup.set_active(false, at_ms);
                 }
             }
-            Fact::Apart { reason } => set_reasons(&mut self.apart, reason.as_slice(), at_ms),
+            Fact::Isolated { reason } => set_reasons(&mut self.apart, reason.as_slice(), at_ms),
             Fact::Superseded { .. } => self.superseded.record_instant(at_ms),
             Fact::RoundFailed { with, reason } => {
                 self.failed_rounds_ms.insert(*with, at_ms);

@@ -324,7 +324,7 @@ impl GossipMonitor {
         let peer = match fact {
             Fact::RoundFailed { with: peer, .. }
             | Fact::Rejected { from: Some(peer), .. }
-            | Fact::PutOff { from: peer }
+            | Fact::DeltaDeferred { from: peer }
             | Fact::Merged { from: peer, .. }
             | Fact::PeerLost { peer, .. }
             | Fact::PeerBack { peer, .. } => self.index_of(*peer),
@@ -338,7 +338,7 @@ impl GossipMonitor {
             (link.round, link.is_working) = (None, false);
             link.backlog.record_failure(scene);
         }
-        if matches!(fact, Fact::RoundFailed { .. } | Fact::Rejected { .. } | Fact::PutOff { .. }) {
+        if matches!(fact, Fact::RoundFailed { .. } | Fact::Rejected { .. } | Fact::DeltaDeferred { .. }) {
             self.record_disturbance(scene.node, peer);
         }
         Ok(())

@@ -82,7 +82,7 @@ fn scrub(copy: &mut ReplicaCopy, disk: &Disk) -> bool {
     let mut check = copy.replica.auditor().begin();
     let sound = testkit::disk_rows(disk).all(|row| check.check_row(row).is_ok()) && check.is_consistent();
     copy.handle(Event::Scrubbed { sound });
-    copy.log.contains(&Fact::Unsound) && !copy.view().may(Activity::Write(WriteKind::Recovery))
+    copy.log.contains(&Fact::DigestMismatch) && !copy.view().may(Activity::Write(WriteKind::Recovery))
 }
 
 fn scrub_intact_disk(node: &StoppedNode<'_>, mut copy: ReplicaCopy) -> Result<()> {
