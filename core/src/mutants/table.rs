@@ -39,9 +39,9 @@ mutant_table! {
     /// A full sync deletes everything that the sender does not have, even changes that it never saw.
     FullSyncDeletesByAbsence "full-sync-deletes-by-absence" BySeeds(0), "design: deleted data never reappears";
     /// A merge uses only the cell, not the version vector, to determine which changes were already seen.
-    SeenMayComeBack "seen-may-come-back" BySeeds(1), "model: removed changes never reappear";
+    SeenMayComeBack "seen-may-come-back" BySeeds(2), "model: removed changes never reappear";
     /// A merge uses only the sender's cell, not its version vector, to determine what the sender had seen.
-    SenderVectorIgnored "sender-vector-ignored" BySeeds(45),
+    SenderVectorIgnored "sender-vector-ignored" BySeeds(4),
         "model: a merge takes the sender's version vector into account";
     /// A write keeps only the context of live values, so that a removal leaves no trace.
     ShallowContext "shallow-context" BySeeds(0),
@@ -51,20 +51,20 @@ mutant_table! {
     /// Only the concurrent write with the latest timestamp is kept.
     LastWriterWins "last-writer-wins" BySeeds(1), "guarantee: the wall clock does not decide between concurrent writes";
     /// The next dot is derived from the cells instead of the version vector, so a dropped dot is reused.
-    CounterFromCells "counter-from-cells" BySeeds(5), "guarantee: a dot is never reused";
+    CounterFromCells "counter-from-cells" BySeeds(1), "guarantee: a dot is never reused";
     /// Timestamps of other nodes do not advance the hybrid clock.
     ClockNotHybrid "clock-not-hybrid" BySeeds(10), "design: time";
     /// Dropping a tombstone does not raise the garbage collection floor.
-    FloorLost "floor-lost" BySeeds(1), "design: the garbage collection floor";
+    FloorLost "floor-lost" BySeeds(2), "design: the garbage collection floor";
     /// Tombstones are dropped before the peers have acknowledged them, and the garbage collection floor does not rise.
     TombstonesDroppedEarly "tombstones-dropped-early" BySeeds(0),
         "model: a tombstone is kept until the peers acknowledge it or the floor covers it";
     /// Tombstones are never dropped.
-    TombstonesKept "tombstones-kept" BySeeds(3), "design: deleted data never reappears; guarantee: bounded state";
+    TombstonesKept "tombstones-kept" BySeeds(16), "design: deleted data never reappears; guarantee: bounded state";
     /// Values that were replaced stay in the digest.
     DigestKeepsTheDead "digest-keeps-the-dead" BySeeds(0), "design: digests and scrub";
     /// The digest covers the live keys, but not their values.
-    DigestOfKeysAlone "digest-of-keys-alone" BySeeds(3), "design: digests and scrub";
+    DigestOfKeysAlone "digest-of-keys-alone" BySeeds(4), "design: digests and scrub";
 
     // LDAP.
     /// An open LDAP connection keeps its access after its credentials are revoked.
@@ -147,7 +147,7 @@ mutant_table! {
 
     // Cluster membership.
     /// An expelled node remains a member.
-    OutComesBack "out-comes-back" BySeeds(3), "guarantee: members reject messages from an expelled node";
+    OutComesBack "out-comes-back" BySeeds(8), "guarantee: members reject messages from an expelled node";
     /// A member that has lost its cluster key file continues to trust all nodes.
     LostKeyMissed "lost-key-missed" BySeeds(3), "guarantee: a node that loses its trust file fails closed";
     /// A node stays ready after it learns that it was expelled.
@@ -161,7 +161,7 @@ mutant_table! {
 
     // Recovery.
     /// A node that lost its database imports the users file again when it reaches no peer.
-    UsersFileReimported "users-file-reimported" BySeeds(10),
+    UsersFileReimported "users-file-reimported" BySeeds(11),
         "guarantee: the users file never undoes a deletion or password change";
     /// A node treats a lost or damaged database as new and serves requests from it.
     LostDatabaseUnmarked "lost-database-unmarked" BySeeds(2), "guarantee: a lost database is unconfirmed";
@@ -227,7 +227,7 @@ mutant_table! {
     /// The parts of a delta are read from a store that changes between reads.
     MovingView "moving-view" BySeeds(1), "model: all parts of a delta come from one snapshot";
     /// A delta's version vector is read when a part is sent, instead of together with the delta's cells.
-    VectorReadLate "vector-read-late" BySeeds(54), "model: a delta's version vector and parts come from one snapshot";
+    VectorReadLate "vector-read-late" BySeeds(62), "model: a delta's version vector and parts come from one snapshot";
     /// A node keeps waiting for a delta that it no longer needs, and does not notify the sender.
     NeedlessDeltaAwaited "needless-delta-awaited" ByPlan("regressions/deltas-that-cross"), "protocol: deltas";
     /// Two deltas built from one view for different peer vectors get the same number.
@@ -237,7 +237,7 @@ mutant_table! {
 
     // Incarnations, peers and rounds.
     /// A restarted node reuses the incarnation stored on its disk.
-    IncarnationKept "incarnation-kept" BySeeds(1), "model: every restart begins a new incarnation";
+    IncarnationKept "incarnation-kept" BySeeds(2), "model: every restart begins a new incarnation";
     /// Acknowledgements from a peer's previous incarnation count for its current one.
     FormerIncarnationAcknowledges "former-incarnation-acknowledges" BySeeds(10),
         "model: an acknowledgement applies only to the incarnation that sent it";
@@ -331,10 +331,10 @@ mutant_table! {
     /// A retired key is removed immediately, before its last token expires.
     KeyForgottenEarly "key-forgotten-early" BySeeds(3), "design: tokens and keys";
     /// An ID token stops serving as a logout hint when its key leaves the JWK Set.
-    RetiredKeyHintRejected "retired-key-hint-rejected" InTurmoil("regressions/logout-hint-after-key-rotation"),
+    RetiredKeyHintRejected "retired-key-hint-rejected" ByPlan("regressions/logout-hint-after-key-rotation"),
         "guarantee: an ID token is a valid hint for as long as its session lasts";
     /// A retired key still verifies logout hints after it was withdrawn.
-    WithdrawnKeyHintTrusted "withdrawn-key-hint-trusted" InTurmoil("regressions/logout-hint-after-key-rotation"),
+    WithdrawnKeyHintTrusted "withdrawn-key-hint-trusted" ByPlan("regressions/logout-hint-after-key-rotation"),
         "guarantee: a withdrawn key verifies nothing";
     /// A new key is used for signing before caches have had time to fetch it.
     SignBeforePublish "sign-before-publish" BySeeds(3), "design: tokens and keys";
@@ -349,7 +349,7 @@ mutant_table! {
     /// A fetched wrapping key is never listed in the node's record.
     WrappingKeyUnannounced "wrapping-unannounced" BySeeds(0), "design: tokens and keys";
     /// A replaced wrapping key is retired when its sessions have expired, although refresh tokens need it.
-    WrappingKeyRetiredEarly "wrapping-key-retired-early" BySeeds(225),
+    WrappingKeyRetiredEarly "wrapping-key-retired-early" BySeeds(27),
         "guarantee: rotating the wrapping key does not invalidate credentials";
 
     // Tokens.
@@ -448,13 +448,13 @@ mutant_table! {
     RetryIsTheft "retry-is-theft" InTurmoil("regressions/refresh-retried"),
         "guarantee: a lost response does not sign a user out";
     /// A back-channel logout is marked as delivered although it was never sent.
-    VisitedAppUntold "visited-app-untold" BySeeds(303), "OpenID Connect Back-Channel Logout, section 2.5";
+    VisitedAppUntold "visited-app-untold" BySeeds(5), "OpenID Connect Back-Channel Logout, section 2.5";
     /// Every scan for pending back-channel logouts postpones their next attempt.
     LogoutRetryPostponed "logout-retry-postponed" BySeeds(90), "guarantee: apps receive a logout token at least once";
     /// An app admits all users, regardless of its access rule.
-    AppRuleUnread "app-rule-unread" BySeeds(65), "guarantee: an app's access rule is enforced";
+    AppRuleUnread "app-rule-unread" BySeeds(1), "guarantee: an app's access rule is enforced";
     /// A user who was denied access to an app can still use it.
-    AppDenialUnread "app-denial-unread" BySeeds(75), "guarantee: a denied user cannot use the app";
+    AppDenialUnread "app-denial-unread" InTurmoil("regressions/denied-user-of-paused-app"), "guarantee: a denied user cannot use the app";
     /// Introspection reports a token as active to an app that the token's user cannot access.
     IntrospectorRuleUnread "introspector-rule-unread" InTurmoil("regressions/exchange-after-revocation-and-denial"),
         "guarantee: introspection rejects a denied user's tokens";
@@ -534,7 +534,7 @@ mutant_table! {
     ApiTokenGrantUnchecked "api-token-grant-unchecked" InTurmoil("regressions/api-token-rights"),
         "guarantee: an API token needs a separate grant to appoint administrators";
     /// A transfer on one side of a partition overrides an earlier revocation on the other side.
-    TransferRevivesApiToken "transfer-revives-api-token" InTurmoil("regressions/api-token-partition"),
+    TransferRevivesApiToken "transfer-revives-api-token" ByPlan("regressions/api-token-partition"),
         "guarantee: a partition never revives a revoked API token";
     /// An app password is accepted after its expiry time.
     AppPasswordNeverExpires "app-password-never-expires" InTurmoil("regressions/app-passwords"),
@@ -683,7 +683,7 @@ mutant_table! {
     ContestedAliasResolves "contested-alias-resolves" InTurmoil("regressions/conflicting-renames"),
         "guarantee: a contested name finds no one";
     /// A renamed user takes precedence over a user who was created with that name concurrently.
-    AliasBeatsKey "alias-beats-key" InTurmoil("regressions/conflicting-renames"),
+    AliasBeatsKey "alias-beats-key" ByPlan("regressions/conflicting-renames"),
         "guarantee: an original name always finds its owner";
     /// A re-created user has the name that their predecessor got while being deleted.
     AliasInherited "alias-inherited" InTurmoil("regressions/conflicting-renames"),
@@ -696,7 +696,7 @@ mutant_table! {
     InvitationLimitIgnored "invite-limit-ignored" InTurmoil("regressions/invitation-used-up"),
         "guarantee: a node admits only the uses that an invitation has left";
     /// Concurrent uses of an invitation overwrite each other in the merge.
-    InvitationUsesLostInMerge "invite-uses-lost" InTurmoil("regressions/invitation-in-a-partition"),
+    InvitationUsesLostInMerge "invite-uses-lost" ByPlan("regressions/invitation-in-a-partition"),
         "guarantee: after a partition, every use of an invitation counts and an excess is shown";
     /// A revoked invitation link still creates accounts.
     InvitationOutlivesRevocation "invite-outlives-revocation" InTurmoil("regressions/invitation-ended"),
@@ -723,11 +723,11 @@ mutant_table! {
     /// A concurrent profile edit restores a replaced email address as verified.
     LaterAddressWins "later-address-wins" BySeeds(225), "guarantee: the safer value wins";
     /// A second factor that is written concurrently with a reset of the user's factors stays valid.
-    FactorOutlivesReset "factor-outlives-reset" BySeeds(5), "guarantee: the safer value wins";
+    FactorOutlivesReset "factor-outlives-reset" ByPlan("regressions/account-conflicts"), "guarantee: the safer value wins";
 
     // Policies.
     /// Of two concurrent policies, the later one applies even if it is laxer.
-    LaterPolicyWins "later-policy-wins" InTurmoil("regressions/two-factor-policy"),
+    LaterPolicyWins "later-policy-wins" ByPlan("regressions/two-factor-policy"),
         "guarantee: a partition never weakens a policy";
     /// A session with one factor stays valid after a policy requires two.
     PolicyUncheckedOnSession "policy-unchecked-on-session" InTurmoil("regressions/two-factor-policy"),
@@ -742,7 +742,7 @@ mutant_table! {
     EnrolmentAfterResetNeedsNoLink "enrolment-after-reset-needs-no-link" InTurmoil("regressions/enrolment"),
         "guarantee: enrolment after a reset requires a link";
     /// Two concurrent first enrolments do not invalidate each other.
-    ConcurrentEnrolmentsValid "concurrent-enrolments-valid" InTurmoil("regressions/enrolment"),
+    ConcurrentEnrolmentsValid "concurrent-enrolments-valid" ByPlan("regressions/enrolment"),
         "guarantee: the safer value wins";
 
     // The node's HTTP interface.
@@ -846,7 +846,7 @@ mutant_table! {
     RemovedUserKeepsAccess "removed-user-keeps-access" InTurmoil("regressions/directory-outage-and-removal"),
         "guarantee: a recheck revokes the access of users who left the directory";
     /// A recheck signs out all directory users when the directory is unreachable.
-    OutageSignsOut "outage-signs-out" InTurmoil("regressions/directory-outage-and-removal"),
+    OutageSignsOut "outage-signs-out" ByPlan("regressions/directory-outage-and-removal"),
         "guarantee: a directory outage signs no one out";
     /// A recheck signs out missing users however many there are.
     PartialAnswerSignsOut "partial-answer-signs-out" InTurmoil("regressions/directory-outage-and-removal"),
@@ -857,16 +857,16 @@ mutant_table! {
     OfflineOutlivesCutoff "offline-outlives-cutoff" BySeeds(5),
         "guarantee: signing out everywhere revokes the tokens of all apps";
     /// Signing in again starts a new session, and leaves the former one open.
-    SessionNotContinued "session-not-continued" InTurmoil("regressions/sign-out-of-an-extended-session"),
+    SessionNotContinued "session-not-continued" ByPlan("regressions/sign-out-of-an-extended-session"),
         "guarantee: one sign-out reaches every app of a browser";
     /// A sign-in continues the browser's session even if it belongs to another user.
     OtherUsersSessionContinued "other-users-session-continued" InTurmoil("regressions/sign-in-over-another-session"),
         "guarantee: a session belongs to one user";
     /// A sign-out is forgotten when the presented cookie expires, although a renewed cookie lasts longer.
-    SignOutExpiresWithCookie "sign-out-expires-with-cookie" InTurmoil("regressions/sign-out-during-sign-in"),
+    SignOutExpiresWithCookie "sign-out-expires-with-cookie" ByPlan("regressions/sign-out-during-sign-in"),
         "guarantee: a sign-out outlives every cookie of the session";
     /// The record of a session's apps expires with the session's first cookie.
-    RenewedSessionForgetsApps "renewed-session-forgets-apps" InTurmoil("regressions/sign-out-of-an-extended-session"),
+    RenewedSessionForgetsApps "renewed-session-forgets-apps" ByPlan("regressions/sign-out-of-an-extended-session"),
         "guarantee: one sign-out reaches every app of a browser";
     /// A code can be redeemed after its user has signed out or been disabled.
     CodeUnjudged "code-unjudged" BySeeds(65), "guarantee: a code is valid only while its session is valid";
@@ -883,11 +883,11 @@ mutant_table! {
     /// Consent also covers scopes that the app requests later.
     ConsentCoversMore "consent-covers-more" BySeeds(5), "guarantee: additional scopes require new consent";
     /// A read-only response is sent before the state that it depends on is durable.
-    ReadsDoNotWait "reads-do-not-wait" BySeeds(5), "guarantee: a change is not visible before it is durable";
+    ReadsDoNotWait "reads-do-not-wait" BySeeds(3), "guarantee: a change is not visible before it is durable";
     /// When two apps share a session, only the first receives a logout token.
     SecondAppUntold "second-app-untold" BySeeds(75), "guarantee: signing out applies to all apps";
     /// A group membership written concurrently with its user's deletion applies to the next user with that name.
-    GroupsInherited "groups-inherited" BySeeds(195), "guarantee: a reused username identifies a different user";
+    GroupsInherited "groups-inherited" ByPlan("regressions/audit-after-leftover-membership"), "guarantee: a reused username identifies a different user";
     /// A client's previous secret never expires.
     OldSecretKept "old-secret-kept" BySeeds(255), "guarantee: a previous client secret is valid for one hour";
     /// A code is redeemed without its verifier.
@@ -895,7 +895,7 @@ mutant_table! {
     /// A refresh grants more scopes than the user consented to.
     RefreshWidensScope "refresh-widens-scope" BySeeds(65), "guarantee: an app gets only the scopes that it was granted";
     /// An exchanged token outlives the grant of the original token.
-    ExchangeOwnGrant "exchange-own-grant" InTurmoil("regressions/exchange-after-revocation-and-denial"),
+    ExchangeOwnGrant "exchange-own-grant" ByPlan("regressions/exchange-after-revocation-and-denial"),
         "guarantee: revoking a grant revokes all tokens derived from it";
 
     // Nodes with stale data.
