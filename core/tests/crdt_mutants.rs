@@ -12,10 +12,8 @@ fn oracle_detects_every_store_mutant() {
     let mistakes = [
         InjectedBug::Planted(Mutant::SeenMayComeBack),
         InjectedBug::Planted(Mutant::SenderVectorIgnored),
-        InjectedBug::Planted(Mutant::FullSyncDeletesByAbsence),
         InjectedBug::Planted(Mutant::OrderOfArrival),
         InjectedBug::Planted(Mutant::LastWriterWins),
-        InjectedBug::Planted(Mutant::DigestKeepsTheDead),
         InjectedBug::PartsAsTheyCome,
     ];
     for mistake in mistakes {

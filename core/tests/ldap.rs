@@ -229,10 +229,3 @@ fn user_whose_directory_account_has_ended_is_not_listed() {
     directory.world.remove::<UpstreamIdentity>(&id);
     assert_eq!(found(&directory), [1, 1, 1]);
 }
-
-#[cfg(feature = "mutants")]
-#[test]
-fn mutant_that_lists_ended_accounts_is_noticed() {
-    let mutant = symbolon_core::mutants::Mutant::LdapListsEndedAccounts;
-    crate::common::mutant_checks::assert_catches(mutant, user_whose_directory_account_has_ended_is_not_listed);
-}

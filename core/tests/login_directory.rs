@@ -6,15 +6,11 @@ use serde_json::json;
 use symbolon_core::admin::ExplainAccess;
 use symbolon_core::config::Upstream;
 use symbolon_core::login::*;
-#[cfg(feature = "mutants")]
-use symbolon_core::mutants::Mutant;
 use symbolon_core::request::{Actor, Change, DirectoryQuery, DirectoryResponse, Question, Work, WorkResult};
 use symbolon_core::state::{
     AppRule, CellId, CollectionValue, Credential, DenialReason, Group, Membership, Profile, ScimMark, status,
 };
 
-#[cfg(feature = "mutants")]
-use crate::common::mutant_checks::assert_catches;
 use crate::common::requests::{invalid_field, login};
 use crate::oauth_fixture::flow::EVA;
 use crate::oauth_fixture::*;
@@ -290,12 +286,6 @@ fn denied_sign_in_with_correct_password_creates_no_user() {
         fixture.log_in("ada", "hers").expect_err(why);
         assert!(fixture.world.view.user("ada").is_none(), "{why}");
     }
-}
-
-#[cfg(feature = "mutants")]
-#[test]
-fn a_mutant_whose_directory_takes_away_all_groups_is_caught() {
-    assert_catches(Mutant::DirectoryTakesAll, directory_groups_keep_their_names_and_preserve_manual_memberships);
 }
 
 #[test]

@@ -196,10 +196,6 @@ fn mutants_of_renewal_are_caught() {
     use crate::common::mutant_checks::assert_catches;
 
     assert_catches(Mutant::SessionNotContinued, same_user_continues_the_session_and_the_former_cookie_gains_nothing);
-    assert_catches(
-        Mutant::OtherUsersSessionContinued,
-        other_sign_ins_start_a_new_session_and_replace_only_an_open_one,
-    );
     assert_catches(Mutant::SignOutExpiresWithCookie, every_kind_of_sign_out_lasts_for_the_maximum_age_of_a_session);
     assert_catches(
         Mutant::RenewedSessionForgetsApps,

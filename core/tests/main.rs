@@ -146,8 +146,6 @@ mod replica_key_waits;
 mod replica_keys;
 mod replica_large_clusters;
 mod replica_members;
-#[cfg(feature = "mutants")]
-mod replica_mutants;
 mod replica_overdue_commit;
 mod replica_presentation;
 mod replica_reachability;

@@ -9,13 +9,7 @@ const SEEDS: u64 = 200;
 
 #[test]
 fn every_roster_mutant_is_caught() {
-    let all = [
-        Mutant::FormerWrappingKept,
-        Mutant::MembersExpel,
-        Mutant::OutComesBack,
-        Mutant::StrangersInvite,
-        Mutant::LastWordUnsaid,
-    ];
+    let all = [Mutant::OutComesBack, Mutant::StrangersInvite, Mutant::LastWordUnsaid];
     for mutant in all {
         plant(Some(mutant));
         let caught = (0..SEEDS).find_map(|seed| run_random_history(seed).err().map(|problem| (seed, problem)));

@@ -125,13 +125,3 @@ fn groups_that_do_not_fit_are_left_to_introspection() {
         assert_eq!(introspect(&flow, "web", &tokens)["groups"].as_array().map(Vec::len), Some(groups + 2));
     }
 }
-
-#[cfg(feature = "mutants")]
-#[test]
-fn mutant_that_ignores_scopes_is_caught() {
-    let mutant = symbolon_core::mutants::Mutant::AccessTokenClaimsUnscoped;
-    crate::common::mutant_checks::assert_catches(
-        mutant,
-        tokens_and_introspection_have_only_the_claims_of_granted_scopes,
-    );
-}

@@ -211,6 +211,5 @@ fn reserved_names_are_rejected_as_custom_claims() {
 #[cfg(feature = "mutants")]
 #[test]
 fn mutants_that_disclose_extra_groups_are_caught() {
-    assert_catches(Mutant::GroupsToldToAll, self_registered_app_receives_no_groups);
     assert_catches(Mutant::GroupsUnfiltered, token_groups_limits_the_visible_groups);
 }

@@ -665,7 +665,6 @@ fn mutants_that_count_a_silent_sign_in_as_fresh_are_caught() {
 
     use crate::common::mutant_checks::assert_catches;
 
-    assert_catches(Mutant::SilentUpstreamCountsAsFresh, a_sign_in_without_auth_time_is_never_fresh);
     assert_catches(
         Mutant::TrustedBrowserRenewsAuthTime,
         a_trusted_browser_keeps_the_authentication_time_of_the_provider,

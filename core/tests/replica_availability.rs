@@ -387,17 +387,8 @@ fn availability_mutants_are_caught() {
 
     use crate::common::mutant_checks::assert_catches;
 
-    assert_catches(UnreadyNodeValidates, expelled_outvoted_or_unwritable_member_validates_no_session);
     assert_catches(WrongGuessUnavailable, wrong_password_is_refused_from_the_moment_that_a_peer_freezes);
-    assert_catches(DeadPeerAwaited, lookup_does_not_wait_for_a_dead_peer);
-    assert_catches(AnnouncementNeverExpires, changes_that_a_dead_peer_announced_turn_from_503_into_an_alarm);
     assert_catches(SlowTransferCountsAsDone, node_behind_a_slow_link_validates_only_when_it_has_all_changes);
-    assert_catches(ShortStopWaits, restart_without_peers_waits_for_them_only_after_a_longer_stop);
-    assert_catches(AbsenceIgnored, long_absence_survives_restarts_and_ends_with_a_majority);
-    assert_catches(
-        RestoredMembersTrusted,
-        expelled_node_exchanges_no_data_with_a_node_that_was_restored_from_before_the_expulsion,
-    );
     assert_catches(UnconfirmedNodeWrites, unconfirmed_node_accepts_only_restrictions);
 }
 

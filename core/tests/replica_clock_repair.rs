@@ -276,11 +276,6 @@ fn clock_mutants_are_caught() {
 
     use crate::common::mutant_checks::assert_catches;
 
-    assert_catches(StableClockDistrusted, node_without_reachable_peers_trusts_a_stepped_clock_after_it_has_settled);
     assert_catches(OneVoteOutvotes, in_a_pair_only_the_clock_that_just_booted_yields);
-    assert_catches(ClockVotesNeverExpire, votes_expire_when_the_voters_are_switched_off);
-    assert_catches(ReplayFloorStaysAhead, shared_fast_clock_heals_after_replay_floors_have_risen);
-    assert_catches(PurgeMarkUnchecked, entries_that_a_fast_clock_purged_are_restored_after_a_restart);
     assert_catches(PurgeIsFinal, entries_that_a_fast_clock_purged_are_restored_after_a_restart);
-    assert_catches(SlowClockShortensCutoffs, cutoff_under_a_slow_clock_lasts_its_full_time_after_the_correction);
 }

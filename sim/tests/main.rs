@@ -20,7 +20,6 @@ mod live_push_lost;
 mod live_scenarios;
 mod liveness_mutants;
 mod mixed_workload;
-mod mutant_catalog;
 mod nightly;
 mod nightly_parts;
 mod page;

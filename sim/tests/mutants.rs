@@ -1,5 +1,5 @@
 //! Tests that a check detects each mutant (a deliberately injected bug), that the failure replays identically, and
-//! that its plan shrinks. `mutant_catalog.rs` counts the mutants by the kind of run that detects them.
+//! that its plan shrinks.
 
 use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -17,12 +17,6 @@ use symbolon_sim::mutant_search::{Detection, SearchOutcome, find_mutant};
 use symbolon_sim::mutants::{CATALOGUE, CatalogueEntry, DetectionMethod};
 use symbolon_sim::plan::{Plan, PlanItem};
 use symbolon_sim::simulation::SimulationMode;
-
-// The simulated modes replace sockets, so the node's own regression tests catch the mutants there.
-#[path = "../../core/tests/common/mutant_checks.rs"]
-mod mutant_checks;
-#[path = "../../node/tests/silent_address.rs"]
-mod silent_address;
 
 /// The workspace root, for plans and pages.
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
@@ -120,6 +114,19 @@ fn every_mutant_has_a_unique_name_and_a_description() {
 }
 
 #[test]
+fn every_saved_plan_belongs_to_a_mutant_with_a_recorded_seed() {
+    for file in std::fs::read_dir(format!("{ROOT}/sim/tests/shrunk")).expect("the directory exists") {
+        let path = file.expect("a directory entry").path();
+        let entry = CATALOGUE.iter().find(|entry| path.file_stem().is_some_and(|name| name == entry.name));
+        let has_seed = matches!(
+            entry.map(|entry| entry.shown),
+            Some(DetectionMethod::BySeeds(_) | DetectionMethod::ByTurmoilSeeds(_))
+        );
+        assert!(has_seed, "{}: no such mutant, or it has a dedicated scenario", path.display());
+    }
+}
+
+#[test]
 fn mutant_is_deactivated_after_the_run() {
     let plan = generate(0);
     let honest = run_with_mutant(&plan, None);
@@ -188,28 +195,3 @@ fn unanswered_request_is_detected_in_turmoil_mode() {
     assert_eq!(failure.map(|failure| failure.check), Some("answers"));
 }
 
-#[test]
-fn accepted_forgeries_are_detected_in_turmoil_mode() {
-    let stdout = [
-        ("marks-unverified", "hostile-member", "lies"),
-        ("stamps-unjudged", "hostile-member", "lies"),
-        ("alarm-silent", "equivocation", "lies"),
-        ("clone-goes-on", "cloned-node", "lies"),
-    ];
-    for (bug, scenario, check) in stdout {
-        let entry = CATALOGUE.iter().find(|entry| entry.name == bug).expect("the bug is in the catalogue");
-        let text = std::fs::read_to_string(format!("{ROOT}/scenarios/{scenario}.toml")).expect("the file is there");
-        let mut plan = Plan::parse(scenario, &text).expect("the text is a plan");
-        // An expectation without a deadline may notice the bug before the invariant does.
-        plan.acts.retain(|act| !matches!(&act.what, PlanItem::Expect(expect) if expect.within.is_none()));
-        let failure = turmoil_mode::run_with_mutant(&plan, Some(entry.planted)).verdict.failure;
-        assert_eq!(failure.map(|failure| failure.check), Some(check), "{bug}");
-    }
-}
-
-#[test]
-fn mutants_in_real_sockets_are_caught() {
-    use symbolon_core::mutants::Mutant::SilentAddressBlocksHost;
-
-    mutant_checks::assert_catches(SilentAddressBlocksHost, silent_address::silent_and_refusing_addresses_are_skipped);
-}

@@ -12,7 +12,7 @@ use zeroize::Zeroizing;
 
 use crate::compact::{CollectTree, CompactSort};
 use crate::config::MAX_USER_INVITATION_TTL;
-use crate::mutants::{Mutant, mutate, trigger};
+use crate::mutants::mutate;
 use crate::request::{
     Actor, AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation,
 };
@@ -215,8 +215,7 @@ fn prune_inactive_tokens(state: &View, now: Wall) -> Vec<Change> {
     let (mut inactive, mut recent) = (Vec::new(), Vec::new());
     for (id, token) in state.all::<ApiToken>("") {
         // No link lasts longer than a reusable invitation.
-        let may_have_links =
-            trigger(Mutant::PrunedTokenEndsLinks, now < token.expires.after(MAX_USER_INVITATION_TTL));
+        let may_have_links = now < token.expires.after(MAX_USER_INVITATION_TTL);
         match state.token_status(id, now) {
             Some(TokenStatus::Active) => {}
             Some(TokenStatus::Expired) if may_have_links => recent.push((token.expires, &**id)),

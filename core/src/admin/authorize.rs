@@ -12,7 +12,7 @@ use crate::compact::CollectTree;
 use crate::login::exposure::CredentialChannel;
 use crate::login::provisioned::derive_mapped_changes;
 use crate::login::{RecheckOutcome, RecheckUser, Session};
-use crate::mutants::{Mutant, enforce, mutate};
+use crate::mutants::mutate;
 use crate::request::{
     Actor, AuditDetails, Change, Context, Outcome, Question, Refusal, SubjectParts, UserDenial, Work,
 };
@@ -96,7 +96,7 @@ fn check_user(state: &View, user: &str, needed: &[Permission]) -> Result<(), Ref
 }
 
 fn check_session(state: &View, session: &Session, now: Wall, needed: &[Permission]) -> Result<(), Refusal> {
-    let meets_policy = enforce(Mutant::PolicyUncheckedOnSession, session.meets_policy(state));
+    let meets_policy = session.meets_policy(state);
     match state.check(session, now) {
         Ok(()) if meets_policy && !session.is_only_for_link() => check_user(state, &session.user, needed)?,
         Err(CredentialRejection::Unavailable) => return Err(Refusal::Unavailable),
@@ -166,7 +166,7 @@ pub fn authorize(principal: &Principal, before: &Context<'_>, changes: &[Change]
         false => principal.require(before.state, before.now.wall, &needed),
     };
     match principal.actor() {
-        Actor::User(_) => enforce(Mutant::SessionNotRechecked, permitted)?,
+        Actor::User(_) => permitted?,
         _ => permitted?,
     }
     [changes, &derived].into_iter().try_for_each(|changes| check_recent_browser_sign_in(principal, before, changes))

@@ -7,7 +7,6 @@ use serde_json::json;
 use super::SetDisabled;
 use crate::compact::CollectTree;
 use crate::fault::Invalid;
-use crate::mutants::perform;
 use crate::request::{Actor, AuditDetails, Change, Context, Decision, DecisionResult, Refusal};
 use crate::state::{CollectionValue, OffboardingRecord, OffboardingSchedule, View, WriteKind};
 use crate::time::Wall;
@@ -64,9 +63,7 @@ impl Decision for OffboardUser {
         let (state, name, now) = (on.state, self.name.as_str(), on.now.wall);
         let user = state.user(name).ok_or_else(|| Refusal::not_found("user", name))?;
         let ((), mut changes) = SetDisabled { name: self.name.clone(), disabled: true }.evaluate(on)?;
-        perform!(OffboardingKeepsSchedule, {
-            changes.extend(Change::remove_if_present::<OffboardingSchedule>(state, name));
-        });
+        changes.extend(Change::remove_if_present::<OffboardingSchedule>(state, name));
         if state.offboarding_record(name).is_none() {
             let apps = state.apps_to_clean_up(name).into_iter().take(MAX_RECORDED_APPS);
             let record = OffboardingRecord {

@@ -11,7 +11,7 @@ use crate::compact::CollectTree;
 use crate::config::StaticUser;
 use crate::fault::{Invalid, Message};
 use crate::login::{exposure, foreign_hash};
-use crate::mutants::{Mutant, mutate, trigger};
+use crate::mutants::mutate;
 use crate::request::{
     AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Revocation, SideEffect,
     SubjectParts, Work,
@@ -324,7 +324,7 @@ impl Decision for DeleteUser {
         changes.extend(remove_approval_marks(on.state, &self.name, user.sub));
         changes.extend(super::scim::forget_resource(on.state, Namespace::Users, &self.name));
         let has_former_subjects = on.state.value(FormerSubjects::COLLECTION, &self.name).is_some();
-        if trigger(Mutant::FormerSubjectInherited, has_former_subjects) {
+        if has_former_subjects {
             changes.push(Change::remove::<FormerSubjects>(&self.name));
         }
         if user.is_disabled || has_former_subjects {
@@ -402,7 +402,7 @@ pub(super) fn patch_profile(previous: &Profile, fields: &Json) -> Result<Profile
     if profile.email != previous.email {
         profile.email = profile.email.as_deref().map(name::email_address).transpose()?;
     }
-    let inherits = |flag: &str| trigger(Mutant::NewAddressStaysVerified, fields.get(flag).is_none());
+    let inherits = |flag: &str| fields.get(flag).is_none();
     if profile.email != previous.email && inherits("email_verified") {
         profile.email_verified = None;
     }

@@ -5,7 +5,6 @@
 
 use std::fmt;
 
-use crate::mutants::perform;
 use crate::time::Wall;
 
 const COUNTER_BITS: u32 = 16;
@@ -69,8 +68,6 @@ impl HybridClock {
     /// Advances the clock past a timestamp from another replica. The caller must exclude timestamps too far in the
     /// future.
     pub fn observe(&mut self, seen: Hlc) {
-        perform!(ClockNotHybrid, {
-            self.last = self.last.max(seen);
-        });
+        self.last = self.last.max(seen);
     }
 }

@@ -9,7 +9,6 @@ use super::dot::MAX_SEQ;
 use super::fault::DeltaFault;
 use super::store::DottedStore;
 use super::vector::VersionVector;
-use crate::mutants::{Mutant, enforce};
 
 /// A cut of at most this many cells always lists their keys.
 const SMALL_CUT_CELLS: usize = 512;
@@ -75,7 +74,7 @@ pub struct Changes<K> {
 
 impl<K: Ord + Clone, V: Clone> DeltaCut<K, V> {
     pub(super) fn new(view: DottedStore<K, V>, peer: &VersionVector) -> DeltaCut<K, V> {
-        let is_incremental = enforce(Mutant::NoFullSync, peer.covers(view.floor()));
+        let is_incremental = peer.covers(view.floor());
         let selection = if is_incremental { Self::select_uncovered(&view, peer) } else { KeySelection::Everything };
         DeltaCut { view, selection, base: peer.clone(), part_ends: Vec::new() }
     }

@@ -263,7 +263,7 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
     /// follows the same rule.
     fn apply_implied_removals(&mut self, delta: &Delta<K, V>, changes: &mut Changes<K>) {
         let carried: BTreeSet<&K> = delta.cells.iter().map(|(key, _)| key).collect();
-        let seen = |dot| enforce(Mutant::FullSyncDeletesByAbsence, delta.vector.knows(dot));
+        let seen = |dot| delta.vector.knows(dot);
         let removals: Vec<_> = self
             .cells
             .iter()
@@ -309,7 +309,7 @@ impl<K: Ord + Clone + Fingerprint, V: Clone + Fingerprint> DottedStore<K, V> {
         if let Some(before) = &before {
             before
                 .siblings()
-                .filter(|old| trigger(Mutant::DigestKeepsTheDead, after.sibling(old.dot).is_none()))
+                .filter(|old| after.sibling(old.dot).is_none())
                 .for_each(|old| self.digest.subtract(&hash, hash.hash_sibling(old)));
             if !before.is_live() {
                 self.tombstones.remove(&(before.last_modified(), key.clone()));

@@ -9,7 +9,7 @@ use super::seal::key_wrap;
 use crate::config::MAX_FRAME_BYTES;
 use crate::crypto::{Crypto, DecapsulationKey, KeyId, VerifyingKey, kem_key_id, subject_key_id};
 use crate::fault::Reject;
-use crate::mutants::{Mutant, enforce, mutate};
+use crate::mutants::mutate;
 use crate::wire;
 
 /// A frame with the right structure. None of its content is verified yet.
@@ -59,11 +59,7 @@ impl<'a> Sealed<'a> {
         }
         let digest_holds = <[u8; 32]>::from(Sha256::digest(content)) == digest;
         let signed = digest_holds && key.verify(&profile::signed_bytes(&digest), &signature);
-        if enforce(Mutant::SignatureUnchecked, signed) {
-            Ok(VerifiedFrame(self.inner))
-        } else {
-            Err(Reject::BadSignature)
-        }
+        if signed { Ok(VerifiedFrame(self.inner)) } else { Err(Reject::BadSignature) }
     }
 }
 

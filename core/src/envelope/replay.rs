@@ -113,7 +113,7 @@ impl SenderNonces {
             return Err(Reject::Replayed);
         }
         let floor = self.floor.max(origin);
-        if sent < floor || trigger(Mutant::ReplayWindowOffByOne, sent == floor) {
+        if sent <= floor {
             return Err(Reject::Stale);
         }
         if self.nonces.len() >= MAX_NONCES_PER_SENDER

@@ -11,7 +11,7 @@ use super::epochs::ALL_SPANS;
 use super::peer::{Peer, REMEMBERED_VECTORS};
 use crate::config::{MAX_ARRIVALS_PER_FRAME, MAX_FORMER_INCARNATIONS, MAX_PART_CELLS, MAX_RECORDS_PER_FRAME};
 use crate::crdt::{ArrivalCursor, Digest, Entry, MAX_ARRIVAL_BYTES, NodeId, ReplicaId, VersionVector};
-use crate::mutants::{Mutant, mutate, trigger};
+use crate::mutants::mutate;
 use crate::state::{EntryId, EntryKind, EntryValue, NodeRecord, View};
 use crate::time::{Tick, Wall};
 use crate::wire::mark::Mark;
@@ -76,7 +76,7 @@ impl Peer {
     /// entries whose delivery is only presumed.
     pub(crate) fn compose_request(&mut self, local: &LocalState<'_>) -> (Message, SentSummary) {
         let lacks_cells = self.vector().is_some_and(|theirs| !theirs.covers(local.view.cells.vector()));
-        if trigger(Mutant::CellsOvertakeRevocations, lacks_cells) {
+        if lacks_cells {
             self.known.arrivals = self.known.arrivals_acked;
         }
         self.refresh_outgoing(local);
@@ -337,7 +337,7 @@ impl Peer {
             items.iter().map(|(expiry, name, value)| to_wire_entry(*expiry, name, value)).collect();
         // An earlier reply with these entries may have been lost, and the peer must not reach a quorum without them.
         let mut contested = std::mem::take(&mut self.known.conflicting_redemptions);
-        contested.retain(|id| trigger(Mutant::ContestedRedemptionOmitted, items.iter().all(|item| item.1 != *id)));
+        contested.retain(|id| items.iter().all(|item| item.1 != *id));
         let contested =
             contested.iter().filter_map(|id| Some(to_wire_entry(entries.expiry(id)?, id, entries.get(id)?)));
         arrivals.extend(contested.take(MAX_ARRIVALS_PER_FRAME - items.len()));
@@ -410,7 +410,7 @@ impl Peer {
         let raw = records.into_iter().map(|record| (record.raw.clone(), record.signature)).collect();
         let held = || local.view.nodes.values().chain(local.view.former.values());
         let all = || held().map(|record| (record.node, record.version)).collect();
-        (raw, if trigger(Mutant::VersionsUntold, is_listed) { all() } else { Vec::new() }, sent)
+        (raw, if is_listed { all() } else { Vec::new() }, sent)
     }
 }
 

@@ -15,7 +15,7 @@ use super::reachability::Reachability;
 use crate::config::MAX_PART_CELLS;
 use crate::crdt::{ArrivalCursor, Digest, Incarnation, MAX_SEQ, NodeId, ReplicaId, VersionVector};
 use crate::gossip::ExchangeId;
-use crate::mutants::{Mutant, enforce, mutate, perform};
+use crate::mutants::{mutate, perform};
 use crate::state::{NodeRecord, View};
 use crate::time::{Tick, Wall};
 use crate::wire::message::Nonce;
@@ -143,7 +143,7 @@ impl LastDelta {
         let max_count = (1 << LastDelta::COUNTER_BITS) - 1;
         let count = match self.view_number == view {
             false => 0,
-            true if enforce(Mutant::CutsShareANumber, is_same) => self.count,
+            true if is_same => self.count,
             true => (self.count + 1).min(max_count),
         };
         *self = LastDelta { view_number: view, base: base.clone(), part_cells, part_bytes, count };
@@ -377,7 +377,7 @@ impl Peer {
     /// Records that one of our messages has certainly arrived. Expiring entries before its start may have been in an earlier reply
     /// that is lost, so they are sent again unless the peer has confirmed them.
     pub(super) fn acknowledge_arrivals(&mut self, sent: &SentSummary) {
-        if enforce(Mutant::OvertakenReplyCounts, sent.since <= self.known.arrivals_acked) {
+        if sent.since <= self.known.arrivals_acked {
             self.known.arrivals_acked = self.known.arrivals_acked.max(sent.arrivals);
             self.known.arrivals = self.known.arrivals.max(sent.arrivals);
         } else {

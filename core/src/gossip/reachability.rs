@@ -5,7 +5,6 @@ use std::time::Duration;
 use super::peer::Peer;
 use crate::config::PULL_TIMEOUT;
 use crate::fault::Reject;
-use crate::mutants::{Mutant, enforce};
 use crate::state::View;
 use crate::time::Tick;
 
@@ -111,7 +110,7 @@ impl Peer {
     /// Returns true if the peer was in contact within two heartbeats, so that a transfer from it may still complete.
     pub(crate) fn has_recent_contact(&self, view: &View, now: Tick) -> bool {
         let is_recent = |at: Tick| now.since(at) < view.config.gossip.heartbeat * 2;
-        self.reachability.last_contact.is_some_and(|at| enforce(Mutant::AnnouncementNeverExpires, is_recent(at)))
+        self.reachability.last_contact.is_some_and(is_recent)
     }
 
     /// Returns true if the peer has announced changes that this view lacks, and may still send them.

@@ -9,7 +9,6 @@ use super::peer::{OpenRound, Peer, REMEMBERED_VECTORS};
 use crate::config::Thresholds;
 use crate::crdt::{Digest, Incarnation, MAX_ARRIVALS_AT_ONCE, VersionVector};
 use crate::fault::Reject;
-use crate::mutants::{Mutant, enforce, trigger};
 use crate::state::{EntryId, EntryKind, TimedAuditEntry, View};
 use crate::time::{Tick, Wall};
 use crate::wire::message::{DeltaPart, Message, RawRecord, WireEntry};
@@ -120,13 +119,13 @@ impl Peer {
         // The message reports the peer's actual vector, which replaces our assumption about it.
         self.known.presumed_vector = None;
         let mut is_outdated = false;
-        if trigger(Mutant::YourIncarnationIgnored, message.your_incarnation != own) {
+        if message.your_incarnation != own {
             // The message is addressed to a previous incarnation of this node, or to none. Its references to our
             // numbers are no longer valid, and its delta was computed for a disk that may have contained more data
             // than ours.
             message.heard = 0;
             message.want = None;
-            is_outdated = trigger(Mutant::OutdatedDeltaConfirms, message.part.take().is_some());
+            is_outdated = message.part.take().is_some();
             (message.your_record, message.audit_stored) = (0, 0);
         }
         let may_lack_entries = self.may_lack_entries(&message);
@@ -232,7 +231,7 @@ impl Peer {
     /// Compares the digests after a merge, and returns what the message has shown about the peer's data.
     pub(crate) fn compare_message(&mut self, local: &LocalState<'_>, comparison: &PeerDigests) -> Announcement {
         let view = local.view;
-        if trigger(Mutant::ContestedRedemptionOmitted, comparison.requests_resync) {
+        if comparison.requests_resync {
             // While this request waited for the disk, the reply to a duplicate or to a former incarnation may have
             // advanced the cursor again.
             self.known.arrivals = self.known.arrivals_acked;
@@ -246,14 +245,14 @@ impl Peer {
         {
             self.known.audit_stored = self.known.audit_stored.max(number);
         }
-        let has_entries = enforce(Mutant::ConfirmedWithoutRevocations, self.compare_expiring(local, comparison));
+        let has_entries = self.compare_expiring(local, comparison);
         // Equal record digests prove that the peer's record in our view is the one it had when it sent this message.
         let has_records = comparison.records == local.record_digest;
         let has_cells = comparison.root.as_ref().is_some_and(|(vector, _)| view.cells.vector().covers(vector));
         // While the peer fetches a large delta, our messages carry that delta's vector and cannot acknowledge the peer's
         // cells. Another round would only make it repeat them.
         let is_round_useful = !self.is_pulling_the_rest(view, local.now);
-        let is_unmarked = enforce(Mutant::MarkedPeerConfirms, view.recovery_mark_of(self.node).is_none());
+        let is_unmarked = view.recovery_mark_of(self.node).is_none();
         // Entries are compared only above both purge marks, and a fast clock may have left the peer's in the future.
         let wall = view.read.wall.after(local.now.since(view.read.tick));
         let is_complete = comparison.purge_mark <= wall.after(view.config.gossip.max_clock_drift * 3);

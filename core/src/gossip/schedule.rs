@@ -19,7 +19,7 @@ use super::{ExchangeId, Stats};
 use crate::compact::CompactSort;
 use crate::config::GossipConfig;
 use crate::crdt::{Digest, NodeId};
-use crate::mutants::{Mutant, mutate, trigger};
+use crate::mutants::mutate;
 use crate::state::{Activity, View};
 use crate::time::Tick;
 use crate::wire::message::Nonce;
@@ -319,7 +319,7 @@ impl Gossip {
         let lifetime = (config.heartbeat + config.interval + config.round_timeout) * 2;
         for peer in self.peers.values_mut() {
             let is_expired = peer.clock_vote().is_some_and(|vote| now.since(vote.received_at) > lifetime);
-            if trigger(Mutant::ClockVotesNeverExpire, is_expired) {
+            if is_expired {
                 peer.refuse_clock(false);
             }
         }
@@ -337,7 +337,6 @@ impl Gossip {
 
     fn push_targets(&mut self, view: &View, record_digest: Digest, awaited: bool, now: Tick) -> Vec<NodeId> {
         let mut targets: Vec<NodeId> = Vec::new();
-        let awaited = trigger(Mutant::PresumedIsNotAsked, awaited);
         let owes_ack = |peer: &Peer| {
             !peer.has_acknowledged(view.cells.vector(), view.entries.arrivals_end())
                 || !peer.has_audit_entries(view.recent_audit.last_number())
@@ -371,9 +370,8 @@ impl Gossip {
     /// within the heartbeat.
     fn can_skip_round(&mut self, node: NodeId, view: &View, record_digest: Digest, now: Tick) -> bool {
         let heartbeat = view.config.gossip.heartbeat;
-        let quiet = |peer: &Peer| trigger(Mutant::HeartbeatNever, peer.is_quiet_for(heartbeat, now));
         let needs_round = |peer: &Peer| {
-            quiet(peer)
+            peer.is_quiet_for(heartbeat, now)
                 || peer.is_confirmation_due
                 // Only a reply can show that an idle peer's backlog has ended.
                 || peer.has_more_arrivals()

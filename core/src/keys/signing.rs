@@ -16,7 +16,7 @@ use super::{MAX_ACCESS_TTL, thumbprint};
 use crate::compact::CompactSort;
 use crate::config::{Config, MAX_FURTHER_KEYS, MAX_TOKEN_KEYS};
 use crate::crypto::{Crypto, JwsAlgorithm, JwsPrivateKey};
-use crate::mutants::{Mutant, enforce, mutate};
+use crate::mutants::mutate;
 use crate::state::{JwsSigner, KeyStage, KeyWait, PublishedKey, Signer};
 use crate::time::{Now, Tick, Wall};
 
@@ -279,8 +279,7 @@ fn may_activate(key: &OwnKey, is_successor: bool, context: &RotationContext<'_>)
     let has_waited = wait.uptime >= tokens.jwks_max_age
         && (!wait.is_scheduled || wait.uptime + wait.downtime >= tokens.key_lead_time());
 
-    let known = (context.peers_know)(&key.published.kid) && (!is_successor || has_waited);
-    enforce(Mutant::SignBeforePublish, known)
+    (context.peers_know)(&key.published.kid) && (!is_successor || has_waited)
 }
 
 fn plan_retirement(key: &OwnKey, context: &RotationContext<'_>) -> KeyStep {

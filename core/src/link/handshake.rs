@@ -3,7 +3,6 @@
 use super::frame::{self, HandshakeFrame, HandshakeStatus, Hello};
 use super::secret::{MacMessageKind, Secret, SecretProof, Secrets};
 use crate::crdt::{Incarnation, NodeId};
-use crate::mutants::{Mutant, trigger};
 
 /// One end of a TLS session in which both sides proved their identities.
 #[derive(Clone, Copy)]
@@ -76,7 +75,7 @@ impl<'a> HandshakeParty<'a> {
         if hello.cluster != self.cluster {
             return Err(HandshakeStatus::ClusterMismatch);
         }
-        let ids_differ = trigger(Mutant::LinkIdsUnread, (hello.from, hello.to) != (self.peer, self.own));
+        let ids_differ = (hello.from, hello.to) != (self.peer, self.own);
         if ids_differ || !HandshakeParty::is_initiator(self.peer, self.own) {
             return Err(HandshakeStatus::DirectionalRule);
         }

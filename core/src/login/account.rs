@@ -15,7 +15,6 @@ use super::session::{self, Session};
 use super::totp_setup::{AuthenticatorSetup, began_in_session, begin_totp_setup, confirm_totp_setup};
 use super::webauthn::{self, PublicKeyCredential, RegisteredCredential};
 use crate::fault::{Invalid, Message};
-use crate::mutants::perform;
 use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit, Receipt, Revocation, Work};
 use crate::state::{
     Authenticator, Credential, CredentialRejection, ImportedPassword, MAX_PASSKEYS, Passkey, RecoveryCodes,
@@ -215,7 +214,7 @@ impl Session {
     /// Appends the changes that revoke all of the user's sessions and tokens.
     pub(super) fn with_revocation(&self, on: &Context<'_>, mut changes: Vec<Change>) -> Vec<Change> {
         let revocations = Change::revoke(Revocation::User(&self.user), on.state);
-        perform!(NewPasswordEndsNothing, { changes.extend(revocations) });
+        changes.extend(revocations);
         changes
     }
 }

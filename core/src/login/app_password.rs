@@ -13,7 +13,6 @@ use zeroize::Zeroizing;
 
 pub use self::manage::{CreateAppPassword, CreatedAppPassword, MAX_APP_PASSWORD_LIFETIME, RevokeAppPasswords};
 use super::directory::check_cached_directory_status;
-use crate::mutants::{Mutant, enforce, mutate};
 use crate::state::{Activity, AppPassword, AppProtocol, Client, CredentialRejection, DenialReason, Sub, View};
 use crate::time::Wall;
 
@@ -156,7 +155,7 @@ impl View {
         let mut stored = self.stored_app_passwords(&user).map(|(_, record)| record);
         let record = stored
             .find(|record| record.hash[..].ct_eq(&hash[..]).into())
-            .filter(|record| enforce(Mutant::AppPasswordOpensOtherApp, record.client == client_id))
+            .filter(|record| record.client == client_id)
             .filter(|_| self.app_for_passwords(client_id).is_some())
             .ok_or(AppPasswordDenial::Wrong)?;
         self.check(&(&*user, record), now).map_err(|rejection| match rejection {
@@ -186,7 +185,6 @@ impl View {
     /// Checks that the owner of a password may use its app now, with the factors that its creation had.
     fn check_app_password_access(&self, user: &str, password: &AppPassword) -> Result<(), DenialReason> {
         check_cached_directory_status(self, user)?;
-        mutate!(AppPasswordSkipsRule, { return Ok(()) });
         self.may_use_after(user, &password.client, password.is_mfa)?;
         // The rules assume that a user who cannot sign in with one factor has presented two. An older password has not.
         let lacks_factor = !password.is_mfa && self.counts_as_two_factors(user, false);

@@ -4,7 +4,6 @@
 use std::time::Duration;
 
 use super::{LoginFault, UpstreamFault};
-use crate::mutants::{Mutant, trigger};
 use crate::request::{Change, Context, Revocation};
 use crate::state::{AppPassword, Credential, FilePolicyStart, ProfileSource, UpstreamIdentity, View};
 use crate::time::Wall;
@@ -100,6 +99,5 @@ impl View {
         sign_ins.max().is_some_and(|last| last.after(MAX_SIGN_IN_AGE) <= now)
             && (self.credential(user).is_none()
                 || matches!(self.profile_source(user), Some(ProfileSource::Provider(_))))
-            && trigger(Mutant::AppPasswordOutlivesProvider, true)
     }
 }

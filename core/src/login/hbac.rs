@@ -2,8 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use crate::mutants::{Mutant, enforce};
-
 /// A rule that allows users to use services on hosts.
 #[derive(Clone, Debug)]
 pub struct HbacRule<Name> {
@@ -51,7 +49,7 @@ impl<Name: Ord> HbacRequest<'_, Name> {
     /// Whether one enabled rule selects the user, the host and the service.
     pub fn is_allowed_by(&self, rules: &[HbacRule<Name>]) -> bool {
         rules.iter().any(|rule| {
-            enforce(Mutant::DisabledHbacRuleAllows, rule.is_enabled)
+            rule.is_enabled
                 && rule.hosts.selects(self.host)
                 && rule.services.selects(self.service)
                 && rule.users.selects(self.user)

@@ -14,7 +14,7 @@ use data_encoding::BASE32_NOPAD;
 use super::{account, passkey, webauthn};
 use crate::compact::CollectTree;
 use crate::fault::Invalid;
-use crate::mutants::{Mutant, enforce, mutate, perform, trigger};
+use crate::mutants::mutate;
 use crate::request::{Change, Context};
 use crate::state::{
     Authenticator, Client, CollectionValue, FormerSubjects, MAX_PASSKEYS, Passkey, PasskeyHandle, RecoveryCodes, Sub,
@@ -120,7 +120,7 @@ pub fn derive_subjects(state: &View, user: &str, source: SourceSubjects<'_>) -> 
     if former.all().next().is_some() {
         changes.push(Change::put(user, &former)?);
     }
-    if trigger(Mutant::ImportEnablesUser, source.is_disabled) {
+    if source.is_disabled {
         changes.push(Change::deny(status::USERS, user));
     }
     Ok(ImportedSubjects { sub, reserved, changes })
@@ -152,7 +152,7 @@ fn derive_unused_sub(state: &View, user: &str, source: SourceSubjects<'_>) -> Su
     let mut generation = 0;
     loop {
         let sub = Sub::for_imported_user(&state.config.cluster, user, &seed, generation);
-        if enforce(Mutant::ImportedSubReused, state.value(SubjectOwner::COLLECTION, &sub.to_string()).is_none()) {
+        if state.value(SubjectOwner::COLLECTION, &sub.to_string()).is_none() {
             return sub;
         }
         generation += 1;
@@ -186,9 +186,7 @@ pub fn import_authenticator(
     let native = key.native_secret();
     let (secret, resets) = (native.unwrap_or_else(|| key.digest()), Some(on.state.known_resets(user, sub)));
     let mut changes = Vec::new();
-    perform!(ImportedAuthenticatorSkipped, {
-        changes.push(Change::put(user, &Authenticator { sub, secret, added: on.now.wall, resets })?);
-    });
+    changes.push(Change::put(user, &Authenticator { sub, secret, added: on.now.wall, resets })?);
     if native.is_none() {
         changes.push(Change::put(user, &key)?);
     }
@@ -207,7 +205,7 @@ pub fn import_passkeys(on: &Context<'_>, user: &str, sub: Sub, sources: &[Source
         result.lost_second_factor = result.credentials.is_empty();
         // Two-factor authentication with a passkey is on while there is a list of recovery codes, even an empty one.
         let codes = RecoveryCodes { sub, hashes: Vec::new(), resets: Some(on.state.known_resets(user, sub)) };
-        let is_on = trigger(Mutant::ImportedPasskeyOptional, !result.lost_second_factor);
+        let is_on = !result.lost_second_factor;
         result.changes.extend(Change::put(user, &codes).ok().filter(|_| is_on));
     }
     result

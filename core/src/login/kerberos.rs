@@ -14,7 +14,6 @@ use super::second_factor::{self, FirstFactorResult};
 use super::session::{OpenSession, Session, SessionFault, amr};
 use super::upstream::{self, ExternalIdentity, UpstreamFault};
 use crate::config::{KERBEROS_REPLAY_TTL, MAX_PRINCIPAL_BYTES, Upstream};
-use crate::mutants::{Mutant, enforce, mutate, trigger};
 use crate::request::{
     Change, Context, Decision, DecisionResult, DirectoryQuery, DirectoryResponse, EarlyExit, Outcome, Question, Work,
 };
@@ -69,7 +68,7 @@ impl Session {
     /// Whether the sign-in shows that the user was present at the time `authenticated`. Any check for a recent sign-in
     /// must require this.
     pub(crate) fn can_be_fresh(&self) -> bool {
-        enforce(Mutant::KerberosCountsAsFresh, self.amr.iter().all(|method| method != amr::KERBEROS))
+        self.amr.iter().all(|method| method != amr::KERBEROS)
     }
 }
 
@@ -89,18 +88,11 @@ impl Decision for LogInWithKerberos {
             return Err(KerberosFault::NotReady.into());
         }
         let directory = on.state.kerberos_directory().ok_or(KerberosFault::Off)?;
-        let name = self.strip_realm(&directory.kerberos_realm)?;
+        self.check_principal(&directory.kerberos_realm)?;
         let entry = second_factor::used_factor_id(&[b"kerberos", &self.authenticator]);
-        if trigger(Mutant::KerberosReplayAccepted, on.state.entries.contains(&entry)) {
+        if on.state.entries.contains(&entry) {
             return Err(KerberosFault::Replayed.into());
         }
-        mutate!(KerberosMatchesLocalUser, {
-            if let Some(user) = on.state.user(name)
-                && let Ok(first_factor) = second_factor::complete_first_factor(on, name, user.sub, amr::KERBEROS)
-            {
-                return Ok((first_factor, Vec::new()));
-            }
-        });
         let (subject, claims) = match on.known.directory_response() {
             Some(DirectoryResponse::Person { subject, claims }) => (subject.clone(), claims.clone()),
             Some(DirectoryResponse::Nobody) => return Err(KerberosFault::NoUser.into()),
@@ -130,15 +122,15 @@ impl Decision for LogInWithKerberos {
 }
 
 impl LogInWithKerberos {
-    /// The principal without its realm. Realms are case-sensitive (RFC 4120, section 6.1).
-    fn strip_realm(&self, realm: &str) -> Result<&str, KerberosFault> {
+    /// Requires a plain name in this realm. Realms are case-sensitive (RFC 4120, section 6.1).
+    fn check_principal(&self, realm: &str) -> Result<(), KerberosFault> {
         let (name, principal_realm) = self.principal.split_once('@').ok_or(KerberosFault::OtherRealm)?;
-        if trigger(Mutant::KerberosRealmUnchecked, principal_realm != realm) {
+        if principal_realm != realm {
             return Err(KerberosFault::OtherRealm);
         }
         // A backslash escapes a separator, so such a name could be read in two ways.
         let is_plain = !name.is_empty() && !name.contains(|letter: char| letter == '\\' || letter.is_control());
-        if is_plain && self.principal.len() <= MAX_PRINCIPAL_BYTES { Ok(name) } else { Err(KerberosFault::NoUser) }
+        if is_plain && self.principal.len() <= MAX_PRINCIPAL_BYTES { Ok(()) } else { Err(KerberosFault::NoUser) }
     }
 }
 
@@ -158,7 +150,7 @@ impl Question for MayAutoStartKerberos {
     fn decide(&self, on: &Context<'_>) -> Outcome<bool> {
         let is_automatic = on.state.kerberos_directory().is_some_and(|directory| !directory.is_kerberos_manual);
         // Automatic negotiation would immediately undo a sign-out.
-        if !is_automatic || trigger(Mutant::KerberosUndoesSignOut, self.has_signed_out) {
+        if !is_automatic || self.has_signed_out {
             return Outcome::answer(false);
         }
         let Some(cookie) = self.cookie.clone() else { return Outcome::answer(true) };

@@ -29,7 +29,7 @@ use super::second_factor::{self, FirstFactorResult, Ticket};
 use super::session::{Session, amr};
 use super::webauthn::PublicKeyCredential;
 use crate::codec;
-use crate::mutants::{Mutant, enforce, mutate};
+use crate::mutants::mutate;
 use crate::request::{
     Actor, Change, Context, Decision, DecisionResult, EarlyExit, LinkKind, Refusal, Revocation, SubjectParts,
 };
@@ -342,11 +342,7 @@ impl LinkPayload {
             LinkCreator::Operator => Ok(()),
             LinkCreator::SelfService if allows_self_reset(view, &self.user) => Ok(()),
             LinkCreator::SelfService => Err(LinkFault::Void.into()),
-            LinkCreator::User { user, .. }
-                if enforce(Mutant::LinkMakerUnjudged, is_unchanged && view.may_let_in(user, &self.user)) =>
-            {
-                Ok(())
-            }
+            LinkCreator::User { user, .. } if is_unchanged && view.may_let_in(user, &self.user) => Ok(()),
             // The creator's role may not have reached this node yet, so the user is asked to retry.
             LinkCreator::User { .. } if now.0 < self.created.0.saturating_add(REPLICATION_GRACE_MS) => {
                 Err(LinkFault::NotReady.into())

@@ -8,7 +8,6 @@ use zeroize::Zeroizing;
 
 use super::MIN_PASSWORD_CHARS;
 use crate::fault::{Invalid, Message};
-use crate::mutants::{Mutant, enforce};
 use crate::state::name::normalize_password;
 use crate::state::{Namespace, Profile, View};
 
@@ -111,7 +110,7 @@ impl View {
         profile: &Profile,
         password: &str,
     ) -> Result<(), PasswordWeakness> {
-        enforce(Mutant::PasswordPolicyIgnored, self.check_new_password(user, profile, password))
+        self.check_new_password(user, profile, password)
     }
 }
 

@@ -10,7 +10,7 @@ use zeroize::Zeroizing;
 use super::password::{IssuedSession, LoginFault};
 use super::session::{self, Session};
 use crate::config::{MAX_EARLIER_SIGN_INS, MAX_SESSION_AGE};
-use crate::mutants::{Mutant, enforce, mutate};
+use crate::mutants::mutate;
 use crate::request::{Change, Context, Decision, DecisionResult};
 use crate::state::{Client, CutoffSubject, SessionClients, View};
 
@@ -65,7 +65,7 @@ impl RenewSession {
     /// password, and this node has then just accepted the old one.
     fn continue_session(&self, on: &Context<'_>, previous: &Session) -> Option<Session> {
         let (view, fresh) = (on.state, &self.session);
-        let is_same_user = enforce(Mutant::OtherUsersSessionContinued, previous.sub == fresh.sub);
+        let is_same_user = previous.sub == fresh.sub;
         if !is_same_user || session::has_ended(view, previous, on.now.wall) {
             return None;
         }

@@ -332,13 +332,6 @@ impl Decision for VerifySecondFactor {
     const NAME: &'static str = "second_factor";
 
     fn evaluate(&self, on: &Context<'_>) -> DecisionResult<IssuedSession, LoginFault> {
-        mutate!(EnrolmentTicketOpensSession, {
-            if let Ok(EnrolmentTicket { pending_login: first, .. }) =
-                EnrolmentTicket::decrypt_and_validate(on, &self.ticket)
-            {
-                return Ok((open_session(on, &first.user, first.sub, &[&first.first_method])?, Vec::new()));
-            }
-        });
         let pending = PendingLogin::from_ticket(on, &self.ticket)?;
         let PendingLogin { user, sub, first_method: first, .. } = &pending;
         let (changes, methods) = match &self.proof {

@@ -11,7 +11,6 @@ use zeroize::Zeroizing;
 
 use crate::codec;
 use crate::config::CUTOFF_TTL;
-use crate::mutants::{Mutant, enforce, trigger};
 use crate::request::{Context, Outcome, Question};
 use crate::state::{
     Activity, CredentialKind, CredentialRejection, CutoffSubject, DataKey, DenialReason, EntryId, KnownCutoffs,
@@ -246,7 +245,7 @@ impl Question for OpenSession {
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
         self.validate(on).map(|opened| match opened {
-            Ok(session) if trigger(Mutant::LinkSessionServed, session.is_only_for_link()) => {
+            Ok(session) if session.is_only_for_link() => {
                 Err(SessionFault::Void("this session is only valid for setting a password with a link"))
             }
             opened => opened,
@@ -267,9 +266,7 @@ impl Question for OpenLinkSession {
 impl OpenSession {
     fn validate(&self, on: &Context<'_>) -> Outcome<Result<Session, SessionFault>> {
         match self.validate_without_policy(on) {
-            Outcome::Done { answer: Ok(session), .. }
-                if !enforce(Mutant::PolicyUncheckedOnSession, session.meets_policy(on.state)) =>
-            {
+            Outcome::Done { answer: Ok(session), .. } if !session.meets_policy(on.state) => {
                 let fault = Err(SessionFault::Void("two-factor authentication is now required: sign in again"));
                 match session.is_mfa() {
                     // The user may have enrolled on another node a moment ago.
@@ -422,8 +419,8 @@ impl Revocable for Session {
         require.unexpired(self.expires)?;
         // A provider's sign-in can be older than the session, and would seem recent once a fast clock is corrected.
         require.plausible_issue_time(self.authenticated.max(self.began))?;
-        enforce(Mutant::CutoffUnread, require.no_new_cutoffs(&CutoffSubject::of_user(&self.user), &self.known))?;
-        enforce(Mutant::EndedSessionServed, require.not_revoked(EntryId::session(self.sid)))?;
+        require.no_new_cutoffs(&CutoffSubject::of_user(&self.user), &self.known)?;
+        require.not_revoked(EntryId::session(self.sid))?;
         require.enabled_user(&self.user, self.sub)?;
         require.exposure_recorded_if_privileged(&self.user, self.is_exposed)
     }

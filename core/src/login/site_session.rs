@@ -10,7 +10,7 @@ use minicbor::{Decode, Encode};
 use super::session::{self, MAX_COOKIE_CHARS, Session, amr};
 use crate::codec;
 use crate::config::SITE_CODE_TTL;
-use crate::mutants::{Mutant, enforce, mutate, trigger};
+use crate::mutants::mutate;
 use crate::request::{Context, EarlyExit};
 use crate::state::{
     CredentialKind, CredentialRejection, CutoffSubject, DataKey, DenialReason, KnownCutoffs, Requirements, Revocable,
@@ -87,7 +87,7 @@ impl SiteBinding<'_> {
     /// The head has a fixed length, and no other part but the last can contain a zero byte.
     fn associated_data(&self, head: &[u8], view: &View) -> Vec<u8> {
         let site = mutate!(SiteCookieOpensOtherHost, self.site.as_str(), { "" });
-        let state = mutate!(SiteCodeUnbound, self.state, { None }).unwrap_or_default();
+        let state = self.state.unwrap_or_default();
         [head, view.config.cluster.as_bytes(), self.app.as_bytes(), site.as_bytes(), state.as_bytes()].join(&0)
     }
 }
@@ -98,11 +98,8 @@ impl Revocable for (&str, &SiteSession) {
 
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         let (app, SiteSession { session, app_cutoffs, .. }) = *self;
-        enforce(Mutant::SiteCookieOutlivesSession, session.dependencies(require))?;
-        enforce(
-            Mutant::SiteCookieOutlivesDenial,
-            require.no_new_cutoffs(&CutoffSubject::of_app(&session.user, app), app_cutoffs),
-        )
+        session.dependencies(require)?;
+        require.no_new_cutoffs(&CutoffSubject::of_app(&session.user, app), app_cutoffs)
     }
 }
 
@@ -161,8 +158,7 @@ impl SiteSession {
     /// The session that a valid cookie may sign out. A user whom only the access rule excludes can still do that.
     pub(crate) fn for_sign_out(on: &Context<'_>, binding: SiteBinding<'_>, text: &[u8]) -> Option<Session> {
         let opened = SiteSession::decrypt(on, binding, text).ok()?;
-        let validity = on.state.check(&(binding.app, &opened), on.now.wall);
-        enforce(Mutant::RevokedSiteCookieSignsOut, validity).ok().map(|()| opened.session)
+        on.state.check(&(binding.app, &opened), on.now.wall).ok().map(|()| opened.session)
     }
 
     fn decrypt(
@@ -187,8 +183,7 @@ impl SiteSession {
         let plaintext = on.crypto.aead.open(key.session(), nonce, &binding.associated_data(head, view), sealed);
         let opened = plaintext.and_then(|plaintext| SiteSession::decode(&plaintext)).ok_or_else(invalid)?;
         // Only the code has a short lifetime. The cookie lasts as long as its session.
-        let is_late =
-            trigger(Mutant::SiteCodeNeverExpires, binding.state.is_some() && !opened.is_within_code_ttl(on));
+        let is_late = binding.state.is_some() && !opened.is_within_code_ttl(on);
         if is_late { Err(invalid().into()) } else { Ok(opened) }
     }
 
@@ -224,7 +219,7 @@ impl SiteSession {
             // The login name may now belong to another user, whose access must not apply to this session.
             _ if view.get::<Sub>(user) != Some(&self.session.sub) => Err(SiteSessionFault::Invalid),
             Err(DenialReason::Unknown | DenialReason::Disabled) => Err(SiteSessionFault::Invalid),
-            Err(_) => enforce(Mutant::SiteRuleUnchecked, Err(SiteSessionFault::Denied)),
+            Err(_) => Err(SiteSessionFault::Denied),
             Ok(()) => Ok(()),
         };
         verdict.map_err(|fault| match self.is_within_code_ttl(on) {

@@ -9,7 +9,7 @@ use super::jwt::encode_unsigned;
 use super::rp_logout::app_sid;
 use super::{app_logout, client_signing_alg, pairwise, signer_for};
 use crate::login::Session;
-use crate::mutants::{Mutant, enforce, mutate};
+use crate::mutants::mutate;
 use crate::request::{Change, Context, LogoutOutcome, Outcome, Question, UrlSource, Work};
 use crate::state::{AppSessions, Client, CutoffSubject, EntryValue, SessionClients, Sub, View, status};
 use crate::time::Wall;
@@ -148,7 +148,7 @@ fn add_session_client(view: &View, session: &Session, id: &str, client: &Client)
         record.is_some_and(|record| record.has_session(session.sid))
     };
     let is_known = |clients: &SessionClients| clients.apps.contains_key(id) || (is_full && is_in_app_record());
-    if stored.is_some_and(|clients| enforce(Mutant::SecondAppUntold, is_known(&clients))) {
+    if stored.is_some_and(|clients| is_known(&clients)) {
         return None;
     }
 

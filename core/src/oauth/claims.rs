@@ -8,7 +8,6 @@ use serde_json::{Map, Value};
 use super::jwt::CLUSTER_ISSUER_CLAIM;
 use super::keycloak::roles;
 use crate::compact::CollectTree;
-use crate::mutants::{Mutant, enforce, mutate};
 use crate::state::{Client, CollectionValue, Namespace, Profile, TOKEN_CLAIMS, User, View};
 
 /// The scope that lets an app refresh its tokens after the user has signed out.
@@ -66,7 +65,7 @@ pub(super) fn claims_supported() -> Vec<&'static str> {
 
 /// Whether a client may have a standard scope. A self-registered client is untrusted, and does not get `groups`.
 pub(super) fn allows_standard_scope(client: &Client, scope: &str) -> bool {
-    let is_trusted = enforce(Mutant::GroupsToldToAll, client.is_self_registered != Some(true));
+    let is_trusted = client.is_self_registered != Some(true);
     STANDARD_SCOPES.contains(&scope) && (scope != GROUPS || is_trusted)
 }
 
@@ -83,9 +82,7 @@ pub(super) fn for_access_token(view: &View, client: &Client, user: &str, scope: 
     if !client.access_token_claims.unwrap_or(client.is_from_keycloak()) || client.is_self_registered == Some(true) {
         return Map::new();
     }
-    let scopes: Vec<&str> = mutate!(AccessTokenClaimsUnscoped, scope.unwrap_or_default().split(' ').collect(), {
-        STANDARD_SCOPES.to_vec()
-    });
+    let scopes: Vec<&str> = scope.unwrap_or_default().split(' ').collect();
     let mut claims =
         ClaimSelector { view, client: Some(client), scopes: &scopes, requested_claims: &[] }.for_user(user);
     claims.retain(|name, _| !ACCESS_TOKEN_FIELDS.contains(&name.as_str()));

@@ -19,7 +19,6 @@ use super::replay::ReplayCheck;
 use super::sealed::DecryptCache;
 use super::{Form, OAuthError, form};
 use crate::config::MAX_ID_BYTES;
-use crate::mutants::{Mutant, enforce};
 use crate::request::{Context, EarlyExit};
 use crate::state::{AppProtocol, Client, ClientAuthMethod, ClientSecret, DataKey, REDEMPTION_BYTES};
 use crate::time::Wall;
@@ -207,8 +206,7 @@ pub(crate) fn secret_matches(registered: Option<&ClientSecret>, presented: &[u8;
     let current = registered.map_or(&placeholder.0, |secret| &secret.current);
     let former = registered.and_then(|secret| secret.former.as_ref());
     let (former, until) = former.map_or((&placeholder.0, placeholder.1), |former| (&former.hash, former.until));
-    hashes_match(current, presented)
-        | (hashes_match(former, presented) & Choice::from(u8::from(enforce(Mutant::OldSecretKept, now < until))))
+    hashes_match(current, presented) | (hashes_match(former, presented) & Choice::from(u8::from(now < until)))
 }
 
 /// Compares in constant time. It uses words instead of bytes, because each element costs an optimization barrier.

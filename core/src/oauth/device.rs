@@ -18,7 +18,6 @@ use super::{ClientRequest, OAuthError, backchannel_logout};
 use crate::codec;
 use crate::config::MAX_USER_CODES;
 use crate::login::Session;
-use crate::mutants::{Mutant, enforce};
 use crate::request::{Change, Context, Decision, DecisionResult, EarlyExit};
 use crate::state::{
     Client, CutoffSubject, DataKey, DeviceRequest, EntryId, EntryKind, MAX_DEVICE_ENTRY_BYTES, Scope, UserCode,
@@ -268,7 +267,7 @@ impl Decision for DecideDeviceRequest {
         let sign_in = SignIn { expires, ..SignIn::new(on, &self.session, &self.client, String::new()) };
         let approval = DeviceApproval { grant: *on.crypto.bytes(), sign_in, redemption: *on.crypto.bytes() };
         let approval = codec::to_cbor(&approval);
-        let answer = match enforce(Mutant::RefusedDeviceServed, self.allows) {
+        let answer = match self.allows {
             true => DeviceRequest::Allowed(pending.request, &approval),
             false => DeviceRequest::Denied,
         };

@@ -16,7 +16,6 @@ use super::{
     signer_for,
 };
 use super::{keycloak, pairwise};
-use crate::mutants::{Mutant, enforce};
 use crate::request::{Context, EarlyExit, Outcome, Question};
 use crate::state::{AppProtocol, ClaimTarget, Client, Namespace, View};
 
@@ -154,9 +153,7 @@ impl Introspect {
                 response(Introspection::Inactive)
             }
             // The token may have been issued to another app, whose access rule is not the caller's.
-            Ok(AcceptedToken { user: Some(user), .. })
-                if !enforce(Mutant::IntrospectorRuleUnread, user.may_use_app(on.state, &caller.id)) =>
-            {
+            Ok(AcceptedToken { user: Some(user), .. }) if !user.may_use_app(on.state, &caller.id) => {
                 unknown(on.state.app_access_lookup(&user.name, &caller.id))
             }
             Ok(AcceptedToken { claims, user }) => {
@@ -215,7 +212,7 @@ fn may_introspect(view: &View, caller: &CallingClient<'_>, claims: &AccessTokenC
     let realm = &caller.client.keycloak_realm;
     let is_of_realm = || view.get::<Client>(&claims.client_id).is_some_and(|owner| owner.keycloak_realm == *realm);
     let sees_all = caller.client.introspects_all && (realm.is_none() || is_of_realm());
-    enforce(Mutant::StrangersTold, is_client_or_audience(caller, claims) || sees_all)
+    is_client_or_audience(caller, claims) || sees_all
 }
 
 /// Whether a token is a client's own, or meant for it. A resource server has the audience that it stands for in its own profile.

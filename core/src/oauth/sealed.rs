@@ -15,7 +15,6 @@ use crate::crypto::JwsAlgorithm;
 use crate::login::encrypted as hidden;
 pub(super) use crate::login::encrypted::DecryptError;
 use crate::login::encrypted::Encryptor;
-use crate::mutants::{Mutant, trigger};
 use crate::request::Context;
 use crate::state::{DataKey, Signer, TokenKey};
 
@@ -175,7 +174,7 @@ impl DecryptCache {
         let is_inactive = key.is_none_or(|key| is_key_retired(view, key.published.stage, on.now.wall));
         match key {
             // A withdrawn key may be compromised, so `is_authentic` must not override this.
-            _ if trigger(Mutant::WithdrawnKeyRefreshes, view.key_is_withdrawn(kid)) => Err(DecryptError::Invalid),
+            _ if view.key_is_withdrawn(kid) => Err(DecryptError::Invalid),
             _ if is_inactive && is_authentic(&value) => Ok(value),
             None => Err(DecryptError::Missing(DataKey::TokenKey(kid.clone()))),
             Some(key) if !is_inactive && self.is_signed_by(on, purpose, key) => Ok(value),

@@ -4,7 +4,7 @@
 use std::sync::OnceLock;
 
 use super::jwt::{self, AccessTokenClaims, UnverifiedToken};
-use crate::mutants::{Mutant, enforce, mutate, trigger};
+use crate::mutants::mutate;
 use crate::state::{
     CredentialKind, CredentialRejection, CutoffSubject, EntryId, KeyStage, KnownCutoffs, Requirements, Revocable,
     Validity, View,
@@ -125,18 +125,14 @@ impl Revocable for PresentedToken<'_> {
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         let AccessTokenClaims { client_id, origin, cut, .. } = &self.token.claims;
         let known = cut.as_deref().and_then(KnownCutoffs::parse).unwrap_or_default();
-        let by_revocations = require
+        require
             .not_revoked(self.id)
             .and(require.no_new_cutoffs(&[CutoffSubject::Everybody, CutoffSubject::Client(client_id)], &known))
             .and(require.no_new_cutoffs(
                 origin.as_deref().map(CutoffSubject::Client).as_slice(),
                 &known.for_original_client(),
-            ));
-        enforce(Mutant::RevocationUnread, by_revocations)?;
-        enforce(
-            Mutant::DeletedClientKept,
-            [client_id].into_iter().chain(origin).try_for_each(|id| require.app_not_deleted(id)),
-        )
+            ))?;
+        [client_id].into_iter().chain(origin).try_for_each(|id| require.app_not_deleted(id))
     }
 }
 
@@ -150,14 +146,13 @@ pub(super) fn is_key_retired(view: &View, stage: KeyStage, now: Wall) -> bool {
 }
 
 fn check_claims(view: &View, claims: &AccessTokenClaims, expires: Wall, now: Wall) -> Result<(), TokenError> {
-    if trigger(Mutant::IssuerUnchecked, *claims.cluster_issuer.as_ref().unwrap_or(&claims.iss) != view.config.issuer)
-    {
+    if *claims.cluster_issuer.as_ref().unwrap_or(&claims.iss) != view.config.issuer {
         return Err(TokenError::ForeignIssuer);
     }
-    let skew = view.config.gossip.max_clock_drift;
-    if view.has_expired(expires, mutate!(ExpiryWithLeeway, now, { now.before(skew) })) {
+    if view.has_expired(expires, now) {
         return Err(TokenError::Expired);
     }
+    let skew = view.config.gossip.max_clock_drift;
     // The issuing node's clock may be ahead. The expiry gets no such leeway.
     let horizon = mutate!(SkewForgotten, now.after(skew), { now });
     let begins = claims.iat.max(claims.nbf.unwrap_or(0));

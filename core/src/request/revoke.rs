@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use super::Change;
 use crate::compact::CollectTree;
-use crate::mutants::{Mutant, mutate, perform, trigger};
+use crate::mutants::{mutate, perform};
 use crate::state::{
     ApiToken, AppPassword, CellId, Client, CollectionValue, Consent, CutoffSubject, Namespace, NodeInvitation,
     NodeInviter, RevocationMark, View, is_mcp_client_key, name, status,
@@ -118,9 +118,7 @@ fn revoke_everything(subjects: &[CutoffSubject<'_>], state: &View) -> Vec<Change
     let mut changes: Vec<Change> = subjects.iter().copied().map(Change::cut_off).collect();
     mutate!(ClusterRevocationExpires, { return changes });
     changes.push(Change::end_all_api_tokens());
-    perform!(ConsentRevocationExpires, {
-        changes.extend(state.ids(Consent::COLLECTION, "").map(|id| Change::remove::<Consent>(id)));
-    });
+    changes.extend(state.ids(Consent::COLLECTION, "").map(|id| Change::remove::<Consent>(id)));
     changes.extend(revoke_invitations(state, |_| true));
     changes
 }
@@ -153,7 +151,7 @@ fn revoke_access(user: &str, client: &str, state: &View) -> Vec<Change> {
     changes.extend(url.map(|client| Change::cut_off(CutoffSubject::Access { user, client })));
     // Any user can invent MCP clients without a stored profile, so their marks would accumulate without limit.
     let is_unstored = is_mcp_client_key(client) && state.app_for_passwords(client).is_none();
-    if trigger(Mutant::AccessRevocationExpires, !is_unstored) {
+    if !is_unstored {
         changes.push(Change::end_app_passwords(user, Some(client), state));
     }
     changes
@@ -161,10 +159,8 @@ fn revoke_access(user: &str, client: &str, state: &View) -> Vec<Change> {
 
 fn revoke_deleted_app(id: &str) -> Vec<Change> {
     let mut changes = Vec::new();
-    perform!(DeletedClientKept, {
-        // Reusing the ID lifts the denial, and the new app can reach a node before the cutoff of that creation does.
-        changes.push(Change::cut_off(CutoffSubject::Client(id)));
-    });
+    // Reusing the ID lifts the denial, and the new app can reach a node before the cutoff of that creation does.
+    changes.push(Change::cut_off(CutoffSubject::Client(id)));
     perform!(DenyLoses, {
         // Removing the cell is not enough, because a concurrent edit would survive it. The denial wins the merge.
         changes.push(Change::deny(status::CLIENTS, id));
@@ -178,9 +174,7 @@ fn revoke_delegations(user: &str, state: &View, now: Wall) -> Vec<Change> {
         if !state.token_versions(id).any(|token| token.is_revoked_with(user)) {
             changes.extend(detach_token_from_owner(id, user, state));
         } else {
-            perform!(ApiTokenOutlivesOwner, {
-                changes.extend(revoke_api_token(id, state));
-            });
+            changes.extend(revoke_api_token(id, state));
         }
     }
     changes.extend(revoke_invitations(state, |inviter| inviter.account.user == user));
@@ -226,9 +220,7 @@ fn revoke_invitation(invitation: NodeInvitation<'_>) -> Option<Change> {
 
 fn sweep_cut_off_credentials(consents: &[String], state: &View) -> Vec<Change> {
     let mut changes: Vec<Change> = state.cut_off_app_passwords().map(Change::Remove).collect();
-    perform!(OnlyAppPasswordsSwept, {
-        changes.extend(Change::revoke(Revocation::CutOffConsents(consents), state));
-        changes.extend(state.tokens_revoked_by_cutoff().flat_map(|id| revoke_api_token(id, state)));
-    });
+    changes.extend(Change::revoke(Revocation::CutOffConsents(consents), state));
+    changes.extend(state.tokens_revoked_by_cutoff().flat_map(|id| revoke_api_token(id, state)));
     changes
 }

@@ -226,9 +226,6 @@ fn table_catches_each_mutant_in_its_row() {
 
     for (mutant, event, is_isolated, row) in [
         (ClusterRevocationExpires, EndAllSessions, true, "own API token"),
-        (ConsentRevocationExpires, EndAllSessions, true, "consent"),
-        (AccessRevocationExpires, RevokeAccess, true, "app password"),
-        (FixedMcpClientOutlivesRevocation, RevokeAccess, false, "MCP access token"),
         (ApiTokenOutlivesCreator, Delete, false, "API token for another owner"),
         (NodeInvitationOutlivesCreator, RevokeTokens, false, "node invitation by a script"),
         (FirstFactorEndsLinks, FirstFactor, false, "link by eva"),

@@ -9,7 +9,6 @@ use super::{ApplyRun, DesiredObject, Fields};
 use crate::compact::CollectTree;
 use crate::crdt::Dot;
 use crate::fault::Invalid;
-use crate::mutants::{Mutant, enforce};
 use crate::request::{Change, Context, Decision, EarlyExit, Refusal, SideEffect};
 use crate::state::{
     AppDenial, AppRule, AppliedMark, CellId, ClusterPolicies, Collection, CollectionValue, Editable, Exposure,
@@ -81,7 +80,7 @@ impl Draft<'_> {
     }
 
     pub(crate) fn should_overwrite(&self) -> bool {
-        enforce(Mutant::ApplyAlwaysOverwrites, self.run.overwrite)
+        self.run.overwrite
     }
 
     /// Whether the step may lift the restriction in a cell.
@@ -113,7 +112,7 @@ impl Draft<'_> {
         let recorded =
             self.record.last_applied::<T>().map(|it| if show(&it) == show(wanted) { wanted.clone() } else { it });
         let applied = recorded.as_ref().or(current.filter(|_| self.is_unchanged_since_older_run(T::COLLECTION)));
-        let is_forced = enforce(Mutant::ApplyReversesProtection, self.should_overwrite() || self.is_foreign);
+        let is_forced = self.should_overwrite() || self.is_foreign;
         let problem = "the files cannot be combined with a change that was made outside them: update the files, or use --overwrite";
         let lifetime_s = self.state.access_ttl().as_secs();
         let (result, stricter) = match current.filter(|current| !is_forced && *current != wanted) {

@@ -18,7 +18,7 @@ use crate::compact::CollectTree;
 use crate::config::MAX_ID_BYTES;
 use crate::fault::Invalid;
 use crate::login::provisioned::derive_mapped_changes;
-use crate::mutants::{Mutant, mutate, trigger};
+use crate::mutants::mutate;
 use crate::request::{Actor, Change, Context, Refusal};
 use crate::state::{Client, CollectionValue, Membership, ObjectKind, Ownership, SectionName, View, status};
 
@@ -208,7 +208,7 @@ impl Draft<'_> {
     fn remove(&mut self, owners: &Owners) -> DraftResult<StepEffect> {
         let (kind, name) = (self.object.kind, self.key.to_owned());
         // Another configuration still manages the object, so only this one's ownership ends.
-        if trigger(Mutant::ApplyRemovesShared, owners.len() > 1) {
+        if owners.len() > 1 {
             self.write(Change::remove::<Ownership>(&self.ownership_id()))?;
             return Ok((Action::Release, Vec::new()));
         }

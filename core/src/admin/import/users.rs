@@ -10,7 +10,7 @@ use crate::admin::apply_json_patch;
 use crate::compact::CollectTree;
 use crate::fault::Message;
 use crate::login::imported::{self, SourceSubjects};
-use crate::mutants::{Mutant, enforce, mutate};
+use crate::mutants::mutate;
 use crate::request::{Change, DirectoryResponse, SideEffect};
 use crate::state::name::{self, normalize_name};
 use crate::state::text::check_name;
@@ -167,7 +167,7 @@ impl<'a> ImportPass<'a> {
                 GroupTarget::None => {}
             }
         }
-        if user.administrator && enforce(Mutant::ImportGrantsRole, self.options.administrators) {
+        if user.administrator && self.options.administrators {
             if state.get::<Group>(admins).is_none() && !self.new_groups.contains(admins) {
                 return Err(RecordProblem(Message::new(
                     "import_admin_group_missing",

@@ -11,7 +11,7 @@ use super::own_origins::is_refused_write;
 use super::public::{Exemption, exemption};
 use super::request::{Headers, ProxyRequest, SitePath};
 use crate::login::{AppPasswordDenial, SiteBinding, SiteSession, SiteSessionFault, audit_user_name};
-use crate::mutants::{self, Mutant, mutate, trigger};
+use crate::mutants::{self, Mutant, mutate};
 use crate::request::{Context, EarlyExit, Outcome, Question};
 use crate::state::{
     Activity, AppProtocol, BypassAddress, Client, DataKey, HostLookupError, SiteLookupError, SiteOrigin,
@@ -315,14 +315,14 @@ fn check_credentials(
     request: &ProxyRequest<'_>,
 ) -> Outcome<ProxyVerdict> {
     // If the proxy passed such a header on, the app would trust an identity that the client chose.
-    if trigger(Mutant::ForgedHeaderAdmitted, request.has_identity_header) {
+    if request.has_identity_header {
         return Outcome::answer(ProxyVerdict::Refused(CheckResult::ForgedHeader));
     }
 
     // A page gains nothing from an app password, because browsers add cached Basic credentials to its requests.
     let app_password = request.app_password();
     let is_exempt = app_password.is_some() && request.is_from_extension();
-    if trigger(Mutant::CrossOriginWriteAdmitted, is_refused_write(on, (app, client), site, request) && !is_exempt) {
+    if is_refused_write(on, (app, client), site, request) && !is_exempt {
         return Outcome::answer(ProxyVerdict::Refused(CheckResult::CrossOrigin));
     }
 

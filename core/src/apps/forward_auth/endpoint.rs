@@ -7,7 +7,6 @@ use std::borrow::Cow;
 
 use percent_encoding::percent_decode_str;
 
-use crate::mutants::{Mutant, enforce};
 use crate::uri;
 
 /// The prefix of the endpoints that select the app by host. It is outside `/forward-auth/`, so that no app ID collides
@@ -179,7 +178,7 @@ fn split_url<'h>(url: &'h [u8], host: &str) -> Option<[&'h [u8]; 3]> {
     let (path_start, _) = url.iter().enumerate().filter(|(_, byte)| **byte == b'/').nth(2)?;
     let origin = str::from_utf8(&url[..path_start]).ok()?;
     let (scheme, authority) = origin.split_once("://")?;
-    let is_routed = enforce(Mutant::OriginalUrlSelectsSite, uri::host(origin).eq_ignore_ascii_case(host));
+    let is_routed = uri::host(origin).eq_ignore_ascii_case(host);
     is_routed.then_some([scheme.as_bytes(), authority.as_bytes(), &url[path_start..]])
 }
 

@@ -4,7 +4,6 @@
 use super::check::site_of_app;
 use super::own_origins::{is_own_preflight, is_refused_write};
 use super::request::ProxyRequest;
-use crate::mutants::{Mutant, enforce};
 use crate::request::Context;
 use crate::state::{AppRule, BypassAddress, BypassRequest, Client, SiteOrigin, View, covers_path};
 
@@ -102,7 +101,7 @@ fn request_path<'a>(request: &ProxyRequest<'a>) -> Option<&'a [u8]> {
 }
 
 fn is_unambiguous_path(path: &[u8]) -> bool {
-    enforce(Mutant::AmbiguousPathPublic, !is_ambiguous_path(path))
+    !is_ambiguous_path(path)
 }
 
 fn is_ambiguous_path(path: &[u8]) -> bool {

@@ -12,7 +12,7 @@ use zeroize::Zeroizing;
 use super::dn::{Dn, DnBuilder, TreePosition};
 use super::{LdapResult, ResultCode, check_available};
 use crate::login::{AppPasswordDenial, FirstFactorResult, IssuedSession, LogIn, LoginFault, is_app_password};
-use crate::mutants::{mutate, perform};
+use crate::mutants::mutate;
 use crate::oauth::secret_matches;
 use crate::request::{Context, Decision, DecisionResult, EarlyExit};
 use crate::state::name::normalize_name;
@@ -279,9 +279,7 @@ impl Binding {
                 view.check_app_password(app, user, password, now).map_err(BindFault::AppPassword)?;
             }
             BindProof::AccountPassword { user, .. } => {
-                perform!(LdapBindSkipsRule, {
-                    view.may_use_after(user, app, false).map_err(|reason| BindFault::Denied(user.clone(), reason))?;
-                });
+                view.may_use_after(user, app, false).map_err(|reason| BindFault::Denied(user.clone(), reason))?;
             }
         }
         // A sign-in also accepts email addresses, former names and the directory's names. But an app takes the DN for

@@ -10,7 +10,7 @@ use super::entry::{Entry, GroupEntry, UserEntry};
 use super::index::{IndexTerm, IndexedField, LdapIndex};
 use super::{LdapResult, ResultCode, check_available, subschema};
 use crate::apps::AppIdentity;
-use crate::mutants::{Mutant, enforce, mutate};
+use crate::mutants::mutate;
 use crate::state::name::normalize_name;
 use crate::state::{AppRule, Client, Group, Namespace, View};
 use crate::time::Now;
@@ -131,7 +131,7 @@ impl<'a> Tree<'a> {
     pub(super) fn visible_user(&self, key: Arc<str>) -> Option<UserEntry<'a>> {
         let (view, (binding, client)) = (self.view, self.reader?);
         let (sub, profile) = view.peek_enabled_user(&key)?;
-        let is_assigned = enforce(Mutant::LdapListsAllUsers, view.is_assigned(&key, sub, binding.app(), &self.rules));
+        let is_assigned = view.is_assigned(&key, sub, binding.app(), &self.rules);
         if !is_assigned || self.bound_user_key().is_some_and(|only| *only != key) {
             return None;
         }

@@ -11,7 +11,6 @@ use super::x509;
 use crate::compact::CollectTree;
 use crate::config::MAX_SAML_CERTIFICATES;
 use crate::crypto::JwsAlgorithm;
-use crate::mutants::perform;
 use crate::request::{AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, Work};
 use crate::state::{
     AppCertificates, AppProtocol, CellId, Client, CollectionValue, SamlCertificate, View, WriteKind, status,
@@ -135,7 +134,7 @@ fn store_app_certificates(view: &View, app: &str, certificates: &AppCertificates
     };
     let mut changes = vec![Change::put(app, certificates)?];
     // Writing the certificates again makes them survive a concurrent deletion.
-    perform!(SamlDeletionBeatsSwitch, { changes.extend(certificates.ids().filter_map(rewrite)) });
+    changes.extend(certificates.ids().filter_map(rewrite));
     Ok(changes)
 }
 

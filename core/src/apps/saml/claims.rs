@@ -14,7 +14,6 @@ use crate::apps::AppIdentity;
 use crate::fault::Invalid;
 use crate::login::Session;
 use crate::login::session::amr;
-use crate::mutants::{Mutant, enforce};
 use crate::state::{Client, View};
 
 pub(super) const TRANSIENT_FORMAT: &str = "urn:oasis:names:tc:SAML:2.0:nameid-format:transient";
@@ -169,8 +168,7 @@ pub(super) fn context_class(session: &Session, requested: &[&str]) -> Option<&'s
         class if KERBEROS_CLASSES.contains(&class) => has_used(amr::KERBEROS),
         _ => true,
     };
-    let mut candidates = context_classes().filter(|class| enforce(Mutant::SamlEchoesContext, applies(class)));
-    let exact = candidates.find(|class| requested.contains(class));
+    let exact = context_classes().filter(applies).find(|class| requested.contains(class));
     let accepts_any = requested.is_empty() || requested.iter().any(|class| PASSWORD_CLASSES.contains(class));
     exact.or_else(|| context_classes().find(applies).filter(|_| accepts_any))
 }

@@ -9,7 +9,6 @@ use super::profile::acs_url_at;
 use super::xml::is_representable;
 use super::{POST_BINDING, claims};
 use crate::config::{MAX_RELAY_STATE_BYTES, MAX_SAML_ID_BYTES};
-use crate::mutants::mutate;
 use crate::oauth::{Authorization, Form};
 use crate::request::{Context, EarlyExit, Outcome, Question};
 use crate::state::{AppProtocol, Client, DataKey};
@@ -193,7 +192,7 @@ fn resolve_acs_url<'a>(
 ) -> Result<&'a str, Rejection> {
     let mut urls = client.saml_acs_urls.iter().map(String::as_str);
     let found = match requested {
-        Some(url) => mutate!(SamlConsumerUnchecked, urls.find(|known| *known == url), { Some(url) }),
+        Some(url) => urls.find(|known| *known == url),
         None => urls.next(),
     };
     let problem = "the AssertionConsumerServiceURL is not in the app's saml_acs_urls";

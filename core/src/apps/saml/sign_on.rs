@@ -11,7 +11,7 @@ use super::response::{AssertionContent, ResponseBuilder, Status, UnsignedRespons
 use super::subject::name_id;
 use crate::apps::AppIdentity;
 use crate::login::{OpenSession, Session, SessionFault};
-use crate::mutants::{Mutant, mutate, trigger};
+use crate::mutants::mutate;
 use crate::oauth::{Authorization, Authorize, Form, SamlHandover};
 use crate::request::{Change, Context, Outcome, Question};
 use crate::state::{
@@ -140,8 +140,7 @@ impl SignOnAttempt<'_> {
     /// the app, which may then request a weaker context.
     fn step_up(&self, session: &Session) -> SignOnStep {
         let ResponseBuilder { on, app, request, .. } = self.responses;
-        let can_step_up = claims::needs_two_factors(&request.context_classes)
-            && trigger(Mutant::SamlNeverStepsUp, on.state.is_enrolled(&session.user));
+        let can_step_up = claims::needs_two_factors(&request.context_classes) && on.state.is_enrolled(&session.user);
         if !can_step_up || request.is_passive {
             return response_step(self.responses.status_response(Status::NoAuthnContext));
         }
@@ -155,8 +154,7 @@ impl SignOnAttempt<'_> {
     fn decide_for_session(&self, session: &Session) -> Outcome<SignOnStep> {
         let ResponseBuilder { on, app, request, .. } = self.responses;
         let (view, client, user) = (on.state, request.client, session.user.as_str());
-        let is_forced = trigger(Mutant::SamlForceAuthnIgnored, request.force_authn);
-        if is_forced && !(session.can_be_fresh() && self.handover.proves_sign_in(on, session)) {
+        if request.force_authn && !(session.can_be_fresh() && self.handover.proves_sign_in(on, session)) {
             return Outcome::answer(self.require_sign_in());
         }
         if let Some(reason) = mutate!(SamlAccessUnchecked, session.may_use(view, app).err(), { None }) {

@@ -5,7 +5,6 @@ use std::fmt;
 use super::claims::NameIdSource;
 use super::xml::is_representable;
 use crate::apps::AppIdentity;
-use crate::mutants::{Mutant, trigger};
 use crate::state::{AppProtocol, View};
 
 /// Why a user has no `NameID` at an app.
@@ -74,9 +73,7 @@ fn unique_claim_value(view: &View, user: &str, claim: &str) -> Result<String, Na
         [value] if value.is_empty() => Err(NameIdFault::MissingClaim(claim.to_owned())),
         // Many service providers trim the value.
         [value] if value.trim() != value => Err(NameIdFault::Unusable),
-        [value] if trigger(Mutant::SamlNameIdShared, view.other_user_has_claim(claim, value, user)) => {
-            Err(NameIdFault::SharedValue(claim.to_owned()))
-        }
+        [value] if view.other_user_has_claim(claim, value, user) => Err(NameIdFault::SharedValue(claim.to_owned())),
         [value] => Ok(value.clone()),
         _ => Err(NameIdFault::SeveralValues(claim.to_owned())),
     }

@@ -16,7 +16,7 @@ use serde_json::{Map, Value};
 use super::{DirectoryStatus, directory_status};
 use crate::config::Upstream;
 use crate::login::upstream::ExternalIdentity;
-use crate::mutants::{Mutant, mutate, perform, trigger};
+use crate::mutants::mutate;
 use crate::request::{
     Change, Context, DirectoryResponse, Outcome, Question, Revocation, SubjectParts, WorkResult, WorkResults,
 };
@@ -180,8 +180,7 @@ impl Recheck {
         let tolerated = if is_directory_empty { 0 } else { (checked / 10).max(1) };
         let count = missing.len();
         // After a failure the share of missing users is unknown.
-        let is_stopped =
-            trigger(Mutant::PartialAnswerSignsOut, !has_failed && count > tolerated.max(accepted_missing));
+        let is_stopped = !has_failed && count > tolerated.max(accepted_missing);
         let is_trusted = !has_failed && !is_stopped;
         let seems_unreadable = !has_failed && !self.has_seen_groups && without_groups.len() > 1;
         let is_deferred = seems_unreadable && count + without_groups.len() > accepted_missing;
@@ -372,10 +371,8 @@ impl<'a> StoredAccount<'a> {
         if !self.may_have_access(now) {
             return (false, changes);
         }
-        perform!(RemovedUserKeepsAccess, {
-            changes.extend(Change::revoke(Revocation::User(&self.user.name), self.state));
-            changes.extend(Change::revoke(Revocation::Delegations(&self.user.name, now), self.state));
-        });
+        changes.extend(Change::revoke(Revocation::User(&self.user.name), self.state));
+        changes.extend(Change::revoke(Revocation::Delegations(&self.user.name, now), self.state));
         let record = UpstreamIdentity {
             user: self.user.name.to_string(),
             sub: self.sub,

@@ -62,29 +62,24 @@ impl Revocable for LinkPayload {
         require.enabled_user(&self.user, self.sub)?;
         let recorded = self.dependencies.as_ref();
         if let [Some(mailbox), _] = self.cutoff_subjects() {
-            let by_mailbox = match recorded {
+            match recorded {
                 Some(recorded) => require.no_new_cutoffs(&[mailbox], &KnownCutoffs::from_bytes(&recorded.cutoffs[0])),
                 // Links from older builds record no cutoffs, so their creation time is compared instead.
                 None => require.no_cutoff_since(&[mailbox], self.created),
-            };
-            enforce(Mutant::LinkOutlivesAddress, by_mailbox)?;
+            }?;
         }
         if let Some(id) = self.api_token() {
             enforce(Mutant::LinkOutlivesApiToken, require.creator_token_not_revoked(id))?;
         }
         let LinkCreator::User { user, sub } = &self.creator else { return Ok(()) };
         // The link may come from a stolen session.
-        let by_sessions = require.creator_sessions_not_revoked(
+        require.creator_sessions_not_revoked(
             user,
             recorded.map(|recorded| &recorded.cutoffs[1][..]),
             self.created,
-        );
-        enforce(Mutant::LinkMakerUnjudged, enforce(Mutant::LinkOutlivesMakerCutoff, by_sessions))?;
+        )?;
         require.enabled_user(user, *sub).map_err(|_| CredentialRejection::CreatorChanged)?;
-        enforce(
-            Mutant::LinkOutlivesRole,
-            recorded.map_or(Ok(()), |recorded| require.creator_keeps_role(user, &recorded.creator_role_writes)),
-        )
+        recorded.map_or(Ok(()), |recorded| require.creator_keeps_role(user, &recorded.creator_role_writes))
     }
 }
 
@@ -107,7 +102,7 @@ impl LinkPayload {
     /// Checks that the link could still be mailed to the address to which it was sent.
     pub(super) fn check_mailbox(&self, view: &View) -> Result<(), EarlyExit<LinkFault>> {
         let Some(mailed_to) = &self.mailed_to else { return Ok(()) };
-        if !enforce(Mutant::MailedLinkOpensAdministrator, view.may_email_links(&self.user)) {
+        if !view.may_email_links(&self.user) {
             return Err(LinkFault::Void.into());
         }
         // Older builds change an address without writing a cutoff, so the address itself is compared as well.
@@ -118,7 +113,7 @@ impl LinkPayload {
             };
             is_trusted && user.profile.email.as_ref() == Some(mailed_to)
         });
-        if !enforce(Mutant::LinkOutlivesAddress, is_current) {
+        if !is_current {
             // The address may have been set on another node a moment ago.
             return Err(EarlyExit::Missing(view.reference_lookup(DataKey::User(self.user.clone())), LinkFault::Void));
         }

@@ -1,7 +1,6 @@
 //! Reset links that users request themselves, on the page "Forgot your password?".
 
 use super::{Link, LinkCreator, LinkPayload, LinkPurpose};
-use crate::mutants::{Mutant, enforce};
 use crate::request::{Context, Outcome, Question};
 use crate::state::{Activity, Client, View};
 
@@ -57,7 +56,7 @@ pub(super) fn allows_self_reset(view: &View, user: &str) -> bool {
 fn create_reset_link(on: &Context<'_>, login: &str, app: Option<&str>) -> Option<RequestedResetLink> {
     let view = on.state;
     // Stale data may contain an address that is no longer the user's.
-    if !enforce(Mutant::StaleNodeMailsLinks, view.may(Activity::Issue(on.now))) {
+    if !view.may(Activity::Issue(on.now)) {
         return None;
     }
     let name = view.find_user(login)?;

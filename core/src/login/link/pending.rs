@@ -6,7 +6,6 @@ use serde_json::json;
 use super::{Link, LinkFault, LinkPayload, LinkPurpose, MakeLink};
 use crate::codec;
 use crate::compact::CollectTree;
-use crate::mutants::{Mutant, trigger};
 use crate::request::{
     Actor, AuditDetails, Change, Context, Decision, DecisionResult, EarlyExit, Refusal, SubjectParts,
 };
@@ -139,10 +138,7 @@ impl Decision for InviteIfNeeded {
         if let Some(pending) = PendingInvitation::for_user(on.state, &self.user, on.now.wall)
             && pending.is_valid
             && self.replaces != Some(pending.created)
-            && trigger(
-                Mutant::BulkInvitesTwice,
-                !matches!(pending.record.delivery, InvitationDelivery::Link | InvitationDelivery::Failed),
-            )
+            && !matches!(pending.record.delivery, InvitationDelivery::Link | InvitationDelivery::Failed)
         {
             return Ok((InvitationOutcome::AlreadyInvited(pending.record.delivery), Vec::new()));
         }

@@ -8,7 +8,6 @@ use super::{ExternalIdentity, is_directory};
 use crate::compact::CollectTree;
 use crate::config::{Upstream, UpstreamProtocol};
 use crate::login::membership_origin::{OriginMark, Origins, grantor_of};
-use crate::mutants::{Mutant, enforce};
 use crate::request::Change;
 use crate::state::{Group, Membership, NameClaimant, Namespace, Sub, UpstreamIdentity, View};
 
@@ -46,7 +45,7 @@ impl ExternalIdentity {
 
         // A user who was in one of the directory's groups before the directory listed it for them stays a member when
         // the directory stops listing it.
-        let is_new = |group: &str| enforce(Mutant::DirectoryTakesAll, !is_member(group));
+        let is_new = |group: &str| !is_member(group);
         let grants =
             |group: &&String| !mapped.contains(group.as_str()) && (granted.contains(*group) || is_new(group));
         let grants: BTreeSet<String> = own.iter().filter(grants).cloned().collect_tree();
@@ -117,10 +116,7 @@ impl ExternalIdentity {
 
         let claimed = self.list_claim(&upstream.groups_claim);
         upstream.allowed_groups.is_empty()
-            || enforce(
-                Mutant::AllowedGroupsUnchecked,
-                upstream.allowed_groups.iter().any(|group| contains_group(upstream, &claimed, group)),
-            )
+            || upstream.allowed_groups.iter().any(|group| contains_group(upstream, &claimed, group))
     }
 
     /// The groups here to which the configuration maps those of the provider.

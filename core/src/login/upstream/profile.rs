@@ -7,7 +7,6 @@
 use super::{ExternalIdentity, is_directory};
 use crate::config::Upstream;
 use crate::fault::Invalid;
-use crate::mutants::{Mutant, enforce, trigger};
 use crate::request::{Change, Revocation};
 use crate::state::{Profile, Sub, UpstreamIdentity, User, View};
 
@@ -66,7 +65,7 @@ impl ExternalIdentity {
             changes.extend(edit);
         }
         // Links that were mailed to the old address must stop working, because the user may no longer control it.
-        if trigger(Mutant::SourceChangeKeepsLinks, withdraws_address) {
+        if withdraws_address {
             changes.extend(Change::revoke(Revocation::Mailbox(name), state));
         }
         if last.iter().any(|last| *last != address) {
@@ -90,7 +89,7 @@ impl ExternalIdentity {
     /// The address in these claims. It is unverified if it is another user's verified address.
     fn upstream_email(&self, state: &View, upstream: &Upstream, user: &str) -> UpstreamEmail {
         let email = self.string_claim("email").filter(|email| email.contains('@'));
-        let is_free = |email: &str| enforce(Mutant::SourceTakesAddress, !state.is_other_users_email(email, user));
+        let is_free = |email: &str| !state.is_other_users_email(email, user);
         let is_verified = self.has_verified_email(upstream) && email.as_deref().is_some_and(is_free);
         UpstreamEmail { email, is_verified }
     }
@@ -117,10 +116,7 @@ impl ExternalIdentity {
         // account's display name is the address that it had then, unless that is its user name or subject.
         let identity = state.upstream_identity(&account).filter(|identity| identity.user == name)?;
         let is_source = is_directory(state, upstream)
-            || enforce(
-                Mutant::LinkedAccountUpdatesProfile,
-                user.sub == Sub::for_upstream_user(&state.config.cluster, &account, None),
-            );
+            || user.sub == Sub::for_upstream_user(&state.config.cluster, &account, None);
         let display_name = Some(identity.name.clone());
         let is_other_name = display_name == self.string_claim("preferred_username") || identity.name == self.subject;
         let is_address =

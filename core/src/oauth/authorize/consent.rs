@@ -13,7 +13,6 @@ use super::unverified::evict_old_clients;
 use super::{Authorization, AuthorizationRequest};
 use crate::compact::CollectTree;
 use crate::login::{OpenSession, Session};
-use crate::mutants::{Mutant, trigger};
 use crate::oauth::authorization_details;
 use crate::request::{Change, Context, EarlyExit, Outcome, Question, Revocation, SubjectParts};
 use crate::state::{Client, Consent, DataKey, MissingData, RevocationMark, Scope, WriteKind};
@@ -76,7 +75,7 @@ impl AuthorizationRequest<'_> {
         let has_consented = self.progress.as_ref().is_some_and(|progress| progress.has_consent_from(session));
         // Authorization details stand for a single act, such as a payment. An earlier consent never covers the next one.
         let always_prompts = params.prompt_consent || redirect.is_interceptable() || !params.details.is_empty();
-        let is_required = trigger(Mutant::ConsentUnasked, client.consent_required == Some(true));
+        let is_required = client.consent_required == Some(true);
         let prompts = is_required || client.is_self_registered == Some(true) || always_prompts;
         let stored = on.state.consent(&session.user, &redirect.key);
         let covers = |stored: &Consent| stored.covers(&requested_consent(on, session, params, redirect));

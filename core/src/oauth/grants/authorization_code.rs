@@ -13,7 +13,7 @@ use super::super::token::GrantedTokens;
 use super::sign_in::SignIn;
 use super::{Grant, GrantRequest, access_token, refresh_token};
 use crate::fault::Message;
-use crate::mutants::{mutate, perform};
+use crate::mutants::mutate;
 use crate::request::{ArbiterReply, ArbiterRequest, Change, DecisionResult, EarlyExit, Work};
 use crate::state::{ClaimStatus, CodeClaim, CutoffSubject, EntryValue, GrantId, View};
 use crate::time::Wall;
@@ -123,9 +123,7 @@ fn redeem_code(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAut
     if on.state.has_expired(code.expires, on.now.wall) {
         return Err(reject_grant("the authorization code has expired"));
     }
-    perform!(CodeUnjudged, {
-        code.sign_in.authorize(request)?;
-    });
+    code.sign_in.authorize(request)?;
     let changes = vec![
         record_redemption(request, &code, EntryValue::new(&tag)),
         record_connected_app(on, &caller.id, caller.client, &code.sign_in, TokenSource::AuthorizationCode),
@@ -136,7 +134,7 @@ fn redeem_code(request: &GrantRequest<'_>) -> DecisionResult<GrantedTokens, OAut
         // accept the redemption before there are tokens.
         None if on.state.config.tokens.strict_codes || code.challenge.is_none() => match has_quorum {
             None if !can_reach_quorum(on.state) => return Err(no_quorum().into()),
-            None => perform!(StrictCodeHasty, { return Err(EarlyExit::Work(Work::Settle(changes))) }),
+            None => return Err(EarlyExit::Work(Work::Settle(changes))),
             Some(false) => return Err(no_quorum().into()),
             Some(true) => {}
         },
@@ -205,7 +203,7 @@ fn reject_reused_code(request: &GrantRequest<'_>, code: &CodePayload) -> EarlyEx
 /// Verifies a PKCE verifier against its challenge (RFC 7636, section 4.6). Only S256 is supported. A verifier for a
 /// code without a challenge is rejected, to prevent a PKCE downgrade attack (RFC 9700, section 4.8).
 fn verify_pkce(verifier: Option<&str>, challenge: Option<&[u8; 32]>) -> bool {
-    let Some(challenge) = mutate!(VerifierOptional, challenge, { challenge.filter(|_| verifier.is_some()) }) else {
+    let Some(challenge) = challenge else {
         return verifier.is_none();
     };
     let is_verifier = |text: &&str| {

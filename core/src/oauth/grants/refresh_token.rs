@@ -20,7 +20,7 @@ use super::super::{Confirmation, OAuthError};
 use super::sign_in::SignIn;
 use super::{Grant, GrantRequest};
 use crate::login::sign_out::sign_out;
-use crate::mutants::{Mutant, enforce, mutate, trigger};
+use crate::mutants::mutate;
 use crate::request::{Change, Context, DecisionResult, EarlyExit};
 use crate::state::{
     CredentialKind, CredentialRejection, CutoffSubject, DataKey, GrantId, MAX_ACCESS_TTL_S, REDEMPTION_BYTES,
@@ -188,7 +188,7 @@ fn narrow_scope(request: &GrantRequest<'_>, sign_in: &SignIn) -> Result<String, 
         return Ok(granted_scopes(on, caller.client, Some(&sign_in.scope)));
     };
     let has = |list: &str, name: &str| list.split_whitespace().any(|listed| listed == name);
-    let is_in_grant = |name: &str| enforce(Mutant::RefreshWidensScope, has(&sign_in.scope, name));
+    let is_in_grant = |name: &str| has(&sign_in.scope, name);
     let was_dropped = |name: &str| has(sign_in.dropped_scope.as_deref().unwrap_or_default(), name);
     let requested = scopes::with_defaults(caller.client, Some(requested), is_in_grant);
     let available = granted_scopes(on, caller.client, Some(&requested));
@@ -246,7 +246,7 @@ fn mark_used(on: &Context<'_>, refresh: &RefreshPayload) -> Result<Vec<Change>, 
     let RefreshPayload { rotation_index: index, tag, sign_in, .. } = refresh;
     mutate!(RefreshNeverSpent, { return Ok(Vec::new()) });
     let (owner, expiry) = (Some(CutoffSubject::User(&sign_in.user).entry()), last_token_expiry(sign_in));
-    let is_retry = |when: Wall| trigger(Mutant::RetryIsTheft, now <= when.after(RETRY_WINDOW));
+    let is_retry = |when: Wall| now <= when.after(RETRY_WINDOW);
     match on.state.rotation(grant) {
         Some(last) if last.index == *index && last.tag == *tag && is_retry(last.when) => Ok(Vec::new()),
         Some(last) if last.index > *index && was_rotated_while_waiting(on, last.when) => Err(
@@ -272,7 +272,7 @@ fn mark_used(on: &Context<'_>, refresh: &RefreshPayload) -> Result<Vec<Change>, 
 /// two clocks can tell. Then the app itself turned to another node, and no stolen copy was used.
 fn was_rotated_while_waiting(on: &Context<'_>, last: Wall) -> bool {
     let drift = on.state.config.gossip.max_clock_drift;
-    trigger(Mutant::RetryIsTheft, on.known.arrival_time().is_some_and(|requested| requested <= last.after(drift)))
+    on.known.arrival_time().is_some_and(|requested| requested <= last.after(drift))
 }
 
 /// The next refresh token, if there is a new one: always if tokens are rotated, else when half of the idle time has passed.
@@ -319,7 +319,7 @@ pub(in crate::oauth) fn end_grant(
     let refresh = decrypt_callers_token(on, caller, without_envelope(token), decrypted)?;
     refresh.validate(on)?;
     // Each app of a session may send this request. The later ones end only their own grants.
-    if trigger(Mutant::RevokedRefreshTokenSignsOut, sign_out(on, refresh.sign_in.sid, None).is_some()) {
+    if sign_out(on, refresh.sign_in.sid, None).is_some() {
         refresh.sign_in.validate(on, &caller.id)?;
     }
     Ok((refresh.sign_in.sid, grant_revocation(GrantId(refresh.grant), &refresh.sign_in)))

@@ -20,7 +20,6 @@ use super::{GrantRequest, refresh_token};
 use crate::fault::Message;
 use crate::login::Session;
 use crate::login::session::amr;
-use crate::mutants::{Mutant, enforce, mutate};
 use crate::request::{Context, EarlyExit};
 use crate::state::{
     ClaimTarget, Client, CredentialKind, CredentialRejection, CutoffSubject, DataKey, EntryId, GrantId, KnownCutoffs,
@@ -131,19 +130,15 @@ impl Revocable for (&str, &SignIn) {
         require.enabled_user(user, sign_in.sub)?;
         require.unexpired(sign_in.expires)?;
         if let Some(mcp) = &sign_in.mcp {
-            enforce(
-                Mutant::McpCutoffUnread,
-                require.no_new_cutoffs(&mcp.cutoff_subjects(user), &known.for_original_client()),
-            )?;
+            require.no_new_cutoffs(&mcp.cutoff_subjects(user), &known.for_original_client())?;
         }
-        let subjects = CutoffSubject::of_access(user, client);
-        let subjects = mutate!(TakenBackServed, &subjects[..], { &subjects[..subjects.len() - 1] });
+        let subjects = &CutoffSubject::of_access(user, client);
         // An app with the scope `offline_access` outlives the session.
         if sign_in.scope.split(' ').any(|name| name == OFFLINE_ACCESS) {
-            return enforce(Mutant::OfflineOutlivesCutoff, require.no_new_cutoffs(subjects, &known));
+            return require.no_new_cutoffs(subjects, &known);
         }
         require.no_new_cutoffs(subjects, &known)?;
-        enforce(Mutant::RefreshedAfterLogout, require.not_revoked(EntryId::session(sign_in.sid)))
+        require.not_revoked(EntryId::session(sign_in.sid))
     }
 }
 

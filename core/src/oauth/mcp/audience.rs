@@ -5,7 +5,7 @@ use minicbor::{Decode, Encode};
 
 use super::is_reserved_scope;
 use crate::compact::CompactSort;
-use crate::mutants::{Mutant, enforce, mutate};
+use crate::mutants::mutate;
 use crate::request::Context;
 use crate::state::{
     Client, CollectionValue, CredentialKind, CutoffSubject, KnownCutoffs, Requirements, Revocable, Validity, View,
@@ -144,8 +144,7 @@ impl McpServerAccess<'_> {
     /// Checks that the access to one audience was not revoked.
     pub fn check(self, on: &Context<'_>, audience: &str) -> Validity {
         let servers = on.state.mcp_servers_at(audience).into_iter().map(|(id, _)| id).collect();
-        let validity = on.state.check(&AudienceTarget { access: self, audience, servers }, on.now.wall);
-        enforce(Mutant::FixedMcpClientOutlivesRevocation, validity)
+        on.state.check(&AudienceTarget { access: self, audience, servers }, on.now.wall)
     }
 }
 

@@ -7,7 +7,6 @@ use minicbor::{Decode, Encode};
 
 use super::McpClient;
 use crate::codec;
-use crate::mutants::mutate;
 use crate::oauth::assertion::Assertion;
 use crate::oauth::claims::OFFLINE_ACCESS;
 use crate::oauth::client::{CallingClient, authenticate};
@@ -93,7 +92,7 @@ impl McpGrant {
         else {
             return Err(view.newer_lookup(DataKey::Client(self.server.clone())));
         };
-        match mutate!(McpRuleUnread, view.denied_mcp_server(user, resource, is_mfa), { None }) {
+        match view.denied_mcp_server(user, resource, is_mfa) {
             Some((server, _)) => Err(view.app_access_lookup(user, server)),
             None => Ok(()),
         }

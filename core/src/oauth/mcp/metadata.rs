@@ -9,7 +9,6 @@ use serde_json::{Value, json};
 
 use crate::codec;
 use crate::config::{MAX_MCP_CLIENT_ID_BYTES, MAX_MCP_DOCUMENT_BYTES, MAX_MCP_REDIRECT_URIS};
-use crate::mutants::{Mutant, trigger};
 use crate::oauth::OAuthError;
 use crate::request::{Context, EarlyExit, UrlSource, Work};
 use crate::state::text::{check_https_url, check_redirect_uri, is_loopback_or_private_scheme};
@@ -97,7 +96,7 @@ impl McpClient {
         let document = serde_json::from_str::<Value>(text).ok().filter(Value::is_object);
         let document = document.ok_or("the client metadata document must be a JSON object")?;
         // Without this check, a document could claim to describe a client at another URL.
-        if trigger(Mutant::McpDocumentIdUnchecked, document["client_id"] != url) {
+        if document["client_id"] != url {
             return Err("client_id in the client metadata document must equal the document's URL");
         }
         // A document serves many authorization servers, so it may list URIs that only others accept.

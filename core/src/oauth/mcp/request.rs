@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 
 use super::McpGrant;
 use crate::compact::CollectTree;
-use crate::mutants::perform;
 use crate::oauth::claims::{OFFLINE_ACCESS, STANDARD_SCOPES};
 use crate::oauth::{Form, OAuthError};
 use crate::state::{Client, KnownCutoffs, RevocationMark, View};
@@ -60,19 +59,15 @@ impl McpRequest {
     /// other server, and end when the user's access to this one is revoked.
     pub(crate) fn consent_entries(&self, view: &View, user: &str) -> BTreeSet<String> {
         let mut hash = blake3::Hasher::new();
-        perform!(McpConsentShared, {
-            let known = KnownCutoffs(
-                self.grant.cutoff_subjects(user).iter().map(|subject| view.cutoff_names(*subject)).collect(),
-            )
-            .to_text();
-            hash.update(&self.grant.binding).update(known.as_bytes());
-            // The cutoffs expire, which alone would restore the entries from before a revocation.
-            let client = &self.grant.server;
-            for writes in view.snapshot_marks(&[RevocationMark::App(client), RevocationMark::Access { user, client }])
-            {
-                hash.update(writes.as_bytes());
-            }
-        });
+        let known = KnownCutoffs(
+            self.grant.cutoff_subjects(user).iter().map(|subject| view.cutoff_names(*subject)).collect(),
+        );
+        hash.update(&self.grant.binding).update(known.to_text().as_bytes());
+        // The cutoffs expire, which alone would restore the entries from before a revocation.
+        let client = &self.grant.server;
+        for writes in view.snapshot_marks(&[RevocationMark::App(client), RevocationMark::Access { user, client }]) {
+            hash.update(writes.as_bytes());
+        }
         let server = hash.finalize().to_hex();
         self.scope.split(' ').chain([""]).map(|scope| format!("{}:{scope}", &server[..32])).collect_tree()
     }

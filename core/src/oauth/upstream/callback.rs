@@ -13,7 +13,6 @@ use super::{
 };
 use crate::config::{Upstream, UpstreamAuthMethod, UpstreamProtocol};
 use crate::login::{ExternalIdentity, UpstreamFault};
-use crate::mutants::{Mutant, enforce};
 use crate::oauth::Form;
 use crate::oauth::near_miss::{NearMiss, explained};
 use crate::oauth::sealed::{self, DecryptError, PayloadKind};
@@ -225,7 +224,6 @@ fn auth_time(
         // A provider must return `auth_time` if `max_age` was requested (OpenID Connect Core, section 2).
         None if flow.max_age_s.is_some() => Err(UpstreamFault::Unproven.into()),
         // The browser could have removed `prompt=login` from the request, so only `auth_time` proves a fresh sign-in.
-        None if !enforce(Mutant::SilentUpstreamCountsAsFresh, true) => Ok(None),
         None if flow.requires_login && !flow.returns_to_own_page() => Err(UpstreamFault::Unproven.into()),
         // The user may view their account, but must sign in again to change it.
         None => Ok(Some(Wall(on.now.wall.0.saturating_sub(ASSUMED_AUTH_AGE_MS)))),

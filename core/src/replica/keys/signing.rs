@@ -18,7 +18,6 @@ use crate::crypto::JwsAlgorithm;
 use crate::gossip::Peer;
 use crate::keys::MAX_ACCESS_TTL;
 use crate::keys::signing::{KeyStep, OwnKey};
-use crate::mutants::perform;
 use crate::replica::replication::parts::DeferredEffect;
 use crate::replica::{Fact, Replica};
 use crate::state::{NodeRecord, WrappingKeyId};
@@ -55,9 +54,7 @@ impl Replica {
     /// Retires and forgets the keys that another incarnation of this node had retired or forgotten.
     pub(in crate::replica) fn reconcile_retired_keys(&mut self, record: &NodeRecord) {
         let steps = self.signing.reconcile(record, self.last_token_expiry());
-        perform!(RetiredKeyRevived, {
-            self.apply_key_steps(steps);
-        });
+        self.apply_key_steps(steps);
     }
 
     /// Publishes the keys of this node's former incarnations again, as retiring, until their last token has expired.

@@ -9,7 +9,7 @@ use crate::crypto::Secret32;
 use crate::envelope::{Packet, Purpose};
 use crate::fault::Reject;
 use crate::gossip::Peer;
-use crate::mutants::{Mutant, perform, trigger};
+use crate::mutants::{Mutant, trigger};
 use crate::replica::readiness::parts::is_confirmed_by_majority;
 use crate::replica::replication::parts::{Freshness, RejectedFrame};
 use crate::replica::{CallId, Effect, Endpoint, ExchangeId, Fact, Replica};
@@ -47,9 +47,7 @@ impl Replica {
     pub(in crate::replica) fn replace_wrapping_keys(&mut self) {
         let former: Vec<WrappingKeyId> = self.journal.head().wrapping_keys().map(|(id, _)| id).collect();
         self.add_wrapping_key(self.crypto.bytes::<32>(), "set");
-        perform!(FormerWrappingKept, {
-            former.into_iter().for_each(|id| self.retire_wrapping_key(id));
-        });
+        former.into_iter().for_each(|id| self.retire_wrapping_key(id));
         self.refresh_wrapping_keys();
     }
 

@@ -3,7 +3,6 @@
 //! this process started proves the latter.
 
 use crate::crdt::{Delta, MAX_SEQ, NodeId, ReplicaId};
-use crate::mutants::perform;
 use crate::replica::replication::parts::DeferredEffect;
 use crate::replica::{Fact, Replica};
 use crate::state::{CellId, EntryId, EntryKind, EntryValue, NodeRecord, Statement, Value};
@@ -24,15 +23,13 @@ impl Replica {
             if is_foreign {
                 self.report_impersonation(from, "changes");
             } else {
-                perform!(ImpostorUnheard, {
-                    let ops = if seq == MAX_SEQ { 1 } else { seq - local.get(replica) };
-                    // The gap of a marked database was recorded at boot.
-                    if self.gossip.stats.restored_ops == 0 && self.recovery.recovery_mark().is_none() {
-                        self.record_audit_gap("detect_rollback");
-                    }
-                    self.gossip.stats.restored_ops += ops;
-                    self.journal.defer(DeferredEffect::LogEvent(Fact::Restored { from, ops }));
-                });
+                let ops = if seq == MAX_SEQ { 1 } else { seq - local.get(replica) };
+                // The gap of a marked database was recorded at boot.
+                if self.gossip.stats.restored_ops == 0 && self.recovery.recovery_mark().is_none() {
+                    self.record_audit_gap("detect_rollback");
+                }
+                self.gossip.stats.restored_ops += ops;
+                self.journal.defer(DeferredEffect::LogEvent(Fact::Restored { from, ops }));
             }
             // A mark that closes a later incarnation than the present one would make all that this node writes from now on look seen.
             if replica.incarnation >= self.journal.head().identity.incarnation {
@@ -74,10 +71,8 @@ impl Replica {
     }
 
     pub(in crate::replica) fn report_impersonation(&mut self, from: NodeId, what: &'static str) {
-        perform!(ImpostorUnheard, {
-            self.gossip.stats.impersonations += 1;
-            self.journal.defer(DeferredEffect::LogEvent(Fact::Impersonated { from, what }));
-        });
+        self.gossip.stats.impersonations += 1;
+        self.journal.defer(DeferredEffect::LogEvent(Fact::Impersonated { from, what }));
     }
 
     fn belongs_to_this_process(&self, replica: ReplicaId) -> bool {

@@ -91,7 +91,7 @@ pub(in crate::replica) fn with_cluster_key(
     crypto: &Crypto,
 ) -> Result<Arc<Config>, ClusterKeyError> {
     let key = resolve_cluster_key(config.cluster_key.as_ref(), statements, own, crypto)?;
-    if let Some(key) = key.filter(|_| trigger(Mutant::LostKeyMissed, config.cluster_key.is_none())) {
+    if let Some(key) = key.filter(|_| config.cluster_key.is_none()) {
         Arc::make_mut(&mut config).cluster_key = Some((key, Vec::new()));
     }
     Ok(config)

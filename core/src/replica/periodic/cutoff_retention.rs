@@ -70,7 +70,7 @@ impl Replica {
         let is_due =
             mark > entries.purge_mark() && entries.range(cutoff_id_range()).any(|(_, expiry)| expiry <= mark);
         let may_purge = !self.clock.is_doubtful() && !self.journal.has_failed();
-        if trigger(Mutant::ExpiredCutoffReturns, is_due && may_purge) {
+        if is_due && may_purge {
             // This purge cannot wait, so the rest of the sweep runs now.
             while self.sweep_credential_batch() {}
             self.journal.purge_entries(mark);

@@ -7,7 +7,6 @@ use super::parts::Downtime;
 use crate::config::MAX_SHORT_STOP;
 use crate::crdt::NodeId;
 use crate::gossip::Peer;
-use crate::mutants::{Mutant, trigger};
 use crate::replica::Replica;
 use crate::time::Wall;
 
@@ -20,7 +19,7 @@ impl Replica {
         let limit = self.journal.head().config.gossip.max_absence;
         let is_long = self.absence.duration(self.clock.now()).is_some_and(|length| length > limit);
         // A single node cannot have missed any changes.
-        trigger(Mutant::AbsenceIgnored, is_long && (!self.gossip.peers.is_empty() || self.is_removing_peer()))
+        is_long && (!self.gossip.peers.is_empty() || self.is_removing_peer())
     }
 
     /// Returns true if a message from this node must not confirm the peer. This cannot deadlock, because catching up
@@ -66,7 +65,7 @@ impl Replica {
         };
         self.absence.duration(self.clock.now()).is_some_and(|length| length <= MAX_SHORT_STOP)
             && self.journal.head().is_caught_up
-            && trigger(Mutant::ShortStopWaits, !self.gossip.peers.values().any(has_contact))
+            && !self.gossip.peers.values().any(has_contact)
     }
 
     /// The time from which the next process measures its absence, so that a wait survives restarts.

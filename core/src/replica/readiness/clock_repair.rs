@@ -13,7 +13,7 @@ use super::parts::{Gap, is_confirmed_by_majority};
 use crate::config::FRAME_WINDOW;
 use crate::crdt::Epoch;
 use crate::gossip::Peer;
-use crate::mutants::{Mutant, mutate, trigger};
+use crate::mutants::mutate;
 use crate::replica::Replica;
 use crate::replica::replication::parts::MAX_ENTRY_AHEAD;
 use crate::replica::startup::boot::fresh_incarnation;
@@ -43,7 +43,7 @@ impl Replica {
 
     /// Returns true if only a clock that was ahead can have purged up to `mark`.
     pub(in crate::replica) fn is_purge_mark_in_future(&self, mark: Wall) -> bool {
-        trigger(Mutant::PurgeMarkUnchecked, mark > self.clock.wall().after(self.max_drift() * 2))
+        mark > self.clock.wall().after(self.max_drift() * 2)
     }
 
     /// Re-evaluates whether the system clock can be trusted, and repairs the state once it can.
@@ -87,12 +87,12 @@ impl Replica {
             self.require_resync(); // Entries below the mark were refused when peers sent them.
         }
         let correction = self.clock.take_correction();
-        if trigger(Mutant::SlowClockShortensCutoffs, correction.forward > self.max_drift()) {
+        if correction.forward > self.max_drift() {
             self.extend_own_cutoffs(correction.forward);
         }
         // Peers that shared the fast clock reject this incarnation's earlier timestamps as possible replays.
         let may_look_replayed = correction.back > FRAME_WINDOW / 2 && !self.gossip.peers.is_empty();
-        if trigger(Mutant::ReplayFloorStaysAhead, may_look_replayed) {
+        if may_look_replayed {
             let next = fresh_incarnation(self.journal.replica_id().incarnation, self.clock.wall(), &self.crypto);
             self.switch_incarnation(next);
         }

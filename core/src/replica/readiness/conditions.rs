@@ -7,7 +7,6 @@ use super::parts::ClockDoubts;
 use crate::crdt::NodeId;
 use crate::crypto::JwsAlgorithm;
 use crate::fault::Message;
-use crate::mutants::{Mutant, trigger};
 use crate::replica::keys::parts::SigningState;
 use crate::replica::replication::parts::Stall;
 use crate::replica::{Fact, Replica};
@@ -351,7 +350,7 @@ impl Replica {
             no_wrapping_key: self.journal.durable().wrapping.sealing().is_none(),
             behind_peers: !self.journal.head().is_caught_up && !self.is_recovering(),
             unconfirmed: self.is_recovering(),
-            not_a_member: trigger(Mutant::OutStaysReady, self.journal.head().is_former_member()),
+            not_a_member: self.journal.head().is_former_member(),
             rejected_by_peers: self.is_rejected_by_peers(),
             secret_mismatch: self.has_secret_mismatch(),
             // Clocks and a restore have their own reasons and alarms.

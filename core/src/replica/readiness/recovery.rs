@@ -4,7 +4,7 @@
 
 use super::parts::RestoredKeys;
 use crate::gossip::Peer;
-use crate::mutants::{mutate, perform};
+use crate::mutants::mutate;
 use crate::provisioning::hold_activations;
 use crate::replica::replication::parts::DeferredEffect;
 use crate::replica::{Fact, Replica};
@@ -141,10 +141,8 @@ impl Replica {
         self.recovery.stop_waiting();
         self.apply_revocation(Revocation::Database, now);
         self.hold_provisioning();
-        perform!(AcceptKeepsKeys, {
-            self.withdraw_signing_keys(&RestoredKeys::from_view(self.journal.head()));
-            self.replace_wrapping_keys();
-        });
+        self.withdraw_signing_keys(&RestoredKeys::from_view(self.journal.head()));
+        self.replace_wrapping_keys();
         self.replicate_import_record();
         self.import_users_file();
         self.journal.rewrite_record(0);

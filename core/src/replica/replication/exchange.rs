@@ -6,7 +6,7 @@ use crate::crdt::{Incarnation, NodeId};
 use crate::envelope::{Packet, Purpose};
 use crate::fault::Reject;
 use crate::gossip::{AbortedTransfer, IncomingMessage, LocalState, Peer, PeerDigests, SentSummary};
-use crate::mutants::{Mutant, enforce, trigger};
+use crate::mutants::{Mutant, enforce};
 use crate::replica::readiness::parts::{RoundFailure, WaitEvent};
 use crate::replica::{CallId, Destination, Effect, Endpoint, ExchangeId, Fact, Replica};
 use crate::time::{Tick, Wall};
@@ -403,7 +403,7 @@ impl Replica {
 
     fn on_digests_compared(&mut self, node: NodeId) {
         let diverged = self.gossip.peers.get(&node).is_some_and(Peer::has_diverged);
-        if trigger(Mutant::AlarmSilent, diverged) && self.gossip.stats.alarms.insert(node) {
+        if diverged && self.gossip.stats.alarms.insert(node) {
             self.gossip.stats.divergences += 1;
             self.note(Fact::Diverged { with: node });
         } else if !diverged {

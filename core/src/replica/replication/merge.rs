@@ -14,7 +14,7 @@ use crate::crdt::{Delta, NodeId, ReplicaId, VersionVector};
 use crate::crypto::{PublicPoint, Signature};
 use crate::fault::Reject;
 use crate::gossip::{Peer, ReceivedDelta};
-use crate::mutants::{self, Mutant, enforce, mutate};
+use crate::mutants::{self, Mutant, mutate};
 use crate::replica::{Fact, Replica};
 use crate::request::{Change, Revocation};
 use crate::state::{CellId, EntryId, NodeRecord, Value, View};
@@ -251,7 +251,7 @@ impl Replica {
             let mark = offered.remove(&replica).filter(|mark| mark.seq >= seq).ok_or(Reject::Forged)?;
             let point = self.author_key(replica.node, received).ok_or(Reject::Forged)?;
             let key = self.frames.verifier(replica.node, &point).ok_or(Reject::Forged)?;
-            if !enforce(Mutant::MarksUnverified, mark.verify(&*key, self.frames.cluster())) {
+            if !mark.verify(&*key, self.frames.cluster()) {
                 return Err(Reject::Forged);
             }
             verified_marks.push(mark);

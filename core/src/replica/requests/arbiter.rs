@@ -10,7 +10,7 @@ use crate::config::CLAIM_TIMEOUT;
 use crate::crdt::NodeId;
 use crate::envelope::{Packet, Purpose};
 use crate::fault::Reject;
-use crate::mutants::{Mutant, enforce, mutate};
+use crate::mutants::mutate;
 use crate::replica::replication::parts::{Freshness, OpenedFrame, RejectedFrame};
 use crate::replica::{CallId, Effect, Endpoint, ExchangeId, Replica};
 use crate::request::{ArbiterReply, ArbiterRequest, Receipt, Unavailable, WorkResult};
@@ -65,8 +65,8 @@ impl Replica {
         let (peers, now) = (&self.gossip.peers, self.clock.tick());
         let members = peers.len() + 1;
         let reached = peers.values().filter(|peer| peer.is_responsive(CLAIM_TIMEOUT / 2, now)).count() + 1;
-        let is_large = enforce(Mutant::TwoNodesUseMajority, members >= MIN_MEMBERS_FOR_MAJORITY);
-        is_large && enforce(Mutant::MinorityUsesMajority, reached * 2 > members)
+        let is_large = members >= MIN_MEMBERS_FOR_MAJORITY;
+        is_large && reached * 2 > members
     }
 
     fn resume_request(&mut self, call: CallId, mut pending: UndecidedRequest, reply: ArbiterReply) {

@@ -10,7 +10,7 @@ use crate::delivery::CommitProgress;
 use crate::login::CredentialNotice;
 use crate::login::exposure::{CredentialChannel, prune_accepted_groups};
 use crate::login::provisioned::follow_group_mappings;
-use crate::mutants::{Mutant, mutate, perform, trigger};
+use crate::mutants::mutate;
 use crate::oauth::record_lost_access;
 use crate::replica::audit::AuditDraft;
 use crate::replica::replication::parts::{ChangeScope, Continuation, DeferredEffect};
@@ -221,7 +221,7 @@ impl Replica {
     ) {
         match found {
             PullResult::Newer => self.decide_request(call, pending),
-            PullResult::Inconclusive if trigger(Mutant::UnheardIsNo, wanted.quorum != LookupQuorum::None) => {
+            PullResult::Inconclusive if wanted.quorum != LookupQuorum::None => {
                 self.send_response(call, Err(Unavailable::Unheard), Default::default());
             }
             PullResult::NotFound | PullResult::Inconclusive => {
@@ -307,9 +307,7 @@ impl Replica {
         }
         let (request, subject) = (draft.action, draft.entry.subject.clone());
         let (actor, request_id) = (pending.actor.clone(), draft.entry.request_id.clone());
-        perform!(TrailForgotten, {
-            self.commit_audit(draft, basis.cells);
-        });
+        self.commit_audit(draft, basis.cells);
         self.journal.defer(DeferredEffect::LogEvent(Fact::Changed { actor, request, subject, request_id }));
     }
 

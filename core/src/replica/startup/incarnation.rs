@@ -15,7 +15,7 @@ use crate::crdt::{DottedStore, ExpiringMap, Hlc, Incarnation, NodeId};
 use crate::crypto::Crypto;
 use crate::envelope::Envelope;
 use crate::gossip::{ExchangeId, Gossip};
-use crate::mutants::{Mutant, perform, trigger};
+use crate::mutants::perform;
 use crate::replica::keys::parts::{SigningState, WrappingState};
 use crate::replica::membership::parts::LocalMembership;
 use crate::replica::periodic::parts::MaintenanceSchedule;
@@ -187,7 +187,7 @@ impl Replica {
         }
         let is_concurrent = supersedes.is_some_and(|own| self.members.has_used_incarnation(own));
         // Each copy switches once, so the one that started later keeps serving.
-        if trigger(Mutant::CloneGoesOn, is_concurrent && self.members.superseded_by().is_some()) {
+        if is_concurrent && self.members.superseded_by().is_some() {
             return self.isolate_as_clone(by);
         }
         self.note(Fact::Superseded { by, stops: false });

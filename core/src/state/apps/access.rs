@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::codec;
 use crate::crdt::Cell;
 use crate::fault::Invalid;
-use crate::mutants::{Mutant, enforce, mutate};
+use crate::mutants::mutate;
 use crate::state::text::{check_name, check_text};
 use crate::state::{Client, Collection, CollectionValue, Sub, View};
 use crate::time::Wall;
@@ -268,7 +268,7 @@ impl View {
         is_member: impl Fn(&str) -> bool,
     ) -> Result<(), DenialReason> {
         self.enforce_rules(client, is_member, || self.counts_as_two_factors(user, is_mfa))?;
-        let meets_policy = enforce(Mutant::PolicyUncheckedOnGrant, self.meets_policy(user, is_mfa));
+        let meets_policy = self.meets_policy(user, is_mfa);
         meets_policy.then_some(()).ok_or(DenialReason::NoSecondFactor)
     }
 

@@ -9,7 +9,7 @@ pub use self::fields::Client;
 pub(in crate::state) use self::table::Bundle;
 pub(crate) use self::table::{AppField, Protocols, SetBy};
 use crate::fault::Invalid;
-use crate::mutants::{Mutant, enforce, mutate};
+use crate::mutants::mutate;
 use crate::state::text::is_loopback_or_private_scheme;
 use crate::state::{ClientAuthMethod, Collection, CollectionValue, status};
 
@@ -50,7 +50,7 @@ impl Client {
 
     /// Returns true if the client has to use PKCE (RFC 7636).
     pub fn needs_pkce(&self) -> bool {
-        let is_exempt = self.pkce_exempt.is_some_and(|is_on| enforce(Mutant::PkceExemptionStays, is_on));
+        let is_exempt = self.pkce_exempt == Some(true);
         let is_optional = self.has_private_credentials() && self.pkce_optional == Some(true);
         // FAPI 2.0 requires PKCE, so it overrides both exceptions.
         !(is_exempt || is_optional) || self.fapi2 == Some(true)

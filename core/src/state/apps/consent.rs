@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use minicbor::{Decode, Encode};
 
 use crate::fault::Invalid;
-use crate::mutants::{Mutant, enforce, mutate};
+use crate::mutants::mutate;
 use crate::state::text::{MAX_URI_BYTES, check_text, check_text_list};
 use crate::state::{
     Collection, CollectionValue, CredentialKind, CutoffSubject, KnownCutoffs, KnownWrites, Requirements, Revocable,
@@ -85,10 +85,7 @@ impl Consent {
             let Consent { scopes, claims, resources, addresses, .. } = consent.clone();
             [scopes, claims, resources, addresses]
         };
-        sets(requested)
-            .iter()
-            .zip(&sets(self))
-            .all(|(requested, allowed)| enforce(Mutant::ConsentCoversMore, requested.is_subset(allowed)))
+        sets(requested).iter().zip(&sets(self)).all(|(requested, allowed)| requested.is_subset(allowed))
     }
 
     /// This consent, combined with what the user allowed before.
@@ -109,12 +106,11 @@ impl Revocable for (&str, &str, &Consent) {
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         let (user, client, consent) = *self;
         let marks = RevocationMark::for_user_and_app(user, client);
-        let by_marks = match &consent.marks {
+        match &consent.marks {
             Some(known) => require.unchanged_marks(&marks, known),
             // An older build recorded no marks, so only timestamps can order its consent and a revocation.
             None => require.no_mark_since(&marks, consent.given),
-        };
-        enforce(Mutant::ConsentRevocationExpires, by_marks)?;
+        }?;
         require.no_new_cutoffs(&CutoffSubject::of_access(user, client), &KnownCutoffs::from_text(&consent.known))?;
         // The app's mark records its deletion. Timestamps would reject a consent from a node with a slower clock.
         match mutate!(ConsentComparesClocks, consent.marks.as_ref(), { None }) {
@@ -128,8 +124,7 @@ impl View {
     /// What a user allowed a client, unless the consent has ended.
     pub fn consent(&self, user: &str, client: &str) -> Option<&Consent> {
         let consent = self.of_user::<Consent>(user, &Consent::id(user, client))?;
-        let validity = self.recorded_validity(&(user, client, consent), self.read.wall);
-        enforce(Mutant::ConsentOutlivesCutoff, validity).ok().map(|()| consent)
+        self.recorded_validity(&(user, client, consent), self.read.wall).ok().map(|()| consent)
     }
 
     /// Examines one batch of the consents whose IDs follow `after`. Returns the IDs of those that a cutoff revokes,

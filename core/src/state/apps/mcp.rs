@@ -7,7 +7,6 @@ use crate::compact::CompactSort;
 use crate::config::MAX_MCP_CLIENT_ID_BYTES;
 use crate::crdt::Cell;
 use crate::fault::Invalid;
-use crate::mutants::{Mutant, enforce};
 use crate::state::{AppProtocol, Client, Collection, CollectionValue, DenialReason, View, status};
 use crate::uri::{self, UriComponents};
 
@@ -141,7 +140,7 @@ impl View {
     /// Whether the client lists of the MCP servers with this URL admit a client.
     pub(crate) fn admits_mcp_client(&self, url: &str, client: McpClientOrigin<'_>) -> bool {
         let mut profiles = self.mcp_servers_at(url).into_iter().flat_map(|(id, _)| self.concurrent_profiles(id));
-        enforce(Mutant::McpClientListUnread, profiles.all(|server| client.is_admitted_by(server)))
+        profiles.all(|server| client.is_admitted_by(server))
     }
 
     /// Whether a server, and every concurrent version or duplicate of it, lets clients reuse refresh tokens.

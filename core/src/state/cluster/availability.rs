@@ -1,7 +1,7 @@
 //! The availability rule: what a node may do in its current condition. Every protocol, cache and open connection
 //! calls [`View::may`].
 
-use crate::mutants::{Mutant, enforce, mutate};
+use crate::mutants::mutate;
 use crate::state::{EntryId, View};
 use crate::time::Now;
 
@@ -36,7 +36,7 @@ impl View {
         match activity {
             Activity::Validate => {
                 mutate!(AnswersBehind, { return true });
-                is_current() && enforce(Mutant::UnreadyNodeValidates, limits.all(|(validates, _)| validates))
+                is_current() && limits.all(|(validates, _)| validates)
             }
             Activity::Issue(now) => is_current() && self.readiness.is_ready() && self.trusts(now),
             Activity::Write(kind) => limits.all(|(_, writes)| writes.is_some_and(|first| kind >= first)),

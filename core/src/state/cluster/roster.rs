@@ -17,7 +17,7 @@ use crate::config::{MAX_MEMBERS, MAX_OUT};
 use crate::crdt::NodeId;
 use crate::crypto::keys::node_id;
 use crate::crypto::{Crypto, PublicPoint, Signature, SigningKey};
-use crate::mutants::{Mutant, enforce, mutate, trigger};
+use crate::mutants::{Mutant, mutate, trigger};
 use crate::state::{EntryId, EntryKind, EntryValue};
 use crate::time::Wall;
 
@@ -302,8 +302,7 @@ impl Roster {
         for statement in statements.values() {
             let author = statement.author(&key);
             // Only the cluster key may expel another node, so that a compromised member cannot remove its peers.
-            let may_remove =
-                || enforce(Mutant::MembersExpel, author.is_none_or(|author| author == statement.subject()));
+            let may_remove = || author.is_none_or(|author| author == statement.subject());
             if statement.word == StatementKind::Admit {
                 admitted_by.entry(author).or_default().insert(statement.subject());
             } else if trigger(Mutant::OutComesBack, statement.word == StatementKind::Remove && may_remove()) {

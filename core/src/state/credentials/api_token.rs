@@ -12,7 +12,7 @@ use minicbor::{Decode, Encode};
 
 use crate::crdt::{Cell, Dot};
 use crate::fault::Invalid;
-use crate::mutants::{Mutant, enforce, mutate};
+use crate::mutants::mutate;
 use crate::state::text::{check_name, check_text};
 use crate::state::{
     CellId, Collection, CollectionValue, CredentialKind, CredentialRejection, CutoffSubject, CutoffVector,
@@ -244,7 +244,7 @@ impl Revocable for StoredToken<'_> {
             require.scim_source_not_removed(name, *generation)?;
         }
         // Expiry comes last, because only a revocation ends the links that the token created.
-        enforce(Mutant::ApiTokenNeverExpires, require.unexpired(self.latest.expires))
+        require.unexpired(self.latest.expires)
     }
 }
 

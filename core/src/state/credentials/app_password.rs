@@ -9,7 +9,6 @@ use minicbor::{Decode, Encode};
 use crate::compact::CompactSort;
 use crate::config::MAX_ID_BYTES;
 use crate::fault::Invalid;
-use crate::mutants::{Mutant, enforce, trigger};
 use crate::state::text::check_text;
 use crate::state::{
     AppProtocol, CellId, Client, Collection, CollectionValue, CredentialKind, CredentialRejection, CutoffSubject,
@@ -130,10 +129,9 @@ impl Revocable for (&str, &AppPassword) {
         ];
         let by_marks = recorded.into_iter().try_for_each(|(mark, known)| require.unchanged_mark(mark, known));
         let by_cutoffs = require.no_recent_cutoffs(&CutoffSubject::of_access(user, client), &marks.cutoffs, *created);
-        let by_both = enforce(Mutant::AppPasswordIgnoresMarks, by_marks).and(by_cutoffs);
-        enforce(Mutant::AppPasswordOutlivesRevocation, by_both)?;
+        by_marks.and(by_cutoffs)?;
         require.enabled_user(user, *sub)?;
-        enforce(Mutant::AppPasswordNeverExpires, expires.map_or(Ok(()), |expires| require.unexpired(expires)))
+        expires.map_or(Ok(()), |expires| require.unexpired(expires))
     }
 }
 
@@ -167,8 +165,7 @@ impl View {
 
     /// Whether a password has reached its expiry time.
     pub(crate) fn has_app_password_expired(&self, password: &AppPassword, now: Wall) -> bool {
-        let is_expired = password.expires.is_some_and(|expires| self.has_expired(expires, now));
-        trigger(Mutant::AppPasswordNeverExpires, is_expired)
+        password.expires.is_some_and(|expires| self.has_expired(expires, now))
     }
 
     /// Whether a password under this login name is revoked.

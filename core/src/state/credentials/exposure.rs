@@ -10,7 +10,6 @@ use std::collections::BTreeSet;
 use minicbor::{Decode, Encode};
 
 use crate::fault::Invalid;
-use crate::mutants::{Mutant, enforce};
 use crate::state::{Collection, CollectionValue, SectionName, Sub, View};
 
 /// Separates the login name and the subject identifier in the ID of a record.
@@ -150,10 +149,7 @@ impl View {
         // Credentials that are accepted for an administrator are also accepted for the help desk.
         let covers =
             |accepted: &String| accepted == group || (accepted == self.admin_group() && group == self.helper_group());
-        self.exposure(user).is_some_and(|exposure| {
-            exposure.has_credential()
-                && !enforce(Mutant::LesserCredentialGainsRole, exposure.accepted.iter().any(covers))
-        })
+        self.exposure(user).is_some_and(|exposure| exposure.has_credential() && !exposure.accepted.iter().any(covers))
     }
 
     /// Whether the user belongs to a role group, but does not have its role.

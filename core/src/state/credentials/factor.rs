@@ -14,7 +14,6 @@ use crate::compact::{CollectTree, CompactSort};
 use crate::crdt::{Sibling, latest};
 use crate::crypto::{JwsAlgorithm, JwsPublicKey};
 use crate::fault::Invalid;
-use crate::mutants::{Mutant, trigger};
 use crate::state::text::check_text;
 use crate::state::{CellId, Collection, CollectionValue, ResetCounts, Sub, TotpKey, Value, View};
 use crate::time::Wall;
@@ -272,8 +271,7 @@ impl View {
 
     /// Whether a user has to present a second factor after the password.
     pub fn has_second_factor(&self, user: &str) -> bool {
-        let has = self.authenticator(user).is_some() || self.recovery_codes(user).is_some();
-        trigger(Mutant::SecondFactorUnasked, has)
+        self.authenticator(user).is_some() || self.recovery_codes(user).is_some()
     }
 
     /// The cells of all factors under a login name, including those of its former users.

@@ -2,7 +2,6 @@
 //! result. Browsers use a passkey only on the host for which it was registered, so a new host name makes all existing
 //! passkeys unusable.
 
-use crate::mutants::{Mutant, trigger};
 use crate::state::{Passkey, View, parent_domains};
 use crate::uri;
 
@@ -41,7 +40,7 @@ impl View {
 
     /// Whether passkeys are the user's only sign-in method.
     pub fn is_passkey_only(&self, user: &str) -> bool {
-        let has_other = trigger(Mutant::AnyPasskeyIsTwoFactors, self.has_password_or_linked_account(user));
+        let has_other = self.has_password_or_linked_account(user);
         !has_other && !self.usable_passkeys(user).is_empty()
     }
 

@@ -2,7 +2,6 @@
 //! tokens derived from it. Nodes store only which request redeemed the code. A code that is redeemed twice is
 //! presumed stolen, so the grant and all of its tokens are revoked.
 
-use crate::mutants::{Mutant, trigger};
 use crate::state::{CredentialKind, EntryId, EntryKind, EntryValue, Requirements, Revocable, Validity, View};
 
 /// The ID of a grant.
@@ -69,8 +68,6 @@ impl View {
     /// Returns true if a grant has ended: it was revoked, its code was redeemed more than once, or two holders used its refresh tokens.
     pub(crate) fn is_grant_revoked(&self, grant: GrantId) -> bool {
         let value = self.entries.get(&grant.entry());
-        let is_revoked =
-            value.is_some_and(|value| value.bytes() == REVOKED_MARKER) || self.has_refresh_token_fork(grant);
-        trigger(Mutant::StolenCodeServed, is_revoked)
+        value.is_some_and(|value| value.bytes() == REVOKED_MARKER) || self.has_refresh_token_fork(grant)
     }
 }

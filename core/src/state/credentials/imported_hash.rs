@@ -11,7 +11,6 @@ use subtle::ConstantTimeEq;
 use crate::codec;
 use crate::crdt::VersionVector;
 use crate::fault::Invalid;
-use crate::mutants::{Mutant, enforce};
 use crate::state::text::check_text;
 use crate::state::{ClientSecret, Collection, CollectionValue, Credential, View, status};
 
@@ -113,9 +112,7 @@ impl View {
     }
 
     fn imported_password(&self, user: &str, credential: &Credential) -> Option<&ImportedPassword> {
-        let belongs = |imported: &ImportedPassword| {
-            enforce(Mutant::RehashOutlivesPassword, imported.reference == credential.password)
-        };
+        let belongs = |imported: &ImportedPassword| imported.reference == credential.password;
         self.latest_matching(user, belongs)
     }
 

@@ -6,7 +6,6 @@ use std::fmt;
 use minicbor::{Decode, Encode};
 
 use crate::fault::Message;
-use crate::mutants::{Mutant, enforce};
 use crate::state::{ApiToken, View};
 
 /// The role of an API token.
@@ -206,9 +205,8 @@ impl TokenAccess {
     /// # Errors
     /// What the token or its owner lacks.
     pub fn check(&self, permission: Permission) -> Result<(), TokenDenial> {
-        let owner_allows =
-            enforce(Mutant::ApiTokenExceedsOwner, self.owner_role.is_some_and(|role| role.allows(permission)));
-        let is_granted = |grant| enforce(Mutant::ApiTokenGrantUnchecked, self.grants.contains(&grant));
+        let owner_allows = self.owner_role.is_some_and(|role| role.allows(permission));
+        let is_granted = |grant| self.grants.contains(&grant);
         match permission {
             Permission::Never => Err(TokenDenial::Never),
             Permission::Provision if self.source.is_none() => Err(TokenDenial::Role),

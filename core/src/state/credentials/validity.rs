@@ -7,7 +7,6 @@ use super::api_token::StoredToken;
 use super::cutoff::FIRST_FACTOR_AUTHOR;
 use crate::config::MAX_STAY_TTL;
 use crate::crdt::Hlc;
-use crate::mutants::{Mutant, enforce};
 use crate::state::{
     Activity, Client, CutoffSubject, CutoffVector, EntryId, GrantId, KnownCutoffs, KnownWrites, RevocationMark, Sub,
     TokenOwner, View, status,
@@ -241,10 +240,7 @@ impl Requirements<'_> {
 
     /// The user has existed and been enabled without interruption since this record was made.
     pub(crate) fn owner_never_disabled(&mut self, owner: &TokenOwner) -> Validity {
-        enforce(
-            Mutant::ApiTokenOutlivesOwner,
-            self.unchanged_mark(RevocationMark::UserStatus(&owner.user), &owner.status),
-        )?;
+        self.unchanged_mark(RevocationMark::UserStatus(&owner.user), &owner.status)?;
         self.enabled_user(&owner.user, owner.sub)
     }
 

@@ -11,7 +11,6 @@ use super::siblings::{EDITABLE_KINDS, EditableKind, MergeResult};
 use crate::compact::CompactSort;
 use crate::crdt::{Cell, Dot, Hlc, NodeId, ReplicaId, Sibling};
 use crate::fault::Invalid;
-use crate::mutants::{Mutant, trigger};
 use crate::state::apps::site_host::HostIndex;
 use crate::state::store::cell_id::CellName;
 use crate::state::{
@@ -193,7 +192,7 @@ impl View {
     /// The value that deletes an object, if emptying its cell is not enough.
     pub(crate) fn deletion_marker(&self, collection: Collection) -> Option<Value> {
         let is_needed = COLLECTIONS_WITH_MARKERS.contains(&collection) && !self.pinned.is_empty();
-        trigger(Mutant::DeletionLosesMerge, is_needed).then(|| Value::from_bytes(DELETION_MARKER))
+        is_needed.then(|| Value::from_bytes(DELETION_MARKER))
     }
 
     /// Whether a removal is written even if this node has no value to remove. A peer may have added a member that

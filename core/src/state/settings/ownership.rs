@@ -11,7 +11,6 @@ use crate::compact::CollectTree;
 use crate::config::MAX_VALUE_BYTES;
 use crate::crdt::{Cell, Dot};
 use crate::fault::Invalid;
-use crate::mutants::{Mutant, enforce};
 use crate::state::{CellId, Collection, CollectionValue, Group, Scope, Value, View, status};
 
 /// Separates the object and the configuration in the ID of an ownership record.
@@ -161,7 +160,7 @@ impl View {
         let record = |id: &str| {
             let versions = self.cell(Ownership::COLLECTION, id)?.siblings();
             let versions = versions.filter_map(|sibling| sibling.value.read::<Ownership>());
-            let own = versions.filter(|it| enforce(Mutant::OwnershipByName, it.identity == identity));
+            let own = versions.filter(|it| it.identity == identity);
             Some((Ownership::parse(id)?.2.to_owned(), own.cloned().reduce(Ownership::join)?))
         };
         self.ownership_ids(kind, key).into_iter().filter_map(record).collect_tree()
@@ -177,9 +176,7 @@ impl View {
         let siblings = self.cell(collection, id).into_iter().flat_map(Cell::siblings);
         let is_marked = |dot: Dot| {
             // A configuration writes its mark directly after the value, so the mark has the next sequence number.
-            marks
-                .iter()
-                .any(|mark| enforce(Mutant::ApplyLiftsConcurrentDisabling, *mark == dot.replica.dot(dot.seq + 1)))
+            marks.iter().any(|mark| *mark == dot.replica.dot(dot.seq + 1))
         };
         siblings.map(|sibling| (sibling.value, is_marked(sibling.dot))).collect()
     }

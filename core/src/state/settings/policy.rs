@@ -11,7 +11,7 @@ use minicbor::{Decode, Encode};
 use crate::config::{Policies, TwoFactorScope};
 use crate::crdt::{Cell, latest};
 use crate::fault::Invalid;
-use crate::mutants::{Mutant, mutate, trigger};
+use crate::mutants::mutate;
 use crate::state::text::check_name;
 use crate::state::{Collection, CollectionValue, ConflictRule, Membership, ResetCounts, Sub, View};
 use crate::time::Wall;
@@ -235,7 +235,7 @@ impl View {
         }
         // After a reset the password is the only credential left, and a stolen one must not be enough to enrol a
         // factor.
-        if trigger(Mutant::EnrolmentAfterResetNeedsNoLink, self.has_factor_resets(user, sub)) {
+        if self.has_factor_resets(user, sub) {
             return Some(Enrolment::AfterReset);
         }
         let end = self.grace_end(user, now);

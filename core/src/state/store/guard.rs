@@ -2,7 +2,7 @@
 //! [`Guard`].
 
 use crate::crdt::Cell;
-use crate::mutants::{Mutant, mutate, trigger};
+use crate::mutants::mutate;
 use crate::state::attributes::Attributes;
 use crate::state::settings::general::AUDIT_RETENTION;
 use crate::state::users::external_users::AWAITING_APPROVAL_PREFIX;
@@ -194,11 +194,7 @@ pub(super) fn guard_section(state: &View, id: &str, value: Option<&Value>) -> &'
     let days = AUDIT_RETENTION.effective_value(settings);
     let is_shortened = id == AUDIT_RETENTION.section.name() && days < state.setting_value(&AUDIT_RETENTION);
     let loses_backups = id == GeneralSection::Backups.name() && state.shortens_backup_history(settings);
-    if trigger(Mutant::RetentionUnguarded, is_shortened) || loses_backups {
-        NEEDS_SETTINGS_AND_ADMIN
-    } else {
-        state.section_permissions(id)
-    }
+    if is_shortened || loses_backups { NEEDS_SETTINGS_AND_ADMIN } else { state.section_permissions(id) }
 }
 
 /// A record decides what a later, possibly more privileged, `apply` grants, restores or removes. It therefore needs the

@@ -6,7 +6,6 @@ use std::sync::{Arc, LazyLock};
 use super::cell_id::CellName;
 use crate::crdt::{Cell, Dot, Hlc, NodeId, Sibling, earliest, latest};
 use crate::crypto::{JwsAlgorithm, JwsVerifier};
-use crate::mutants::{Mutant, enforce, trigger};
 use crate::state::merge::{COLLECTIONS_WITH_COPIED_GRANTS, is_deleted};
 use crate::state::{
     CellId, Claims, Collection, CollectionValue, ConflictRule, Credential, CustomClaims, Group, Membership, Profile,
@@ -122,7 +121,7 @@ impl View {
             move |value: &Value| value.read::<T>().is_some_and(|value| value.person().is_none_or(|of| of == sub));
         let theirs = move || {
             let siblings = cell.into_iter().flat_map(Cell::siblings);
-            siblings.filter(move |sibling| enforce(Mutant::OtherPasswordOpens, is_theirs(sibling.value)))
+            siblings.filter(move |sibling| is_theirs(sibling.value))
         };
         // A value from the users file never conflicts with another value: it is ignored.
         theirs().filter(move |sibling| sibling.hlc != Hlc::LOWEST || theirs().all(|other| other.hlc == Hlc::LOWEST))
@@ -141,7 +140,7 @@ impl View {
         let all = self.all_of_person::<Credential>(*sub, user).filter_map(|sibling| sibling.value.read());
         let all: Vec<&Credential> = all.filter(|one: &&Credential| !one.is_in_directory()).collect();
         let is_contested = all.iter().any(|one| one.by_link == Some(true));
-        if trigger(Mutant::LaterPasswordWins, is_contested) { all } else { vec![last] }
+        if is_contested { all } else { vec![last] }
     }
 
     /// All members of a collection that are not denied, in the order of their ids, from `after` (exclusive) on.
@@ -184,7 +183,7 @@ impl View {
     pub fn user(&self, name: &str) -> Option<User<'_>> {
         let sub = *self.get::<Sub>(name)?;
         let profile = self.profile(name, sub)?;
-        let is_disabled = trigger(Mutant::DisabledUserServed, self.is_denied(status::USERS, name));
+        let is_disabled = self.is_denied(status::USERS, name);
         let is_disabled = is_disabled || self.contested_subject(name, sub).is_some();
         Some(User { sub, profile, is_disabled })
     }
@@ -194,7 +193,7 @@ impl View {
     fn profile(&self, name: &str, sub: Sub) -> Option<&Profile> {
         let cell = self.cell(Profile::COLLECTION, name)?;
         if let Some(merged) = self.merged_value(Profile::COLLECTION, name).and_then(Value::read::<Profile>)
-            && trigger(Mutant::LaterAddressWins, merged.sub.is_none_or(|owner| owner == sub))
+            && merged.sub.is_none_or(|owner| owner == sub)
         {
             return Some(merged);
         }
@@ -211,7 +210,7 @@ impl View {
         let is_contested = profile.email.is_some()
             && cell.siblings().nth(1).is_some()
             && self.all_of_person::<Profile>(sub, name).filter_map(|sibling| sibling.value.read()).any(contradicts);
-        if trigger(Mutant::LaterAddressWins, is_contested) {
+        if is_contested {
             return value
                 .read_restricted(|profile: &Profile| Profile { email_verified: Some(false), ..profile.clone() });
         }

@@ -8,7 +8,7 @@ use minicbor::{Decode, Encode};
 
 use crate::crdt::Cell;
 use crate::fault::Invalid;
-use crate::mutants::{Mutant, enforce, mutate, trigger};
+use crate::mutants::mutate;
 use crate::state::name::normalize_name;
 use crate::state::text::check_name;
 use crate::state::{CellId, Client, Collection, CollectionValue, Group, Sub, UserRange, View};
@@ -123,7 +123,7 @@ impl View {
     pub fn name_for_app<'a>(&'a self, client: Option<&Client>, namespace: Namespace, key: &'a str) -> &'a str {
         let is_switched = client.is_some_and(|client| client.current_names == Some(true));
         // An app may identify accounts by name, so by default a rename must not change what it receives.
-        if !enforce(Mutant::RenameReachesAllApps, is_switched) {
+        if !is_switched {
             return key;
         }
 
@@ -145,7 +145,7 @@ impl View {
         let owners = self.alias_owners(namespace, typed);
         let &(key, alias) = owners.first()?;
         // Nodes in a partition can assign one alias twice. Choosing either owner could select the wrong account.
-        let is_contested = trigger(Mutant::ContestedAliasResolves, owners.len() > 1);
+        let is_contested = owners.len() > 1;
         (!is_contested && !self.is_key_of_another(namespace, &alias.name, key)).then_some(key)
     }
 
@@ -211,7 +211,7 @@ impl View {
         let cell = self.cell(Alias::COLLECTION, &namespace.compound_id(key, name));
         let all = cell.into_iter().flat_map(Cell::siblings).filter_map(|sibling| sibling.value.read::<Alias>());
         // A later user with the same key must not inherit a deleted user's aliases.
-        let own = all.filter(|alias| enforce(Mutant::AliasInherited, alias.sub == sub));
+        let own = all.filter(|alias| alias.sub == sub);
         own.max_by_key(|&alias| (alias.number, alias.renamed, &alias.name))
     }
 

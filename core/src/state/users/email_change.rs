@@ -5,7 +5,6 @@ use minicbor::{Decode, Encode};
 
 use crate::config::Upstream;
 use crate::fault::Invalid;
-use crate::mutants::{Mutant, enforce};
 use crate::state::name::email_address;
 use crate::state::text::check_text;
 use crate::state::{
@@ -78,10 +77,7 @@ impl Revocable for (&str, &EmailChange) {
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         let (user, change) = *self;
         require.unexpired(change.expires)?;
-        enforce(
-            Mutant::EmailLinkOutlivesCutoff,
-            require.no_new_cutoffs(&EmailChange::cutoff_subjects(user), &KnownCutoffs::from_text(&change.known)),
-        )?;
+        require.no_new_cutoffs(&EmailChange::cutoff_subjects(user), &KnownCutoffs::from_text(&change.known))?;
         require.enabled_user(user, change.sub)
     }
 }
@@ -93,7 +89,7 @@ impl View {
         let pending = self.of_user::<EmailChange>(name, name)?;
         // A first address is set without a cutoff, and older builds never write one.
         let is_superseded = user.profile.email != pending.former;
-        let is_allowed = enforce(Mutant::ForbiddenAddressConfirmed, self.may_choose_address(name, &pending.address));
+        let is_allowed = self.may_choose_address(name, &pending.address);
         (is_allowed && !is_superseded && self.recorded_validity(&(name, pending), now).is_ok()).then_some(pending)
     }
 

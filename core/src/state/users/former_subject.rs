@@ -20,7 +20,7 @@ use crate::compact::CollectTree;
 use crate::config::{MAX_ID_BYTES, MAX_VALUE_BYTES};
 use crate::crdt::{Cell, DottedStore, latest};
 use crate::fault::Invalid;
-use crate::mutants::{Mutant, mutate, trigger};
+use crate::mutants::mutate;
 use crate::state::text::{MAX_NAME_BYTES, check_text};
 use crate::state::{CellId, Collection, CollectionValue, Sub, Value, View};
 
@@ -169,7 +169,6 @@ impl View {
     /// The former subjects of the user who has or had this login name and [`Sub`].
     pub fn former_subjects(&self, user: &str, sub: Sub) -> Option<&FormerSubjects> {
         mutate!(FormerSubjectIgnored, { return None });
-        mutate!(FormerSubjectInherited, { return self.get(user) });
         latest(self.all_of_person::<FormerSubjects>(sub, user), self.latest_stamp())?.value.read()
     }
 
@@ -293,5 +292,5 @@ fn cell_owners(cell: &Cell<Value>) -> impl Iterator<Item = &SubjectOwner> {
 
 /// Whether the cell also names a different or a deleted user.
 fn has_other_owner(cell: &Cell<Value>, owner: &SubjectOwner) -> bool {
-    trigger(Mutant::SharedSubjectServed, cell_owners(cell).any(|other| other.user != owner.user))
+    cell_owners(cell).any(|other| other.user != owner.user)
 }

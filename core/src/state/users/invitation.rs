@@ -14,7 +14,7 @@ use sha2::{Digest, Sha256};
 use crate::compact::{CollectTree, CompactSort};
 use crate::config::{MAX_INVITATION_GROUPS, MAX_INVITATION_USES};
 use crate::fault::Invalid;
-use crate::mutants::{Mutant, enforce, mutate, trigger};
+use crate::mutants::mutate;
 use crate::state::text::{check_name, check_text};
 use crate::state::{
     Collection, CollectionValue, CredentialKind, CredentialRejection, CutoffSubject, CutoffVector, Group,
@@ -181,21 +181,15 @@ impl Revocable for (&str, &UserInvitation) {
 
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         let (id, invitation) = *self;
-        enforce(
-            Mutant::InvitationOutlivesRevocation,
-            require.unchanged_mark(RevocationMark::Invitation(id), &KnownWrites::default()),
-        )?;
+        require.unchanged_mark(RevocationMark::Invitation(id), &KnownWrites::default())?;
         require.unexpired(invitation.expires)?;
         require.no_new_cutoffs(&[CutoffSubject::Everybody], &KnownCutoffs::from_bytes(&invitation.cutoffs))?;
         let Some(InvitationCreator { user, sub, cutoffs, role, api_token }) = &invitation.creator else {
             return Ok(());
         };
         require.enabled_administrator(user, *sub)?;
-        enforce(Mutant::InvitationOutlivesRole, require.creator_keeps_role(user, role))?;
-        enforce(
-            Mutant::InvitationOutlivesDisabling,
-            require.creator_sessions_not_revoked(user, Some(cutoffs), invitation.created),
-        )?;
+        require.creator_keeps_role(user, role)?;
+        require.creator_sessions_not_revoked(user, Some(cutoffs), invitation.created)?;
         api_token.as_ref().map_or(Ok(()), |id| require.creator_token_not_revoked(id))
     }
 }
@@ -210,11 +204,7 @@ impl Revocable for InvitationGroup<'_> {
     const KIND: CredentialKind = CredentialKind::UserInvitation;
 
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
-        enforce(
-            Mutant::InvitationGrantsRecreatedGroup,
-            require
-                .no_new_cutoffs(&[CutoffSubject::Group(self.group)], &KnownCutoffs::from_bytes(self.known_cutoffs)),
-        )
+        require.no_new_cutoffs(&[CutoffSubject::Group(self.group)], &KnownCutoffs::from_bytes(self.known_cutoffs))
     }
 }
 
@@ -232,7 +222,7 @@ impl View {
         let is_used_up = || self.invitation_use_ids(id).count() >= invitation.max_uses as usize;
         match self.recorded_validity(&(id, invitation), now) {
             Err(CredentialRejection::Revoked) if self.is_denied(status::INVITATIONS, id) => InvitationStatus::Revoked,
-            _ if trigger(Mutant::InvitationLimitIgnored, is_used_up()) => InvitationStatus::UsedUp,
+            _ if is_used_up() => InvitationStatus::UsedUp,
             Err(CredentialRejection::Expired) => InvitationStatus::Expired,
             Err(_) => InvitationStatus::Invalidated,
             Ok(()) => InvitationStatus::Open,
@@ -264,7 +254,7 @@ impl View {
     /// Whether an invitation may add users to this group. The administrator and help desk groups are excluded.
     pub fn may_invite_to_group(&self, group: &str) -> bool {
         let grants_role = group == self.admin_group() || group == self.helper_group();
-        enforce(Mutant::InvitationGrantsRole, !grants_role)
+        !grants_role
     }
 
     /// The IDs of the cells that record an invitation's uses.

@@ -7,7 +7,6 @@ use unicode_normalization::UnicodeNormalization;
 use unicode_normalization::char::is_combining_mark;
 
 use crate::fault::{Invalid, Message};
-use crate::mutants::{Mutant, trigger};
 use crate::state::name::{check_visible, is_same_name, new_login_name, normalize_name};
 use crate::state::text::{check_name, check_path_segment};
 use crate::state::{
@@ -246,7 +245,7 @@ impl View {
 
     fn has_revocation_mark(&self, mark: RevocationMark<'_>) -> bool {
         let (collection, id) = mark.cell();
-        trigger(Mutant::DeletedNameClaimed, self.value(collection, &id).is_some())
+        self.value(collection, &id).is_some()
     }
 
     /// Whether a username spells a user's display name, as `gina.may` does for Gina May.

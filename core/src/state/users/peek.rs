@@ -4,7 +4,6 @@
 use std::borrow::Cow;
 
 use crate::codec;
-use crate::mutants::{Mutant, trigger};
 use crate::state::settings::merged_section::DIRECTORY_SOURCE_NAME;
 use crate::state::{CollectionValue, Credential, Profile, Sub, UpstreamIdentity, View, status};
 
@@ -54,7 +53,7 @@ impl View {
     /// [active](View::is_active_user).
     pub(crate) fn peek_enabled_user(&self, name: &str) -> Option<(Sub, Box<Cow<'_, Profile>>)> {
         let sub = *self.get::<Sub>(name).filter(|_| !self.is_denied(status::USERS, name))?;
-        if trigger(Mutant::LdapListsEndedAccounts, self.has_lost_external_account(name)) {
+        if self.has_lost_external_account(name) {
             return None;
         }
         if self.contested_subject(name, sub).is_some() {

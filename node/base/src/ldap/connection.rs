@@ -8,7 +8,6 @@ use std::time::Duration;
 use symbolon_core::apps::ldap::{
     Bind, Binding, Dn, LdapResult, ResultCode, RootOptions, START_TLS, Tree, check_available,
 };
-use symbolon_core::mutants::{Mutant, trigger};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
@@ -163,7 +162,7 @@ impl Connection {
 
     async fn handle_request(&mut self, Request { id, tag, operation }: Request<'_>) -> io::Result<NextAction> {
         // Any bind, however it fails, ends the previous identity (RFC 4513, section 4).
-        if trigger(Mutant::LdapFailedBindKeepsIdentity, tag == tag::BIND) {
+        if tag == tag::BIND {
             self.binding = None;
         }
         let mut next = NextAction::ReadNextRequest;

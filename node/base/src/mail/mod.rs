@@ -12,7 +12,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use symbolon_core::mutants::{Mutant, trigger};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot, watch};
 
@@ -177,7 +176,7 @@ impl Mailer {
                 if let Some(first) = first.take() {
                     first.send(outcome == Some("failed")).ok();
                 }
-                let Some(delay) = delays.next().filter(|_| trigger(Mutant::MailNotRetried, outcome.is_none())) else {
+                let Some(delay) = delays.next().filter(|_| outcome.is_none()) else {
                     recipients.send_modify(|all| _ = all.remove(&number));
                     return queued.finish(outcome.unwrap_or("failed"), &problem);
                 };

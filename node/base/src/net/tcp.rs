@@ -8,7 +8,6 @@ use std::net::SocketAddr;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use symbolon_core::mutants::{Mutant, trigger};
 use tokio::net::{TcpStream, ToSocketAddrs, lookup_host};
 
 use super::resolver;
@@ -64,7 +63,7 @@ where
         if attempts.is_empty() {
             return Err(error);
         }
-        let has_next = trigger(Mutant::SilentAddressBlocksHost, !untried.is_empty());
+        let has_next = !untried.is_empty();
         tokio::select! {
             biased;
             outcome = poll_fn(|context| take_finished(&mut attempts, context)) => match outcome {

@@ -9,7 +9,6 @@ use axum::extract::{RawQuery, Request};
 use axum::response::Response;
 use serde_json::{Value, json};
 use symbolon_core::admin::{EditClient, EditTarget, Precondition, SetDenial};
-use symbolon_core::mutants::mutate;
 use symbolon_core::request::{Actor, Receipt};
 use symbolon_core::state::{Client, CollectionValue, DenialReason, Group, View};
 use symbolon_http::admin::effective_rule;
@@ -242,7 +241,7 @@ impl AccessSummary {
     fn rule(&self) -> Value {
         let groups = match self.who {
             "all" => Value::Null,
-            "nobody" => mutate!(ConsoleDenyAllAllowsAll, json!([]), { Value::Null }),
+            "nobody" => json!([]),
             _ => json!(self.group_names()),
         };
         json!({ "for": groups, "second_factor": self.needs_second_factor.then_some("required") })

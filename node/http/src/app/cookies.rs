@@ -3,7 +3,6 @@
 use hyper::HeaderMap;
 use hyper::header::{COOKIE, HeaderValue};
 use symbolon_base::formats::headers::split_header;
-use symbolon_core::mutants::{Mutant, trigger};
 use zeroize::Zeroizing;
 
 use crate::app::App;
@@ -42,7 +41,7 @@ impl App {
         max_age_s: Option<u64>,
     ) -> HeaderValue {
         let max_age = max_age_s.map(|seconds| format!("; Max-Age={seconds}")).unwrap_or_default();
-        let is_https = trigger(Mutant::CookieInsecureBehindProxy, self.origin.starts_with("https://"));
+        let is_https = self.origin.starts_with("https://");
         let secure = if self.over_tls || is_https { "; Secure" } else { "" };
         let text = format!("{name}={value}; HttpOnly; SameSite={same_site}{secure}; Path=/{max_age}");
         let mut cookie = HeaderValue::try_from(&*Zeroizing::new(text)).expect("a sealed cookie is base64url");

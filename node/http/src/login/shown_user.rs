@@ -6,7 +6,6 @@
 
 use axum::response::Response;
 use hyper::StatusCode;
-use symbolon_core::mutants::{Mutant, trigger};
 
 use crate::middleware::error::ApiError;
 use crate::middleware::read::FormFields;
@@ -35,5 +34,5 @@ pub(crate) fn check_query(query: Option<&str>, user: &str) -> Result<(), ApiErro
 }
 
 fn mismatched_user<'a>(shown: Option<&'a str>, user: &str) -> Option<&'a str> {
-    shown.filter(|shown| trigger(Mutant::ShownUserUnchecked, *shown != user))
+    shown.filter(|shown| *shown != user)
 }

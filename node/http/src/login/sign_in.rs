@@ -17,7 +17,6 @@ use symbolon_core::login::{
     RenewedSession, SecondFactorOptions, Session, SetPasswordByLink, TRUSTED_BROWSER_TTL_MS, TrustBrowser,
     VerifySecondFactor, audit_user_name,
 };
-use symbolon_core::mutants::{Mutant, enforce};
 use symbolon_core::oauth::{IsKnownBrowser, RememberBrowser};
 use symbolon_core::request::{Actor, Question, WriteConcern, try_from_view};
 use symbolon_core::state::DenialReason;
@@ -322,7 +321,7 @@ impl SignInContext<'_> {
         let logged_in = match self.session_kind {
             SessionKind::ApiClient | SessionKind::Tokens => logged_in,
             kind @ (SessionKind::Browser | SessionKind::Persistent) => {
-                let stays = enforce(Mutant::SessionAlwaysPersistent, kind == SessionKind::Persistent);
+                let stays = kind == SessionKind::Persistent;
                 let request = IssueBrowserSession { session: logged_in.session, stays };
                 app.execute(self.actor(), request, None).await?.0?
             }
@@ -377,8 +376,7 @@ pub(crate) struct Cookies(Vec<HeaderValue>);
 impl Cookies {
     /// Without "Stay signed in" the session cookie has no lifetime, so the browser discards it when it closes.
     fn new(app: &App, cookie: &str, remaining_s: u64, stays: bool) -> Cookies {
-        let is_persistent = enforce(Mutant::CookieOutlivesBrowser, stays);
-        Cookies(vec![session_cookie(app, cookie, is_persistent.then_some(remaining_s))])
+        Cookies(vec![session_cookie(app, cookie, stays.then_some(remaining_s))])
     }
 
     /// Replaces the session cookie outside a sign-in. The cookie itself records whether the user stays signed in.

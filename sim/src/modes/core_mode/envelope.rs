@@ -11,7 +11,6 @@ use symbolon_core::crypto::{
 };
 use symbolon_core::envelope::{Cms, Envelope, Frame, MAX_BODY_BYTES, Packet, SealError};
 use symbolon_core::fault::Reject;
-use symbolon_core::mutants::{self, Mutant};
 use symbolon_core::wire::packet;
 
 use crate::checks;
@@ -89,7 +88,7 @@ impl Frame for ParsedFrame<'_> {
         _: &Crypto,
         own: &dyn DecapsulationKey,
     ) -> Result<Packet, Reject> {
-        if !pinned.verify(self.signed, &self.signature) && !mutants::on(Mutant::SignatureUnchecked) {
+        if !pinned.verify(self.signed, &self.signature) {
             return Err(Reject::BadSignature);
         }
         if key_id(own.public()) != self.recipient {

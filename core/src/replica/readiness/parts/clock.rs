@@ -14,7 +14,7 @@ use std::time::Duration;
 use crate::config::{CLOCK_SETTLING_TIME, MAX_CLOCK_CORRECTION};
 use crate::crdt::{Hlc, HybridClock};
 use crate::gossip::{ClockVote, Gossip, Peer};
-use crate::mutants::{Mutant, mutate, trigger};
+use crate::mutants::mutate;
 use crate::time::{Now, Tick, TimeSource, Wall};
 use crate::wire::row::MetaRow;
 
@@ -227,8 +227,7 @@ impl Clock {
         let outvoted = tally.opposing * 2 > members || (!self.is_proven && tally.proven_opposing >= tally.agreeing);
         let outvoted = mutate!(OneVoteOutvotes, outvoted, { outvoted || tally.opposing * 2 >= members });
         self.is_tied = !outvoted && tally.opposing >= tally.agreeing;
-        let is_stable =
-            trigger(Mutant::StableClockDistrusted, now.tick.since(self.stable_since) >= CLOCK_SETTLING_TIME);
+        let is_stable = now.tick.since(self.stable_since) >= CLOCK_SETTLING_TIME;
         let is_credible = std::mem::take(&mut self.is_operator_accepted)
             || has_majority
             || (is_stable && is_plausible && !outvoted);

@@ -75,7 +75,7 @@ impl RecoveryState {
         let awaited_since = mark.map(|_| now);
         // Without a cluster key, no node can have been expelled.
         let may_list_expelled = loaded.meta.has_restored_members && config.cluster_key.is_some() && mark.is_some();
-        let member_check = trigger(Mutant::RestoredMembersTrusted, may_list_expelled).then(MemberCheck::default);
+        let member_check = may_list_expelled.then(MemberCheck::default);
         let is_behind = loaded.external_position > Some(WritePosition::of(&loaded.meta));
         let is_restored = loaded.meta.put_back.is_some();
         let has_never_joined = record.is_joining && loaded.pinned.is_empty();
@@ -202,7 +202,7 @@ impl RecoveryState {
 fn initial_recovery_mark(loaded: &LoadedState, node: NodeId, record: Option<&ImportRecord>) -> Option<RecoveryMark> {
     let is_joining = record.is_some_and(|record| record.is_joining);
     let has_never_joined = is_joining && loaded.pinned.is_empty();
-    if trigger(Mutant::RestoredDatabaseUnmarked, loaded.meta.put_back.is_some() && !has_never_joined) {
+    if loaded.meta.put_back.is_some() && !has_never_joined {
         return Some(RecoveryMark::Restored);
     }
     // Only a replica stores statements beside the identity, so they reveal the loss on a node that an older build ran.

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::mutants::{Mutant, enforce, mutate};
+use crate::mutants::mutate;
 use crate::state::{ClaimStatus, CodeClaim, GrantId, REDEMPTION_BYTES, Sub};
 use crate::time::Tick;
 
@@ -62,7 +62,7 @@ impl OpenCodes {
         });
         // The same redemption is granted again, because a forwarding node retries when a reply is lost.
         let is_first = *code.redemption.get_or_insert(claim.redemption) == claim.redemption;
-        if enforce(Mutant::SpentCodeGranted, is_first) { ClaimStatus::Granted } else { ClaimStatus::Spent }
+        if is_first { ClaimStatus::Granted } else { ClaimStatus::Spent }
     }
 
     fn remove_expired(&mut self, now: Tick) {

@@ -11,7 +11,6 @@ use symbolon_base::ports::BoxFuture;
 use symbolon_base::runtime::task;
 use symbolon_core::apps::ldap::{Bind, BindFault, Binding, ConfirmBind, Dn, LdapResult, ResultCode, TreePosition};
 use symbolon_core::login::{AppPasswordDenial, LogIn, audit_client_id, audit_user_name};
-use symbolon_core::mutants::{Mutant, enforce};
 use symbolon_core::oauth::Authorize;
 use symbolon_core::request::{Actor, Context, Outcome, Question, Unavailable};
 use tokio::sync::Semaphore;
@@ -111,7 +110,7 @@ impl BindHandler {
         let _permit = tokio::time::timeout(QUEUE_TIMEOUT, self.check_slots.acquire()).await.map_err(|_| BUSY)?;
         let (refill_ms, now) = (GUESS_REFILL_MS * self.app.node_count(), self.app.clock.now().tick);
         // The attempt is counted in advance, so that concurrent guesses cannot exceed the limit.
-        if !enforce(Mutant::LdapGuessesUnlimited, self.failures.try_acquire(user.clone(), refill_ms, now)) {
+        if !self.failures.try_acquire(user.clone(), refill_ms, now) {
             self.record_failure(actor, &bind.dn, RATE_LIMITED.message);
             return Err(RATE_LIMITED);
         }

@@ -5,7 +5,6 @@
 
 use rusqlite::{Connection, OptionalExtension};
 use symbolon_core::crdt::Digest;
-use symbolon_core::mutants::{Mutant, trigger};
 use symbolon_core::replica::{Row, Table};
 use symbolon_core::wire::row::{META_KEY, VERSION};
 
@@ -58,7 +57,7 @@ impl Checksums {
             return Err(corruption_error("the meta row is missing"));
         }
         // The checksums are absent after a write by an older build, which is not damage.
-        if trigger(Mutant::RowChecksumIgnored, self.stored.is_some_and(|stored| stored != self.actual)) {
+        if self.stored.is_some_and(|stored| stored != self.actual) {
             return Err(corruption_error("the data does not match its stored checksum"));
         }
         Ok(())

@@ -13,7 +13,6 @@ use symbolon_base::permissions::OTHERS_BITS;
 use symbolon_base::ports::{
     AuditExtent, AuditLog, AuditSearch, Clock, DiskSpace, Storage, Store, StoreError, StoreReport,
 };
-use symbolon_core::mutants::{Mutant, trigger};
 use symbolon_core::replica::{DecodedRow, RecoveredRows, Row, Table};
 use symbolon_core::wire::position::WritePosition;
 use symbolon_core::wire::row;
@@ -351,9 +350,7 @@ pub(super) fn classify_error(path: &Path, source: rusqlite::Error) -> StoreError
         _ if source.sqlite_error().is_some_and(|error| error.extended_code.get() == ffi::SQLITE_IOERR_SHORT_READ) => {
             StoreError::Damaged { path: path.to_owned(), source: corruption_error("the file is truncated") }
         }
-        _ if trigger(Mutant::RowDamageUnrecognized, is_schema_mismatch(&source)) => {
-            StoreError::Damaged { path: path.to_owned(), source }
-        }
+        _ if is_schema_mismatch(&source) => StoreError::Damaged { path: path.to_owned(), source },
         _ => StoreError::Sqlite { path: path.to_owned(), source },
     }
 }

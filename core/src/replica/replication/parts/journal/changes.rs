@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::{DeferredEffect, Journal, RecordRewrite};
 use crate::crdt::{Changes, Delta, Hlc, MAX_SEQ, NodeId, ReplicaId, VersionVector};
 use crate::fault::Reject;
-use crate::mutants::{Mutant, mutate, perform, trigger};
+use crate::mutants::mutate;
 use crate::replica::{Row, Table};
 use crate::state::{
     CellId, CollectionValue, EntryId, EntryKind, EntryValue, MAX_UNKNOWN_VALUES, NodeRecord, PinnedPeer, Value,
@@ -68,9 +68,7 @@ impl Journal {
     /// Records the cells and vector entries that a merge changed, so that they are written.
     pub(crate) fn mark_merged_dirty(&mut self, cells: &[CellId], before: &VersionVector) {
         cells.iter().for_each(|key| self.invalidate_dependents(key));
-        perform!(SettingsAppliedOnlyLocally, {
-            cells.iter().for_each(|key| self.head.update_settings_index(key));
-        });
+        cells.iter().for_each(|key| self.head.update_settings_index(key));
         self.pending.cells.extend_from_slice(cells);
         self.pending.triggers.peer_changes = true;
         self.mark_vector_dirty(before, false);
@@ -124,11 +122,9 @@ impl Journal {
         let added = self.head.entries.insert(expiry, id, value);
         if let Some(expiry) = self.head.entries.expiry(&id).filter(|_| added) {
             self.purged.entries.remove(&id);
-            perform!(RevocationNotStored, {
-                // Store the merged value, which may differ from the one that was passed in.
-                let value = self.head.entries.get(&id).map(|value| row::encode_entry(expiry, value));
-                self.put_row(Table::Expiring, row::entry_key(id), value);
-            });
+            // Store the merged value, which may differ from the one that was passed in.
+            let value = self.head.entries.get(&id).map(|value| row::encode_entry(expiry, value));
+            self.put_row(Table::Expiring, row::entry_key(id), value);
             self.pending.roster_dirty |= id.kind == EntryKind::STATEMENT;
             let triggers = &mut self.pending.triggers;
             *(match local {
@@ -251,7 +247,7 @@ impl Journal {
         let bytes = line.to_bytes();
         let replicated = line.entry_id.as_ref().and_then(|_| AuditKey::from_encoded(now.0 as i64, &bytes));
         // Peers would ignore a larger entry, and it could fill a frame.
-        if trigger(Mutant::AuditEntryNotSent, replicated.is_some() && bytes.len() <= audit::MAX_ENTRY_BYTES) {
+        if replicated.is_some() && bytes.len() <= audit::MAX_ENTRY_BYTES {
             self.head.recent_audit.push(now, &bytes);
             self.pending.triggers.local = true;
         }

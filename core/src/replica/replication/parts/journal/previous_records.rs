@@ -13,7 +13,6 @@ use crate::config::{MAX_FORMER_INCARNATIONS, RECORD_LEASE};
 use crate::crdt::{Incarnation, NodeId};
 use crate::crypto::JwsAlgorithm;
 use crate::keys::MAX_ACCESS_TTL;
-use crate::mutants::{Mutant, trigger};
 use crate::replica::Table;
 use crate::state::{KeyStage, NodeRecord, PublishedKey, View};
 use crate::time::Wall;
@@ -44,8 +43,7 @@ impl Journal {
         let is_required = |key| is_missing(key) && last_token_expiry_of(&self.head, record, key) > now;
         let is_revived = |key: &PublishedKey| is_unretired(key) && is_retired_in(record, key);
         current.incarnation != record.incarnation
-            && (es256_keys(record).any(is_required)
-                || trigger(Mutant::LaterIncarnationUnheard, es256_keys(current).any(is_revived)))
+            && (es256_keys(record).any(is_required) || es256_keys(current).any(is_revived))
     }
 
     /// Drops records that are no longer needed, for one node or for all. For one node, it also drops the oldest

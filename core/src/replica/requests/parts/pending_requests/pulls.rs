@@ -6,7 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::PendingRequests;
 use crate::config::{MAX_PULLS, PULL_BURST, PULL_NEGATIVE_TTL, PULL_TIMEOUT};
 use crate::crdt::NodeId;
-use crate::mutants::{Mutant, enforce, trigger};
 use crate::replica::CallId;
 use crate::replica::requests::decide::UndecidedRequest;
 use crate::request::Actor;
@@ -80,7 +79,7 @@ impl PendingPull {
     }
 
     fn needs_peer_response(&self) -> bool {
-        enforce(Mutant::DeadPeerAwaited, self.wanted.of_all || self.wanted.quorum == LookupQuorum::AtLeastOne)
+        self.wanted.of_all || self.wanted.quorum == LookupQuorum::AtLeastOne
     }
 
     /// Stops waiting for a peer. `was_ahead` is true if it has data that is still missing here.
@@ -95,7 +94,7 @@ impl PendingPull {
     pub(crate) fn skip_peers(&mut self, peers: &[NodeId]) {
         let leaves_no_response = self.response_count == 0 && peers.len() == self.awaited_peers.len();
         let is_required = self.wanted.of_all || (self.needs_peer_response() && leaves_no_response);
-        if trigger(Mutant::DeadPeerAwaited, !is_required) {
+        if !is_required {
             peers.iter().for_each(|node| self.stop_waiting_for(*node, false));
         }
     }
