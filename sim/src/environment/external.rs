@@ -1,4 +1,4 @@
-//! Simulates the external servers that a node contacts during scripts: the mail server, the directory and the apps'
+//! Simulates the external servers that a node contacts during the workload: the mail server, the directory and the apps'
 //! logout endpoints.
 
 use std::collections::BTreeSet;
@@ -21,9 +21,6 @@ use super::kerberos::ticket_owner;
 use super::smtp::{self, MailFault};
 use crate::plan::Plan;
 
-/// Short, so that an operation can wait for several rechecks.
-const RECHECK_INTERVAL: Duration = Duration::from_millis(300);
-
 /// Accepts and stores everything that one node sends to other servers.
 #[derive(Default)]
 pub(crate) struct ExternalServices {
@@ -36,8 +33,6 @@ pub(crate) struct ExternalServices {
     smtp: Option<Arc<Settings>>,
     mail_fault: Mutex<Option<MailFault>>,
     mail_attempts: Mutex<Vec<Arc<Message>>>,
-    /// Whether rechecks run only on request, and the directory's faults affect only them.
-    has_manual_rechecks: bool,
 }
 
 /// Restores the directory when it is dropped.
@@ -52,7 +47,7 @@ impl Drop for DirectoryFaultGuard<'_> {
 impl ExternalServices {
     pub(crate) fn new(plan: &Plan) -> ExternalServices {
         let smtp = plan.has_workload().then(|| Arc::new(config_file::parse_settings("node", &smtp::SMTP_ENV)));
-        ExternalServices { smtp, has_manual_rechecks: plan.has_workload(), ..ExternalServices::default() }
+        ExternalServices { smtp, ..ExternalServices::default() }
     }
 
     /// Injects a directory fault until the guard is dropped. Returns `None` if another fault is active.
@@ -155,7 +150,7 @@ impl Acceptor for ExternalServices {
 
 impl Directory for ExternalServices {
     fn attest(&self, query: DirectoryQuery) -> BoxFuture<Option<DirectoryResponse>> {
-        let is_unaffected = self.has_manual_rechecks && !matches!(query, DirectoryQuery::Person { .. });
+        let is_unaffected = !matches!(query, DirectoryQuery::Person { .. });
         let state = if is_unaffected { DirectoryState::Normal } else { self.directory() };
         Box::pin(ready(Some(state.respond_to_query(&query))))
     }
@@ -165,7 +160,8 @@ impl Directory for ExternalServices {
     }
 
     fn recheck_interval(&self) -> Option<Duration> {
-        (!self.has_manual_rechecks).then_some(RECHECK_INTERVAL)
+        // Operations request each recheck, so that the model knows of it.
+        None
     }
 
     fn survey(&self) -> Option<Box<dyn DirectoryScan>> {

@@ -105,8 +105,6 @@ pub(crate) struct NameTable {
     replacements: Vec<(String, String)>,
     /// Texts that stand for items, each with the item and its description.
     items: BTreeMap<String, (Index, String)>,
-    /// The random names that scripts have given to users and groups, in order of appearance.
-    random_names: Vec<String>,
 }
 
 impl NameTable {
@@ -116,27 +114,9 @@ impl NameTable {
             return *index;
         }
         let index = self.subjects.len();
-        let readable = self.number_random_names(name);
-        self.subjects.push(readable);
+        self.subjects.push(name.to_owned());
         self.indices.insert(name.to_owned(), index);
         index
-    }
-
-    /// Replaces each name of the form `id-HEX` by `temp1`, `temp2` and so on.
-    fn number_random_names(&mut self, text: &str) -> String {
-        let mut output = text.to_owned();
-        for word in
-            text.split([' ', ',', '(', ')', '\'']).filter(|word| word.strip_prefix("id-").is_some_and(is_random_hex))
-        {
-            let index = self.random_names.iter().position(|known| known == word).unwrap_or(self.random_names.len());
-            let name = format!("temp{}", index + 1);
-            if index == self.random_names.len() {
-                self.random_names.push(word.to_owned());
-                self.add_replacement(word, &name);
-            }
-            output = output.replace(word, &name);
-        }
-        output
     }
 
     /// From now on `text` is replaced by `by`, the name of a node or an expiring entry.

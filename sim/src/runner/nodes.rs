@@ -102,12 +102,12 @@ pub trait Nodes {
     fn clog(&mut self, links: &[(usize, usize)]);
     /// Ends one clog of each of these links.
     fn unclog(&mut self, links: &[(usize, usize)]);
-    /// Whether [`Nodes::mend_all`] would end a fault.
+    /// Whether [`Nodes::heal_all`] would end a fault.
     fn has_link_faults(&self) -> bool {
         true
     }
     /// Heals the network: ends all cuts and clogs.
-    fn mend_all(&mut self);
+    fn heal_all(&mut self);
     /// A recorded gossip frame, `back` frames before the latest one that was sent.
     fn heard(&self, back: u64) -> Option<Vec<u8>>;
     /// An attacker sends an old frame again.

@@ -122,7 +122,7 @@ pub fn heal(cluster: &mut dyn SimulatedCluster) {
     cluster.with_recorder(|recorder| recorder.add_entry(None, Entry::Heal));
     cluster.run_mut().healed = true;
     cluster.clear_up();
-    cluster.mend_all();
+    cluster.heal_all();
     let plan = cluster.run().plan.clone();
     let nodes = 0..plan.nodes.len();
     for (node, reason) in nodes.clone().filter_map(|node| Some((node, plan.exclusion_reason(node)?))) {

@@ -93,7 +93,7 @@ impl Recorder {
         if is_scratch_name(self.names.name(object)) {
             return;
         }
-        // A script also sends requests to peers, but never runs concurrently with another operation.
+        // A sequence also sends requests to peers.
         let mut candidates = self.steps_on(node, &self.open_requests);
         if candidates.is_empty() {
             candidates.extend(&self.open_operations);

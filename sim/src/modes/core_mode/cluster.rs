@@ -199,7 +199,7 @@ impl Nodes for CoreWorld<'_> {
         (0..self.nodes.len()).any(|node| !self.faults(node).blocked.is_empty())
     }
 
-    fn mend_all(&mut self) {
+    fn heal_all(&mut self) {
         self.with_recorder(|recorder| recorder.record_heal(None));
         self.cut.clear();
         self.clogged.clear();

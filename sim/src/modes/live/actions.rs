@@ -276,7 +276,7 @@ impl Nodes for JobQueue {
             .is_some_and(|network| (0..self.plan().nodes.len()).any(|node| network.has_link_fault(node)))
     }
 
-    fn mend_all(&mut self) {
+    fn heal_all(&mut self) {
         self.change_links(|faults| *faults = LiveLinkFaults::default());
     }
 

@@ -294,7 +294,7 @@ impl Nodes for TurmoilWorld {
     }
 
     /// Ends all cuts and clogs, and removes all attackers from links.
-    fn mend_all(&mut self) {
+    fn heal_all(&mut self) {
         self.with_recorder(|recorder| recorder.record_heal(None));
         self.cut.clear();
         self.network.state().clogged.clear();

@@ -45,7 +45,7 @@ pub(super) struct HostState {
     pub receivers: Receivers,
     pub tally: NamedCounters,
     pub outside: Arc<ExternalServices>,
-    /// Whether the node has a mail server and a directory, which scripts and the mixed workload need.
+    /// Whether the node has a mail server and a directory, which the workload needs.
     pub has_services: bool,
     pub suspension: Suspension,
     keys: Mutex<IdentityKeys>,

@@ -95,7 +95,7 @@ impl ActionDefinition for Heal {
     fn action(&self) -> Action<'_> {
         Action::new("heal all links").once().with_effect(move |nodes, _| {
             let impact = Impact::applied_if(nodes.has_link_faults(), "no link has a fault");
-            nodes.mend_all();
+            nodes.heal_all();
             impact
         })
     }
