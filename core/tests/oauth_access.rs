@@ -1,6 +1,8 @@
 //! Tests that a user who may not use an app sees a denial instead of a code, and that the app's existing tokens
 //! reveal nothing about them.
 
+use serde_json::json;
+use symbolon_core::admin::EditClient;
 use symbolon_core::oauth::{Authorization, GrantedTokens, Introspection, IssueToken, TokenReply};
 use symbolon_core::state::{
     AppDenial, AppRule, Authenticator, Client, ClientAuthMethod, DenialReason, ExchangeRule, SecondFactor,
@@ -134,4 +136,18 @@ fn token_of_another_app_does_not_pass_the_rule_of_its_audience() {
     assert_eq!(claims(&after.access_token)["aud"], "web");
     let code = flow.code();
     assert_eq!(flow.redeem(&code, "&resource=payroll").err(), Some("invalid_target"));
+}
+
+#[test]
+fn editing_other_fields_keeps_the_second_factor_requirement() {
+    let mut flow = Flow::new();
+    for profile in [json!({ "second_factor": "required" }), json!({ "for": null }), json!({ "client_name": "New" })] {
+        let edit = EditClient { id: "web".into(), profile };
+        let (answer, changes) = flow.world.run(&edit, |work| panic!("{work:?}"));
+        answer.expect("the edit is valid");
+        flow.world.apply_cell_changes(changes);
+
+        let Authorization::Barred(page) = flow.authorize(&flow.query(""), true) else { panic!("{}", edit.profile) };
+        assert_eq!(page.why, DenialReason::NoSecondFactor);
+    }
 }

@@ -7,7 +7,7 @@ use symbolon_core::oauth::{
     Authorization, Authorize, ConsentPrompt, GrantConsent, PushRequest, RevokeConsent, pkce_challenge,
 };
 use symbolon_core::request::{Change, Outcome, Question, WorkResults};
-use symbolon_core::state::{Client, Consent, CutoffSubject, CutoffVector, DataKey};
+use symbolon_core::state::{Client, Consent, CutoffSubject, CutoffVector, DataKey, Profile, Sub};
 
 use crate::oauth_fixture::flow::{APP_REDIRECT_URI, EVA, Flow, VERIFIER, client_request, now_plus_s};
 use crate::oauth_fixture::*;
@@ -303,4 +303,33 @@ fn logo_is_shown_only_for_trusted_apps() {
     assert_eq!(consent_prompt(&flow, &query).app.logo_uri.as_deref(), Some("https://app.example/logo.png"));
     flow.world.edit_client("web", |web| web.is_self_registered = Some(true));
     assert_eq!(consent_prompt(&flow, &query).app.logo_uri, None, "anybody may have registered it");
+}
+
+#[test]
+fn approved_request_yields_no_code_for_another_user_or_more_scopes() {
+    let mut flow = Flow::new();
+    flow.world.edit_client("web", |web| web.consent_required = Some(true));
+    let prompt = consent_prompt(&flow, &flow.query(""));
+    let approved = give_consent(&mut flow, &prompt).expect("the page was shown");
+    assert_eq!(flow.redirect_params(&approved, true)[0].0, "code");
+
+    let wider = approved.replace("email+read", "email+read+phone");
+    assert!(matches!(flow.authorize(&wider, true), Authorization::Consent(_)));
+
+    let adam = Sub([8; 16]);
+    flow.world.put("adam", &Profile::default());
+    flow.world.put("adam", &adam);
+    flow.cookie = flow.world.issue_session("adam", adam, &["pwd"]).0;
+    assert_eq!(consent_prompt(&flow, &approved).user, "adam");
+}
+
+#[test]
+fn code_cannot_be_redeemed_for_other_authorization_details() {
+    let mut flow = Flow::new();
+    flow.world.edit_client("web", |web| web.authorization_details_types = vec!["payment".to_owned()]);
+    let payment = |amount: u64| format!(r#"&authorization_details=[{{"type":"payment","amount":{amount}}}]"#);
+    let code = flow.consented_code(&flow.query(&payment(5)));
+
+    assert_eq!(flow.redeem(&code, &payment(500)).err(), Some("invalid_authorization_details"));
+    assert!(flow.redeem(&code, &payment(5)).is_ok());
 }

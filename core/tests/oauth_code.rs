@@ -3,7 +3,9 @@
 use serde_json::Value as Json;
 use symbolon_core::crdt::{Incarnation, NodeId, ReplicaId};
 use symbolon_core::login::OpenSession;
-use symbolon_core::oauth::{Authorization, BearerError, ClientRequest, ConfirmSignIn, Form, Revoke, discovery};
+use symbolon_core::oauth::{
+    Authorization, BearerError, ClientRequest, ConfirmSignIn, Form, Revoke, discovery, pkce_challenge,
+};
 use symbolon_core::request::{Change, Outcome};
 use symbolon_core::state::{Client, CutoffSubject, CutoffVector, EntryId, EntryValue, Profile, Sub, status};
 use symbolon_core::time::Wall;
@@ -88,6 +90,7 @@ fn an_app_learns_who_signed_in() {
     let tokens = flow.redeem(&code, "").expect("the code is the app's");
     let id = claims(tokens.id_token.as_deref().expect("openid was asked for"));
     assert_eq!((&id["aud"], &id["nonce"], &id["sub"]), (&"web".into(), &"n1".into(), &EVA.to_string().into()));
+    assert_eq!(id["iss"], ISSUER);
     assert_eq!(id["auth_time"], NOW.seconds());
     assert_eq!(tokens.scope.as_deref(), Some("email openid read"));
     let info = flow.userinfo(&tokens).expect("the token is good");
@@ -149,6 +152,7 @@ fn redemption_without_proof_neither_uses_nor_revokes_the_code() {
         (&web, format!("redirect_uri={APP_REDIRECT_URI}&code_verifier={VERIFIER}2")),
         (&web, format!("redirect_uri={APP_REDIRECT_URI}2&code_verifier={VERIFIER}")),
         (&web, format!("code_verifier={VERIFIER}")),
+        (&web, format!("redirect_uri={APP_REDIRECT_URI}&code_verifier={}", pkce_challenge(VERIFIER))),
         ("", format!("client_id=phone&{right}")),
     ] {
         assert_eq!(flow.redeem_as(who, &code, &form).expect_err("not proven"), "invalid_grant", "{form}");
@@ -288,4 +292,47 @@ fn app_can_require_reauthentication() {
     assert!(!asks(&flow, &proven, true));
     let proof = proven.strip_prefix(&again).expect("the proof stands last");
     assert!(asks(&flow, &format!("{}{proof}", flow.query("&prompt=login&max_age=5")), true));
+}
+
+#[test]
+fn code_for_one_resource_cannot_be_redeemed_for_another_of_the_client() {
+    let mut flow = Flow::new();
+    flow.world.edit_client("web", |web| web.audience = vec!["https://a.example".into(), "https://b.example".into()]);
+    let code = flow.redirect_params(&flow.query("&resource=https://a.example"), true).swap_remove(0).1;
+
+    assert_eq!(flow.redeem(&code, "&resource=https://b.example").err(), Some("invalid_target"));
+    let tokens = flow.redeem(&code, "").expect("the code is unused");
+    assert_eq!(claims(&tokens.access_token)["aud"], "https://a.example");
+}
+
+#[test]
+fn id_token_has_the_time_of_the_sign_in_and_the_lifetime_of_the_access_token() {
+    let mut flow = Flow::new();
+    flow.world.edit_client("web", |web| web.access_token_ttl_s = Some(120));
+    flow.world.now = now_plus_s(1000);
+
+    let id = claims(&flow.tokens().id_token.expect("an ID token"));
+    assert_eq!(id["auth_time"], NOW.seconds());
+    assert_eq!(id["exp"], now_plus_s(1120).seconds());
+}
+
+#[test]
+fn post_logout_uri_is_not_a_redirect_uri() {
+    let mut flow = Flow::new();
+    flow.world.edit_client("web", |web| web.post_logout_redirect_uris = vec!["https://app.example/bye".into()]);
+
+    let query = flow.query("").replace("%2Fback", "%2Fbye");
+    assert!(matches!(flow.authorize(&query, true), Authorization::Broken { .. }));
+}
+
+#[test]
+fn userinfo_returns_the_name_only_with_the_profile_scope() {
+    let mut flow = Flow::new();
+    flow.world.put("eva", &Profile { name: Some("Eva King".into()), ..Profile::default() });
+
+    for (scope, expected) in [("profile", Some("Eva King")), ("email", None)] {
+        let code = flow.redirect_params(&flow.query("").replace("email", scope), true).swap_remove(0).1;
+        let tokens = flow.redeem(&code, "").expect("the code is valid");
+        assert_eq!(flow.userinfo(&tokens).expect("the token is valid")["name"].as_str(), expected);
+    }
 }

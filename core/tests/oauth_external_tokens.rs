@@ -51,7 +51,10 @@ fn assertion_from_trusted_issuer_yields_a_token() {
         json!({ "sub": "repo:other:main" }),
         json!({ "iss": "https://other.example" }),
         json!({ "aud": "https://other.example" }),
+        json!({ "aud": ["https://other.example"] }),
+        json!({ "aud": format!("{ISSUER}.evil.example") }),
         json!({ "aud": null }),
+        json!({ "sub": "" }),
         json!({ "exp": now }),
         json!({ "exp": null }),
         json!({ "nbf": now + 60 }),
@@ -107,4 +110,21 @@ fn tokens_of_another_cluster_can_be_introspected() {
     );
     world.now.0 += 301_000;
     assert_eq!(world.introspect_json(&external), json!({ "active": false }));
+}
+
+#[test]
+fn assertion_is_rejected_with_alg_none_and_for_another_client() {
+    let key = ForeignSigner::new(50);
+    let mut world = world(&key);
+    let valid = token(&world, &key, json!({}));
+    let unsigned = key.sign(&json!({ "alg": "none" }), &claims(&valid));
+    assert_eq!(redeem_assertion(&world, &unsigned), Err("invalid_grant"));
+
+    let deploy = world.view.get::<Client>("deploy").expect("it is registered").clone();
+    world.register("other", deploy);
+    let verdict = world.token(None, &format!("client_id=other&grant_type={GRANT}&assertion={valid}"));
+    let (Verdict::Refused(error) | Verdict::Missing(_, Err(error))) = verdict else { panic!("{verdict:?}") };
+    assert_eq!(error.error, "invalid_grant");
+
+    assert!(redeem_assertion(&world, &valid).is_ok());
 }

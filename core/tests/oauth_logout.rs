@@ -4,7 +4,7 @@ use symbolon_core::oauth::{Authorize, FindLogoutRedirect, LogoutOutcome, SendLog
 use symbolon_core::request::{Change, Outcome, Work};
 use symbolon_core::state::{AppRule, Client, CutoffSubject, CutoffVector, EntryId, EntryKind, status};
 
-use crate::oauth_fixture::flow::{Flow, now_plus_s};
+use crate::oauth_fixture::flow::{APP_REDIRECT_URI, Flow, VERIFIER, now_plus_s};
 use crate::oauth_fixture::*;
 
 const POST_LOGOUT_URI: &str = "https://app.example/bye";
@@ -209,4 +209,24 @@ fn logout_that_names_no_app_links_to_the_only_app_with_the_uri() {
     assert_eq!(link(&flow, "https://app.example.evil.example/bye"), None);
     flow.world.register("exact", other);
     assert_eq!(link(&flow, POST_LOGOUT_URI), None, "a wildcard counts like an exact match");
+}
+
+#[test]
+fn two_apps_receive_different_sids_for_one_session() {
+    let mut flow = with_logout_redirect();
+    let web = flow.world.view.get::<Client>("web").expect("it is registered").clone();
+    flow.world.register("other", web);
+
+    let [first, second] = ["web", "other"].map(|app| {
+        let query = flow.query("").replace("client_id=web", &format!("client_id={app}"));
+        let (_, changes) =
+            flow.world.run(&Authorize::new(&query, Some(flow.cookie.clone().into())), |work| panic!("{work:?}"));
+        flow.apply(changes);
+
+        let code = flow.redirect_params(&query, true).swap_remove(0).1;
+        let form = format!("redirect_uri={APP_REDIRECT_URI}&code_verifier={VERIFIER}");
+        let tokens = flow.redeem_as(&basic(app, SECRET), &code, &form).expect("the code is valid");
+        claims(&tokens.id_token.expect("an ID token"))["sid"].as_str().expect("a sid").to_owned()
+    });
+    assert_ne!(first, second);
 }

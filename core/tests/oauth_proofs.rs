@@ -47,6 +47,7 @@ fn client_assertion_is_single_use() {
     }
     for wrong in [
         json!({ "aud": "https://other.example" }),
+        json!({ "aud": ["https://other.example"] }),
         json!({ "aud": format!("{ISSUER}/jwks") }),
         json!({ "aud": format!("{ISSUER}.evil.example/token") }),
         json!({ "aud": null }),
@@ -140,6 +141,7 @@ fn bound_token_is_valid_only_with_its_key() {
     assert!(flow.userinfo_dpop(&token, &shown(&key, json!({}))).is_ok());
     assert!(flow.userinfo_dpop(&token, &shown(&thief, json!({}))).is_err());
     assert!(flow.userinfo_dpop(&token, &shown(&key, json!({ "ath": null }))).is_err());
+    assert!(flow.userinfo_dpop(&token, &shown(&key, json!({ "ath": "another-hash" }))).is_err());
     assert!(flow.userinfo_dpop(&token, &shown(&key, json!({ "htm": "POST" }))).is_err());
     let again = shown(&key, json!({}));
     assert!(flow.userinfo_dpop(&token, &again).is_ok());
@@ -249,7 +251,13 @@ fn signed_request_ignores_unsigned_parameters() {
     let wrong =
         |request: String| flow.redirect_params(&format!("{}&request={request}", flow.query("")), true)[0].1.clone();
     let now = flow.world.now.seconds();
-    for other in [json!({ "aud": "https://other.example" }), json!({ "iss": "phone" }), json!({ "exp": now })] {
+    for other in [
+        json!({ "aud": "https://other.example" }),
+        json!({ "aud": ["https://other.example"] }),
+        json!({ "aud": format!("{ISSUER}.evil.example") }),
+        json!({ "iss": "phone" }),
+        json!({ "exp": now }),
+    ] {
         assert_eq!(wrong(key.sign(&header, &parameters(other))), "invalid_request_object");
     }
     assert_eq!(wrong(ForeignSigner::new(41).sign(&header, &parameters(json!({})))), "invalid_request_object");
@@ -310,5 +318,35 @@ fn assertion_key_id_is_ignored_if_the_only_registered_key_has_none() {
         });
         let assertion = key.sign(&json!({ "alg": "ES256", "kid": "generated" }), &claims);
         assert_eq!(authenticate(&world, &assertion).is_ok(), is_accepted, "{jwk}");
+    }
+}
+
+#[test]
+fn dpop_proof_requires_its_type_and_a_signature_by_the_key_in_its_header() {
+    let mut flow = Flow::new();
+    let key = ForeignSigner::new(40);
+    let thief = ForeignSigner::new(41);
+
+    for (signer, kind, expected) in [
+        (&thief, "dpop+jwt", Err("invalid_dpop_proof")),
+        (&key, "JWT", Err("invalid_dpop_proof")),
+        (&key, "dpop+jwt", Ok(())),
+    ] {
+        let payload = claims(&key.dpop_proof(&flow.world, ("POST", "/token"), None, json!({})));
+        let proof = signer.sign(&json!({ "alg": "ES256", "typ": kind, "jwk": key.jwk() }), &payload);
+        let reply = flow.request_token(&basic("app", SECRET), "grant_type=client_credentials", Some(proof));
+        assert_eq!(reply.map(drop), expected, "{kind}");
+    }
+}
+
+#[test]
+fn client_with_keys_is_not_authenticated_by_its_id_alone() {
+    let mut flow = Flow::new();
+    flow.world.register("signer", signer_client(&ForeignSigner::new(40)));
+
+    for (authorization, form) in [(None, "client_id=signer&"), (Some(basic("signer", "")), "")] {
+        let verdict = flow.world.token(authorization.as_deref(), &format!("{form}grant_type=client_credentials"));
+        let (Verdict::Refused(error) | Verdict::Missing(_, Err(error))) = verdict else { panic!("{verdict:?}") };
+        assert_eq!(error.error, "invalid_client");
     }
 }

@@ -139,3 +139,27 @@ fn refresh_ignores_scopes_that_were_dropped_and_never_widens_the_grant() {
         }
     }
 }
+
+#[test]
+fn altered_refresh_token_is_rejected_without_revoking_the_grant() {
+    let mut flow = Flow::new();
+    let token = refresh_token_of(&public_client_tokens(&mut flow, None));
+
+    for at in [token.len() / 2, token.len() - 8] {
+        let mut altered = token.clone();
+        altered.replace_range(at..=at, if &token[at..=at] == "A" { "B" } else { "A" });
+        assert_eq!(refresh(&mut flow, &altered).err(), Some("invalid_grant"), "character {at}");
+    }
+    assert!(refresh(&mut flow, &token).is_ok());
+}
+
+#[test]
+fn refresh_is_rejected_after_the_client_loses_the_grant_type() {
+    let mut flow = Flow::new();
+    let token = refresh_token_of(&flow.tokens());
+    let web = basic("web", SECRET);
+    assert!(flow.refresh(&web, &token, "").is_ok());
+
+    flow.world.edit_client("web", |client| client.grants = ["authorization_code".to_owned()].into());
+    assert_eq!(flow.refresh(&web, &token, "").err(), Some("unauthorized_client"));
+}

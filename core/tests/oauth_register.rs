@@ -184,6 +184,7 @@ fn an_app_manages_its_own_registration_and_no_other() {
     let read = manage_client(&mut flow, own, RegistrationAction::Read).expect("it is its own");
     assert_eq!((&read["redirect_uris"], &read["client_secret"]), (&json!([REDIRECT_URI]), &Json::Null));
     assert_eq!(manage_client(&mut flow, (&id, "guessed"), RegistrationAction::Read), Err((401, "invalid_token")));
+    assert_eq!(manage_client(&mut flow, (&id, ""), RegistrationAction::Read), Err((401, "invalid_token")));
     assert_eq!(manage_client(&mut flow, ("web", &token), RegistrationAction::Delete), Err((401, "invalid_token")));
     let another = json!({ "client_id": "web", "redirect_uris": [REDIRECT_URI] });
     assert_eq!(
@@ -234,4 +235,27 @@ fn pairwise_subjects_differ_between_apps() {
     assert_eq!(one, same);
     assert_ne!(one, other);
     assert_ne!(one, crate::oauth_fixture::flow::EVA.to_string());
+}
+
+#[test]
+fn replacing_a_registration_grants_no_privileges() {
+    let mut flow = Flow::new();
+    set_registration_mode(&mut flow, Registration::Open);
+    let record = register(&mut flow, json!({ "redirect_uris": [REDIRECT_URI] }), None).expect("registration is open");
+    let [id, token] = ["client_id", "registration_access_token"].map(|field| record[field].as_str().expect("text"));
+
+    let document = json!({
+        "client_id": id, "redirect_uris": [REDIRECT_URI], "grant_types": ["authorization_code", "client_credentials"],
+        "scope": "openid groups read", "audience": [ISSUER], "introspects_all": true, "consent_required": false,
+        "access_token_claims": true,
+    });
+    manage_client(&mut flow, (id, token), RegistrationAction::Replace(document)).expect("the token is valid");
+
+    let client = flow.world.view.get::<Client>(id).expect("it is registered");
+    assert!(!client.introspects_all && client.audience.is_empty() && !client.grants.contains("client_credentials"));
+    assert_eq!(client.access_token_claims, None);
+
+    let query = format!("client_id={id}&response_type=code&scope=openid+groups+read");
+    let Authorization::Consent(prompt) = flow.authorize(&query, true) else { panic!("consent is not required") };
+    assert_eq!(prompt.scopes.iter().map(|(name, ..)| name.as_str()).collect::<Vec<_>>(), ["openid"]);
 }
