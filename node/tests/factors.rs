@@ -10,6 +10,7 @@ use symbolon_core::crypto::JwsAlgorithm;
 use symbolon_core::login::totp;
 use symbolon_core::oauth::pkce_challenge;
 
+use crate::common::app::TestApp;
 use crate::common::browser::{Browser, ISSUER, between, form_value, html};
 use crate::common::offset_clock::real_time;
 use crate::common::process::{bounded_command, output_with_input};
@@ -238,9 +239,14 @@ async fn user_changes_password_and_signs_out_everywhere() {
 #[tokio::test]
 async fn sign_in_never_redirects_to_another_site() {
     let world = TestNode::start_plain().await;
-    for elsewhere in
-        ["to=//evil.example", "to=https://evil.example", "to=/ui/\\evil", "to=/authorize", "to=/ui/a&b=c"]
-    {
+    for elsewhere in [
+        "to=//evil.example",
+        "to=https://evil.example",
+        "to=/ui/\\evil",
+        "to=/\t/evil.example",
+        "to=/authorize",
+        "to=/ui/a&b=c",
+    ] {
         let mut browser = Browser::new(&world);
         let form = [("request", elsewhere), ("username", "bob"), ("password", "alice123")];
         let page = html(&browser.post("/ui/sign-in", &form).await);
@@ -335,6 +341,30 @@ async fn app_learns_of_both_factors_and_can_lose_access() {
     assert!(
         browser.get(&format!("/authorize?{query}")).await.expect(303).header("location").starts_with("/ui/consent")
     );
+}
+
+#[tokio::test]
+async fn trusted_browser_gets_no_password_tokens_and_makes_no_sensitive_changes() {
+    let world = TestNode::start_with_admin(&[("SYMBOLON_TOKENS__PASSWORD_LOGIN", "wiki")]).await;
+    let profile = json!({ "client_id": "wiki", "client_name": "Wiki", "redirect_uris": ["https://wiki.example/"] });
+    let query = TestApp::register(&world, profile).await.authorize_query();
+    let (_, codes) = enroll_totp(&mut world.browser_for("alice").await).await;
+
+    let mut alice = Browser::new(&world);
+    alice.password("alice").await.expect(303);
+    let form = [("request", "to=/ui/account"), ("trust", "on"), ("code", &codes[0])];
+    alice.post("/ui/sign-in/second", &form).await.expect(200);
+    alice.json("/api/admin/clients/wiki/secret", json!({})).await.expect(200);
+    alice.cookies.remove("symbolon_session");
+
+    let credentials = json!({ "username": "alice", "password": "alice123" });
+    alice.json("/api/login", credentials).await.expect_error(401, "second_factor_required");
+
+    // The sign-in to an app skips the second factor, so its session cannot rotate a secret.
+    alice.sign_in(&query, "alice", "alice123").await.expect(200);
+    alice.json("/api/admin/clients/wiki/secret", json!({})).await.expect(403);
+    let redirect = alice.post("/ui/apps/wiki/secret", &[]).await.expect(303);
+    assert!(redirect.header("location").starts_with("/ui/sign-in"), "{redirect:?}");
 }
 
 #[tokio::test]

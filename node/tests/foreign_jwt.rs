@@ -1,7 +1,7 @@
 //! Our tokens and key sets as other software reads them: the jsonwebtoken crate verifies them with nothing but the published JWKS.
 
 #[path = "../../core/tests/oauth_fixture/mod.rs"]
-mod oauth_fixture;
+pub mod oauth_fixture;
 
 use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::jwk::{Jwk, JwkSet};

@@ -1,13 +1,18 @@
 //! The authorization code flow over HTTP: a user signs in with a browser, and the app receives tokens.
 
+use data_encoding::BASE64URL_NOPAD;
 use http_body_util::Full;
 use hyper::Request;
 use serde_json::json;
+use sha2::{Digest, Sha256};
 use symbolon_core::oauth::pkce_challenge;
+use symbolon_core::state::mcp_client_key;
 
-use crate::common::app::VERIFIER;
-use crate::common::browser::Browser;
+use crate::common::app::{TestApp, VERIFIER, authorize_query};
+use crate::common::browser::{Browser, ISSUER, between, form_value, html};
+use crate::common::offset_clock::real_time;
 use crate::common::{FORM_CONTENT_TYPE, TestNode};
+use crate::foreign_jwt::oauth_fixture::foreign::ForeignSigner;
 
 const REDIRECT_URI: &str = "https://app.example/back";
 const POST_LOGOUT_URI: &str = "https://app.example/bye";
@@ -235,4 +240,134 @@ async fn rejected_request_is_audited_with_a_remedy() {
         tokio::time::sleep(std::time::Duration::from_millis(50)).await;
     }
     assert!(lines.to_string().contains("pkce_optional=true"), "{lines}");
+}
+
+/// Registers an app, and returns it with a browser in which bob is signed in.
+async fn app_and_browser(world: &TestNode) -> (TestApp, Browser<'_>) {
+    let app = TestApp::register(world, json!({ "client_name": "Orders", "redirect_uris": [REDIRECT_URI] })).await;
+    (app, world.browser_for("bob").await)
+}
+
+/// A DPoP proof for a POST to this path.
+fn dpop_proof(key: &ForeignSigner, path: &str, access_token: Option<&str>) -> String {
+    let claims = json!({
+        "htm": "POST", "htu": format!("{ISSUER}{path}"), "jti": key.fresh_jti(), "iat": real_time().seconds(),
+        "ath": access_token.map(|token| BASE64URL_NOPAD.encode(&Sha256::digest(token))),
+    });
+    key.sign(&json!({ "alg": "ES256", "typ": "dpop+jwt", "jwk": key.jwk() }), &claims)
+}
+
+#[tokio::test]
+async fn userinfo_accepts_a_token_in_the_form_but_not_in_the_url() {
+    let world = TestNode::start_with_admin(&[]).await;
+    let (app, mut bob) = app_and_browser(&world).await;
+    let tokens = app.tokens(&mut bob, &app.authorize_query()).await;
+    let parameter = format!("access_token={}", tokens["access_token"].as_str().expect("a token"));
+
+    world.post_form("/userinfo", None, &parameter).await.expect(200);
+    world.get(&format!("/userinfo?{parameter}")).await.expect(401);
+}
+
+#[tokio::test]
+async fn userinfo_accepts_a_bound_token_with_a_dpop_proof() {
+    let world = TestNode::start_with_admin(&[]).await;
+    let (app, mut bob) = app_and_browser(&world).await;
+    let key = ForeignSigner::new(40);
+
+    let back = bob.get(&format!("/authorize?{}", app.authorize_query())).await.expect(303);
+    let code = between(back.header("location"), "?code=", "&");
+    let form = format!(
+        "grant_type=authorization_code&code={code}&redirect_uri={REDIRECT_URI}&code_verifier={VERIFIER}\
+         &client_id={}&client_secret={}",
+        app.id, app.secret
+    );
+    let request = Request::post("/token").header("content-type", FORM_CONTENT_TYPE);
+    let request = request.header("dpop", dpop_proof(&key, "/token", None));
+    let tokens = Browser::new(&world).send(request, form).await.expect(200).json();
+    let token = tokens["access_token"].as_str().expect("a token");
+
+    let request = || Request::post("/userinfo").header("authorization", format!("DPoP {token}"));
+    let proven = request().header("dpop", dpop_proof(&key, "/userinfo", Some(token)));
+    Browser::new(&world).send(request(), String::new()).await.expect(401);
+    assert!(Browser::new(&world).send(proven, String::new()).await.expect(200).json()["sub"].is_string());
+}
+
+#[tokio::test]
+async fn pages_escape_the_login_hint_the_state_and_a_mistyped_username() {
+    const MARKUP: &str = "\"><evil>";
+    let world = TestNode::start_with_admin(&[]).await;
+    let (app, mut bob) = app_and_browser(&world).await;
+    let hostile = serde_urlencoded::to_string([("state", MARKUP), ("login_hint", MARKUP)]).expect("pairs");
+    let query = format!("{}&{hostile}", app.authorize_query());
+    let unregistered = authorize_query(&app.id, &format!("https://other.example/{MARKUP}"));
+
+    let mut visitor = Browser::new(&world);
+    for page in [
+        visitor.get(&format!("/ui/sign-in?{query}")).await.expect(200),
+        visitor.sign_in("to=/ui/account", MARKUP, "mistyped").await.expect(400),
+        visitor.get(&format!("/authorize?{unregistered}")).await.expect(400),
+        visitor.sign_in(&format!("to=/ui/{MARKUP}"), "bob", "alice123").await,
+        bob.get(&format!("/authorize?{query}&response_mode=form_post")).await.expect(200),
+    ] {
+        assert!(!html(&page).contains("<evil"), "{page:?}");
+    }
+}
+
+#[tokio::test]
+async fn pushed_request_with_prompt_login_yields_a_code_after_a_new_sign_in() {
+    let world = TestNode::start_with_admin(&[]).await;
+    let (app, mut bob) = app_and_browser(&world).await;
+    let form = format!("{}&prompt=login&client_secret={}", app.authorize_query(), app.secret);
+    let pushed = world.post_form("/par", None, &form).await.expect(201).json();
+    let uri = pushed["request_uri"].as_str().expect("a request URI");
+
+    let redirect = bob.get(&format!("/authorize?client_id={}&request_uri={uri}", app.id)).await.expect(303);
+    let request = form_value(&bob.page(redirect.header("location")).await, "request").replace("&#38;", "&");
+    let page = html(&bob.sign_in(&request, "bob", "alice123").await.expect(200)).replace("&#38;", "&");
+
+    let back = bob.get(between(&page, "0;url=", "\"")).await.expect(303);
+    assert!(back.header("location").starts_with(&format!("{REDIRECT_URI}?code=")), "{back:?}");
+}
+
+#[tokio::test]
+async fn revoking_an_mcp_clients_access_ends_its_tokens() {
+    let world = TestNode::start_with_admin(&[]).await;
+    let server = json!({ "client_name": "Tools", "mcp_resource": "https://tools.example/mcp" });
+    let server = world.admin_ok("POST", "clients", server).await;
+    let metadata = json!({ "redirect_uris": [REDIRECT_URI] });
+    let registered = Browser::new(&world).json("/register", metadata).await.expect(201).json();
+    let id = registered["client_id"].as_str().expect("an ID");
+
+    let mut bob = world.browser_for("bob").await;
+    let query = authorize_query(id, REDIRECT_URI);
+    let request = form_value(&bob.page(&format!("/ui/consent?{query}")).await, "request").replace("&#38;", "&");
+    let allowed = bob.post("/ui/consent", &[("request", &request), ("answer", "allow")]).await.expect(200);
+    let back = bob.get(&between(&html(&allowed), "0;url=", "\"").replace("&#38;", "&")).await.expect(303);
+
+    let code = between(back.header("location"), "?code=", "&");
+    let form = format!(
+        "grant_type=authorization_code&client_id={id}&code={code}&redirect_uri={REDIRECT_URI}&code_verifier={VERIFIER}"
+    );
+    let tokens = world.post_form("/token", None, &form).await.expect(200).json();
+    let introspection = json!({
+        "client_id": server["client_id"], "client_secret": server["client_secret"], "token": tokens["access_token"],
+    });
+    let introspection = serde_urlencoded::to_string(introspection).expect("pairs");
+    assert_eq!(world.post_form("/introspect", None, &introspection).await.json()["active"], true);
+
+    world.json("DELETE", &format!("/api/admin/users/bob/apps/{}", mcp_client_key(id)), None).await.expect(204);
+
+    let token = tokens["refresh_token"].as_str().expect("a refresh token");
+    let refresh = format!("grant_type=refresh_token&client_id={id}&refresh_token={token}");
+    world.post_form("/token", None, &refresh).await.expect_error(400, "invalid_grant");
+    assert_eq!(world.post_form("/introspect", None, &introspection).await.json()["active"], false);
+}
+
+#[tokio::test]
+async fn session_status_is_never_cached() {
+    let world = TestNode::start_proxied(&[]).await;
+    for (mut browser, status) in [(world.browser_for("bob").await, 200), (Browser::new(&world), 401)] {
+        let response = browser.get("/api/auth/session").await.expect(status);
+        assert_eq!(response.header("cache-control"), "no-store");
+    }
 }
