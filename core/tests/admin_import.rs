@@ -525,3 +525,18 @@ fn scope_is_imported_with_its_claims_unless_it_exists() {
     assert_eq!(notice_codes(&report, "cloud"), ["scope_claims_ignored"]);
     assert!(cluster.view(0).get::<Scope>("cloud").expect("a scope").claim_mappings.keys().eq(["teams"]));
 }
+
+#[test]
+fn user_who_is_mapped_to_the_name_of_a_deleted_user_gets_a_new_sub() {
+    let mut cluster = cluster(1);
+    let mut former_subs = Vec::new();
+    for listed in ["first", "second", "third"] {
+        let records = import(&[], vec![user(listed, &[])], Vec::new());
+        cluster.expect_ok(0, with_options(records, |options| options.users = name_mapping(listed, "eva")));
+        let sub = cluster.view(0).user("eva").expect("she was imported").sub;
+        assert!(!former_subs.contains(&sub), "{listed}");
+
+        former_subs.push(sub);
+        cluster.expect_ok(0, DeleteUser { name: "eva".into() });
+    }
+}

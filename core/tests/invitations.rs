@@ -212,7 +212,7 @@ fn expired_invitation_is_refused_and_removed_after_the_retention_period() {
     let invitation = cluster.ask(0, creation_request(2, &[])).expect("a valid invitation");
     cluster.ask(0, form(&invitation, "eva")).expect("it is open");
     let read = ReadInvitation { secret: secret(&invitation).to_owned().into() };
-    assert!(decide(&cluster, DAY / 2, Vec::new(), &read).is_ok());
+    assert!(decide(&cluster, DAY - Duration::from_secs(2), Vec::new(), &read).is_ok());
     assert!(matches!(
         decide(&cluster, DAY, Vec::new(), &read),
         Err(EarlyExit::Refused(InvitationFault::Closed(Expired)))

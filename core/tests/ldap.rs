@@ -2,8 +2,8 @@
 
 use symbolon_core::admin::SignInObstacle;
 use symbolon_core::apps::ldap::{
-    BindFault, Dn, DnBuilder, Filter, LdapIndex, ResultCode, Scope, Search, SearchRequest, SearchStep, Tree,
-    TreePosition,
+    BindFault, Dn, DnBuilder, Filter, LdapIndex, PageRequest, ResultCode, Scope, Search, SearchRequest, SearchStep,
+    Tree, TreePosition,
 };
 use symbolon_core::config::{MAX_LDAP_DN_BYTES, Upstream};
 use symbolon_core::state::{
@@ -228,4 +228,41 @@ fn user_whose_directory_account_has_ended_is_not_listed() {
     assert_eq!(found(&directory), [0, 0, 1]);
     directory.world.remove::<UpstreamIdentity>(&id);
     assert_eq!(found(&directory), [1, 1, 1]);
+}
+
+/// Reads a page with one user. Returns its DN and the cookie for the next page.
+fn read_page(directory: &Directory, cookie: &[u8]) -> (String, Vec<u8>) {
+    let Directory { world, service } = directory;
+    let index = LdapIndex::default().updated(&world.view);
+    let tree = Tree::open(&world.view, &index, Some(service), world.clock_reading()).expect("a valid binding");
+    let request = SearchRequest {
+        base: BASE,
+        scope: Scope::Subtree,
+        size_limit: 0,
+        types_only: false,
+        filter: equal("objectClass", "inetOrgPerson"),
+        attributes: Vec::new(),
+        page: Some(PageRequest { size: 1, cookie }),
+    };
+
+    let mut search = Search::start(&tree, &request).expect("a valid cookie");
+    let mut dns = Vec::new();
+    loop {
+        match search.step() {
+            SearchStep::Continue => {}
+            SearchStep::Entry(entry) => dns.push(entry.dn),
+            SearchStep::Done(_, next) => return (dns.join(" "), next),
+        }
+    }
+}
+
+#[test]
+fn paged_listing_continues_on_another_node_that_has_a_further_user() {
+    let (first, cookie) = read_page(&Directory::new(), b"");
+    assert_eq!(first, format!("uid=eva,ou=people,{BASE}"));
+
+    // This user sorts before the first page, so a cookie that counted entries would repeat eva.
+    let mut peer = Directory::new();
+    peer.add_user("ada", "staff");
+    assert_eq!(read_page(&peer, &cookie), (format!("uid=jan,ou=people,{BASE}"), Vec::new()));
 }

@@ -283,8 +283,9 @@ fn password_expires_and_expired_ones_do_not_count_against_the_limit() {
         cluster.ask(0, request(&session, &number.to_string())).expect("there is room");
     }
     assert_eq!(refused_field(&mut cluster, request(&session, "extra")), "passwords");
+    cluster.run_ms(58_000);
     assert!(check(&cluster, 0, &brief.password).is_ok());
-    cluster.run_ms(61_000);
+    cluster.run_ms(3_000);
     assert_eq!(check(&cluster, 0, &brief.password), Err(AppPasswordDenial::Expired));
     cluster.ask(0, request(&session, "extra")).expect("one has expired");
     assert_eq!(cluster.nodes[0].view.stored_app_passwords("eva").count(), MAX_APP_PASSWORDS);

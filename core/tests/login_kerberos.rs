@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::json;
-use symbolon_core::admin::{EditClient, RecheckOnBehalfOf, SaveSettings, SectionUpdate};
+use symbolon_core::admin::{EditClient, RecheckOnBehalfOf, SaveSettings, SectionUpdate, SetDisabled};
 use symbolon_core::config::{KERBEROS_REPLAY_TTL, MAX_KERBEROS_TOKEN_BYTES, MAX_PRINCIPAL_BYTES, Upstream};
 use symbolon_core::login::*;
 use symbolon_core::request::{Actor, DirectoryResponse, Refusal};
@@ -180,4 +180,15 @@ fn directory_creates_no_group_that_a_mapping_would_send_as_a_role_group() {
         let memberships = ["x/admins", "x/staff"].map(|group| cluster.nodes[0].view.is_member("ada", group));
         assert_eq!(memberships, [mapping.is_null(), true]);
     }
+}
+
+#[test]
+fn ticket_opens_a_kerberos_session_unless_the_user_is_disabled() {
+    let mut cluster = kerberos_cluster(1);
+    let ada = directory_user("ada", &[], &[]);
+    let session = log_in(&mut cluster, "ada@EXAMPLE.ORG", 1, ada.clone()).expect("a session");
+    assert_eq!(session.amr, ["wia"]);
+
+    cluster.expect_ok(0, SetDisabled { name: "ada".into(), disabled: true });
+    assert_eq!(log_in(&mut cluster, "ada@EXAMPLE.ORG", 2, ada).err(), Some(KerberosFault::Disabled));
 }
