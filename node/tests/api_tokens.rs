@@ -7,6 +7,7 @@ use hyper::Request;
 use serde_json::{Value, json};
 
 use crate::common::browser::html;
+use crate::common::proxied::BOB_ON_HELP_DESK;
 use crate::common::solo::SingleNode;
 use crate::common::{TestNode, TestResponse, path_in};
 
@@ -183,4 +184,20 @@ fn commands_work_with_a_token_and_without_a_configuration() {
     let listed = solo.run_json(&["token", "list"], "");
     assert_eq!((&listed[0]["owner"], &listed[0]["status"]), (&json!("bob"), &json!("revoked")));
     assert_eq!(run(&token, &["--url", &url, "user", "list"]).status.code(), Some(1));
+}
+
+#[tokio::test]
+async fn groups_in_a_user_update_assign_a_role_only_with_the_grant() {
+    let world = TestNode::start_with_admin(&[BOB_ON_HELP_DESK]).await;
+    world.json("POST", "/api/admin/users", Some(json!({ "username": "eva" }))).await.expect(201);
+    let plain = create(&world, json!({ "name": "plain", "role": "admin" })).await;
+    let granted = create(&world, json!({ "name": "granted", "role": "admin", "grants": ["administrators"] })).await;
+
+    // The group staff has the help desk role here.
+    for group in ["staff", "admins"] {
+        let body = json!({ "groups": [group] });
+        call(&world, &plain, "PATCH", "/api/admin/users/eva", &body).await.expect(403);
+        assert_eq!(world.user("eva").await["groups"], json!([]));
+    }
+    call(&world, &granted, "PATCH", "/api/admin/users/eva", &json!({ "groups": ["admins"] })).await.expect(204);
 }

@@ -58,6 +58,7 @@ async fn account_page_shows_a_password_once_and_revokes_it() {
     assert!(symbolon_core::login::is_app_password(&password));
 
     let info = list_app_passwords(&world, "evelyn").await.remove(0);
+    assert!(!info.to_string().contains(&password));
     assert_eq!((&info["client_id"], &info["status"]), (&json!("mail"), &json!("active")));
     assert_eq!(info["expires"].as_u64(), info["created"].as_u64().map(|created| created + 30 * 24 * 3600));
     let id = info["id"].as_str().expect("an ID");

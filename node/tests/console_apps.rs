@@ -4,7 +4,7 @@ use hyper::Request;
 use serde_json::{Value, json};
 
 use crate::common::app::TestApp;
-use crate::common::browser::{Browser, ISSUER, form_value, html};
+use crate::common::browser::{Browser, ISSUER, between, form_value, html};
 use crate::common::proxied::configure_for_commands;
 use crate::common::{TestNode, init_node_dir_with_rsa};
 
@@ -162,6 +162,7 @@ async fn an_app_is_changed_gets_another_secret_and_is_deleted() {
     assert!(html(&alice.get(saved.header("location")).await.expect(200)).contains("Saved."));
     let shop = run_json(&world, &["app", "show", "shop"]).await;
     assert_eq!(shop["redirect_uris"], json!(["https://shop.example/back", "https://shop.example/two"]));
+    assert_eq!(shop["post_logout_redirect_uris"], json!(["https://shop.example/"]));
     let told = (&shop["client_name"], &shop["access_token_ttl_s"], &shop["scope"]);
     assert_eq!(told, (&json!("Store"), &json!(150), &json!("orders.read")));
     assert_eq!(shop["id_token_claims"], json!(true), "what the form does not name stays");
@@ -493,4 +494,48 @@ async fn name_without_latin_letters_gets_its_own_client_id_on_every_form() {
         assert!(id.starts_with("app-") && id.is_ascii(), "{id}");
         assert_eq!(world.admin_get(&format!("clients/{id}")).await["client_name"], name);
     }
+}
+
+#[tokio::test]
+async fn only_confidential_apps_get_a_secret_and_only_services_get_their_own_tokens() {
+    const BEFORE_SECRET: &str = "Client secret</dt><dd><span class=\"copy\"><code>";
+    let world = start_node().await;
+    let mut alice = world.browser_for("alice").await;
+    for (kind, token_status) in [("web", Some(400)), ("service", Some(200)), ("public", None), ("device", None)] {
+        let form = [("kind", kind), ("name", kind), ("redirect_uris", "https://a.example/back")];
+        let page = html(&alice.post("/ui/apps/new", &form).await.expect(200));
+        assert_eq!(page.contains(BEFORE_SECRET), token_status.is_some(), "{kind}");
+
+        let Some(status) = token_status else { continue };
+        let secret = between(&page, BEFORE_SECRET, "</code>");
+        let request = format!("grant_type=client_credentials&client_id={kind}&client_secret={secret}");
+        world.post_form("/token", None, &request).await.expect(status);
+        assert!(!alice.page(&format!("/ui/apps/{kind}/settings")).await.contains(secret), "{kind}");
+    }
+}
+
+#[tokio::test]
+async fn disabling_and_enabling_an_app_keeps_its_second_factor_requirement() {
+    let world = start_node().await;
+    register_wiki(&world).await;
+    let mut alice = world.browser_for("alice").await;
+    for (choice, groups) in [("former", json!(["staff"])), ("all", Value::Null)] {
+        world.admin_ok("PATCH", "clients/wiki", json!({ "for": ["staff"], "second_factor": "required" })).await;
+        alice.post("/ui/apps/wiki/use", &[("for", "nobody")]).await.expect(303);
+        alice.post("/ui/apps/wiki/use", &[("for", choice)]).await.expect(303);
+        let wiki = world.admin_get("clients/wiki").await;
+        assert_eq!(json!([wiki["for"], wiki["second_factor"]]), json!([groups, "required"]), "{choice}");
+    }
+}
+
+#[tokio::test]
+async fn clearing_the_checkbox_of_a_scope_removes_it_from_the_app() {
+    let world = start_node().await;
+    register_wiki(&world).await;
+    world.admin_ok("PUT", "scopes/write", json!({ "description": "Edit pages" })).await;
+    world.admin_ok("PATCH", "clients/wiki", json!({ "scope": "openid write" })).await;
+
+    let form = [("name", "Wiki"), ("redirect_uris", "https://wiki.example/back"), ("listed", "write")];
+    world.browser_for("alice").await.post("/ui/apps/wiki", &form).await.expect(303);
+    assert_eq!(world.admin_get("clients/wiki").await["scope"], "openid");
 }

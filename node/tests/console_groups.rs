@@ -81,3 +81,15 @@ async fn form_of_a_deleted_group_or_user_names_what_is_missing() {
     let page = html(&alice.post("/ui/people/bob/groups", &[("join", "dispatch")]).await.expect(404));
     assert!(page.contains("bob") && page.contains("does not exist") && !page.contains("Page not found"), "{page}");
 }
+
+#[tokio::test]
+async fn forms_for_the_description_and_the_claims_keep_each_others_values() {
+    let world = start_node().await;
+    let mut alice = world.browser_for("alice").await;
+    alice.post("/ui/groups/night/claims", &[("claim", "team"), ("value", "blue")]).await.expect(303);
+    assert_eq!(world.admin_get("groups/night").await["description"], "Late Shift");
+
+    alice.post("/ui/groups/night", &[("description", "Night Shift")]).await.expect(303);
+    let group = world.admin_get("groups/night").await;
+    assert_eq!(json!([group["description"], group["claims"]]), json!(["Night Shift", { "team": ["blue"] }]));
+}

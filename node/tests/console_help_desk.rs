@@ -159,9 +159,12 @@ async fn removal_from_help_desk_ends_access_immediately() {
 }
 
 #[tokio::test]
-async fn url_cannot_preselect_the_help_desk_group() {
+async fn url_cannot_preselect_a_group_with_a_role() {
     let world = start_node().await;
     let mut alice = world.browser_for("alice").await;
-    let page = html(&alice.get("/ui/people/new?typed=group%3Dstaff").await.expect(200));
-    assert!(page.contains("value=\"staff\"") && !page.contains("value=\"staff\" checked"), "{page}");
+    for group in ["staff", "admins"] {
+        let page = alice.page(&format!("/ui/people/new?typed=group%3D{group}")).await;
+        let checkbox = format!("value=\"{group}\"");
+        assert!(page.contains(&checkbox) && !page.contains(&format!("{checkbox} checked")), "{page}");
+    }
 }

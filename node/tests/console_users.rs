@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::common::browser::{Browser, ISSUER, form_value, html};
+use crate::common::browser::{Browser, ISSUER, between, form_value, html};
 use crate::common::proxied::BOB_ON_HELP_DESK;
 use crate::common::{TestNode, init_node_dir_with_rsa};
 
@@ -635,4 +635,34 @@ async fn promoting_exposed_credentials_needs_confirmation_and_offers_a_reset() {
     alice.post("/ui/people/eva/help-desk", &[]).await.expect(303);
     assert_eq!(world.user("eva").await["groups"], json!(["staff"]));
     assert!(world.user("eva").await["role_withheld"].is_null());
+}
+
+#[tokio::test]
+async fn dismissal_of_an_administrator_requires_confirmation() {
+    let world = start_node().await;
+    world.json("PUT", "/api/admin/users/bob/groups/admins", None).await.expect(204);
+    let mut alice = world.browser_for("alice").await;
+    for (path, field) in
+        [("/ui/people/bob/groups", ("leave", "admins")), ("/ui/groups/admins/people", ("remove", "bob"))]
+    {
+        assert_eq!(alice.post(path, &[field]).await.expect(303).header("location"), "/ui/people/bob/dismiss");
+        assert_eq!(user_groups(&world, "bob").await, json!(["admins", "staff"]));
+    }
+}
+
+#[tokio::test]
+async fn profile_form_keeps_a_verified_address_verified() {
+    let world = start_node().await;
+    let mut alice = world.browser_for("alice").await;
+    for is_verified in [false, true] {
+        let profile = json!({ "email": "bob@example.org", "email_verified": is_verified });
+        world.json("PATCH", "/api/admin/users/bob", Some(profile)).await.expect(204);
+        let page = alice.page("/ui/people/bob/edit").await;
+        assert_eq!(between(&page, "name=\"email_verified\"", ">").contains("checked"), is_verified);
+    }
+
+    let form = [("family_name", "Ross"), ("email", "bob@example.org"), ("email_verified", "yes")];
+    alice.post("/ui/people/bob/edit", &form).await.expect(303);
+    let bob = world.user("bob").await;
+    assert_eq!(json!([bob["family_name"], bob["email_verified"], bob["groups"]]), json!(["Ross", true, ["staff"]]));
 }

@@ -8,7 +8,9 @@ use serde_json::{Value, json};
 use symbolon_core::login::{CreateAppPassword, OpenSession};
 use symbolon_core::request::Actor;
 
+use crate::common::app::TestApp;
 use crate::common::browser::{Browser, ISSUER, form_value, html};
+use crate::common::receiver::{MockReceiver, Reply};
 use crate::common::wait::wait_until;
 use crate::common::{TestNode, TestResponse, init_node_dir};
 
@@ -211,6 +213,7 @@ async fn changes_take_effect_with_the_next_request() {
     let (own, prefetch) = (("sec-fetch-site", "same-origin"), ("sec-purpose", "prefetch"));
     for (headers, expected) in [
         (&[("sec-fetch-site", "cross-site")][..], "200 session"),
+        (&[("sec-fetch-site", "same-site")], "200 session"),
         (&[], "200 session"),
         (&[own, prefetch], "200 session"),
         (&[own], "401 unauthenticated"),
@@ -335,4 +338,85 @@ async fn public_paths_are_admitted_anonymously_until_they_are_removed() {
     proxy_request(&world, CHECK_ALL, "", &[health, ("x-forwarded-host", "other.example")]).await.expect(403);
     set(json!([])).await.expect(200);
     proxy_request(&world, CHECK_ALL, "", &[health]).await.expect(401);
+}
+
+#[tokio::test]
+async fn sign_in_sets_only_protected_cookies_and_no_response_is_cacheable() {
+    let world = start_node(ISSUER).await;
+    let started = proxy_request(&world, CHECK, "", &[NAVIGATE]).await.expect(303);
+    let back = signed_in(&world).await.get(location_after(&started, ISSUER)).await.expect(303);
+    let done = proxy_request(&world, location_after(&back, WIKI), &started.cookie(), &[]).await.expect(303);
+    for response in [&started, &done] {
+        let cookie = response.header("set-cookie");
+        assert!(cookie.starts_with("__Host-"), "{cookie}");
+        for attribute in ["Secure", "HttpOnly", "SameSite=Lax", "Path=/"] {
+            assert!(cookie.split("; ").any(|it| it == attribute), "{cookie} lacks {attribute}");
+        }
+    }
+
+    let cookie = done.cookie();
+    let admitted = proxy_request(&world, CHECK, &cookie, &[]).await.expect(200);
+    let anonymous = proxy_request(&world, CHECK, "", &[]).await.expect(401);
+    let forged = proxy_request(&world, CHECK, &cookie, &[("remote-user", "alice")]).await.expect(403);
+    let signed_out = proxy_request(&world, "/.symbolon/logout", &cookie, &[]).await.expect(303);
+    for response in [started, done, admitted, anonymous, forged, signed_out] {
+        assert_eq!(response.header("cache-control"), "no-store", "{response:?}");
+    }
+}
+
+#[tokio::test]
+async fn altered_cookie_is_rejected_after_the_original_was_accepted() {
+    let world = start_node(ISSUER).await;
+    let cookie = obtain_site_cookie(&mut signed_in(&world).await).await;
+    assert_eq!(check_outcome(&world, &cookie, &[]).await, "200 session");
+
+    // The last character is skipped, because some of its bits may be padding.
+    for index in (cookie.find('=').expect("a name") + 1..cookie.len() - 1).step_by(7) {
+        let mut altered = cookie.clone();
+        altered.replace_range(index..=index, if cookie[index..].starts_with('A') { "B" } else { "A" });
+        assert_eq!(check_outcome(&world, &altered, &[]).await, "401 unauthenticated", "character {index}");
+    }
+}
+
+#[tokio::test]
+async fn denied_user_is_forbidden_and_must_sign_in_again_after_the_denial_is_lifted() {
+    let world = start_node(ISSUER).await;
+    let cookie = obtain_site_cookie(&mut signed_in(&world).await).await;
+    for (method, expected) in [("PUT", "403 denied"), ("DELETE", "401 unauthenticated")] {
+        world.json(method, "/api/admin/clients/wiki/denied/eva", None).await.expect(204);
+        assert_eq!(check_outcome(&world, &cookie, &[]).await, expected);
+    }
+}
+
+#[tokio::test]
+async fn sign_out_at_a_site_sends_logout_tokens_to_the_other_apps_of_the_session() {
+    let world = start_node(ISSUER).await;
+    let receiver = MockReceiver::start(|_| Reply::status(200)).await;
+    let profile = json!({
+        "client_name": "Notes", "redirect_uris": ["https://notes.example/back"], "backchannel_logout_uri": receiver.url,
+    });
+    let mut eva = signed_in(&world).await;
+    TestApp::register(&world, profile).await.open(&mut eva).await;
+    let cookie = obtain_site_cookie(&mut eva).await;
+    assert!(receiver.requests().is_empty());
+
+    proxy_request(&world, "/.symbolon/logout", &cookie, &[("sec-fetch-site", "same-origin")]).await.expect(303);
+    let request = receiver.wait_for(|_| true).await;
+    assert!(request.body.starts_with("logout_token="), "{}", request.body);
+}
+
+#[tokio::test]
+async fn each_step_of_a_sign_in_can_reach_another_node() {
+    let (one, other) = TestNode::start_pair(&[]).await;
+    let app = json!({ "client_id": "wiki", "client_name": "Wiki", "protect": true, "origins": [WIKI] });
+    one.json("POST", "/api/admin/clients?wait=all", Some(app)).await.expect(201);
+    let mut bob = other.browser_for("bob").await;
+
+    let started = proxy_request(&one, CHECK, "", &[NAVIGATE]).await.expect(303);
+    let back = bob.get(location_after(&started, ISSUER)).await.expect(303);
+    let done = proxy_request(&one, location_after(&back, WIKI), &started.cookie(), &[]).await.expect(303);
+    assert_eq!(location_after(&done, WIKI), "/page?a=1");
+    for node in [&other, &one] {
+        assert_eq!(proxy_request(node, CHECK, &done.cookie(), &[]).await.expect(200).header("remote-user"), "bob");
+    }
 }

@@ -86,10 +86,15 @@ async fn console_creates_lists_and_revokes_links_and_node_invitations() {
     for (uses, days, group) in [("many", "7", ""), ("1", "29", ""), ("1", "7", "admins")] {
         alice.post("/ui/invitations/new", &[("uses", uses), ("days", days), ("group", group)]).await.expect(400);
     }
-    let created = html(&alice.post("/ui/invitations/new", &[("uses", "3"), ("days", "2")]).await.expect(200));
+    let fields = [("uses", "3"), ("days", "2"), ("group", "class")];
+    let created = html(&alice.post("/ui/invitations/new", &fields).await.expect(200));
     let (id, link) = (between(&created, "id=\"invitation\">", "<"), between(&created, "id=\"link\">", "<"));
     let link = link.replace(ISSUER, "");
     Browser::new(&world).post(&link, &[("username", "eva"), ("password", PASSWORD)]).await.expect(303);
+    assert_eq!(world.user("eva").await["groups"], json!(["class"]));
+    let stored = world.admin_get(&format!("invitations/{id}")).await;
+    assert_eq!(stored["max_uses"], 3);
+    assert_eq!(stored["expires"].as_u64(), stored["created"].as_u64().map(|created| created + 2 * 24 * 3600));
     let (list, revoke) =
         (html(&alice.get("/ui/invitations").await.expect(200)), format!("/ui/invitations/{id}/revoke"));
     assert!(list.contains("href=\"/ui/people/eva\"") && list.contains(&revoke) && !list.contains(&link), "{list}");

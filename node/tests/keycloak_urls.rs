@@ -234,6 +234,7 @@ async fn realm_urls_serve_an_unchanged_app_until_they_are_turned_off() {
     refresh(&world, &endpoint("token"), &tokens).await.expect(404);
     let renewed = refresh(&world, "/token", &tokens).await.expect(200).json();
     assert_eq!(jwt_part(text(&renewed, "id_token"), 1)["iss"], ISSUER);
+    assert_eq!(introspect(&world, "/introspect", &renewed).await["iss"], ISSUER);
     assert_eq!(introspect(&world, "/introspect", &tokens).await["active"], true);
     world
         .post_form("/revoke", None, &format!("client_id=shop&token={}", text(&tokens, "access_token")))

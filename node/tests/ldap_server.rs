@@ -375,3 +375,18 @@ async fn single_node_with_a_failed_disk_answers_searches_and_one_with_a_peer_doe
         }
     }
 }
+
+#[tokio::test]
+async fn failed_binds_count_against_the_user_in_any_spelling_of_the_dn() {
+    let server = Server::start(&[]).await;
+    assert_eq!(bind(&mut server.connect().await, BOB, "alice123").await, 0);
+
+    for dn in [BOB.to_uppercase(), BOB.replace("bob", "Bob")].iter().cycle().take(10) {
+        assert_eq!(bind(&mut server.connect().await, dn, "a guess").await, 49);
+    }
+    assert_eq!(bind(&mut server.connect().await, BOB, "alice123").await, 49);
+
+    // The limit applies to the user, and not to the client's address.
+    server.world.admin_ok("PATCH", "users/eva", json!({ "password": "tundra violin oboe 47" })).await;
+    assert_eq!(bind(&mut server.connect().await, EVA, "tundra violin oboe 47").await, 0);
+}

@@ -131,13 +131,15 @@ async fn sign_ins_follow_the_request_the_profile_and_the_access_rule() {
 }
 
 async fn post_binding_continues_with_the_cookie(bob: &mut Browser<'_>) {
-    let form =
-        serde_urlencoded::to_string([("SAMLRequest", STANDARD.encode(authn_request("", "")))]).expect("a pair");
+    let fields = [("SAMLRequest", STANDARD.encode(authn_request("", ""))), ("RelayState", "\"><evil>".to_owned())];
+    let form = serde_urlencoded::to_string(fields).expect("pairs");
     let request = Request::post("/saml/crm/sso")
         .header("content-type", FORM_CONTENT_TYPE)
         .header("origin", "https://crm.example");
     let redirect = Browser::new(bob.world).send(request, form).await.expect(303);
-    assert_eq!(status(&saml_response(bob.get(redirect.header("location")).await)), "Success");
+    let page = bob.get(redirect.header("location")).await;
+    assert_eq!(form_value(&html(&page), "RelayState"), "&#34;&#62;&#60;evil&#62;");
+    assert_eq!(status(&saml_response(page)), "Success");
 }
 
 async fn invalid_requests_get_no_response(bob: &mut Browser<'_>) {

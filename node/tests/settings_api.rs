@@ -311,3 +311,20 @@ async fn core_and_ldap_client_agree_on_group_mappings() {
     assert_eq!((client.groups.len(), client.group_branches.len()), (1, 1));
     assert!(candidate.into_update().settings.provider(&section) == client.as_upstream());
 }
+
+#[tokio::test]
+async fn testing_another_mail_server_or_account_does_not_use_the_stored_password() {
+    let world = start(init_node_dir(), &[]).await;
+    let tls = world.dir.path().join("node/tls");
+    let stored = Smtp::start(&tls, SmtpBehavior { asks_password: true, ..PLAIN }).await;
+    let other = Smtp::start(&tls, SmtpBehavior { asks_password: true, ..PLAIN }).await;
+    let values = json!({ "server": stored.url(), "from": ACCOUNT.0, "user": ACCOUNT.0, "password": ACCOUNT.1 });
+    write_section(&world, "PUT", "mail", values).await.expect(200);
+    assert_eq!(write_section(&world, "POST", "mail/test", json!({})).await.expect(200).json()["ok"], true);
+
+    // The two servers differ only in their ports.
+    for values in [json!({ "server": other.url() }), json!({ "user": "other" })] {
+        let error = write_section(&world, "POST", "mail/test", values).await.expect_error(400, "invalid").json();
+        assert!(error["message"].as_str().is_some_and(|message| message.starts_with("password: ")), "{error}");
+    }
+}
