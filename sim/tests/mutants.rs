@@ -15,7 +15,7 @@ use symbolon_sim::modes::core_mode::{run, run_with_mutant};
 use symbolon_sim::modes::turmoil_mode;
 use symbolon_sim::mutant_search::{Detection, SearchOutcome, find_mutant};
 use symbolon_sim::mutants::{CATALOGUE, CatalogueEntry, DetectionMethod};
-use symbolon_sim::plan::{Plan, PlanItem};
+use symbolon_sim::plan::Plan;
 use symbolon_sim::simulation::SimulationMode;
 
 /// The workspace root, for plans and pages.
@@ -194,4 +194,3 @@ fn unanswered_request_is_detected_in_turmoil_mode() {
             .failure;
     assert_eq!(failure.map(|failure| failure.check), Some("answers"));
 }
-

@@ -165,10 +165,7 @@ pub fn authorize(principal: &Principal, before: &Context<'_>, changes: &[Change]
         true => principal.require(&bootstrap_view(before.state), before.now.wall, &needed),
         false => principal.require(before.state, before.now.wall, &needed),
     };
-    match principal.actor() {
-        Actor::User(_) => permitted?,
-        _ => permitted?,
-    }
+    permitted?;
     [changes, &derived].into_iter().try_for_each(|changes| check_recent_browser_sign_in(principal, before, changes))
 }
 

@@ -466,7 +466,7 @@ fn hash_password(
     on: &Context<'_>,
 ) -> Result<Option<String>, EarlyExit<Refusal>> {
     if let Some(Password::Plain(password)) = password {
-        on.state.check_assigned_password(user, profile, password).map_err(Invalid::from)?;
+        on.state.check_new_password(user, profile, password).map_err(Invalid::from)?;
     }
     match password {
         None => Ok(None),

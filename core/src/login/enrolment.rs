@@ -118,10 +118,7 @@ impl EnrolmentTicket {
         encrypted::encrypt_value(on, ENCRYPTION_LABEL, &ticket).map(Ticket).ok_or(LoginFault::NotReady)
     }
 
-    pub(super) fn decrypt_and_validate(
-        on: &Context<'_>,
-        ticket: &str,
-    ) -> Result<EnrolmentTicket, EarlyExit<LoginFault>> {
+    fn decrypt_and_validate(on: &Context<'_>, ticket: &str) -> Result<EnrolmentTicket, EarlyExit<LoginFault>> {
         let ticket: EnrolmentTicket = second_factor::decrypt_ticket(on, ENCRYPTION_LABEL, ticket)?;
         ticket.pending_login.check_still_valid(on, ENROLMENT_TTL_MS)?;
         // Adding a factor requires a fresh sign-in.

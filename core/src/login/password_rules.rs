@@ -102,16 +102,6 @@ impl View {
         }
         check_password(password, self.min_password_chars(), &names)
     }
-
-    /// Checks a password that an administrator sets.
-    pub(crate) fn check_assigned_password(
-        &self,
-        user: &str,
-        profile: &Profile,
-        password: &str,
-    ) -> Result<(), PasswordWeakness> {
-        self.check_new_password(user, profile, password)
-    }
 }
 
 /// Checks a new password against a minimum length, common passwords, repetitions and the user's `names`.

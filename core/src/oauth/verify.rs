@@ -125,13 +125,14 @@ impl Revocable for PresentedToken<'_> {
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         let AccessTokenClaims { client_id, origin, cut, .. } = &self.token.claims;
         let known = cut.as_deref().and_then(KnownCutoffs::parse).unwrap_or_default();
-        require
+        let by_revocations = require
             .not_revoked(self.id)
             .and(require.no_new_cutoffs(&[CutoffSubject::Everybody, CutoffSubject::Client(client_id)], &known))
             .and(require.no_new_cutoffs(
                 origin.as_deref().map(CutoffSubject::Client).as_slice(),
                 &known.for_original_client(),
-            ))?;
+            ));
+        by_revocations?;
         [client_id].into_iter().chain(origin).try_for_each(|id| require.app_not_deleted(id))
     }
 }

@@ -150,8 +150,7 @@ fn revoke_access(user: &str, client: &str, state: &View) -> Vec<Change> {
     let url = state.get::<Client>(client).and_then(|server| server.mcp_resource.as_deref());
     changes.extend(url.map(|client| Change::cut_off(CutoffSubject::Access { user, client })));
     // Any user can invent MCP clients without a stored profile, so their marks would accumulate without limit.
-    let is_unstored = is_mcp_client_key(client) && state.app_for_passwords(client).is_none();
-    if !is_unstored {
+    if !is_mcp_client_key(client) || state.app_for_passwords(client).is_some() {
         changes.push(Change::end_app_passwords(user, Some(client), state));
     }
     changes

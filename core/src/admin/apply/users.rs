@@ -64,7 +64,7 @@ fn create_user(draft: &mut Draft<'_>, profile: &Fields) -> DraftResult {
         password,
     })?;
     if let Some((password, user)) = plain.zip(draft.state.user(draft.key)) {
-        draft.state.check_assigned_password(draft.key, user.profile, &password).map_err(Invalid::from)?;
+        draft.state.check_new_password(draft.key, user.profile, &password).map_err(Invalid::from)?;
     }
     Ok(())
 }

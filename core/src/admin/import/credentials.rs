@@ -148,7 +148,7 @@ impl ImportPass<'_> {
         if !(1..=MAX_PASSWORD_BYTES).contains(&password.len()) {
             return Err(Invalid::new("password", format!("must be 1 to {MAX_PASSWORD_BYTES} bytes long")).into());
         }
-        if let Err(weakness) = self.on.state.check_assigned_password(name, profile, password) {
+        if let Err(weakness) = self.on.state.check_new_password(name, profile, password) {
             return Ok(Err(weakness.into()));
         }
         let Some(hash) = &user.own_hash else {

@@ -50,7 +50,7 @@ pub(super) fn exemption(
     address: Option<BypassAddress>,
 ) -> Option<Exemption> {
     let path = request_path(request).filter(|_| !request.has_identity_header)?;
-    if client.public_paths.iter().any(|public| covers_path(public, path)) && is_unambiguous_path(path) {
+    if client.public_paths.iter().any(|public| covers_path(public, path)) && !is_ambiguous_path(path) {
         return Some(Exemption::PublicPath);
     }
 
@@ -85,7 +85,7 @@ fn matches_bypass_entry(client: &Client, request: &ProxyRequest<'_>, address: Op
 pub(super) fn bypass_request<'a>(request: &ProxyRequest<'a>, address: Option<BypassAddress>) -> BypassRequest<'a> {
     BypassRequest {
         method: request.method.filter(|_| !request.overrides_method),
-        path: request_path(request).filter(|path| is_unambiguous_path(path)),
+        path: request_path(request).filter(|path| !is_ambiguous_path(path)),
         address,
     }
 }
@@ -98,10 +98,6 @@ pub(super) fn is_disabled(view: &View, app: &str) -> bool {
 
 fn request_path<'a>(request: &ProxyRequest<'a>) -> Option<&'a [u8]> {
     request.uri?.split(|byte| *byte == b'?').next().filter(|path| path.starts_with(b"/"))
-}
-
-fn is_unambiguous_path(path: &[u8]) -> bool {
-    !is_ambiguous_path(path)
 }
 
 fn is_ambiguous_path(path: &[u8]) -> bool {

@@ -63,10 +63,12 @@ impl Revocable for LinkPayload {
         let recorded = self.dependencies.as_ref();
         if let [Some(mailbox), _] = self.cutoff_subjects() {
             match recorded {
-                Some(recorded) => require.no_new_cutoffs(&[mailbox], &KnownCutoffs::from_bytes(&recorded.cutoffs[0])),
+                Some(recorded) => {
+                    require.no_new_cutoffs(&[mailbox], &KnownCutoffs::from_bytes(&recorded.cutoffs[0]))?
+                }
                 // Links from older builds record no cutoffs, so their creation time is compared instead.
-                None => require.no_cutoff_since(&[mailbox], self.created),
-            }?;
+                None => require.no_cutoff_since(&[mailbox], self.created)?,
+            }
         }
         if let Some(id) = self.api_token() {
             enforce(Mutant::LinkOutlivesApiToken, require.creator_token_not_revoked(id))?;

@@ -45,9 +45,8 @@ impl ExternalIdentity {
 
         // A user who was in one of the directory's groups before the directory listed it for them stays a member when
         // the directory stops listing it.
-        let is_new = |group: &str| !is_member(group);
         let grants =
-            |group: &&String| !mapped.contains(group.as_str()) && (granted.contains(*group) || is_new(group));
+            |group: &&String| !mapped.contains(group.as_str()) && (granted.contains(*group) || !is_member(group));
         let grants: BTreeSet<String> = own.iter().filter(grants).cloned().collect_tree();
 
         let mut changes = create_missing_groups(state, upstream, user, &wanted);

@@ -107,10 +107,10 @@ impl Revocable for (&str, &str, &Consent) {
         let (user, client, consent) = *self;
         let marks = RevocationMark::for_user_and_app(user, client);
         match &consent.marks {
-            Some(known) => require.unchanged_marks(&marks, known),
+            Some(known) => require.unchanged_marks(&marks, known)?,
             // An older build recorded no marks, so only timestamps can order its consent and a revocation.
-            None => require.no_mark_since(&marks, consent.given),
-        }?;
+            None => require.no_mark_since(&marks, consent.given)?,
+        }
         require.no_new_cutoffs(&CutoffSubject::of_access(user, client), &KnownCutoffs::from_text(&consent.known))?;
         // The app's mark records its deletion. Timestamps would reject a consent from a node with a slower clock.
         match mutate!(ConsentComparesClocks, consent.marks.as_ref(), { None }) {

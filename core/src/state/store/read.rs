@@ -183,8 +183,7 @@ impl View {
     pub fn user(&self, name: &str) -> Option<User<'_>> {
         let sub = *self.get::<Sub>(name)?;
         let profile = self.profile(name, sub)?;
-        let is_disabled = self.is_denied(status::USERS, name);
-        let is_disabled = is_disabled || self.contested_subject(name, sub).is_some();
+        let is_disabled = self.is_denied(status::USERS, name) || self.contested_subject(name, sub).is_some();
         Some(User { sub, profile, is_disabled })
     }
 

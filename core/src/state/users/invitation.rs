@@ -253,8 +253,7 @@ impl View {
 
     /// Whether an invitation may add users to this group. The administrator and help desk groups are excluded.
     pub fn may_invite_to_group(&self, group: &str) -> bool {
-        let grants_role = group == self.admin_group() || group == self.helper_group();
-        !grants_role
+        group != self.admin_group() && group != self.helper_group()
     }
 
     /// The IDs of the cells that record an invitation's uses.
