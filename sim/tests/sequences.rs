@@ -30,6 +30,7 @@ fn assert_complete(mode: SimulationMode, nodes: usize, sequences: impl Iterator<
 
         let rows = Vec::from_iter(history.entries.iter().filter_map(|entry| match &entry.kind {
             HistoryEvent::Answer { what, step: Some(_) } => Some(what),
+            HistoryEvent::Vain { why, .. } => Some(why),
             _ => None,
         }));
         let is_complete = |row: &str| row.ends_with(": ok") || nodes == 1 && row.ends_with("requires a second node");
