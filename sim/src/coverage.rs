@@ -186,7 +186,13 @@ impl Cleanup {
 
 const INVARIANT_GROUP: &str = "invariant";
 
-type Counters = BTreeMap<&'static str, BTreeMap<String, u64>>;
+#[derive(Debug, Default)]
+struct Counters {
+    /// The counters of each group, by name.
+    groups: BTreeMap<&'static str, BTreeMap<String, u64>>,
+    /// The exempt samples of each invariant, by reason.
+    exempt: BTreeMap<&'static str, BTreeMap<&'static str, u64>>,
+}
 
 /// Named counters in groups, such as one counter for each route. Clones share their counters.
 #[derive(Clone, Debug, Default)]
@@ -195,7 +201,7 @@ pub struct NamedCounters(Arc<Mutex<Counters>>);
 impl NamedCounters {
     /// Increments a counter.
     pub(crate) fn increment(&self, group: &'static str, name: &str) {
-        *self.lock().entry(group).or_default().entry(name.to_owned()).or_default() += 1;
+        *self.lock().groups.entry(group).or_default().entry(name.to_owned()).or_default() += 1;
     }
 
     /// Counts cases in which an invariant required something, and could therefore have failed.
@@ -206,7 +212,7 @@ impl NamedCounters {
 
         // Some invariants run at every event, so the name is allocated only once.
         let mut counters = self.lock();
-        let verdicts = counters.entry(INVARIANT_GROUP).or_default();
+        let verdicts = counters.groups.entry(INVARIANT_GROUP).or_default();
         match verdicts.get_mut(invariant) {
             Some(total) => *total += count,
             None => {
@@ -215,14 +221,27 @@ impl NamedCounters {
         }
     }
 
+    /// Counts cases in which an invariant applied but required nothing, because of the event that `reason` names in a
+    /// few words. Use the same unit as for the invariant's verdicts, and count each case under one reason.
+    pub(crate) fn add_exempt(&self, invariant: &'static str, reason: &'static str, count: u64) {
+        if count > 0 {
+            *self.lock().exempt.entry(invariant).or_default().entry(reason).or_default() += count;
+        }
+    }
+
     /// The number of verdicts of each invariant that counts them and has had any.
-    pub(crate) fn verdicts(&self) -> BTreeMap<String, u64> {
+    pub fn verdicts(&self) -> BTreeMap<String, u64> {
         self.group(INVARIANT_GROUP)
+    }
+
+    /// The number of an invariant's exempt samples, by reason.
+    pub fn exemptions(&self, invariant: &str) -> BTreeMap<&'static str, u64> {
+        self.lock().exempt.get(invariant).cloned().unwrap_or_default()
     }
 
     /// The counters of a group, by name.
     pub fn group(&self, group: &str) -> BTreeMap<String, u64> {
-        self.lock().get(group).cloned().unwrap_or_default()
+        self.lock().groups.get(group).cloned().unwrap_or_default()
     }
 
     fn lock(&self) -> MutexGuard<'_, Counters> {

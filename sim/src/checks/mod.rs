@@ -71,9 +71,14 @@ pub trait Check {
         Ok(())
     }
 
-    /// The number of cases in which this check could have failed. Only the checks that `replay` lists count them.
+    /// The number of cases in which this check could have failed. Only some checks count them.
     fn verdicts(&self) -> u64 {
         0
+    }
+
+    /// The number of cases that this check did not judge, by the event that exempted them.
+    fn exemptions(&self) -> Vec<(&'static str, u64)> {
+        Vec::new()
     }
 
     /// Describes a delivery to an app that was still due at the end of the run and has not been observed since.
@@ -217,9 +222,14 @@ impl Checks {
         self.failure.get_or_insert(violation.into_failure(at_ms));
     }
 
-    /// Adds the verdicts of all checks to the run's counters.
+    /// Adds the verdicts and exemptions of all checks to the run's counters.
     pub(crate) fn count_verdicts(&self, tally: &NamedCounters) {
-        self.all.iter().for_each(|(invariant, check)| tally.add_verdicts(invariant.name, check.verdicts()));
+        for (invariant, check) in &self.all {
+            tally.add_verdicts(invariant.name, check.verdicts());
+            for (reason, count) in check.exemptions() {
+                tally.add_exempt(invariant.name, reason, count);
+            }
+        }
     }
 
     /// The first delivery that a check still waits for, as the violation that its absence would be.
