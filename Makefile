@@ -161,8 +161,8 @@ explore: tools ## run or resume every plan of the small scopes, which is slow: m
 	$(SIM) explore $(SCOPES) --state $(TARGET)/explore --keep $(TARGET)/failures $(call flag,sample,$(SAMPLE)) $(call flag,shard,$(SHARD)) $(call flag,jobs,$(JOBS)) $(call flag,bug,$(BUG))
 
 .PHONY: coverage
-coverage: tools ## report the lines, routes and pairs of operation and fault that seeds reach: make coverage [SEEDS=0..1000] [TURMOIL_SEEDS=0..100]
-	@CARGO='$(CARGO)' .ci/coverage $(or $(SEEDS),0..1000) $(or $(TURMOIL_SEEDS),0..100)
+coverage: tools ## measure the lines that CI's seeds and scenarios execute, and require 95% of replication and storage: make coverage [SEEDS=0..1000] [TURMOIL_SEEDS=0..100]
+	@CARGO='$(CARGO)' .ci/coverage '$(SEEDS)' '$(TURMOIL_SEEDS)'
 
 .PHONY: fuzz
 fuzz: tools ## fuzz the parsers: make fuzz TIME=60 [TARGETS="message form"] [KEEP=1]; TIME is in seconds per target

@@ -33,7 +33,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [explore, extending, fuzz, mutation]
+        part: [coverage, explore, extending, fuzz, mutation]
     runs-on: ubuntu-latest
     timeout-minutes: 250
     steps:

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use symbolon_engine::seed_runner::Seeds;
 use symbolon_engine::shrink::{ShrinkLimits, shrink};
 use symbolon_engine::{Plan as _, World};
 use symbolon_sim::modes::core_mode;
@@ -11,8 +12,6 @@ use symbolon_sim::simulation::SimulationMode;
 
 /// The pages in which every table row and every bold statement needs a promise.
 const PAGES: [&str; 2] = ["reference/guarantees.md", "concepts/consistency.md"];
-/// The ends of the ranges that `.ci/run` requires to pass.
-const FIXED_SEEDS: [(SimulationMode, u64); 2] = [(SimulationMode::Core, 208), (SimulationMode::Turmoil, 17)];
 
 const BROKEN: &str = r#"story = "A partition delays nothing."
 nodes = 2
@@ -47,6 +46,14 @@ fn promises() -> Vec<(String, Promise)> {
         (id, plan.promise.expect("a promise has the table [promise]"))
     };
     files.map(|entry| read(entry.expect("it can be read").path())).collect()
+}
+
+/// The plans of the seeds that `.ci/run` requires to pass.
+fn fixed_plans(mode: SimulationMode) -> impl Iterator<Item = Plan> {
+    let variable = format!("{}_SEEDS=", mode.name().to_uppercase());
+    let range = include_str!("../../.ci/fixed-seeds").lines().find_map(|line| line.strip_prefix(&variable));
+    let seeds: Seeds = range.expect("each mode has fixed seeds").parse().expect("the range is valid");
+    (seeds.first..seeds.end).map(move |seed| mode.with_mutant(None).draw(seed))
 }
 
 fn spliced(text: &str, seed: u64) -> Plan {
@@ -125,11 +132,11 @@ fn every_promise_cites_an_existing_section() {
 
 #[test]
 fn the_fixed_seeds_run_every_promise() {
-    let plans = FIXED_SEEDS.iter().flat_map(|(mode, end)| (0..*end).map(|seed| mode.with_mutant(None).draw(seed)));
+    let plans = [SimulationMode::Core, SimulationMode::Turmoil].into_iter().flat_map(fixed_plans);
     let drawn: BTreeSet<String> = plans.filter_map(|plan| plan.promise?.id).collect();
 
     let undrawn = Vec::from_iter(promises().into_iter().map(|(id, _)| id).filter(|id| !drawn.contains(id)));
-    assert!(undrawn.is_empty(), "no fixed seed runs {undrawn:?}; extend the ranges here and in .ci/run");
+    assert!(undrawn.is_empty(), "no fixed seed runs {undrawn:?}; extend the ranges in .ci/fixed-seeds");
 }
 
 #[test]
