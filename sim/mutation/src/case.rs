@@ -1,9 +1,9 @@
-//! Runs one seed or one test in its own process, to record the mutations that it reaches or to try one of them.
+//! Runs one seed, saved plan or test in its own process, to record the mutations that it reaches or to try one of them.
 
 use std::collections::BTreeSet;
 use std::fmt;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
@@ -24,11 +24,21 @@ const TIME_MARGIN: Duration = Duration::from_secs(20);
 /// What a case runs.
 #[derive(Clone, PartialEq, Eq)]
 pub enum Input {
-    Seed { mode: &'static str, seed: u64 },
+    Seed {
+        mode: &'static str,
+        seed: u64,
+    },
+    /// A saved failure in `scenarios/regressions/`, which names its mode.
+    Regression(PathBuf),
+    /// The comparison of a plan in `scenarios/costs/` with its baseline.
+    Costs {
+        mode: &'static str,
+        plan: PathBuf,
+    },
     Test(String),
 }
 
-/// A seed or a test.
+/// A seed, a saved plan or a test.
 pub struct Case<'a> {
     pub program: &'a Program,
     pub input: Input,
@@ -46,6 +56,8 @@ pub enum Failure {
     Invariant(String),
     /// It panicked, hung or ran out of memory.
     Crash,
+    /// A regression plan failed, or a cost left its tolerance.
+    SavedPlan,
     Test,
 }
 
@@ -53,9 +65,32 @@ impl fmt::Display for Case<'_> {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.input {
             Input::Seed { mode, seed } => write!(out, "{mode} seed {seed}"),
+            Input::Regression(plan) => write!(out, "regression {}", stem(plan)),
+            Input::Costs { mode, plan } => write!(out, "{mode} costs of {}", stem(plan)),
             Input::Test(name) => write!(out, "{} test {name}", self.program.name),
         }
     }
+}
+
+fn stem(plan: &Path) -> impl fmt::Display {
+    plan.file_stem().unwrap_or_default().display()
+}
+
+/// The regression plans and cost baselines of the copy in which the simulator was built.
+pub fn list_saved_plans(program: &Program) -> Result<Vec<Case<'_>>> {
+    let plans = |directory: &str| -> Result<BTreeSet<PathBuf>> {
+        let directory = program.package_dir.join("../scenarios").join(directory);
+        let entries = fs::read_dir(&directory).with_context(|| format!("cannot read {}", directory.display()))?;
+        let mut files = entries.map(|entry| Ok(entry?.path())).collect::<Result<BTreeSet<_>>>()?;
+        files.retain(|file| file.extension().is_some_and(|extension| extension == "toml"));
+        Ok(files)
+    };
+
+    let mut inputs = Vec::from_iter(plans("regressions")?.into_iter().map(Input::Regression));
+    for mode in ["core", "turmoil"] {
+        inputs.extend(plans("costs")?.into_iter().map(|plan| Input::Costs { mode, plan }));
+    }
+    Ok(inputs.into_iter().map(|input| Case { program, input }).collect())
 }
 
 /// The tests of a program that `make test` runs.
@@ -78,6 +113,10 @@ impl<'a> Case<'a> {
             Input::Seed { mode, seed } => command
                 .args(["fuzz", "--json", "--jobs=1", "--world", mode])
                 .arg(format!("--seeds={seed}..{}", seed + 1)),
+            Input::Regression(plan) => command.arg("replay").arg(plan),
+            Input::Costs { mode, plan } => {
+                command.args(["costs", "--baselines=../snapshots/costs", "--world", mode]).arg(plan)
+            }
             Input::Test(name) => command.args(["--exact", name]),
         };
         command.current_dir(&self.program.package_dir).env("CARGO_MANIFEST_DIR", &self.program.package_dir);
@@ -115,6 +154,8 @@ impl RecordedCase<'_> {
         Ok(match self.case.input {
             _ if output.status.success() => None,
             Input::Seed { .. } => Some(seed_failure(&output)),
+            Input::Regression(_) | Input::Costs { .. } if output.status.code() == Some(1) => Some(Failure::SavedPlan),
+            Input::Regression(_) | Input::Costs { .. } => Some(Failure::Crash),
             // Tests of real processes are not deterministic, so one failure is not enough.
             Input::Test(_) => (!run()?.status.success()).then_some(Failure::Test),
         })

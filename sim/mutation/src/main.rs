@@ -33,9 +33,9 @@ const DEFAULT_SAMPLE_SIZE: usize = 150;
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Area {
-    /// Replication, membership, keys, validity, merging and the driver; only seeds run
+    /// Replication, membership, keys, validity, merging and the driver; seeds and saved plans run
     Distributed,
-    /// Authorization and sign-in; tests and seeds run
+    /// Authorization and sign-in; tests run too
     Authorization,
 }
 
@@ -137,6 +137,7 @@ impl Options {
         let program = programs.iter().find(|it| it.name == "symbolon-sim").context("the simulator was not built")?;
         let seeds = |mode, count| (0..count).map(move |seed| Case { program, input: Input::Seed { mode, seed } });
         let mut cases = Vec::from_iter(seeds("core", self.core_seeds).chain(seeds("turmoil", self.turmoil_seeds)));
+        cases.extend(case::list_saved_plans(program)?);
         for program in programs.iter().filter(|program| program.is_test && self.area() == Area::Authorization) {
             cases.extend(case::list_tests(program)?);
         }
@@ -164,7 +165,7 @@ impl Options {
 
     /// Records what each case reaches. A case that fails without a mutation would catch every one, so it is left out.
     fn record<'a>(&self, cases: &'a [Case<'a>], dir: &Path) -> Result<Vec<RecordedCase<'a>>> {
-        eprintln!("Recording which mutations {} seeds and tests reach.", cases.len());
+        eprintln!("Recording which mutations {} seeds, plans and tests reach.", cases.len());
         fs::create_dir_all(dir)?;
         let recorded = self.in_parallel(cases, |case| case.record(dir))?;
         for (case, _) in cases.iter().zip(&recorded).filter(|(_, recorded)| recorded.is_none()) {

@@ -20,19 +20,27 @@ const MAX_TEST_TIME: Duration = Duration::from_secs(30);
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {
     Invariant,
+    SavedPlan,
     Test,
     Panicked,
     Survived,
     NeverReached,
 }
 
-const OUTCOMES: [Outcome; 5] =
-    [Outcome::Invariant, Outcome::Test, Outcome::Panicked, Outcome::Survived, Outcome::NeverReached];
+const OUTCOMES: [Outcome; 6] = [
+    Outcome::Invariant,
+    Outcome::SavedPlan,
+    Outcome::Test,
+    Outcome::Panicked,
+    Outcome::Survived,
+    Outcome::NeverReached,
+];
 
 impl Outcome {
     pub fn name(self) -> &'static str {
         match self {
             Outcome::Invariant => "caught by an invariant",
+            Outcome::SavedPlan => "caught by a saved plan",
             Outcome::Test => "caught by a test",
             Outcome::Panicked => "panicked",
             Outcome::Survived => "survived",
@@ -41,7 +49,7 @@ impl Outcome {
     }
 
     pub fn is_caught(self) -> bool {
-        matches!(self, Outcome::Invariant | Outcome::Test | Outcome::Panicked)
+        matches!(self, Outcome::Invariant | Outcome::SavedPlan | Outcome::Test | Outcome::Panicked)
     }
 }
 
@@ -59,7 +67,7 @@ impl Trial<'_> {
     }
 }
 
-/// The cases to try, in order: the quickest tests, then core seeds, then turmoil seeds.
+/// The cases to try, in order: the quickest tests, core seeds, turmoil seeds, and then the saved plans.
 fn choose_cases<'a>(cases: &'a [RecordedCase<'a>], number: usize) -> Vec<&'a RecordedCase<'a>> {
     let reaching = cases.iter().filter(|case| case.reached.contains(&number));
     let mut tests: Vec<_> = reaching.clone().filter(|it| matches!(it.case.input, Input::Test(_))).collect();
@@ -74,6 +82,7 @@ fn choose_cases<'a>(cases: &'a [RecordedCase<'a>], number: usize) -> Vec<&'a Rec
         reaching.clone().filter(move |it| matches!(it.case.input, Input::Seed { mode, .. } if mode == wanted))
     };
     tests.extend(seeds("core").take(MAX_CORE_SEEDS).chain(seeds("turmoil").take(MAX_TURMOIL_SEEDS)));
+    tests.extend(reaching.filter(|it| matches!(it.case.input, Input::Regression(_) | Input::Costs { .. })));
     tests
 }
 
@@ -120,6 +129,7 @@ fn run<'a>(number: usize, mutation: &'a Mutation, chosen: &[&RecordedCase<'_>]) 
         let (outcome, detail) = match recorded.run(number)? {
             None => continue,
             Some(Failure::Invariant(name)) => (Outcome::Invariant, format!("{name} in {place}")),
+            Some(Failure::SavedPlan) => (Outcome::SavedPlan, place),
             Some(Failure::Test) => (Outcome::Test, place),
             Some(Failure::Crash) => (Outcome::Panicked, place),
         };
