@@ -160,6 +160,12 @@ explore: tools ## run or resume every plan of the small scopes, which is slow: m
 	$(BUILD)
 	$(SIM) explore $(SCOPES) --state $(TARGET)/explore --keep $(TARGET)/failures $(call flag,sample,$(SAMPLE)) $(call flag,shard,$(SHARD)) $(call flag,jobs,$(JOBS)) $(call flag,bug,$(BUG))
 
+.PHONY: costs
+costs: tools ## compare the traffic, disk writes and delays of fixed plans with their baselines; UPDATE=1 accepts them
+	$(BUILD)
+	$(SIM) costs scenarios/costs/*.toml --world core $(if $(call on,$(UPDATE)),--update)
+	$(SIM) costs scenarios/costs/*.toml --world turmoil $(if $(call on,$(UPDATE)),--update)
+
 .PHONY: coverage
 coverage: tools ## measure the lines that CI's seeds and scenarios execute, and require 95% of replication and storage: make coverage [SEEDS=0..1000] [TURMOIL_SEEDS=0..100]
 	@CARGO='$(CARGO)' .ci/coverage '$(SEEDS)' '$(TURMOIL_SEEDS)'

@@ -9,6 +9,7 @@ pub mod bench;
 pub mod checks;
 pub mod cli;
 pub mod client;
+mod costs;
 pub mod coverage;
 pub mod environment;
 pub mod generators;

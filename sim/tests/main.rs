@@ -8,6 +8,7 @@ mod calibration;
 mod catch_up;
 mod checks;
 mod core_mode;
+mod costs;
 mod coverage;
 mod default_timers;
 mod expectations;

@@ -82,6 +82,8 @@ enum SimCommand {
     Mutants(mutants::MutantOptions),
     /// Measures how long changes and revocations take to reach every node.
     Convergence(crate::measure::MeasureOptions),
+    /// Compares the traffic, disk writes and delays of scenarios with their baselines.
+    Costs(crate::costs::CostOptions),
     /// Measures the performance of nodes, clusters and the simulator.
     Bench(crate::bench::BenchOptions),
 }
@@ -130,6 +132,7 @@ pub fn main() -> ExitCode {
         SimCommand::Steps(steps) => steps.run(StepsCommand::run),
         SimCommand::Mutants(mutants) => mutants::mutants(&mutants),
         SimCommand::Convergence(arguments) => crate::measure::measure(&arguments),
+        SimCommand::Costs(options) => crate::costs::costs(&options),
         SimCommand::Bench(bench) => crate::bench::bench(&bench),
     };
     to_exit_code("symbolon-sim", done)

@@ -109,7 +109,7 @@ const LAYERED: &[(&str, Layers)] = &[
 
 const TESTBED: Layers = &[
     &["cli"],
-    &["bench", "lab", "mutant_search", "measure", "scope"],
+    &["bench", "costs", "lab", "mutant_search", "measure", "scope"],
     &["report", "simulation"],
     &["shrink"],
     &["generators", "guidance", "mutants"],

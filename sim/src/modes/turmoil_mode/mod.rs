@@ -35,8 +35,8 @@ mod suspension;
 mod write_concerns;
 
 pub use crypto::seeded_crypto;
-pub(crate) use run::run_with_check;
 pub use run::{Outcome, inspect, run, run_in_mode, run_with_mutant};
+pub(crate) use run::{run_measurement, run_with_check};
 
 use super::UnsupportedPlan;
 use crate::plan::{Plan, StepAction};

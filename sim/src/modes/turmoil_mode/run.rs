@@ -4,6 +4,7 @@ use symbolon_engine::{Reseed, RunMode};
 
 use super::event_loop::TurmoilWorld;
 use crate::active_mutant::ActiveMutant;
+use crate::checks::execution::WORLD;
 use crate::checks::{Check, Invariant};
 use crate::model::LogicalOutcome;
 use crate::modes::TraceStep;
@@ -42,6 +43,15 @@ pub(crate) fn run_with_check(
     let mut world = TurmoilWorld::new(plan, mutant, RunMode::Plain);
     world.run.checks.add(invariant, check);
     let ended = phases::run_all_phases(&mut world, mutant);
+    phases::build_verdict(&mut world.run, ended, world.record.hash())
+}
+
+/// Runs a plan only until its nodes have converged, and passes the observations to this observer.
+pub(crate) fn run_measurement(plan: &Plan, observer: Box<dyn Check>) -> Verdict {
+    let mut world = TurmoilWorld::new(plan, None, RunMode::Plain);
+    world.run.checks.add(&WORLD, observer);
+    world.run.checks_invariants = false;
+    let ended = phases::run_all_phases(&mut world, None);
     phases::build_verdict(&mut world.run, ended, world.record.hash())
 }
 
