@@ -7,6 +7,7 @@ pub(crate) static EXPECTATION: Invariant = Invariant {
     statement: "Every expectation of the scenario is met within its time limit.",
     evidence: Evidence::Calibration,
     observer: None,
+    only_in: None,
 };
 
 pub(crate) static STEP: Invariant = Invariant {
@@ -14,6 +15,7 @@ pub(crate) static STEP: Invariant = Invariant {
     statement: "Every step of the scenario finishes, and is rejected only if the scenario expects that.",
     evidence: Evidence::Calibration,
     observer: None,
+    only_in: None,
 };
 
 pub(crate) static PANIC: Invariant = Invariant {
@@ -21,6 +23,7 @@ pub(crate) static PANIC: Invariant = Invariant {
     statement: "Neither a node nor the simulator panics.",
     evidence: Evidence::Mutant("panic-in-task"),
     observer: None,
+    only_in: None,
 };
 
 pub(crate) static WORLD: Invariant = Invariant {
@@ -28,4 +31,5 @@ pub(crate) static WORLD: Invariant = Invariant {
     statement: "The simulator can carry out the plan. This failure may be a fault of the simulator, not of a node.",
     evidence: Evidence::Calibration,
     observer: None,
+    only_in: None,
 };

@@ -12,6 +12,15 @@ pub struct Invariant {
     pub evidence: Evidence,
     /// Creates the check that receives a run's observations. `None` if the check reads the state of the cluster.
     pub(crate) observer: Option<NewObserver>,
+    /// `None` if both simulated modes check it, as they must unless one cannot observe its subject.
+    pub only_in: Option<OnlyIn>,
+}
+
+/// The only simulated mode that checks an invariant, with the reason why the other cannot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OnlyIn {
+    Core(&'static str),
+    Turmoil(&'static str),
 }
 
 type NewObserver = fn(&Plan) -> Box<dyn Check>;

@@ -26,7 +26,7 @@ pub use symbolon_engine::Failure;
 
 pub use end::{FinalState, IdleTraffic, RunEnd};
 pub(crate) use healed::HealedCluster;
-pub use invariant::{Evidence, Invariant, Violation};
+pub use invariant::{Evidence, Invariant, OnlyIn, Violation};
 pub use kinds::KindSet;
 pub use log::{CallLog, LoggedCall};
 pub use registry::INVARIANTS;

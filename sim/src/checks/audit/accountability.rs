@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use crate::checks::{Evidence, HealedCluster, Invariant};
+use crate::checks::{Evidence, HealedCluster, Invariant, OnlyIn};
 
 pub(crate) static INVARIANT: Invariant = Invariant {
     name: "accountability",
     statement: "After the faults, every member has each replicated audit entry that any member has.",
     evidence: Evidence::Mutant("lost-audit-log-not-repaired"),
     observer: None,
+    only_in: Some(OnlyIn::Turmoil("a server task repairs the audit log, which is stored in SQLite")),
 };
 
 /// Allows for a lost query's timeout, in addition to two heartbeats.

@@ -19,6 +19,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "A replicated audit entry names its origin and users, and shows the values that changed.",
     evidence: Evidence::Calibration,
     observer: Some(|plan| Box::new(AuditContentCheck::new(plan))),
+    only_in: None,
 };
 
 /// Manual: "A change larger than 16 KiB continues in further entries".

@@ -20,6 +20,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "No node logs an event that indicates a defect, unless a step of the plan caused it.",
     evidence: Evidence::Mutant("presumed-is-said"),
     observer: Some(|_| Box::new(LogEventCheck::default())),
+    only_in: None,
 };
 
 #[derive(Default)]

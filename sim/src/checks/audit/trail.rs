@@ -13,6 +13,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "Every change by a caller has an audit entry, which is durable before the change is acknowledged.",
     evidence: Evidence::Mutant("audit-omits-users"),
     observer: Some(|_| Box::new(AuditCheck::default())),
+    only_in: None,
 };
 
 /// The collections that define users, apps and their access.

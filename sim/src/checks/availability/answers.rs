@@ -13,6 +13,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "Every request gets exactly one response while its node runs.",
     evidence: Evidence::Mutant("caller-forgotten"),
     observer: Some(|_| Box::new(ResponseCheck::default())),
+    only_in: None,
 };
 
 /// A call that is open for longer than this was forgotten: no caller of a plan can ask a node to wait so long.

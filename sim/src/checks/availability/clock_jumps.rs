@@ -19,6 +19,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "A node reports a jump of its clock and stops serving, and then writes no future timestamps.",
     evidence: Evidence::Mutant("clock-step-back-undetected"),
     observer: Some(|_| Box::new(ClockJumpCheck::default())),
+    only_in: None,
 };
 
 /// A timestamp may follow one from a peer whose clock is ahead by the allowed drift. This margin is added to that.

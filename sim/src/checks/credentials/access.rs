@@ -17,6 +17,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
                 user.",
     evidence: Evidence::Calibration,
     observer: Some(|_| Box::new(AppAccessCheck)),
+    only_in: None,
 };
 
 /// A call may still be under way this long after its step began.

@@ -25,6 +25,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "A code without PKCE is redeemed at most once, and needs no majority that the cluster cannot provide.",
     evidence: Evidence::Mutant("repeated-claim-rejected"),
     observer: Some(|plan| Box::new(ArbiterCheck::new(plan))),
+    only_in: None,
 };
 
 /// Availability is checked for codes up to this age, which is well within their documented lifetime.

@@ -20,6 +20,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "Reusing a code, signing out or revoking consent ends the grant; in strict mode, no code works twice.",
     evidence: Evidence::Mutant("spent-code-not-revoked"),
     observer: Some(|_| Box::new(RedemptionCheck::default())),
+    only_in: None,
 };
 
 #[derive(Default)]

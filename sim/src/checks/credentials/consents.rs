@@ -17,6 +17,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "An app that requires consent gets a code only while the user's consent is in effect.",
     evidence: Evidence::Calibration,
     observer: Some(|_| Box::new(ConsentCheck)),
+    only_in: None,
 };
 
 /// A user may still be on the consent pages this long after the step began.

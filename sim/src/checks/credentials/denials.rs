@@ -14,6 +14,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "A deleted client stays deleted on every node, even if it was edited concurrently.",
     evidence: Evidence::Mutant("deny-loses"),
     observer: Some(|_| Box::new(DeletedClientCheck)),
+    only_in: None,
 };
 
 struct DeletedClientCheck;

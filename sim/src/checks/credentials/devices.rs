@@ -17,6 +17,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "A device gets tokens from any node once a user approves it, and none after a denial or expiry.",
     evidence: Evidence::Calibration,
     observer: Some(|_| Box::new(DeviceGrantCheck)),
+    only_in: None,
 };
 
 struct DeviceGrantCheck;

@@ -12,6 +12,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "A node that has ended a session issues no code for it, and refreshes only offline tokens.",
     evidence: Evidence::Calibration,
     observer: Some(|_| Box::new(EndedSessionCheck)),
+    only_in: None,
 };
 
 struct EndedSessionCheck;

@@ -20,6 +20,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "Each refresh token works once, and an app whose tokens were not copied keeps its access.",
     evidence: Evidence::Mutant("refresh-never-spent"),
     observer: Some(|_| Box::new(RefreshRotationCheck)),
+    only_in: None,
 };
 
 struct RefreshRotationCheck;

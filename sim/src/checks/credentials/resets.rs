@@ -10,6 +10,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "Setting a password through a link revokes the user's other links, sessions and refresh tokens.",
     evidence: Evidence::Calibration,
     observer: Some(|_| Box::new(PasswordResetCheck)),
+    only_in: None,
 };
 
 struct PasswordResetCheck;

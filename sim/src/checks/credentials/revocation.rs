@@ -17,6 +17,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "A node that has stored a token's revocation never reports the token as active again.",
     evidence: Evidence::Mutant("unknown-key-revoked"),
     observer: Some(|_| Box::new(RevocationCheck::default())),
+    only_in: None,
 };
 
 #[derive(Default)]

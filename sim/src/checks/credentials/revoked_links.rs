@@ -13,6 +13,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "A password link stays invalid once its user or its creator has been disabled or deleted.",
     evidence: Evidence::Calibration,
     observer: Some(|_| Box::new(RevokedLinkCheck)),
+    only_in: None,
 };
 
 struct RevokedLinkCheck;

@@ -12,6 +12,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "A link alone cannot set the password of an account that has a second factor.",
     evidence: Evidence::Calibration,
     observer: Some(|_| Box::new(SecondFactorCheck)),
+    only_in: None,
 };
 
 struct SecondFactorCheck;

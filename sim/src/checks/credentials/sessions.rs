@@ -17,6 +17,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "Once nodes agree, every node rejects an ended session and accepts any other.",
     evidence: Evidence::Calibration,
     observer: Some(|_| Box::new(SessionCheck)),
+    only_in: None,
 };
 
 struct SessionCheck;

@@ -16,6 +16,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "A token has a unique ID, is rejected after it expires, and is equally valid on all converged nodes.",
     evidence: Evidence::Calibration,
     observer: Some(|_| Box::new(TokenValidityCheck::default())),
+    only_in: None,
 };
 
 #[derive(Default)]

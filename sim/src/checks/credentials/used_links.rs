@@ -10,6 +10,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "No node that knows that a password link was used lets it set another password.",
     evidence: Evidence::Calibration,
     observer: Some(|_| Box::new(UsedLinkCheck)),
+    only_in: None,
 };
 
 struct UsedLinkCheck;

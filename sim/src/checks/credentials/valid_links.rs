@@ -13,6 +13,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "A valid password link works on every node that is up to date.",
     evidence: Evidence::Calibration,
     observer: Some(|_| Box::new(ValidLinkCheck)),
+    only_in: None,
 };
 
 struct ValidLinkCheck;

@@ -16,6 +16,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "A node accepts a token if and only if its state and clock give no reason to reject it.",
     evidence: Evidence::Mutant("alg-none-accepted"),
     observer: Some(|_| Box::new(TokenVerdictCheck)),
+    only_in: None,
 };
 
 struct TokenVerdictCheck;

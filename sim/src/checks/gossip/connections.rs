@@ -11,6 +11,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "A node uses a peer's new address, and closes a replica link on which a request has timed out.",
     evidence: Evidence::Calibration,
     observer: Some(|_| Box::new(ConnectionCheck)),
+    only_in: None,
 };
 
 /// Allows for the time steps between a timeout and the end of the link's task.

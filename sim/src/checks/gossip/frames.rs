@@ -15,6 +15,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "A node accepts a peer's request only if it is unaltered and recent, and at most once.",
     evidence: Evidence::Mutant("nonces-forgotten"),
     observer: Some(|_| Box::new(FrameCheck::default())),
+    only_in: None,
 };
 
 /// A clock that has lost more than this since boot was set back, and does not merely run slowly.

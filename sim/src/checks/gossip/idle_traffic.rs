@@ -9,6 +9,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "A converged cluster without client requests sends only heartbeats.",
     evidence: Evidence::Mutant("needless-delta-awaited"),
     observer: Some(|_| Box::new(IdleTrafficCheck)),
+    only_in: None,
 };
 
 struct IdleTrafficCheck;

@@ -1,7 +1,7 @@
 //! The invariant `activation`: a node that cannot reach a majority creates and activates no account in a SCIM app,
 //! unless an administrator has approved that.
 
-use crate::checks::{Evidence, Invariant, Violation};
+use crate::checks::{Evidence, Invariant, OnlyIn, Violation};
 use crate::environment::receivers::Activation;
 use crate::plan::Plan;
 use crate::workload::model::Model;
@@ -11,6 +11,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "Without a majority or an approval, a node activates no account in an app.",
     evidence: Evidence::Mutant("minority-activates-accounts"),
     observer: None,
+    only_in: Some(OnlyIn::Turmoil("a server task sends the SCIM requests")),
 };
 
 /// A node may act for this long on a majority that it has confirmed.

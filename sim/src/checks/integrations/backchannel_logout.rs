@@ -24,6 +24,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "An app gets a back-channel logout exactly if a session that used it ends or loses access.",
     evidence: Evidence::Mutant("logout-retry-postponed"),
     observer: Some(|_| Box::new(BackchannelLogoutCheck::default())),
+    only_in: None,
 };
 
 /// If the clocks of a run span more than this, the record of a sign-in may have expired. A wrong clock shortens it.

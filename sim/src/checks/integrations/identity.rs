@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use symbolon_core::state::{Profile, View};
 
-use crate::checks::{Evidence, Invariant, Violation};
+use crate::checks::{Evidence, Invariant, OnlyIn, Violation};
 use crate::workload::integrations::PROVISIONED_USERS;
 use crate::workload::model::Model;
 
@@ -13,6 +13,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "A person whom a SCIM source creates on several nodes has one user.",
     evidence: Evidence::Mutant("scim-id-depends-on-node"),
     observer: None,
+    only_in: Some(OnlyIn::Turmoil("bare replicas have no SCIM server")),
 };
 
 pub(super) fn find_violation(model: &Model, view: &View) -> Option<Violation> {

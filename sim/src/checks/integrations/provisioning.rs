@@ -8,7 +8,7 @@
 use symbolon_core::state::View;
 use symbolon_core::time::Now;
 
-use crate::checks::{Evidence, Invariant, Violation};
+use crate::checks::{Evidence, Invariant, OnlyIn, Violation};
 use crate::environment::receivers::host_of;
 use crate::environment::scim_app::{ScimApp, text};
 use crate::plan::Plan;
@@ -21,6 +21,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "After the faults, a SCIM app's accounts match its access rule and the approved adoptions.",
     evidence: Evidence::Mutant("rejected-account-abandoned"),
     observer: None,
+    only_in: Some(OnlyIn::Turmoil("a server task sends the SCIM requests")),
 };
 
 pub(super) fn find_violation(model: &Model, plan: &Plan, node: usize, now: Now) -> Option<Violation> {

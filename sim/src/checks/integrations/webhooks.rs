@@ -5,7 +5,7 @@
 use symbolon_core::state::View;
 use symbolon_core::wire::audit_copy::AuditKey;
 
-use crate::checks::{Evidence, Invariant, Violation};
+use crate::checks::{Evidence, Invariant, OnlyIn, Violation};
 use crate::environment::receivers::host_of;
 use crate::workload::integrations::is_selected;
 use crate::workload::model::Model;
@@ -15,6 +15,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "A webhook receiver gets a correctly signed event for each selected audit entry.",
     evidence: Evidence::Mutant("failed-event-dropped"),
     observer: None,
+    only_in: Some(OnlyIn::Turmoil("a server task sends the webhooks")),
 };
 
 /// Checks the requests that the receivers have processed since the last call.

@@ -21,6 +21,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "An app that refreshes its keys only every 24 hours verifies all tokens across scheduled rotations.",
     evidence: Evidence::Calibration,
     observer: Some(|plan| Box::new(CachingAppCheck::new(plan))),
+    only_in: None,
 };
 
 const REFRESH_INTERVAL_MS: u64 = 24 * 3_600_000;

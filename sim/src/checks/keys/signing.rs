@@ -16,6 +16,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "A signing key is published before it signs, and stays published until its last token has expired.",
     evidence: Evidence::Mutant("signer-unlisted"),
     observer: Some(|_| Box::new(SigningKeyCheck::default())),
+    only_in: None,
 };
 
 #[derive(Default)]

@@ -18,6 +18,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "A signing key is published, activated, retired and removed in that order, and never too early.",
     evidence: Evidence::Mutant("key-forgotten-early"),
     observer: Some(|_| Box::new(KeyLifecycleCheck::default())),
+    only_in: None,
 };
 
 type Kid = Arc<str>;

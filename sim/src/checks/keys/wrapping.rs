@@ -15,6 +15,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "A node's record lists every wrapping key that the node has, or the newest if it is full.",
     evidence: Evidence::Mutant("wrapping-unannounced"),
     observer: Some(|_| Box::new(WrappingKeyCheck::default())),
+    only_in: None,
 };
 
 /// A node may hold a wrapping key for this long before its record lists the key. Keys that arrive together are added in

@@ -18,6 +18,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "An expelled node issues no tokens once it knows, and its later changes reach no member.",
     evidence: Evidence::Mutant("expulsion-forgotten"),
     observer: Some(|_| Box::new(ExpelledNodeCheck::default())),
+    only_in: None,
 };
 
 /// A token that a node issued before it learned of its expulsion may be on its way to the caller for this long.

@@ -21,6 +21,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "A node rejects the forged messages of a hostile member, or later detects their effects.",
     evidence: Evidence::Mutant("stamps-unjudged"),
     observer: Some(|plan| Box::new(ForgeryCheck::new(plan))),
+    only_in: None,
 };
 
 /// Changes may be published this long after they got their timestamps.

@@ -17,6 +17,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "A node that joined only by invitation loses its membership when its inviter is expelled.",
     evidence: Evidence::Mutant("expelled-inviter-trusted"),
     observer: Some(|_| Box::new(InviteeCheck::default())),
+    only_in: None,
 };
 
 #[derive(Default)]

@@ -3,7 +3,7 @@
 
 use anyhow::{Result, bail};
 
-use crate::checks::{Check, Evidence, Invariant, KindSet};
+use crate::checks::{Check, Evidence, Invariant, KindSet, OnlyIn};
 use crate::observation::{LinkSecretState, Moment, Observation, PeerChannel};
 use crate::plan::{Plan, StepAction};
 
@@ -12,6 +12,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "A node that requires the link secret accepts no peer without it.",
     evidence: Evidence::Mutant("unproved-let-in"),
     observer: Some(|plan| Box::new(LinkSecretCheck::new(plan))),
+    only_in: Some(OnlyIn::Turmoil("bare replicas have no replica link, and prove no link secret")),
 };
 
 /// A request that was under way when its link secret became invalid may still be accepted for this long.

@@ -16,6 +16,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "A node that knows of an expulsion neither contacts the expelled node nor trusts its keys.",
     evidence: Evidence::Mutant("out-comes-back"),
     observer: Some(|_| Box::new(ExpulsionCheck::default())),
+    only_in: None,
 };
 
 #[derive(Default)]

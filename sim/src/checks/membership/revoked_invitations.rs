@@ -15,6 +15,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "A node that knows that a node invitation was revoked admits no node with it.",
     evidence: Evidence::Mutant("revoked-invite-admits-node"),
     observer: Some(|_| Box::new(RevokedInvitationCheck::default())),
+    only_in: None,
 };
 
 #[derive(Default)]

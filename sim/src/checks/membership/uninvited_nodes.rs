@@ -14,6 +14,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "An uninvited node cannot change the cluster's state.",
     evidence: Evidence::Mutant("pin-strangers"),
     observer: Some(|_| Box::new(UninvitedNodeCheck::default())),
+    only_in: None,
 };
 
 #[derive(Default)]

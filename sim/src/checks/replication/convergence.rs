@@ -12,6 +12,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "After the faults end, the nodes reach the same state in time and are ready to serve.",
     evidence: Evidence::Mutant("give-up-on-peers"),
     observer: Some(|_| Box::new(ConvergenceCheck)),
+    only_in: None,
 };
 
 struct ConvergenceCheck;

@@ -14,6 +14,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "Two nodes have the same digest if and only if they have the same state.",
     evidence: Evidence::Mutant("digest-of-keys-alone"),
     observer: Some(|_| Box::new(DigestCheck::default())),
+    only_in: None,
 };
 
 /// One in this many views with changed cells is checked, because each check walks the whole state.

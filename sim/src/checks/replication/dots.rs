@@ -17,6 +17,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "No incarnation of a node starts twice, and no two changes have the same ID.",
     evidence: Evidence::Mutant("incarnation-kept"),
     observer: Some(|_| Box::new(UniqueDotCheck::default())),
+    only_in: None,
 };
 
 #[derive(Default)]

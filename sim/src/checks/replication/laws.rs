@@ -17,6 +17,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "Merging is commutative and idempotent, and merging a delta is equivalent to merging the full state.",
     evidence: Evidence::Mutant("seen-may-come-back"),
     observer: Some(|_| Box::new(MergeLawCheck::default())),
+    only_in: None,
 };
 
 /// The number of views that are kept until the end of the run.

@@ -17,6 +17,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "A node's state equals what the reference model computes from the changes that the node has received.",
     evidence: Evidence::Mutant("lose-writes"),
     observer: Some(|_| Box::new(ReferenceModelCheck::default())),
+    only_in: None,
 };
 
 #[derive(Default)]

@@ -13,6 +13,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "Nodes drop tombstones after `remove_horizon`, so that their state stays bounded.",
     evidence: Evidence::Mutant("tombstones-kept"),
     observer: Some(|_| Box::new(TombstoneCheck)),
+    only_in: None,
 };
 
 /// How long a tombstone may outlive the removal horizon. Nodes scan for expired tombstones every two seconds, and

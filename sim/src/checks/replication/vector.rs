@@ -16,6 +16,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "A node's state never regresses, even across a crash, as long as the node keeps its disk.",
     evidence: Evidence::Mutant("older-record-wins"),
     observer: Some(|_| Box::new(MonotonicityCheck::default())),
+    only_in: None,
 };
 
 /// Manual: "An entry that expires more than 400 days ahead is rejected; if it is already stored, it is dropped".

@@ -26,6 +26,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "A node whose database was lost, damaged or restored serves only with all revocations in effect.",
     evidence: Evidence::Mutant("users-file-reimported"),
     observer: Some(|_| Box::new(RecoveryCheck::default())),
+    only_in: None,
 };
 
 /// The kinds of expiring entries that revoke credentials. They replicate outside the version vector.

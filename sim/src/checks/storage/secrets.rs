@@ -14,6 +14,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "No secret appears in clear text in a frame, a log event or a disk row.",
     evidence: Evidence::Mutant("secret-in-row"),
     observer: Some(|plan| Box::new(SecretLeakCheck::new(plan))),
+    only_in: None,
 };
 
 /// Eight consecutive bytes of a secret. The scan looks for fragments instead of whole secrets.

@@ -3,7 +3,7 @@
 
 use anyhow::{Result, bail};
 
-use crate::checks::{Check, Evidence, Invariant, KindSet};
+use crate::checks::{Check, Evidence, Invariant, KindSet, OnlyIn};
 use crate::observation::{Moment, Observation};
 
 pub(crate) static INVARIANT: Invariant = Invariant {
@@ -11,6 +11,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "The SQLite store carries out every operation, and returns what the node committed to it.",
     evidence: Evidence::Mutant("sqlite-keeps-first-entry"),
     observer: Some(|_| Box::new(StoreCheck)),
+    only_in: Some(OnlyIn::Turmoil("only whole nodes run SQLite")),
 };
 
 struct StoreCheck;

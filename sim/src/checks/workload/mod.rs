@@ -16,7 +16,7 @@ use symbolon_core::time::Now;
 
 pub(crate) use self::objects::ObjectCheck;
 use crate::checks::integrations::{activation, webhooks};
-use crate::checks::{Evidence, Invariant, ReplicationLog, Violation};
+use crate::checks::{Evidence, Invariant, OnlyIn, ReplicationLog, Violation};
 use crate::environment::conditions::FaultConditions;
 use crate::observation::is_missing_changes;
 use crate::plan::Plan;
@@ -32,6 +32,7 @@ pub(crate) static AUTHORITY: Invariant = Invariant {
     statement: "A caller gains no authority beyond its role, and commits nothing after being disabled or demoted.",
     evidence: Evidence::Mutant("ownership-unguarded"),
     observer: None,
+    only_in: Some(OnlyIn::Turmoil("HTTP handlers authenticate the callers")),
 };
 
 pub(crate) static CREDENTIALS: Invariant = Invariant {
@@ -39,6 +40,7 @@ pub(crate) static CREDENTIALS: Invariant = Invariant {
     statement: "A node accepts a valid credential, and rejects one that it knows to be revoked or expired.",
     evidence: Evidence::Mutant("api-token-outlives-creator"),
     observer: None,
+    only_in: None,
 };
 
 pub(crate) static EDITS: Invariant = Invariant {
@@ -46,6 +48,7 @@ pub(crate) static EDITS: Invariant = Invariant {
     statement: "An acknowledged edit is undone only by a later change, or by a concurrent change of the same field.",
     evidence: Evidence::Mutant("latest-edit-wins"),
     observer: None,
+    only_in: None,
 };
 
 pub(crate) static REQUESTS: Invariant = Invariant {
@@ -53,6 +56,7 @@ pub(crate) static REQUESTS: Invariant = Invariant {
     statement: "A node that is missing changes accepts and creates no credential; any 503 has a documented cause.",
     evidence: Evidence::Mutant("site-check-while-stale"),
     observer: None,
+    only_in: None,
 };
 
 pub(crate) static RESPONSES: Invariant = Invariant {
@@ -60,6 +64,7 @@ pub(crate) static RESPONSES: Invariant = Invariant {
     statement: "Every response has the status and content that the manual specifies for its request.",
     evidence: Evidence::Mutant("cluster-lifetime-ignored"),
     observer: None,
+    only_in: None,
 };
 
 /// A running node has finished with an abandoned request after this time.

@@ -10,7 +10,7 @@ use hyper::StatusCode;
 use super::timeline::NodeTimeline;
 use super::{HttpExchange, HttpScene, json_body};
 use crate::checks::availability::serving::DETECTION_DELAY_MS;
-use crate::checks::{Evidence, Invariant};
+use crate::checks::{Evidence, Invariant, OnlyIn};
 use crate::client::http::Reply;
 use crate::environment::conditions::FaultPeriods;
 use crate::plan::InitialMembership;
@@ -20,6 +20,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "An injected fault explains each reason in /readyz, and a node that is not ready issues no token.",
     evidence: Evidence::Mutant("ready-while-refused"),
     observer: None,
+    only_in: Some(OnlyIn::Turmoil("bare replicas have no `/readyz`")),
 };
 
 /// A replica boots again a second after a failed write. This is the latest time that is accepted.

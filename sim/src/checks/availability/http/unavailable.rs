@@ -11,7 +11,7 @@ use symbolon_core::request::{Unavailable, try_from_view};
 
 use super::timeline::NodeTimeline;
 use super::{HttpExchange, HttpScene, json_body};
-use crate::checks::{Evidence, Invariant};
+use crate::checks::{Evidence, Invariant, OnlyIn};
 use crate::client::api::SYNC_PATH;
 use crate::client::http::Reply;
 use crate::environment::conditions::{FaultPeriods, TOLERANCE_MS};
@@ -21,6 +21,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "The only 5xx status is 503, and an injected fault explains it.",
     evidence: Evidence::Mutant("undurable-view-published"),
     observer: None,
+    only_in: Some(OnlyIn::Turmoil("bare replicas return no HTTP status")),
 };
 
 /// The error codes of a 503 in OAuth and in the node's own API.

@@ -39,6 +39,7 @@ pub(crate) static SERVING: Invariant = Invariant {
     statement: "A node stops serving only when an injected fault requires or allows it, and resumes in time.",
     evidence: Evidence::Mutant("one-vote-outvotes"),
     observer: None,
+    only_in: None,
 };
 
 pub(crate) static FRESHNESS: Invariant = Invariant {
@@ -46,6 +47,7 @@ pub(crate) static FRESHNESS: Invariant = Invariant {
     statement: "A node validates nothing while known to be stale, or before catching up with all reachable peers.",
     evidence: Evidence::Mutant("slow-transfer-counts-as-done"),
     observer: None,
+    only_in: None,
 };
 
 const MINUTE_MS: u64 = 60_000;

@@ -12,6 +12,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "Both ends of a one-way link raise an alarm until it works; a restart or a partition raises none.",
     evidence: Evidence::Calibration,
     observer: None,
+    only_in: None,
 };
 
 const ALARM: &str = "one_way_link";

@@ -19,6 +19,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
                 delta only to acknowledge the peer's changes.",
     evidence: Evidence::Mutant("former-incarnation-acknowledges"),
     observer: None,
+    only_in: None,
 };
 
 /// The rounds of two nodes cross, so each may repeat what the other has not acknowledged yet.

@@ -19,6 +19,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "A working link is never idle while one side lacks data that the other must send.",
     evidence: Evidence::Calibration,
     observer: None,
+    only_in: None,
 };
 
 /// Allows for the delay that combines changes into one push.

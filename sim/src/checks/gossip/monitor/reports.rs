@@ -22,6 +22,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "A node's gossip statistics and log events agree with the messages that it sent and received.",
     evidence: Evidence::Calibration,
     observer: None,
+    only_in: None,
 };
 
 /// Manual: "`peer is unreachable` is logged once a peer has been silent for one heartbeat and three gossip rounds

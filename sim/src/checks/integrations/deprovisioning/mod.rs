@@ -8,13 +8,14 @@ mod reports;
 
 use self::reports::RemovalProblem;
 use super::deliveries::BASE_TIMEOUT_MS;
-use crate::checks::{Evidence, HealedCluster, Invariant};
+use crate::checks::{Evidence, HealedCluster, Invariant, OnlyIn};
 
 pub(crate) static INVARIANT: Invariant = Invariant {
     name: "deprovisioning",
     statement: "While an app keeps access that a user has lost, nodes raise an alarm and report no success.",
     evidence: Evidence::Mutant("app-denial-unread"),
     observer: None,
+    only_in: Some(OnlyIn::Turmoil("a server task sends the SCIM requests")),
 };
 
 /// The time within which the guarantee promises an alarm.

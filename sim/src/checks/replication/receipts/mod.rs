@@ -25,6 +25,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "What a response confirms is on disk at its node and the peers in its receipt; `wait` is honored.",
     evidence: Evidence::Mutant("sent-counts-as-held"),
     observer: None,
+    only_in: None,
 };
 
 /// Checks that a receipt is consistent with its write concern. `elapsed` is the duration of the request, or `None` if

@@ -26,6 +26,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     statement: "A restart preserves a node's state, or detects its damage or loss; the disk has no obsolete rows.",
     evidence: Evidence::Mutant("lost-database-unmarked"),
     observer: None,
+    only_in: None,
 };
 
 /// Manual: "A node with more than 16 incarnations closes all but the newest 8."
