@@ -120,6 +120,8 @@ impl Driver {
         stop: &mut watch::Receiver<bool>,
     ) -> ExitReason {
         self.replica.enable_row_streams();
+        let first = Vec::from_iter(first);
+        self.ports.observer.starting(&self.replica, &first);
         self.apply_effects(first);
         // The deferred inputs have already left the queue, so they must not use up the count of stale ones.
         let missed = std::mem::take(&mut self.stale_inputs);
@@ -166,7 +168,7 @@ impl Driver {
         // Callers whose writes became durable during the shutdown still get their responses.
         while let Ok(report) = self.reports.try_recv() {
             let StoreReport::Written(id) = report else { continue };
-            for effect in self.replica.handle(self.ports.clock.now(), Event::Written(id)) {
+            for effect in self.ports.observer.handle(&mut self.replica, self.ports.clock.now(), Event::Written(id)) {
                 match effect {
                     Effect::Answer { call, answer, receipt } => {
                         answer_caller(self.waiters.remove(&call), (answer, receipt))
@@ -248,15 +250,16 @@ impl Driver {
         }
         let progress = self.store.progress();
         if std::mem::replace(&mut self.store_progress, progress) != progress {
-            let effects = self.replica.handle(self.ports.clock.now(), Event::WriteProgressed);
+            let effects =
+                self.ports.observer.handle(&mut self.replica, self.ports.clock.now(), Event::WriteProgressed);
             self.apply_effects(effects);
         }
 
-        let effects = self.replica.handle(self.ports.clock.now(), event);
+        let effects = self.ports.observer.handle(&mut self.replica, self.ports.clock.now(), event);
         self.apply_effects(effects);
     }
 
-    fn apply_effects(&mut self, effects: Effects) {
+    fn apply_effects(&mut self, effects: Vec<Effect>) {
         for effect in effects {
             match effect {
                 Effect::Write { id, batch } => {

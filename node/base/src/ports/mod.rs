@@ -25,7 +25,7 @@ use symbolon_core::crypto::Crypto;
 use symbolon_core::fault::Reject;
 use symbolon_core::link::RequestProof;
 use symbolon_core::oauth::ProbeResponse;
-use symbolon_core::replica::{Fact, RecoveredRows, Row, RowStream, StoreVerifier, WriteId};
+use symbolon_core::replica::{Effect, Event, Fact, RecoveredRows, Replica, Row, RowStream, StoreVerifier, WriteId};
 use symbolon_core::request::{DirectoryQuery, DirectoryResponse, UpstreamRequest, Work, WorkResult};
 use symbolon_core::state::View;
 use symbolon_core::time::Now;
@@ -494,6 +494,14 @@ pub trait Observer: Send + Sync {
     fn published(&self, view: &Arc<View>);
     /// The replica emitted an event for the log and metrics.
     fn noted(&self, fact: &Fact);
+
+    /// The driver is about to carry out the effects with which the replica booted.
+    fn starting(&self, _replica: &Replica, _effects: &[Effect]) {}
+
+    /// Passes an event to the replica, and returns its effects. The simulator overrides this to follow both.
+    fn handle(&self, replica: &mut Replica, now: Now, event: Event) -> Vec<Effect> {
+        replica.handle(now, event).into_iter().collect()
+    }
 }
 
 /// An observer that ignores all events.
