@@ -231,6 +231,6 @@ pub(crate) fn is_missing_changes(view: &View) -> bool {
 
 /// The hash by which checks identify a frame. It covers all bytes and is fast. It is not collision resistant, which
 /// simulated attackers do not exploit.
-pub(crate) fn frame_hash(frame: &[u8]) -> u64 {
+pub fn frame_hash(frame: &[u8]) -> u64 {
     FixedState::with_seed(0).hash_one(frame)
 }

@@ -18,6 +18,7 @@ mod registry;
 mod replicas;
 pub mod replication;
 mod replication_log;
+pub mod runtime;
 pub(crate) mod storage;
 pub(crate) mod workload;
 
@@ -87,42 +88,20 @@ pub trait Check {
     }
 }
 
-/// The random key that decides whether a run is scanned for leaked secrets.
+/// The random key that decides whether core mode encrypts the frames of a run.
 const SCAN_RNG_KEY: u64 = 60;
-/// Frames are scanned for secrets in all strict plans, and in this many per thousand lenient ones, such as generated
-/// plans.
+/// It does so in all strict plans, and in this many per thousand lenient ones, such as generated plans.
 const FRAME_SCAN_PERMILLE: u64 = 5;
-/// Disk rows are also scanned in this many per thousand of the other plans. Unlike frames, rows have their real
-/// format in every plan.
-const ROW_SCAN_PERMILLE: u64 = 125;
-const SLOW_CHECK_PERMILLE: u64 = 250;
 
-/// Whether the frames of this plan are searched for secrets. If so, they have to be encrypted as those of real nodes
-/// are.
+/// Whether core mode encrypts the frames of this plan as real nodes do, so that they can be searched for secrets.
 pub(crate) fn scans_frames(plan: &Plan) -> bool {
-    if plan.omit_slow_checks {
-        return false;
-    }
-    !plan.forgiving || KeyedRng::new(plan.seed, SCAN_RNG_KEY).permille(FRAME_SCAN_PERMILLE)
+    runs_slow_checks(plan)
+        && (!plan.forgiving || KeyedRng::new(plan.seed, SCAN_RNG_KEY).permille(FRAME_SCAN_PERMILLE))
 }
 
-/// Whether to run the checks that decode every frame or audit entry, or load a whole disk. They add about a seventh
-/// to a run, so most generated plans omit them.
+/// Whether to run the checks that decode every frame or audit entry, or load a whole disk.
 pub(crate) fn runs_slow_checks(plan: &Plan) -> bool {
-    if plan.omit_slow_checks {
-        return false;
-    }
-    !plan.forgiving
-        || plan.promise.is_some()
-        || plan.gossip.thresholds.entry_bytes.is_some()
-        || KeyedRng::new(plan.seed, SCAN_RNG_KEY).at(2).permille(SLOW_CHECK_PERMILLE)
-}
-
-fn scans_rows(plan: &Plan) -> bool {
-    if plan.omit_slow_checks {
-        return false;
-    }
-    scans_frames(plan) || KeyedRng::new(plan.seed, SCAN_RNG_KEY).at(1).permille(ROW_SCAN_PERMILLE)
+    !plan.omit_slow_checks
 }
 
 pub struct Checks {

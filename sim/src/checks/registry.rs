@@ -2,7 +2,7 @@
 
 use super::{
     Invariant, audit, availability, credentials, execution, gossip, integrations, keys, membership, replication,
-    storage, workload,
+    runtime, storage, workload,
 };
 
 /// All invariants. If several observers fail on the same event, the first in this order is reported.
@@ -64,6 +64,8 @@ pub static INVARIANTS: &[&Invariant] = &[
     &gossip::monitor::economy::INVARIANT,
     &gossip::monitor::promptness::INVARIANT,
     &gossip::monitor::reports::INVARIANT,
+    &runtime::driver::INVARIANT,
+    &runtime::transport::INVARIANT,
     &audit::accountability::INVARIANT,
     &integrations::activation::INVARIANT,
     &integrations::deprovisioning::INVARIANT,

@@ -13,7 +13,8 @@ use symbolon_core::wire::row;
 use super::entries::includes;
 
 /// Nodes may discard these before they expire.
-const DISCARDABLE_KINDS: [EntryKind; 3] = [EntryKind::LISTED, EntryKind::RETIRED_KEY, EntryKind::STATEMENT];
+pub(crate) const DISCARDABLE_KINDS: [EntryKind; 3] =
+    [EntryKind::LISTED, EntryKind::RETIRED_KEY, EntryKind::STATEMENT];
 /// The manual's minimum retention of a cutoff.
 const CUTOFF_TTL_MS: u64 = 30 * 86_400_000;
 

@@ -9,6 +9,7 @@ pub(crate) mod conditions;
 mod convergence;
 mod coverage;
 mod expectations;
+mod forged_tokens;
 mod healed;
 pub(crate) mod inspection;
 mod names;
@@ -53,7 +54,7 @@ pub use self::scheduler::PlanEntryResult;
 use self::snapshot::ViewSnapshot;
 use crate::checks::availability::serving::{DeliveredReply, ServingCheck};
 use crate::checks::workload::{CREDENTIALS, EDITS, ObjectCheck};
-use crate::checks::{Checks, Violation};
+use crate::checks::{Checks, ReplicaHosts, Scene, Violation};
 use crate::client::Admission;
 use crate::coverage::{Coverage, NamedCounters};
 use crate::environment::conditions::{FaultConditions, NodeFaults};
@@ -171,7 +172,7 @@ pub trait SimulatedCluster: Nodes {
         None
     }
     /// Compares a node's disk with its state, after all other checks.
-    fn check_stored_state(&mut self) {}
+    fn check_stored_state(&mut self);
     fn clear_up(&mut self) {}
     /// Delivers a forged frame. It travels like other frames, but awaits no reply and is exempt from the fault
     /// profile.
@@ -186,8 +187,6 @@ pub trait SimulatedCluster: Nodes {
     fn http_get(&mut self, _node: usize, _path: String) -> ReplySlot {
         Arc::new(OnceLock::from(Err("this mode has no HTTP; use turmoil mode".into())))
     }
-    /// An attacker alters a token that was just introspected, and presents the forged copies to the same node.
-    fn show_forgeries(&mut self, _node: usize, _token: &MintedToken, _view: &Arc<View>) {}
 }
 
 /// A change of a node's configuration.
@@ -245,6 +244,11 @@ impl RunState {
             run.checks.add(&EDITS, Box::new(ObjectCheck::new(run.names.workload.clone())));
         }
         run
+    }
+
+    /// The run at the instant when a node handles an event.
+    pub fn scene<'a>(&'a self, hosts: &'a dyn ReplicaHosts, node: usize, at_ms: u64) -> Scene<'a> {
+        Scene { plan: &self.plan, conditions: &self.conditions, hosts, tally: &self.tally, node, at_ms }
     }
 
     pub(crate) fn is_passing(&self) -> bool {

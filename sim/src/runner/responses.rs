@@ -260,7 +260,7 @@ fn on_introspection(cluster: &mut dyn SimulatedCluster, pending: &PendingCall, n
         }
     }
     cluster.observe(node, &Observation::Introspected { token: &token, active, view, wall: asked });
-    cluster.show_forgeries(node, &token, view);
+    super::forged_tokens::present(cluster, node, &token, view);
 }
 
 /// Decodes an access token's header and claims for the checks. Returns `None` if the token is malformed.

@@ -23,11 +23,16 @@ const RESPONSE_TIMEOUT_MS: u64 = 3_000;
 struct ResponseCheck {
     /// The calls that wait for an answer, by node, each with the time at which it was made.
     pending_calls: BTreeMap<(usize, CallId), u64>,
+    verdicts: u64,
 }
 
 impl Check for ResponseCheck {
     fn observed_kinds(&self) -> KindSet {
-        KindSet::ENDED | KindSet::ASKED | KindSet::ANSWERED
+        KindSet::BOOTED | KindSet::ENDED | KindSet::ASKED | KindSet::ANSWERED
+    }
+
+    fn verdicts(&self) -> u64 {
+        self.verdicts
     }
 
     fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
@@ -36,11 +41,14 @@ impl Check for ResponseCheck {
                 self.pending_calls.insert((moment.node, *call), moment.at_ms);
             }
             Observation::Answered { call, .. } => {
+                self.verdicts += 1;
                 let is_open = self.pending_calls.remove(&(moment.node, *call)).is_some();
                 ensure!(is_open, "call {} received a response although it was not pending", call.0);
             }
-            // A process that has ended cannot respond to its pending calls.
-            Observation::Ended => self.pending_calls.retain(|(node, _), _| *node != moment.node),
+            // A replica whose process has ended, or whose store has failed, cannot respond to its pending calls.
+            Observation::Ended | Observation::Booted { .. } => {
+                self.pending_calls.retain(|(node, _), _| *node != moment.node);
+            }
             _ => {}
         }
         Ok(())

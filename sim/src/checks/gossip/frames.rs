@@ -5,6 +5,7 @@ use std::collections::{HashMap, HashSet};
 
 use anyhow::{Result, bail, ensure};
 use foldhash::fast::FixedState;
+use symbolon_core::replica::{Effect, Fact};
 use symbolon_core::time::Wall;
 
 use crate::checks::{Check, Evidence, Invariant, KindSet};
@@ -21,8 +22,16 @@ pub(crate) static INVARIANT: Invariant = Invariant {
 /// A clock that has lost more than this since boot was set back, and does not merely run slowly.
 const MAX_SLEW_MS: u64 = 1000;
 
+/// Whether a replica that reacts to a peer's request with these effects has accepted it.
+pub(crate) fn is_accepted(effects: &[Effect]) -> bool {
+    !effects
+        .iter()
+        .any(|it| matches!(it, Effect::Reply { outcome: Err(_), .. } | Effect::Note(Fact::Rejected { .. })))
+}
+
 #[derive(Default)]
 struct FrameCheck {
+    verdicts: u64,
     /// The time at which each request was sent, by the clock of its sender and in true time.
     sent: HashMap<u64, (Wall, u64), FixedState>,
     /// The true time at which each node last booted.
@@ -59,7 +68,11 @@ impl FrameCheck {
 
 impl Check for FrameCheck {
     fn observed_kinds(&self) -> KindSet {
-        KindSet::BOOTED | KindSet::ENDED | KindSet::REQUESTED | KindSet::REQUEST_ACCEPTED
+        KindSet::BOOTED | KindSet::REQUESTED | KindSet::REQUEST_ACCEPTED
+    }
+
+    fn verdicts(&self) -> u64 {
+        self.verdicts
     }
 
     fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
@@ -69,12 +82,11 @@ impl Check for FrameCheck {
             }
             Observation::Booted { .. } => {
                 self.booted_ms.insert(moment.node, moment.at_ms);
+                self.accepted.remove(&moment.node);
             }
             Observation::RequestAccepted { name: frame_hash, wall, began: booted } => {
+                self.verdicts += 1;
                 return self.check_accepted(moment, *frame_hash, *wall, *booted);
-            }
-            Observation::Ended => {
-                self.accepted.remove(&moment.node);
             }
             _ => {}
         }

@@ -8,14 +8,27 @@ pub(crate) static INVARIANT: Invariant = Invariant {
     name: "quiet",
     statement: "A converged cluster without client requests sends only heartbeats.",
     evidence: Evidence::Mutant("needless-delta-awaited"),
-    observer: Some(|_| Box::new(IdleTrafficCheck)),
+    observer: Some(|_| Box::new(IdleTrafficCheck::default())),
     only_in: None,
 };
 
-struct IdleTrafficCheck;
+#[derive(Default)]
+struct IdleTrafficCheck {
+    /// Whether the state stayed the same during the idle period, once that is over.
+    was_idle: Option<bool>,
+}
 
 impl Check for IdleTrafficCheck {
+    fn verdicts(&self) -> u64 {
+        u64::from(self.was_idle == Some(true))
+    }
+
+    fn exemptions(&self) -> Vec<(&'static str, u64)> {
+        vec![("state changed", u64::from(self.was_idle == Some(false)))]
+    }
+
     fn end(&mut self, end: &RunEnd<'_>, _: &CallLog) -> Result<()> {
+        self.was_idle = Some(end.quiet.is_some());
         let Some(IdleTraffic { span_ms, asked: requests, delivered }) = end.quiet else { return Ok(()) };
         let nodes = end.nodes.len() as u64;
         // In each heartbeat a pair of nodes exchanges one request and one reply. Both nodes may ask at the same time,

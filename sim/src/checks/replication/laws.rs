@@ -9,7 +9,7 @@ use symbolon_core::state::{CellId, Value, View};
 
 use crate::checks::{CallLog, Check, Evidence, Invariant, KindSet, RunEnd};
 use crate::model::names::describe_cell;
-use crate::observation::{Moment, Observation};
+use crate::observation::{Detectability, Moment, Observation};
 use crate::plan::StepAction;
 
 pub(crate) static INVARIANT: Invariant = Invariant {
@@ -30,15 +30,31 @@ struct MergeLawCheck {
     views_seen: u64,
     /// The sampled views, each with its node.
     samples: Vec<(usize, Arc<View>)>,
+    /// Whether one dot stands for two changes, so that the laws cannot apply. `lies` then expects an alarm.
+    has_equivocation: bool,
+    verdicts: u64,
+    exempt: u64,
 }
 
 impl Check for MergeLawCheck {
     fn observed_kinds(&self) -> KindSet {
-        KindSet::PUBLISHED
+        KindSet::PUBLISHED | KindSet::MESSAGE_FORGED
+    }
+
+    fn verdicts(&self) -> u64 {
+        self.verdicts
+    }
+
+    fn exemptions(&self) -> Vec<(&'static str, u64)> {
+        vec![(if self.has_equivocation { "hostile member" } else { "disk lost" }, self.exempt)]
     }
 
     /// Keeps the 27th and the 81st view, so that one is early and one is late.
     fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+        if let Observation::MessageForged { lie, .. } = observation {
+            let equivocates = moment.plan.steps().any(|step| matches!(step.verb, StepAction::Equivocate(_)));
+            self.has_equivocation |= equivocates && lie.shows == Detectability::Never;
+        }
         if let Observation::Published { after, .. } = observation {
             self.views_seen += 1;
             if self.views_seen == 3_u64.pow(3 + self.samples.len() as u32) && self.samples.len() < SAMPLED_VIEWS {
@@ -49,17 +65,18 @@ impl Check for MergeLawCheck {
     }
 
     fn end(&mut self, end: &RunEnd<'_>, log: &CallLog) -> Result<()> {
-        if end.plan.steps().any(|step| matches!(step.verb, StepAction::Equivocate(_))) {
-            return Ok(()); // One dot stands for two changes then, so the laws cannot hold. `lies` expects an alarm.
-        }
         let last = end.nodes.first().map(|state| state.view);
         for (at, (node, earlier)) in self.samples.iter().enumerate() {
             for later in self.samples[at + 1..].iter().map(|(_, view)| view).chain(last) {
                 // An incarnation may be closed without changes that only a lost disk had. Those states can never meet.
-                if !(log.has_lost_disk(*node) && [earlier, later].iter().any(|it| has_closed_incarnation(&it.cells)))
-                {
-                    check_laws(&later.cells, &earlier.cells)?;
+                let is_closed = [earlier, later].iter().any(|view| has_closed_incarnation(&view.cells));
+                if self.has_equivocation || (is_closed && log.has_lost_disk(*node)) {
+                    self.exempt += 1;
+                    continue;
                 }
+
+                self.verdicts += 1;
+                check_laws(&later.cells, &earlier.cells)?;
             }
         }
         Ok(())

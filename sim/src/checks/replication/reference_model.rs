@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 
 use anyhow::{Error, Result, bail};
 use symbolon_core::crdt::{ReplicaId, VersionVector};
-use symbolon_core::replica::Fact;
 use symbolon_core::state::{CellId, View};
 
 use crate::checks::{CallLog, Check, Evidence, Invariant, KindSet, RunEnd};
@@ -24,8 +23,15 @@ pub(crate) static INVARIANT: Invariant = Invariant {
 struct ReferenceModelCheck {
     model: ReferenceModel,
     nodes: BTreeMap<usize, NodeModel>,
-    /// Changes that were acknowledged to callers, each with the time.
-    acknowledged: Vec<(u64, (ReplicaId, u64))>,
+    /// Changes that were acknowledged to callers, on disks that still exist.
+    acknowledged: Vec<Acknowledgment>,
+    verdicts: u64,
+}
+
+struct Acknowledgment {
+    node: usize,
+    at_ms: u64,
+    change: (ReplicaId, u64),
 }
 
 #[derive(Default)]
@@ -35,10 +41,6 @@ struct NodeModel {
     pending: VersionVector,
     /// The cells of the last commit that became durable, and whether a view was published since.
     last_commit: (Vec<CellId>, bool),
-    /// The latest change of its own that the node has published.
-    own: Option<(ReplicaId, u64)>,
-    /// Whether the disk was ever lost or restored.
-    lost_disk: bool,
 }
 
 impl ReferenceModelCheck {
@@ -58,7 +60,7 @@ impl ReferenceModelCheck {
             }
         }
         let node = self.nodes.entry(node).or_default();
-        node.own = Some(latest_own_change(after));
+        self.verdicts += 1;
         node.last_commit.1 = true;
         node.last_commit.0.iter().try_for_each(|key| self.model.check_cell(after, key)).map_err(Error::msg)
     }
@@ -78,16 +80,22 @@ impl Check for ReferenceModelCheck {
             | KindSet::PUBLISHED
             | KindSet::MESSAGE_FORGED
             | KindSet::ANSWERED
-            | KindSet::NOTED
+    }
+
+    fn verdicts(&self) -> u64 {
+        self.verdicts
     }
 
     fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         let node = self.nodes.entry(moment.node).or_default();
         match observation {
             Observation::Booted { view, disk } => {
-                (node.id, node.own, node.pending) = (latest_own_change(view).0, None, view.cells.vector().clone());
+                node.id = latest_own_change(view).0;
+                node.pending = view.cells.vector().clone();
                 node.last_commit.0.clear();
-                node.lost_disk |= *disk == DiskContinuity::Broken;
+                if *disk == DiskContinuity::Broken {
+                    self.acknowledged.retain(|acknowledgment| acknowledgment.node != moment.node);
+                }
                 self.compare_all_cells(view)?;
             }
             Observation::Wrote(batch) => self.model.record_write(node.id, &mut node.pending, batch),
@@ -105,12 +113,8 @@ impl Check for ReferenceModelCheck {
             }
             // A response without a change may confirm that of an earlier request.
             Observation::Answered { view, .. } => {
-                self.acknowledged.push((moment.at_ms, latest_own_change(view)));
-            }
-            // Some modes do not report responses to checks. In those modes, a node logs a change when it acknowledges
-            // it, after publishing the view that contains it.
-            Observation::Noted(Fact::Changed { .. }) => {
-                self.acknowledged.extend(node.own.map(|own| (moment.at_ms, own)));
+                let change = latest_own_change(view);
+                self.acknowledged.push(Acknowledgment { node: moment.node, at_ms: moment.at_ms, change });
             }
             _ => {}
         }
@@ -119,15 +123,12 @@ impl Check for ReferenceModelCheck {
 
     fn end(&mut self, end: &RunEnd<'_>, _: &CallLog) -> Result<()> {
         end.nodes.iter().try_for_each(|state| self.compare_all_cells(state.view))?;
-        let is_broken = |node: usize| self.nodes.get(&node).is_some_and(|node| node.lost_disk);
-        for state in end.nodes.iter().filter(|state| !is_broken(state.node)) {
-            for (at_ms, (replica, seq)) in &self.acknowledged {
-                let is_required = *at_ms < end.stood_ms && replica.node == state.view.identity.node;
-                if let Some(other) =
-                    end.find_node(|other| is_required && other.view.cells.vector().get(*replica) < *seq)
-                {
-                    bail!("{} was acknowledged, but {other} does not have it", replica.dot(*seq));
-                }
+
+        for Acknowledgment { node, at_ms, change: (replica, seq) } in &self.acknowledged {
+            let is_required = *at_ms < end.stood_ms && end.nodes.iter().any(|state| state.node == *node);
+            if let Some(other) = end.find_node(|other| is_required && other.view.cells.vector().get(*replica) < *seq)
+            {
+                bail!("{} was acknowledged, but {other} does not have it", replica.dot(*seq));
             }
         }
         Ok(())

@@ -4,8 +4,9 @@ use std::collections::HashSet;
 
 use anyhow::{Result, bail};
 use foldhash::fast::FixedState;
+use symbolon_core::envelope::{Cms, Envelope};
 
-use crate::checks::{Check, Evidence, Invariant, KindSet, scans_frames, scans_rows};
+use crate::checks::{Check, Evidence, Invariant, KindSet, runs_slow_checks, scans_frames};
 use crate::observation::{Moment, Observation};
 use crate::plan::Plan;
 
@@ -25,9 +26,9 @@ type Fragment = [u8; 8];
 const STRIDE: usize = 16;
 
 struct SecretLeakCheck {
-    /// True if frames are encrypted as in production. Otherwise, frames and log events are not scanned.
-    frames: bool,
-    rows: bool,
+    is_enabled: bool,
+    /// Whether every mode encrypts the frames as in production. Otherwise core mode sends them in clear text.
+    encrypts_frames: bool,
     fragments: HashSet<Fragment, FixedState>,
     filter: BloomFilter,
 }
@@ -65,8 +66,8 @@ impl BloomFilter {
 impl SecretLeakCheck {
     fn new(plan: &Plan) -> SecretLeakCheck {
         SecretLeakCheck {
-            frames: scans_frames(plan),
-            rows: scans_rows(plan),
+            is_enabled: runs_slow_checks(plan),
+            encrypts_frames: scans_frames(plan),
             fragments: HashSet::default(),
             filter: BloomFilter::default(),
         }
@@ -83,10 +84,10 @@ impl SecretLeakCheck {
 
 impl Check for SecretLeakCheck {
     fn observed_kinds(&self) -> KindSet {
-        match (self.frames, self.rows) {
-            (true, _) => KindSet::WROTE | KindSet::SENT | KindSet::NOTED | KindSet::SECRETS,
-            (false, true) => KindSet::WROTE | KindSet::SECRETS,
-            (false, false) => KindSet::NONE,
+        if self.is_enabled {
+            KindSet::WROTE | KindSet::SENT | KindSet::NOTED | KindSet::SECRETS
+        } else {
+            KindSet::NONE
         }
     }
 
@@ -102,7 +103,10 @@ impl Check for SecretLeakCheck {
                 }
                 Ok(())
             }
-            Observation::Sent(bytes) => self.check_for_secrets("a frame", bytes),
+            Observation::Sent(bytes) => match self.check_for_secrets("a frame", bytes) {
+                Err(_) if !self.encrypts_frames && Cms.read(bytes).is_err() => Ok(()),
+                outcome => outcome,
+            },
             Observation::Wrote(batch) => batch.rows().iter().try_for_each(|row| {
                 self.check_for_secrets(row.table.name(), row.value.as_deref().unwrap_or_default())
             }),

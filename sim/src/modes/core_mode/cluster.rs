@@ -5,26 +5,21 @@ use std::sync::Arc;
 
 use symbolon_core::admin::{AcceptDatabase, ClearClone, ResumeWithoutPeers};
 use symbolon_core::crypto::Crypto;
-use symbolon_core::oauth::{SignatureCache, verify};
 use symbolon_core::replica::Event;
 use symbolon_core::state::View;
 use symbolon_core::time::{Now, TimeSource};
 
 use super::event_loop::{CoreWorld, WorldEvent};
-use super::forged_tokens::forge_variants;
 use super::process::CRASH_RNG_STREAM;
 use crate::client::{Admission, CallResult, ReplicaClient};
 use crate::environment::conditions::NodeFaults;
 use crate::history::{HistoryEvent, MAX_ENTRIES, Recorder};
 use crate::modes::simulated;
-use crate::observation::{MintedToken, Observation, frame_hash};
+use crate::observation::{Observation, frame_hash};
 use crate::plan::action::TrustFile;
 use crate::plan::{InitialMembership, KeyedRng, Plan, Span};
 use crate::runner::byzantine::{ForgedFrame, MemberSecrets};
 use crate::runner::{ConfigEdit, CoreCall, FaultEnd, HttpCall, Nodes, RunState, SimulatedCluster, scheduler};
-
-/// After one in this many introspections, forged copies of the token are presented to the node too.
-const FORGERY_INTERVAL: usize = 4;
 
 impl Nodes for CoreWorld<'_> {
     fn plan(&self) -> &Plan {
@@ -408,14 +403,5 @@ impl SimulatedCluster for CoreWorld<'_> {
 
     fn ask(&mut self, node: usize, number: u64, (core_call, _): (CoreCall, HttpCall), _repeats: bool) {
         self.start_call(node, number, core_call);
-    }
-
-    fn show_forgeries(&mut self, node: usize, token: &MintedToken, view: &Arc<View>) {
-        let wall = self.nodes[node].now(self.at_ms).wall;
-        let key = view.token_keys.get(&token.kid).filter(|_| self.run.judgements.len() % FORGERY_INTERVAL == 1);
-        for (what, forged) in key.map_or(Vec::new(), |key| forge_variants(&token.token, key)) {
-            let accepted = verify(view, &forged, wall, &SignatureCache::default()).is_ok();
-            CoreWorld::observe(self, node, &Observation::Forged { what, accepted });
-        }
     }
 }

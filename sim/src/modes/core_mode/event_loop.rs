@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use symbolon_core::replica::{CallId, Effect, Event, ExchangeId, Fact, WriteId};
+use symbolon_core::replica::{CallId, Effect, Event, ExchangeId, WriteId};
 use symbolon_core::request::Work;
 use symbolon_engine::Reseed;
 use symbolon_engine::event_queue::EventQueue;
@@ -16,6 +16,7 @@ use super::replica_client::RunningCall;
 use super::trace::RunTrace;
 use crate::active_mutant::ActiveMutant;
 use crate::checks::Check;
+use crate::checks::gossip::frames;
 use crate::checks::gossip::monitor::{GossipMonitor, Input};
 use crate::client::jobs;
 use crate::history::Index;
@@ -220,11 +221,9 @@ impl CoreWorld<'_> {
         if let Some(input) = input {
             self.monitor_event(node, input, &mut effects);
         }
-        let from = self.effects.len();
+        let accepted = frame.filter(|_| frames::is_accepted(&effects));
         self.effects.extend(effects.into_iter().map(|effect| (node, incarnation, effect)));
-        if let Some(name) = frame
-            && !self.effects.range(from..).any(|(_, _, effect)| is_rejection(effect))
-        {
+        if let Some(name) = accepted {
             self.observe(node, &Observation::RequestAccepted { name, wall: now.wall, began });
         }
         self.apply_effects();
@@ -313,9 +312,4 @@ impl CoreWorld<'_> {
         self.nodes[node].disk.writes.push((id, batch));
         self.begin_commit(node);
     }
-}
-
-/// Whether this effect tells a peer that its frame was refused.
-fn is_rejection(effect: &Effect) -> bool {
-    matches!(effect, Effect::Reply { outcome: Err(_), .. } | Effect::Note(Fact::Rejected { .. }))
 }

@@ -5,7 +5,6 @@
 mod cluster;
 mod envelope;
 mod event_loop;
-mod forged_tokens;
 mod logout;
 mod monitoring;
 mod network;

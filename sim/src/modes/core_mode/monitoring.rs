@@ -8,7 +8,7 @@ use symbolon_core::time::Wall;
 
 use super::event_loop::CoreWorld;
 use super::node::CoreNode;
-use crate::checks::gossip::monitor::Input;
+use crate::checks::gossip::monitor::{Input, reports};
 use crate::checks::storage::reload::{self, StoppedNode};
 use crate::checks::{ReplicaHosts, Scene};
 use crate::coverage::Situation;
@@ -17,13 +17,9 @@ impl CoreWorld<'_> {
     /// Passes the effects of an event to the monitor. Now and then, it also requests the node's statistics.
     pub(super) fn monitor_event(&mut self, node: usize, input: Input, effects: &mut Vec<Effect>) {
         self.monitor_effects(node, input, effects);
-        let (at_ms, host) = (self.at_ms, &mut self.nodes[node]);
-        let now = host.now(at_ms);
-        // Any event lets a replica begin the work that is due, which would change the order of the run.
-        if let (Some(monitor), Some(replica)) = (&mut self.monitor, &mut host.replica)
-            && monitor.is_report_due(node, at_ms)
-            && replica.deadline().0 > now.tick
-            && replica.view().signer.is_some()
+        let is_due = self.monitor.as_ref().is_some_and(|monitor| monitor.is_report_due(&self.scene(node)));
+        let now = self.nodes[node].now(self.at_ms);
+        if let Some(replica) = self.nodes[node].replica.as_mut().filter(|it| is_due && reports::may_request(it, now))
         {
             let report = Vec::from_iter(replica.handle(now, Event::Report { call: CallId(0) }));
             self.monitor_effects(node, Input::Other, &report);
@@ -41,14 +37,13 @@ impl CoreWorld<'_> {
     }
 
     pub(super) fn scene(&self, node: usize) -> Scene<'_> {
-        Scene { plan: &self.run.plan, conditions: &self.run.conditions, hosts: &self.nodes, node, at_ms: self.at_ms }
+        self.run.scene(&self.nodes, node, self.at_ms)
     }
 
     /// Passes one idle node to the invariant `reload`, at the end of a run.
     pub(super) fn check_reload(&mut self) {
         let is_idle = |host: &CoreNode| host.replica.is_some() && host.disk.writes.is_idle() && !host.disk.has_failed;
-        let idle = Vec::from_iter((0..self.nodes.len()).filter(|node| is_idle(&self.nodes[*node])));
-        let Some(node) = idle.get(self.run.plan.seed as usize % idle.len().max(1)).copied() else { return };
+        let Some(node) = reload::choose_node(&self.run.plan, |node| is_idle(&self.nodes[node])) else { return };
 
         let host = &self.nodes[node];
         let Some(view) = host.view.as_deref().filter(|_| self.run.is_passing()) else { return };
@@ -61,7 +56,7 @@ impl CoreWorld<'_> {
             config: host.config.clone(),
             now: host.now(self.at_ms),
         };
-        if let Err(violation) = reload::check(&self.run.plan, &stopped) {
+        if let Err(violation) = reload::check(&self.run.plan, &stopped, &self.run.tally) {
             self.run.checks.record_violation(self.at_ms, violation.on(node));
         }
     }

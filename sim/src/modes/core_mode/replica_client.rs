@@ -13,7 +13,7 @@ use symbolon_core::request::{self, Actor, AnyQuestion, AnyResponse, Outcome, Rec
 use symbolon_engine::faults::isolate;
 
 use super::event_loop::{CoreWorld, WorldEvent};
-use crate::checks::replication::receipts::replica::OpenRequest;
+use crate::checks::replication::receipts::replica::{Decisions, OpenRequest};
 use crate::client::{CallMailbox, CallResult, ReplicaClient};
 use crate::observation::Observation;
 use crate::plan::RECONNECT_MS;
@@ -95,8 +95,8 @@ impl CoreWorld<'_> {
                 continue;
             }
 
-            let (question, request) = OpenRequest::observe(&self.scene(node), request, concern);
-            pending.request = Some(request);
+            let (question, decisions) = Decisions::observe(request);
+            pending.request = Some(OpenRequest::new(&self.scene(node), decisions, concern));
             let call = CallId(pending.number);
             self.pending.insert(call, pending);
             self.observe(node, &Observation::Asked(call));
@@ -140,7 +140,7 @@ impl CoreWorld<'_> {
         }
         if let Some(mut pending) = self.pending.remove(&call) {
             if let Some(request) = pending.request.take().filter(|_| response.is_ok() && self.run.checks_invariants)
-                && let Err(violation) = request.check_response(&self.scene(node), receipt, &self.run.tally)
+                && let Err(violation) = request.check_response(&self.scene(node), receipt)
             {
                 self.run.checks.record_violation(self.at_ms, violation);
             }

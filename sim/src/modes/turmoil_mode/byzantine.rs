@@ -9,18 +9,14 @@ use hyper::StatusCode;
 use symbolon_core::envelope::{Cms, Envelope};
 use symbolon_core::fault::Reject;
 use symbolon_core::link;
-use symbolon_core::time::Wall;
 use symbolon_core::wire::message::{self, Body};
 use symbolon_server::cluster::peer_http::SECRET_HEADER;
 
-use super::clock::true_ms;
 use super::event_loop::TurmoilWorld;
-use super::host_state::HostState;
 use super::network::wait_unclogged;
 use crate::client::api::SYNC_PATH;
 use crate::client::http::Reply;
 use crate::observation::{Observation, frame_hash};
-use crate::plan::Plan;
 use crate::runner::byzantine::ForgedFrame;
 use crate::runner::{Nodes, SimulatedCluster};
 
@@ -30,19 +26,6 @@ pub(super) type ForgeryReplies = Arc<Mutex<Vec<(SentForgery, anyhow::Result<Repl
 pub(super) struct SentForgery {
     from: usize,
     to: usize,
-    frame_hash: u64,
-    sent: Wall,
-    /// The receiver's wall clock when the frame arrived.
-    arrived: Wall,
-    receiver: ReceiverState,
-}
-
-/// The receiver's state when a forged frame arrives: how often its clock was stepped, and when its incarnation
-/// started by that clock.
-#[derive(Clone, Copy, PartialEq, Eq)]
-struct ReceiverState {
-    clock_steps: u64,
-    booted_at: Wall,
 }
 
 impl TurmoilWorld {
@@ -61,12 +44,11 @@ impl TurmoilWorld {
         }
         let (api, faults, replies) =
             (self.callers[to].api.clone(), self.network.clone(), self.forgery_replies.clone());
-        let (host, proof) = (self.hosts[to].clone(), self.link_secret_headers((from, to), &frame));
+        let proof = self.link_secret_headers((from, to), &frame);
         self.client_host.spawn(async move {
             wait_unclogged(&faults, (from, to)).await;
-            let (receiver, signed) = (ReceiverState::from_host(&host), host.clock().now(true_ms()).wall);
             let answer = api.post_frame(proof, frame).await;
-            let forgery = SentForgery { from, to, frame_hash: name, sent, arrived: signed, receiver };
+            let forgery = SentForgery { from, to };
             replies.lock().unwrap_or_else(PoisonError::into_inner).push((forgery, answer));
         });
     }
@@ -93,16 +75,13 @@ impl TurmoilWorld {
         self.record.hash_bytes(self.at_ms, forgery.to, reply.status.as_str().as_bytes());
         let name = self.hosts[forgery.to].name();
         match reply.status {
-            StatusCode::OK => match self.decrypt_reply(forgery, &reply.body) {
-                Ok(Body::Message(_)) => self.report_accepted(forgery),
-                Ok(Body::Refusal(_)) => {}
-                Err(reject) => {
-                    self.run.trouble.get_or_insert(format!(
-                        "{name} responded to a forged frame with an invalid frame ({})",
-                        reject.name()
-                    ));
+            StatusCode::OK => {
+                if let Err(reject) = self.decrypt_reply(forgery, &reply.body) {
+                    let problem =
+                        format!("{name} responded to a forged frame with an invalid frame ({})", reject.name());
+                    self.run.trouble.get_or_insert(problem);
                 }
-            },
+            }
             StatusCode::INTERNAL_SERVER_ERROR => {
                 self.run
                     .trouble
@@ -122,31 +101,5 @@ impl TurmoilWorld {
         };
         let packet = Cms.read(frame)?.open(&*author, crypto, &*opener)?;
         message::decode(&packet.body)
-    }
-
-    /// Reports that a forged frame was accepted, unless a clock has since moved in a way that affects whether it was
-    /// acceptable.
-    fn report_accepted(&mut self, forgery: &SentForgery) {
-        let SentForgery { to, frame_hash: name, arrived: signed, receiver, .. } = *forgery;
-        let answered = self.now(to).wall;
-        let is_alike = forgery.is_within_clock_drift(signed, &self.run.plan)
-            == forgery.is_within_clock_drift(answered, &self.run.plan);
-        if is_alike && receiver == ReceiverState::from_host(&self.hosts[to]) {
-            self.observe(to, &Observation::RequestAccepted { name, wall: signed, began: receiver.booted_at });
-        }
-    }
-}
-
-impl ReceiverState {
-    fn from_host(host: &HostState) -> ReceiverState {
-        let steps = host.clock().steps;
-        ReceiverState { clock_steps: steps, booted_at: host.incarnation().began }
-    }
-}
-
-impl SentForgery {
-    /// Whether the frame's claimed send time is within the allowed clock drift.
-    fn is_within_clock_drift(&self, wall: Wall, plan: &Plan) -> bool {
-        self.sent.distance(wall) <= plan.gossip.config().max_clock_drift
     }
 }

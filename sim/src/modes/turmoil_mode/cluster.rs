@@ -314,6 +314,7 @@ impl Nodes for TurmoilWorld {
 
     fn throw(&mut self, to: usize, bytes: Vec<u8>) {
         if self.runs(to) {
+            self.replicas.record_injected_frame(to, &bytes);
             let number = self.run.next_call_number();
             self.send(to, number, |caller| async move {
                 caller.api.post_frame(Vec::new(), bytes).await.map(|_| CallResult::Done)
@@ -549,6 +550,10 @@ impl SimulatedCluster for TurmoilWorld {
     fn audit_keys(&self, node: usize, since_ms: i64) -> Option<Vec<AuditKey>> {
         let log = super::disk::MemoryStorage(self.hosts[node].clone()).audit_log().ok()??;
         log.keys(AuditKey(since_ms, [0; 16]), AuditKey::MAX, 1 << 30).ok()
+    }
+
+    fn check_stored_state(&mut self) {
+        self.check_reload();
     }
 
     fn clear_up(&mut self) {

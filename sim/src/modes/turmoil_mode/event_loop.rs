@@ -25,6 +25,7 @@ use super::messages::MessageTracker;
 use super::monitoring::HttpMonitor;
 use super::network_faults::NetworkFaults;
 use super::record::{TraceEntry, TraceEvent, TraceLog};
+use super::replicas::ReplicaMonitor;
 use super::responses::{Inbox, Uptime};
 use super::sessions::SessionRegistry;
 use crate::active_mutant::ActiveMutant;
@@ -76,6 +77,7 @@ pub(super) struct TurmoilWorld {
     pub call_uptimes: BTreeMap<u64, (usize, Uptime)>,
     pub forgery_replies: Said,
     pub monitor: HttpMonitor,
+    pub replicas: ReplicaMonitor,
     /// The number of the plan's calls that a node answered, with success or not.
     pub answered: u64,
     /// The number of frames that peers answered over a replica link, and not over HTTP.
@@ -141,6 +143,7 @@ impl TurmoilWorld {
             client_host: desk,
             callers: plan.nodes.iter().enumerate().map(caller).collect(),
             monitor,
+            replicas: ReplicaMonitor::new(plan, &hosts),
             answers: Inbox::default(),
             operations: RunningOperations::default(),
             wakes_ms: 0,
@@ -211,6 +214,7 @@ impl TurmoilWorld {
             self.check_http();
             self.report_dead_links();
         }
+        self.check_replicas(is_idle);
         self.poll_readiness();
         self.respawn_failed_nodes();
         if !is_idle {
@@ -304,12 +308,14 @@ impl TurmoilWorld {
                 self.observe(node, &Observation::StoreMismatch(&what));
                 continue;
             }
+            if let TraceEvent::Tap(event) = what {
+                self.observe_tap(at_ms, node, event);
+                continue;
+            }
+            self.replicas.record_host_event(at_ms, node, &what);
             if let Some(recorder) = self.run.recorder.as_deref_mut() {
                 record_event(recorder, at_ms, node, &what);
                 self.messages.observe(recorder, at_ms, node, &what);
-            }
-            if matches!(what, TraceEvent::Traffic(_)) {
-                continue;
             }
             let observation = match &what {
                 TraceEvent::Booted { view, disk } => Observation::Booted { view, disk: *disk },
@@ -319,7 +325,7 @@ impl TurmoilWorld {
                 | TraceEvent::Torn(_)
                 | TraceEvent::LinkAttack(_)
                 | TraceEvent::Traffic(_) => continue,
-                TraceEvent::StorageViolation(_) => continue,
+                TraceEvent::StorageViolation(_) | TraceEvent::Tap(_) => continue,
                 TraceEvent::Wrote(rows) => {
                     let host = &self.hosts[node];
                     Observation::Wrote(Batch::new(rows, &host.keys(), &host.crypto))

@@ -4,16 +4,17 @@ use std::sync::Arc;
 
 use symbolon_core::admin::{PeerInfo, PinPeer};
 use symbolon_core::delivery::{OutboundRequest, SendResult};
-use symbolon_core::replica::Fact;
+use symbolon_core::replica::{Effect, Event, Fact, Replica};
 use symbolon_core::request::{Actor, Work, WorkResult};
 use symbolon_core::state::View;
+use symbolon_core::time::Now;
 use symbolon_server::cluster::link::{LinkEndpoint, Links};
 use symbolon_server::config::{IssuerLocation, MailSettings};
 use symbolon_server::mail::Smtp;
 use symbolon_server::net::callers::TrustedProxies;
 use symbolon_server::runtime::node::{Node, NodeError, NodeSetup};
 use symbolon_server::runtime::ports::{
-    BlockingPool, BoxFuture, Connector, Entropy, Net, NoopConnector, Observer, Ports, Relay,
+    BlockingPool, BoxFuture, Clock, Connector, Entropy, Net, NoopConnector, Observer, Ports, Relay,
 };
 use symbolon_server::setup::branding::Branding;
 
@@ -25,6 +26,7 @@ use super::network_faults::NetworkFaults;
 use super::record::TraceEvent;
 use super::requests::CountingListener;
 use super::sessions::NodeSessions;
+use super::taps::{self, DriverTap, TransportTap};
 use crate::active_mutant::ActiveMutant;
 use crate::client::jobs;
 use crate::environment;
@@ -112,8 +114,10 @@ async fn peer_network(host: &Arc<HostState>, faults: Arc<NetworkFaults>) -> (Arc
 }
 
 fn simulated_ports(host: Arc<HostState>, faults: Arc<NetworkFaults>, net: Arc<dyn Net>) -> Ports {
+    let transport = Arc::new(TransportTap::new(host.clone(), faults.clone(), net));
+    let faulty = Arc::new(FaultyNet { host: host.clone(), faults, inner: transport });
     Ports {
-        net: Arc::new(FaultyNet { host: host.clone(), faults, inner: net }),
+        net: Arc::new(DriverTap { host: host.clone(), inner: faulty }),
         storage: Arc::new(MemoryStorage(host.clone())),
         clock: Arc::new(SkewedClock(host.clone())),
         entropy: Arc::new(SeededEntropy(host.clone())),
@@ -205,7 +209,7 @@ impl Observer for TraceObserver {
             DiskContinuity::Kept
         };
         incarnation.view = Some(view.clone());
-        incarnation.began = self.0.clock().now(true_ms()).wall;
+        incarnation.began = SkewedClock(self.0.clone()).now().wall;
         self.0.record.add(true_ms(), self.0.index, TraceEvent::Booted { view: view.clone(), disk });
     }
 
@@ -218,5 +222,13 @@ impl Observer for TraceObserver {
 
     fn noted(&self, fact: &Fact) {
         self.0.record.add(true_ms(), self.0.index, TraceEvent::Logged(fact.clone()));
+    }
+
+    fn starting(&self, replica: &Replica, effects: &[Effect]) {
+        taps::record_boot(&self.0, replica, SkewedClock(self.0.clone()).now(), effects);
+    }
+
+    fn handle(&self, replica: &mut Replica, now: Now, event: Event) -> Vec<Effect> {
+        taps::handle_event(&self.0, replica, now, event)
     }
 }

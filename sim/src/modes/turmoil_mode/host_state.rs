@@ -68,6 +68,8 @@ pub(super) struct RunningNode {
     pub view: Option<Arc<View>>,
     /// When the node's replica was booted last, by its own clock.
     pub began: Wall,
+    /// When the simulator next requests the replica's statistics.
+    pub next_report_ms: u64,
     /// The reason why the node's process ended by itself, if it did.
     pub exit_error: Option<NodeError>,
     /// The configuration after a join, an upgrade or another step that has changed it.

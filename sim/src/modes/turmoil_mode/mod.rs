@@ -23,6 +23,7 @@ mod monitoring;
 mod network;
 mod network_faults;
 mod record;
+mod replicas;
 mod requests;
 mod responses;
 mod rng;
@@ -32,6 +33,7 @@ mod signing;
 mod socket;
 mod sqlite;
 mod suspension;
+mod taps;
 mod write_concerns;
 
 pub use crypto::seeded_crypto;

@@ -86,7 +86,7 @@ impl NetworkFaults {
         sample_probe_ms(&profile, self.state().is_healed, (from, to), at_ms, self.rng.at_ms(at_ms))
     }
 
-    fn node_at(&self, origin: &str) -> Option<usize> {
+    pub(super) fn node_at(&self, origin: &str) -> Option<usize> {
         let (host, _) = host_and_port(origin);
         self.nodes.iter().position(|node| node == host)
     }

@@ -7,6 +7,7 @@ use symbolon_core::state::View;
 use symbolon_core::time::Wall;
 
 use super::capture::TrafficEvent;
+use super::taps::TapEvent;
 use crate::history::WriteOutcome;
 use crate::modes::TraceStep;
 use crate::observation::{DiskContinuity, PeerChannel};
@@ -43,6 +44,7 @@ pub(super) enum TraceEvent {
     Secrets(Vec<[u8; 32]>),
     // Captured only if the run has a history.
     Traffic(TrafficEvent),
+    Tap(TapEvent),
 }
 
 pub(super) struct TraceEntry {
@@ -89,7 +91,8 @@ impl TraceLog {
             TraceEvent::Secrets(_)
             | TraceEvent::LinkAttack(_)
             | TraceEvent::StorageViolation(_)
-            | TraceEvent::Admitted { .. } => {}
+            | TraceEvent::Admitted { .. }
+            | TraceEvent::Tap(_) => {}
             TraceEvent::WriteEnded(_) | TraceEvent::WritesFailed | TraceEvent::Torn(_) | TraceEvent::Traffic(_) => {}
         }
         inner.unchecked.push(TraceEntry { at_ms, node, what });
@@ -110,10 +113,11 @@ impl TraceLog {
         std::mem::take(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner).unchecked)
     }
 
-    /// Whether an event awaits the checks. Traffic is recorded only for the history, and must not affect them.
+    /// Whether an event requires a new sample of the faults. Traffic is recorded only for the history, and must not
+    /// affect the checks.
     pub(super) fn has_unchecked(&self) -> bool {
         let record = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        record.unchecked.iter().any(|entry| !matches!(entry.what, TraceEvent::Traffic(_)))
+        record.unchecked.iter().any(|entry| !matches!(entry.what, TraceEvent::Traffic(_) | TraceEvent::Tap(_)))
     }
 
     pub(super) fn hash(&self) -> [u8; 32] {

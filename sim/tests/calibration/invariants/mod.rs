@@ -1,8 +1,10 @@
 //! Shows that every invariant can fail. One without a mutant has a case here, which passes with a correct input and
 //! violates that invariant with a wrong one.
 
+mod modes;
 mod observations;
 mod plans;
+mod runtime;
 mod shadow;
 mod states;
 
@@ -34,6 +36,9 @@ const CASES: &[Case] = &[
     Case { invariant: "connections", run: observations::request_to_former_address },
     Case { invariant: "consents", run: observations::code_without_consent },
     Case { invariant: "devices", run: observations::device_tokens_without_approval },
+    Case { invariant: "driver", run: runtime::late_timer },
+    Case { invariant: "driver", run: runtime::request_that_is_not_sent },
+    Case { invariant: "driver", run: runtime::result_without_its_reason },
     Case { invariant: "ended-sessions", run: observations::code_for_ended_session },
     Case { invariant: "expectation", run: plans::unmet_expectation },
     Case { invariant: "good-links", run: observations::link_that_no_node_accepts },
@@ -45,6 +50,9 @@ const CASES: &[Case] = &[
     Case { invariant: "sessions", run: observations::logout_without_effect },
     Case { invariant: "step", run: plans::step_that_is_not_rejected },
     Case { invariant: "tokens", run: observations::repeated_token_id },
+    Case { invariant: "transport", run: runtime::late_response },
+    Case { invariant: "transport", run: runtime::request_that_arrives_twice },
+    Case { invariant: "transport", run: runtime::response_that_is_lost },
     Case { invariant: "used-links", run: observations::used_link_that_still_works },
     Case { invariant: "void-links", run: observations::link_of_disabled_user },
     Case { invariant: "world", run: plans::node_that_cannot_start },

@@ -3,15 +3,16 @@
 use std::sync::Arc;
 
 use symbolon_core::crdt::NodeId;
+use symbolon_core::crypto::Crypto;
 use symbolon_core::envelope::{Cms, Envelope};
 use symbolon_core::fault::Reject;
 use symbolon_core::replica::{CallId, Effect, Fact, IdentityKeys};
 use symbolon_core::state::View;
 use symbolon_core::testkit::Disk;
 use symbolon_core::time::Wall;
+use symbolon_sim::checks::ReplicaHosts;
 use symbolon_sim::checks::availability::serving::ClusterSample;
 use symbolon_sim::checks::gossip::monitor::{self, GossipMonitor};
-use symbolon_sim::checks::{ReplicaHosts, Scene};
 use symbolon_sim::environment::EPOCH_MS;
 use symbolon_sim::environment::crypto::{SeededRandom, fake_crypto};
 use symbolon_sim::runner::RunState;
@@ -22,9 +23,15 @@ use super::{Input, Violated, plan};
 const REQUEST: CallId = CallId(1);
 
 /// Hosts with empty, working disks, whose replicas have published nothing.
-struct NewHosts {
+pub(super) struct NewHosts {
     keys: [IdentityKeys; 2],
     disk: Disk,
+}
+
+impl NewHosts {
+    pub(super) fn new(crypto: &Crypto) -> NewHosts {
+        NewHosts { keys: std::array::from_fn(|_| IdentityKeys::generate(crypto)), disk: Disk::new() }
+    }
 }
 
 impl ReplicaHosts for NewHosts {
@@ -69,12 +76,12 @@ impl ReplicaHosts for NewHosts {
 fn react_to_request(effects: &[Effect]) -> Violated {
     let run = RunState::new(&plan(""));
     let crypto = fake_crypto(Arc::new(SeededRandom::new(1)));
-    let hosts = NewHosts { keys: std::array::from_fn(|_| IdentityKeys::generate(&crypto)), disk: Disk::new() };
+    let hosts = NewHosts::new(&crypto);
     let envelope: Arc<dyn Envelope> = Arc::new(Cms);
     let mut monitor = GossipMonitor::for_plan(&run.plan, &envelope, &crypto, &hosts.keys.each_ref())
         .expect("scenarios run with the monitor");
 
-    let scene = Scene { plan: &run.plan, conditions: &run.conditions, hosts: &hosts, node: 0, at_ms: 0 };
+    let scene = run.scene(&hosts, 0, 0);
     let outcome = monitor.observe(&scene, monitor::Input::Request { call: REQUEST, hash: 0 }, effects);
     outcome.err().map(|violation| violation.invariant.name)
 }

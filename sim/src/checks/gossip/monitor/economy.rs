@@ -162,7 +162,11 @@ impl GossipMonitor {
         let sender = match input {
             Input::Request { hash, .. } => self.frames.get(&hash).map(|frame| frame.from),
             Input::Call | Input::Written(_) => None,
-            Input::Reply { .. } | Input::Failure(_) | Input::ProbeAnswer | Input::Other => return,
+            Input::Reply { .. }
+            | Input::Failure { .. }
+            | Input::ProbeAnswer { .. }
+            | Input::WriteFailed
+            | Input::Other => return,
         };
         for (peer, link) in self.processes[scene.node].links.iter_mut().enumerate() {
             link.copies.futile.take_if(|_| sender != Some(peer));
@@ -202,6 +206,12 @@ impl GossipMonitor {
 
     pub(super) fn check_economy(&mut self, scene: &Scene<'_>, frame: &SentFrame) -> Result<(), Violation> {
         let Some(message) = frame.data() else { return Ok(()) };
+        match self.is_working(frame.from, frame.to) {
+            _ if message.answers.is_some() => {}
+            true => scene.tally.add_verdicts(INVARIANT.name, 1),
+            false => scene.tally.add_exempt(INVARIANT.name, "round failed", 1),
+        }
+
         self.check_repetition(scene, frame, message)?;
         // Anti-entropy sends all entries of each epoch that differs.
         for (node, peer) in

@@ -4,6 +4,7 @@
 pub(crate) mod economy;
 mod lag;
 pub(crate) mod promptness;
+mod propagation;
 pub(crate) mod reports;
 mod retries;
 
@@ -14,9 +15,10 @@ use std::sync::Arc;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::Crypto;
 use symbolon_core::envelope::{Envelope, Purpose};
+use symbolon_core::fault::Reject;
 use symbolon_core::replica::{CallId, Effect, Event, ExchangeId, Fact, IdentityKeys, WriteId};
 use symbolon_core::state::View;
-use symbolon_core::time::Wall;
+use symbolon_core::time::{Tick, Wall};
 use symbolon_core::wire::message::{self, Body, Message};
 
 use crate::checks::{self, Scene, Violation};
@@ -29,10 +31,11 @@ use crate::plan::{Plan, StepAction};
 pub enum Input {
     Request { call: CallId, hash: u64 },
     Reply { exchange: ExchangeId, hash: u64 },
-    Failure(ExchangeId),
-    ProbeAnswer,
+    Failure { exchange: ExchangeId, status: Option<u16>, reason: Option<Reject> },
+    ProbeAnswer { peer: NodeId, sent: Tick },
     Call,
     Written(WriteId),
+    WriteFailed,
     Other,
 }
 
@@ -72,6 +75,7 @@ struct Link {
     backlog: promptness::Backlog,
     copies: economy::Copies,
     retries: retries::Retries,
+    propagation: Option<propagation::Propagation>,
 }
 
 #[derive(Default)]
@@ -99,8 +103,9 @@ pub struct GossipMonitor {
     processes: Vec<Process>,
     /// All frames by their hashes. A node that has restarted can accept one again.
     frames: BTreeMap<u64, Rc<SentFrame>>,
-    /// A hostile member's frames belong to no round, so only the divergence alarms are checked.
-    is_attacked: bool,
+    propagation_limit_ms: u64,
+    /// Whether the plan is a promise about a member that makes the nodes diverge.
+    expects_divergence: bool,
     /// Whether a message of the current event had no room for all new expiring entries.
     pub(crate) has_entry_backlog: bool,
 }
@@ -110,10 +115,11 @@ impl Input {
         match event {
             Event::Frame { call, bytes } => Input::Request { call: *call, hash: frame_hash(bytes) },
             Event::Returned { exchange, bytes } => Input::Reply { exchange: *exchange, hash: frame_hash(bytes) },
-            Event::Failed { exchange, .. } => Input::Failure(*exchange),
-            Event::ProbeAnswered { .. } => Input::ProbeAnswer,
+            &Event::Failed { exchange, status, reason } => Input::Failure { exchange, status, reason },
+            &Event::ProbeAnswered { peer, sent } => Input::ProbeAnswer { peer, sent },
             Event::Request { .. } | Event::WorkFinished { .. } => Input::Call,
             Event::Written(id) => Input::Written(*id),
+            Event::WriteFailed { .. } => Input::WriteFailed,
             _ => Input::Other,
         }
     }
@@ -127,20 +133,18 @@ impl GossipMonitor {
         crypto: &Crypto,
         keys: &[&IdentityKeys],
     ) -> Option<Box<GossipMonitor>> {
-        let is_attacked = plan.steps().any(|step| step.verb.is_hostile());
-        let has_divergence = plan.steps().any(|step| matches!(step.verb, StepAction::Equivocate(_)));
-        let is_monitored =
-            if is_attacked { has_divergence && plan.promise.is_some() } else { checks::runs_slow_checks(plan) };
-        if !is_monitored {
+        if !checks::runs_slow_checks(plan) {
             return None;
         }
 
+        let has_divergence = plan.steps().any(|step| matches!(step.verb, StepAction::Equivocate(_)));
         Some(Box::new(GossipMonitor {
             decoder: FrameDecoder::new(envelope.clone(), crypto, keys.iter().copied()),
             ids: keys.iter().map(|keys| keys.node()).collect(),
             processes: keys.iter().map(|_| Process::new(keys.len())).collect(),
             frames: BTreeMap::new(),
-            is_attacked,
+            propagation_limit_ms: propagation::time_limit_ms(plan),
+            expects_divergence: has_divergence && plan.promise.is_some(),
             has_entry_backlog: false,
         }))
     }
@@ -152,9 +156,10 @@ impl GossipMonitor {
 
     /// Checks a replica's reaction to one event.
     pub fn observe(&mut self, scene: &Scene<'_>, input: Input, effects: &[Effect]) -> Result<(), Violation> {
-        if self.is_attacked {
-            return self.check_alarms(scene, effects);
+        if is_attacked(scene) {
+            return self.observe_attacked(scene, effects);
         }
+
         self.record_cause_of_rounds(scene, input);
         let is_rejected = effects.iter().any(|effect| match effect {
             Effect::Reply { call, outcome: Err(_) } => {
@@ -175,13 +180,25 @@ impl GossipMonitor {
                 && let Some(peer) = self.index_of(*with)
             {
                 self.check_failure(scene, peer, failed_peer)?;
-                let has_response = reason.is_some() || matches!(input, Input::Reply { .. });
+                let has_response =
+                    reason.is_some() || matches!(input, Input::Reply { .. } | Input::Failure { status: Some(_), .. });
                 self.processes[scene.node].links[peer].retries.record_failure(scene, has_response);
             }
             self.record_effect(scene, input, effect)?;
         }
         self.check_replies(scene, input, effects)?;
-        self.check_log_events(scene, input, failed_peer, effects)
+        self.check_log_events(scene, input, failed_peer, effects)?;
+        self.check_propagation(scene)
+    }
+
+    /// A hostile member's frames belong to no round, and their effects last, so only the alarms are checked.
+    fn observe_attacked(&mut self, scene: &Scene<'_>, effects: &[Effect]) -> Result<(), Violation> {
+        let requests = effects.iter().filter(|effect| matches!(effect, Effect::Send { .. })).count() as u64;
+        for invariant in [&economy::INVARIANT, &promptness::INVARIANT] {
+            scene.tally.add_exempt(invariant.name, "hostile member", requests);
+        }
+
+        if self.expects_divergence { self.check_alarms(scene, effects) } else { Ok(()) }
     }
 
     /// While a commit is overdue, a node discards the replies that it receives, so none of its links works.
@@ -208,8 +225,12 @@ impl GossipMonitor {
         let (hash, round_peer) = match input {
             Input::Request { hash, .. } => (hash, None),
             Input::Reply { exchange, hash } => (hash, peer_of(exchange)),
-            Input::Failure(exchange) => return peer_of(exchange),
-            Input::Call | Input::Written(_) | Input::ProbeAnswer | Input::Other => return None,
+            Input::Failure { exchange, .. } => return peer_of(exchange),
+            Input::ProbeAnswer { peer, sent } => {
+                self.record_probe_answer(scene, peer, sent);
+                return None;
+            }
+            Input::Call | Input::Written(_) | Input::WriteFailed | Input::Other => return None,
         };
         let Some(frame) = self.frames.get(&hash).filter(|frame| frame.to == scene.node).cloned() else {
             return round_peer;
@@ -232,6 +253,7 @@ impl GossipMonitor {
         if let Some(round) = link.round.take_if(|_| round_peer.is_some()) {
             link.is_working = frame.data().is_some() && round.request.data().is_some();
             link.counts.record_success(scene, &round);
+            link.retries.record_success();
             self.record_round_backlog(scene, &round.request, &frame);
             self.record_round_progress(scene, &round.request, &frame);
         }
@@ -315,6 +337,9 @@ impl GossipMonitor {
         self.has_entry_backlog |= frame.data().is_some_and(|message| message.has_more_arrivals);
         process.links[to].counts.record_departure(&frame);
         process.links[to].backlog.record_departure(&frame);
+        if frame.data().is_some_and(propagation::is_large_transfer) {
+            self.interrupt_propagation(from, to, "large transfer");
+        }
         self.frames.insert(frame_hash(bytes), frame.clone());
         self.check_economy(scene, &frame)?;
         Ok(Some(frame))
@@ -346,6 +371,7 @@ impl GossipMonitor {
 
     /// After a failure or a restart, data may be late or be sent again.
     fn record_disturbance(&mut self, one: usize, other: usize) {
+        self.interrupt_propagation(one, other, "round failed");
         for (node, peer) in [(one, other), (other, one)] {
             let process = &mut self.processes[node];
             process.links[peer].backlog.forgive();
@@ -367,6 +393,11 @@ impl GossipMonitor {
     }
 }
 
+/// Whether a member has forged a frame, or has been cloned.
+fn is_attacked(scene: &Scene<'_>) -> bool {
+    scene.conditions.has_occurred(|faults| faults.hostile)
+}
+
 impl Process {
     fn new(nodes: usize) -> Process {
         Process { links: (0..nodes).map(|_| Link::default()).collect(), ..Process::default() }
@@ -374,7 +405,8 @@ impl Process {
 
     /// The latest time at which a commit was overdue. A slow commit can outlast its fault.
     fn last_stall_ms(&self, scene: &Scene<'_>) -> u64 {
-        let is_overdue = scene.at_ms > self.commit_began_ms + scene.plan.faults.commit.max.ms();
+        let longest_ms = scene.plan.faults.commit.max.ms() + scene.hosts.step_ms();
+        let is_overdue = scene.at_ms > self.commit_began_ms + longest_ms;
         if is_overdue && self.pending_write.is_some() { scene.at_ms } else { self.stalled_ms }
     }
 }

@@ -16,7 +16,7 @@ use crate::checks::{Evidence, Invariant, Scene, Violation};
 
 pub(crate) static INVARIANT: Invariant = Invariant {
     name: "promptness",
-    statement: "A working link is never idle while one side lacks data that the other must send.",
+    statement: "A working link is never idle while data must be sent, and carries all data in bounded time.",
     evidence: Evidence::Calibration,
     observer: None,
     only_in: None,
@@ -114,6 +114,13 @@ impl Backlog {
     }
 }
 
+/// Whether the receiver must get an expiring entry that the sender has had.
+pub(super) fn must_send_entry(scene: &Scene<'_>, [sender, receiver]: [&View; 2], id: &EntryId, expiry: Wall) -> bool {
+    // Nodes compare only the epochs above both purge marks, and drop what a very fast clock has written.
+    let purged = sender.entries.purge_mark().max(receiver.entries.purge_mark());
+    expiry.0 > purged.0 + EPOCH_MS && sender.entries.contains(id) && !scene.has_recent_clock_fault()
+}
+
 impl Item {
     fn audit_line(&self) -> Option<&[u8]> {
         if let Item::AuditEntry(row) = self { Some(&row.1) } else { None }
@@ -129,12 +136,8 @@ impl Item {
     /// Describes the item if the receiver lacks it.
     fn find_missing(&self, scene: &Scene<'_>, (from, to): (usize, usize)) -> Option<String> {
         let (sender, receiver) = (scene.hosts.view(from)?, scene.hosts.view(to)?);
-        // Nodes compare only the epochs above both purge marks, and refuse what a very fast clock has written.
-        let purged = sender.entries.purge_mark().max(receiver.entries.purge_mark());
         let lacks_entry = |id: &EntryId, expiry: Wall| {
-            expiry.0 > purged.0 + EPOCH_MS
-                && !scene.conditions.has_clock_fault_since(0)
-                && !receiver.entries.contains(id)
+            !receiver.entries.contains(id) && must_send_entry(scene, [sender, receiver], id, expiry)
         };
         match self {
             Item::Changes(vector) => {
@@ -228,7 +231,7 @@ impl GossipMonitor {
         let directions = [(scene.node, peer), (peer, scene.node)];
         let [own, other] = directions.map(|(node, peer)| &self.processes[node].links[peer]);
         // The last message may have waited for a commit in progress, and then for its own.
-        let margin_ms = 2 * scene.plan.faults.commit.max.ms() + PUSH_DELAY_MS;
+        let margin_ms = 2 * (scene.plan.faults.commit.max.ms() + scene.hosts.step_ms()) + PUSH_DELAY_MS;
         let stalls = directions.map(|(node, _)| self.processes[node].last_stall_ms(scene));
         let calm_ms = stalls.into_iter().fold(scene.conditions.changed_ms(), u64::max);
         let is_peer =
@@ -249,15 +252,22 @@ impl GossipMonitor {
         {
             return Err(INVARIANT.violation(format!("{} was not contacted for {silent_ms} ms", scene.name(peer))));
         }
+
         let idle_since_ms = own.backlog.active_ms.max(other.backlog.active_ms);
+        let is_calm = self.is_working(scene.node, peer) && scene.conditions.can_communicate(scene.node, peer);
+        match (is_calm, idle_since_ms > calm_ms) {
+            (true, true) => scene.tally.add_verdicts(INVARIANT.name, 1),
+            (true, false) => scene.tally.add_exempt(INVARIANT.name, "fault changed", 1),
+            (false, _) => scene.tally.add_exempt(INVARIANT.name, "round failed", 1),
+        }
         if own.round.is_some() || other.round.is_some() || scene.at_ms <= idle_since_ms + margin_ms {
             return Ok(());
         }
-        let is_calm = self.is_working(scene.node, peer) && scene.conditions.can_communicate(scene.node, peer);
+
         for (from, to) in directions {
             let backlog = &mut self.processes[from].links[to].backlog;
             let is_due = is_calm && idle_since_ms > calm_ms && !backlog.is_excused;
-            let idle_ms = |since_ms: u64| scene.at_ms - since_ms.max(idle_since_ms);
+            let idle_ms = |since_ms: u64| scene.at_ms.saturating_sub(since_ms.max(idle_since_ms));
             let is_overdue = |(since_ms, item): &mut (u64, Item)| idle_ms(*since_ms) > margin_ms + item.delay_ms();
             for (since_ms, item) in backlog.items.extract_if(.., is_overdue).filter(|_| is_due) {
                 let may_be_late = match item {

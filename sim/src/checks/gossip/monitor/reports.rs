@@ -9,12 +9,12 @@ use symbolon_core::crdt::{NodeId, ReplicaId, VersionVector};
 use symbolon_core::envelope::Purpose;
 use symbolon_core::fault::Reject;
 use symbolon_core::gossip::{PeerStats, Stats};
-use symbolon_core::replica::{Effect, Fact, Row, Table};
+use symbolon_core::replica::{Effect, Fact, Replica, Row, Table};
 use symbolon_core::state::View;
-use symbolon_core::time::Wall;
+use symbolon_core::time::{Now, Wall};
 
 use super::lag::EntryLag;
-use super::{GossipMonitor, Input, Link, Process, Round, SentFrame};
+use super::{GossipMonitor, Input, Link, Process, Round, SentFrame, is_attacked};
 use crate::checks::{Evidence, Invariant, Scene, Violation};
 
 pub(crate) static INVARIANT: Invariant = Invariant {
@@ -29,7 +29,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
 /// have failed".
 const FAILURES_UNTIL_UNREACHABLE: u64 = 3;
 /// A node's statistics are requested at most this often.
-const REPORT_INTERVAL_MS: u64 = 700;
+pub(crate) const REPORT_INTERVAL_MS: u64 = 700;
 /// After this many replies with the same vector, the receiver has certainly decoded it.
 const REPLIES_UNTIL_DECODED: u32 = 3;
 
@@ -234,8 +234,26 @@ impl LinkCounts {
     }
 }
 
+/// Whether the simulator may request a replica's statistics. Any event lets a replica begin the work that is due,
+/// which would change the order of the run.
+pub(crate) fn may_request(replica: &Replica, now: Now) -> bool {
+    replica.deadline().0 > now.tick && replica.view().signer.is_some()
+}
+
 fn own_replica(view: &View) -> ReplicaId {
     ReplicaId { node: view.identity.node, incarnation: view.identity.incarnation }
+}
+
+impl Process {
+    /// The event because of which the statistics may differ from the messages.
+    fn find_report_exemption(&self) -> Option<&'static str> {
+        let events = [
+            (self.counts.has_removed_peer, "peer removed"),
+            (self.has_abandoned_rounds, "disk stalled"),
+            (self.pending_write.is_some(), "write pending"),
+        ];
+        events.into_iter().find_map(|(applies, event)| applies.then_some(event))
+    }
 }
 
 impl GossipMonitor {
@@ -320,15 +338,23 @@ impl GossipMonitor {
         Ok(())
     }
 
-    /// Whether to request the node's statistics now. While a write is pending, they lag behind the messages.
-    pub(crate) fn is_report_due(&self, node: usize, at_ms: u64) -> bool {
-        let Process { counts, pending_write, has_abandoned_rounds, .. } = &self.processes[node];
-        at_ms >= counts.next_report_ms && !counts.has_removed_peer && !has_abandoned_rounds && pending_write.is_none()
+    /// Whether to request the node's statistics now.
+    pub(crate) fn is_report_due(&self, scene: &Scene<'_>) -> bool {
+        let process = &self.processes[scene.node];
+        let is_comparable =
+            || if is_attacked(scene) { self.expects_divergence } else { process.find_report_exemption().is_none() };
+        scene.at_ms >= process.counts.next_report_ms && is_comparable()
     }
 
     pub(super) fn check_stats(&mut self, scene: &Scene<'_>, stats: &Stats) -> Result<(), Violation> {
         self.processes[scene.node].counts.next_report_ms = scene.at_ms + REPORT_INTERVAL_MS;
         let process = &self.processes[scene.node];
+        if let Some(event) = process.find_report_exemption() {
+            scene.tally.add_exempt(INVARIANT.name, event, 1);
+            return Ok(());
+        }
+
+        scene.tally.add_verdicts(INVARIANT.name, 1);
         let (Some(view), counts) = (&process.view, &process.counts) else { return Ok(()) };
         let total = |count: fn(&LinkCounts) -> u64| process.links.iter().map(|link| count(&link.counts)).sum::<u64>();
         expect("started_at", stats.started_at, scene.hosts.started_at(scene.node))?;

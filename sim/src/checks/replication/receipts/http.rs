@@ -239,8 +239,8 @@ fn check_earlier_changes(scene: &HttpScene<'_>, exchange: &HttpExchange, peer: u
     }
 
     let required = Postcondition::of_state(state, ArrivalCursor(0));
-    let wall = scene.hosts.now(peer, scene.at_ms).wall;
-    check_stored(&required, &scene.plan.nodes[peer], &scene.hosts.rows(peer), wall, scene.conditions)
+    let now = (!scene.conditions.has_clock_fault_since(0)).then(|| scene.hosts.now(peer, scene.at_ms).wall);
+    check_stored(&required, &scene.plan.nodes[peer], &scene.hosts.rows(peer), now)
 }
 
 /// The number of peers is right, and agrees with `concern_met`.

@@ -1,8 +1,8 @@
 //! The invariant `receipts`: what a response confirms is on the disks of its node and of every peer in its receipt,
 //! and the receipt agrees with the request's write concern.
 //!
-//! The rules are here. The modes differ in what they can observe: `replica` sees the decision of each request, and
-//! `http` only the request, its response and the durable writes in between.
+//! The rules are here. `replica` applies them to the decision of each request in both modes, and `http` also to the
+//! response that a client receives in turmoil mode.
 
 pub(crate) mod http;
 pub(crate) mod replica;
@@ -16,7 +16,6 @@ use symbolon_core::testkit::Disk;
 use symbolon_core::time::Wall;
 
 use crate::checks::{Evidence, Invariant};
-use crate::environment::conditions::FaultConditions;
 use crate::model::postcondition::Postcondition;
 use crate::plan::Plan;
 
@@ -78,15 +77,7 @@ fn find_peer(plan: &Plan, node: usize, is_named: impl Fn(usize) -> bool) -> Resu
     peer.context("the receipt names a node that is not a peer")
 }
 
-/// Compares a postcondition with the rows of the node that has this name and this wall clock.
-fn check_stored(
-    required: &Postcondition,
-    name: &str,
-    rows: &Disk,
-    wall: Wall,
-    conditions: &FaultConditions,
-) -> Result<()> {
-    // Wrong clocks make entries expire.
-    let now = (!conditions.has_clock_fault_since(0)).then_some(wall);
+/// Compares a postcondition with the rows of a node. `now` is `None` if a wrong clock may have expired any entry.
+fn check_stored(required: &Postcondition, name: &str, rows: &Disk, now: Option<Wall>) -> Result<()> {
     required.check(rows, now).map_err(|missing| anyhow!("the disk of {name} lacks {missing}"))
 }

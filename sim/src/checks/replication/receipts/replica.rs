@@ -1,4 +1,4 @@
-//! Checks the receipts of bare replicas. Each request records its decision, from which its postcondition follows.
+//! Checks the receipts of replicas. Each request records its decision, from which its postcondition follows.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -13,19 +13,23 @@ use symbolon_core::state::{View, WriteKind};
 
 use super::{INVARIANT, check_receipt, check_stored, find_peer};
 use crate::checks::{Scene, Violation};
-use crate::coverage::NamedCounters;
 use crate::model::postcondition::Postcondition;
 
 /// A request to which a replica has not responded yet.
 pub(crate) struct OpenRequest {
-    name: &'static str,
     concern: Option<WriteConcern>,
     sent_ms: u64,
     /// The end of the entries that the node had published before the request.
     published: ArrivalCursor,
     /// How often the node's peers had changed before the request.
     peer_changes: u64,
-    decision: Arc<Mutex<Option<Decision>>>,
+    decisions: Decisions,
+}
+
+/// Receives the decisions of one request.
+pub(crate) struct Decisions {
+    name: &'static str,
+    latest: Arc<Mutex<Option<Decision>>>,
 }
 
 /// The state on which a request was last decided, and the changes that it required.
@@ -61,6 +65,14 @@ impl AnyQuestion for ObservedRequest {
         self.inner.write_kind()
     }
 
+    fn client_address(&self) -> Option<String> {
+        self.inner.client_address()
+    }
+
+    fn request_id(&self) -> Option<String> {
+        self.inner.request_id()
+    }
+
     fn is_routine(&self) -> bool {
         self.inner.is_routine()
     }
@@ -74,66 +86,65 @@ impl AnyQuestion for ObservedRequest {
     }
 }
 
+impl Decisions {
+    /// Also returns the request to pass to the replica in place of `inner`.
+    pub(crate) fn observe(inner: Box<dyn AnyQuestion>) -> (Box<dyn AnyQuestion>, Decisions) {
+        let decisions = Decisions { name: inner.name(), latest: Arc::default() };
+        (Box::new(ObservedRequest { inner, decision: decisions.latest.clone() }), decisions)
+    }
+}
+
 impl OpenRequest {
-    /// Returns the request to pass to the replica, and the record with which to check its response.
-    pub(crate) fn observe(
-        scene: &Scene<'_>,
-        inner: Box<dyn AnyQuestion>,
-        concern: Option<WriteConcern>,
-    ) -> (Box<dyn AnyQuestion>, OpenRequest) {
-        let open = OpenRequest {
-            name: inner.name(),
+    /// Records a request that the replica is about to receive.
+    pub(crate) fn new(scene: &Scene<'_>, decisions: Decisions, concern: Option<WriteConcern>) -> OpenRequest {
+        OpenRequest {
             concern,
             sent_ms: scene.at_ms,
             published: scene.hosts.view(scene.node).map(|view| view.entries.arrivals_end()).unwrap_or_default(),
             peer_changes: scene.hosts.peer_changes(scene.node),
-            decision: Arc::default(),
-        };
-        (Box::new(ObservedRequest { inner, decision: open.decision.clone() }), open)
+            decisions,
+        }
     }
 
     /// Checks a response other than "unavailable", at the moment when the node sends it.
-    pub(crate) fn check_response(
-        &self,
-        scene: &Scene<'_>,
-        receipt: &Receipt,
-        tally: &NamedCounters,
-    ) -> Result<(), Violation> {
-        let decision = self.decision.lock().unwrap_or_else(PoisonError::into_inner).take();
+    pub(crate) fn check_response(&self, scene: &Scene<'_>, receipt: &Receipt) -> Result<(), Violation> {
+        let decision = self.decisions.latest.lock().unwrap_or_else(PoisonError::into_inner).take();
         let Some(decision) = decision else { return Ok(()) };
 
         if self.concern.is_some() {
             let outcome = if receipt.changed { "write-concern changed" } else { "write-concern unchanged" };
-            tally.increment("outcome", outcome);
+            scene.tally.increment("outcome", outcome);
         }
         self.check_decision(scene, &decision, receipt).map_err(|problem| {
-            INVARIANT.violation(format!("the node responded to `{}`, but {problem}", self.name)).on(scene.node)
+            let name = self.decisions.name;
+            INVARIANT.violation(format!("the node responded to `{name}`, but {problem}")).on(scene.node)
         })
     }
 
     fn check_decision(&self, scene: &Scene<'_>, decision: &Decision, receipt: &Receipt) -> Result<()> {
-        let Scene { node, hosts, .. } = *scene;
         let Decision { state, changes } = decision;
         let changes = Postcondition::of_changes(state, changes);
-        check_disk(scene, node, &changes)?;
-        check_disk(scene, node, &Postcondition::of_state(state, self.published))?;
+        let requires_entries = !scene.has_recent_clock_fault();
+        scene.tally.add_verdicts(INVARIANT.name, 1);
+        check_disk(scene, scene.node, &changes, requires_entries)?;
+        check_disk(scene, scene.node, &Postcondition::of_state(state, self.published), requires_entries)?;
 
-        // A hostile member may acknowledge anything, and a clone shares its ID with another node.
-        let has_waited = self.concern.is_some() || !receipt.held_by.is_empty();
-        if !has_waited || scene.plan.steps().any(|step| step.verb.is_hostile()) {
+        if self.concern.is_none() && receipt.held_by.is_empty() {
             return Ok(());
         }
 
-        // A request that changes nothing relies on earlier changes, which a peer may have acknowledged at any time.
-        let replicated = if receipt.changed { changes } else { Postcondition::of_state(state, ArrivalCursor(0)) };
-        let earliest_ack_ms = if receipt.changed { self.sent_ms } else { 0 };
-        for id in &receipt.held_by {
-            let peer = find_peer(scene.plan, node, |peer| hosts.id(peer) == *id)?;
-            if !scene.conditions.periods(peer).data_loss.was_active_since(earliest_ack_ms) {
-                check_disk(scene, peer, &replicated).map_err(|problem| anyhow!("despite the receipt, {problem}"))?;
-            }
+        if receipt.changed {
+            check_peers(scene, receipt, &changes, self.sent_ms)?;
+        } else {
+            // The request relies on earlier changes, which a peer may have acknowledged at any time.
+            check_peers(scene, receipt, &Postcondition::of_state(state, ArrivalCursor(0)), 0)?;
         }
+        if is_impersonated(scene, scene.node) { Ok(()) } else { self.check_counts(scene, state, receipt) }
+    }
 
+    /// Checks the receipt against the node's membership and the write concern.
+    fn check_counts(&self, scene: &Scene<'_>, state: &View, receipt: &Receipt) -> Result<()> {
+        let Scene { node, hosts, .. } = *scene;
         let own = state.identity.node;
         if receipt.is_former_member {
             let is_member = hosts.view(node).is_some_and(|view| view.roster.is_member(own));
@@ -154,6 +165,7 @@ impl OpenRequest {
 
         // A node responds at once if its disk fails or stalls, or if it finds that its database was replaced.
         let must_wait = !hosts.has_failed_disk(node)
+            && !hosts.is_store_stalled(node)
             && hosts.is_disk_idle(node)
             && !scene.conditions.periods(node).data_loss.has_occurred();
         let elapsed = Duration::from_millis(scene.at_ms - self.sent_ms);
@@ -161,12 +173,33 @@ impl OpenRequest {
     }
 }
 
-fn check_disk(scene: &Scene<'_>, node: usize, required: &Postcondition) -> Result<()> {
-    check_stored(
-        required,
-        scene.name(node),
-        scene.hosts.rows(node),
-        scene.hosts.wall(node, scene.at_ms),
-        scene.conditions,
-    )
+/// Checks the disk of each peer in a receipt. No peer acknowledged anything required before `earliest_ack_ms`.
+fn check_peers(scene: &Scene<'_>, receipt: &Receipt, required: &Postcondition, earliest_ack_ms: u64) -> Result<()> {
+    let requires_entries =
+        !scene.has_recent_clock_fault() && !scene.conditions.has_clock_fault_since(earliest_ack_ms);
+    for id in &receipt.held_by {
+        let peer = find_peer(scene.plan, scene.node, |peer| scene.hosts.id(peer) == *id)?;
+        if is_impersonated(scene, scene.node) || is_impersonated(scene, peer) {
+            scene.tally.add_exempt(INVARIANT.name, "hostile member", 1);
+        } else if scene.conditions.periods(peer).data_loss.was_active_since(earliest_ack_ms) {
+            scene.tally.add_exempt(INVARIANT.name, "disk lost", 1);
+        } else {
+            scene.tally.add_verdicts(INVARIANT.name, 1);
+            check_disk(scene, peer, required, requires_entries)
+                .map_err(|problem| anyhow!("despite the receipt, {problem}"))?;
+        }
+    }
+    Ok(())
+}
+
+/// Whether an attacker or a clone has used the node's identity, and may have acknowledged anything in its name.
+fn is_impersonated(scene: &Scene<'_>, node: usize) -> bool {
+    scene.conditions.periods(node).hostile.has_occurred() || scene.conditions.attacks.is_cloned(node)
+}
+
+fn check_disk(scene: &Scene<'_>, node: usize, required: &Postcondition, requires_entries: bool) -> Result<()> {
+    // After a clock that was ahead, the purge mark can remain in the future.
+    let purged = scene.hosts.view(node).map(|view| view.entries.purge_mark()).unwrap_or_default();
+    let now = requires_entries.then(|| scene.hosts.wall(node, scene.at_ms).max(purged));
+    check_stored(required, scene.name(node), scene.hosts.rows(node), now)
 }

@@ -18,6 +18,7 @@ use symbolon_core::wire::row;
 use self::disk_copy::ReplicaCopy;
 pub(crate) use self::disk_copy::StoppedNode;
 use crate::checks::{self, Evidence, Invariant, Violation};
+use crate::coverage::NamedCounters;
 use crate::model::names::describe_cell;
 use crate::plan::{KeyedRng, Plan};
 
@@ -33,21 +34,27 @@ pub(crate) static INVARIANT: Invariant = Invariant {
 const MAX_INCARNATIONS: usize = 16;
 const TRIAL_RNG_KEY: u64 = 61;
 
+/// Chooses the node to check, among those that run and have no write under way.
+pub(crate) fn choose_node(plan: &Plan, is_idle: impl Fn(usize) -> bool) -> Option<usize> {
+    let idle = Vec::from_iter((0..plan.nodes.len()).filter(|node| is_idle(*node)));
+    // Few plans have invited members, whose admissions must survive.
+    let is_wanted = checks::runs_slow_checks(plan) || !plan.newcomers.is_empty();
+    idle.get(plan.seed as usize % idle.len().max(1)).copied().filter(|_| is_wanted)
+}
+
 /// Checks one node, at the end of a run.
-pub(crate) fn check(plan: &Plan, node: &StoppedNode<'_>) -> Result<(), Violation> {
+pub(crate) fn check(plan: &Plan, node: &StoppedNode<'_>, tally: &NamedCounters) -> Result<(), Violation> {
+    tally.add_verdicts(INVARIANT.name, 1);
     reload(plan, node).map_err(|problem| INVARIANT.violation(format!("{problem:#}")))
 }
 
 fn reload(plan: &Plan, node: &StoppedNode<'_>) -> Result<()> {
     let running = node.view;
-    let (is_slow, rng) = (checks::runs_slow_checks(plan), KeyedRng::new(plan.seed, TRIAL_RNG_KEY));
-    // Few plans have invited members, whose admissions must survive.
-    if !running.is_cloned() && (is_slow || !plan.newcomers.is_empty()) {
+    let rng = KeyedRng::new(plan.seed, TRIAL_RNG_KEY);
+    if !running.is_cloned() {
         trials::lose_database(node, rng.at(0))?;
     }
-    if !is_slow {
-        return Ok(());
-    }
+
     running.cells.assert_invariants();
     check_rows(node.disk(), running)?;
     check_published_keys(running)?;

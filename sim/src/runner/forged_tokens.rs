@@ -4,12 +4,29 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::{Value, json};
 use symbolon_core::crypto::JwsPublicKey;
-use symbolon_core::state::TokenKey;
+use symbolon_core::oauth::{SignatureCache, verify};
+use symbolon_core::state::{TokenKey, View};
 
+use super::SimulatedCluster;
 use crate::environment::crypto::sign_as;
+use crate::observation::{MintedToken, Observation};
+
+/// After one in this many introspections, forged copies of the token are presented to the node too.
+const FORGERY_INTERVAL: usize = 4;
+
+/// An attacker alters a token that was just introspected, and presents the forged copies to the same node.
+pub(super) fn present(cluster: &mut dyn SimulatedCluster, node: usize, token: &MintedToken, view: &View) {
+    let wall = cluster.now(node).wall;
+    let key = view.token_keys.get(&token.kid).filter(|_| cluster.run().judgements.len() % FORGERY_INTERVAL == 1);
+
+    for (what, forged) in key.map_or(Vec::new(), |key| forge_variants(&token.token, key)) {
+        let accepted = verify(view, &forged, wall, &SignatureCache::default()).is_ok();
+        cluster.observe(node, &Observation::Forged { what, accepted });
+    }
+}
 
 /// Makes forged variants of a valid token. Each comes with a few words that say how it was forged.
-pub(super) fn forge_variants(token: &str, key: &TokenKey) -> Vec<(&'static str, String)> {
+fn forge_variants(token: &str, key: &TokenKey) -> Vec<(&'static str, String)> {
     let JwsPublicKey::Es256(point) = &key.published.public else { return Vec::new() };
     let mut parts = token.split('.');
     let (Some(header), Some(claims), Some(signature)) = (parts.next(), parts.next(), parts.next()) else {
