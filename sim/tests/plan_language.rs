@@ -130,6 +130,7 @@ const ACTIONS: &[&str] = &[
     "silence = \"host\"",
     r#"drop-message = 1, to = "n2""#,
     r#"delay-message = 2, to = "n2", by = "1s""#,
+    r#"corrupt-message = 1, to = "n2""#,
     "slow-link = 16",
     "block-inbound = true",
     "change-address = true",

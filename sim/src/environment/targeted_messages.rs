@@ -1,4 +1,4 @@
-//! Tracks the individual messages that steps have selected to be lost or delayed.
+//! Tracks the individual messages that steps have selected to be lost, corrupted or delayed.
 
 /// The group of counters for the selected messages that were sent.
 pub(crate) const HIT_COUNTER: &str = "targeted message";
@@ -9,6 +9,7 @@ type Link = (usize, usize);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TargetedFault {
     Loss,
+    Corruption,
     Delay { by_ms: u64 },
 }
 

@@ -17,7 +17,7 @@ pub(crate) struct MessageFaults {
     pub span_ms: u64,
     /// If the message is duplicated, the delay between the first copy and the second.
     pub twice_ms: Option<u64>,
-    corrupt: bool,
+    pub corrupt: bool,
     truncated: bool,
     rng: KeyedRng,
 }

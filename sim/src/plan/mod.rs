@@ -7,6 +7,7 @@
 //! "shop"`), which the run maps to the real object.
 
 pub mod action;
+mod anchor;
 mod client_auth;
 pub(crate) mod expect;
 mod fault_profile;
@@ -26,6 +27,7 @@ use serde::{Deserialize, Serialize};
 pub use symbolon_engine::{ClockShift, KeyedRng, Span};
 
 pub use action::StepAction;
+pub use anchor::{Anchor, AnchorEvent};
 pub use expect::{
     AlarmExpectation, AlarmState, ApiExpectation, ClientExpectation, Expect, Presence, ScopeExpectation,
     SessionExpectation, SessionLiveness, StatusExpectation, TokenActivity, TokenExpectation, UserExpectation,
@@ -218,6 +220,11 @@ impl Plan {
     /// Whether the plan has workload operations, singly or in sequences.
     pub(crate) fn has_workload(&self) -> bool {
         self.steps().any(|step| matches!(step.verb, StepAction::Perform(_) | StepAction::RunSequence(_)))
+    }
+
+    /// Whether some step has `when` with this event.
+    pub(crate) fn awaits_event(&self, event: AnchorEvent) -> bool {
+        self.steps().any(|step| step.when.as_ref().is_some_and(|anchor| anchor.event == event))
     }
 
     pub fn node_index(&self, name: &str) -> Option<usize> {

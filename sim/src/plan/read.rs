@@ -11,7 +11,7 @@ use toml::de::{DeTable, DeValue, Error, ValueDeserializer};
 
 use super::promise::{self, Variation};
 use super::{
-    Expect, MAX_PLAN_ENTRIES, NodeSelector, Plan, PlanEntry, PlanItem, Span, Step, StepAction, VERSION, hints,
+    Anchor, Expect, MAX_PLAN_ENTRIES, NodeSelector, Plan, PlanEntry, PlanItem, Span, Step, StepAction, VERSION, hints,
 };
 
 /// The keys whose text is only displayed.
@@ -40,6 +40,7 @@ struct ParseError {
 struct StepHead {
     scene: Option<String>,
     at: Option<Span>,
+    when: Option<Anchor>,
     #[serde(default)]
     on: NodeSelector,
     #[serde(default)]
@@ -227,8 +228,8 @@ fn read_step(step: Spanned<DeTable<'_>>) -> Result<(Option<String>, Step), Parse
     }
     drop(keys);
     let action = StepAction::read(key, deserializer(Spanned::new(span, action)))?;
-    let StepHead { scene, at, on, refused, because, within } = head;
-    Ok((scene, Step { at, on, refused, because, within, verb: action }))
+    let StepHead { scene, at, when, on, refused, because, within } = head;
+    Ok((scene, Step { at, when, on, refused, because, within, verb: action }))
 }
 
 fn deserializer(table: Spanned<DeTable<'_>>) -> ValueDeserializer<'_> {

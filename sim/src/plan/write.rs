@@ -29,6 +29,9 @@ fn write_entry(text: &mut String, plan: &Plan, act: &PlanEntry) -> std::fmt::Res
             if let Some(at) = step.at {
                 writeln!(text, "at = {}", inline_toml(&at))?;
             }
+            if let Some(anchor) = &step.when {
+                writeln!(text, "when = {}", inline_toml(anchor))?;
+            }
             if step.on != NodeSelector::default() {
                 writeln!(text, "on = {}", inline_toml(&step.on))?;
             }

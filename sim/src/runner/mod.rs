@@ -3,12 +3,14 @@
 
 pub mod actions;
 mod addresses;
+pub(crate) mod anchors;
 pub mod byzantine;
 mod cleanups;
 pub(crate) mod conditions;
 mod convergence;
 mod coverage;
 mod expectations;
+pub(crate) mod fault_pairs;
 mod forged_tokens;
 mod healed;
 pub(crate) mod inspection;
@@ -69,6 +71,7 @@ pub struct RunState {
     pub plan: Arc<Plan>,
     pub chance: KeyedRng,
     pub script: scheduler::PlanProgress,
+    pub(crate) anchors: anchors::Anchors,
     pub checks: Checks,
     pub conditions: FaultConditions,
     pub serving: ServingCheck,
@@ -91,6 +94,7 @@ pub struct RunState {
     /// False in a run that only measures times. In a large cluster, the checks cost as much as the nodes.
     pub(crate) checks_invariants: bool,
     tracker: coverage::CoverageTracker,
+    fault_pairs: fault_pairs::FaultPairs,
     logs: status::SceneLogs,
     verdict_cache: inspection::VerdictCache,
     /// The recorder that writes the run's history, if the run keeps one.
@@ -214,6 +218,7 @@ impl RunState {
             plan: Arc::new(plan.clone()),
             chance: KeyedRng::new(plan.seed, 50),
             script: scheduler::PlanProgress::default(),
+            anchors: anchors::Anchors::new(plan),
             checks: Checks::new(plan),
             conditions: FaultConditions::new(plan),
             serving: ServingCheck::new(plan),
@@ -233,6 +238,7 @@ impl RunState {
             convergence: convergence::ConvergenceTracker::new(plan.nodes.len()),
             checks_invariants: true,
             tracker: coverage::CoverageTracker::default(),
+            fault_pairs: fault_pairs::FaultPairs::default(),
             logs: status::SceneLogs::new(plan),
             recorder: None,
             healed: false,

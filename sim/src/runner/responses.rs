@@ -17,6 +17,7 @@ use crate::client::{Call, CallResult, PasswordLinkCall};
 use crate::coverage::Situation;
 use crate::model::IntrospectionResult;
 use crate::observation::{MintedToken, Moment, Observation, is_missing_changes};
+use crate::plan::AnchorEvent;
 use crate::plan::action::{Introspect, StepAction};
 use crate::workload::shared_title::SharedTitle;
 
@@ -70,7 +71,7 @@ impl PendingCall {
         PendingCall {
             node,
             verb: verb.clone(),
-            entry_index: cluster.run().script.next,
+            entry_index: cluster.run().script.current(),
             step: cluster.recorder().and_then(|recorder| recorder.last_requested()),
             title,
             call,
@@ -137,6 +138,7 @@ pub(crate) fn handle_result(cluster: &mut dyn SimulatedCluster, number: u64, res
     retitle_pending_steps(cluster.run_mut());
     let is_awaited = scheduler::complete_call(cluster, number);
     let Some(mut pending) = cluster.run_mut().open.remove(&number) else { return };
+    cluster.run().anchors.record(pending.node, AnchorEvent::Response);
     repeat::crash_after_response(cluster, pending.entry_index, pending.node);
     cluster.with_recorder(|recorder| {
         recorder.operation_returned(number, |recorder| operations::response_json(recorder, &result))

@@ -6,9 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use symbolon_core::state::View;
 use symbolon_engine::report::skipped;
 
+use super::actions::Impact;
 use super::expectations::{self, HttpSample};
 use super::operations::plain_reason;
-use super::{SimulatedCluster, conditions, start, steps, targets};
+use super::{SimulatedCluster, anchors, conditions, start, steps, targets};
 use crate::checks::Invariant;
 use crate::checks::execution::{EXPECTATION, STEP};
 use crate::history::HistoryEvent;
@@ -27,6 +28,8 @@ const STEP_TIMEOUT_MS: u64 = 30_000;
 #[derive(Default)]
 pub struct PlanProgress {
     pub next: usize,
+    /// The index of the step with `when` that is starting, while the entry at `next` is suspended.
+    anchored: Option<usize>,
     /// Whether the plan's start condition has been met.
     has_started: bool,
     /// The outcome of the current step, if it had no effect on any of its nodes.
@@ -57,6 +60,11 @@ pub struct PlanProgress {
 }
 
 impl PlanProgress {
+    /// The index of the entry that is under way.
+    pub(super) fn current(&self) -> usize {
+        self.anchored.unwrap_or(self.next)
+    }
+
     /// The results of all plan entries that were reached.
     pub(crate) fn take_results(&mut self) -> Vec<PlanEntryResult> {
         for done in &mut self.results {
@@ -89,22 +97,62 @@ pub(crate) fn advance_plan(cluster: &mut dyn SimulatedCluster) {
         let now_ms = cluster.at_ms();
         targets::resolve_next_step(cluster.run_mut(), now_ms);
         let plan = cluster.run().plan.clone();
-        let progress = &mut cluster.run_mut().script;
-        let Some(entry) = plan.acts.get(progress.next) else {
-            let heals_ms =
-                *progress.heals_ms.get_or_insert(plan.until.ms().max(now_ms).max(progress.last_hop_ms) + 1);
-            match now_ms >= heals_ms {
-                true => conditions::with_fault_tracking(cluster, steps::heal),
-                false => cluster.wake(heals_ms),
-            }
-            return;
-        };
+        let Some(entry) = plan.acts.get(cluster.run().script.next) else { return heal_when_due(cluster) };
         if !has_entry_ended(cluster, entry) {
             return;
         }
-        finish_entry(cluster, entry);
+        if !matches!(&entry.what, PlanItem::Step(Step { when: Some(_), .. })) {
+            finish_entry(cluster, entry);
+        }
         cluster.run_mut().script.next += 1;
     }
+}
+
+/// Ends all faults once the plan's time is over, and no further step is certain to start.
+fn heal_when_due(cluster: &mut dyn SimulatedCluster) {
+    let now_ms = cluster.at_ms();
+    let until_ms = cluster.plan().until.ms();
+    let progress = &mut cluster.run_mut().script;
+    let heals_ms = (*progress.heals_ms.get_or_insert(until_ms.max(now_ms) + 1)).max(progress.last_hop_ms + 1);
+    if now_ms < heals_ms {
+        return cluster.wake(heals_ms);
+    }
+    if cluster.run().anchors.has_upcoming_step() {
+        return cluster.wake(now_ms + POLL_MS);
+    }
+
+    for act in cluster.run().anchors.abandon() {
+        let saw = Ok(Impact::NoEffect("its event did not occur").outcome().unwrap_or_default());
+        cluster.run_mut().script.results.push(PlanEntryResult { act, began_ms: now_ms, ended_ms: now_ms, saw });
+    }
+    conditions::with_fault_tracking(cluster, steps::heal);
+}
+
+/// Runs the step with `when` at this index, without disturbing the entry that is under way.
+pub(super) fn start_anchored_step(cluster: &mut dyn SimulatedCluster, index: usize) {
+    let plan = cluster.run().plan.clone();
+    let entry = &plan.acts[index];
+    let PlanItem::Step(step) = &entry.what else { return };
+    if !cluster.run().is_passing() {
+        return;
+    }
+
+    let progress = &mut cluster.run_mut().script;
+    progress.anchored = Some(index);
+    let began_ms = progress.began_ms.take();
+    let no_effect = progress.no_effect.take();
+    let refusal = progress.refusal.take();
+    let skips = std::mem::take(&mut progress.skips);
+
+    execute_step(cluster, entry, step);
+    finish_entry(cluster, entry);
+
+    let progress = &mut cluster.run_mut().script;
+    progress.anchored = None;
+    progress.began_ms = began_ms;
+    progress.no_effect = no_effect;
+    progress.refusal = refusal;
+    progress.skips = skips;
 }
 
 /// Whether the act has ended, so that the next one may begin. If not, another check is scheduled in time.
@@ -185,11 +233,11 @@ fn record_result(cluster: &mut dyn SimulatedCluster, outcome: Result<String, Str
     let ended_ms = cluster.at_ms();
     let progress = &mut cluster.run_mut().script;
     // A failed act is reported again when it ends. Only its first result is kept.
-    if progress.results.last().is_some_and(|last| last.act == progress.next) {
+    if progress.results.last().is_some_and(|last| last.act == progress.current()) {
         return;
     }
     let began_ms = progress.began_ms.take().unwrap_or(ended_ms);
-    progress.results.push(PlanEntryResult { act: progress.next, began_ms, ended_ms, saw: outcome });
+    progress.results.push(PlanEntryResult { act: progress.current(), began_ms, ended_ms, saw: outcome });
 }
 
 /// Begins a step. Returns whether it has ended as well.
@@ -200,13 +248,24 @@ fn begin_step(cluster: &mut dyn SimulatedCluster, entry: &PlanEntry, step: &Step
     {
         return wait_until(cluster, at.ms());
     }
+    if let Some(anchor) = &step.when {
+        let index = cluster.run().script.next;
+        anchors::arm(cluster, index, step, anchor);
+        return true;
+    }
+    execute_step(cluster, entry, step)
+}
+
+/// Performs a step whose time or event has come. Returns whether it has ended as well.
+fn execute_step(cluster: &mut dyn SimulatedCluster, entry: &PlanEntry, step: &Step) -> bool {
+    let now_ms = cluster.at_ms();
     record_scene(cluster, entry);
     cluster.run_mut().script.began_ms = Some(now_ms);
     let nodes = step.on.resolve(&cluster.plan().nodes).unwrap_or_default();
     if let StepAction::Wait(wait) = &step.verb {
         return wait_until(cluster, now_ms + wait.span.ms());
     }
-    cluster.run_mut().script.collects_calls = step.at.is_none();
+    cluster.run_mut().script.collects_calls = step.is_awaited();
     conditions::with_fault_tracking(cluster, |cluster| steps::start_step(cluster, &nodes, &step.verb));
     if let StepAction::SkipTime(skip) = &step.verb {
         let end_ms = now_ms + skip.duration_ms(cluster.plan());
@@ -215,7 +274,7 @@ fn begin_step(cluster: &mut dyn SimulatedCluster, entry: &PlanEntry, step: &Step
     }
     cluster.run_mut().script.collects_calls = false;
     match &step.verb {
-        _ if step.at.is_some() => true,
+        _ if !step.is_awaited() => true,
         StepAction::SkipTime(_) => {
             let end_ms = cluster.run().script.last_hop_ms;
             wait_until(cluster, end_ms + 1)
@@ -342,7 +401,7 @@ fn sample_again(cluster: &mut dyn SimulatedCluster, waiting_for: (WaitCondition,
 
 /// Whether the step that is under way must be refused.
 pub(crate) fn must_be_refused(cluster: &dyn SimulatedCluster) -> bool {
-    let entry = cluster.plan().acts.get(cluster.run().script.next);
+    let entry = cluster.plan().acts.get(cluster.run().script.current());
     entry.is_some_and(|entry| matches!(&entry.what, PlanItem::Step(Step { refused: true, .. })))
 }
 
@@ -375,7 +434,7 @@ pub(crate) fn skip_step(cluster: &mut dyn SimulatedCluster, why: &str) {
 
 fn handle_ineffective_step(cluster: &mut dyn SimulatedCluster, why: &str) {
     let plan = cluster.run().plan.clone();
-    let entry = plan.acts.get(cluster.run().script.next);
+    let entry = plan.acts.get(cluster.run().script.current());
     let line = entry.map_or(0, |entry| entry.line);
     match entry.map(|entry| &entry.what) {
         Some(PlanItem::Step(Step { because: Some(text), .. })) if !text.split('|').any(|text| why.contains(text)) => {
@@ -397,7 +456,7 @@ fn record_failure(cluster: &mut dyn SimulatedCluster, line: usize, invariant: &'
     }
     let at = if line == 0 { String::new() } else { format!("line {line}: ") };
     let (plan, progress) = (cluster.plan(), &cluster.run().script);
-    let step = match plan.acts.get(progress.next).map(|entry| &entry.what) {
+    let step = match plan.acts.get(progress.current()).map(|entry| &entry.what) {
         Some(PlanItem::Step(step)) => {
             let on = progress.node.map_or_else(|| step.on.label(), |node| plan.nodes[node].clone());
             format!("{} (on {on}): ", step.verb.title())

@@ -6,7 +6,7 @@ use symbolon_engine::report::skipped;
 
 use super::actions::Impact;
 use super::responses::{PendingCall, track_call};
-use super::{SimulatedCluster, conditions, newcomers, probes, recording, scheduler};
+use super::{SimulatedCluster, conditions, fault_pairs, newcomers, probes, recording, scheduler};
 use crate::client::Call;
 use crate::coverage::Situation;
 use crate::history::{HistoryEvent as Entry, Severity};
@@ -65,6 +65,9 @@ fn start_on_node(cluster: &mut dyn SimulatedCluster, node: usize, action: &StepA
 /// Applies an action that is not a request, and corrects its row in the history if it lacked its effect.
 fn apply_action(cluster: &mut dyn SimulatedCluster, node: usize, action: &StepAction) -> Impact {
     let impact = action.describe().action().execute(cluster, node);
+    if impact == Impact::Applied {
+        fault_pairs::record_effect(cluster, node, action);
+    }
 
     cluster.with_recorder(|recorder| match (impact, impact.outcome()) {
         (Impact::OnlyKilled(reason), _) => recorder.retitle_last_step(format!("kill ({reason})")),
@@ -103,7 +106,7 @@ fn send_call(cluster: &mut dyn SimulatedCluster, node: usize, action: &StepActio
     let Some(ask) = action.describe().ask(&cluster.run().names) else {
         let why = format!("no such {}", cluster.run().names.missing_object_kind(action));
         let run = cluster.run_mut();
-        run.targets.record_missing(run.script.next);
+        run.targets.record_missing(run.script.current());
         return cluster.skip(&why);
     };
     let (call, questions, requests, bind_names) = ask.into_parts();

@@ -46,8 +46,8 @@ fn check_settings(plan: &Plan) -> Result<(), (String, String)> {
     if plan.promise.as_ref().is_some_and(|promise| !promise.spliced) {
         if plan.nodes != numbered_names(plan.nodes.len()) {
             return Err(("nodes".into(), "a promise cannot name its nodes; give their number".into()));
-        } else if plan.forgiving || plan.steps().any(|step| step.at.is_some()) {
-            let problem = "every step of a promise must be awaited and succeed; remove `lenient` and `at`";
+        } else if plan.forgiving || plan.steps().any(|step| !step.is_awaited()) {
+            let problem = "every step of a promise must be awaited and succeed; remove `lenient`, `at` and `when`";
             return Err(("promise".into(), problem.into()));
         }
     }
@@ -129,6 +129,7 @@ impl<'p> KnownNames<'p> {
                 "`within` is not valid together with `at`, because the run does not wait for such a step".into()
             );
         }
+        self.check_anchor(step)?;
         self.reject_self_link(step)?;
         step.verb.describe().problem(self.plan, &step.on).map_or(Ok(()), Err)?;
         step.verb.describe().action().names.into_iter().try_for_each(|name| match name {
@@ -145,6 +146,21 @@ impl<'p> KnownNames<'p> {
                 Ok(())
             }
         })
+    }
+
+    fn check_anchor(&self, step: &Step) -> Result<(), String> {
+        let Some(anchor) = &step.when else { return Ok(()) };
+        if step.refused || step.within.is_some() || matches!(step.verb, StepAction::Wait(_)) {
+            return Err("`when` is not valid together with `refused`, `within` or `wait`, because the run does not \
+                 wait for such a step"
+                .into());
+        }
+
+        match anchor.on.as_ref().unwrap_or(&step.on).resolve(&self.plan.nodes) {
+            Ok(nodes) if nodes.is_empty() => Err("`when.on` must name at least one node".into()),
+            Ok(_) => Ok(()),
+            Err(name) => require_node(self.plan, &name),
+        }
     }
 
     /// Rejects a fault on the link from a node to itself, which would have no effect. Generated plans are lenient, and

@@ -73,6 +73,13 @@ impl symbolon_engine::Plan for Plan {
             |plan| plan.faults.truncated = 0,
             |plan| plan.faults.bandwidth = 0,
             |plan| plan.faults.commit = FaultProfile::default().commit,
+            |plan| {
+                for act in &mut plan.acts {
+                    if let PlanItem::Step(step) = &mut act.what {
+                        step.when = None;
+                    }
+                }
+            },
             |plan| plan.clocks.clear(),
             |plan| plan.heals.clear(),
             |plan| plan.uninvited.clear(),
@@ -111,7 +118,8 @@ impl symbolon_engine::Plan for Plan {
         self.acts.retain(|act| match &act.what {
             PlanItem::Step(step) => {
                 let is_empty = matches!(&step.verb, StepAction::Partition(partition) if partition.groups.is_empty());
-                !is_empty && !step.on.names_node(&name) && !step.verb.nodes().contains(&name.as_str())
+                let awaits_node = step.when.as_ref().is_some_and(|anchor| anchor.names_node(&name));
+                !is_empty && !awaits_node && !step.on.names_node(&name) && !step.verb.nodes().contains(&name.as_str())
             }
             PlanItem::Expect(expect) => !expect.on.names_node(&name),
         });

@@ -24,7 +24,7 @@ use crate::model::Batch;
 use crate::modes::abandoned_peers::AbandonedPeers;
 use crate::modes::message_sampler::MessageSampler;
 use crate::observation::{Moment, Observation, frame_hash};
-use crate::runner::{FaultEnd, RunState, conditions, inspection, recording, scheduler};
+use crate::runner::{FaultEnd, RunState, anchors, conditions, inspection, recording, scheduler};
 
 /// A node that is woken more often than this within one millisecond is in an endless loop.
 const MAX_TICKS_PER_MS: u32 = 100;
@@ -131,6 +131,7 @@ impl CoreWorld<'_> {
         }
         self.with_recorder(|recorder| recorder.set_time(at_ms));
         self.dispatch(event);
+        anchors::start_triggered_steps(self);
         inspection::sample_verdicts(self);
         if self.run.conditions.is_sample_due(at_ms) {
             conditions::update(self);
@@ -161,6 +162,7 @@ impl CoreWorld<'_> {
 
     pub(super) fn observe(&mut self, node: usize, observation: &Observation<'_>) {
         self.run.record_coverage(self.at_ms, node, observation, &self.cut);
+        self.run.anchors.observe(node, observation);
         self.run.observe_convergence(self.at_ms, node, observation);
         let moment = Moment { at_ms: self.at_ms, node, plan: &self.run.plan };
         if self.run.checks_invariants {

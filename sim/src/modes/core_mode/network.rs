@@ -11,6 +11,7 @@ use crate::history::{FrameDecoder, Index, LossReason, MAX_ENTRIES};
 use crate::modes::message_faults::MessageFaults;
 use crate::modes::message_sampler::{MessageKind, Transmission};
 use crate::observation::{Observation, frame_hash};
+use crate::plan::AnchorEvent;
 use crate::workload::PeerExchange;
 
 const LINK_RNG_STREAM: u64 = 300;
@@ -100,6 +101,7 @@ impl CoreWorld<'_> {
 
     pub(super) fn send(&mut self, from: usize, to: usize, exchange: ExchangeId, mut frame: Vec<u8>) {
         self.nodes[from].requests_sent += 1;
+        self.run.anchors.record(from, AnchorEvent::Request);
         let (message, name) = self.register_send(from, to, &frame);
         let (incarnation, requested_ms) = (self.nodes[from].incarnation, self.at_ms);
         let (faults, loss) = self.sample_faults(from, to, frame.len(), MessageKind::Request);
@@ -213,6 +215,7 @@ impl CoreWorld<'_> {
         }
         self.run.counts.delivered += 1;
         self.with_recorder(|recorder| recorder.record_arrival(message));
+        self.run.anchors.observe_frame(from, to, &bytes, || self.frame_decoder(to));
         let call = self.next_call_id();
         self.open.insert(call, reply_to.map(|to| (to, bytes.clone())));
         self.handle_with_hash(to, Event::Frame { call, bytes }, name);
@@ -221,10 +224,12 @@ impl CoreWorld<'_> {
     fn record_acknowledgement(&self, to: ReplyTo, request: &[u8], reply: &[u8]) {
         let ReplyTo { node: sender, from: receiver, requested_ms, .. } = to;
         let exchange = PeerExchange { sender, receiver, request, reply, requested_ms, replied_ms: self.at_ms };
-        let host = &self.nodes[receiver];
-        self.run.names.workload.record_exchange(&exchange, &self.run.conditions, || {
-            FrameDecoder::new(host.envelope.clone(), &host.crypto, self.nodes.iter().map(|node| &node.keys))
-        });
+        self.run.names.workload.record_exchange(&exchange, &self.run.conditions, || self.frame_decoder(receiver));
+    }
+
+    fn frame_decoder(&self, node: usize) -> FrameDecoder {
+        let host = &self.nodes[node];
+        FrameDecoder::new(host.envelope.clone(), &host.crypto, self.nodes.iter().map(|node| &node.keys))
     }
 
     pub(super) fn send_reply(&mut self, node: usize, call: CallId, outcome: Result<Vec<u8>, Reject>) {
@@ -242,6 +247,7 @@ impl CoreWorld<'_> {
             Ok(frame) => self.record_sent(node, to.node, frame, Some(to.message)),
             Err(_) => MAX_ENTRIES,
         };
+        self.run.anchors.record(node, AnchorEvent::Reply);
         let bytes = outcome.as_ref().map_or(0, Vec::len);
         let (faults, loss) = self.sample_faults(node, to.node, bytes, MessageKind::Reply);
         let at_ms = self.at_ms + faults.span_ms;
@@ -283,6 +289,7 @@ impl CoreWorld<'_> {
             Ok(_) | Err(Some(_)) if lost && to.is_cut_silent => {}
             Ok(bytes) if !lost => {
                 self.abandoned.record_contact(to.node, to.from);
+                self.run.anchors.observe_frame(to.from, to.node, &bytes, || self.frame_decoder(to.node));
                 self.run.counts.delivered += 1;
                 let ReplyTo { node, from: peer, requested_ms, .. } = to;
                 let (at_ms, host) = (self.at_ms, &self.nodes[node]);

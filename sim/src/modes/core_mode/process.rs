@@ -16,7 +16,7 @@ use crate::history::{HistoryEvent, WriteOutcome};
 use crate::modes::simulated;
 use crate::observation::{DiskContinuity, Observation};
 use crate::plan::{InitialMembership, StepAction};
-use crate::runner::{conditions, responses, scheduler};
+use crate::runner::{anchors, conditions, responses, scheduler};
 
 const DISK_RNG_STREAM: u64 = 200;
 pub(super) const CRASH_RNG_STREAM: u64 = 201;
@@ -60,6 +60,14 @@ impl CoreWorld<'_> {
         };
         let last = batches.last().map(|(id, _)| *id);
         batches.into_iter().for_each(|(_, batch)| self.persist_batch(node, batch));
+
+        // A step that waits for `durable` may end the process before it learns of the commit.
+        let incarnation = self.nodes[node].incarnation;
+        anchors::start_triggered_steps(self);
+        if self.nodes[node].incarnation != incarnation {
+            return;
+        }
+
         if let Some(id) = last.filter(|_| self.mutant != Some(ActiveMutant::SendBeforeDurable)) {
             self.handle_event(node, Event::Written(id));
         }

@@ -1,11 +1,11 @@
-//! Applies `drop-message` and `delay-message` to the simulated network.
+//! Applies `drop-message`, `corrupt-message` and `delay-message` to the simulated network.
 
 use super::event_loop::CoreWorld;
 use crate::environment::targeted_messages::{HIT_COUNTER, TargetedFault};
 use crate::modes::message_faults::MessageFaults;
 
 impl CoreWorld<'_> {
-    /// Counts a message that is sent now, and loses or delays it if a step has selected it.
+    /// Counts a message that is sent now, and applies the fault if a step has selected it.
     pub(super) fn apply_targeted_fault(&mut self, from: usize, to: usize, faults: &mut MessageFaults) {
         // A fault would be wasted on a message that is lost anyway.
         let is_deliverable = !faults.lost && !self.cut.has_fault((from, to)) && self.nodes[to].replica.is_some();
@@ -20,6 +20,10 @@ impl CoreWorld<'_> {
                 faults.lost = true;
                 faults.silent = true;
                 ("lost", self.run.plan.gossip.config().round_timeout.as_millis() as u64)
+            }
+            TargetedFault::Corruption => {
+                faults.corrupt = true;
+                ("corrupted", self.run.plan.gossip.config().round_timeout.as_millis() as u64)
             }
             TargetedFault::Delay { by_ms } => {
                 faults.span_ms += by_ms;

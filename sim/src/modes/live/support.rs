@@ -20,6 +20,10 @@ pub fn find_unsupported(plan: &Plan) -> Option<UnsupportedPlan> {
         (plan.callers != Default::default(), "`callers`: use core or turmoil mode to check receipts".into()),
         (!plan.newcomers.is_empty(), "`newcomers`: live clusters have no cluster key; use a simulated mode".into()),
         (!plan.allowed_nodes.is_empty(), "`allowed-nodes`: use a simulated mode".into()),
+        (
+            plan.steps().any(|step| step.when.is_some()),
+            "`when`: live mode cannot observe a node's events; use a simulated mode".into(),
+        ),
         (plan.patterns, "`patterns`: live mode requires concrete names; use a simulated mode".into()),
         (
             !plan.forgiving && plan.gossip.commit_timeout.is_some(),

@@ -12,6 +12,7 @@ use symbolon_server::runtime::ports::{AuditLog, AuditSearch, BoxFuture, Storage,
 use symbolon_server::storage::store::{WriteError, WriteLoop, WriteTarget, WriterCommand};
 use tokio::sync::{Notify, mpsc, oneshot};
 
+use super::anchors::{intercept_reports, yield_if_awaited};
 use super::clock::true_ms;
 use super::host_state::HostState;
 use super::record::TraceEvent;
@@ -19,7 +20,7 @@ use super::sqlite::SqliteDisk;
 use crate::active_mutant::ActiveMutant;
 use crate::environment::disk::DiskContents;
 use crate::history::WriteOutcome;
-use crate::plan::{DurationRange, KeyedRng};
+use crate::plan::{AnchorEvent, DurationRange, KeyedRng};
 
 const DISK_STREAM: u64 = 200;
 const CRASH_STREAM: u64 = 201;
@@ -124,6 +125,7 @@ impl Storage for MemoryStorage {
         &self,
         reports: mpsc::UnboundedSender<StoreReport>,
     ) -> Result<(Box<dyn Store>, RecoveredRows), StoreError> {
+        let reports = intercept_reports(&self.0, reports);
         let disk = &mut *self.0.disk();
         disk.open_count += 1;
         disk.writes.reopen();
@@ -244,6 +246,8 @@ impl MemoryStore {
     /// Commits groups until nothing waits.
     async fn run_commit_loop(self) {
         while let Some(commit) = self.begin_commit() {
+            let events = [AnchorEvent::Write, AnchorEvent::QueuedWrite];
+            yield_if_awaited(&self.host.anchors, self.host.index, &events).await;
             tokio::time::sleep(Duration::from_millis(commit.duration_ms)).await;
             while self.is_stalled() {
                 tokio::time::sleep(STALL_POLL_INTERVAL).await;

@@ -36,7 +36,9 @@ use crate::model::Batch;
 use crate::modes::simulated;
 use crate::observation::{DiskContinuity, Moment, Observation, PeerChannel};
 use crate::plan::{InitialMembership, Plan};
-use crate::runner::{FaultEnd, Nodes, RunState, SimulatedCluster, conditions, inspection, recording, scheduler};
+use crate::runner::{
+    FaultEnd, Nodes, RunState, SimulatedCluster, anchors, conditions, inspection, recording, scheduler,
+};
 use crate::workload::PeerExchange;
 
 /// The maximum number of TCP segments in flight on one stream, and of connections that wait to be accepted.
@@ -119,6 +121,7 @@ impl TurmoilWorld {
         hosts.iter_mut().for_each(|host| host.app_outages = run.app_outages.clone());
         hosts.iter_mut().for_each(|host| host.receivers = run.names.workload.receivers());
         hosts.iter_mut().for_each(|host| host.tally = run.tally.clone());
+        hosts.iter_mut().for_each(|host| host.anchors = run.anchors.clone());
         hosts[0].incarnation().lacks_cluster_key = plan.late_cluster_key;
         let crypto = hosts[0].crypto.clone();
         let configs = hosts.iter_mut().map(|host| (host.keys().node(), &mut host.config));
@@ -189,6 +192,7 @@ impl TurmoilWorld {
         if !self.run.healed && self.may_start_plan() {
             scheduler::advance_plan(self);
         }
+        anchors::start_triggered_steps(self);
         self.poll_operations();
         self.skip_downtime();
         self.network.state().hosts.clone_from(&self.run.conditions.hosts);
@@ -298,6 +302,9 @@ impl TurmoilWorld {
         let exchange = PeerExchange { sender, receiver, request, reply: reply.frame, requested_ms, replied_ms };
         self.run.names.workload.record_exchange(&exchange, &self.run.conditions, || frame_decoder(&self.hosts));
 
+        self.run.anchors.observe_frame(sender, receiver, request, || frame_decoder(&self.hosts));
+        self.run.anchors.observe_frame(receiver, sender, reply.frame, || frame_decoder(&self.hosts));
+
         self.run.record_reply(reply, || frame_decoder(&self.hosts));
         self.run.counts.delivered += FRAMES_PER_EXCHANGE;
     }
@@ -361,6 +368,7 @@ impl TurmoilWorld {
             self.run.counts.events += 1;
             self.monitor.observe(at_ms, node, &observation, self.run.conditions.periods_mut(node));
             self.run.record_coverage(at_ms, node, &observation, &self.cut);
+            self.run.anchors.observe(node, &observation);
             self.run.observe_convergence(at_ms, node, &observation);
             self.run.serving.observe(at_ms, node, &observation);
             self.run.checks.observe(Moment { at_ms, node, plan: &self.run.plan }, &observation);

@@ -28,8 +28,9 @@ use crate::environment::crypto::SeededRandom;
 use crate::environment::receivers::Receivers;
 use crate::environment::{self, ExternalServices, config_file};
 use crate::modes::simulated::{self, Clock};
-use crate::plan::{KeyedRng, Plan};
+use crate::plan::{AnchorEvent, KeyedRng, Plan};
 use crate::runner::AppOutages;
+use crate::runner::anchors::Anchors;
 
 pub(super) struct HostState {
     pub index: usize,
@@ -44,6 +45,9 @@ pub(super) struct HostState {
     pub app_outages: AppOutages,
     pub receivers: Receivers,
     pub tally: NamedCounters,
+    pub anchors: Anchors,
+    /// Whether a step may have to start between a commit and its report.
+    pub intercepts_reports: bool,
     pub outside: Arc<ExternalServices>,
     /// Whether the node has a mail server and a directory, which the workload needs.
     pub has_services: bool,
@@ -117,6 +121,8 @@ impl HostState {
             register,
             keyring,
             tally: NamedCounters::default(),
+            anchors: Anchors::default(),
+            intercepts_reports: plan.awaits_event(AnchorEvent::Durable),
             app_outages: AppOutages::default(),
             receivers: Receivers::default(),
             outside: Arc::new(ExternalServices::new(plan)),

@@ -2,6 +2,7 @@
 //! by the `turmoil` crate. Disks, clocks, entropy, password checks and sessions between members are simulated too.
 //! Only live mode has TLS and concurrent threads.
 
+mod anchors;
 mod byzantine;
 mod caller;
 mod capture;

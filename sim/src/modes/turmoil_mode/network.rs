@@ -15,6 +15,7 @@ use symbolon_server::pki::tls;
 use symbolon_server::runtime::ports::{BoxFuture, Net, NetError, Payload, PeerRequest};
 use turmoil::net::TcpListener;
 
+use super::anchors::record_and_yield;
 use super::capture::{self, ExchangeId, ExchangeOutcome, TrafficEvent};
 use super::clock::true_ms;
 use super::host_state::HostState;
@@ -23,6 +24,8 @@ use super::record::TraceEvent;
 use super::socket::Socket;
 use crate::modes::message_sampler::{MessageKind, Transmission};
 use crate::observation::PeerChannel;
+use crate::plan::AnchorEvent;
+use crate::runner::anchors::Anchors;
 
 /// The port on which every node listens.
 pub(super) const PORT: u16 = 80;
@@ -121,6 +124,7 @@ impl Net for FaultyNet {
                 host.index,
                 if is_query { TraceEvent::Query(frame) } else { TraceEvent::Sent(frame) },
             );
+            host.anchors.record(host.index, AnchorEvent::Request);
             network.capture_frame(request_frame(&request));
             let link = network.begin_exchange(host.index, &request);
             let id = capture::next_exchange();
@@ -128,7 +132,9 @@ impl Net for FaultyNet {
             let channel = channel_of(&host, &request);
             let timeout = request.timeout;
             let sent = request_frame(&request).to_vec();
-            let outcome = tokio::time::timeout(timeout, send_with_faults(id, link, &network, &inner, request)).await;
+            let outcome =
+                tokio::time::timeout(timeout, send_with_faults(id, link, &network, &inner, &host.anchors, request))
+                    .await;
             let outcome = outcome.unwrap_or_else(|_| Err(net_error("the request timed out")));
             host.suspension.wait_until_resumed().await;
 
@@ -198,6 +204,7 @@ async fn send_with_faults(
     link: (usize, usize),
     network: &NetworkFaults,
     inner: &Arc<dyn Net>,
+    anchors: &Anchors,
     mut request: PeerRequest,
 ) -> Result<ReceivedReply, NetError> {
     let started = tokio::time::Instant::now();
@@ -229,7 +236,11 @@ async fn send_with_faults(
             }
             Err(error)
         }
-        response => receive_with_faults(id, link, network, response).await,
+        response => {
+            // The reply counts as in flight until its faults are applied.
+            record_and_yield(anchors, link.1, AnchorEvent::Reply).await;
+            receive_with_faults(id, link, network, response).await
+        }
     }
 }
 

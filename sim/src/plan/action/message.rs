@@ -28,8 +28,18 @@ pub struct DelayMessage {
     pub by: Span,
 }
 
+/// One message from the nodes of the step to another node arrives with a flipped bit.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct CorruptMessage {
+    /// The position of the message, where 1 is the next one.
+    #[serde(rename = "corrupt-message")]
+    pub number: NonZeroU64,
+    pub to: String,
+}
+
 impl StepAction {
     pub(crate) fn targets_message(&self) -> bool {
-        matches!(self, StepAction::DropMessage(_) | StepAction::DelayMessage(_))
+        matches!(self, StepAction::DropMessage(_) | StepAction::DelayMessage(_) | StepAction::CorruptMessage(_))
     }
 }

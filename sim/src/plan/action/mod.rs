@@ -37,6 +37,8 @@ mod user;
 use serde::{Deserialize, Serialize};
 use toml::de::{Error, ValueDeserializer};
 
+use super::Span;
+
 pub use access::*;
 pub use client::*;
 pub use clock::*;
@@ -191,6 +193,7 @@ macro_rules! with_actions {
             "clog" Clog Fault,
             "drop-message" DropMessage Fault,
             "delay-message" DelayMessage Fault,
+            "corrupt-message" CorruptMessage Fault,
             "slow-link" SlowLink Fault,
             "silence" Silence Fault,
             "block-inbound" BlockInbound Fault,
@@ -243,6 +246,25 @@ with_actions!(declare_actions);
 impl StepAction {
     pub fn is_fault(&self) -> bool {
         matches!(self.kind(), ActionKind::Fault | ActionKind::Lie)
+    }
+
+    /// The kind under which pairs count this fault. It is the action's name, but only a forward step of a clock is a
+    /// gap, so each direction is a kind of its own.
+    pub(crate) fn fault_kind(&self) -> &'static str {
+        match self {
+            StepAction::StepClock(step) if step.by.0 < 0 => "step-clock back",
+            _ => self.key(),
+        }
+    }
+
+    /// The value of the option `for`.
+    pub(crate) fn duration(&self) -> Option<Span> {
+        Span::parse(toml::Table::try_from(self).ok()?.get("for")?.as_str()?)
+    }
+
+    /// Whether the node has no process until this fault ends.
+    pub(crate) fn ends_process(&self) -> bool {
+        self.loses_data() || ["kill", "stop", "lose-file", "change-address"].contains(&self.key())
     }
 
     /// Whether this action is an attack that requires a member's keys.

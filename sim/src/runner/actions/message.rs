@@ -6,7 +6,7 @@ use super::impact::Impact;
 use super::network::SELF_LINK;
 use super::{Action, ActionDefinition};
 use crate::environment::targeted_messages::TargetedFault;
-use crate::plan::action::{DelayMessage, DropMessage};
+use crate::plan::action::{CorruptMessage, DelayMessage, DropMessage};
 
 const CORE_ONLY_REASON: &str = "selecting a message requires core mode";
 
@@ -28,6 +28,13 @@ impl ActionDefinition for DropMessage {
     fn action(&self) -> Action<'_> {
         let DropMessage { number, to } = self;
         select_message(format!("drop message {number} to {to}"), to, *number, TargetedFault::Loss)
+    }
+}
+
+impl ActionDefinition for CorruptMessage {
+    fn action(&self) -> Action<'_> {
+        let CorruptMessage { number, to } = self;
+        select_message(format!("corrupt message {number} to {to}"), to, *number, TargetedFault::Corruption)
     }
 }
 

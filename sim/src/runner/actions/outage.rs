@@ -23,7 +23,7 @@ impl ActionDefinition for AppDown {
                         Impact::applied_if(self.lasts.ms() > 0, "the duration is zero")
                     }
                     None => {
-                        run.targets.record_missing(run.script.next);
+                        run.targets.record_missing(run.script.current());
                         Impact::skip(stage, "no such client")
                     }
                 }
