@@ -15,10 +15,10 @@ use crate::active_mutant::ActiveMutant;
 use crate::checks::execution::WORLD;
 use crate::coverage::Situation;
 use crate::generators::{
-    branch_plan, generate, generate_admin_race, generate_candidate, generate_code_redemptions,
+    branch_plan, generate, generate_admin_race, generate_candidate, generate_code_redemptions, generate_fault_pairs,
     generate_idle_partition, generate_integrations, generate_key_rotation, generate_mixed, generate_promise,
-    generate_race, generate_recoveries, generate_replacements, generate_sequences, generate_with_load, runs_promise,
-    with_stalled_disk, with_timers_of_seed, with_variations,
+    generate_race, generate_recoveries, generate_replacements, generate_sequences, generate_with_load,
+    runs_fault_pairs, runs_promise, with_aimed_faults, with_stalled_disk, with_timers_of_seed, with_variations,
 };
 use crate::guidance::{CoverageProbe, outline};
 use crate::modes::{UnsupportedPlan, core_mode, turmoil_mode};
@@ -160,7 +160,12 @@ impl symbolon_engine::World for Simulation {
 
     fn draw(&self, seed: u64) -> Plan {
         let plan = self.family(seed).1(seed, self.world == SimulationMode::Turmoil);
-        let plan = with_variations(plan, self.world == SimulationMode::Turmoil);
+        if runs_fault_pairs(seed, self.world == SimulationMode::Turmoil) {
+            // Any further fault would separate a pair.
+            return Plan { origin: self.origin(), ..plan };
+        }
+
+        let plan = with_aimed_faults(with_variations(plan, self.world == SimulationMode::Turmoil));
         let plan = crate::generators::with_caller_habits(plan, self.world == SimulationMode::Turmoil);
         Plan {
             origin: self.origin(),
@@ -247,6 +252,9 @@ impl Simulation {
     /// `docs/internals/workloads.md`.
     fn family(&self, seed: u64) -> (&'static str, Generator) {
         match self.world {
+            world if runs_fault_pairs(seed, world == SimulationMode::Turmoil) => {
+                ("pairs of faults on one node", generate_fault_pairs)
+            }
             _ if seed % 30 == 19 => ("administrators race to change the same objects", generate_admin_race),
             _ if runs_promise(seed) => ("a promise after a mixed workload", generate_promise),
             _ if seed % 10 == 9 => ("a few operations race across a partition", generate_race),

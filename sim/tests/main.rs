@@ -4,6 +4,7 @@
 
 mod common;
 
+mod anchors;
 mod calibration;
 mod catch_up;
 mod checks;
@@ -13,6 +14,7 @@ mod coverage;
 mod default_timers;
 mod expectations;
 mod explore;
+mod fault_pairs;
 mod history;
 mod history_export;
 mod inspect;

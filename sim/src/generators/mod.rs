@@ -1,5 +1,6 @@
 //! Generates plans from seeds, and variations of plans for guided search.
 
+mod aimed;
 mod branch;
 mod callers;
 mod candidates;
@@ -29,6 +30,8 @@ mod thresholds;
 mod variations;
 mod workload;
 
+pub use self::aimed::paired_fault_kinds;
+pub(crate) use self::aimed::{generate_fault_pairs, runs_fault_pairs, with_aimed_faults};
 pub(crate) use self::branch::branch_plan;
 pub(crate) use self::callers::with_caller_habits;
 pub(crate) use self::candidates::generate_candidate;

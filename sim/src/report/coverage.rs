@@ -13,9 +13,12 @@ use symbolon_engine::report::skipped;
 
 use crate::client::route_list;
 use crate::coverage::{Cleanup, Situation};
+use crate::generators::paired_fault_kinds;
 use crate::plan::action::ActionKind;
 use crate::plan::{PlanItem, Span, Step, StepAction};
 use crate::runner::Verdict;
+use crate::runner::anchors::ANCHOR_COUNTER;
+use crate::runner::fault_pairs::{OVERLAP_COUNTER, PAIR_COUNTER, pair_name};
 
 type Counts = BTreeMap<String, u64>;
 
@@ -44,17 +47,27 @@ pub struct CoverageReport {
     pub pairs: BTreeMap<String, Counts>,
     /// For each cleanup, the runs in which it happened on a node that lacked another node's operation of each kind.
     pub cleanup_pairs: BTreeMap<String, Counts>,
+    /// How often one kind of fault directly followed another on the same node, as in `kill, then pause`.
+    pub fault_pairs: Counts,
+    /// Those in which the second fault began before the first had ended, or while the node was returning.
+    pub overlapping_fault_pairs: Counts,
+    /// The steps with `when`, by the event that started them.
+    pub anchored_steps: Counts,
+    /// The kinds of faults whose pairs the mode's seeds should cover.
+    #[serde(skip)]
+    fault_kinds: Vec<&'static str>,
 }
 
 impl CoverageReport {
     /// An empty report. Only turmoil mode has routes.
-    pub fn new(has_routes: bool) -> CoverageReport {
-        let routes = route_list().into_iter().filter(|_| has_routes);
+    pub fn new(is_turmoil: bool) -> CoverageReport {
+        let routes = route_list().into_iter().filter(|_| is_turmoil);
         CoverageReport {
             routes: routes.map(|(method, path)| (format!("{method} {path}"), 0)).collect(),
             collections: COLLECTIONS.iter().map(|kind| (kind.name.into(), 0)).collect(),
             credentials: CredentialKind::ALL.iter().map(|kind| (format!("{kind:?}"), 0)).collect(),
             points: Situation::reachable_by_seeds().map(|point| (point.name().into(), 0)).collect(),
+            fault_kinds: paired_fault_kinds(is_turmoil),
             ..CoverageReport::default()
         }
     }
@@ -77,10 +90,36 @@ impl CoverageReport {
         add_counts(&mut self.outcomes, run.tally.group("outcome"));
         let points = Situation::ALL.iter().filter(|point| run.coverage.hit_count(**point) > 0);
         add_counts(&mut self.points, points.map(|point| (point.name(), 1)));
+        add_counts(&mut self.fault_pairs, run.tally.group(PAIR_COUNTER));
+        add_counts(&mut self.overlapping_fault_pairs, run.tally.group(OVERLAP_COUNTER));
+        add_counts(&mut self.anchored_steps, run.tally.group(ANCHOR_COUNTER));
         self.count_actions_under_faults(run);
         for cleanup in Cleanup::ALL.map(Cleanup::name) {
             add_counts(self.cleanup_pairs.entry(cleanup.into()).or_default(), run.tally.group(cleanup));
         }
+    }
+
+    /// Those of these fault kinds that never directly followed `first` on a node.
+    pub fn missing_successors<'a>(&self, first: &str, kinds: &[&'a str]) -> Vec<&'a str> {
+        kinds.iter().copied().filter(|second| !self.fault_pairs.contains_key(&pair_name(first, second))).collect()
+    }
+
+    fn write_fault_pairs(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let kinds = &self.fault_kinds;
+        let missing = Vec::from_iter(kinds.iter().map(|first| self.missing_successors(first, kinds)));
+        let all = kinds.len().pow(2);
+        let reached = all - missing.iter().map(Vec::len).sum::<usize>();
+        writeln!(f, "\nordered pairs of faults on one node: {}", format_share(reached as u64, all as u64))?;
+        for (first, missing) in kinds.iter().zip(missing).filter(|(_, missing)| !missing.is_empty()) {
+            let missing = if missing.len() == kinds.len() { "any fault".into() } else { missing.join(", ") };
+            writeln!(f, "  {first}: never followed by {missing}")?;
+        }
+
+        let overlapping = self.overlapping_fault_pairs.values().sum();
+        writeln!(f, "  overlapping: {}", format_share(overlapping, self.fault_pairs.values().sum()))?;
+
+        writeln!(f, "\nsteps anchored to events: {}", self.anchored_steps.values().sum::<u64>())?;
+        self.anchored_steps.iter().try_for_each(|(event, count)| writeln!(f, "  {count:>8}  {event}"))
     }
 
     fn write_cleanup_pairs(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -173,6 +212,7 @@ impl fmt::Display for CoverageReport {
             let missed = if met.is_empty() { "any fault".into() } else { missed.join(", ") };
             writeln!(f, "  {operation}: never during {missed}")?;
         }
+        self.write_fault_pairs(f)?;
         self.write_cleanup_pairs(f)?;
         let all: u64 = self.verdicts.values().sum();
         writeln!(f, "\ndefinite verdicts: {}", format_share(all - self.verdicts.get("either").unwrap_or(&0), all))?;
