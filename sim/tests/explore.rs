@@ -202,6 +202,8 @@ fn mistakes_name_the_file_the_line_and_the_remedy() {
         ("kill = true", "kill = true, for = \"1s\"", 7, "remove `for`"),
         ("kill = true", "silence = \"host\"", 7, "`setup`"),
         ("kill = true", "restore = \"b\"", 7, "no earlier step creates"),
+        ("[[operation]]", "[[round-fault]]\ndo = { kill = true }\n[[operation]]", 10, "set `max-message-faults`"),
+        ("max-faults = 2", "max-message-faults = 1\n[[round-fault]]\ndo = { heal = true }", 7, "only faults"),
         ("check = ", "setup = ", 10, "`check`"),
         ("on = \"n3\"", "at = \"1s\"", 11, "without `at`"),
         ("check = ", "probe = [{ ready = true }]\ncheck = ", 12, "move this to `check`"),

@@ -7,7 +7,7 @@ mod validate;
 use symbolon_engine::scope::{Case, Dimensions, Enumeration, Scope};
 use symbolon_engine::{RunMode, Verdict};
 
-use self::targets::{FaultTarget, MESSAGE_FAULTS, MessageTarget};
+use self::targets::{FaultTarget, MessageTarget};
 use self::validate::Source;
 use crate::environment::targeted_messages::HIT_COUNTER;
 use crate::modes::{core_mode, turmoil_mode};
@@ -37,7 +37,7 @@ impl Scope<Simulation> for PlanScope {
         dimensions.faults = faults.iter().map(|target| target.faults.len()).collect();
         dimensions.max_faults = file.limits.max_faults;
         dimensions.intervals = file.limits.intervals.len();
-        dimensions.message_faults = vec![MESSAGE_FAULTS.len(); messages.len()];
+        dimensions.message_faults = messages.iter().map(|target| target.faults.len()).collect();
         dimensions.max_message_faults = file.limits.max_message_faults;
         let enumeration = Enumeration::new(&dimensions).map_err(|error| {
             let remedy = "lower `max-faults`, `max-message-faults` or `first-messages`, or list fewer faults";
@@ -50,7 +50,7 @@ impl Scope<Simulation> for PlanScope {
     }
 
     fn describe(&self) -> Vec<String> {
-        let ScopeFile { settings, limits, operations, faults } = &self.file;
+        let ScopeFile { settings, limits, operations, faults, round_faults } = &self.file;
         let mut lines = vec![settings.story.replace('\n', " "), format!("nodes: {}", settings.nodes.join(" "))];
         lines.extend(settings.describe_timer_overrides());
 
@@ -74,11 +74,18 @@ impl Scope<Simulation> for PlanScope {
         let orders =
             String::from_iter(limits.intervals.iter().map(|span| format!(", or in each order {span} apart")));
         lines.push(format!("faults end after {}: together{orders}", limits.outage));
-        if !self.messages.is_empty() {
+        if limits.max_message_faults > 0 && limits.first_messages > 0 {
             lines.push(format!(
                 "messages lost or delayed by {}: up to {}, among the first {} on each link",
                 limits.message_delay, limits.max_message_faults, limits.first_messages
             ));
+        }
+        if !round_faults.is_empty() {
+            lines.push(format!("up to {} of these faults of rounds:", limits.max_message_faults));
+        }
+        for step in plans::steps(round_faults) {
+            let event = step.when.as_ref().map(|anchor| format!(", at `{}`", anchor.event.name()));
+            lines.push(format!("  {}: {}{}", step.on.label(), step.verb.title(), event.unwrap_or_default()));
         }
         lines
     }
@@ -92,7 +99,7 @@ impl Scope<Simulation> for PlanScope {
         let faults = Vec::from_iter(case.faults.iter().map(|it| &self.faults[it.target].faults[it.alternative]));
         let interval = case.interval.map(|index| limits.intervals[index]);
         let messages = case.message_faults.iter();
-        let messages = messages.map(|it| self.messages[it.target].step(MESSAGE_FAULTS[it.alternative], &self.file));
+        let messages = messages.map(|it| self.messages[it.target].faults[it.alternative].clone());
 
         plans::build(&self.file.operations[case.operation], limits, &faults, interval, messages.collect())
     }

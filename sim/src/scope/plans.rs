@@ -22,7 +22,7 @@ pub(super) fn build(
     limits: &Limits,
     faults: &[&FaultEntry],
     interval: Option<Span>,
-    message_faults: Vec<Step>,
+    message_faults: Vec<PlanEntry>,
 ) -> Plan {
     let fault_entries = |onset: Onset| {
         let faults = faults.iter().zip(0..).filter(move |(fault, _)| fault.onset == onset);
@@ -35,7 +35,7 @@ pub(super) fn build(
 
     let mut plan = operation.setup.clone();
     plan.acts.extend(fault_entries(Onset::Before));
-    plan.acts.extend(message_faults.into_iter().map(|step| entry(operation.line, step)));
+    plan.acts.extend(message_faults);
     plan.acts.extend(with_deadlines(&operation.run, limits));
     plan.acts.extend(fault_entries(Onset::After));
 

@@ -5,32 +5,21 @@ use std::num::NonZeroU64;
 use super::validate::Source;
 use crate::plan::action::{DelayMessage, DropMessage};
 use crate::plan::read::scope::{FaultEntry, ScopeFile};
-use crate::plan::{NodeSelector, Step, StepAction};
+use crate::plan::{NodeSelector, PlanEntry, PlanItem, Step, StepAction};
 
 /// Faults that exclude each other, because the end of one would also end the other. Each affects one node.
 pub(super) struct FaultTarget {
     pub faults: Vec<FaultEntry>,
 }
 
-/// One message, by its position on the link between two nodes.
+/// The faults of one message, which exclude each other, or one listed fault of a round.
 pub(super) struct MessageTarget {
-    from: usize,
-    to: usize,
-    number: NonZeroU64,
+    pub faults: Vec<PlanEntry>,
 }
-
-#[derive(Clone, Copy)]
-pub(super) enum MessageFault {
-    Loss,
-    Delay,
-}
-
-pub(super) const MESSAGE_FAULTS: [MessageFault; 2] = [MessageFault::Loss, MessageFault::Delay];
 
 /// Whether the node handles no requests until this fault ends.
 pub(super) fn stops_process(action: &StepAction) -> bool {
-    let keys = ["kill", "stop", "pause", "lose-disk", "lose-file", "restore", "restore-backup", "tear-disk"];
-    keys.contains(&action.key())
+    action.ends_process() || matches!(action, StepAction::Pause(_))
 }
 
 fn have_same_target(one: &Step, other: &Step) -> bool {
@@ -82,23 +71,22 @@ pub(super) fn message_targets(file: &ScopeFile) -> Vec<MessageTarget> {
         return targets;
     }
 
-    let nodes = 0..file.settings.nodes.len();
-    for from in nodes.clone() {
-        for to in nodes.clone().filter(|to| *to != from) {
-            let numbers = (1..=u64::from(file.limits.first_messages)).filter_map(NonZeroU64::new);
-            targets.extend(numbers.map(|number| MessageTarget { from, to, number }));
+    let nodes = &file.settings.nodes;
+    for from in nodes {
+        for to in nodes.iter().filter(|to| *to != from) {
+            for number in (1..=u64::from(file.limits.first_messages)).filter_map(NonZeroU64::new) {
+                let loss = DropMessage { number, to: to.clone() }.into();
+                let delay = DelayMessage { number, to: to.clone(), by: file.limits.message_delay }.into();
+                targets.push(MessageTarget { faults: vec![entry(from, loss), entry(from, delay)] });
+            }
         }
     }
+
+    targets.extend(file.round_faults.iter().map(|fault| MessageTarget { faults: vec![fault.clone()] }));
     targets
 }
 
-impl MessageTarget {
-    pub(super) fn step(&self, fault: MessageFault, file: &ScopeFile) -> Step {
-        let to = file.settings.nodes[self.to].clone();
-        let action = match fault {
-            MessageFault::Loss => DropMessage { number: self.number, to }.into(),
-            MessageFault::Delay => DelayMessage { number: self.number, to, by: file.limits.message_delay }.into(),
-        };
-        Step::new(None, NodeSelector::One(file.settings.nodes[self.from].clone()), action)
-    }
+fn entry(node: &str, action: StepAction) -> PlanEntry {
+    let step = Step::new(None, NodeSelector::One(node.to_owned()), action);
+    PlanEntry { line: 0, scene: None, what: PlanItem::Step(step) }
 }

@@ -36,6 +36,7 @@ impl Source<'_> {
     /// Checks what building a plan relies on.
     pub(super) fn check_structure(self, file: &ScopeFile) -> Result<(), String> {
         self.check_limits(&file.limits)?;
+        self.check_message_faults(file)?;
 
         for fault in &file.faults {
             if !fault.step.verb.is_fault() || fault.lasting(file.limits.outage).is_none() {
@@ -63,9 +64,19 @@ impl Source<'_> {
         if !limits.intervals.is_sorted_by(|one, next| one < next) {
             return Err(self.error_at_key("scope.intervals", "list each of the `intervals` once, shortest first"));
         }
-        if limits.first_messages == 0 {
+        Ok(())
+    }
+
+    fn check_message_faults(self, file: &ScopeFile) -> Result<(), String> {
+        if file.limits.first_messages == 0 && file.round_faults.is_empty() {
             let problem = "`first-messages` must be at least 1; to affect no message, set `max-message-faults = 0`";
             return Err(self.error_at_key("scope.first-messages", problem));
+        }
+        if let Some(fault) = file.round_faults.first().filter(|_| file.limits.max_message_faults == 0) {
+            return Err(self.error(fault.line, "no plan would have this fault; set `max-message-faults`"));
+        }
+        if let Some(line) = first_line_without(&file.round_faults, |step| step.verb.is_fault() && step.at.is_none()) {
+            return Err(self.error(line, "`round-fault` accepts only faults without `at`; use `when` to time one"));
         }
         Ok(())
     }
@@ -79,8 +90,10 @@ impl Source<'_> {
             return Err(self.error(operation.line, "an operation can only add nodes; list the scope's nodes first"));
         }
 
-        if let Some(line) = first_line_without(&operation.run, |step| step.at.is_none()) {
-            return Err(self.error(line, "`run` accepts only steps without `at`; move expectations to `check`"));
+        if let Some(line) = first_line_without(&operation.run, Step::is_awaited) {
+            return Err(
+                self.error(line, "`run` accepts only steps without `at` or `when`; move expectations to `check`")
+            );
         }
         let is_probe = |step: &Step| {
             step.verb.kind() == ActionKind::Request && *step == Step::new(None, step.on.clone(), step.verb.clone())
@@ -93,7 +106,7 @@ impl Source<'_> {
 
     /// Checks each operation like a scenario, with all faults at once, so that every entry is checked in its place.
     pub(super) fn check_plans(self, world: &Simulation, scope: &PlanScope) -> Result<(), String> {
-        let ScopeFile { operations, limits, .. } = &scope.file;
+        let ScopeFile { operations, limits, round_faults, .. } = &scope.file;
         if world.world != SimulationMode::Core && !scope.messages.is_empty() {
             let problem = "message faults require core mode; set `max-message-faults = 0`, or omit --world";
             return Err(self.error_at_key("scope.max-message-faults", problem));
@@ -102,7 +115,7 @@ impl Source<'_> {
         let faults = Vec::from_iter(scope.faults.iter().flat_map(|target| &target.faults));
         let mut texts = Vec::new();
         for operation in operations {
-            let mut plan = plans::build(operation, limits, &faults, None, Vec::new());
+            let mut plan = plans::build(operation, limits, &faults, None, round_faults.clone());
             validate_plan(self.file, self.text, &plan).map_err(|error| error.to_string())?;
             // Several returns repeat the probes, which is invalid if they create a client.
             let ordered = plans::build(operation, limits, &faults, limits.intervals.first().copied(), Vec::new());

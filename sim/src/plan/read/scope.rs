@@ -15,6 +15,8 @@ pub(crate) struct ScopeFile {
     pub settings: Plan,
     pub limits: Limits,
     pub faults: Vec<FaultEntry>,
+    /// The faults of rounds that the file lists, as an alternative to those of the first messages.
+    pub round_faults: Vec<PlanEntry>,
     pub operations: Vec<Operation>,
 }
 
@@ -105,11 +107,12 @@ fn parse_scope(text: &str) -> Result<ScopeFile, ParseError> {
     let setup = take_entries(text, table, "setup")?;
     let faults = take_tables(table, "fault")?.into_iter().map(|fault| read_fault(text, fault));
     let faults = faults.collect::<Result<_, _>>()?;
+    let round_faults = take_entries(text, table, "round-fault")?;
     let operations = take_tables(table, "operation")?;
-    let settings = read_settings(document.clone(), "`setup`, `scope`, `fault`, `operation`")?;
+    let settings = read_settings(document.clone(), "`setup`, `scope`, `fault`, `round-fault`, `operation`")?;
 
     let operations = operations.into_iter().map(|operation| read_operation(text, operation, &document, &setup));
-    Ok(ScopeFile { settings, limits, faults, operations: operations.collect::<Result<_, _>>()? })
+    Ok(ScopeFile { settings, limits, faults, round_faults, operations: operations.collect::<Result<_, _>>()? })
 }
 
 /// Reads the top-level keys of a scenario. The error about an unknown one also lists `other_keys`.
