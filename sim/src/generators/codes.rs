@@ -77,6 +77,7 @@ fn configure(plan: &mut Plan, rng: KeyedRng) {
     plan.faults.lost_replies = random_rate(rng.at(4), 200);
     plan.faults.twice = random_rate(rng.at(5), 200);
     plan.faults.silent = one_of(rng.at(6), &[0, 500, 1000]);
+    plan.faults.corrupt = random_rate(rng.at(8), 200);
     if rng.at(7).below(10) == 0 {
         plan.tokens.codes = CodePolicy::Strict;
     }

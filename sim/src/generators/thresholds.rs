@@ -20,7 +20,7 @@ pub(super) fn lower_thresholds(gossip: &mut GossipSettings, rng: KeyedRng) {
         deletion_marker_ttl: optional(rng.at(6), &[0, 2_000]).map(Span::from_ms),
         cell_bytes: optional_size(rng.at(7), &[100, 400]),
         part_marks: optional_size(rng.at(8), &[2, 4]),
-        epoch_digests: optional_size(rng.at(9), &[2, 4]),
+        epoch_digests: optional_size(rng.at(9), &[1, 2]),
         wrapping_keys: optional_size(rng.at(10), &[2]),
         session_apps: optional_size(rng.at(11), &[1]),
     };
