@@ -13,7 +13,7 @@ use crate::observation::{Moment, Observation};
 
 pub(crate) static INVARIANT: Invariant = Invariant {
     name: "frames",
-    statement: "A node accepts a peer's request only if it is unaltered and recent, and at most once.",
+    statement: "A node accepts a peer's frame only if it is valid, unaltered and recent, and at most once.",
     evidence: Evidence::Mutant("nonces-forgotten"),
     observer: Some(|_| Box::new(FrameCheck::default())),
     only_in: None,

@@ -2,6 +2,8 @@
 //! derived from it, and the disk has no rows that this state does not need.
 
 mod disk_copy;
+mod invalid_frames;
+mod scripted_peer;
 mod trials;
 
 use std::collections::BTreeSet;
@@ -17,6 +19,7 @@ use symbolon_core::wire::row;
 
 use self::disk_copy::ReplicaCopy;
 pub(crate) use self::disk_copy::StoppedNode;
+use crate::checks::gossip::frames;
 use crate::checks::{self, Evidence, Invariant, Violation};
 use crate::coverage::NamedCounters;
 use crate::model::names::describe_cell;
@@ -45,7 +48,10 @@ pub(crate) fn choose_node(plan: &Plan, is_idle: impl Fn(usize) -> bool) -> Optio
 /// Checks one node, at the end of a run.
 pub(crate) fn check(plan: &Plan, node: &StoppedNode<'_>, tally: &NamedCounters) -> Result<(), Violation> {
     tally.add_verdicts(INVARIANT.name, 1);
-    reload(plan, node).map_err(|problem| INVARIANT.violation(format!("{problem:#}")))
+    reload(plan, node).map_err(|problem| INVARIANT.violation(format!("{problem:#}")))?;
+
+    let outcome = invalid_frames::run_random_trials(node, KeyedRng::new(plan.seed, TRIAL_RNG_KEY).at(2));
+    outcome.map_err(|problem| frames::INVARIANT.violation(format!("{problem:#}")))
 }
 
 fn reload(plan: &Plan, node: &StoppedNode<'_>) -> Result<()> {

@@ -1,17 +1,17 @@
 //! Tries out, on copies of a node's final disk, the faults and operator actions that no step injects: damaged rows,
-//! missing files, a node created with `init --like`, and a reload of the configuration.
+//! missing files, a node created with `init --like`, a reported rollback, and a reload of the configuration.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use symbolon_core::admin::AcceptDatabase;
+use symbolon_core::admin::{AcceptDatabase, MarkRolledBack};
 use symbolon_core::config::{Config, StaticUser};
 use symbolon_core::crdt::{Cell, Op};
 use symbolon_core::replica::{BootError, CallId, Event, Fact, Table};
 use symbolon_core::request::Actor;
 use symbolon_core::state::{
-    Activity, CellId, RecoveryMark, Statement, StatementKind, UsersFileMarker, Value, View, WriteKind,
+    Activity, CellId, EntryKind, RecoveryMark, Statement, StatementKind, UsersFileMarker, Value, View, WriteKind,
 };
 use symbolon_core::testkit::{self, Disk};
 use symbolon_core::wire::imports::{self, ImportRecord};
@@ -22,10 +22,12 @@ use crate::plan::KeyedRng;
 
 /// Runs one of the trials that load the whole disk. `copy` has started from the intact one.
 pub(super) fn run_random_trial(node: &StoppedNode<'_>, copy: ReplicaCopy, rng: KeyedRng) -> Result<()> {
-    match rng.at(0).below(8) {
+    match rng.at(0).below(10) {
         0 => reload_configuration(node, copy),
         1 => accept_joining_node(node),
         2 => scrub_intact_disk(node, copy),
+        3 => report_rollback(node, copy),
+        4 => restore_single_node(node, rng.at(2)),
         _ => damage_database(node, copy, rng.at(1)),
     }
 }
@@ -62,6 +64,43 @@ pub(super) fn lose_database(node: &StoppedNode<'_>, rng: KeyedRng) -> Result<()>
     ensure!(members.all(|it| after.roster.is_member(*it)), "an admission would be lost with the database");
     let mut signed = before.roster.cluster_key_statements();
     ensure!(signed.all(|(id, _)| after.roster.has_statement(id)), "a statement of the cluster key would be lost");
+    Ok(())
+}
+
+/// Manual: "Reverting a whole machine usually reverts this evidence too, so run `symbolon node mark-rolled-back`."
+fn report_rollback(node: &StoppedNode<'_>, mut copy: ReplicaCopy) -> Result<()> {
+    if !node.view.readiness.is_ready() || node.view.own_recovery_mark().is_some() {
+        return Ok(());
+    }
+    // The node first resumes serving, so that only the command can stop it.
+    copy.run_alone();
+    let question = Box::new(MarkRolledBack);
+    copy.handle(Event::Request { call: CallId(1), actor: Actor::Operator, question, concern: None });
+
+    let is_waiting = |copy: &ReplicaCopy| copy.view().is_recovering() && !copy.view().may(Activity::Validate);
+    ensure!(is_waiting(&copy), "the node would keep serving after `mark-rolled-back`");
+    let mut restarted = node.start(&node.config, read_rows(&copy.stop(node.disk().clone())))?;
+    restarted.run_alone();
+    ensure!(is_waiting(&restarted), "a restart would undo `mark-rolled-back`");
+    Ok(())
+}
+
+/// Manual: a node that is restored without peers "starts as a single node, and all users are signed out". That includes
+/// one that was created with `init --like` and has not joined yet.
+fn restore_single_node(node: &StoppedNode<'_>, rng: KeyedRng) -> Result<()> {
+    if !node.view.readiness.is_ready() || node.view.roster.key().is_some() {
+        return Ok(());
+    }
+    let mut disk = node.restored_disk()?;
+    disk.retain(|(table, _), _| *table != Table::Pinned);
+    let record = ImportRecord { node: node.view.identity.node, is_joining: rng.permille(500), users: [].into() };
+    disk.insert((Table::Imports, imports::KEY.to_vec()), record.to_bytes());
+
+    let after = node.start(&node.config, read_rows(&disk))?.view();
+    let mut cutoffs = after.entries.iter().filter(|(_, id, _)| id.kind == EntryKind::CUTOFF);
+    let has_new_cutoff = cutoffs.any(|(_, id, value)| node.view.entries.get(id) != Some(value));
+    ensure!(has_new_cutoff, "restoring a single node would sign no user out");
+    ensure!(!after.is_recovering(), "a restored single node would wait for a peer");
     Ok(())
 }
 
