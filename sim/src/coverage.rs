@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use symbolon_core::fault::Reject;
 use symbolon_core::replica::Fact;
+use symbolon_engine::SampleCounts;
 
 /// Declares all situations, each with its name and its meaning.
 macro_rules! coverage {
@@ -237,6 +238,20 @@ impl NamedCounters {
     /// The number of an invariant's exempt samples, by reason.
     pub fn exemptions(&self, invariant: &str) -> BTreeMap<&'static str, u64> {
         self.lock().exempt.get(invariant).cloned().unwrap_or_default()
+    }
+
+    /// The judged and exempt samples of each invariant that has had any.
+    pub(crate) fn samples(&self) -> BTreeMap<String, SampleCounts> {
+        let mut samples: BTreeMap<String, SampleCounts> = BTreeMap::new();
+        for (invariant, judged) in self.verdicts() {
+            samples.entry(invariant).or_default().judged = judged;
+        }
+
+        for (invariant, reasons) in &self.lock().exempt {
+            let exempt = reasons.iter().map(|(reason, count)| ((*reason).to_owned(), *count));
+            samples.entry((*invariant).to_owned()).or_default().exempt = exempt.collect();
+        }
+        samples
     }
 
     /// The counters of a group, by name.

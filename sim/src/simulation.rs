@@ -209,12 +209,9 @@ impl symbolon_engine::World for Simulation {
         };
         let details = std::mem::take(&mut verdict.details);
         let warnings = step_warnings(&verdict);
-        verdict.tally.add_verdicts("convergence", u64::from(verdict.converged_ms.is_some()));
-        let invariant_verdicts = verdict.tally.verdicts();
 
         let mut inspection = Inspection::new(engine_verdict(verdict, Vec::new()), details);
         inspection.warnings = warnings;
-        inspection.invariant_verdicts = Some(invariant_verdicts);
         if let Some(sentence) = inspection.verdict.history.as_deref().and_then(|history| explain_skew(plan, history))
         {
             // The failure remains the last sentence.
@@ -332,6 +329,7 @@ pub(crate) fn engine_verdict(verdict: phases::Verdict, steps: Vec<TraceStep>) ->
     let faults = faults.filter_map(|(key, counter)| Some((*counter, *injected.get(*key)? as u32)));
     symbolon_engine::Verdict {
         reached: reached.chain(counted).chain(faults).collect(),
+        samples: verdict.tally.samples(),
         failure: verdict.failure,
         trace: verdict.trace,
         counts: verdict.counts,

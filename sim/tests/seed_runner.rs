@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 const BINARY: &str = env!("CARGO_BIN_EXE_symbolon-sim");
 
@@ -73,7 +73,49 @@ fn fuzz_prints_a_summary() {
     let kinds = text.lines().find_map(|line| line.strip_prefix("  Kinds of fault: ")?.strip_suffix('.')).unwrap();
     let faults: u64 = kinds.split(", ").map(|kind| kind.split_once('×').unwrap().1.parse::<u64>().unwrap()).sum();
     assert!(text.contains(&format!("Injected {faults} faults")), "{text}");
-    assert!(text.lines().count() <= 9 && !text.contains("pull-on-miss"), "{text}");
+    let (sentences, table) = text.split_once("\n\n").expect("a table follows the sentences");
+    assert!(sentences.lines().count() <= 10 && !text.contains("pull-on-miss"), "{text}");
+    let row = table.lines().find(|row| row.starts_with("  convergence ")).expect("the invariant has a row");
+    assert_eq!(Vec::from_iter(row.split_whitespace()), ["convergence", "100.0%", "4", "100.0%"]);
+}
+
+#[test]
+fn merge_adds_up_exemptions_and_fails_below_a_minimum() {
+    let dir = scratch();
+    let output = expect_exit(0, &["fuzz", "--json", "--seeds", "18..19"]);
+    let shard = |seeds: &str, serving: Value| {
+        let mut lines = Vec::from_iter(output.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()));
+        lines[0]["seeds"] = json!([seeds]);
+        lines[1]["invariants"] = json!({ "serving": serving });
+
+        let file = dir.path().join(seeds);
+        std::fs::write(&file, format!("{}\n{}\n", lines[0], lines[1])).unwrap();
+        file.display().to_string()
+    };
+    let judged = shard("0..1", json!({ "runs": 1, "judged": 90, "exempt": { "message lost": 4 } }));
+    let exempt = shard("1..2", json!({ "runs": 0, "judged": 0, "exempt": { "clock jump": 1, "message lost": 5 } }));
+
+    let text = expect_exit(0, &["merge", &judged, &exempt, "--min-judged", "serving=90", "--min-runs", "serving=50"]);
+    assert!(text.contains(" 50.0% ") && text.ends_with(" 90.0%  exempt: message lost ×9, clock jump ×1\n"), "{text}");
+    for minimum in ["--min-judged=serving=91", "--min-runs=serving=51", "--min-judged=serving=0,edits=1"] {
+        expect_exit(1, &["merge", &judged, &exempt, minimum]);
+    }
+}
+
+#[test]
+fn fuzz_fails_if_too_few_runs_have_a_verdict() {
+    let dir = scratch();
+    let file = dir.path().join("idle.toml").display().to_string();
+    std::fs::write(&file, "story = 'Nothing happens.'\nnodes = 1").unwrap();
+    let fuzz = ["fuzz", &file, "--seeds", "0..2", "--json", "--min-runs"];
+
+    let json = expect_exit(0, &[&fuzz[..], &["convergence=100"]].concat());
+    let totals = &without_timings(&json)[1]["invariants"];
+    assert_eq!(totals["convergence"], json!({ "runs": 2, "judged": 2, "exempt": {} }));
+
+    let output = sim(&[&fuzz[..], &["revocation=1"]].concat());
+    assert_eq!(output.status.code(), Some(1));
+    assert!(String::from_utf8_lossy(&output.stderr).contains("`revocation` had a verdict in 0.0% of the runs"));
 }
 
 #[test]
@@ -253,7 +295,7 @@ fn the_plan_of_a_failing_seed_is_kept() {
 
 #[test]
 fn wrong_arguments_are_refused() {
-    let cases: [(&[&str], &str); 14] = [
+    let cases: [(&[&str], &str); 16] = [
         (&["fuzz", "--seeds", "many..3"], "\"many\" is not an unsigned 64-bit integer"),
         (&["fuzz", "--seeds", "0..18446744073709551616"], "is not an unsigned 64-bit integer"),
         (&["fuzz", "--seeds", "12"], "has no `..`"),
@@ -264,6 +306,8 @@ fn wrong_arguments_are_refused() {
         (&["fuzz", "--jobs", "0"], "between 1 and 1024"),
         (&["fuzz", "--failures", "0"], "0"),
         (&["fuzz", "--budget", "soon"], "such as 60s"),
+        (&["fuzz", "--min-judged", "serving=101"], "from 0 to 100"),
+        (&["fuzz", "--min-runs", "servng=1"], "unknown invariant `servng`"),
         (&["fuzz", "--world", "flat"], "flat"),
         (&["fuzz", "--keep", "/dev/null/x"], "/dev/null/x"),
         (&["replay", "thirty-eight"], "neither a seed"),

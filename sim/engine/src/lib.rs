@@ -29,4 +29,4 @@ mod world;
 pub use failure::Failure;
 pub use rng::KeyedRng;
 pub use span::{ClockShift, Span};
-pub use world::{Bug, Build, Inspection, Plan, Reseed, RunMode, TraceStep, Verdict, WorkCounts, World};
+pub use world::{Bug, Build, Inspection, Plan, Reseed, RunMode, SampleCounts, TraceStep, Verdict, WorkCounts, World};

@@ -3,6 +3,7 @@
 
 pub(crate) mod exploration;
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::{AddAssign, Range};
@@ -169,8 +170,6 @@ pub struct Inspection {
     pub details: RunDetails,
     /// The events that led to the failure. Empty if the run passed.
     pub story: Vec<Sentence>,
-    /// How often each invariant could have failed, if the world counts that. One that is missing was not exercised.
-    pub invariant_verdicts: Option<BTreeMap<String, u64>>,
     /// Probable mistakes in the plan that the run revealed, such as steps without an effect, each after its line.
     pub warnings: Vec<(usize, String)>,
 }
@@ -180,7 +179,7 @@ impl Inspection {
     pub fn new(verdict: Verdict, details: RunDetails) -> Inspection {
         let history = verdict.history.as_deref();
         let story = history.map(|history| explain_with_writes(history, &details.writes)).unwrap_or_default();
-        Inspection { verdict, details, story, invariant_verdicts: None, warnings: Vec::new() }
+        Inspection { verdict, details, story, warnings: Vec::new() }
     }
 }
 
@@ -296,10 +295,37 @@ pub struct Verdict {
     /// How often each rare situation was reached. Those that were not may be left out. A name such as `faults:kill`
     /// instead counts the injected faults of one kind, which summaries list.
     pub reached: Vec<(&'static str, u32)>,
+    /// The samples of each invariant that counts them. One that is missing was not exercised.
+    pub samples: BTreeMap<String, SampleCounts>,
     /// Everything that happened, if the run was made with [`RunMode::WithHistory`].
     pub history: Option<Box<History>>,
     /// Every step of the trace, if the run was made with [`RunMode::Stepwise`].
     pub steps: Vec<TraceStep>,
+}
+
+/// The occasions on which an invariant applied, in one run or in several.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SampleCounts {
+    /// The number of verdicts: samples in which the invariant required something, and could have failed.
+    pub judged: u64,
+    /// The number of samples in which it required nothing, by the event that exempted them.
+    pub exempt: BTreeMap<String, u64>,
+}
+
+impl SampleCounts {
+    /// The number of exempt samples, whatever their reason.
+    pub(crate) fn exempt_total(&self) -> u64 {
+        self.exempt.values().sum()
+    }
+
+    /// Lists the reasons for exemptions, the most frequent first. `None` if no sample was exempt.
+    pub(crate) fn describe_exemptions(&self) -> Option<String> {
+        let mut reasons = Vec::from_iter(&self.exempt);
+        reasons.sort_by_key(|(_, count)| Reverse(**count));
+
+        let reasons = Vec::from_iter(reasons.iter().map(|(reason, count)| format!("{reason} ×{count}")));
+        (!reasons.is_empty()).then(|| format!("exempt: {}", reasons.join(", ")))
+    }
 }
 
 /// The prefix of the names in [`Verdict::reached`] that count injected faults.

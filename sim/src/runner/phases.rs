@@ -88,6 +88,7 @@ pub(crate) fn build_verdict(
     super::actions::repeat::restore_steps(run);
     responses::retitle_pending_steps(run);
     run.checks.count_verdicts(&run.tally);
+    run.tally.add_verdicts("convergence", u64::from(converged_ms.is_some()));
     let details = run.recorder.as_mut().map(|recorder| recorder.take_details()).unwrap_or_default();
     let history = run.recorder.take().map(|mut recorder| {
         if let Some(failure) = &failure {

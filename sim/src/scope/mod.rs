@@ -116,7 +116,6 @@ impl Scope<Simulation> for PlanScope {
 
 /// The invariants that reached a verdict, and whether the faults did anything.
 fn exercised(plan: &Plan, verdict: &phases::Verdict) -> Vec<String> {
-    verdict.tally.add_verdicts("convergence", u64::from(verdict.converged_ms.is_some()));
     let invariants = verdict.tally.verdicts().into_keys();
     let mut names = Vec::from_iter(invariants.map(|name| format!("a verdict of `{name}`")));
 

@@ -9,11 +9,11 @@ use anyhow::Result;
 use clap::Args;
 
 use super::shrink::{ShrinkOptions, parse_budget};
-use super::{CommandStatus, UsageError, read_text, require_all_reproduced};
+use super::{CommandStatus, UsageError, enforce_minimums, read_text, require_all_reproduced};
 use crate::report::{out, print_note};
 use crate::seed_runner::{
-    Confirmation, FailedSeed, Header, Interrupt, OutputLine, Progress, RunnerConfig, SavedPlan, Scenario, SeedResult,
-    Seeds, Shard, StopReason, format_summary, run,
+    Confirmation, FailedSeed, Header, Interrupt, Minimums, OutputLine, Progress, RunnerConfig, SavedPlan, Scenario,
+    SeedResult, Seeds, Shard, StopReason, format_summary, run,
 };
 use crate::span::Span;
 use crate::world::World;
@@ -48,6 +48,8 @@ pub struct FuzzCommand {
     keep: Option<PathBuf>,
     #[command(flatten)]
     shrink: ShrinkOptions,
+    #[command(flatten)]
+    minimums: Minimums,
     /// Prints the results as JSON lines, which `merge` can combine.
     #[arg(long)]
     json: bool,
@@ -77,6 +79,10 @@ impl FuzzCommand {
     }
 
     fn runner_config<W: World>(&self, world: &W, confirms: bool) -> Result<RunnerConfig<W>, UsageError> {
+        if let Some(name) = self.minimums.invariants().find(|name| world.invariant(name).is_none()) {
+            return Err(UsageError(format!("unknown invariant `{name}`; use a name from the summary of `fuzz`")));
+        }
+
         let read = |file: &PathBuf| Scenario::new(world, file, read_text(file)?).map_err(UsageError);
         let scenario = self.scenario.as_ref().map(read).transpose()?;
         if let Some(dir) = &self.keep {
@@ -115,20 +121,20 @@ impl FuzzCommand {
             Ok(())
         })?;
         progress.end();
-        let status = match totals.ended {
-            _ if totals.failed > 0 => CommandStatus::Badly,
-            StopReason::Interrupted => CommandStatus::Interrupted,
-            StopReason::All | StopReason::Budget | StopReason::Failures => CommandStatus::Well,
-        };
         if self.json {
-            print_json_line(&OutputLine::Sum(totals))?;
+            print_json_line(&OutputLine::Sum(totals.clone()))?;
         } else {
             // Threads finish in any order, so sorting keeps the summary reproducible.
             all_failed.sort();
             write!(out(), "{}", format_summary(&header, &all_failed, &totals, self.counters))?;
         }
         require_all_reproduced(&all_failed)?;
-        Ok(status)
+
+        Ok(match totals.ended {
+            _ if totals.failed > 0 => CommandStatus::Badly,
+            StopReason::Interrupted => CommandStatus::Interrupted,
+            StopReason::All | StopReason::Budget | StopReason::Failures => enforce_minimums(&self.minimums, &totals),
+        })
     }
 
     /// Prints a failure that was just found.

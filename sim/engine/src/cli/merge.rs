@@ -8,9 +8,9 @@ use clap::Args;
 
 use super::fuzz::print_json_line;
 use super::source::read_text;
-use super::{CommandStatus, UsageError, require_all_reproduced};
+use super::{CommandStatus, UsageError, enforce_minimums, require_all_reproduced};
 use crate::report::{out, print_note};
-use crate::seed_runner::{MergedResults, OutputLine, format_summary, merge as add_up, read};
+use crate::seed_runner::{MergedResults, Minimums, OutputLine, format_summary, merge as add_up, read};
 
 /// The results to add up.
 #[derive(Args)]
@@ -18,6 +18,8 @@ pub struct MergeCommand {
     /// Files with the output of `fuzz --json`, in any order.
     #[arg(required = true)]
     files: Vec<PathBuf>,
+    #[command(flatten)]
+    minimums: Minimums,
     /// Prints the combined results as JSON lines, as if one machine had run all seeds.
     #[arg(long)]
     json: bool,
@@ -39,7 +41,7 @@ impl MergeCommand {
         if self.json {
             print_json_line(&OutputLine::Head(head))?;
             failed.iter().try_for_each(|failed| print_json_line(&OutputLine::Failed(failed.clone())))?;
-            print_json_line(&OutputLine::Sum(sum))?;
+            print_json_line(&OutputLine::Sum(sum.clone()))?;
         } else {
             write!(out(), "{}", format_summary(&head, &failed, &sum, self.counters))?;
         }
@@ -49,7 +51,7 @@ impl MergeCommand {
             missing => {
                 missing.iter().for_each(|missing| print_note(missing));
                 require_all_reproduced(&failed)?;
-                Ok(if failed.is_empty() { CommandStatus::Well } else { CommandStatus::Badly })
+                Ok(if failed.is_empty() { enforce_minimums(&self.minimums, &sum) } else { CommandStatus::Badly })
             }
         }
     }

@@ -37,7 +37,7 @@ pub use shrink::{ShrinkArgs, ShrinkOptions};
 pub use source::{PlanSource, read_text};
 
 use crate::report::{is_output_closed, print_note};
-use crate::seed_runner::{FailedSeed, INTERRUPTED};
+use crate::seed_runner::{FailedSeed, INTERRUPTED, Minimums, RunTotals};
 use crate::world::World;
 
 /// How a command ended.
@@ -69,6 +69,13 @@ fn require_all_reproduced(failed: &[FailedSeed]) -> Result<(), NotReproduced> {
         0 => Ok(()),
         count => Err(NotReproduced(count)),
     }
+}
+
+/// The status of runs of which none failed. Prints each minimum that they have missed.
+fn enforce_minimums(minimums: &Minimums, totals: &RunTotals) -> CommandStatus {
+    let shortfalls = minimums.shortfalls(&totals.invariants, totals.seeds);
+    shortfalls.iter().for_each(|shortfall| print_note(&format!("FAILED: {shortfall}")));
+    if shortfalls.is_empty() { CommandStatus::Well } else { CommandStatus::Badly }
 }
 
 /// Turns the result of a command into its exit code, and prints the error if there is one.

@@ -16,8 +16,8 @@ use crate::report::exposure::describe_exposure;
 use crate::report::out;
 use crate::report::strip::Strip;
 use crate::report::timeline::{DetailLevel, legend, timeline};
-use crate::seed_runner::{ReplayOutcome, run_one, run_plan, without_panic_output};
-use crate::world::{Plan, RunMode, Verdict, WorkCounts, World};
+use crate::seed_runner::{ReplayOutcome, count, run_one, run_plan, without_panic_output};
+use crate::world::{Plan, RunMode, SampleCounts, Verdict, WorkCounts, World};
 
 /// The plan to run again, and how to report the run.
 #[derive(Args)]
@@ -104,12 +104,7 @@ impl ReplayCommand {
             writeln!(out, "\nTo step through this run in the debugger, open {} in a browser.", file.display())?;
         }
         if verdict.failure.is_none() {
-            print_invariants(
-                &mut out,
-                world,
-                &world.checked_invariants(&plan, verdict),
-                run.invariant_verdicts.as_ref(),
-            )?;
+            print_invariants(&mut out, world, &plan, verdict)?;
         }
         print_verdict(&mut out, &plan, verdict, history)
     }
@@ -156,23 +151,29 @@ fn summarize_faults<W: World>(world: &W, plan: &W::Plan, history: &History) -> S
     format!("faults injected{scope}: {}", if kinds.is_empty() { "none".into() } else { kinds.join(", ") })
 }
 
-/// Prints what the named checks require, and how many verdicts each has reached.
-fn print_invariants(
-    out: &mut impl Write,
-    world: &impl World,
-    checks: &[&str],
-    verdicts: Option<&BTreeMap<String, u64>>,
-) -> Result<()> {
+/// Prints what the main invariants require, how many verdicts each has reached, and which samples were exempt.
+fn print_invariants<W: World>(out: &mut impl Write, world: &W, plan: &W::Plan, verdict: &Verdict) -> Result<()> {
+    let mut checks: Vec<&str> = world.checked_invariants(plan, verdict);
+    for counted in verdict.samples.keys() {
+        if !checks.contains(&counted.as_str()) {
+            checks.push(counted);
+        }
+    }
+
     let Some(width) = checks.iter().map(|check| check.len()).max() else { return Ok(()) };
     writeln!(out, "\nMain invariants checked in {} mode", world.name())?;
     for check in checks {
-        let count = verdicts.map(|verdicts| match verdicts.get(*check) {
-            None | Some(0) => "not exercised".to_owned(),
-            Some(1) => "1 verdict".to_owned(),
-            Some(count) => format!("{count} verdicts"),
-        });
-        let count = count.map(|count| format!("{count:15}  ")).unwrap_or_default();
-        writeln!(out, "  {check:width$}  {count}{}", world.invariant(check).unwrap_or_default())?;
+        let samples = verdict.samples.get(check);
+        let verdicts = match samples.map_or(0, |samples| samples.judged) {
+            _ if verdict.samples.is_empty() => String::new(),
+            0 => "not exercised".to_owned(),
+            judged => count(judged, "verdict"),
+        };
+        writeln!(out, "  {check:width$}  {verdicts:15}  {}", world.invariant(check).unwrap_or_default())?;
+
+        if let Some(exemptions) = samples.and_then(SampleCounts::describe_exemptions) {
+            writeln!(out, "  {:width$}  {exemptions}", "")?;
+        }
     }
     Ok(())
 }

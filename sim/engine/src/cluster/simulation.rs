@@ -132,13 +132,7 @@ impl<S: System> World for Simulation<S> {
             without_panic_output(|| run(self, plan, RecordingMode::Nothing, reseed)).verdict.failure
         };
         let explanation = explanation::explain_failure(plan, &finished.verdict, &log, rerun);
-        Inspection {
-            verdict: finished.verdict,
-            details: log.details,
-            story: explanation,
-            invariant_verdicts: None,
-            warnings: Vec::new(),
-        }
+        Inspection { verdict: finished.verdict, details: log.details, story: explanation, warnings: Vec::new() }
     }
 
     fn explore(&self, plan: &Self::Plan) -> Exploration {

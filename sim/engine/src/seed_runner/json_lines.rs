@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::confirm::Confirmation;
 use super::histogram::Histogram;
+use super::samples::SampleTotals;
 use super::scenario::{Scenario, ScenarioId, replay_file};
 use super::seeds::{Seeds, Shard};
 use super::steps::StepTotals;
@@ -97,6 +98,9 @@ pub struct RunTotals {
     /// How often each rare situation was reached. Those that were never reached are listed too. Names such as
     /// `faults:kill` count the injected faults of one kind.
     pub coverage: BTreeMap<String, HitCounts>,
+    /// The runs with a verdict, and the judged and exempt samples, of each invariant that counts them.
+    #[serde(default)]
+    pub invariants: SampleTotals,
 }
 
 /// The number of runs that reached a rare situation, and how often they reached it in total.
@@ -209,14 +213,26 @@ impl RunTotals {
             steps: StepTotals::from_verdict(verdict),
             converged_ms: verdict.converged_ms.map_or(Histogram::default(), Histogram::from_sample),
             coverage: reached.collect(),
+            invariants: SampleTotals::from_verdict(verdict),
             ..RunTotals::default()
         }
     }
 
     /// Adds the totals of another machine, or of a run.
     pub fn merge(&mut self, other: &RunTotals) {
-        let RunTotals { ended, planned, seeds, failed, cpu_ms, wall_ms, counts, steps, converged_ms, coverage } =
-            other;
+        let RunTotals {
+            ended,
+            planned,
+            seeds,
+            failed,
+            cpu_ms,
+            wall_ms,
+            counts,
+            steps,
+            converged_ms,
+            coverage,
+            invariants,
+        } = other;
         self.ended = self.ended.max(*ended);
         self.planned += planned;
         self.seeds += seeds;
@@ -225,6 +241,7 @@ impl RunTotals {
         self.wall_ms = self.wall_ms.max(*wall_ms);
         self.counts += *counts;
         self.steps.add(steps);
+        self.invariants.add(invariants);
         self.converged_ms.merge(converged_ms);
         for (situation, other) in coverage {
             let own = self.coverage.entry(situation.clone()).or_default();

@@ -47,6 +47,7 @@ fn write(
     if header.build != Build::default() {
         writeln!(text, "  {}", header.build)?;
     }
+    totals.invariants.write_table(text, *seeds)?;
     write_failures(text, failed, *seeds)
 }
 

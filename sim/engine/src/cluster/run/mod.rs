@@ -164,10 +164,10 @@ pub(super) fn run<S: System>(
         trace: *run.trace.finalize().as_bytes(),
         counts: run.counts,
         converged_ms,
-        reached: Vec::new(),
         history: run.recorder.as_mut().map(|log| Box::new(std::mem::take(&mut log.scribe.history))),
         steps: run.steps.unwrap_or_default(),
         failure: run.failure,
+        ..Verdict::default()
     };
     RunResult { verdict, log: run.recorder, exploration: run.coverage.map(|coverage| coverage.exploration) }
 }
