@@ -26,7 +26,7 @@ use crate::mutants::CATALOGUE;
 use crate::plan::patterns::PlanOrigin;
 use crate::plan::{Plan, PlanItem, RECONNECT_MS, StepAction};
 use crate::runner::actions::no_effect_warning;
-use crate::runner::phases;
+use crate::runner::{FaultConvergence, phases};
 
 /// The number of hash characters that reports show.
 const SHORT_HASH_LEN: usize = 12;
@@ -334,6 +334,7 @@ pub(crate) fn engine_verdict(verdict: phases::Verdict, steps: Vec<TraceStep>) ->
         trace: verdict.trace,
         counts: verdict.counts,
         converged_ms: verdict.converged_ms,
+        disturbed_convergence: FaultConvergence::disturbed(&verdict.convergence),
         history: verdict.history,
         steps,
     }

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use self::exploration::{Branch, Exploration, PlanOutline};
 use crate::failure::Failure;
 use crate::history::{History, RunDetails};
+use crate::report::describe::DisturbedConvergence;
 use crate::report::story::{Sentence, explain_with_writes};
 use crate::rng::KeyedRng;
 
@@ -289,9 +290,11 @@ pub struct Verdict {
     pub trace: [u8; 32],
     /// The amount of work.
     pub counts: WorkCounts,
-    /// The longest time from the end of a fault until the nodes agreed. It is 0 if nothing differed at the end of any
-    /// fault, and `None` if the nodes did not converge.
+    /// The longest time from the end of a fault until the nodes agreed. It is 0 if there is no such time, as when
+    /// nothing differed, and `None` if the nodes did not converge.
     pub converged_ms: Option<u64>,
+    /// The measurements that `converged_ms` omits, if the world distinguishes them.
+    pub disturbed_convergence: DisturbedConvergence,
     /// How often each rare situation was reached. Those that were not may be left out. A name such as `faults:kill`
     /// instead counts the injected faults of one kind, which summaries list.
     pub reached: Vec<(&'static str, u32)>,

@@ -36,7 +36,7 @@ pub(crate) struct RunReport {
 pub(crate) struct SimulationRecord {
     /// The seed of all random numbers that the plan does not fix.
     pub seed: u64,
-    /// The longest convergence time of any fault, or 0 if nothing differed; absent if the nodes did not converge.
+    /// The longest convergence time that no other fault disturbed, or 0; absent if the nodes did not converge.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub converged_ms: Option<u64>,
     /// The convergence time of each fault.

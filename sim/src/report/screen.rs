@@ -13,6 +13,7 @@ use super::{EntryRecord, NodeRecord, RunReport, out, print_note};
 use crate::modes::live::Progress;
 use crate::numbers::format_thousands;
 use crate::plan::Plan;
+use crate::runner::FaultConvergence;
 use crate::runner::actions::no_effect_warning;
 
 /// The interval between progress lines when standard output is not a terminal.
@@ -145,7 +146,9 @@ impl TerminalReport {
             _ if !record.pass => self.print_failure(record),
             None => self.print_line(&format!("\n  {pass}  {all} of {all} steps passed in {seconds:.1} s")),
             Some(simulated) => {
-                let converged = simulated.converged_ms.map(|ms| format!("; {}", describe::longest_convergence(ms)));
+                let disturbed = FaultConvergence::disturbed(&simulated.convergence);
+                let converged =
+                    simulated.converged_ms.map(|ms| format!("; {}", describe::longest_convergence(ms, disturbed)));
                 let converged = converged.unwrap_or_default();
                 self.print_line(&format!(
                     "\n  {pass}  {all} of {all} steps and all invariants passed in {seconds:.2} s{converged}"

@@ -30,7 +30,8 @@ pub struct Verdict {
     pub trace: [u8; 32],
     /// The counters of the run: events, calls, faults, delivered frames and so on.
     pub counts: WorkCounts,
-    /// The longest time in `convergence`, or 0 if nothing differed. `None` if the nodes did not converge at the end.
+    /// The longest time in `convergence` that completed without overlapping another fault, or 0 if none did. `None` if
+    /// the nodes did not converge at the end.
     pub converged_ms: Option<u64>,
     /// The convergence time of each fault.
     pub convergence: Vec<FaultConvergence>,

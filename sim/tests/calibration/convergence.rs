@@ -68,7 +68,7 @@ fn nothing_differs_if_the_only_change_follows_the_fault() {
 }
 
 #[test]
-fn each_fault_has_its_own_time_and_the_summary_has_the_longest() {
+fn each_fault_has_its_own_time_and_the_summary_separates_overlapped_ones() {
     let kill = r#"{ at = "3s", on = "n2", do = { kill = true, for = "1s" } }"#;
     let partition = r#"{ at = "3s", do = { partition = [["n1"], ["n2"]], for = "3s" } }"#;
     for verdict in run_in_both_modes(&scenario(7, &[kill, partition, REVOKE])) {
@@ -76,8 +76,12 @@ fn each_fault_has_its_own_time_and_the_summary_has_the_longest() {
 
         assert!(start.overlapped && start.elapsed_ms >= 2_000, "{start:?}");
         assert!(!heal.overlapped && heal.ended_ms == 6_000, "{heal:?}");
-        assert_eq!(verdict.converged_ms, Some(start.elapsed_ms));
+        assert_eq!(verdict.converged_ms, Some(heal.elapsed_ms));
     }
+
+    let report = super::command::simulate(&scenario(7, &[kill, partition, REVOKE]), &["replay"]).stdout;
+    let verdict = report.lines().last().unwrap();
+    assert!(verdict.contains("after a fault: ") && verdict.contains("; during another fault: "), "{verdict}");
 }
 
 #[test]
@@ -85,6 +89,15 @@ fn losing_the_only_stale_node_does_not_count_as_convergence() {
     let kill = r#"{ at = "3440ms", on = "n2", do = { kill = true } }"#;
     for verdict in run_in_both_modes(&scenario(130, &[CLOG, REVOKE, kill])) {
         assert_eq!(verdict.convergence[0].outcome, ConvergenceOutcome::Interrupted);
+
+        let completed = verdict.convergence.iter().filter(|fault| fault.outcome == ConvergenceOutcome::Converged);
+        assert_eq!(verdict.converged_ms, completed.map(|fault| fault.elapsed_ms).max());
+    }
+
+    // The node never returns, so the interrupted measurement is the only one in which something differed.
+    let lost = format!("heals = ['n1']\n{}", scenario(130, &[CLOG, REVOKE, kill]));
+    for verdict in run_in_both_modes(&lost) {
+        assert_eq!(verdict.converged_ms, Some(0), "{:?}", verdict.convergence);
     }
 }
 

@@ -195,7 +195,9 @@ fn print_verdict(
         return Ok(CommandStatus::Badly);
     }
     match verdict.converged_ms {
-        Some(longest_ms) => writeln!(out, "PASS, {}", longest_convergence(longest_ms))?,
+        Some(longest_ms) => {
+            writeln!(out, "PASS, {}", longest_convergence(longest_ms, verdict.disturbed_convergence))?
+        }
         None => writeln!(out, "PASS")?,
     }
     Ok(CommandStatus::Well)

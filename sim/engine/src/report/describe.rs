@@ -17,11 +17,26 @@ pub const TIME_SKIP_PREFIX: &str = "time skip: ";
 /// The prefix of a note that gives the convergence time of a fault.
 pub const CONVERGENCE_PREFIX: &str = "convergence after ";
 
-/// Summarizes a run's longest convergence time, which is 0 if nothing differed.
-pub fn longest_convergence(ms: u64) -> String {
-    match ms {
-        0 => "nothing differed at the end of any fault".into(),
-        _ => format!("longest convergence time after a fault: {ms} ms"),
+/// A run's measurements of convergence time that another fault has disturbed. Their times depend on that fault, so
+/// they do not show how quickly nodes converge.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct DisturbedConvergence {
+    /// The longest time of those that completed during another fault, or 0 if none did.
+    pub overlapped_ms: u64,
+    /// The number of those that never completed.
+    pub incomplete: usize,
+}
+
+/// Summarizes a run's convergence times. `longest_ms` is the longest undisturbed one, or 0 if there is none.
+pub fn longest_convergence(longest_ms: u64, disturbed: DisturbedConvergence) -> String {
+    match (longest_ms, disturbed.overlapped_ms) {
+        (0, 0) if disturbed.incomplete == 0 => "nothing differed at the end of any fault".into(),
+        (0, 0) => "no measurement of convergence time completed".into(),
+        (0, overlapped_ms) => format!("longest convergence time during another fault: {overlapped_ms} ms"),
+        (_, 0) => format!("longest convergence time after a fault: {longest_ms} ms"),
+        (_, overlapped_ms) => format!(
+            "longest convergence time after a fault: {longest_ms} ms; during another fault: {overlapped_ms} ms"
+        ),
     }
 }
 

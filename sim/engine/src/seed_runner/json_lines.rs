@@ -93,8 +93,11 @@ pub struct RunTotals {
     /// The steps that were begun and skipped, if the world reports them.
     #[serde(default, skip_serializing_if = "StepTotals::is_empty")]
     pub steps: StepTotals,
-    /// The times from the heal to convergence, as pairs of milliseconds and count.
+    /// The longest convergence time of each run that converged, as pairs of milliseconds and count.
     pub converged_ms: Histogram,
+    /// Likewise for the times that overlapped another fault.
+    #[serde(default)]
+    pub overlapped_ms: Histogram,
     /// How often each rare situation was reached. Those that were never reached are listed too. Names such as
     /// `faults:kill` count the injected faults of one kind.
     pub coverage: BTreeMap<String, HitCounts>,
@@ -212,6 +215,7 @@ impl RunTotals {
             counts: verdict.counts,
             steps: StepTotals::from_verdict(verdict),
             converged_ms: verdict.converged_ms.map_or(Histogram::default(), Histogram::from_sample),
+            overlapped_ms: Histogram::from_sample(verdict.disturbed_convergence.overlapped_ms).without_zeros(),
             coverage: reached.collect(),
             invariants: SampleTotals::from_verdict(verdict),
             ..RunTotals::default()
@@ -230,6 +234,7 @@ impl RunTotals {
             counts,
             steps,
             converged_ms,
+            overlapped_ms,
             coverage,
             invariants,
         } = other;
@@ -243,6 +248,7 @@ impl RunTotals {
         self.steps.add(steps);
         self.invariants.add(invariants);
         self.converged_ms.merge(converged_ms);
+        self.overlapped_ms.merge(overlapped_ms);
         for (situation, other) in coverage {
             let own = self.coverage.entry(situation.clone()).or_default();
             own.runs += other.runs;

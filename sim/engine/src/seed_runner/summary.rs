@@ -91,17 +91,18 @@ fn describe_convergence(totals: &RunTotals) -> Vec<String> {
         return Vec::new();
     }
 
-    let runs = count(converged, "run");
-    let differed = totals.converged_ms.without_zeros();
-    let Some((median_ms, max_ms)) = differed.quantile(500).zip(differed.quantile(1000)) else {
-        return vec![format!("The nodes converged in {runs}; nothing differed at the end of any fault.")];
-    };
-    let median = span(median_ms);
-    let max = span(max_ms);
-    vec![
-        format!("The nodes converged in {runs}; in {}, they differed at the end of a fault.", differed.count()),
-        format!("Longest convergence time per run, including overlapping faults: median {median}, maximum {max}."),
-    ]
+    let mut lines = vec![format!("The nodes converged in {}.", count(converged, "run"))];
+    let kinds = [
+        ("Longest convergence time per run", totals.converged_ms.without_zeros()),
+        ("Longest during another fault", totals.overlapped_ms.clone()),
+    ];
+    for (kind, times) in kinds {
+        if let Some((median_ms, max_ms)) = times.quantile(500).zip(times.quantile(1000)) {
+            let runs = count(times.count(), "run");
+            lines.push(format!("{kind}: median {}, maximum {}, from {runs}.", span(median_ms), span(max_ms)));
+        }
+    }
+    lines
 }
 
 /// The counters of rare situations, without those of faults.

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 use symbolon_core::state::View;
-use symbolon_engine::report::describe::{CONVERGENCE_PREFIX, seconds};
+use symbolon_engine::report::describe::{CONVERGENCE_PREFIX, DisturbedConvergence, seconds};
 
 pub(super) use self::fault_ends::EndedFault;
 use self::measurement::Measurement;
@@ -49,6 +49,21 @@ pub enum ConvergenceOutcome {
 }
 
 impl FaultConvergence {
+    /// Summarizes the results that do not count toward a run's longest convergence time.
+    pub(crate) fn disturbed(results: &[FaultConvergence]) -> DisturbedConvergence {
+        let mut disturbed = DisturbedConvergence::default();
+        for result in results {
+            match result.outcome {
+                ConvergenceOutcome::Converged if result.overlapped => {
+                    disturbed.overlapped_ms = disturbed.overlapped_ms.max(result.elapsed_ms);
+                }
+                ConvergenceOutcome::Interrupted | ConvergenceOutcome::Unfinished => disturbed.incomplete += 1,
+                ConvergenceOutcome::Converged | ConvergenceOutcome::NothingDiffered => {}
+            }
+        }
+        disturbed
+    }
+
     /// Describes the result in one line, with the given notation for its time.
     pub fn describe(&self, format_time: fn(u64) -> String) -> String {
         let time = format_time(self.elapsed_ms);
@@ -87,8 +102,10 @@ impl ConvergenceTracker {
         self.results.iter().map(|result| result.ended_ms + result.elapsed_ms).max().unwrap_or(0)
     }
 
+    /// The longest time of the measurements that completed without overlapping another fault, or 0 if none did.
     pub(super) fn longest_ms(&self) -> u64 {
-        self.results.iter().map(|result| result.elapsed_ms).max().unwrap_or(0)
+        let completed = self.results.iter().filter(|result| result.outcome == ConvergenceOutcome::Converged);
+        completed.filter(|result| !result.overlapped).map(|result| result.elapsed_ms).max().unwrap_or(0)
     }
 
     /// The results, in the order in which the faults ended.
