@@ -189,6 +189,8 @@ pub enum LossReason {
     Cut,
     /// The receiver was down.
     Down,
+    /// The sender's own transport discarded the message. No fault explains this.
+    Discarded,
 }
 
 /// A change or a node record that is replicated between nodes.

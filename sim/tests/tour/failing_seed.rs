@@ -46,7 +46,10 @@ fn shrunk_readme_seed_needs_both_its_partition_and_its_bug() {
     let mut plan = read(&file);
     assert!(plan.acts.len() <= 4, "{}", plan.to_toml());
     for mode in ["core", "turmoil"] {
-        assert_eq!(exit_code(&["replay", &file, "--world", mode, "--bug", &bug]), Some(1), "{mode}");
+        let output = symbolon_sim(&["replay", &file, "--world", mode, "--bug", &bug]);
+        let report = String::from_utf8_lossy(&output.stdout);
+        assert_eq!(output.status.code(), Some(1), "{mode}");
+        assert!(report.contains("discarded by the sender") && !report.contains("lost message"), "{report}");
         assert_eq!(exit_code(&["replay", &file, "--world", mode]), Some(0), "{mode}");
     }
 

@@ -209,7 +209,7 @@ impl<'a> Tracer<'a> {
                     causes,
                 );
             }
-            DeliveryOutcome::Lost(LossReason::Weather)
+            DeliveryOutcome::Lost(LossReason::Weather | LossReason::Discarded)
             | DeliveryOutcome::UnderWay
             | DeliveryOutcome::Arrived { .. }
             | DeliveryOutcome::Refused { .. } => {}

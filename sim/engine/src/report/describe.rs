@@ -145,6 +145,7 @@ pub fn outcome(message: &Message) -> String {
         DeliveryOutcome::Lost(LossReason::Weather) => ", lost".to_owned(),
         DeliveryOutcome::Lost(LossReason::Cut) => ", lost: the link is cut".to_owned(),
         DeliveryOutcome::Lost(LossReason::Down) => ", lost: the node is down".to_owned(),
+        DeliveryOutcome::Lost(LossReason::Discarded) => ", discarded by the sender".to_owned(),
     };
     if message.corrupt {
         text += ", corrupted in transit";

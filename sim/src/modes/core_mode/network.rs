@@ -105,7 +105,7 @@ impl CoreWorld<'_> {
         let (message, name) = self.register_send(from, to, &frame);
         let (incarnation, requested_ms) = (self.nodes[from].incarnation, self.at_ms);
         let (faults, loss) = self.sample_faults(from, to, frame.len(), MessageKind::Request);
-        let loss = loss.or(self.abandoned.discards_request((from, to), self.at_ms).then_some(LossReason::Weather));
+        let loss = self.abandoned.discards_request((from, to), self.at_ms).then_some(LossReason::Discarded).or(loss);
         let is_cut_silent = faults.silent || self.run.conditions.hosts[to].is_silent;
         let reply_to = ReplyTo {
             node: from,

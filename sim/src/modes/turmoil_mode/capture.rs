@@ -65,6 +65,8 @@ pub(super) enum ExchangeOutcome {
     Disconnected,
     /// An injected fault dropped the request or its reply, or the exchange timed out.
     Dropped,
+    /// The sender's transport has given up on the peer.
+    Discarded,
 }
 
 /// Begins a run on this thread. Its traffic is added to `record`, if there is one.

@@ -245,6 +245,7 @@ impl MessageTracker {
             (ExchangeOutcome::Refused(reason), _) => {
                 recorder.record_rejection(request, reason.map_or("http_error", Reject::name))
             }
+            (ExchangeOutcome::Discarded, _) => mark_lost(recorder, request, LossReason::Discarded),
             (ExchangeOutcome::Disconnected, None) => {
                 mark_lost(recorder, request, self.loss_reason(recorder, link).unwrap_or(LossReason::Down));
             }

@@ -211,6 +211,9 @@ async fn send_with_faults(
     let bytes = request_frame(&request).len();
     let faults = network.sample_faults(Transmission { link, kind: MessageKind::Request, bytes, at_ms: true_ms() });
     let is_discarded = network.state().abandoned.discards_request(link, true_ms());
+    if is_discarded {
+        capture::emit(|| TrafficEvent::Finished { id, outcome: ExchangeOutcome::Discarded });
+    }
     delay_message(network, link, faults.span_ms).await;
     if network.blocks_inbound(link.1) {
         return drop_message(id, network.is_failure_silent(link, &faults)).await;

@@ -184,7 +184,7 @@ fn explanation_causes(explanation: &[Sentence]) -> Causes {
 
 fn message_data(message: &Message, texts: &mut StringTable) -> MessageData {
     let outcome = match message.fate {
-        DeliveryOutcome::Lost(LossReason::Weather) => "lost",
+        DeliveryOutcome::Lost(LossReason::Weather | LossReason::Discarded) => "lost",
         DeliveryOutcome::Lost(LossReason::Cut) => "cut",
         DeliveryOutcome::Lost(LossReason::Down) => "down",
         DeliveryOutcome::Refused { .. } => "refused",

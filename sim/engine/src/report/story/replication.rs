@@ -159,5 +159,6 @@ fn outcome_text(message: &Message) -> String {
         DeliveryOutcome::Lost(LossReason::Weather) => "lost in transit".into(),
         DeliveryOutcome::Lost(LossReason::Cut) => "dropped by a partition".into(),
         DeliveryOutcome::Lost(LossReason::Down) => "dropped because the node was down".into(),
+        DeliveryOutcome::Lost(LossReason::Discarded) => "discarded by the sender".into(),
     }
 }
