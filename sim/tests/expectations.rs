@@ -265,3 +265,44 @@ fn alarm_codes_match_the_manual_and_core_mode_accepts_exactly_those_of_the_repli
     codes.sort_unstable();
     assert_eq!(known, codes);
 }
+
+#[test]
+fn expectations_can_name_the_access_tokens_of_a_code() {
+    let plan = parse(
+        r#"[[step]]
+do = { create-client = "game" }
+[[step]]
+do = { authorize = "c", client = "game", session = "s" }
+[[step]]
+do = { create-client = "api", auth = "client_secret_post", audits = true }
+[[step]]
+do = { redeem = "c", as = "first" }
+[[step]]
+do = { refresh = "c", as = "second" }
+[[expect]]
+token = { id = "first", by = "api", is = "active" }
+[[expect]]
+token = { id = "second", by = "api", is = "active" }
+[[step]]
+do = { disable-user = "eva" }
+[[expect]]
+token = { id = "second", by = "api", is = "inactive" }
+"#,
+    );
+
+    let plan = plan.expect("the plan is valid");
+    assert_eq!(core_mode::run(&plan).failure, None);
+    assert_eq!(turmoil_mode::run(&plan).verdict.failure, None);
+}
+
+#[test]
+fn failure_on_an_unready_node_lists_its_reasons() {
+    let jump = "[[step]]\ndo = { step-clock = '+1h' }\n[[expect]]\nwithin = '5s'\nready = false\n";
+    for last in
+        ["[[step]]\ndo = { token = 'u', client = 'shop' }", "[[expect]]\nalarm = { id = 'cloned', is = 'raised' }"]
+    {
+        let plan = parse(&format!("{jump}{last}")).expect("the plan is valid");
+        let failure = core_mode::run(&plan).failure.expect("the node is not ready");
+        assert!(failure.what.contains(" is not ready (clock"), "{failure:?}");
+    }
+}

@@ -53,7 +53,7 @@ pub(crate) struct MutantOptions {
     /// Prints one JSON object for each mutant.
     #[arg(long)]
     json: bool,
-    /// Lists the mutants and the rules that they break, without running them.
+    /// Lists the mutants and the rules that they break, without running them. Marks those that this build lacks.
     #[arg(long)]
     list: bool,
 }
@@ -82,7 +82,9 @@ pub(super) fn mutants(arguments: &MutantOptions) -> Result<CommandStatus> {
             let by = mutant
                 .directed_scenario()
                 .map_or(String::new(), |directed| format!("\n    caught by {}", directed.file));
-            writeln!(out(), "{}\n    {}\n    {}{by}", mutant.name, mutant.does, mutant.source)?;
+            let is_built = mutant.name.parse::<ActiveMutant>().is_ok();
+            let mark = if is_built { "" } else { " (requires a build with `--features mutants`)" };
+            writeln!(out(), "{}{mark}\n    {}\n    {}{by}", mutant.name, mutant.does, mutant.source)?;
         }
         return Ok(CommandStatus::Well);
     }

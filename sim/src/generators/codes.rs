@@ -163,8 +163,7 @@ impl SignIn {
 
     fn redemption_steps(&self, fault: SignInFault) -> Vec<Step> {
         let SignIn { rng, nodes, start_ms, redeem_ms, issuer, peer, .. } = *self;
-        let redeem =
-            |after_ms, on| step(redeem_ms + after_ms, on, Redeem { code: format!("g{}", self.number) }.into());
+        let redeem = |after_ms, on| step(redeem_ms + after_ms, on, Redeem::new(format!("g{}", self.number)).into());
         let any = |purpose: u64| rng.at(purpose).below(nodes);
         let lasts = |ms| Some(Span::from_ms(ms));
         let isolate = |at_ms, node: u64, ms| {

@@ -52,7 +52,7 @@ fn access_denial_steps(rng: KeyedRng, nodes: u64) -> Vec<Step> {
 fn code_flow(rng: KeyedRng, number: u64, nodes: u64, auth: Auth, asks: bool) -> Vec<Step> {
     let (session, code, client) = (format!("q{number}"), format!("k{number}"), "app".to_owned());
     let at_ms = rng.at(0).between(FIRST_STEP_MS + 500, FAULT_PHASE_MS - 1500);
-    let redeem = |on: u64| step(at_ms + 1000, on % nodes, Redeem { code: code.clone() }.into());
+    let redeem = |on: u64| step(at_ms + 1000, on % nodes, Redeem::new(code.clone()).into());
     let on = rng.at(2).below(nodes);
     let authorize = Authorize {
         code: code.clone(),
@@ -73,7 +73,7 @@ fn code_flow(rng: KeyedRng, number: u64, nodes: u64, auth: Auth, asks: bool) -> 
         steps.extend((0..REFRESHES).map(|n| {
             let stolen = has_thief && n % 2 == 1;
             let lost = !stolen && rng.at(30 + n).permille(200);
-            let action = Refresh { code: code.clone(), stolen, lost }.into();
+            let action = Refresh { code: code.clone(), stolen, lost, token: None }.into();
             step(at_ms + 1200 + 150 * n, rng.at(10 + n).below(nodes), action)
         }));
     }

@@ -41,7 +41,7 @@ pub(super) fn app_outage_steps(rng: KeyedRng, nodes: u64) -> Vec<Step> {
         let authorize =
             Authorize { code: code.clone(), client: client.clone(), session, allows: false, offline: false };
         steps.push(step(at_ms + 500, on, authorize.into()));
-        steps.push(step(at_ms + 1_000, on, Redeem { code }.into()));
+        steps.push(step(at_ms + 1_000, on, Redeem::new(code).into()));
     }
     steps.push(step(at_ms + 1_200, on, down.into()));
 

@@ -84,7 +84,7 @@ fn link_steps(rng: KeyedRng, number: u64, nodes: u64) -> Vec<Step> {
         let authorize =
             Authorize { code: code.clone(), client, session: user_session.clone(), allows: true, offline: true };
         steps.push(step(at_ms + 1100, on(24), authorize.into()));
-        steps.push(step(at_ms + 1300, on(25), Redeem { code }.into()));
+        steps.push(step(at_ms + 1300, on(25), Redeem::new(code).into()));
     }
     let factor = AddFactor { session: user_session };
     steps.extend(rng.at(26).permille(300).then(|| step(at_ms + 1500, on(27), factor.into())));

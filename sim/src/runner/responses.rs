@@ -18,7 +18,7 @@ use crate::coverage::Situation;
 use crate::model::IntrospectionResult;
 use crate::observation::{MintedToken, Moment, Observation, is_missing_changes};
 use crate::plan::AnchorEvent;
-use crate::plan::action::{Introspect, StepAction};
+use crate::plan::action::{Introspect, Redeem, Refresh, StepAction};
 use crate::workload::shared_title::SharedTitle;
 
 /// A call that is under way.
@@ -184,6 +184,11 @@ pub(crate) fn handle_result(cluster: &mut dyn SimulatedCluster, number: u64, res
         (StepAction::Token(token), Ok(CallResult::Token(value))) => {
             on_token_issued(cluster, pending.node, &token.token, value)
         }
+        (
+            StepAction::Redeem(Redeem { token: Some(name), .. })
+            | StepAction::Refresh(Refresh { token: Some(name), .. }),
+            Ok(CallResult::Tokens { access, .. }),
+        ) => on_token_issued(cluster, pending.node, name, access),
         (StepAction::Join(join), Ok(CallResult::Admitted(admission))) => {
             newcomers::start_admitted_node(cluster, &join.node, admission)
         }

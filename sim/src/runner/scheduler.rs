@@ -301,7 +301,8 @@ fn wait_for_condition(
 ) -> bool {
     let now_ms = cluster.at_ms();
     if now_ms >= since_ms + STEP_TIMEOUT_MS {
-        record_failure(cluster, entry.line, &STEP, "the step did not finish".into());
+        let message = format!("the step did not finish{}", describe_unready_nodes(cluster, Some(entry)));
+        record_failure(cluster, entry.line, &STEP, message);
         return false;
     }
     cluster.run_mut().script.waiting_for = Some((awaits, since_ms));
@@ -443,10 +444,25 @@ fn handle_ineffective_step(cluster: &mut dyn SimulatedCluster, why: &str) {
         }
         Some(PlanItem::Step(Step { refused: true, .. })) => cluster.run_mut().script.refusal = Some(why.to_owned()),
         _ if !plan.forgiving || entry.is_some_and(|entry| plan.is_promised(entry)) => {
-            record_failure(cluster, line, &STEP, why.to_owned())
+            let message = format!("{why}{}", describe_unready_nodes(cluster, entry));
+            record_failure(cluster, line, &STEP, message)
         }
         _ => {}
     }
+}
+
+/// Continues the failure of a step with the reasons why its nodes are not ready. A node does not send them to clients.
+fn describe_unready_nodes(cluster: &dyn SimulatedCluster, entry: Option<&PlanEntry>) -> String {
+    let Some(PlanItem::Step(step)) = entry.map(|entry| &entry.what) else { return String::new() };
+    let names = &cluster.plan().nodes;
+
+    let mut text = String::new();
+    for node in step.on.resolve(names).unwrap_or_default() {
+        let Some(view) = cluster.view(node).filter(|view| !view.readiness.is_ready()) else { continue };
+        let reasons = Vec::from_iter(view.readiness.reasons.iter().map(|(name, _)| *name));
+        text += &format!("; {} is not ready ({})", names[node], reasons.join(", "));
+    }
+    text
 }
 
 /// Records that a plan entry failed. Only the first failure is kept.

@@ -57,7 +57,8 @@ impl ViewSnapshot<'_> {
             expected.check(self.accepts_session(session))?;
         }
         if let Some(expected) = expect.alarm.as_ref().filter(|alarm| alarm.is_in_view()) {
-            expected.check(&Vec::from_iter(readiness.alarms.iter().map(|(name, _)| *name)))?;
+            let raised = Vec::from_iter(readiness.alarms.iter().map(|(name, _)| *name));
+            expected.check(&raised, &Vec::from_iter(readiness.reasons.iter().map(|(name, _)| *name)))?;
         }
         if let Some(expected) = &expect.status {
             expected.check(|field| run.read_status(field, self.view, self.now))?;

@@ -24,6 +24,16 @@ pub struct Authorize {
 pub struct Redeem {
     #[serde(rename = "redeem")]
     pub code: String,
+    /// A name for the access token, by which later steps and expectations refer to it.
+    #[serde(rename = "as")]
+    pub token: Option<String>,
+}
+
+impl Redeem {
+    /// Redeems a code without naming the access token.
+    pub(crate) fn new(code: String) -> Redeem {
+        Redeem { code, token: None }
+    }
 }
 
 /// Exchanges the refresh token that came from a code, as the app or as a thief who has a copy.
@@ -38,6 +48,9 @@ pub struct Refresh {
     /// Whether the answer gets lost. Then the next refresh presents the same token again.
     #[serde(default, skip_serializing_if = "crate::plan::is_default")]
     pub lost: bool,
+    /// A name for the access token, by which later steps and expectations refer to it.
+    #[serde(rename = "as")]
+    pub token: Option<String>,
 }
 
 /// A user revokes their consent for an app.

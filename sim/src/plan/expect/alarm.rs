@@ -99,14 +99,19 @@ impl AlarmExpectation {
         ReplicaAlarm::ALL.iter().any(|alarm| alarm.code() == self.id)
     }
 
-    /// Compares the codes of a node's raised alarms with this expectation.
-    pub(crate) fn check(&self, raised: &[&str]) -> Result<(), Mismatch> {
-        let actual = match (self.is, raised.contains(&self.id.as_str())) {
+    /// Compares the codes of a node's raised alarms with this expectation. A mismatch also lists `unready`, the reasons
+    /// why the node is not ready, because a scenario's author may have taken one of them for an alarm.
+    pub(crate) fn check(&self, raised: &[&str], unready: &[&str]) -> Result<(), Mismatch> {
+        let mut actual: String = match (self.is, raised.contains(&self.id.as_str())) {
             (AlarmState::Raised, true) | (AlarmState::Clear, false) => return Ok(()),
             (AlarmState::Clear, true) => "it is raised".into(),
             (AlarmState::Raised, false) if raised.is_empty() => "no alarm is raised".into(),
             (AlarmState::Raised, false) => format!("the raised alarms are {}", raised.join(", ")),
         };
+
+        if !unready.is_empty() {
+            actual += &format!(", and the node is not ready ({})", unready.join(", "));
+        }
         Err(self.mismatch(actual))
     }
 
@@ -114,7 +119,10 @@ impl AlarmExpectation {
     pub(crate) fn check_readyz(&self, body: &[u8]) -> Result<(), Mismatch> {
         let body: Value = serde_json::from_slice(body).unwrap_or_default();
         let alarms = body["alarms"].as_array().ok_or_else(|| self.mismatch("/readyz has no `alarms`".into()))?;
-        self.check(&Vec::from_iter(alarms.iter().filter_map(|alarm| alarm["name"].as_str())))
+        let raised = Vec::from_iter(alarms.iter().filter_map(|alarm| alarm["name"].as_str()));
+
+        let reasons = body["reasons"].as_array().into_iter().flatten();
+        self.check(&raised, &Vec::from_iter(reasons.filter_map(|reason| reason["name"].as_str())))
     }
 
     fn mismatch(&self, actual: String) -> Mismatch {

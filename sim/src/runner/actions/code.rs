@@ -4,7 +4,7 @@ use anyhow::{Context, Result, bail};
 use symbolon_core::login::OpenSession;
 use symbolon_core::oauth::{self, Authorization, GrantConsent};
 
-use super::{Action, ActionDefinition};
+use super::{Action, ActionDefinition, NameRef};
 use crate::client::api::{Client, Session};
 use crate::client::{
     Call, CallResult, ReplicaClient, authorization_query, extract_code, redemption_form, refresh_form,
@@ -71,9 +71,23 @@ impl ActionDefinition for Authorize {
     }
 }
 
+/// The names that a step creates if it names its access token.
+fn created_token(name: Option<&String>) -> Vec<NameRef<'_>> {
+    Vec::from_iter(name.map(|name| NameRef::Makes("token", name.into())))
+}
+
+/// Binds the access token in a response to its name, if it has one.
+fn bind_access_token(names: &mut NameBindings, name: Option<String>, client: &str, result: &CallResult) {
+    if let (Some(name), CallResult::Tokens { access, .. }) = (name, result) {
+        names.tokens.insert(name, IssuedCredential { value: access.clone(), client: client.to_owned() });
+    }
+}
+
 impl ActionDefinition for Redeem {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("redeem code {}", self.code)).needs_object("code", &self.code)
+        Action::new(format!("redeem code {}", self.code))
+            .needs_object("code", &self.code)
+            .with_names(created_token(self.token.as_ref()))
     }
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
@@ -82,7 +96,9 @@ impl ActionDefinition for Redeem {
         let mut form = redemption_form(&value);
         form.retain(|(name, _)| !(client.without_pkce && *name == "code_verifier"));
         let ask = StepRequest::token_request(&client, form).observed_as(Call::Redeem { client, code: value });
+        let token_name = self.token.clone();
         Some(ask.on_success(move |names, result| {
+            bind_access_token(names, token_name, &id, result);
             if let CallResult::Tokens { refresh: Some(value), .. } = result {
                 let first = IssuedCredential { value: value.clone(), client: id };
                 names.refreshes.entry(name).or_insert((first, None));
@@ -95,7 +111,9 @@ impl ActionDefinition for Refresh {
     fn action(&self) -> Action<'_> {
         let who = if self.stolen { " as an attacker" } else { "" };
         let lost = if self.lost { ", and lose the response" } else { "" };
-        Action::new(format!("refresh the tokens from code {}{who}{lost}", self.code)).needs_object("code", &self.code)
+        Action::new(format!("refresh the tokens from code {}{who}{lost}", self.code))
+            .needs_object("code", &self.code)
+            .with_names(created_token(self.token.as_ref()))
     }
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
@@ -105,6 +123,7 @@ impl ActionDefinition for Refresh {
         let ask = StepRequest::token_request(&client, refresh_form(&token));
         let ask = ask.observed_as(Call::Refresh { client, token: token.clone(), how: how.clone() });
         Some(ask.on_success(move |names, result| {
+            bind_access_token(names, how.token.clone(), &id, result);
             let CallResult::Tokens { refresh: Some(value), .. } = result else { return };
             let Some((own, copy)) = names.refreshes.get_mut(&how.code).filter(|_| !how.lost) else { return };
             // A late answer is ignored if its token was exchanged on another node meanwhile.
