@@ -102,7 +102,8 @@ impl symbolon_engine::World for Simulation {
 
     fn bound(&self) -> ShrinkLimits {
         match self.world {
-            SimulationMode::Core => ShrinkLimits::QUICK,
+            // Runs are shorter than in turmoil mode, but an event costs almost as much.
+            SimulationMode::Core => ShrinkLimits { runs: ShrinkLimits::QUICK.runs, ..ShrinkLimits::SLOW },
             SimulationMode::Turmoil => ShrinkLimits::SLOW,
         }
     }

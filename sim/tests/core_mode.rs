@@ -3,7 +3,6 @@
 
 use std::cell::Cell;
 use std::process::Command;
-use std::time::Duration;
 
 use symbolon_engine::World as _;
 use symbolon_engine::shrink::{Limit, ShrinkLimits, shrink, shrink_with};
@@ -114,9 +113,6 @@ fn shrinking_stops_at_its_limit_and_reports_it() {
     let bounded = |bound| shrink_with(&plan, bound, evaluate).expect("a disk that loses writes is noticed");
     let runs = bounded(ShrinkLimits { runs: 5, ..ShrinkLimits::QUICK });
     assert_eq!((runs.runs, runs.limit), (5, Some(Limit::Runs(5))));
-    let time = bounded(ShrinkLimits { time: Duration::ZERO, ..ShrinkLimits::QUICK });
-    assert_eq!((time.runs, time.limit), (1, Some(Limit::Time(Duration::ZERO))));
-    assert_eq!(time.plan.acts, plan.acts, "nothing was tried");
     let tried = Cell::new(0);
     let whole = shrink_with(&plan, ShrinkLimits::QUICK, |plan| {
         tried.set(tried.get() + 1);
@@ -134,9 +130,6 @@ fn the_command_reports_the_limit_that_ended_shrinking() {
         String::from_utf8(output.expect("the command runs").stderr).expect("the output is text")
     };
     assert!(shrink(&["--shrink-runs", "3"]).contains("in 3 runs (may not be minimal: reached the limit of 3 runs)"));
-    assert!(
-        shrink(&["--shrink-budget", "1ms"]).contains("in 1 runs (may not be minimal: reached the time limit of 1ms)")
-    );
 }
 
 #[cfg(not(feature = "mutants"))]

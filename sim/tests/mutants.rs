@@ -23,7 +23,7 @@ const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 /// The CPU time that may be spent on each bug. Builds without optimisation need a few seconds, others much less.
 const CPU_BUDGET: Duration = Duration::from_secs(60);
 /// A limit that is enough to see a plan shrink.
-const QUICK_SHRINK_LIMITS: ShrinkLimits = ShrinkLimits { runs: 16, time: Duration::from_secs(120) };
+const QUICK_SHRINK_LIMITS: ShrinkLimits = ShrinkLimits { runs: 16, ..ShrinkLimits::QUICK };
 
 /// The runs that detect one mutant with a recorded seed, and every mutant with a dedicated scenario in core mode.
 fn sample_detections() -> impl Iterator<Item = (&'static CatalogueEntry, Detection)> {

@@ -1,7 +1,9 @@
 //! Tests that a shrunk scenario still fails for its original reason, and not because its expectation has become
-//! impossible to meet.
+//! impossible to meet, and that the result is repeatable and easy to read.
 
-use symbolon_engine::shrink::{ShrinkLimits, shrink};
+use symbolon_engine::shrink::{Limit, ShrinkLimits, shrink};
+use symbolon_engine::{RunMode, World as _};
+use symbolon_sim::active_mutant::ActiveMutant;
 use symbolon_sim::plan::Plan;
 use symbolon_sim::simulation::SimulationMode;
 
@@ -67,4 +69,35 @@ fn the_reason_for_an_expected_refusal_is_kept() {
     let refused = "[[step]]\non = \"n3\"\nrefused = true\ndo = { token = \"u\", client = \"shop\" }\n";
     let steps = [ISOLATE_N3, "delete-client = \"shop\"", "wait = \"1s\""];
     assert_eq!(actions_after_shrink(&steps, refused), ["partition", "delete-client", "wait"]);
+}
+
+#[test]
+fn shrinking_that_reaches_its_limit_of_events_is_repeatable() {
+    let world = SimulationMode::Core.with_mutant(Some(ActiveMutant::GiveUpOnPeers));
+    let plan = world.draw(18);
+    let events = world.run(&plan, RunMode::Plain).counts.events;
+    let shrink_within = |events| {
+        let shrunk = shrink(&world, &plan, ShrinkLimits { events, ..ShrinkLimits::QUICK }).expect("the plan fails");
+        assert_eq!(shrunk.limit, Some(Limit::Events(events)));
+        (shrunk.runs, shrunk.plan.to_toml())
+    };
+
+    assert_eq!(shrink_within(events), (1, plan.to_toml()), "the first run uses up this limit");
+
+    let (runs, text) = shrink_within(5 * events);
+    assert!(runs > 1 && text != plan.to_toml());
+    assert_eq!(shrink_within(5 * events), (runs, text));
+}
+
+#[test]
+fn shrunk_seed_has_round_times_and_no_needless_options() {
+    let world = SimulationMode::Core.with_mutant(Some(ActiveMutant::GiveUpOnPeers));
+    let plan = world.draw(18);
+    let shrunk = shrink(&world, &plan, world.bound()).expect("the plan fails").plan;
+
+    for needless in ["wait-permille", "auth ="] {
+        assert!(plan.to_toml().contains(needless) && !shrunk.to_toml().contains(needless), "{}", shrunk.to_toml());
+    }
+    let mut times = shrunk.steps().filter_map(|step| step.at).chain([shrunk.until]);
+    assert!(times.all(|time| time.ms().is_multiple_of(1_000)), "{}", shrunk.to_toml());
 }

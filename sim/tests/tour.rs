@@ -8,7 +8,6 @@ mod strip;
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
-use std::time::Duration;
 
 use symbolon_engine::report::story::explain_failure;
 use symbolon_engine::shrink::{ShrinkLimits, shrink};
@@ -91,10 +90,8 @@ fn tour_command_reports_and_renders_the_failure() {
 #[test]
 fn a_shrunk_plan_fails_at_the_expectation_that_failed_first() {
     let plan = read(GONE_TOO_EARLY);
-    // The result must not depend on the speed of the machine.
-    let limits = ShrinkLimits { time: Duration::from_secs(600), ..ShrinkLimits::QUICK };
-    let shrunk =
-        shrink(&SimulationMode::Core.with_mutant(None), &plan, limits).expect("the scenario fails on purpose");
+    let shrunk = shrink(&SimulationMode::Core.with_mutant(None), &plan, ShrinkLimits::QUICK)
+        .expect("the scenario fails on purpose");
     assert!(
         shrunk.failure.what.contains("expected client shop to be gone, but on n3 it is still present"),
         "{}",
@@ -102,8 +99,7 @@ fn a_shrunk_plan_fails_at_the_expectation_that_failed_first() {
     );
     let acts: Vec<String> = shrunk.plan.acts.iter().map(title).collect();
     assert_eq!(acts, ["create public client shop", "partition n1 | n3", "delete client shop", "client shop is gone"]);
-    let outcome = String::from_utf8(symbolon_sim(&["shrink", GONE_TOO_EARLY, "--shrink-budget", "10m"]).stderr)
-        .expect("it prints text");
+    let outcome = String::from_utf8(symbolon_sim(&["shrink", GONE_TOO_EARLY]).stderr).expect("it prints text");
     assert!(outcome.starts_with("shrunk from 5 to 4 steps in "), "{outcome}");
     assert!(outcome.contains(": expected client shop to be gone, but on n3 it is still present"), "{outcome}");
 }

@@ -3,14 +3,13 @@
 //! passes all checks.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::time::Instant;
 
 use crate::failure::Failure;
 use crate::panics::without_panic_output;
 use crate::world::{Inspection, Plan, Reseed, RunMode, ShrinkLimits, World};
 
-/// The search may use this fraction of the runs and of the time that the world allows for shrinking.
-const SHRINK_BUDGET_DIVISOR: u32 = 4;
+/// The search may use this fraction of the runs and of the events that the world allows for shrinking.
+const SHRINK_BUDGET_DIVISOR: usize = 4;
 
 /// A passing run that is close to a failing one.
 pub(crate) struct PassingBranch {
@@ -40,18 +39,17 @@ pub(crate) struct BranchSearchResult {
 struct BranchSearcher<'a, W> {
     world: &'a W,
     limits: ShrinkLimits,
-    started: Instant,
     runs: usize,
+    events: u64,
     is_incomplete: bool,
 }
 
 /// Searches for the latest moment from which other random choices pass. If there is none, searches for the latest step
 /// without which the plan passes.
 pub(crate) fn nearest_passing<W: World>(world: &W, plan: &W::Plan, failure: &Failure) -> BranchSearchResult {
-    let ShrinkLimits { runs, time } = world.bound();
-    let bound = ShrinkLimits { runs: runs / SHRINK_BUDGET_DIVISOR as usize, time: time / SHRINK_BUDGET_DIVISOR };
-    let mut searcher =
-        BranchSearcher { world, limits: bound, started: Instant::now(), runs: 0, is_incomplete: false };
+    let ShrinkLimits { runs, events } = world.bound();
+    let bound = ShrinkLimits { runs: runs / SHRINK_BUDGET_DIVISOR, events: events / SHRINK_BUDGET_DIVISOR as u64 };
+    let mut searcher = BranchSearcher { world, limits: bound, runs: 0, events: 0, is_incomplete: false };
     let branch = without_panic_output(|| {
         searcher.find_by_reseeding(plan, failure).or_else(|| searcher.find_by_deleting_step(plan, failure))
     });
@@ -63,9 +61,10 @@ impl<W: World> BranchSearcher<'_, W> {
     /// the result is then an earlier moment.
     fn find_by_reseeding(&mut self, plan: &W::Plan, failure: &Failure) -> Option<PassingBranch> {
         let salts = (self.limits.runs as u64 / 25).clamp(4, 8);
-        // If no draw passes, half of the time remains for deleting steps.
-        let (started, time) = (self.started, self.limits.time / 2);
-        let mut best = self.find_passing_reseed(plan, 0, (1..=salts).take_while(|_| started.elapsed() < time))?;
+        // If no draw passes, half of the events remain for deleting steps.
+        let mut best = (1..=salts)
+            .map(|salt| Reseed { at_ms: 0, salt })
+            .find(|reseed| self.events <= self.limits.events / 2 && self.passes(plan, RunMode::Reseeded(*reseed)))?;
         let mut failing_ms = failure.at_ms + 1;
         while failing_ms - best.at_ms > 1 && !self.is_incomplete {
             let at_ms = best.at_ms + (failing_ms - best.at_ms) / 2;
@@ -116,12 +115,14 @@ impl<W: World> BranchSearcher<'_, W> {
 
     /// Whether a run passes. Once the bound is reached, nothing runs and nothing passes.
     fn passes(&mut self, plan: &W::Plan, mode: RunMode) -> bool {
-        self.is_incomplete |= self.runs >= self.limits.runs || self.started.elapsed() >= self.limits.time;
+        self.is_incomplete |= self.runs >= self.limits.runs || self.events >= self.limits.events;
         if self.is_incomplete {
             return false;
         }
         self.runs += 1;
-        catch_unwind(AssertUnwindSafe(|| self.world.run(plan, mode))).is_ok_and(|verdict| verdict.failure.is_none())
+        let Ok(verdict) = catch_unwind(AssertUnwindSafe(|| self.world.run(plan, mode))) else { return false };
+        self.events += verdict.counts.events;
+        verdict.failure.is_none()
     }
 
     /// `None` if the world records no history of this run, as the default [`World::inspect`] does for a reseeded one.

@@ -9,7 +9,7 @@ use crate::world::{Inspection, Plan, World};
 
 /// Renders `run`, the result of [`World::inspect`] for this plan, as HTML. `replay` is the command that reproduces it.
 ///
-/// If the run failed, this searches for its nearest passing branch, within a quarter of the runs and of the time that
+/// If the run failed, this searches for its nearest passing branch, within a quarter of the runs and of the events that
 /// [`World::bound`] allows.
 pub fn render_page<W: World>(world: &W, plan: &W::Plan, run: &Inspection, replay: &str) -> String {
     render_interactive_page(world, plan, run, replay, Baseline::PassingBranch, "")

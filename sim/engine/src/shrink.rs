@@ -6,12 +6,10 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
-use std::time::{Duration, Instant};
 
 use crate::failure::Failure;
-use crate::span::Span;
 pub use crate::world::ShrinkLimits;
-use crate::world::{Plan, RunMode, World};
+use crate::world::{Plan, RunMode, Verdict, World};
 
 /// Pairs of steps are deleted together only in plans with at most this many steps, because the number of pairs grows
 /// quadratically.
@@ -26,16 +24,16 @@ const SMALL_PLAN_STEPS: usize = 3;
 pub enum Limit {
     /// The search reached this maximum number of runs.
     Runs(usize),
-    /// The search reached this time limit.
-    Time(Duration),
+    /// The runs reached this maximum total of events.
+    Events(u64),
 }
 
 impl ShrinkLimits {
-    fn exceeded_limit(self, runs: usize, started: Instant) -> Option<Limit> {
+    fn exceeded_limit(self, runs: usize, events: u64) -> Option<Limit> {
         if runs >= self.runs {
             return Some(Limit::Runs(self.runs));
         }
-        (started.elapsed() >= self.time).then_some(Limit::Time(self.time))
+        (events >= self.events).then_some(Limit::Events(self.events))
     }
 }
 
@@ -43,7 +41,7 @@ impl fmt::Display for Limit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Limit::Runs(runs) => write!(f, "may not be minimal: reached the limit of {runs} runs"),
-            Limit::Time(time) => write!(f, "may not be minimal: reached the time limit of {}", Span(*time)),
+            Limit::Events(events) => write!(f, "may not be minimal: reached the limit of {events} simulated events"),
         }
     }
 }
@@ -64,36 +62,36 @@ pub struct ShrinkResult<P> {
 /// Shrinks a plan; `None` if it does not fail in this world.
 pub fn shrink<W: World>(world: &W, plan: &W::Plan, limits: ShrinkLimits) -> Option<ShrinkResult<W::Plan>> {
     let baseline = world.bug().and_then(|_| world.with_bug(None));
-    let without_bug =
-        baseline.as_ref().map(|baseline| move |plan: &W::Plan| baseline.run(plan, RunMode::Plain).failure);
+    let without_bug = baseline.as_ref().map(|baseline| move |plan: &W::Plan| baseline.run(plan, RunMode::Plain));
     let without_bug = without_bug.as_ref().map(|run| run as Runner<'_, W::Plan>);
-    minimize_plan(plan, limits, |plan| world.run(plan, RunMode::Plain).failure, without_bug)
+    minimize_plan(plan, limits, |plan| world.run(plan, RunMode::Plain), without_bug)
 }
 
-/// Shrinks a plan; `run` runs a candidate and returns its failure. `None` if the plan does not fail.
+/// Shrinks a plan; `run` runs a candidate and returns its failure. `None` if the plan does not fail. Such runs report
+/// no events, so only the limit on runs applies.
 pub fn shrink_with<P: Plan>(
     plan: &P,
     limits: ShrinkLimits,
-    run: impl FnMut(&P) -> Option<Failure>,
+    mut run: impl FnMut(&P) -> Option<Failure>,
 ) -> Option<ShrinkResult<P>> {
-    minimize_plan(plan, limits, run, None)
+    minimize_plan(plan, limits, |plan| Verdict { failure: run(plan), ..Verdict::default() }, None)
 }
 
-/// A function that runs a plan and returns its failure.
-type Runner<'a, P> = &'a dyn Fn(&P) -> Option<Failure>;
+/// A function that runs a plan.
+type Runner<'a, P> = &'a dyn Fn(&P) -> Verdict;
 
 fn minimize_plan<P: Plan>(
     plan: &P,
     limits: ShrinkLimits,
-    run: impl FnMut(&P) -> Option<Failure>,
+    mut run: impl FnMut(&P) -> Verdict,
     without_bug: Option<Runner<'_, P>>,
 ) -> Option<ShrinkResult<P>> {
-    let (started, mut run) = (Instant::now(), run);
-    let failure = run(plan)?;
+    let verdict = run(plan);
+    let failure = verdict.failure?;
+    let events = verdict.counts.events;
     let symptom = FailureSignature::from_failure(plan, &failure);
     let best = ShrinkResult { plan: plan.clone(), failure: failure.clone(), runs: 1, limit: None };
-    let mut shrinker =
-        Shrinker { best, original: plan, failure, symptom, controls: Vec::new(), limits, started, run };
+    let mut shrinker = Shrinker { best, original: plan, failure, symptom, controls: Vec::new(), limits, events, run };
     shrinker.choose_controls(without_bug);
     // Try a lenient plan, which skips steps that depend on deleted ones. If the failure is itself a step that cannot be
     // done, the lenient plan does not reproduce it, and the plan stays strict.
@@ -104,6 +102,7 @@ fn minimize_plan<P: Plan>(
     shrinker.reduce_to_fixpoint();
     shrinker.delete_step_pairs();
     shrinker.try_other_seeds();
+    shrinker.simplify_steps();
     Some(shrinker.best)
 }
 
@@ -126,11 +125,12 @@ struct Shrinker<'a, P, R> {
     /// The symptom of the first run's failure. Every smaller plan must fail with the same symptom.
     symptom: FailureSignature,
     limits: ShrinkLimits,
-    started: Instant,
+    /// The total of events in all runs so far.
+    events: u64,
     run: R,
 }
 
-impl<'a, P: Plan, R: FnMut(&P) -> Option<Failure>> Shrinker<'a, P, R> {
+impl<'a, P: Plan, R: FnMut(&P) -> Verdict> Shrinker<'a, P, R> {
     /// Finds the controls that the original plan passes.
     fn choose_controls(&mut self, without_bug: Option<Runner<'a, P>>) {
         let variants = self.original.controls(&self.failure).len();
@@ -147,15 +147,26 @@ impl<'a, P: Plan, R: FnMut(&P) -> Option<Failure>> Shrinker<'a, P, R> {
         if self.limit_reached() {
             return false;
         }
-        self.best.runs += 1;
         match control {
             ControlExperiment::Variant(index) => {
-                plan.controls(&self.failure).get(*index).is_some_and(|variant| (self.run)(variant).is_none())
+                plan.controls(&self.failure).get(*index).is_some_and(|variant| self.run_candidate(variant).is_none())
             }
             ControlExperiment::WithoutBug(run) => {
-                !run(plan).is_some_and(|failure| self.symptom.matches(plan, &failure))
+                !self.count_run(run(plan)).is_some_and(|failure| self.symptom.matches(plan, &failure))
             }
         }
+    }
+
+    fn run_candidate(&mut self, plan: &P) -> Option<Failure> {
+        let verdict = (self.run)(plan);
+        self.count_run(verdict)
+    }
+
+    /// Counts a run toward the limits, and returns its failure.
+    fn count_run(&mut self, verdict: Verdict) -> Option<Failure> {
+        self.best.runs += 1;
+        self.events += verdict.counts.events;
+        verdict.failure
     }
 
     fn passes_controls(&mut self, plan: &P) -> bool {
@@ -173,8 +184,7 @@ impl<'a, P: Plan, R: FnMut(&P) -> Option<Failure>> Shrinker<'a, P, R> {
         if !is_smaller || !is_replayable(&candidate) || self.limit_reached() {
             return false;
         }
-        self.best.runs += 1;
-        match (self.run)(&candidate) {
+        match self.run_candidate(&candidate) {
             Some(failure) if self.symptom.matches(&candidate, &failure) && self.passes_controls(&candidate) => {
                 (self.best.plan, self.best.failure) = (candidate, failure);
                 true
@@ -184,7 +194,7 @@ impl<'a, P: Plan, R: FnMut(&P) -> Option<Failure>> Shrinker<'a, P, R> {
     }
 
     fn limit_reached(&mut self) -> bool {
-        self.best.limit = self.best.limit.or_else(|| self.limits.exceeded_limit(self.best.runs, self.started));
+        self.best.limit = self.best.limit.or_else(|| self.limits.exceeded_limit(self.best.runs, self.events));
         self.best.limit.is_some()
     }
 
@@ -236,6 +246,18 @@ impl<'a, P: Plan, R: FnMut(&P) -> Option<Failure>> Shrinker<'a, P, R> {
             // Keep the previous seed unless the new one allowed a shorter plan.
             if self.best.plan.acts() >= plan.acts() {
                 (self.best.plan, self.best.failure) = (plan, failure);
+            }
+        }
+    }
+
+    /// Makes the remaining steps easier to read. This comes last, because it makes no later run cheaper.
+    fn simplify_steps(&mut self) {
+        for step in 0..self.best.plan.acts() {
+            while self.best.limit.is_none() {
+                let variants = self.best.plan.with_simpler_step(step);
+                if !variants.into_iter().any(|variant| self.try_change(|plan| *plan = variant)) {
+                    break;
+                }
             }
         }
     }

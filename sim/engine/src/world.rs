@@ -7,7 +7,6 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::{AddAssign, Range};
-use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -86,7 +85,7 @@ pub trait World: Clone + Send + Sync {
         title.split([' ', ':', ',']).next().unwrap_or(title)
     }
 
-    /// The limits on runs and time for shrinking one plan.
+    /// The limits on runs and events for shrinking one plan.
     fn bound(&self) -> ShrinkLimits {
         ShrinkLimits::QUICK
     }
@@ -222,6 +221,13 @@ pub trait Plan: Clone + PartialEq + Sized + 'static {
 
     /// Changes that make a plan simpler or its faults milder. Shrinking tries each of them alone.
     fn simplifications() -> &'static [fn(&mut Self)];
+
+    /// Variants of this plan in which one step is easier to read, such as with a round time or fewer options.
+    /// Shrinking keeps the first that fails in the same way, and asks again, so each must be strictly simpler.
+    fn with_simpler_step(&self, step: usize) -> Vec<Self> {
+        let _ = step;
+        Vec::new()
+    }
 
     /// Deletes a node, with every step that names it.
     fn leave(&mut self, node: usize);
@@ -391,18 +397,19 @@ impl fmt::Display for Build {
     }
 }
 
-/// The limits for shrinking one plan. No run begins once either limit is reached.
+/// The limits for shrinking one plan. No run begins once either limit is reached. Neither depends on the speed of the
+/// machine, so a plan always shrinks to the same result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ShrinkLimits {
     /// The maximum number of runs, including the first one.
     pub runs: usize,
-    /// The maximum time for shrinking, by the wall clock.
-    pub time: Duration,
+    /// The maximum total of [`WorkCounts::events`] in all runs, which leaves fewer runs for a costly plan.
+    pub events: u64,
 }
 
 impl ShrinkLimits {
     /// Limits that are more than enough for shrinking in a world whose runs take milliseconds.
-    pub const QUICK: ShrinkLimits = ShrinkLimits { runs: 800, time: Duration::from_secs(60) };
-    /// Fewer runs, for worlds whose runs take seconds.
-    pub const SLOW: ShrinkLimits = ShrinkLimits { runs: 200, time: Duration::from_secs(120) };
+    pub const QUICK: ShrinkLimits = ShrinkLimits { runs: 800, events: 50_000_000 };
+    /// Lower limits, for worlds whose runs take seconds.
+    pub const SLOW: ShrinkLimits = ShrinkLimits { runs: 200, events: 250_000 };
 }

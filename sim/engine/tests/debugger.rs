@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
 
 use serde_json::{Value, json};
 use symbolon_engine::cluster::Schedule;
@@ -160,8 +159,8 @@ fn a_step_is_deleted_if_no_reseeded_run_passes_or_can_be_recorded() {
 #[test]
 fn the_search_respects_its_bound_and_reports_that_there_is_no_branch() {
     let few_runs = ShrinkLimits { runs: 20, ..ShrinkLimits::QUICK };
-    let no_time = ShrinkLimits { time: Duration::ZERO, ..ShrinkLimits::QUICK };
-    for (bound, runs) in [(ShrinkLimits::QUICK, 8 + 3), (few_runs, 5), (no_time, 0)] {
+    let no_events = ShrinkLimits { events: 0, ..ShrinkLimits::QUICK };
+    for (bound, runs) in [(ShrinkLimits::QUICK, 8 + 3), (few_runs, 5), (no_events, 0)] {
         let world = OneWriteWorld { shrink_limits: bound, ..OneWriteWorld::new(PassCondition::Never) };
         let data = data(&world.page());
         assert_eq!((outcomes(&data), world.runs.load(Ordering::Relaxed)), (json!(["lost"]), runs));

@@ -10,6 +10,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue, Error, ValueDeserializer};
 
 use super::promise::{self, Variation};
+use super::write::inline_toml;
 use super::{
     Anchor, Expect, MAX_PLAN_ENTRIES, NodeSelector, Plan, PlanEntry, PlanItem, Span, Step, StepAction, VERSION, hints,
 };
@@ -230,6 +231,13 @@ fn read_step(step: Spanned<DeTable<'_>>) -> Result<(Option<String>, Step), Parse
     let action = StepAction::read(key, deserializer(Spanned::new(span, action)))?;
     let StepHead { scene, at, when, on, refused, because, within } = head;
     Ok((scene, Step { at, when, on, refused, because, within, verb: action }))
+}
+
+impl StepAction {
+    /// An action of the same kind, read from this table. `None` if the table is not valid for that kind.
+    pub(crate) fn with_options(&self, table: &toml::Table) -> Option<StepAction> {
+        StepAction::read(self.key(), ValueDeserializer::parse(&inline_toml(table)).ok()?).ok()
+    }
 }
 
 fn deserializer(table: Spanned<DeTable<'_>>) -> ValueDeserializer<'_> {

@@ -1,6 +1,7 @@
 //! Implements the engine's plan trait, including the simplifications that shrinking tries.
 
 mod dependencies;
+mod steps;
 mod summary;
 
 use std::ops::Range;
@@ -11,7 +12,7 @@ use crate::generators::splice_promise;
 use crate::modes::{core_mode, turmoil_mode};
 use crate::plan::action::StepAction;
 use crate::plan::patterns::{PlanOrigin, is_pattern, unmatched_name};
-use crate::plan::{FaultProfile, GossipSettings, NodeSelector, Plan, PlanItem, Span, TokenSettings};
+use crate::plan::{FaultProfile, GossipSettings, LinkSetting, NodeSelector, Plan, PlanItem, Span, TokenSettings};
 
 impl symbolon_engine::Plan for Plan {
     fn read(file: &str, text: &str) -> Result<Plan, String> {
@@ -80,17 +81,34 @@ impl symbolon_engine::Plan for Plan {
                     }
                 }
             },
+            |plan| plan.faults.latency = FaultProfile::default().latency,
             |plan| plan.clocks.clear(),
             |plan| plan.heals.clear(),
             |plan| plan.uninvited.clear(),
             |plan| plan.gossip = GossipSettings::default(),
             |plan| plan.gossip.thresholds = Default::default(),
+            |plan| plan.gossip.part_cells = None,
+            |plan| plan.gossip.fanout = None,
+            |plan| plan.gossip.max_clock_drift = None,
+            |plan| plan.gossip.remove_horizon = None,
+            |plan| plan.gossip.commit_timeout = None,
             |plan| plan.tokens = TokenSettings::default(),
+            |plan| plan.callers.wait_permille = 0,
+            |plan| plan.callers.poll_readiness = None,
+            |plan| plan.link = LinkSetting::None,
+            |plan| plan.sqlite = false,
+            |plan| plan.real_cryptography = false,
             |plan| {
                 let last = plan.steps().filter_map(|step| step.at).max().unwrap_or_default();
-                plan.until = Span::from_ms(last.ms() + 1);
+                plan.until = plan.until.min(Span::from_ms(last.ms() + 1));
             },
+            |plan| plan.until = steps::round_down(plan.until, 10_000),
+            |plan| plan.until = steps::round_down(plan.until, 1_000),
         ]
+    }
+
+    fn with_simpler_step(&self, step: usize) -> Vec<Plan> {
+        steps::with_simpler_step(self, step)
     }
 
     fn leave(&mut self, node: usize) {

@@ -41,7 +41,7 @@ fn shrunk_readme_seed_needs_both_its_partition_and_its_bug() {
     let (seed, bug) = readme_seed_and_bug();
     let directory = tempfile::tempdir().expect("a temporary directory");
     let file = directory.path().join("least.toml").display().to_string();
-    symbolon_sim(&["shrink", &seed, "--bug", &bug, "--shrink-budget", "10m", "--out", &file]);
+    symbolon_sim(&["shrink", &seed, "--bug", &bug, "--out", &file]);
 
     let mut plan = read(&file);
     assert!(plan.acts.len() <= 4, "{}", plan.to_toml());

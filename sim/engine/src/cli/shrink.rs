@@ -29,21 +29,16 @@ pub struct ShrinkArgs {
 /// The limits for shrinking one plan.
 #[derive(Args)]
 pub struct ShrinkOptions {
-    /// The maximum number of runs for shrinking one plan. The default depends on the mode: 800 if runs take
-    /// milliseconds, 200 if they take seconds.
+    /// The maximum number of runs for shrinking one plan. The default is at most 800, and less for a plan that takes
+    /// many events to simulate.
     #[arg(long, value_name = "N")]
     shrink_runs: Option<usize>,
-    /// The time limit for shrinking one plan, such as 30s or 10m. The default depends on the mode: 60s or 120s.
-    #[arg(long, value_name = "TIME", value_parser = parse_budget)]
-    shrink_budget: Option<Span>,
 }
 
 impl ShrinkOptions {
-    /// The limits for shrinking: those from the command line, or else the world's defaults.
+    /// The limits for shrinking: the number of runs from the command line, or else the world's defaults.
     pub fn limits(&self, world: &impl World) -> ShrinkLimits {
-        let ShrinkLimits { runs, time } = world.bound();
-        let time = self.shrink_budget.map_or(time, |Span(time)| time);
-        ShrinkLimits { runs: self.shrink_runs.unwrap_or(runs), time }
+        self.shrink_runs.map_or_else(|| world.bound(), |runs| ShrinkLimits { runs, events: u64::MAX })
     }
 }
 

@@ -7,7 +7,6 @@ use toml::de::{DeTable, ValueDeserializer};
 use super::{
     ParseError, check_characters, check_version, error_at, from_table, line_at_offset, read_step, take_tables,
 };
-use crate::plan::write::inline_toml;
 use crate::plan::{Expect, Plan, PlanEntry, PlanError, PlanItem, Span, Step, StepAction, hints};
 
 pub(crate) struct ScopeFile {
@@ -81,7 +80,7 @@ impl FaultEntry {
     pub(crate) fn lasting(&self, span: Span) -> Option<StepAction> {
         let mut table = toml::Table::try_from(&self.step.verb).ok().filter(|table| !table.contains_key("for"))?;
         table.insert("for".into(), span.to_string().into());
-        StepAction::read(self.step.verb.key(), ValueDeserializer::parse(&inline_toml(&table)).ok()?).ok()
+        self.step.verb.with_options(&table)
     }
 }
 
