@@ -248,6 +248,7 @@ fn explain_finds_when_a_failure_became_certain() {
     let explained = explain(&SimulationMode::Core.with_mutant(None), &plan, ExplainBudget { points: 4, salts: 2 })
         .expect("the plan fails");
     assert_eq!(explained.open_ms, None, "the plan alone brings it about");
+    assert_eq!(explained.points.len(), 2, "the points between two equal results are skipped");
     let lucky = |seed: u64| {
         let plan = Plan { seed, ..Plan::parse("luck.toml", LOSSY_PLAN).expect("the plan is sound") };
         explain(&SimulationMode::Core.with_mutant(None), &plan, ExplainBudget { points: 4, salts: 6 })

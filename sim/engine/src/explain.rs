@@ -7,10 +7,10 @@ use crate::history::{History, Index};
 use crate::report::{skipped, timeline};
 use crate::world::{Reseed, RunMode, World};
 
-/// How many runs the search may take: `points` times `salts`, and a few more to narrow the moment down.
+/// How many runs the search may take: at most `points` times `salts`, and a few more to narrow the moment down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ExplainBudget {
-    /// The number of moments from which the run is repeated.
+    /// The maximum number of moments from which the run is repeated.
     pub points: u64,
     /// The number of repetitions of the run from each moment, each with other random numbers.
     pub salts: u64,
@@ -68,13 +68,40 @@ pub fn explain<W: World>(world: &W, plan: &W::Plan, budget: ExplainBudget) -> Op
         ReseedPoint { at_ms, failed: (1..=budget.salts).filter(fails).count() as u64, of: budget.salts }
     };
     let times = (0..budget.points).map(|n| failure.at_ms * n / budget.points.max(1));
-    let mut points: Vec<ReseedPoint> = times.map(repeat).collect();
-    points.dedup_by_key(|point| point.at_ms);
+    let mut times = Vec::from_iter(times);
+    times.dedup();
+    let mut points = sample_points(&times, &repeat);
     bisect(&mut points, failure.at_ms, repeat);
     let certain = first_inevitable_point(&points);
     let certain_ms = certain.map(|index| points[index].at_ms);
     let open_ms = certain.and_then(|index| Some(points[index.checked_sub(1)?].at_ms));
     Some(Explanation { failure, points, certain_ms, open_ms, history })
+}
+
+/// Repeats the run from the first and the last of these times, and from those in between only where the number of
+/// failures changes. Most failures depend on few random choices, so most times would give the same result.
+fn sample_points(times: &[u64], repeat: &impl Fn(u64) -> ReseedPoint) -> Vec<ReseedPoint> {
+    let [first_ms, between @ .., last_ms] = times else { return times.iter().copied().map(repeat).collect() };
+    let first = repeat(*first_ms);
+    let last = repeat(*last_ms);
+    [vec![first], sample_between(first, between, last, repeat), vec![last]].concat()
+}
+
+fn sample_between(
+    before: ReseedPoint,
+    times: &[u64],
+    after: ReseedPoint,
+    repeat: &impl Fn(u64) -> ReseedPoint,
+) -> Vec<ReseedPoint> {
+    if times.is_empty() || before.failed == after.failed {
+        return Vec::new();
+    }
+
+    let middle = times.len() / 2;
+    let point = repeat(times[middle]);
+    let earlier = sample_between(before, &times[..middle], point, repeat);
+    let later = sample_between(point, &times[middle + 1..], after, repeat);
+    [earlier, vec![point], later].concat()
 }
 
 /// The first point in time at which every repetition fails, and does so at all later points too.

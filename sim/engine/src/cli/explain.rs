@@ -23,7 +23,8 @@ const BAR_WIDTH: u64 = 30;
 pub struct ExplainCommand {
     #[command(flatten)]
     plan: PlanSelection,
-    /// The number of points in time at which to branch the run and repeat it with different random choices.
+    /// The number of points in time from which the run may be repeated with different random choices. Those between
+    /// two points with the same result are skipped.
     #[arg(long, default_value_t = ExplainBudget::DEFAULT.points, value_parser = RangedU64ValueParser::<u64>::new().range(1..=1000))]
     points: u64,
     /// The number of runs to repeat from each point in time.
