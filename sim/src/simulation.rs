@@ -2,7 +2,6 @@
 
 use std::sync::OnceLock;
 
-use clap::ValueEnum;
 use symbolon_engine::history::{History, HistoryEvent};
 use symbolon_engine::report::describe;
 use symbolon_engine::report::story::Sentence;
@@ -23,6 +22,7 @@ use crate::generators::{
 use crate::guidance::{CoverageProbe, outline};
 use crate::modes::{UnsupportedPlan, core_mode, turmoil_mode};
 use crate::mutants::CATALOGUE;
+pub use crate::plan::SimulationMode;
 use crate::plan::patterns::PlanOrigin;
 use crate::plan::{Plan, PlanItem, RECONNECT_MS, StepAction};
 use crate::runner::actions::no_effect_warning;
@@ -30,15 +30,6 @@ use crate::runner::{FaultConvergence, phases};
 
 /// The number of hash characters that reports show.
 const SHORT_HASH_LEN: usize = 12;
-
-/// A simulation mode that is fast enough to run many seeds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum SimulationMode {
-    /// The state machine alone, with simulated network, disks and clocks.
-    Core,
-    /// The production node on a simulated network.
-    Turmoil,
-}
 
 /// A simulated mode with an optional mutant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -175,6 +166,11 @@ impl symbolon_engine::World for Simulation {
         }
     }
 
+    fn adopt(&self, plan: &mut Plan) {
+        plan.mode = Some(self.world);
+        plan.origin = self.origin();
+    }
+
     fn refusal(&self, file: &str, plan: &Plan) -> Option<String> {
         let UnsupportedPlan { line, problem } = plan.acts.iter().find_map(core_mode::unsupported_expectation)?;
         (self.world == SimulationMode::Core).then(|| format!("{file}:{line}: {problem}"))
@@ -189,7 +185,11 @@ impl symbolon_engine::World for Simulation {
     }
 
     fn warnings(&self, file: &str, plan: &Plan) -> Vec<String> {
-        plan.warnings(file)
+        let ignored = match self.world {
+            SimulationMode::Core => core_mode::ignored_keys(plan),
+            SimulationMode::Turmoil => Vec::new(),
+        };
+        [mode_warnings(file, plan, self.world.name(), &ignored), plan.warnings(file)].concat()
     }
 
     fn run(&self, plan: &Plan, run_mode: RunMode) -> symbolon_engine::Verdict {
@@ -282,6 +282,15 @@ impl Simulation {
     fn origin(&self) -> PlanOrigin {
         PlanOrigin { is_turmoil: self.world == SimulationMode::Turmoil, planted: self.planted }
     }
+}
+
+/// The warnings about running a plan in the named mode, which ignores these of its keys.
+pub(crate) fn mode_warnings(file: &str, plan: &Plan, mode: &str, ignored_keys: &[&str]) -> Vec<String> {
+    let own_mode = plan.mode.map(SimulationMode::name).filter(|own| *own != mode);
+    let overridden =
+        own_mode.map(|own| format!("warning: {file}: the plan is for {own} mode, but runs in {mode} mode"));
+    let ignored = ignored_keys.iter().map(|key| format!("warning: {file}: {mode} mode ignores `{key}`"));
+    overridden.into_iter().chain(ignored).collect()
 }
 
 /// Connects the plan's clock offsets with the messages that were rejected as stale shortly before a failure. Earlier

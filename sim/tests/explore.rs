@@ -180,7 +180,8 @@ fn failing_plan_is_saved_replays_shrinks_and_fails_again_when_resumed() {
         assert!(!output.contains("plan s-0") && !output.contains("plan s-1"), "{output}");
     }
 
-    workspace.run("replay failures/s-3-expectation.toml", 1);
+    assert_contains(&workspace.run("plan failures/s-3-expectation.toml", 0), "[failure]\ncheck = \"expectation\"");
+    assert!(!workspace.run("replay failures/s-3-expectation.toml", 1).contains("The file records"));
     assert_contains(&workspace.run("shrink failures/s-3-expectation.toml --shrink-runs 6", 1), "lose-disk");
 }
 

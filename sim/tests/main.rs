@@ -34,6 +34,7 @@ mod recording;
 mod recording_live;
 mod recording_scenario;
 mod run_command;
+mod saved_failures;
 mod scenario_seeds;
 mod search;
 mod seed_runner;

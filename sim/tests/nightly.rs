@@ -52,7 +52,9 @@ fn a_failure_opens_one_issue() {
     let printed = run_nightly(dir.path(), &fuzz);
     assert!(printed.starts_with("new    Seeds: "), "{printed}");
     let issue = std::fs::read_to_string(dir.path().join("issues/0")).expect("an issue was opened");
-    for part in ["symbolon-sim replay ", "--bug lose-writes", "story = "] {
+    for part in
+        ["symbolon-sim replay ", "--bug lose-writes", "story = ", "symbolon-sim replay plan.toml", "[failure]"]
+    {
         assert!(issue.contains(part), "{part}: {issue}");
     }
     let again = run_nightly(dir.path(), &fuzz);

@@ -6,11 +6,11 @@ mod timeline_snapshot;
 
 use std::path::{Path, PathBuf};
 
-use symbolon_engine::RunMode;
+use symbolon_engine::{RunMode, World as _};
 use symbolon_sim::checks::Failure;
 use symbolon_sim::modes::{core_mode, turmoil_mode};
 use symbolon_sim::plan::action::ActionKind;
-use symbolon_sim::plan::{LinkSetting, Plan, PlanItem, Span, StepAction};
+use symbolon_sim::plan::{LinkSetting, Plan, PlanItem, SimulationMode, Span, StepAction};
 use symbolon_sim::runner::Verdict;
 
 use crate::sample::sample_every;
@@ -206,34 +206,40 @@ fn every_remaining_regression_plan_passes() {
     check_regression_plans(|index| !index.is_multiple_of(4));
 }
 
+/// Runs a saved plan in its mode and without a mutant. That mode must apply all of the plan.
+fn run_saved_plan(file: &Path) -> (Plan, Option<Failure>) {
+    let name = file.display().to_string();
+    let text = std::fs::read_to_string(file).expect("it can be read");
+    let plan = Plan::parse(&name, &text).unwrap_or_else(|error| panic!("{error}"));
+
+    let mode = plan.mode.unwrap_or_default();
+    let simulation = mode.with_mutant(None);
+    assert_eq!(simulation.unsupported(&name, &plan), None, "set the plan's `mode`");
+    if mode == SimulationMode::Core {
+        assert_eq!(core_mode::ignored_keys(&plan), [""; 0], "{name}: set `mode = \"turmoil\"`, or remove these keys");
+    }
+
+    let failure = simulation.run(&plan, RunMode::Plain).failure;
+    (plan, failure)
+}
+
 /// Regression plans must pass. Each is the smallest plan that showed a bug which is fixed now.
 fn check_regression_plans(is_selected: fn(usize) -> bool) {
     let plans = files("scenarios/regressions", "toml");
     assert!(!plans.is_empty());
     for (_, file) in plans.into_iter().enumerate().filter(|(index, _)| is_selected(*index)) {
-        let text = std::fs::read_to_string(&file).expect("it can be read");
-        let plan = Plan::parse(&file.display().to_string(), &text).expect("it is a plan");
-        let (world, failure) = if plan.sqlite || core_mode::find_unsupported(&plan).is_some() {
-            ("turmoil", turmoil_mode::run(&plan).verdict.failure)
-        } else {
-            ("core", core_mode::run(&plan).failure)
-        };
-        assert_eq!(failure, None, "symbolon-sim replay scenarios/regressions/{}.toml --world {world}", stem(&file));
+        let (_, failure) = run_saved_plan(&file);
+        assert_eq!(failure, None, "symbolon-sim replay scenarios/regressions/{}.toml --bug none", stem(&file));
     }
 }
 
-/// Plans that fail today, each with the check that it fails; the best list is an empty one.
-const KNOWN_FAILURES: [(&str, &str); 0] = [];
-
-/// Plans of open bugs must still fail. A plan that passes was fixed, and belongs with the regressions.
+/// Plans of open bugs must still fail as they record. A plan that passes was fixed, and belongs with the regressions.
 #[test]
 fn plans_of_open_bugs_still_fail() {
-    let plans = files("scenarios/open", "toml");
-    assert_eq!(plans.iter().map(|file| stem(file)).collect::<Vec<_>>(), KNOWN_FAILURES.map(|(name, _)| name));
-    for (file, (name, check)) in plans.iter().zip(KNOWN_FAILURES) {
-        let text = std::fs::read_to_string(file).expect("it can be read");
-        let plan = Plan::parse(&file.display().to_string(), &text).expect("it is a plan");
-        let failure = core_mode::run(&plan).failure.expect("it is open still: else move it to scenarios/regressions");
-        assert_eq!(failure.check, check, "{name}");
+    for file in files("scenarios/open", "toml") {
+        let (plan, failure) = run_saved_plan(&file);
+        let record = plan.failure.expect("the plan of an open bug keeps its table [failure]");
+        let failure = failure.expect("the bug is still open; otherwise move its plan to scenarios/regressions");
+        assert_eq!(failure.check, record.check, "{}", file.display());
     }
 }

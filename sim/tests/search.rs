@@ -50,7 +50,7 @@ fn a_failure_replays_from_its_file_in_a_fresh_process() {
         let (code, lines) = simulator(&[&search[..], &mode].concat());
         let found = &lines[0];
         assert_eq!((code, &found["reproduced"]), (Some(1), &Value::Bool(true)), "{lines:?}");
-        let (_, replayed) = simulator(&[&["replay", found["kept"].as_str().expect("a file")][..], &mode].concat());
+        let (_, replayed) = simulator(&["replay", found["kept"].as_str().expect("a file"), "--json"]);
         for field in ["check", "at_ms", "what"] {
             assert_eq!(replayed[0]["failed"][field], found[field], "{world}");
         }

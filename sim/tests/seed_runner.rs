@@ -280,17 +280,22 @@ fn the_plan_of_a_failing_seed_is_kept() {
         &[&["fuzz", "--seeds", "1..300", "--failures", "1", "--jobs", "1", "--keep", keep], &mutant_args[..]]
             .concat(),
     );
-    let kept: Vec<PathBuf> = std::fs::read_dir(keep)
+    let mut kept: Vec<PathBuf> = std::fs::read_dir(keep)
         .expect("the directory was made")
         .map(|entry| entry.expect("the entry can be read").path())
         .collect();
-    let [file] = &kept[..] else { panic!("one plan was to be kept, not {kept:?}") };
-    let name = file.file_stem().and_then(|name| name.to_str()).expect("the name is text");
+    kept.sort();
+    let [full, shrunk] = &kept[..] else { panic!("two plans were to be kept, not {kept:?}") };
+    assert_eq!(*full, shrunk.with_extension("full.toml"));
+    let name = shrunk.file_stem().and_then(|name| name.to_str()).expect("the name is text");
     let (seed, check) = name.split_once('-').expect("the name is SEED-CHECK");
     assert!(seed.parse::<u64>().is_ok(), "{name}");
-    let file = file.to_str().expect("the path is text");
-    let again = expect_exit(1, &[&["replay", file], &mutant_args[..]].concat());
-    assert!(again.lines().last().is_some_and(|line| line.starts_with(&format!("FAIL {check} at"))), "{again}");
+
+    for file in [full, shrunk] {
+        let again = expect_exit(1, &["replay", file.to_str().expect("the path is text")]);
+        assert!(again.lines().last().is_some_and(|line| line.starts_with(&format!("FAIL {check} at"))), "{again}");
+        assert!(!again.contains("The file records"), "{again}");
+    }
 }
 
 #[test]

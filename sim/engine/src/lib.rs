@@ -26,7 +26,7 @@ pub mod testing;
 pub mod text;
 mod world;
 
-pub use failure::Failure;
+pub use failure::{Failure, FailureRecord};
 pub use rng::KeyedRng;
 pub use span::{ClockShift, Span};
 pub use world::{Bug, Build, Inspection, Plan, Reseed, RunMode, SampleCounts, TraceStep, Verdict, WorkCounts, World};

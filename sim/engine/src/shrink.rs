@@ -53,6 +53,8 @@ pub struct ShrinkResult<P> {
     pub plan: P,
     /// The failure of this plan.
     pub failure: Failure,
+    /// The failure of the plan that was shrunk.
+    pub original_failure: Failure,
     /// How many runs the search took.
     pub runs: usize,
     /// The limit that ended the search, if it did not end by itself.
@@ -90,7 +92,13 @@ fn minimize_plan<P: Plan>(
     let failure = verdict.failure?;
     let events = verdict.counts.events;
     let symptom = FailureSignature::from_failure(plan, &failure);
-    let best = ShrinkResult { plan: plan.clone(), failure: failure.clone(), runs: 1, limit: None };
+    let best = ShrinkResult {
+        plan: plan.clone(),
+        failure: failure.clone(),
+        original_failure: failure.clone(),
+        runs: 1,
+        limit: None,
+    };
     let mut shrinker = Shrinker { best, original: plan, failure, symptom, controls: Vec::new(), limits, events, run };
     shrinker.choose_controls(without_bug);
     // Try a lenient plan, which skips steps that depend on deleted ones. If the failure is itself a step that cannot be

@@ -11,7 +11,7 @@ use std::ops::{AddAssign, Range};
 use serde::{Deserialize, Serialize};
 
 use self::exploration::{Branch, Exploration, PlanOutline};
-use crate::failure::Failure;
+use crate::failure::{Failure, FailureRecord};
 use crate::history::{History, RunDetails};
 use crate::report::describe::DisturbedConvergence;
 use crate::report::story::{Sentence, explain_with_writes};
@@ -92,6 +92,12 @@ pub trait World: Clone + Send + Sync {
 
     /// Generates the plan for a seed.
     fn draw(&self, seed: u64) -> Self::Plan;
+
+    /// Ties a plan to this world, before it runs from a file or is saved to one. If a program has several worlds, this
+    /// must store the world's name in the plan, so that the file replays in the same one.
+    fn adopt(&self, plan: &mut Self::Plan) {
+        let _ = plan;
+    }
 
     /// The reason why a plan could only fail in this world, if there is one. Commands refuse such a plan, whereas
     /// those that replay a plan only warn about [`World::unsupported`].
@@ -194,6 +200,12 @@ pub trait Plan: Clone + PartialEq + Sized + 'static {
 
     /// The plan as text, which [`Plan::read`] reads.
     fn text(&self) -> String;
+
+    /// How the plan failed when it was saved. [`Plan::text`] and [`Plan::read`] must preserve it.
+    fn recorded_failure(&self) -> Option<&FailureRecord>;
+
+    /// Replaces the recorded failure. It must not affect a run.
+    fn record_failure(&mut self, record: FailureRecord);
 
     /// A description of the plan, in a few sentences.
     fn story(&self) -> &str;

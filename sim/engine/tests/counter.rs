@@ -110,7 +110,7 @@ fn fuzz_as_a_library_call_reports_a_failure_and_keeps_its_plan() {
         let arguments = ["test", "--seeds", "0..5000", "--jobs", "1", "--failures", "1", "--keep", &keep];
         let Arguments { fuzz } = clap::Parser::parse_from(arguments);
         assert!(matches!(fuzz.run(&with_bug("answer-too-early")), Ok(CommandStatus::Badly)));
-        assert_eq!(std::fs::read_dir(&keep).expect("the directory was created").count(), 1);
+        assert_eq!(std::fs::read_dir(&keep).expect("the directory was created").count(), 2, "full and shrunk");
         std::fs::remove_dir_all(&keep).expect("the directory exists");
     });
 }

@@ -110,7 +110,7 @@ fn mutant_search_returns_the_failing_plan_or_stops_at_its_limit() {
 }
 
 #[test]
-fn the_command_saves_one_plan_per_failed_check_and_none_without_a_failure() {
+fn the_command_saves_one_failure_per_failed_check_and_none_without_a_failure() {
     output::capture(|| {
         #[derive(Parser)]
         struct Arguments {
@@ -129,7 +129,9 @@ fn the_command_saves_one_plan_per_failed_check_and_none_without_a_failure() {
             matches!(search(&CombinationLock { has_bug: false, ..LOCK }, "100"), (CommandStatus::Well, files) if files.is_empty())
         );
         let (ended, files) = search(&LOCK, "20000");
-        assert!(matches!(ended, CommandStatus::Badly) && files.len() == 1);
-        assert_eq!(Schedule::read("", &files[0]).map(|plan| right_digits(&plan)), Ok(DIGITS));
+        assert!(matches!(ended, CommandStatus::Badly) && files.len() == 2, "the full and the shrunk plan");
+        for file in &files {
+            assert_eq!(Schedule::read("", file).map(|plan| right_digits(&plan)), Ok(DIGITS));
+        }
     });
 }

@@ -5,11 +5,12 @@ use std::path::PathBuf;
 use anyhow::Result;
 use clap::Args;
 use symbolon_engine::World as _;
-use symbolon_engine::cli::{CommandStatus, PlanSource, UsageError, read_text};
-use symbolon_engine::seed_runner::{command_line, replay_file};
+use symbolon_engine::cli::{CommandStatus, PlanSource, UsageError};
+use symbolon_engine::seed_runner::{command_line, replay_plan_file};
 
 use crate::lab::{DEFAULT_SCENARIO, Lab, SIMULATION, serve};
 use crate::plan::Plan;
+use crate::report::print_note;
 
 /// The plan to start from, and where to serve and save it.
 #[derive(Args)]
@@ -31,12 +32,19 @@ pub(super) fn run(options: &LabOptions) -> Result<CommandStatus> {
             (SIMULATION.draw(*seed), command_line(&SIMULATION, "replay", &seed.to_string()))
         }
         Some(PlanSource::File(file)) => {
-            let name = file.display().to_string();
-            let plan = Plan::parse(&name, &read_text(file)?).map_err(|error| UsageError(error.to_string()))?;
+            let name = file.name();
+            let plan: Plan = file.read()?;
             if let Some(problem) = SIMULATION.unsupported(&name, &plan) {
                 return Err(UsageError(problem).into());
             }
-            (plan, replay_file(&SIMULATION, file, None))
+            SIMULATION.warnings(&name, &plan).iter().for_each(|warning| print_note(warning));
+            if let Some(bug) = plan.failure.as_ref().and_then(|failure| failure.bug.as_ref()) {
+                print_note(&format!("warning: {name}: the lab has no mutants, so it does not enable `{bug}`"));
+            }
+
+            // The user edits the plan, so its saved versions must not claim the original's mode and failure.
+            let replay = replay_plan_file(&SIMULATION, &plan, &file.path, None);
+            (Plan { mode: None, failure: None, ..plan }, replay)
         }
     };
     serve(Lab::new(plan, replay, options.dir.clone()), options.port)?;

@@ -4,6 +4,7 @@
 //! did not reproduce in a fresh process, and 130 if the command was interrupted before anything failed. If the reader
 //! closes the output early, as `head` does, the command exits with 0 and prints no error.
 
+mod bug;
 mod compare;
 mod coverage;
 mod lab;
@@ -19,11 +20,13 @@ use anyhow::Result;
 use clap::{Args, Parser, Subcommand};
 pub use symbolon_engine::cli::CommandStatus;
 use symbolon_engine::cli::{
-    DeterminismCommand, ExplainCommand, ExploreCommand, ExportHistory, FuzzCommand, MergeCommand, ReplayCommand,
-    SearchCommand, ShrinkArgs, StepsCommand, TimelineCommand, TracesCommand, to_exit_code,
+    DeterminismCommand, ExplainCommand, ExploreCommand, ExportHistory, FuzzCommand, MergeCommand, PlanCommand,
+    PlanFile, PrintPlanCommand, ReplayCommand, SearchCommand, ShrinkArgs, StepsCommand, TimelineCommand,
+    TracesCommand, to_exit_code,
 };
 
-use crate::active_mutant::ActiveMutant;
+use self::bug::{BugChoice, select_mutant};
+use crate::plan::Plan;
 use crate::scope::PlanScope;
 use crate::simulation::{Simulation, SimulationMode};
 
@@ -39,7 +42,7 @@ struct Arguments {
 enum SimCommand {
     /// Writes a commented scenario to start from.
     New(new::NewOptions),
-    /// Runs a plan, on real processes unless `--world` selects a simulated mode.
+    /// Runs a plan, on real processes unless `--world` or its `mode` selects a simulated mode.
     Run(run::RunOptions),
     /// Runs many seeds, with generated plans or one scenario, and prints the command that reproduces each failure.
     Fuzz(WithMode<FuzzCommand>),
@@ -51,6 +54,8 @@ enum SimCommand {
     Coverage(WithMode<coverage::CoverageOptions>),
     /// Combines the output of `fuzz --json` from several machines.
     Merge(MergeCommand),
+    /// Prints the plan of a seed as a scenario, without running it.
+    Plan(WithMode<PrintPlanCommand>),
     /// Replays a seed or a plan, and prints its timeline and the events that led to a failure.
     Replay(WithMode<ReplayCommand>),
     /// Serves the debugger on loopback, with controls that add faults and operations to a run in core mode.
@@ -93,17 +98,32 @@ enum SimCommand {
 struct WithMode<A: Args> {
     #[command(flatten)]
     what: A,
-    /// The simulation mode.
-    #[arg(long, value_enum, default_value = "core")]
-    world: SimulationMode,
-    /// Enables this mutant (a deliberate bug); `mutants --list` lists the names.
-    #[arg(long = "bug", value_name = "NAME")]
-    planted: Option<ActiveMutant>,
+    /// The simulation mode. The default is the `mode` of the plan's file, or else core.
+    #[arg(long, value_enum)]
+    world: Option<SimulationMode>,
+    /// Enables this mutant (a deliberate bug); `mutants --list` lists the names. The default is the mutant that the
+    /// plan's file records, which `none` disables.
+    #[arg(long, value_name = "NAME")]
+    bug: Option<BugChoice>,
 }
 
 impl<A: Args> WithMode<A> {
+    /// The simulation that the options select. The plan supplies their defaults.
+    fn simulation(&self, plan: Option<&Plan>) -> Result<Simulation> {
+        let mode = self.world.or(plan.and_then(|plan| plan.mode)).unwrap_or_default();
+        Ok(mode.with_mutant(select_mutant(self.bug, plan)?))
+    }
+
     fn run(&self, run: impl FnOnce(&A, &Simulation) -> Result<CommandStatus>) -> Result<CommandStatus> {
-        run(&self.what, &self.world.with_mutant(self.planted))
+        run(&self.what, &self.simulation(None)?)
+    }
+}
+
+impl<A: Args + PlanCommand> WithMode<A> {
+    /// Runs a command whose plan may come from a file.
+    fn run_plan(&self, run: impl FnOnce(&A, &Simulation) -> Result<CommandStatus>) -> Result<CommandStatus> {
+        let plan: Option<Plan> = self.what.plan_file().map(PlanFile::read).transpose()?;
+        run(&self.what, &self.simulation(plan.as_ref())?)
     }
 }
 
@@ -113,18 +133,19 @@ pub fn main() -> ExitCode {
     let done = match arguments.verb {
         SimCommand::New(options) => new::write_scenario(&options),
         SimCommand::Run(run) => run::run(&run),
-        SimCommand::Fuzz(fuzz) => fuzz.run(FuzzCommand::run_and_confirm),
-        SimCommand::Search(search) => search.run(SearchCommand::run_and_confirm),
+        SimCommand::Fuzz(fuzz) => fuzz.run_plan(FuzzCommand::run_and_confirm),
+        SimCommand::Search(search) => search.run_plan(SearchCommand::run_and_confirm),
         SimCommand::Explore(explore) => explore.run(ExploreCommand::run::<Simulation, PlanScope>),
         SimCommand::Coverage(options) => options.run(coverage::coverage),
         SimCommand::Merge(merge) => merge.run(),
-        SimCommand::Replay(replay) => replay.run(ReplayCommand::run),
+        SimCommand::Plan(plan) => plan.run_plan(PrintPlanCommand::run),
+        SimCommand::Replay(replay) => replay.run_plan(ReplayCommand::run),
         SimCommand::Lab(options) => lab::run(&options),
-        SimCommand::Timeline(timeline) => timeline.run(TimelineCommand::run),
-        SimCommand::History(history) => history.run(ExportHistory::run),
+        SimCommand::Timeline(timeline) => timeline.run_plan(TimelineCommand::run),
+        SimCommand::History(history) => history.run_plan(ExportHistory::run),
         SimCommand::Recording(arguments) => recording::recording(&arguments),
-        SimCommand::Explain(explain) => explain.run(ExplainCommand::run),
-        SimCommand::Shrink(shrink) => shrink.run(ShrinkArgs::run),
+        SimCommand::Explain(explain) => explain.run_plan(ExplainCommand::run),
+        SimCommand::Shrink(shrink) => shrink.run_plan(ShrinkArgs::run),
         SimCommand::Compare(compare) => compare::compare(&compare),
         SimCommand::Determinism(determinism) => determinism.run(DeterminismCommand::run),
         SimCommand::Traces(traces) => traces.run(TracesCommand::run),

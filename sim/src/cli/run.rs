@@ -8,34 +8,36 @@ use std::time::Instant;
 
 use anyhow::{Result, bail};
 use clap::{Args, ValueEnum};
-use symbolon_engine::cli::{UsageError, read_text};
+use symbolon_engine::World as _;
+use symbolon_engine::cli::{UsageError, note_difference, read_text};
 use symbolon_engine::report::skipped;
-use symbolon_engine::seed_runner::{replay_file, resolve_names};
+use symbolon_engine::seed_runner::{replay_plan_file, resolve_names};
 
 use super::CommandStatus;
-use crate::active_mutant::ActiveMutant;
+use super::bug::{BugChoice, select_mutant};
 use crate::modes::live::PortSelection;
-use crate::modes::{UnsupportedPlan, core_mode, turmoil_mode};
+use crate::modes::{self, UnsupportedPlan, core_mode, turmoil_mode};
 use crate::numbers::milliseconds;
 use crate::plan::Plan;
 use crate::report::{EntryRecord, FailureRecord, RunReport, SimulationRecord, TerminalReport, out, print_note};
 use crate::runner::phases;
-use crate::simulation;
+use crate::simulation::{Simulation, SimulationMode, mode_warnings};
 
 /// The plan to run, and where.
 #[derive(Args)]
 pub(crate) struct RunOptions {
     /// The scenario file, such as scenarios/demo.toml.
     file: PathBuf,
-    /// The mode in which the plan runs.
-    #[arg(long, value_enum, default_value = "live")]
-    world: ModeChoice,
+    /// The mode in which the plan runs. The default is its `mode`, or else live.
+    #[arg(long, value_enum)]
+    world: Option<ModeChoice>,
     /// Overrides the plan's seed, which determines latencies, losses and all other random choices.
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
-    /// Enables this mutant (simulated modes only); `mutants --list` lists the names.
-    #[arg(long = "bug", value_name = "NAME")]
-    planted: Option<ActiveMutant>,
+    /// Enables this mutant (simulated modes only); `mutants --list` lists the names. The default is the mutant that
+    /// the file records, which `none` disables.
+    #[arg(long, value_name = "NAME")]
+    bug: Option<BugChoice>,
     /// Uses the `short` duration of each `traffic` step (live mode only).
     #[arg(long)]
     short: bool,
@@ -64,43 +66,51 @@ enum ModeChoice {
 pub(super) fn run(arguments: &RunOptions) -> Result<CommandStatus> {
     let file = arguments.file.display().to_string();
     let mut plan = Plan::parse(&file, &read_text(&arguments.file)?).map_err(|error| UsageError(error.to_string()))?;
-    plan.warnings(&file).iter().for_each(|warning| print_note(warning));
     plan.seed = arguments.seed.unwrap_or(plan.seed);
-    let cannot = match arguments.world {
-        ModeChoice::Core => core_mode::find_unsupported(&plan),
-        ModeChoice::Turmoil => turmoil_mode::find_unsupported(&plan),
-        ModeChoice::Live => crate::modes::live::find_unsupported(&plan),
+    let mutant = select_mutant(arguments.bug, Some(&plan))?;
+    let mode = match arguments.world {
+        Some(ModeChoice::Core) => Some(SimulationMode::Core),
+        Some(ModeChoice::Turmoil) => Some(SimulationMode::Turmoil),
+        Some(ModeChoice::Live) => None,
+        None => plan.mode,
     };
-    if let Some(UnsupportedPlan { line, problem }) = cannot {
-        bail!(UsageError(format!("{file}:{line}: {problem}")));
-    }
-    match arguments.world {
-        ModeChoice::Core | ModeChoice::Turmoil if arguments.interactive => {
-            bail!(UsageError("--interactive requires live mode; use --world live".into()))
+
+    let Some(simulation) = mode.map(|mode| mode.with_mutant(mutant)) else {
+        if let Some(UnsupportedPlan { line, problem }) = modes::live::find_unsupported(&plan) {
+            bail!(UsageError(format!("{file}:{line}: {problem}")));
         }
-        ModeChoice::Core => run_simulated(arguments, &file, &plan, simulation::SimulationMode::Core),
-        ModeChoice::Turmoil => run_simulated(arguments, &file, &plan, simulation::SimulationMode::Turmoil),
-        ModeChoice::Live if arguments.planted.is_some() => {
-            bail!(UsageError("--bug works only in simulation; select a simulated mode with --world".into()))
+        if mutant.is_some() {
+            bail!(UsageError(
+                "--bug works only in simulation; select a simulated mode with --world, or add `--bug none`".into()
+            ));
         }
-        ModeChoice::Live => live::run(arguments, &file, &plan),
+
+        let warnings = mode_warnings(&file, &plan, "live", &modes::live::ignored_keys(&plan));
+        warnings.iter().chain(&plan.warnings(&file)).for_each(|warning| print_note(warning));
+        return live::run(arguments, &file, &plan);
+    };
+
+    if let Some(problem) = simulation.unsupported(&file, &plan) {
+        bail!(UsageError(problem));
     }
+    if arguments.interactive {
+        bail!(UsageError("--interactive requires live mode; use --world live".into()));
+    }
+    simulation.warnings(&file, &plan).iter().for_each(|warning| print_note(warning));
+    run_simulated(arguments, &file, &plan, simulation)
 }
 
 /// Runs the plan in a simulated mode, and then prints each step with its simulated time.
-fn run_simulated(
-    arguments: &RunOptions,
-    file: &str,
-    plan: &Plan,
-    world: simulation::SimulationMode,
-) -> Result<CommandStatus> {
+fn run_simulated(arguments: &RunOptions, file: &str, plan: &Plan, simulation: Simulation) -> Result<CommandStatus> {
     let screen = TerminalReport::new(arguments.json);
-    let (begin, simulation) = (Instant::now(), world.with_mutant(arguments.planted));
+    let begin = Instant::now();
+    let Simulation { world, planted } = simulation;
     let mut verdict = match world {
-        simulation::SimulationMode::Core => core_mode::run_with_mutant(plan, arguments.planted),
-        simulation::SimulationMode::Turmoil => turmoil_mode::run_with_mutant(plan, arguments.planted).verdict,
+        SimulationMode::Core => core_mode::run_with_mutant(plan, planted),
+        SimulationMode::Turmoil => turmoil_mode::run_with_mutant(plan, planted).verdict,
     };
     verdict.failure = verdict.failure.map(|failure| resolve_names(&simulation, plan, failure));
+    note_difference(plan, verdict.failure.as_ref());
     let record = RunReport {
         pass: verdict.failure.is_none(),
         elapsed_ms: milliseconds(begin.elapsed()),
@@ -124,7 +134,7 @@ fn run_simulated(
     folded.iter().for_each(|folded| screen.print_line(&format!("\n    {folded}")));
     screen.print_result(&record);
     if !record.pass {
-        let command = replay_file(&simulation, &arguments.file, arguments.seed);
+        let command = replay_plan_file(&simulation, plan, &arguments.file, arguments.seed);
         screen.print_line(&format!("  To see the events that led to the failure:\n  {command}\n"));
     }
     if arguments.json {

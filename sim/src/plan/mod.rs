@@ -23,8 +23,9 @@ mod write;
 
 use std::collections::BTreeMap;
 
+use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
-pub use symbolon_engine::{ClockShift, KeyedRng, Span};
+pub use symbolon_engine::{ClockShift, FailureRecord, KeyedRng, Span};
 
 pub use action::StepAction;
 pub use anchor::{Anchor, AnchorEvent};
@@ -62,6 +63,9 @@ pub struct Plan {
     pub version: u32,
     /// A short description of the scenario and the guarantee that it tests.
     pub story: String,
+    /// The mode in which the plan runs, unless `--world` selects another.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mode: Option<SimulationMode>,
     /// The seed for all random choices during the run, such as message latencies.
     #[serde(default)]
     pub seed: u64,
@@ -130,9 +134,23 @@ pub struct Plan {
     /// The statement of the manual that the plan checks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub promise: Option<Promise>,
+    /// How the plan failed when it was saved.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failure: Option<FailureRecord>,
     /// The steps and expectations, in the order of the file.
     #[serde(skip)]
     pub acts: Vec<PlanEntry>,
+}
+
+/// A simulation mode that is fast enough to run many seeds.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
+#[serde(rename_all = "lowercase")]
+pub enum SimulationMode {
+    /// The state machine alone, with simulated network, disks and clocks.
+    #[default]
+    Core,
+    /// The production node on a simulated network.
+    Turmoil,
 }
 
 /// Whether the nodes are a cluster at the beginning.
@@ -173,6 +191,7 @@ impl Plan {
         Plan {
             version: VERSION,
             story: String::new(),
+            mode: None,
             seed: 0,
             forgiving: false,
             patterns: false,
@@ -197,6 +216,7 @@ impl Plan {
             faults: FaultProfile::default(),
             clocks: BTreeMap::new(),
             promise: None,
+            failure: None,
             acts: Vec::new(),
         }
     }

@@ -5,6 +5,7 @@ use symbolon_engine::World;
 use super::PlanScope;
 use super::plans::{self, PROBE_DELAY_MS};
 use super::targets::stops_process;
+use crate::modes::core_mode;
 use crate::plan::action::ActionKind;
 use crate::plan::read::line_of_key;
 use crate::plan::read::scope::{FaultEntry, Limits, Onset, Operation, ScopeFile};
@@ -122,6 +123,11 @@ impl Source<'_> {
             validate_plan(self.file, self.text, &ordered).map_err(|error| error.to_string())?;
 
             world.unsupported(self.file, &plan).map_or(Ok(()), Err)?;
+            if world.world == SimulationMode::Core
+                && let Some(key) = core_mode::ignored_keys(&plan).first()
+            {
+                return Err(self.error_at_key(key, &format!("`{key}` requires turmoil mode; add `--world turmoil`")));
+            }
             faults.iter().try_for_each(|fault| self.check_operation_can_run(operation, fault))?;
 
             plan.story.clear();

@@ -6,7 +6,7 @@ mod summary;
 
 use std::ops::Range;
 
-use symbolon_engine::{Failure, RunMode};
+use symbolon_engine::{Failure, FailureRecord, RunMode};
 
 use crate::generators::splice_promise;
 use crate::modes::{core_mode, turmoil_mode};
@@ -21,6 +21,14 @@ impl symbolon_engine::Plan for Plan {
 
     fn text(&self) -> String {
         self.to_toml()
+    }
+
+    fn recorded_failure(&self) -> Option<&FailureRecord> {
+        self.failure.as_ref()
+    }
+
+    fn record_failure(&mut self, record: FailureRecord) {
+        self.failure = Some(record);
     }
 
     fn story(&self) -> &str {
@@ -145,7 +153,7 @@ impl symbolon_engine::Plan for Plan {
 
     fn reseed(&mut self, seed: u64) {
         match splice_promise(self, seed, self.promise.as_ref().is_some_and(|promise| promise.turmoil_only)) {
-            Some(spliced) => *self = spliced,
+            Some(spliced) => *self = Plan { mode: self.mode, ..spliced },
             None => self.seed = seed,
         }
     }

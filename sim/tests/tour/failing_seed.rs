@@ -50,7 +50,7 @@ fn shrunk_readme_seed_needs_both_its_partition_and_its_bug() {
         let report = String::from_utf8_lossy(&output.stdout);
         assert_eq!(output.status.code(), Some(1), "{mode}");
         assert!(report.contains("discarded by the sender") && !report.contains("lost message"), "{report}");
-        assert_eq!(exit_code(&["replay", &file, "--world", mode]), Some(0), "{mode}");
+        assert_eq!(exit_code(&["replay", &file, "--world", mode, "--bug", "none"]), Some(0), "{mode}");
     }
 
     plan.acts

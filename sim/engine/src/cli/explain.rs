@@ -7,7 +7,7 @@ use clap::Args;
 use clap::builder::RangedU64ValueParser;
 
 use super::CommandStatus;
-use super::source::{NO_FAILURE, PlanSelection};
+use super::source::{NO_FAILURE, PlanCommand, PlanFile, PlanSelection, note_difference};
 use crate::explain::{ExplainBudget, Explanation, ReseedPoint, explain};
 use crate::report::{describe, out};
 use crate::seed_runner::without_panic_output;
@@ -32,6 +32,12 @@ pub struct ExplainCommand {
     salts: u64,
 }
 
+impl PlanCommand for ExplainCommand {
+    fn plan_file(&self) -> Option<&PlanFile> {
+        self.plan.file()
+    }
+}
+
 impl ExplainCommand {
     /// Repeats the plan in this world, and prints the moment at which its failure became certain.
     pub fn run(&self, world: &impl World) -> Result<CommandStatus> {
@@ -39,11 +45,13 @@ impl ExplainCommand {
         let budget = ExplainBudget { points: self.points, salts: self.salts };
         let mut out = out();
         let Some(explanation) = without_panic_output(|| explain(world, &plan, budget)) else {
+            note_difference(&plan, None);
             writeln!(out, "{NO_FAILURE}")?;
             return Ok(CommandStatus::Well);
         };
+        note_difference(&plan, Some(&explanation.failure));
         let failure = explanation.failure.clone().with_plan_names(&explanation.history);
-        writeln!(out, "{}\n{}\n", self.plan.replay_command(world), failure.describe(plan.nodes()))?;
+        writeln!(out, "{}\n{}\n", self.plan.replay_command(world, &plan), failure.describe(plan.nodes()))?;
         print_failure_rates(&mut out, &explanation)?;
         print_critical_interval(&mut out, &explanation)?;
         writeln!(out, "\nEvents that led to the failure")?;

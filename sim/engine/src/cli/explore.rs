@@ -16,8 +16,7 @@ use super::{CommandStatus, UsageError, read_text};
 use crate::failure::Failure;
 use crate::report::{out, print_note};
 use crate::scope::{PlanResult, Results, Scope, run_plans};
-use crate::seed_runner::{Interrupt, Shard, replay_file};
-use crate::shrink::replayable_text;
+use crate::seed_runner::{Interrupt, Shard, failure_text, replay_saved_failure};
 use crate::world::{Plan, World};
 
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
@@ -73,7 +72,7 @@ impl ExploreCommand {
             files.push(ScopeFile { path, name, text, scope });
         }
         if let Some(number) = self.plan {
-            return print_plan::<W>(&files, number);
+            return print_plan(world, &files, number);
         }
 
         let interrupt = Interrupt::listen()?;
@@ -153,11 +152,11 @@ impl ExploreCommand {
         writeln!(out(), "plan {name}: {}", failure.describe(plan.nodes()))?;
 
         let path = self.keep.join(format!("{name}-{}.toml", failure.check));
-        let text = replayable_text(plan).map_err(anyhow::Error::msg)?;
+        let text = failure_text(world, plan, failure).map_err(anyhow::Error::msg)?;
         fs::create_dir_all(&self.keep)
             .and_then(|()| fs::write(&path, text))
             .with_context(|| format!("cannot save {}; choose another directory with --keep", path.display()))?;
-        Ok(writeln!(out(), "  {}", replay_file(world, &path, None))?)
+        Ok(writeln!(out(), "  {}", replay_saved_failure(world, &path))?)
     }
 }
 
@@ -170,7 +169,7 @@ fn fingerprint(world: &impl World, scope: &str) -> Result<String> {
     Ok(hasher.finalize().to_hex()[..16].to_owned())
 }
 
-fn print_plan<W: World>(files: &[ScopeFile<'_, impl Scope<W>>], number: u64) -> Result<CommandStatus> {
+fn print_plan<W: World>(world: &W, files: &[ScopeFile<'_, impl Scope<W>>], number: u64) -> Result<CommandStatus> {
     let [ScopeFile { path, scope, .. }] = files else {
         return Err(UsageError("--plan requires exactly one scope file".into()).into());
     };
@@ -179,7 +178,9 @@ fn print_plan<W: World>(files: &[ScopeFile<'_, impl Scope<W>>], number: u64) -> 
         UsageError(format!("{} has no plan {number}; choose a number below {count}", path.display()))
     })?;
 
-    write!(out(), "{}", scope.plan(&case).text())?;
+    let mut plan = scope.plan(&case);
+    world.adopt(&mut plan);
+    write!(out(), "{}", plan.text())?;
     Ok(CommandStatus::Well)
 }
 

@@ -9,7 +9,8 @@ use anyhow::Result;
 use clap::Args;
 
 use super::shrink::{ShrinkOptions, parse_budget};
-use super::{CommandStatus, UsageError, enforce_minimums, read_text, require_all_reproduced};
+use super::source::{PlanCommand, PlanFile};
+use super::{CommandStatus, UsageError, enforce_minimums, require_all_reproduced};
 use crate::report::{out, print_note};
 use crate::seed_runner::{
     Confirmation, FailedSeed, Header, Interrupt, Minimums, OutputLine, Progress, RunnerConfig, SavedPlan, Scenario,
@@ -26,7 +27,7 @@ const MAX_JOBS: usize = 1024;
 pub struct FuzzCommand {
     /// A scenario to run with each seed, such as plan.toml. Without it, each seed generates a plan.
     #[arg(value_name = "FILE")]
-    scenario: Option<PathBuf>,
+    scenario: Option<PlanFile>,
     /// The range of seeds, written as `A..B`. B is excluded.
     #[arg(long, default_value = "0..1000")]
     seeds: Seeds,
@@ -43,7 +44,7 @@ pub struct FuzzCommand {
     #[arg(long, value_name = "MAX", default_value = "10", value_parser = clap::value_parser!(u64).range(1..))]
     failures: u64,
     /// Shrinks the plan of each failing seed, and writes it to this directory as SEED-CHECK.toml, or as
-    /// SCENARIO-SEED-CHECK.toml for a scenario.
+    /// SCENARIO-SEED-CHECK.toml for a scenario. The full plan is written beside it, with the extension .full.toml.
     #[arg(long, value_name = "DIR")]
     keep: Option<PathBuf>,
     #[command(flatten)]
@@ -61,6 +62,12 @@ pub struct FuzzCommand {
 pub(super) fn parse_jobs(text: &str) -> Result<NonZeroUsize, String> {
     let jobs = text.parse().ok().filter(|jobs: &NonZeroUsize| jobs.get() <= MAX_JOBS);
     jobs.ok_or_else(|| format!("the number of threads must be between 1 and {MAX_JOBS}"))
+}
+
+impl PlanCommand for FuzzCommand {
+    fn plan_file(&self) -> Option<&PlanFile> {
+        self.scenario.as_ref()
+    }
 }
 
 impl FuzzCommand {
@@ -83,7 +90,7 @@ impl FuzzCommand {
             return Err(UsageError(format!("unknown invariant `{name}`; use a name from the summary of `fuzz`")));
         }
 
-        let read = |file: &PathBuf| Scenario::new(world, file, read_text(file)?).map_err(UsageError);
+        let read = |file: &PlanFile| Scenario::new(world, &file.path, file.text()?).map_err(UsageError);
         let scenario = self.scenario.as_ref().map(read).transpose()?;
         if let Some(dir) = &self.keep {
             std::fs::create_dir_all(dir).map_err(|error| UsageError(format!("{}: {error}", dir.display())))?;

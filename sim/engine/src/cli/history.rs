@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result};
 use clap::Args;
 
-use super::source::{PlanSelection, PlanSource};
+use super::source::{PlanCommand, PlanFile, PlanSelection, PlanSource};
 use super::{CommandStatus, UsageError};
 use crate::history::{Format, export};
 use crate::report::{out, print_note};
@@ -39,6 +39,12 @@ pub struct ExportHistory {
     /// The file format. The default is `jepsen` if `--out` ends in `.edn`, and otherwise `porcupine`.
     #[arg(long, value_enum)]
     format: Option<Format>,
+}
+
+impl PlanCommand for ExportHistory {
+    fn plan_file(&self) -> Option<&PlanFile> {
+        self.plan.as_ref()?.file()
+    }
 }
 
 impl ExportHistory {

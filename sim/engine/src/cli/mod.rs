@@ -14,6 +14,7 @@ mod explore;
 mod fuzz;
 mod history;
 mod merge;
+mod plan;
 mod replay;
 mod search;
 mod shrink;
@@ -31,14 +32,15 @@ pub use explore::ExploreCommand;
 pub use fuzz::FuzzCommand;
 pub use history::ExportHistory;
 pub use merge::MergeCommand;
+pub use plan::PrintPlanCommand;
 pub use replay::{ReplayCommand, TimelineCommand};
 pub use search::SearchCommand;
 pub use shrink::{ShrinkArgs, ShrinkOptions};
-pub use source::{PlanSource, read_text};
+pub use source::{PlanCommand, PlanFile, PlanSource, note_difference, read_text};
 
 use crate::report::{is_output_closed, print_note};
-use crate::seed_runner::{FailedSeed, INTERRUPTED, Minimums, RunTotals};
-use crate::world::World;
+use crate::seed_runner::{FailedSeed, INTERRUPTED, Minimums, NO_BUG, RunTotals};
+use crate::world::{Plan as _, World};
 
 /// How a command ended.
 pub enum CommandStatus {
@@ -104,7 +106,8 @@ pub fn to_exit_code(program: &str, result: Result<CommandStatus>) -> ExitCode {
 struct Arguments {
     #[command(subcommand)]
     verb: EngineCommand,
-    /// Enables this mutant (a deliberate bug); `bugs --list` lists the names.
+    /// Enables this mutant (a deliberate bug); `bugs --list` lists the names. The default is the mutant that the
+    /// plan's file records, which `none` disables.
     #[arg(long, global = true, value_name = "NAME")]
     bug: Option<String>,
 }
@@ -117,6 +120,8 @@ enum EngineCommand {
     Search(SearchCommand),
     /// Combines the output of `fuzz --json` from several machines.
     Merge(MergeCommand),
+    /// Prints the plan of a seed, without running it.
+    Plan(PrintPlanCommand),
     /// Replays a seed or a plan, and prints its timeline and the events that led to a failure.
     Replay(ReplayCommand),
     /// Prints only the timeline of a seed or a plan. Nodes with the same letter have the same state.
@@ -139,22 +144,53 @@ enum EngineCommand {
     Bugs(MutantsCommand),
 }
 
+impl PlanCommand for EngineCommand {
+    fn plan_file(&self) -> Option<&PlanFile> {
+        match self {
+            EngineCommand::Fuzz(command) => command.plan_file(),
+            EngineCommand::Search(command) => command.plan_file(),
+            EngineCommand::Plan(command) => command.plan_file(),
+            EngineCommand::Replay(command) => command.plan_file(),
+            EngineCommand::Timeline(command) => command.plan_file(),
+            EngineCommand::History(command) => command.plan_file(),
+            EngineCommand::Explain(command) => command.plan_file(),
+            EngineCommand::Shrink(command) => command.plan_file(),
+            EngineCommand::Merge(_)
+            | EngineCommand::Determinism(_)
+            | EngineCommand::Traces(_)
+            | EngineCommand::Steps(_)
+            | EngineCommand::Bugs(_) => None,
+        }
+    }
+}
+
+impl Arguments {
+    /// The world with the mutant that the command line selects, or else with the one that the plan's file records.
+    fn select_world<W: World>(&self, world: &W) -> Result<W, UsageError> {
+        let plan: Option<W::Plan> = self.verb.plan_file().map(PlanFile::read).transpose()?;
+        let recorded = plan.as_ref().and_then(|plan| plan.recorded_failure()?.bug.as_deref());
+        let bug = self.bug.as_deref().or(recorded).filter(|bug| *bug != NO_BUG);
+
+        world.with_bug(bug).ok_or_else(|| {
+            UsageError(format!("unknown mutant {:?}; `bugs --list` lists the valid names", bug.unwrap_or_default()))
+        })
+    }
+}
+
 /// Reads the command line, runs the command in this world, and returns its exit code.
 ///
 /// `fuzz`, `search` and `determinism` start this program again with other arguments, so call this from the program's `main`.
 pub fn main(world: &impl World) -> ExitCode {
     let arguments = Arguments::parse();
-    let Some(world) = world.with_bug(arguments.bug.as_deref()) else {
-        let problem = UsageError(format!(
-            "unknown mutant {:?}; `bugs --list` lists the valid names",
-            arguments.bug.unwrap_or_default()
-        ));
-        return to_exit_code(world.program(), Err(problem.into()));
+    let world = match arguments.select_world(world) {
+        Ok(world) => world,
+        Err(problem) => return to_exit_code(world.program(), Err(problem.into())),
     };
     let result = match arguments.verb {
         EngineCommand::Fuzz(fuzz) => fuzz.run_and_confirm(&world),
         EngineCommand::Search(search) => search.run_and_confirm(&world),
         EngineCommand::Merge(merge) => merge.run(),
+        EngineCommand::Plan(plan) => plan.run(&world),
         EngineCommand::Replay(replay) => replay.run(&world),
         EngineCommand::Timeline(timeline) => timeline.run(&world),
         EngineCommand::History(history) => history.run(&world),

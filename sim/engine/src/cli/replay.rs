@@ -8,7 +8,7 @@ use anyhow::{Context as _, Result};
 use clap::Args;
 
 use super::CommandStatus;
-use super::source::PlanSelection;
+use super::source::{PlanCommand, PlanFile, PlanSelection, difference_from_record, note_difference};
 use crate::debugger;
 use crate::history::{DeliveryOutcome, History, HistoryEvent, LossReason};
 use crate::report::describe::longest_convergence;
@@ -51,6 +51,12 @@ pub struct TimelineCommand {
     all: bool,
 }
 
+impl PlanCommand for ReplayCommand {
+    fn plan_file(&self) -> Option<&PlanFile> {
+        self.which.plan.file()
+    }
+}
+
 impl ReplayCommand {
     /// Runs the plan in this world, and reports the run.
     pub fn run(&self, world: &impl World) -> Result<CommandStatus> {
@@ -64,7 +70,7 @@ impl ReplayCommand {
         self.which.plan.print_warnings(&run.warnings);
         let (verdict, explanation) = (&run.verdict, &run.story);
         let history = verdict.history.as_deref().context("the run did not record a history")?;
-        let line = self.which.plan.replay_command(world);
+        let line = self.which.plan.replay_command(world, &plan);
         if let Some(file) = &self.html {
             let page = debugger::render_page(world, &plan, &run, &line);
             std::fs::write(file, page).with_context(|| file.display().to_string())?;
@@ -111,14 +117,15 @@ impl ReplayCommand {
 
     /// Runs the plan exactly as `fuzz` does, where a panic is a failure too, and prints the outcome as JSON.
     fn print_outcome(&self, world: &impl World) -> Result<CommandStatus> {
-        let run = match self.which.plan.generating_seed() {
-            Some(seed) => without_panic_output(|| run_one(world, seed)),
+        let outcome = match self.which.plan.generating_seed() {
+            Some(seed) => ReplayOutcome::from_run(&without_panic_output(|| run_one(world, seed))),
             None => {
                 let plan = self.which.plan.read(world)?;
-                without_panic_output(|| run_plan(world, 0, || plan))
+                let run = without_panic_output(|| run_plan(world, 0, || plan.clone()));
+                let differs_from_record = difference_from_record(&plan, run.verdict.failure.as_ref());
+                ReplayOutcome { differs_from_record, ..ReplayOutcome::from_run(&run) }
             }
         };
-        let outcome = ReplayOutcome::from_run(&run);
         writeln!(out(), "{}", serde_json::to_string(&outcome)?)?;
         Ok(if outcome.pass { CommandStatus::Well } else { CommandStatus::Badly })
     }
@@ -190,6 +197,9 @@ fn print_verdict(
     let [calls, frames, events] = [(calls, "call"), (delivered, "frame"), (events, "event")]
         .map(|(count, noun)| format!("{count} {noun}{}", if count == 1 { "" } else { "s" }));
     writeln!(out, "\n{calls}, {frames} delivered, {events}\ntrace {hash}")?;
+    if let Some(difference) = difference_from_record(plan, verdict.failure.as_ref()) {
+        writeln!(out, "{difference}")?;
+    }
     if let Some(failure) = verdict.failure.clone() {
         writeln!(out, "FAIL {}", failure.with_plan_names(history).describe(plan.nodes()))?;
         return Ok(CommandStatus::Badly);
@@ -203,6 +213,12 @@ fn print_verdict(
     Ok(CommandStatus::Well)
 }
 
+impl PlanCommand for TimelineCommand {
+    fn plan_file(&self) -> Option<&PlanFile> {
+        self.plan.file()
+    }
+}
+
 impl TimelineCommand {
     fn detail_level(&self) -> DetailLevel {
         match (self.brief, self.all) {
@@ -214,7 +230,9 @@ impl TimelineCommand {
 
     /// Runs the plan in this world, and prints its timeline.
     pub fn run(&self, world: &impl World) -> Result<CommandStatus> {
-        let verdict = world.run(&self.plan.read(world)?, RunMode::WithHistory);
+        let plan = self.plan.read(world)?;
+        let verdict = world.run(&plan, RunMode::WithHistory);
+        note_difference(&plan, verdict.failure.as_ref());
         if let Some(history) = &verdict.history {
             write!(out(), "{}", timeline(history, self.detail_level()))?;
         }

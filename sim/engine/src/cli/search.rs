@@ -10,23 +10,23 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Error, Result};
 use clap::{Args, value_parser};
 use serde::Serialize;
 
 use super::fuzz::parse_jobs;
 use super::shrink::{ShrinkOptions, parse_budget};
-use super::{CommandStatus, NotReproduced, UsageError, read_text};
+use super::source::{PlanCommand, PlanFile};
+use super::{CommandStatus, NotReproduced, UsageError};
 use crate::failure::describe_failure;
 use crate::mutant_search::thread_cpu_time;
 use crate::report::{out, print_note};
 use crate::rng::KeyedRng;
 use crate::search::Explorer;
 use crate::seed_runner::{
-    Confirmation, Interrupt, Run, RunTotals, Scenario, confirm_file, count, describe_runs, replay_file, run_plan,
-    without_panic_output,
+    Confirmation, Interrupt, Run, RunTotals, Scenario, confirm_file, count, describe_runs, failure_text,
+    full_plan_file, replay_saved_failure, run_plan, shrink_safely, without_panic_output, write_failure,
 };
-use crate::shrink::{ShrinkLimits, shrink};
 use crate::span::Span;
 use crate::world::{Plan, Verdict, World};
 
@@ -40,7 +40,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 pub struct SearchCommand {
     /// A scenario to search around, such as plan.toml. Without it, the search starts from generated plans.
     #[arg(value_name = "FILE")]
-    scenario: Option<PathBuf>,
+    scenario: Option<PlanFile>,
     /// The seed of the search. With one job, the same seed gives the same sequence of plans.
     #[arg(long, value_name = "SEED", default_value_t = 0)]
     from: u64,
@@ -56,7 +56,7 @@ pub struct SearchCommand {
     /// Stops after this many different invariants have failed. Only the first failure of each is saved.
     #[arg(long, value_name = "MAX", default_value_t = 1, value_parser = value_parser!(u64).range(1..))]
     failures: u64,
-    /// The directory for the shrunk plans of failures, which are named CHECK-HASH.toml.
+    /// The directory for the plans of failures: the shrunk CHECK-HASH.toml, and CHECK-HASH.full.toml.
     #[arg(long, value_name = "DIR", default_value = "target/search")]
     keep: PathBuf,
     #[command(flatten)]
@@ -120,6 +120,12 @@ struct SearchState<'a, W> {
     failed_checks: Mutex<BTreeSet<&'static str>>,
 }
 
+impl PlanCommand for SearchCommand {
+    fn plan_file(&self) -> Option<&PlanFile> {
+        self.scenario.as_ref()
+    }
+}
+
 impl SearchCommand {
     /// Searches in this world. It starts no process, so any program or test can call it.
     pub fn run<W: World>(&self, world: &W) -> Result<CommandStatus> {
@@ -133,9 +139,9 @@ impl SearchCommand {
     }
 
     fn run_search<W: World>(&self, world: &W, confirms: bool) -> Result<CommandStatus> {
-        let read = |file: &PathBuf| {
-            let text = read_text(file)?;
-            Scenario::new(world, file, text.clone()).map(|_| text).map_err(UsageError)
+        let read = |file: &PlanFile| {
+            let text = file.text()?;
+            Scenario::new(world, &file.path, text.clone()).map(|_| text).map_err(UsageError)
         };
         let scenario = self.scenario.as_ref().map(read).transpose()?;
         fs::create_dir_all(&self.keep).map_err(|error| UsageError(format!("{}: {error}", self.keep.display())))?;
@@ -211,7 +217,10 @@ impl<W: World> SearchState<'_, W> {
         let from = self.options.from;
         let start = if job == 0 { from } else { KeyedRng::new(from, job).to_u64() };
         let mut explorer = match self.scenario.as_ref().and_then(|text| W::Plan::read("", text).ok()) {
-            Some(scenario) => Explorer::from_scenario(self.world, start, scenario),
+            Some(mut scenario) => {
+                self.world.adopt(&mut scenario);
+                Explorer::from_scenario(self.world, start, scenario)
+            }
             None => Explorer::new(self.world, start),
         };
         while self.try_start_run() {
@@ -245,7 +254,7 @@ impl<W: World> SearchState<'_, W> {
         is_new
     }
 
-    /// Saves the plan of a failed run that took `elapsed`. The plan is written before it is shrunk, so that a second
+    /// Saves the plan of a failed run that took `elapsed`. The full plan is written first, so that a second
     /// Ctrl-C does not lose it. A failure that does not reproduce is not shrunk.
     fn save_failure(
         &self,
@@ -254,25 +263,32 @@ impl<W: World> SearchState<'_, W> {
         verdict: Verdict,
         elapsed: Duration,
     ) -> Result<SavedFailure> {
-        let file =
-            self.options.keep.join(format!("{check}-{:.8}.toml", blake3::hash(plan.text().as_bytes()).to_hex()));
+        let name = format!("{check}-{:.8}.toml", blake3::hash(plan.text().as_bytes()).to_hex());
+        let shrunk_file = self.options.keep.join(name);
+        let mut file = full_plan_file(&shrunk_file);
         let mut run = Run { seed: 0, node: None, verdict };
         let mut confirmation = self.write_and_confirm(&file, &plan, &run, elapsed)?;
-        let (mut plan, mut warnings) = (plan, Vec::new());
-        if !matches!(confirmation, Some(Confirmation::Diverged(_))) {
-            if let Some(shrunk) = shrink_safely(self.world, &plan, self.options.shrink.limits(self.world)) {
-                let limit = shrunk.limit.map_or(String::new(), |limit| format!(" ({limit})"));
-                warnings.push(format!("shrunk from {} to {} steps{limit}", plan.acts(), shrunk.plan.acts()));
-                plan = shrunk.plan;
-            }
+        let mut steps = plan.acts();
+        let mut warnings = Vec::new();
+
+        if !matches!(confirmation, Some(Confirmation::Diverged(_)))
+            && let Some(shrunk) = shrink_safely(self.world, &plan, self.options.shrink.limits(self.world))
+        {
+            let limit = shrunk.limit.map_or(String::new(), |limit| format!(" ({limit})"));
+            warnings.push(format!("shrunk from {steps} to {} steps{limit}", shrunk.plan.acts()));
+
             // The plan as it is read back, so that the failure names the lines of the file.
-            let written = W::Plan::read("", &plan.text()).unwrap_or_else(|_| plan.clone());
+            let text = failure_text(self.world, &shrunk.plan, &shrunk.failure).map_err(Error::msg)?;
+            let written = W::Plan::read("", &text).map_err(Error::msg)?;
             let rerun = run_plan(self.world, 0, || written);
             if rerun.verdict.failure.is_some() {
                 run = rerun;
             }
-            confirmation = self.write_and_confirm(&file, &plan, &run, elapsed)?;
+            file = shrunk_file;
+            steps = shrunk.plan.acts();
+            confirmation = self.write_and_confirm(&file, &shrunk.plan, &run, elapsed)?;
         }
+
         let (reproduced, divergence) = match confirmation {
             Some(Confirmation::Reproduced) => (Some(true), None),
             Some(Confirmation::Diverged(difference)) => (Some(false), Some(difference)),
@@ -289,8 +305,8 @@ impl<W: World> SearchState<'_, W> {
             node: run.node,
             what: failure.what,
             kept: file.display().to_string(),
-            steps: plan.acts(),
-            replay: replay_file(self.world, &file, None),
+            steps,
+            replay: replay_saved_failure(self.world, &file),
             reproduced,
             divergence,
             remarks: warnings,
@@ -305,8 +321,9 @@ impl<W: World> SearchState<'_, W> {
         run: &Run,
         elapsed: Duration,
     ) -> Result<Option<Confirmation>> {
-        fs::write(file, plan.text()).with_context(|| format!("cannot write {}", file.display()))?;
-        Ok(self.confirms_failures.then(|| confirm_file(self.world, file, run, elapsed)))
+        let failure = run.verdict.failure.as_ref().context("the run has failed")?;
+        write_failure(self.world, file, plan, failure).map_err(Error::msg)?;
+        Ok(self.confirms_failures.then(|| confirm_file(file, run, elapsed)))
     }
 
     fn current_totals(&self) -> RunTotals {
@@ -326,7 +343,7 @@ impl<W: World> SearchState<'_, W> {
     fn format_summary(&self, totals: &RunTotals, interrupted: bool) -> String {
         let (runs, failed, passed) = (count(totals.seeds, "run"), totals.failed, totals.seeds - totals.failed);
         let (scenario, plans) = match &self.options.scenario {
-            Some(file) => (format!(" for {}", file.display()), "variation"),
+            Some(file) => (format!(" for {}", file.name()), "variation"),
             None => (String::new(), "generated plan"),
         };
         let (mode, stop_note) = (self.world.name(), if interrupted { "; interrupted" } else { "" });
@@ -356,13 +373,4 @@ impl<W: World> SearchState<'_, W> {
         };
         Ok(writeln!(out(), "{}", serde_json::to_string(&line)?)?)
     }
-}
-
-/// Shrinks a plan. `None` if it does not fail again, or if the simulation panics.
-fn shrink_safely<W: World>(
-    world: &W,
-    plan: &W::Plan,
-    limits: ShrinkLimits,
-) -> Option<crate::shrink::ShrinkResult<W::Plan>> {
-    std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| shrink(world, plan, limits))).ok().flatten()
 }

@@ -3,13 +3,13 @@
 use std::io::Write as _;
 use std::path::PathBuf;
 
-use anyhow::Result;
+use anyhow::{Context as _, Error, Result};
 use clap::Args;
 
-use super::source::{NO_FAILURE, PlanSelection};
+use super::source::{NO_FAILURE, PlanCommand, PlanFile, PlanSelection, note_difference};
 use super::{CommandStatus, UsageError};
 use crate::report::{out, print_note};
-use crate::seed_runner::without_panic_output;
+use crate::seed_runner::{failure_text, full_plan_file, without_panic_output, write_failure};
 use crate::shrink::{ShrinkLimits, ShrinkResult, replayable_text, shrink};
 use crate::span::Span;
 use crate::world::{Plan, RunMode, World};
@@ -19,7 +19,8 @@ use crate::world::{Plan, RunMode, World};
 pub struct ShrinkArgs {
     #[command(flatten)]
     plan: PlanSelection,
-    /// Writes the shrunk plan to this file instead of standard output.
+    /// Writes the shrunk plan to this file instead of standard output. With NAME.toml, the full plan of a seed is
+    /// also written, to NAME.full.toml.
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
     #[command(flatten)]
@@ -48,24 +49,36 @@ pub(super) fn parse_budget(text: &str) -> Result<Span, String> {
         .ok_or_else(|| "expected a whole number followed by ms, s, m, h or d, such as 60s (at most 400d)".into())
 }
 
+impl PlanCommand for ShrinkArgs {
+    fn plan_file(&self) -> Option<&PlanFile> {
+        self.plan.file()
+    }
+}
+
 impl ShrinkArgs {
     /// Shrinks the plan in this world.
     pub fn run<W: World>(&self, world: &W) -> Result<CommandStatus> {
         let plan = self.plan.read(world)?;
         replayable_text(&plan).map_err(UsageError)?;
-        let written = without_panic_output(|| {
-            let shrunk = shrink(world, &plan, self.shrinking.limits(world))?;
-            let text = shrunk.plan.text();
-            Some((summarize(world, &plan, &shrunk, &text), text))
-        });
-        let Some((summary, text)) = written else {
+
+        let Some(shrunk) = without_panic_output(|| shrink(world, &plan, self.shrinking.limits(world))) else {
+            note_difference(&plan, None);
             writeln!(out(), "{NO_FAILURE}")?;
             return Ok(CommandStatus::Well);
         };
-        print_note(&summary);
-        match &self.out {
-            Some(file) => std::fs::write(file, text)?,
-            None => write!(out(), "{text}")?,
+        note_difference(&plan, Some(&shrunk.original_failure));
+        let text = failure_text(world, &shrunk.plan, &shrunk.failure).map_err(Error::msg)?;
+        print_note(&without_panic_output(|| summarize(world, &plan, &shrunk, &text)));
+
+        let Some(file) = &self.out else {
+            write!(out(), "{text}")?;
+            return Ok(CommandStatus::Badly);
+        };
+        std::fs::write(file, text).with_context(|| format!("cannot write {}", file.display()))?;
+
+        // A seed's plan exists in no file yet, and another commit may generate a different one.
+        if self.plan.file().is_none() && file.extension().is_some_and(|extension| extension == "toml") {
+            write_failure(world, &full_plan_file(file), &plan, &shrunk.original_failure).map_err(Error::msg)?;
         }
         Ok(CommandStatus::Badly)
     }

@@ -210,6 +210,7 @@ impl FaultMix {
             nodes,
             until: Span::from_ms(until_ms),
             conditions: self.generate_conditions(rng.at(5)),
+            failure: None,
             steps,
         }
     }

@@ -28,6 +28,9 @@ pub struct ReplayOutcome {
     pub trace: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed: Option<FailedCheck>,
+    /// How the run differs from the failure that the plan's file records.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub differs_from_record: Option<String>,
 }
 
 /// The check that failed in a run.
@@ -63,6 +66,7 @@ impl ReplayOutcome {
             pass: failed.is_none(),
             trace: blake3::Hash::from_bytes(run.verdict.trace).to_string(),
             failed,
+            differs_from_record: None,
         }
     }
 
@@ -93,7 +97,7 @@ pub fn confirm(world: &impl World, scenario: Option<&Scenario>, run: &Run, elaps
     if let Some(changed) = changed() {
         return changed;
     }
-    match replay(world, replay_arguments(scenario, run.seed), elapsed) {
+    match replay([replay_arguments(scenario, run.seed), world.arguments()].concat(), elapsed) {
         // The file may have been edited during the replay, which must not be reported as nondeterminism.
         Ok(replay) => changed().unwrap_or_else(|| ReplayOutcome::from_run(run).compare(&replay)),
         Err(reason) => Confirmation::Unavailable(reason),
@@ -101,14 +105,15 @@ pub fn confirm(world: &impl World, scenario: Option<&Scenario>, run: &Run, elaps
 }
 
 /// Runs this program's `replay` command for the file of a failed run that took `elapsed`, and compares the outcomes.
-pub fn confirm_file(world: &impl World, file: &Path, run: &Run, elapsed: Duration) -> Confirmation {
-    let replay = replay(world, vec![file_argument(file)], elapsed);
+/// The file must select the world by itself.
+pub fn confirm_file(file: &Path, run: &Run, elapsed: Duration) -> Confirmation {
+    let replay = replay(vec![file_argument(file)], elapsed);
     replay.map_or_else(Confirmation::Unavailable, |replay| ReplayOutcome::from_run(run).compare(&replay))
 }
 
 /// Replays the plan that these arguments select in a fresh process.
-fn replay(world: &impl World, selection: Vec<String>, elapsed: Duration) -> Result<ReplayOutcome, String> {
-    let arguments = [vec!["replay".into()], selection, world.arguments(), vec!["--json".into()]];
+fn replay(selection: Vec<String>, elapsed: Duration) -> Result<ReplayOutcome, String> {
+    let arguments = [vec!["replay".into()], selection, vec!["--json".into()]];
     let ended = run_subprocess(&arguments.concat(), TIMEOUT + elapsed * TIMEOUT_FACTOR);
     let (status, output) = ended.map_err(|error| error.to_string())?;
     // The system under test may print lines of its own.

@@ -149,7 +149,9 @@ impl Header {
 /// The command that runs a seed again. If the build is known, a shell comment after the command names it.
 pub fn replay_command(world: &impl World, scenario: Option<&Scenario>, seed: u64) -> String {
     let command = match scenario {
-        Some(scenario) => replay_file(world, &scenario.file, Some(seed)),
+        Some(scenario) => {
+            [&[replay_file(world, &scenario.file, Some(seed))][..], &scenario.overrides].concat().join(" ")
+        }
         None => command_line(world, "replay", &seed.to_string()),
     };
     let build = world.build();

@@ -24,9 +24,9 @@ pub(crate) use json_lines::{FailedSeed, Header, OutputLine, RunTotals, StopReaso
 pub(crate) use merge::{MergedResults, merge, read};
 pub(crate) use progress::Progress;
 pub(crate) use samples::Minimums;
-pub(crate) use save::SavedPlan;
-pub(crate) use scenario::Scenario;
-pub use scenario::replay_file;
+pub(crate) use save::{SavedPlan, failure_text, full_plan_file, shrink_safely, write_failure};
+pub use scenario::{NO_BUG, replay_file, replay_plan_file};
+pub(crate) use scenario::{Scenario, replay_saved_failure};
 pub use seeds::Seeds;
 pub(crate) use seeds::Shard;
 pub use steps::{STEPS_MISSING_TARGET, STEPS_TOTAL};

@@ -23,7 +23,7 @@ pub(crate) use run::run_with_check;
 pub use run::{inspect_plan, run, run_plan, run_with_history, run_with_mutant, run_with_observer, run_with_outcome};
 
 use super::UnsupportedPlan;
-use crate::plan::{Plan, PlanEntry, PlanItem, StepAction};
+use crate::plan::{LinkSetting, Plan, PlanEntry, PlanItem, StepAction};
 use crate::workload::Sequence;
 
 /// The cluster name in core mode.
@@ -41,6 +41,17 @@ pub fn find_unsupported(plan: &Plan) -> Option<UnsupportedPlan> {
         !matches!(action, StepAction::Traffic(_)) && !needs_http(action) && !action.needs_replica_link()
     })
     .or_else(|| plan.acts.iter().find_map(unsupported_expectation))
+}
+
+/// The keys that a plan sets, but that only turmoil mode applies.
+pub fn ignored_keys(plan: &Plan) -> Vec<&'static str> {
+    let keys = [
+        ("sqlite", plan.sqlite),
+        ("real-cryptography", plan.real_cryptography),
+        ("link", plan.link != LinkSetting::None),
+        ("callers.poll-readiness", plan.callers.poll_readiness.is_some()),
+    ];
+    keys.into_iter().filter_map(|(key, is_set)| is_set.then_some(key)).collect()
 }
 
 pub(crate) fn unsupported_expectation(entry: &PlanEntry) -> Option<UnsupportedPlan> {

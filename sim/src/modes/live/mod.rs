@@ -41,4 +41,5 @@ pub use config::{PASSWORD, USER};
 pub use ports::PortSelection;
 pub use run::{ActOutcome, LiveRun};
 pub use support::find_unsupported;
+pub(crate) use support::ignored_keys;
 pub use traffic::{NodeTraffic, Progress};

@@ -53,6 +53,19 @@ pub fn find_unsupported(plan: &Plan) -> Option<UnsupportedPlan> {
     })
 }
 
+/// The keys that a plan sets, but that have no effect on real processes.
+pub(crate) fn ignored_keys(plan: &Plan) -> Vec<&'static str> {
+    let keys = [
+        ("cluster-key", plan.cluster_key),
+        ("late-cluster-key", plan.late_cluster_key),
+        ("faults.commit", plan.faults.commit != FaultProfile::default().commit),
+        ("gossip.commit-timeout", plan.gossip.commit_timeout.is_some()),
+        ("gossip.part-cells", plan.gossip.part_cells.is_some()),
+        ("gossip.thresholds", plan.gossip.thresholds != Default::default()),
+    ];
+    keys.into_iter().filter_map(|(key, is_set)| is_set.then_some(key)).collect()
+}
+
 /// The reason why live mode cannot run an action, if it cannot.
 pub(super) fn unsupported_reason(action: &StepAction) -> Option<String> {
     let reason = match action {

@@ -121,6 +121,7 @@ fn read_settings(table: Spanned<DeTable<'_>>, other_keys: &str) -> Result<Plan, 
         let remedy = match name {
             "step" | "expect" => "list the entry in `setup`, or in an operation's `run`, `probe` or `check`",
             "lenient" | "forgiving" | "promise" => "remove it, so that every plan must perform its operation",
+            "mode" | "failure" => "remove it, and select the mode with `--world`",
             _ => continue,
         };
         return Err(error_at(key.span(), format!("a scope cannot have `{name}`; {remedy}")));

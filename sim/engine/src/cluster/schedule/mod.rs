@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 pub use action::{Action, Trigger};
 pub(super) use validate::{MAX_DRIFT_PPM, MAX_NODES};
 
+use crate::failure::FailureRecord;
 use crate::span::Span;
 use crate::world::Plan;
 
@@ -32,6 +33,9 @@ pub struct Schedule<C> {
     /// The speed and the fault rates of network and disks.
     #[serde(default, rename = "faults")]
     pub conditions: Conditions,
+    /// How the plan failed when it was saved.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failure: Option<FailureRecord>,
     /// The requests and faults.
     #[serde(default = "Vec::new", rename = "step", skip_serializing_if = "Vec::is_empty")]
     pub steps: Vec<ScheduledStep<C>>,
@@ -141,6 +145,14 @@ impl<C: Clone + PartialEq + Serialize + DeserializeOwned + 'static> Plan for Sch
 
     fn text(&self) -> String {
         self.to_toml().unwrap_or_else(|error| format!("# cannot serialize this plan: {error}\n"))
+    }
+
+    fn recorded_failure(&self) -> Option<&FailureRecord> {
+        self.failure.as_ref()
+    }
+
+    fn record_failure(&mut self, record: FailureRecord) {
+        self.failure = Some(record);
     }
 
     fn story(&self) -> &str {
