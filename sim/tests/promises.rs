@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use symbolon_engine::seed_runner::Seeds;
 use symbolon_engine::shrink::{ShrinkLimits, shrink};
 use symbolon_engine::{Plan as _, World};
+use symbolon_sim::generators::choose_promise;
 use symbolon_sim::modes::core_mode;
 use symbolon_sim::plan::{Plan, Promise};
 use symbolon_sim::simulation::SimulationMode;
@@ -136,7 +137,34 @@ fn the_fixed_seeds_run_every_promise() {
     let drawn: BTreeSet<String> = plans.filter_map(|plan| plan.promise?.id).collect();
 
     let undrawn = Vec::from_iter(promises().into_iter().map(|(id, _)| id).filter(|id| !drawn.contains(id)));
-    assert!(undrawn.is_empty(), "no fixed seed runs {undrawn:?}; extend the ranges in .ci/fixed-seeds");
+    assert!(
+        undrawn.is_empty(),
+        "no fixed seed runs {undrawn:?}; give each an unused `fixed-seed` that ends in 2, 6 or 7, and \
+         extend the ranges in .ci/fixed-seeds to include it"
+    );
+}
+
+#[test]
+fn adding_a_promise_changes_only_the_seeds_that_run_it() {
+    let with_id = |(id, promise): (String, Promise)| Plan {
+        promise: Some(Promise { id: Some(id), ..promise }),
+        ..Plan::with_nodes(1)
+    };
+    let after = Vec::from_iter(promises().into_iter().map(with_id));
+    let (added, before) = after.split_first().unwrap();
+
+    let seeds = 1_000..5_000;
+    let mut changed = 0;
+    for seed in seeds.clone() {
+        let chosen = choose_promise(&after, seed, true);
+        if chosen != choose_promise(before, seed, true) {
+            assert_eq!(chosen, Some(added), "seed {seed}");
+            changed += 1;
+        }
+    }
+
+    let fair_share = seeds.count() / after.len();
+    assert!((fair_share / 3..fair_share * 2).contains(&changed), "{changed} seeds run it, instead of {fair_share}");
 }
 
 #[test]

@@ -43,6 +43,7 @@ pub(crate) use self::idle_partition::generate_idle_partition;
 pub(crate) use self::key_rotation::generate_key_rotation;
 pub(crate) use self::mixed::generate_admin_race;
 pub use self::mixed::{generate_integrations, generate_mixed, generate_race};
+pub use self::promises::choose_promise;
 pub(crate) use self::promises::{generate_promise, runs_promise, splice_promise};
 pub use self::race_free::generate_race_free;
 pub(crate) use self::recovery::generate_recoveries;

@@ -18,6 +18,7 @@ use crate::plan::{
 };
 
 const RNG_KEY: u64 = 75;
+const CHOICE_RNG_KEY: u64 = 7_500;
 /// The ID and text of each file in `scenarios/promises/`.
 const FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/promises.rs"));
 /// The pattern of the seeds that run a promise repeats after this many.
@@ -30,31 +31,36 @@ const LAST_OPERATION_MS: u64 = 7_000;
 /// All brief faults have ended by this time.
 const HEAL_MS: u64 = 8_100;
 
-/// The promises, beginning with those that need turmoil mode, so that its first seeds run them.
 static PROMISES: LazyLock<Vec<Plan>> = LazyLock::new(|| {
     let read = |(id, text): &(&str, &str)| {
         let plan = read::read(id, text).expect("a test reads every promise");
         Plan { promise: plan.promise.clone().map(|promise| Promise { id: Some((*id).into()), ..promise }), ..plan }
     };
-    let mut all: Vec<Plan> = FILES.iter().map(read).collect();
-    all.sort_by_key(|plan| !needs_turmoil(plan));
-    all
+    FILES.iter().map(read).collect()
 });
-
-fn needs_turmoil(plan: &Plan) -> bool {
-    plan.promise.as_ref().is_some_and(|promise| promise.turmoil_only)
-}
 
 pub(crate) fn runs_promise(seed: u64) -> bool {
     matches!(seed % 10, 2 | 6 | 7) || matches!(seed % SEED_PERIOD, 9 | 29)
 }
 
-/// The plan of a seed that runs a promise. Consecutive seeds of this kind run the promises in turn.
+/// Chooses the promise that has this seed as its fixed seed, or else one by rendezvous hashing: each promise draws a
+/// number from the seed and its ID, and the highest wins. A new promise therefore changes only the seeds that run it.
+pub fn choose_promise(templates: &[Plan], seed: u64, is_turmoil: bool) -> Option<&Plan> {
+    let promises = templates.iter().filter_map(|template| Some((template, template.promise.as_ref()?)));
+    let runnable = promises.filter(|(_, promise)| is_turmoil || !promise.turmoil_only);
+
+    let chosen = runnable.max_by_key(|(_, promise)| {
+        let is_fixed = promise.fixed_seed == Some(seed) && promise.turmoil_only == is_turmoil;
+        let id = promise.id.iter().flat_map(|id| id.bytes());
+        let draw = id.fold(KeyedRng::new(seed, CHOICE_RNG_KEY), |rng, byte| rng.at(byte.into()));
+        (is_fixed, draw.to_u64())
+    });
+    chosen.map(|(template, _)| template)
+}
+
+/// The plan of a seed that runs a promise.
 pub(crate) fn generate_promise(seed: u64, is_turmoil: bool) -> Plan {
-    let count_below = |end: u64| (0..end).filter(|seed| runs_promise(*seed)).count() as u64;
-    let turn = seed / SEED_PERIOD * count_below(SEED_PERIOD) + count_below(seed % SEED_PERIOD);
-    let promises = &PROMISES[if is_turmoil { 0 } else { PROMISES.partition_point(needs_turmoil) }..];
-    let template = &promises[(turn % promises.len() as u64) as usize];
+    let template = choose_promise(&PROMISES, seed, is_turmoil).expect("each mode can run a promise");
     splice_promise(template, seed, is_turmoil).expect("a test reads the variations of every promise")
 }
 
@@ -62,7 +68,7 @@ pub(crate) fn generate_promise(seed: u64, is_turmoil: bool) -> Plan {
 pub(crate) fn splice_promise(template: &Plan, seed: u64, is_turmoil: bool) -> Option<Plan> {
     let (promise, rng) = (template.promise.as_ref()?, KeyedRng::new(seed, RNG_KEY));
     let mut plan = read::read_variation("", promise.template.as_ref()?, Variation::Seed(seed)).ok()?;
-    plan.promise = Some(Promise { spliced: true, template: None, ..promise.clone() });
+    plan.promise = Some(Promise { spliced: true, template: None, fixed_seed: None, ..promise.clone() });
     (plan.seed, plan.forgiving, plan.origin) = (seed, true, template.origin);
     let spare = add_spare_nodes(&mut plan, rng.at(0), promise.spare_nodes.into());
     vary_settings(&mut plan, rng.at(1));

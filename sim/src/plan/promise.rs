@@ -22,6 +22,9 @@ pub struct Promise {
     pub id: Option<String>,
     /// The page below `docs/` that makes the promise, with an anchor.
     pub manual: String,
+    /// A seed that always runs this promise: in turmoil mode if it is `turmoil-only`, and otherwise in core mode.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fixed_seed: Option<u64>,
     /// The IDs of the statements that the plan checks. The manual declares each as `<!-- id: NAME -->`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub covers: Vec<String>,
