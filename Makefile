@@ -22,14 +22,16 @@ endif
 on = $(filter-out 0,$(1))
 DEMO_FLAGS = $(if $(call on,$(INTERACTIVE)),--interactive,--ports auto) $(if $(call on,$(SHORT)),--short)
 
-# The cargo profile. The demo, replays and tests share one `dev` build. Targets that need speed default to `release`,
-# and packages and benchmarks to `dist`, which adds link-time optimization.
+# The cargo profile. The demo, replays and tests share one `dev` build. Searches default to `sim`, which is optimized
+# and has the same assertions and overflow checks. Packages and benchmarks use `dist`, with link-time optimization.
 PROFILE = dev
 TARGET = $(or $(CARGO_TARGET_DIR),target)
 # Naming one small test makes cargo choose the same features of every dependency as it does for `make test`. This one
 # is the snapshot test that the README runs.
 BINARIES = --workspace --bins --test scenarios
-BUILD = $(CARGO) build --locked --profile $(PROFILE) $(if $(filter dev,$(PROFILE)),$(BINARIES),--bins)
+# The profile `sim` builds only the simulator.
+PROGRAMS = $(if $(filter sim,$(PROFILE)),--package symbolon-sim) --bins
+BUILD = $(CARGO) build --locked --profile $(PROFILE) $(if $(filter dev,$(PROFILE)),$(BINARIES),$(PROGRAMS))
 # The test binaries of `make test`. AREA names one of them, or `unit` for the unit tests of all libraries.
 TESTS = $(if $(filter unit,$(AREA)),--lib,$(if $(AREA),--test $(AREA),--tests))
 MUTANTS = --features mutants
@@ -141,20 +143,22 @@ bench: tools ## run the benchmarks; prints a table and writes target/bench/summa
 
 .PHONY: mutants
 mutants: tools ## search for every mutant with fresh seeds, shrink its plan, and compare guided search on the ten slowest; ARGS='--only floor-lost --json'
-	$(CARGO) run --locked --quiet --release -p symbolon-sim --features mutants --bin symbolon-sim -- mutants $(or $(ARGS),--compare 10)
+	$(CARGO) run --locked --quiet --profile sim -p symbolon-sim --features mutants --bin symbolon-sim -- mutants $(or $(ARGS),--compare 10)
 
 .PHONY: mutation
 mutation: tools ## measure how many automatic mutations the seeds catch, which is slow; ARGS=--help lists the options
 	$(CARGO) run --quiet $(MUTATION_BUILD) -- --dir $(TARGET)/mutation $(ARGS)
 
+# `run` can start real nodes, so it also requires their program.
 .PHONY: sim
-sim: PROFILE = release
+sim: PROFILE = sim
 sim: tools ## run many seeds: make sim SEEDS=0..1000 [WORLD=] [BUG=] [JOBS=] [SHARD=1/4] [BUDGET=] [KEEP=] [PROFILE=dev]; or any simulator command, ARGS='run …'
 	$(BUILD)
+	$(if $(filter sim-run,$(PROFILE)-$(firstword $(ARGS))),$(CARGO) build --locked --profile sim --package symbolon-node)
 	$(SIM) $(if $(SEEDS),fuzz --seeds $(SEEDS) $(FLEET),$(or $(ARGS),--help)) $(call flag,bug,$(BUG))
 
 .PHONY: explore
-explore: PROFILE = release
+explore: PROFILE = sim
 explore: SCOPES = $(foreach scope,$(or $(SCOPE),*),$(or $(sort $(wildcard scenarios/scopes/$(scope).toml)),$(scope)))
 explore: tools ## run or resume every plan of the small scopes, which is slow: make explore [SCOPE=catch-up] [SAMPLE=200] [SHARD=1/4] [JOBS=] [BUG=] [PROFILE=dev]
 	$(BUILD)
@@ -176,7 +180,7 @@ fuzz: tools ## fuzz the parsers: make fuzz TIME=60 [TARGETS="message form"] [KEE
 
 .PHONY: replay
 replay: HTML = $(TARGET)/replay.html
-replay: $(if $(SEED),tools,$(if $(filter replay,$(MAKECMDGOALS)),$(error a seed is missing, as in `make replay SEED=91`))) ## replay a seed or a scenario to get its timeline and debugger page: make replay SEED=91 [WORLD=] [BUG=] [HTML=] [PROFILE=release]
+replay: $(if $(SEED),tools,$(if $(filter replay,$(MAKECMDGOALS)),$(error a seed is missing, as in `make replay SEED=91`))) ## replay a seed or a scenario to get its timeline and debugger page: make replay SEED=91 [WORLD=] [BUG=] [HTML=] [PROFILE=sim]
 	$(BUILD)
 	$(SIM) replay $(SEED) $(call flag,world,$(WORLD)) $(call flag,bug,$(BUG)) $(call flag,html,$(HTML))
 

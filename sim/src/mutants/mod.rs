@@ -116,7 +116,7 @@ pub const CATALOGUE: &[CatalogueEntry] = &{
 
 /// The error message of builds that do not include the core's mutants.
 pub(crate) const MUTANTS_NOT_BUILT: &str = "this binary does not include the core's mutants; rebuild it with: \
-                             cargo build --release -p symbolon-sim --features mutants";
+                             cargo build --profile sim -p symbolon-sim --features mutants";
 
 impl ActiveMutant {
     /// The name on the command line.

@@ -66,6 +66,19 @@ fn a_test_file_outside_all_binaries_is_found() {
     assert_eq!(paths, ["sim/tests/listed/forgotten.rs", "sim/tests/commented.rs"]);
 }
 
+/// A failure that a search finds must also occur in `make replay`, and the reverse.
+#[test]
+fn search_and_replay_profiles_have_the_same_checks() {
+    let manifest: toml::Table = include_str!("../../../Cargo.toml").parse().expect("the manifest is valid TOML");
+
+    for name in ["dev", "sim"] {
+        let profile = &manifest["profile"][name];
+        assert_eq!(profile["overflow-checks"].as_bool(), Some(true), "{name}");
+        assert_eq!(profile["package"]["*"]["overflow-checks"].as_bool(), Some(false), "{name}");
+        assert_eq!(profile["package"]["symbolon-core"]["debug-assertions"].as_bool(), Some(true), "{name}");
+    }
+}
+
 #[test]
 fn only_the_core_uses_debug_assertions() {
     let mut findings = Vec::new();
