@@ -146,9 +146,9 @@ fn the_fixed_seeds_run_every_promise() {
 
 #[test]
 fn adding_a_promise_changes_only_the_seeds_that_run_it() {
-    let with_id = |(id, promise): (String, Promise)| Plan {
-        promise: Some(Promise { id: Some(id), ..promise }),
-        ..Plan::with_nodes(1)
+    let with_id = |(id, mut promise): (String, Promise)| {
+        promise.id = Some(id);
+        Plan { promise: Some(promise), ..Plan::with_nodes(1) }
     };
     let after = Vec::from_iter(promises().into_iter().map(with_id));
     let (added, before) = after.split_first().unwrap();
