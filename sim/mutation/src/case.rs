@@ -113,7 +113,7 @@ impl<'a> Case<'a> {
             Input::Seed { mode, seed } => command
                 .args(["fuzz", "--json", "--jobs=1", "--world", mode])
                 .arg(format!("--seeds={seed}..{}", seed + 1)),
-            Input::Regression(plan) => command.arg("replay").arg(plan),
+            Input::Regression(plan) => command.args(["replay", "--bug=none"]).arg(plan),
             Input::Costs { mode, plan } => {
                 command.args(["costs", "--baselines=../snapshots/costs", "--world", mode]).arg(plan)
             }
