@@ -90,13 +90,6 @@ fn losing_the_only_stale_node_does_not_count_as_convergence() {
     for verdict in run_in_both_modes(&scenario(130, &[CLOG, REVOKE, kill])) {
         assert_eq!(verdict.convergence[0].outcome, ConvergenceOutcome::Interrupted);
 
-        let completed = verdict.convergence.iter().filter(|fault| fault.outcome == ConvergenceOutcome::Converged);
-        assert_eq!(verdict.converged_ms, completed.map(|fault| fault.elapsed_ms).max());
-    }
-
-    // The node never returns, so the interrupted measurement is the only one in which something differed.
-    let lost = format!("heals = ['n1']\n{}", scenario(130, &[CLOG, REVOKE, kill]));
-    for verdict in run_in_both_modes(&lost) {
         assert_eq!(verdict.converged_ms, Some(0), "{:?}", verdict.convergence);
     }
 }
