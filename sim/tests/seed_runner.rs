@@ -138,7 +138,7 @@ fn counters_are_printed_on_request() {
     for command in [&["fuzz", "--seeds", "0..1"][..], &["merge", &shard], &["search", "--runs", "1", "--keep", keep]]
     {
         let text = expect_exit(0, &[command, &["--counters"]].concat());
-        for figure in ["per CPU-second", "frames delivered", "Longest convergence time per run", "pull-on-miss"] {
+        for figure in ["per CPU-second", "frames delivered", "The nodes converged in", "pull-on-miss"] {
             assert!(text.contains(figure), "no {figure} in {text}");
         }
     }

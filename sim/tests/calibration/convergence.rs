@@ -90,7 +90,8 @@ fn losing_the_only_stale_node_does_not_count_as_convergence() {
     for verdict in run_in_both_modes(&scenario(130, &[CLOG, REVOKE, kill])) {
         assert_eq!(verdict.convergence[0].outcome, ConvergenceOutcome::Interrupted);
 
-        assert_eq!(verdict.converged_ms, Some(0), "{:?}", verdict.convergence);
+        // Only the node's return may have a time, and it has none if nothing differs by then.
+        assert_eq!(verdict.converged_ms, Some(verdict.convergence[1].elapsed_ms));
     }
 }
 
