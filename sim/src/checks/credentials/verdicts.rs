@@ -10,6 +10,7 @@ use symbolon_core::time::Wall;
 
 use crate::checks::{Check, Evidence, Invariant, KindSet};
 use crate::observation::{MintedToken, Moment, Observation, is_missing_changes};
+use crate::plan::{Plan, StepAction};
 
 pub(crate) static INVARIANT: Invariant = Invariant {
     name: "verdicts",
@@ -26,11 +27,13 @@ impl Check for TokenVerdictCheck {
         KindSet::INTROSPECTED | KindSet::INTROSPECTED_UNAUTHORIZED | KindSet::FORGED
     }
 
-    fn observe(&mut self, _: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+    fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
             Observation::Introspected { token, view, .. } if is_missing_changes(view) => {
                 bail!("token {} was validated by a node that knows that it is missing changes", token.name)
             }
+            // The reference knows nothing about users, sessions and grants, on which such a token also depends.
+            Observation::Introspected { token, .. } if is_for_user(moment.plan, token) => Ok(()),
             Observation::Introspected { token, active, view, wall } => {
                 match (rejection_reason(view, token, *wall), *active) {
                     (None, true) | (Some(_), false) => Ok(()),
@@ -46,6 +49,15 @@ impl Check for TokenVerdictCheck {
             _ => Ok(()),
         }
     }
+}
+
+/// Whether the token comes from a `redeem` or `refresh` step, and not from client credentials.
+fn is_for_user(plan: &Plan, token: &MintedToken) -> bool {
+    plan.steps().any(|step| match &step.verb {
+        StepAction::Redeem(redeem) => redeem.token.as_ref() == Some(&token.name),
+        StepAction::Refresh(refresh) => refresh.token.as_ref() == Some(&token.name),
+        _ => false,
+    })
 }
 
 /// The reason why a node must reject a token that a member issued, or `None` if the token is valid.
