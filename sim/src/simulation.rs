@@ -12,6 +12,7 @@ use symbolon_engine::{Bug, Build, Inspection, KeyedRng, Reseed, RunMode, TraceSt
 
 use crate::active_mutant::ActiveMutant;
 use crate::checks::execution::WORLD;
+use crate::checks::{INVARIANTS, Invariant, OnlyIn};
 use crate::coverage::Situation;
 use crate::generators::{
     branch_plan, generate, generate_admin_race, generate_candidate, generate_code_redemptions, generate_fault_pairs,
@@ -43,6 +44,15 @@ impl SimulationMode {
     /// Combines this mode with an optional mutant.
     pub fn with_mutant(self, mutant: Option<ActiveMutant>) -> Simulation {
         Simulation { world: self, planted: mutant }
+    }
+
+    /// Whether the invariant is declared for this mode.
+    pub fn checks(self, invariant: &Invariant) -> bool {
+        match invariant.only_in {
+            None => true,
+            Some(OnlyIn::Core(_)) => self == SimulationMode::Core,
+            Some(OnlyIn::Turmoil(_)) => self == SimulationMode::Turmoil,
+        }
     }
 
     /// The name on the command line and in JSON output.
@@ -104,24 +114,25 @@ impl symbolon_engine::World for Simulation {
     }
 
     fn checked_invariants(&self, plan: &Plan, verdict: &symbolon_engine::Verdict) -> Vec<&'static str> {
-        let (is_turmoil, has_workload) = (self.world == SimulationMode::Turmoil, plan.has_workload());
+        let has_workload = plan.has_workload();
         let checks = [
             ("expectation", plan.acts.iter().any(|act| matches!(act.what, PlanItem::Expect(_)))),
             ("convergence", verdict.converged_ms.is_some()),
             ("serving", true),
             ("freshness", true),
-            ("one-way", !is_turmoil && plan.steps().any(|step| matches!(step.verb, StepAction::BlockInbound(_)))),
+            ("one-way", plan.steps().any(|step| matches!(step.verb, StepAction::BlockInbound(_)))),
             ("vector", true),
             ("revocation", true),
             ("credentials", has_workload),
             ("edits", has_workload),
             ("requests", has_workload),
-            // Core mode does not check roles.
-            ("authority", has_workload && is_turmoil),
-            ("readiness", is_turmoil),
-            ("availability", is_turmoil),
+            ("authority", has_workload),
+            ("readiness", true),
+            ("availability", true),
         ];
-        checks.into_iter().filter_map(|(check, applies)| applies.then_some(check)).collect()
+
+        let is_in_mode = |name| INVARIANTS.iter().any(|it| it.name == name && self.world.checks(it));
+        checks.into_iter().filter_map(|(name, applies)| (applies && is_in_mode(name)).then_some(name)).collect()
     }
 
     fn plan_kind(&self, plan: &Plan) -> Option<&'static str> {

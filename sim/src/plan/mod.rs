@@ -83,7 +83,7 @@ pub struct Plan {
     /// Whether nodes in turmoil mode store their data with the production SQLite code.
     #[serde(default, skip_serializing_if = "is_default")]
     pub sqlite: bool,
-    /// Whether to omit the checks that decode or scan every frame, audit entry and row, as most generated plans do.
+    /// Whether to omit the checks that decode or scan every frame, audit entry and row.
     #[serde(default, skip_serializing_if = "is_default")]
     pub omit_slow_checks: bool,
     #[serde(skip)]

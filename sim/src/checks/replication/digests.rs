@@ -23,12 +23,14 @@ const SAMPLE_EVERY: u64 = 8;
 #[derive(Default)]
 struct DigestCheck {
     views_seen: u64,
+    verdicts: u64,
     by_root: BTreeMap<Digest, [u8; 32]>,
     by_state: BTreeMap<[u8; 32], Digest>,
 }
 
 impl DigestCheck {
     fn check_digest(&mut self, view: &View) -> Result<()> {
+        self.verdicts += 1;
         let (root, state) = (view.cells.root(), hash_live_state(view));
         let same_state = *self.by_root.entry(root).or_insert(state) == state;
         let same_digest = *self.by_state.entry(state).or_insert(root) == root;
@@ -41,6 +43,10 @@ impl DigestCheck {
 impl Check for DigestCheck {
     fn observed_kinds(&self) -> KindSet {
         KindSet::PUBLISHED
+    }
+
+    fn verdicts(&self) -> u64 {
+        self.verdicts
     }
 
     fn observe(&mut self, _: Moment<'_>, observation: &Observation<'_>) -> Result<()> {

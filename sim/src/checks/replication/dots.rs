@@ -55,6 +55,10 @@ impl Check for UniqueDotCheck {
         KindSet::BOOTED | KindSet::WROTE
     }
 
+    fn verdicts(&self) -> u64 {
+        self.ops.len() as u64
+    }
+
     fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
             Observation::Booted { view, .. } => {

@@ -3,13 +3,19 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use symbolon_sim::checks::{INVARIANTS, Invariant, OnlyIn};
+use symbolon_sim::checks::INVARIANTS;
 use symbolon_sim::modes::{core_mode, turmoil_mode};
+use symbolon_sim::simulation::SimulationMode;
 
 use super::plan;
 
 /// The observations that only turmoil mode reports. They concern the replica link and SQLite.
 const TURMOIL_OBSERVATIONS: [&str; 4] = ["DeadLink", "LinkSecretsSet", "PeerAdmitted", "StoreMismatch"];
+
+/// The invariants whose checks each mode calls itself, so that no observation shows that they run.
+const CALLED_BY_MODES: [&str; 7] = ["driver", "economy", "promptness", "receipts", "reload", "reports", "transport"];
+/// Timing can explain fewer verdicts than this in one mode and none in the other.
+const MANY_VERDICTS: u64 = 10;
 
 /// The variants of `Observation` that a mode's source names.
 fn observations(mode: &str) -> BTreeSet<String> {
@@ -45,26 +51,18 @@ fn an_invariant_has_verdicts_in_exactly_the_modes_that_it_declares() {
             { do = { wait = "10s" } },
         ]"#,
     );
-    let [core, turmoil] = [core_mode::run(&plan), turmoil_mode::run(&plan).verdict].map(|verdict| {
-        assert_eq!(verdict.failure, None);
-        verdict.tally.verdicts()
-    });
+    let runs =
+        [(SimulationMode::Core, core_mode::run(&plan)), (SimulationMode::Turmoil, turmoil_mode::run(&plan).verdict)];
+    assert_eq!(runs.each_ref().map(|(_, run)| run.failure.clone()), [None, None]);
 
-    // The modes call these checks themselves, so no observation shows that they run.
-    for name in ["economy", "promptness", "receipts", "reload", "reports", "serving", "driver", "transport"] {
-        assert!(turmoil.contains_key(name), "`{name}` has no verdict in turmoil mode");
-    }
+    for invariant in INVARIANTS {
+        let name = invariant.name;
+        let counts = runs.each_ref().map(|(mode, run)| (*mode, run.tally.verdicts().get(name).copied().unwrap_or(0)));
+        let is_exercised = CALLED_BY_MODES.contains(&name) || counts.iter().any(|(_, count)| *count >= MANY_VERDICTS);
 
-    for Invariant { name, only_in, .. } in INVARIANTS {
-        let has_verdicts = [&core, &turmoil].map(|verdicts| verdicts.contains_key(*name));
-        let is_as_declared = match only_in {
-            None => has_verdicts[0] == has_verdicts[1],
-            Some(OnlyIn::Core(_)) => !has_verdicts[1],
-            Some(OnlyIn::Turmoil(_)) => !has_verdicts[0],
-        };
-        assert!(
-            is_as_declared,
-            "`{name}` is declared as {only_in:?}; verdicts in core and turmoil mode: {has_verdicts:?}"
-        );
+        for (mode, count) in counts {
+            let is_as_declared = if mode.checks(invariant) { count > 0 || !is_exercised } else { count == 0 };
+            assert!(is_as_declared, "`{name}` has `only_in: {:?}`, and the verdicts {counts:?}", invariant.only_in);
+        }
     }
 }
