@@ -39,6 +39,7 @@ mod scenario_seeds;
 mod search;
 mod seed_runner;
 mod sequences;
+mod serving;
 mod shrinking;
 mod tour;
 mod turmoil_messages;

@@ -67,6 +67,10 @@ impl MessageFaults {
         }
     }
 
+    pub(super) fn is_damaged(&self) -> bool {
+        self.corrupt || self.truncated
+    }
+
     /// Alters the bytes of a message, if the random draw chose that fault. Returns whether they were altered.
     pub(crate) fn apply_corruption(&self, bytes: &mut Vec<u8>) -> bool {
         if self.corrupt {
@@ -75,6 +79,6 @@ impl MessageFaults {
         if self.truncated {
             bytes.truncate(self.rng.at(11).below(bytes.len() as u64) as usize);
         }
-        self.corrupt || self.truncated
+        self.is_damaged()
     }
 }

@@ -310,6 +310,11 @@ impl Plan {
         15_000 + (gossip.heartbeat + 4 * gossip.round_timeout + 10 * gossip.interval).as_millis() as u64
     }
 
+    /// The longest time that a round takes without a fault, including the opening of a connection, in milliseconds.
+    pub(crate) fn round_ms(&self) -> u64 {
+        50 + 4 * self.faults.latency.max.ms() + 2 * self.faults.commit.max.ms()
+    }
+
     /// The time that a transfer of this many cells takes beyond one round, in milliseconds.
     pub(crate) fn transfer_ms(&self, cells: usize) -> u64 {
         let round_ms = 2 * (self.faults.latency.max.ms() + self.faults.commit.max.ms());

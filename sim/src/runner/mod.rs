@@ -59,7 +59,7 @@ use crate::checks::workload::{CREDENTIALS, EDITS, ObjectCheck};
 use crate::checks::{Checks, ReplicaHosts, Scene, Violation};
 use crate::client::Admission;
 use crate::coverage::{Coverage, NamedCounters};
-use crate::environment::conditions::{FaultConditions, NodeFaults};
+use crate::environment::conditions::{FaultConditions, FaultyMessage, NodeFaults};
 use crate::history::{FrameDecoder, Recorder};
 use crate::model::IntrospectionResult;
 use crate::observation::{MintedToken, Observation};
@@ -264,6 +264,12 @@ impl RunState {
     /// Passes a reply to the check `serving` before the node handles it.
     pub(crate) fn record_reply(&mut self, reply: DeliveredReply<'_>, decoder: impl FnOnce() -> FrameDecoder) {
         self.serving.record_reply(&self.plan, &self.conditions, reply, decoder);
+    }
+
+    /// Records what the network does to a message that is sent now.
+    pub(crate) fn record_faulty_message(&mut self, message: FaultyMessage) {
+        self.conditions.message_faults.record(&self.plan, message);
+        self.serving.record_faulty_message(message);
     }
 
     /// Allocates a number for a new call, unique within the run.

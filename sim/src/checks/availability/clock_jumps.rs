@@ -1,7 +1,7 @@
 //! Checks that a node reports a clock jump and stops serving when its wall clock steps by more than the allowed
 //! drift, in either direction. Once it trusts its clock again, its timestamps must not continue from the wrong time.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
@@ -11,8 +11,7 @@ use symbolon_core::state::View;
 use symbolon_core::time::Wall;
 
 use crate::checks::{Check, Evidence, Invariant, KindSet};
-use crate::observation::{Moment, Observation};
-use crate::plan::StepAction;
+use crate::observation::{Moment, Observation, RecoveryStep};
 
 pub(crate) static INVARIANT: Invariant = Invariant {
     name: "clock-jumps",
@@ -29,6 +28,8 @@ const TIMESTAMP_MARGIN: Duration = Duration::from_secs(60);
 struct ClockJumpCheck {
     /// Each node's latest publication, if the node trusted its clock then.
     trusted: BTreeMap<usize, Publication>,
+    /// The nodes whose operator has accepted the clock since their latest publication.
+    accepted: BTreeSet<usize>,
 }
 
 struct Publication {
@@ -46,7 +47,7 @@ fn has_unready_reason(view: &View, reason: &str) -> bool {
 
 impl Check for ClockJumpCheck {
     fn observed_kinds(&self) -> KindSet {
-        KindSet::BOOTED | KindSet::NOTED | KindSet::PUBLISHED | KindSet::WROTE
+        KindSet::BOOTED | KindSet::NOTED | KindSet::PUBLISHED | KindSet::RECOVERY | KindSet::WROTE
     }
 
     fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
@@ -54,6 +55,9 @@ impl Check for ClockJumpCheck {
         let is_reported = matches!(observation, Observation::Noted(Fact::Readiness { reasons }) if reasons.contains(&"clock_jumped"));
         if is_reported || matches!(observation, Observation::Booted { .. }) {
             self.trusted.remove(&moment.node);
+        }
+        if matches!(observation, Observation::Recovery(RecoveryStep::AcceptingClock)) {
+            self.accepted.insert(moment.node);
         }
         if let Observation::Wrote(batch) = observation
             && let Some(Publication { own, stamped, .. }) = self.trusted.get_mut(&moment.node)
@@ -63,6 +67,7 @@ impl Check for ClockJumpCheck {
         }
         let Observation::Published { after, wall, .. } = observation else { return Ok(()) };
         let previous = self.trusted.remove(&moment.node);
+        let is_accepted = self.accepted.remove(&moment.node);
         if has_unready_reason(after, "clock_jumped") {
             return Ok(());
         }
@@ -78,9 +83,8 @@ impl Check for ClockJumpCheck {
         let margin_ms = 2 * after.config.gossip.max_clock_drift.as_millis() as u64;
         let latest = previous_wall.0 + moment.at_ms.saturating_sub(previous_ms) + margin_ms;
         let is_plausible = (previous_wall.0.saturating_sub(margin_ms)..=latest).contains(&wall.0);
-        let may_be_accepted = || moment.plan.steps().any(|step| matches!(step.verb, StepAction::AcceptClock(_)));
         ensure!(
-            is_plausible || may_be_accepted(),
+            is_plausible || is_accepted,
             "the wall clock of {} jumped {} by about {} ms, but the node does not report clock_jumped",
             moment.name(),
             if *wall < previous_wall { "back" } else { "forward" },

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::pair;
 use crate::plan::Plan;
 use crate::plan::action::StepAction;
 
@@ -15,10 +16,6 @@ pub(crate) struct Attacks {
     cloned: BTreeSet<usize>,
     /// The numbers of the link secrets that each node accepts. It proves the first.
     secrets: BTreeMap<usize, [Option<u64>; 2]>,
-}
-
-fn pair(a: usize, b: usize) -> (usize, usize) {
-    (a.min(b), a.max(b))
 }
 
 fn extend(periods: &mut BTreeMap<(usize, usize), u64>, node: usize, peers: &[usize], until_ms: u64) {
@@ -77,9 +74,12 @@ impl Attacks {
 
     /// Whether one of two nodes may receive false messages in the other's name, at or after this time.
     pub(crate) fn may_forge(&self, a: usize, b: usize, at_ms: u64) -> bool {
-        self.is_cloned(a)
-            || self.is_cloned(b)
-            || self.forged_until_ms.get(&pair(a, b)).is_some_and(|until_ms| at_ms <= *until_ms)
+        self.is_cloned(a) || self.is_cloned(b) || self.has_forged(a, b, at_ms)
+    }
+
+    /// Whether one of two nodes may accept a frame that a hostile step has forged, at or after this time.
+    pub(crate) fn has_forged(&self, a: usize, b: usize, at_ms: u64) -> bool {
+        self.forged_until_ms.get(&pair(a, b)).is_some_and(|until_ms| at_ms <= *until_ms)
     }
 
     pub(crate) fn affects(&self, a: usize, b: usize, at_ms: u64) -> bool {

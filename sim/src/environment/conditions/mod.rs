@@ -2,12 +2,15 @@
 //! same in all simulated modes, and checks consult it to decide whether a fault explains what a node did.
 
 mod attacks;
+mod message_faults;
 mod period;
 mod periods;
 
 use std::num::NonZeroU64;
 
 use self::attacks::Attacks;
+use self::message_faults::MessageFaultLog;
+pub(crate) use self::message_faults::{FaultyMessage, MessageFault};
 pub(crate) use self::period::{ActivePeriod, TOLERANCE_MS};
 pub(crate) use self::periods::FaultPeriods;
 use super::EPOCH_MS;
@@ -16,6 +19,11 @@ use crate::plan::{InitialMembership, Plan, StepAction};
 
 /// While no fault changes, the readiness of the nodes is checked at this interval.
 const SAMPLE_INTERVAL_MS: u64 = 100;
+
+/// The key of the link between two nodes, in either direction.
+fn pair(a: usize, b: usize) -> (usize, usize) {
+    (a.min(b), a.max(b))
+}
 
 /// The faults of a node's machine. Steps set them here, and both modes read them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -90,6 +98,7 @@ pub struct FaultConditions {
     /// The network loses, damages, delays or duplicates messages.
     pub(crate) unreliable_network: ActivePeriod,
     pub(crate) messages: TargetedMessages,
+    pub(crate) message_faults: MessageFaultLog,
     pub(crate) attacks: Attacks,
     /// Whether some node is not a member for another from the beginning.
     starts_with_strangers: bool,
@@ -197,7 +206,7 @@ impl FaultConditions {
         faults.has_slow_disk || faults.has_stalled_disk || faults.has_failing_disk || faults.has_failed_disk
     }
 
-    /// Whether the network currently loses, damages or seriously delays messages.
+    /// Whether the network is set to lose, damage or seriously delay messages. `message_faults` records what it did.
     pub(crate) fn is_lossy(&self) -> bool {
         self.is_lossy
     }

@@ -41,6 +41,7 @@ impl CoreWorld<'_> {
 
         faults.silent |= hosts[to].is_silent && is_cut;
         self.apply_targeted_fault(from, to, &mut faults);
+        self.sampler.take_faulty_messages().into_iter().for_each(|message| self.run.record_faulty_message(message));
         let loss = if is_cut { Some(LossReason::Cut) } else { faults.lost.then_some(LossReason::Weather) };
         (faults, loss)
     }

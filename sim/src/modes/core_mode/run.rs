@@ -10,6 +10,7 @@ use crate::checks::gossip::monitor::GossipMonitor;
 use crate::checks::{Check, Invariant};
 use crate::model::LogicalOutcome;
 use crate::modes::abandoned_peers::AbandonedPeers;
+use crate::modes::message_sampler::MessageSampler;
 use crate::modes::{TraceStep, simulated};
 use crate::plan::{Plan, StepAction};
 use crate::runner::RunState;
@@ -112,7 +113,7 @@ impl<'a> CoreWorld<'a> {
             cut: Default::default(),
             clogged: Default::default(),
             delayed: Default::default(),
-            sampler: Default::default(),
+            sampler: MessageSampler::new(plan),
             abandoned: AbandonedPeers::new(mutant),
             captured: Default::default(),
             captures_frames: plan

@@ -209,6 +209,7 @@ impl TurmoilWorld {
             self.run.trouble.get_or_insert(problem.to_string());
         }
         let is_idle = self.is_idle_step();
+        self.record_message_faults();
         self.process_events();
         self.process_responses();
         self.check_forgery_replies();

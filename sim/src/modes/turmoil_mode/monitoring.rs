@@ -103,6 +103,18 @@ impl HttpMonitor {
 }
 
 impl TurmoilWorld {
+    /// Records what the network did to messages in the latest step of time.
+    pub(super) fn record_message_faults(&mut self) {
+        let mut network = self.network.state();
+        for message in network.sampler.take_faulty_messages() {
+            self.run.record_faulty_message(message);
+        }
+        for link in std::mem::take(&mut network.blocked_requests) {
+            let delivers_replies = !network.cut.has_fault(link) && !network.clogged.has_fault(link);
+            self.run.serving.one_way_links.record_blocked_request(link, delivers_replies, self.at_ms);
+        }
+    }
+
     /// Records the writes that failed in the latest step of time.
     pub(super) fn record_failed_writes(&mut self) {
         for (node, host) in self.hosts.iter().enumerate() {

@@ -216,6 +216,9 @@ async fn send_with_faults(
     }
     delay_message(network, link, faults.span_ms).await;
     if network.blocks_inbound(link.1) {
+        if request.path != QUERY_PATH {
+            network.state().blocked_requests.push(link);
+        }
         return drop_message(id, network.is_failure_silent(link, &faults)).await;
     }
     if faults.lost || is_discarded {

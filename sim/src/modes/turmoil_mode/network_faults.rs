@@ -44,14 +44,20 @@ pub(super) struct FaultState {
     /// The links whose receiver refused the latest exchange with 401 or 403.
     pub refusing: BTreeSet<(usize, usize)>,
     pub abandoned: AbandonedPeers,
-    sampler: MessageSampler,
+    /// The links of the gossip requests that their receivers have blocked in the latest step of time.
+    pub blocked_requests: Vec<(usize, usize)>,
+    pub sampler: MessageSampler,
     captured: VecDeque<Vec<u8>>,
 }
 
 impl NetworkFaults {
     pub(super) fn new(plan: &Plan, mutant: Option<ActiveMutant>, reseed: Option<Reseed>) -> NetworkFaults {
         let rng = ReseedableRng { rng: KeyedRng::new(plan.seed, 50).at(LINK_STREAM), reseed };
-        let state = FaultState { abandoned: AbandonedPeers::new(mutant), ..FaultState::default() };
+        let state = FaultState {
+            abandoned: AbandonedPeers::new(mutant),
+            sampler: MessageSampler::new(plan),
+            ..FaultState::default()
+        };
         NetworkFaults { profile: plan.faults, rng, nodes: plan.nodes.clone(), state: Mutex::new(state) }
     }
 

@@ -15,6 +15,7 @@ use symbolon_engine::report::describe::seconds;
 
 use super::gaps::{ClosedGap, Gap, GapCause};
 use super::missing::{may_lack_data, missing_entry, missing_op, missing_record};
+use super::reports::raises;
 use super::{ClusterSample, DETECTION_DELAY_MS, FRESHNESS, HANDLING_MS, ServingCheck, reports};
 use crate::coverage::NamedCounters;
 use crate::history::ItemId;
@@ -48,12 +49,20 @@ impl ClusterSample<'_> {
         let may_be_misled =
             serving.peers_of(node, view).any(|peer| self.conditions.attacks.may_forge(node, peer, gap.at_ms));
         if may_be_misled {
+            tally.add_exempt(FRESHNESS.name, "frame forged", 1);
             return Ok(());
         }
 
         let mut was_behind = false;
-        for peer in serving.peers_of(node, view).filter(|peer| self.stayed_reachable(serving, node, *peer, closed)) {
+        let mut has_lost_source = false;
+        for peer in serving.peers_of(node, view) {
             let (Some(before), Some(theirs)) = (&gap.stored[node], &gap.stored[peer]) else { continue };
+            if !self.stayed_reachable(serving, node, peer, closed) {
+                self.check_abandoned_transfer(serving, node, peer, closed)?;
+                has_lost_source = has_lost_source || missing_op(before, theirs).is_some();
+                continue;
+            }
+
             if let Some(change) = Self::missing_change(view, theirs, *wall) {
                 bail!(
                     "validates credentials without {change}, which its reachable peer {} had stored when {} {}, at {}",
@@ -69,6 +78,38 @@ impl ClusterSample<'_> {
         let label = if was_behind { "required" } else { "optional" };
         tally.increment("outcome", &format!("{} {label}", gap.cause.counter()));
         tally.add_verdicts(FRESHNESS.name, u64::from(was_behind));
+        tally.add_exempt(FRESHNESS.name, "link interrupted", u64::from(has_lost_source && !was_behind));
+        Ok(())
+    }
+
+    /// Manual: "If the node gives up on announced changes, it raises `changes_missing`."
+    fn check_abandoned_transfer(
+        &self,
+        serving: &ServingCheck,
+        node: usize,
+        peer: usize,
+        closed: &ClosedGap,
+    ) -> Result<()> {
+        let ClosedGap { gap, view, .. } = closed;
+
+        // After another kind of gap, a part may belong to an older delta. A restart of either node's incarnation
+        // discards what was announced.
+        let has_part = gap.transfers.get(&peer).is_some_and(|transfer| transfer.last_part.is_some());
+        let is_same_incarnation = |end: usize| {
+            let views = gap.stored[end].as_ref().zip(serving.nodes[end].gaps.stored.as_ref());
+            views.is_some_and(|(then, now)| then.identity.incarnation == now.identity.incarnation)
+        };
+        if gap.cause != GapCause::Start || !has_part || !is_same_incarnation(node) || !is_same_incarnation(peer) {
+            return Ok(());
+        }
+
+        let missing = gap.stored[peer].as_ref().and_then(|theirs| missing_op(view, theirs));
+        if let Some(change) = missing.filter(|_| !raises(view, "changes_missing")) {
+            let peer = &self.plan.nodes[peer];
+            bail!(
+                "validates credentials without {change}, which {peer} has announced, and raises no `changes_missing`"
+            );
+        }
         Ok(())
     }
 
@@ -125,7 +166,7 @@ impl ClusterSample<'_> {
         let timeouts = if gap.cause == GapCause::Start && began_ms == gap.at_ms { 1 } else { 2 };
         let within_ms = timeouts * self.round_timeout_ms
             + self.round_timeout_ms / RETRIES_PER_TIMEOUT
-            + COMPARISON_ROUNDS * self.round_ms()
+            + COMPARISON_ROUNDS * self.plan.round_ms()
             + self.transfer_ms(node, view)
             + DETECTION_DELAY_MS;
         ensure!(
@@ -142,12 +183,14 @@ impl ClusterSample<'_> {
     fn may_extend_wait(&self, serving: &ServingCheck, node: usize, peer: usize, gap: &Gap) -> bool {
         let link = &serving.nodes[node].links[peer];
         let views = serving.nodes[node].gaps.stored.as_ref().zip(serving.nodes[peer].gaps.stored.as_ref());
-        let may_have_announced = link.inbound.was_active_since(gap.at_ms.saturating_sub(self.round_ms()))
+        let may_have_announced = link.inbound.was_active_since(gap.at_ms.saturating_sub(self.plan.round_ms()))
             && (gap.stored[peer].is_none() || views.is_some_and(|(ours, theirs)| may_lack_data(ours, theirs)));
 
         may_have_announced
             || serving.nodes[node].replies.may_have_replied_since(peer, gap.first_ms)
             || link.busy.was_active_since(gap.at_ms)
+            // A corrupted exchange counts as a rejection, however late it ends.
+            || (link.disturbed.was_active_since(gap.at_ms) && link.inbound.was_active_since(gap.at_ms))
             || self.conditions.attacks.may_forge(node, peer, gap.at_ms)
     }
 }

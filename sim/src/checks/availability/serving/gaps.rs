@@ -5,13 +5,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use symbolon_core::crdt::Incarnation;
 use symbolon_core::replica::{Row, Table};
 use symbolon_core::state::{Activity, View};
 use symbolon_core::time::Wall;
 
 use super::replies::Transfer;
 use super::{ServingCheck, reports};
-use crate::observation::{DiskContinuity, Observation};
+use crate::observation::{DiskContinuity, Observation, RecoveryStep};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum GapCause {
@@ -22,6 +23,8 @@ pub(super) enum GapCause {
     Outvoted,
     UnknownMember,
     OverdueCommit,
+    /// A clock that was fast has purged entries which have not expired by the corrected one.
+    EarlyPurge,
     /// The node reports that it is catching up for another reason.
     Reported,
 }
@@ -34,6 +37,7 @@ impl GapCause {
             GapCause::Outvoted => "catch-up-after-vote",
             GapCause::UnknownMember => "catch-up-after-meeting",
             GapCause::OverdueCommit => "catch-up-after-stall",
+            GapCause::EarlyPurge => "catch-up-after-purge",
             GapCause::Reported => "catch-up-after-report",
         }
     }
@@ -46,6 +50,7 @@ impl GapCause {
             GapCause::Outvoted => "last had an outvoted clock",
             GapCause::UnknownMember => "met an unknown member",
             GapCause::OverdueCommit => "completed an overdue commit",
+            GapCause::EarlyPurge => "corrected a clock that had purged entries",
             GapCause::Reported => "began to catch up",
         }
     }
@@ -85,8 +90,12 @@ pub(super) struct GapHistory {
     /// When the node last reported a clock behind its last write, as after the correction of a fast clock.
     pub clock_behind_ms: u64,
     clock: Option<ClockOffsets>,
+    /// The highest incarnation that the node has had, on any database.
+    highest_incarnation: Option<Incarnation>,
     /// The latest write recorded the admission of a member that had presented itself.
     has_admitted_member: bool,
+    /// By the clock at the latest publication, entries were purged before they expired.
+    has_purged_early: bool,
 }
 
 /// A wall clock's readings minus the time of the run.
@@ -99,6 +108,11 @@ struct ClockOffsets {
 }
 
 impl GapHistory {
+    /// Whether peers may reject the node's frames, because they know a later incarnation from a database that it lost.
+    pub(super) fn may_be_superseded(&self) -> bool {
+        self.stored.as_ref().map(|view| view.identity.incarnation) < self.highest_incarnation
+    }
+
     pub(super) fn sample_clock(&mut self, at_ms: u64, wall_ms: u64) {
         if let Some(clock) = &mut self.clock {
             clock.lowest_ms = clock.lowest_ms.min(wall_ms as i64 - at_ms as i64);
@@ -124,10 +138,17 @@ impl ServingCheck {
     pub(crate) fn observe(&mut self, at_ms: u64, node: usize, observation: &Observation<'_>) {
         self.nodes[node].commits.observe(at_ms, observation);
         self.nodes[node].replies.observe(at_ms, observation);
+        self.nodes[node].outages.observe(at_ms, observation);
         match observation {
             Observation::Booted { view, disk } => self.record_boot(at_ms, node, view, *disk),
             Observation::Ended => self.record_process_end(at_ms, node),
             Observation::RequestAccepted { name, .. } => self.record_accepted_request(node, *name),
+            // The operator's acceptance revokes all credentials instead of fetching the purged revocations.
+            Observation::Recovery(RecoveryStep::AcceptingClock) => {
+                let history = &mut self.nodes[node];
+                history.clock.record_operator_acceptance();
+                history.gaps.open.take_if(|gap| gap.cause == GapCause::EarlyPurge);
+            }
             Observation::Durable(rows) => {
                 let gaps = &mut self.nodes[node].gaps;
                 gaps.has_admitted_member |= gaps.stored.as_ref().is_some_and(|view| admits_member(view, rows));
@@ -163,9 +184,15 @@ impl ServingCheck {
 
     fn record_boot(&mut self, at_ms: u64, node: usize, view: &Arc<View>, disk: DiskContinuity) {
         self.record_process_end(at_ms, node);
+        self.nodes[node].clock.record_boot(at_ms);
         if disk == DiskContinuity::Broken {
             for gap in self.nodes.iter_mut().filter_map(|history| history.gaps.open.as_mut()) {
                 gap.stored[node] = None;
+            }
+
+            let history = &mut self.nodes[node];
+            if let Some(lost) = &history.gaps.stored {
+                history.keys.record_replaced_disk(lost, view);
             }
         }
 
@@ -177,8 +204,14 @@ impl ServingCheck {
 
     fn record_view(&mut self, at_ms: u64, node: usize, before: &View, after: &Arc<View>, wall: Wall) {
         self.log.record(at_ms, node, (!reports(after, "starting")).then(|| Arc::clone(after)));
+        self.nodes[node].keys.record_view(at_ms, after);
+
         let gaps = &mut self.nodes[node].gaps;
         gaps.stored = Some(Arc::clone(after));
+        gaps.highest_incarnation = gaps.highest_incarnation.max(Some(after.identity.incarnation));
+        let has_purged_early = after.entries.purge_mark() > wall.after(after.config.gossip.max_clock_drift * 3);
+        let had_purged_early = std::mem::replace(&mut gaps.has_purged_early, has_purged_early);
+        let reveals_early_purge = has_purged_early && !had_purged_early && gaps.open.is_none();
         let has_new_peer = after.pinned.keys().any(|peer| !before.pinned.contains_key(peer));
         if has_new_peer {
             gaps.peer_added_ms = at_ms;
@@ -188,7 +221,7 @@ impl ServingCheck {
         }
         let has_met_member = std::mem::take(&mut gaps.has_admitted_member) && has_new_peer;
 
-        // A node's own report only adds an obligation. `has_lost_vote` determines when it must report a lost vote.
+        // A node's own report only adds an obligation. The faults determine when it must report a lost vote or a stall.
         if gaps.detect_forward_jump(wall.0 as i64 - at_ms as i64, before, after) {
             self.require_gap(at_ms, node, GapCause::ClockJump);
         } else if reports(before, "clock_outvoted") || reports(after, "clock_outvoted") {
@@ -197,6 +230,8 @@ impl ServingCheck {
             self.require_gap(at_ms, node, GapCause::OverdueCommit);
         } else if before.is_caught_up && !after.is_caught_up {
             self.require_gap(at_ms, node, GapCause::Reported);
+        } else if reveals_early_purge {
+            self.require_gap(at_ms, node, GapCause::EarlyPurge);
         }
 
         // The node met the member before the write, so a gap that is already open keeps its earlier time.
@@ -207,8 +242,11 @@ impl ServingCheck {
             }
         }
 
+        // Until a node lowers its purge mark, it rejects the credentials whose revocations it has purged.
+        let is_over =
+            |gap: &mut Gap| after.may(Activity::Validate) && !(gap.cause == GapCause::EarlyPurge && has_purged_early);
         let gaps = &mut self.nodes[node].gaps;
-        if let Some(gap) = gaps.open.take_if(|_| after.may(Activity::Validate)) {
+        if let Some(gap) = gaps.open.take_if(is_over) {
             gaps.closed.push(ClosedGap { gap, at_ms, view: Arc::clone(after), wall });
         }
     }

@@ -3,7 +3,8 @@
 use symbolon_core::admission;
 
 use super::{ClusterSample, HANDLING_MS, ServingCheck, reports};
-use crate::environment::conditions::ActivePeriod;
+use crate::environment::conditions::{ActivePeriod, MessageFault};
+use crate::plan::FaultProfile;
 
 /// The conditions of a node's link to one peer.
 #[derive(Clone, Copy)]
@@ -18,6 +19,10 @@ pub(super) struct LinkHistory {
     pub disconnected: ActivePeriod,
     /// The peer may reject a request as `busy` or `replayed`.
     pub busy: ActivePeriod,
+    /// The network has delayed, lost or corrupted a message within the last round timeout, or a host's link is slow.
+    pub disturbed: ActivePeriod,
+    /// The clocks differ by so much that a reply may be a vote.
+    pub different_clock: ActivePeriod,
 }
 
 impl Default for LinkHistory {
@@ -25,7 +30,15 @@ impl Default for LinkHistory {
     fn default() -> LinkHistory {
         let mut start = ActivePeriod::default();
         start.record_instant(0);
-        LinkHistory { inbound: start, hindered: start, interrupted: start, disconnected: start, busy: start }
+        LinkHistory {
+            inbound: start,
+            hindered: start,
+            interrupted: start,
+            disconnected: start,
+            busy: start,
+            disturbed: ActivePeriod::default(),
+            different_clock: ActivePeriod::default(),
+        }
     }
 }
 
@@ -64,17 +77,23 @@ impl ClusterSample<'_> {
         let is_stalled = is_stalled || self.conditions.messages.stalls(node, peer, self.at_ms);
         let is_refused = !is_connectable || is_stalled || !self.accepts_rounds(serving, node, peer);
 
-        let is_lossy = self.conditions.is_lossy();
-        let loses_messages = is_lossy && !self.plan.faults.is_healthy();
+        // A fault may have begun and ended since the last sample.
+        let has_fault = |faults: &[MessageFault]| {
+            self.conditions.message_faults.find(node, peer, faults, serving.sampled_ms).is_some()
+        };
+        let is_disturbed = self.disturbance_since(node, peer, serving.sampled_ms).is_some();
         let is_too_slow = ends.iter().any(|end| self.is_too_slow(*end));
-        link.hindered.set_active(is_refused || is_lossy, self.at_ms);
-        link.interrupted.set_active(is_refused || loses_messages || is_too_slow, self.at_ms);
-        link.disconnected.set_active(!is_connectable || loses_messages, self.at_ms);
+        link.disturbed.set_active(is_disturbed, self.at_ms);
+        link.hindered.set_active(is_refused || is_disturbed, self.at_ms);
+        link.interrupted.set_active(is_refused || is_too_slow || has_fault(&MessageFault::FAILING), self.at_ms);
+        link.disconnected.set_active(!is_connectable || has_fault(&MessageFault::DISCONNECTING), self.at_ms);
+
+        link.different_clock.set_active(!self.clocks_agree(node, peer), self.at_ms);
 
         let is_inbound_open = self.may_reach(node, peer) && !self.conditions.faults(peer).blocked.contains(&node);
         // A peer also responds with `busy` to a member that presents itself.
         let is_unknown = self.views[peer].as_ref().is_some_and(|view| !serving.is_pinned(view, node));
-        let may_be_busy = self.plan.faults.twice > 0
+        let may_be_busy = has_fault(&[MessageFault::Duplicated])
             || self.conditions.faults(peer).has_slow_disk
             || self.conditions.faults(peer).has_stalled_disk
             || is_unknown;
@@ -83,16 +102,24 @@ impl ClusterSample<'_> {
         link.busy.set_active(self.may_reach(node, peer) && may_be_busy, self.at_ms);
     }
 
-    /// Manual: "A link that carries less than 40 KiB per round timeout can act as a partition."
-    fn is_too_slow(&self, node: usize) -> bool {
-        self.conditions.hosts[node]
-            .kib_per_s
-            .is_some_and(|rate| rate.get().saturating_mul(self.round_timeout_ms) < 40 * 1000)
+    /// What the network has done to the messages between two nodes at or after this time, if anything.
+    pub(super) fn disturbance_since(&self, node: usize, peer: usize, since_ms: u64) -> Option<&'static str> {
+        if [node, peer].iter().any(|end| self.conditions.hosts[*end].kib_per_s.is_some()) {
+            return Some("link slow");
+        }
+        self.conditions
+            .message_faults
+            .find(node, peer, &MessageFault::DISTURBING, since_ms)
+            .map(MessageFault::exemption)
     }
 
-    /// The longest time that a round takes without a fault, including the opening of a connection.
-    pub(super) fn round_ms(&self) -> u64 {
-        4 * self.plan.faults.latency.max.ms() + 2 * self.plan.faults.commit.max.ms() + HANDLING_MS
+    /// Manual: "A link that carries less than 40 KiB per round timeout can act as a partition." Latency and commits
+    /// use up a part of that timeout.
+    fn is_too_slow(&self, node: usize) -> bool {
+        let is_ideal = FaultProfile::default().latency == self.plan.faults.latency
+            && FaultProfile::default().commit == self.plan.faults.commit;
+        let available_ms = self.round_timeout_ms.saturating_sub(if is_ideal { 0 } else { self.plan.round_ms() });
+        self.conditions.hosts[node].kib_per_s.is_some_and(|rate| rate.get().saturating_mul(available_ms) < 40 * 1000)
     }
 
     /// Whether the node's requests certainly reach a running peer, and its responses the node, apart from random loss.
@@ -123,12 +150,13 @@ impl ClusterSample<'_> {
         let may_verify_members = serving.is_on_new_machine(peer) && !self.is_ready(peer);
         is_settled
             && !may_verify_members
+            && !serving.nodes[peer].gaps.may_be_superseded()
             && serving.is_pinned(view, node)
             && serving.allows(peer, node)
             && serving.allows(node, peer)
             && !serving.nodes[node].may_doubt_clock
             && !serving.nodes[peer].may_doubt_clock
             && self.clocks_agree(node, peer)
-            && self.round_ms() < self.round_timeout_ms
+            && self.plan.round_ms() < self.round_timeout_ms
     }
 }

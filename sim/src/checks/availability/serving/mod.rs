@@ -5,11 +5,16 @@
 //! (liveness).
 
 mod catch_up;
+mod clocks;
 mod gaps;
+mod keys;
 mod links;
 mod missing;
 pub(crate) mod one_way;
+mod outages;
 mod replies;
+mod reports;
+mod stale;
 mod stalled_disk;
 
 use std::collections::BTreeSet;
@@ -17,22 +22,27 @@ use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Result, ensure};
 use symbolon_core::state::{Activity, View};
 use symbolon_core::time::Wall;
 
+use self::clocks::ClockHistory;
 use self::gaps::GapHistory;
+use self::keys::KeyHistory;
 use self::links::LinkHistory;
 use self::one_way::OneWayLinks;
+use self::outages::OutageHistory;
 pub(crate) use self::replies::DeliveredReply;
 use self::replies::ReplyHistory;
+use self::stale::Staleness;
 use self::stalled_disk::CommitHistory;
+use super::clock_jumps;
 use crate::checks::{Evidence, Invariant, ReplicationLog, Violation};
 use crate::coverage::NamedCounters;
 use crate::environment::conditions::{FaultConditions, NodeFaults};
 use crate::history::FrameDecoder;
+use crate::plan::Plan;
 use crate::plan::action::StepAction;
-use crate::plan::{InitialMembership, Plan};
 
 pub(crate) static SERVING: Invariant = Invariant {
     name: "serving",
@@ -65,16 +75,12 @@ const HANDLING_MS: u64 = 50;
 /// States are kept for longer than any caller waits for a response.
 const RETENTION_MS: u64 = 20_000;
 
-enum ExpectedReadiness {
-    MustServe { within_ms: u64 },
-    MustNotValidate(&'static str),
-    Either,
-}
-
 /// The effects of past faults on each node.
 #[derive(Default)]
 pub struct ServingCheck {
     nodes: Vec<NodeHistory>,
+    /// The time of the last sample.
+    sampled_ms: u64,
     pub(crate) log: ReplicationLog,
     decoder: Option<FrameDecoder>,
     pub(crate) one_way_links: OneWayLinks,
@@ -87,17 +93,13 @@ struct NodeHistory {
     ran_ms: u64,
     /// The latest start of the process or change of its clock.
     clock_set_ms: u64,
-    /// Since when the node has been ready, and since when it has been unready although it must serve.
     ready_since_ms: Option<u64>,
-    overdue_since_ms: Option<u64>,
     /// The wall clock when the node last served, and the range of its readings since.
     served_ms: Option<u64>,
     wall_range_ms: Option<(u64, u64)>,
     /// The clock has had a fault since the node last served with a correct one.
     may_doubt_clock: bool,
     was_far_ahead: bool,
-    /// The node has served with a majority that shares its time, since `clock_set_ms`.
-    is_clock_confirmed: bool,
     may_be_unconfirmed: bool,
     /// The node has certainly been absent, and nothing can have ended its wait.
     is_absent: bool,
@@ -107,6 +109,9 @@ struct NodeHistory {
     is_restarting_alone: bool,
     /// After a restore on a new machine, the peers that cannot have responded yet.
     unanswered: Option<BTreeSet<usize>>,
+    outages: OutageHistory,
+    clock: ClockHistory,
+    keys: KeyHistory,
     gaps: GapHistory,
     links: Vec<LinkHistory>,
     replies: ReplyHistory,
@@ -205,7 +210,14 @@ impl<'a> ClusterSample<'a> {
         serving.log.discard_before(self.at_ms.saturating_sub(RETENTION_MS.max(2 * self.drift_ms())));
 
         nodes.try_for_each(|node| self.check_node(serving, node, tally))?;
+        serving.sampled_ms = self.at_ms;
+        serving.nodes.iter_mut().for_each(|history| history.commits.end_sample());
         self.check_one_way_links(serving, tally)
+    }
+
+    /// All other nodes of the plan.
+    fn peers(&self, node: usize) -> impl Iterator<Item = usize> + use<> {
+        (0..self.views.len()).filter(move |peer| *peer != node)
     }
 
     /// Whether a peer runs, and may exchange some messages with the node.
@@ -255,27 +267,41 @@ impl<'a> ClusterSample<'a> {
     }
 
     fn record_faults(&self, history: &mut NodeHistory, node: usize) {
-        let (faults, wall_ms) = (self.conditions.faults(node), self.walls_ms[node]);
+        let faults = self.conditions.faults(node);
+        let wall_ms = self.walls_ms[node];
         let calendar_ms = self.conditions.calendar_ms(self.at_ms);
+
+        if history.faults.process != faults.process {
+            self.record_start(history, node);
+        }
+        if (history.faults.process, history.faults.clock_fault) != (faults.process, faults.clock_fault) {
+            history.clock_set_ms = self.at_ms;
+            history.ready_since_ms = None;
+        }
+
+        self.record_clock(&mut history.clock, node, history.faults.is_paused);
         history.gaps.sample_clock(self.at_ms, wall_ms);
         history.may_doubt_clock |= faults.clock_fault.is_some();
         history.was_far_ahead |= wall_ms > calendar_ms + DAY_MS;
         let (low_ms, high_ms) = history.wall_range_ms.unwrap_or((wall_ms, wall_ms));
         history.wall_range_ms = Some((low_ms.min(wall_ms), high_ms.max(wall_ms)));
-        if self.conditions.changed_ms() == self.at_ms {
-            history.overdue_since_ms = None;
-        }
-        if history.faults.process != faults.process {
-            let served_ms = history.served_ms.filter(|_| !history.may_doubt_clock);
-            history.is_absent |= served_ms.is_some() && calendar_ms - history.ran_ms > MAX_ABSENCE_MS + HOUR_MS;
-            history.is_restarting_alone = history.ready_since_ms.is_some()
-                && served_ms.is_some_and(|served_ms| wall_ms < served_ms + SHORT_STOP_MS);
-        }
-        if (history.faults.process, history.faults.clock_fault) != (faults.process, faults.clock_fault) {
-            (history.clock_set_ms, history.is_clock_confirmed, history.ready_since_ms) = (self.at_ms, false, None);
-        }
-        history.is_absent &= !history.may_doubt_clock;
-        (history.faults, history.ran_ms) = (faults.clone(), calendar_ms);
+
+        history.faults.clone_from(faults);
+        history.ran_ms = calendar_ms;
+    }
+
+    fn record_start(&self, history: &mut NodeHistory, node: usize) {
+        let wall_ms = self.walls_ms[node];
+        let stopped_ms = self.conditions.calendar_ms(self.at_ms) - history.ran_ms;
+
+        // A process with a wrong clock may have stored any time as that of its last write.
+        let served_ms = history.served_ms.filter(|_| !history.may_doubt_clock);
+        history.is_absent = served_ms.is_some() && (history.is_absent || stopped_ms > MAX_ABSENCE_MS + HOUR_MS);
+        history.is_restarting_alone =
+            history.ready_since_ms.is_some() && served_ms.is_some_and(|ms| wall_ms < ms + SHORT_STOP_MS);
+
+        history.clock = ClockHistory::at_start(self.at_ms, wall_ms, served_ms);
+        history.outages.record_new_process(self.at_ms);
     }
 
     /// Ends the waits that a peer may have ended, and forgets the faults from which the node has recovered.
@@ -284,8 +310,12 @@ impl<'a> ClusterSample<'a> {
             serving.end_wait(node);
         }
         let contacts: Vec<usize> = self.possibly_reachable_peers(node).collect();
-        let may_be_current = contacts.iter().any(|peer| !serving.nodes[*peer].is_absent);
-        let agreeing = self.reachable_members(node).filter(|peer| self.clocks_agree(node, *peer)).count();
+        let may_be_current =
+            contacts.iter().map(|peer| &serving.nodes[*peer]).any(|peer| !peer.is_absent || peer.may_doubt_clock);
+        // A node whose backup predates the cluster key serves alone until a member shows that its data is outdated.
+        let may_rejoin = self.views[node]
+            .as_ref()
+            .is_some_and(|view| view.roster.key().is_none() && self.may_meet_member(serving, node, view));
         let history = &mut serving.nodes[node];
         history.contacted_peers.retain(|_| history.is_absent);
         history.contacted_peers.extend(&contacts);
@@ -295,11 +325,8 @@ impl<'a> ClusterSample<'a> {
         let is_serving = self.is_ready(node) && self.conditions.can_communicate(node, node);
         history.ready_since_ms = is_serving.then(|| history.ready_since_ms.unwrap_or(self.at_ms));
         if history.ready_since_ms.is_some_and(|since_ms| self.at_ms > since_ms + DETECTION_DELAY_MS) {
-            let is_calm =
-                self.at_ms > self.conditions.changed_ms() + self.plan.gossip.heartbeat_ms() + DETECTION_DELAY_MS;
-            history.is_clock_confirmed |=
-                is_calm && !self.conditions.is_lossy() && self.is_majority(node, agreeing + 1);
-            (history.may_be_unconfirmed, history.unanswered) = (false, None);
+            history.may_be_unconfirmed &= may_rejoin;
+            history.unanswered = None;
             if history.faults.clock_fault.is_none() {
                 (history.may_doubt_clock, history.was_far_ahead) = (false, false);
                 let wall_ms = self.walls_ms[node];
@@ -314,41 +341,31 @@ impl<'a> ClusterSample<'a> {
             return Ok(());
         }
         self.record_contacts(serving, node);
-        let Some(view) = &self.views[node] else { return Ok(()) };
-        self.check_stalled_disk(serving, node, view, tally)?;
 
-        let since_ms = serving.nodes[node].overdue_since_ms.take().unwrap_or(self.at_ms);
-        match self.expected_readiness(serving, node, view) {
-            ExpectedReadiness::MustNotValidate(cause) => {
-                tally.add_verdicts(FRESHNESS.name, 1);
-                if view.may(Activity::Validate) {
-                    return Err(self.violation(&FRESHNESS, node, format!("validates credentials although {cause}")));
-                }
+        let mut staleness = None;
+        if let Some(view) = &self.views[node] {
+            self.check_stalled_disk(serving, node, view, tally)?;
+            staleness = self.staleness(serving, node, view);
+            tally.add_verdicts(FRESHNESS.name, u64::from(staleness.is_some()));
+            if let Some(cause) = staleness.filter(|_| view.may(Activity::Validate)) {
+                let problem = format!("validates credentials although {}", cause.description());
+                return Err(self.violation(&FRESHNESS, node, problem));
             }
-            ExpectedReadiness::MustServe { within_ms } => {
-                tally.add_verdicts(SERVING.name, 1);
-                if !view.readiness.is_ready() {
-                    serving.nodes[node].overdue_since_ms = Some(since_ms);
-                    self.check_recovery_time(view, since_ms, within_ms)
-                        .and_then(|()| self.check_catch_up_time(serving, node, view))
-                        .map_err(|error| self.violation(&SERVING, node, error))?;
-                }
-            }
-            ExpectedReadiness::Either => {}
         }
-        self.check_expiry(&serving.nodes[node], node, view).map_err(|error| self.violation(&SERVING, node, error))
+
+        self.check_serving(serving, node, staleness.map(Staleness::exemption), tally)
+            .map_err(|error| self.violation(&SERVING, node, error))?;
+
+        let Some(view) = &self.views[node] else { return Ok(()) };
+        self.check_unconfirmed_clock(serving, node)
+            .map_err(|error| self.violation(&clock_jumps::INVARIANT, node, error))?;
+        self.check_reports(serving, node, view)
+            .and_then(|()| self.check_expiry(&serving.nodes[node], node, view))
+            .map_err(|error| self.violation(&SERVING, node, error))
     }
 
     fn violation(&self, invariant: &'static Invariant, node: usize, problem: impl Display) -> Violation {
         invariant.violation(format!("{} {problem}", self.plan.nodes[node])).on(node)
-    }
-
-    fn check_recovery_time(&self, view: &View, since_ms: u64, within_ms: u64) -> Result<()> {
-        if self.at_ms > since_ms + within_ms {
-            let reasons: Vec<_> = view.readiness.reasons.iter().map(|(name, _)| *name).collect();
-            bail!("must serve within {within_ms} ms, but is not ready ({})", reasons.join(", "));
-        }
-        Ok(())
     }
 
     fn check_expiry(&self, history: &NodeHistory, node: usize, view: &View) -> Result<()> {
@@ -362,87 +379,11 @@ impl<'a> ClusterSample<'a> {
         Ok(())
     }
 
-    fn expected_readiness(&self, serving: &ServingCheck, node: usize, view: &View) -> ExpectedReadiness {
-        let history = &serving.nodes[node];
-        // Nodes that an operator introduces one by one, or never, may reject each other whatever their links allow.
-        let may_be_stranger = self.plan.start == InitialMembership::Strangers || !self.plan.is_member(node);
-        if may_be_stranger || self.conditions.attacks.is_cloned(node) || history.faults.is_paused {
-            return ExpectedReadiness::Either;
-        }
-        if let Some(cause) = self.known_stale_reason(serving, node, view) {
-            return ExpectedReadiness::MustNotValidate(cause);
-        }
-        let is_member = !self.may_be_removed(node) && !self.plan.is_newcomer(node);
-        let is_hindered = self
-            .possibly_reachable_peers(node)
-            .any(|peer| self.conditions.is_lossy() || self.conditions.attacks.disrupts(node, peer, self.at_ms));
-        if !is_member
-            || is_hindered
-            || self.conditions.has_disk_fault(node)
-            || self.may_be_unready(serving, node, view)
-        {
-            return ExpectedReadiness::Either;
-        }
-        let within_ms = if history.is_restarting_alone {
-            2 * self.round_timeout_ms + DETECTION_DELAY_MS
-        } else {
-            self.plan.recovery_ms()
-        };
-        ExpectedReadiness::MustServe { within_ms: within_ms + self.transfer_ms(node, view) }
-    }
-
     /// The time that the largest transfer between the node and a peer may take.
     fn transfer_ms(&self, node: usize, view: &View) -> u64 {
         let sizes = self
             .possibly_reachable_peers(node)
             .filter_map(|peer| Some(self.views[peer].as_ref()?.cells.len().max(view.cells.len())));
         self.plan.transfer_ms(sizes.max().unwrap_or(0))
-    }
-
-    /// Why the node certainly knows that it is missing changes, if it does.
-    fn known_stale_reason(&self, serving: &ServingCheck, node: usize, view: &View) -> Option<&'static str> {
-        let (history, stable_ms) = (&serving.nodes[node], self.at_ms - self.conditions.changed_ms());
-        let is_opposed = |peer: &usize| self.walls_ms[node].abs_diff(self.walls_ms[*peer]) > 2 * self.drift_ms();
-        let is_outvoted = || {
-            let voters: Vec<usize> = self.reachable_members(node).filter(is_opposed).collect();
-            let is_unanimous = voters.iter().all(|peer| self.clocks_agree(voters[0], *peer) && self.is_ready(*peer));
-            is_unanimous && self.is_majority(node, voters.len())
-        };
-        // With a smaller fanout, a node chooses peers at random, so no time limit applies to a vote.
-        let asks_all = self.plan.gossip.config().fanout >= view.pinned.len();
-        let has_voted = asks_all && stable_ms > self.plan.recovery_ms() && !self.conditions.is_lossy();
-        let awaits_member = history.unanswered.iter().flatten().any(|peer| !self.may_be_removed(*peer));
-        let causes = [
-            (view.roster.is_removed(view.identity.node), "it has left or was expelled"),
-            (history.faults.has_failed_disk && !view.pinned.is_empty() && stable_ms > 0, "its disk has failed"),
-            (history.is_absent, "it was off for more than seven days, and too few members have returned"),
-            (awaits_member, "it was restored on a new machine, and a member has not responded"),
-            (
-                has_voted && is_outvoted() || self.has_lost_vote(serving, node, view),
-                "a majority of the members agree on another time",
-            ),
-        ];
-        causes.into_iter().find(|(applies, _)| *applies).map(|(_, cause)| cause)
-    }
-
-    /// Whether the manual lets the node wait for its clock to settle, for peers that it cannot reach, or for an operator.
-    fn may_be_unready(&self, serving: &ServingCheck, node: usize, view: &View) -> bool {
-        let history = &serving.nodes[node];
-        let is_intact = |peer: &usize| !serving.nodes[*peer].may_be_unconfirmed && !serving.was_far_ahead(*peer);
-        let agreeing = self.reachable_members(node).filter(|peer| self.clocks_agree(node, *peer));
-        let agreeing: Vec<usize> = agreeing.filter(is_intact).collect();
-        let has_source = agreeing.iter().any(|peer| self.is_ready(*peer));
-        let has_majority = !agreeing.is_empty() && self.is_majority(node, agreeing.len() + 1);
-        let opposing = self.possibly_reachable_peers(node).filter(|peer| !self.clocks_agree(node, *peer)).count();
-        let may_be_outvoted = opposing > 0 && (!history.is_clock_confirmed || self.is_majority(node, opposing));
-        let is_far_behind = history.wall_range_ms.is_some_and(|(_, high_ms)| high_ms > self.walls_ms[node] + DAY_MS);
-        let is_settling = history.may_doubt_clock && self.at_ms < history.clock_set_ms + CLOCK_SETTLING_MS;
-        // A clock that is more than a day slow looks the same to a node as one that was corrected by more than a day.
-        let can_repair = history.faults.clock_fault.is_none() && has_majority && has_source;
-        (!has_majority && (may_be_outvoted || is_settling))
-            || (is_far_behind && !can_repair)
-            || (history.may_be_unconfirmed && !has_source)
-            || (history.unanswered.is_some() && agreeing.len() < view.pinned.len())
-            || (serving.may_exceed_max_absence(node) && !view.pinned.is_empty() && !has_source && !has_majority)
     }
 }

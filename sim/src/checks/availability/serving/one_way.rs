@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{ClusterSample, ServingCheck};
+use super::{ClusterSample, HANDLING_MS, ServingCheck};
 use crate::checks::{Evidence, Invariant, Violation};
 use crate::coverage::NamedCounters;
 
@@ -30,6 +30,14 @@ struct DirectionHistory {
     may_be_one_way: bool,
     /// The first request that the peer blocked, since when the link has had no other fault.
     blocked_ms: Option<u64>,
+    /// When the node received a reply from a peer whose own round had succeeded before. No fault has occurred since.
+    repaired_ms: Option<u64>,
+}
+
+impl DirectionHistory {
+    fn is_suspect(self) -> bool {
+        self.outages > 0 || self.may_be_one_way
+    }
 }
 
 impl OneWayLinks {
@@ -40,10 +48,27 @@ impl OneWayLinks {
         link.blocked_ms = delivers_replies.then(|| link.blocked_ms.unwrap_or(at_ms));
     }
 
+    /// Whether a reply of this peer may end an alarm.
+    pub(super) fn awaits_reply(&self, node: usize, peer: usize) -> bool {
+        self.0.get(&(node, peer)).is_some_and(|link| link.is_suspect() && link.repaired_ms.is_none())
+    }
+
+    /// Records that rounds have succeeded in both directions, the node's own last.
+    pub(super) fn record_round_trip(&mut self, node: usize, peer: usize, at_ms: u64) {
+        self.0.entry((node, peer)).or_default().repaired_ms = Some(at_ms);
+    }
+
     /// Outages in quick succession may happen to let only one node's rounds through.
     fn explains_alarm(&self, node: usize) -> bool {
         self.0.iter().any(|((from, _), link)| *from == node && (link.may_be_one_way || link.outages > 1))
     }
+}
+
+/// Whether a round in either direction may have failed at or after this time.
+fn was_hindered(serving: &ServingCheck, node: usize, peer: usize, since_ms: u64) -> bool {
+    [(node, peer), (peer, node)]
+        .iter()
+        .any(|(from, to)| serving.nodes[*from].links[*to].hindered.was_active_since(since_ms))
 }
 
 impl ClusterSample<'_> {
@@ -58,7 +83,7 @@ impl ClusterSample<'_> {
                 let link = self.updated_direction(serving, node, peer);
                 serving.one_way_links.0.insert((node, peer), link);
 
-                let within_ms = || self.plan.one_way_detection_ms() + 4 * self.round_ms();
+                let within_ms = || self.plan.one_way_detection_ms() + 4 * self.plan.round_ms();
                 if link.blocked_ms.is_some_and(|since_ms| self.at_ms > since_ms + within_ms()) {
                     tally.add_verdicts(INVARIANT.name, 1);
                     self.require_alarm_at_both_ends(node, peer)?;
@@ -95,12 +120,14 @@ impl ClusterSample<'_> {
         link.outages += u32::from(link.is_connected && !is_connected);
         link.is_connected = is_connected;
 
-        if (link.outages > 0 || link.may_be_one_way) && self.has_recovered(serving, node, peer) {
+        link.repaired_ms = link.repaired_ms.filter(|at_ms| !was_hindered(serving, node, peer, *at_ms));
+        let is_repaired = link.repaired_ms.take_if(|at_ms| self.at_ms > *at_ms + HANDLING_MS).is_some();
+        if link.is_suspect() && (is_repaired || self.has_recovered(serving, node, peer)) {
             link.outages = 0;
             link.may_be_one_way = false;
         }
         link.may_be_one_way |=
-            self.is_blocked(node, peer) != self.is_blocked(peer, node) || self.is_unreliable(node, peer);
+            self.is_blocked(node, peer) != self.is_blocked(peer, node) || self.is_unreliable(serving, node, peer);
 
         link.blocked_ms = link.blocked_ms.filter(|since_ms| {
             *since_ms >= self.conditions.changed_ms() && self.is_certainly_one_way(serving, node, peer)
@@ -119,19 +146,18 @@ impl ClusterSample<'_> {
 
     fn has_recovered(&self, serving: &ServingCheck, node: usize, peer: usize) -> bool {
         let since_ms = self.at_ms.saturating_sub(self.plan.recovery_ms());
-        let was_hindered = |from: usize, to: usize| serving.nodes[from].links[to].hindered.was_active_since(since_ms);
-        self.contacts_every_peer() && !was_hindered(node, peer) && !was_hindered(peer, node)
+        self.contacts_every_peer() && !was_hindered(serving, node, peer, since_ms)
     }
 
     /// Whether some rounds between two nodes may time out while others succeed.
-    fn is_unreliable(&self, node: usize, peer: usize) -> bool {
+    fn is_unreliable(&self, serving: &ServingCheck, node: usize, peer: usize) -> bool {
         let is_impaired = |end: usize| {
             self.conditions.has_disk_fault(end)
                 || self.conditions.hosts[end].has_silent_address
                 || !self.conditions.faults(end).reconnectable.is_empty()
         };
-        self.conditions.is_lossy()
-            || self.round_ms() >= self.round_timeout_ms
+        serving.nodes[node].links[peer].disturbed.is_active()
+            || self.plan.round_ms() >= self.round_timeout_ms
             || is_impaired(node)
             || is_impaired(peer)
             || self.conditions.messages.stalls(node, peer, self.at_ms)
@@ -149,6 +175,6 @@ impl ClusterSample<'_> {
             && self.contacts_every_peer()
             && self.are_peers(node, peer)
             && self.accepts_rounds(serving, peer, node)
-            && !self.is_unreliable(node, peer)
+            && !self.is_unreliable(serving, node, peer)
     }
 }

@@ -9,7 +9,7 @@ use symbolon_core::time::Wall;
 use symbolon_core::wire::message::{self, Body, Message};
 
 use super::{ClusterSample, DETECTION_DELAY_MS, HANDLING_MS, NodeHistory, ServingCheck};
-use crate::environment::conditions::FaultConditions;
+use crate::environment::conditions::{FaultConditions, FaultyMessage, MessageFault};
 use crate::history::FrameDecoder;
 use crate::observation::{Observation, RecoveryStep};
 use crate::plan::Plan;
@@ -36,7 +36,7 @@ pub(super) struct Transfer {
     /// The earliest time at which the node may give up for lack of progress.
     pub stalls_at_ms: u64,
     /// The highest index of a delta part so far.
-    last_part: Option<u32>,
+    pub last_part: Option<u32>,
 }
 
 /// A peer's reply that was dated far from the node's clock.
@@ -153,6 +153,15 @@ impl ServingCheck {
         }
     }
 
+    /// A connection ends at once, because other checks ask for it between two samples.
+    pub(crate) fn record_faulty_message(&mut self, message: FaultyMessage) {
+        let (from, to) = message.link;
+        if MessageFault::DISTURBING.contains(&message.fault) {
+            self.log.connected_ms.remove(&(from, to));
+            self.log.connected_ms.remove(&(to, from));
+        }
+    }
+
     /// Records that an exchange has ended without an authentic reply.
     pub(crate) fn record_failed_exchange(&mut self, at_ms: u64, node: usize, peer: usize) {
         self.nodes[node].replies.failed_ms.insert(peer, at_ms);
@@ -176,12 +185,26 @@ impl ServingCheck {
         decoder: impl FnOnce() -> FrameDecoder,
     ) {
         let DeliveredReply { node, peer, requested_ms, at_ms, wall, frame } = reply;
+        let may_be_superseded = self.nodes[peer].gaps.may_be_superseded();
         let history = &mut self.nodes[node];
         let returned_ms = history.replies.returned_ms.insert(peer, at_ms);
-        let connects = history.links.get(peer).is_some_and(|link| !link.hindered.was_active_since(requested_ms))
-            && !self.log.connected_ms.contains_key(&(node, peer));
+        let gossip = plan.gossip.config();
+        let drift_ms = gossip.max_clock_drift.as_millis() as u64;
+
+        // The delay of a request, or of its reply's handling, looks like a difference between the clocks.
+        let link = history.links.get(peer).copied().unwrap_or_default();
+        let is_delayed = at_ms > requested_ms + drift_ms / 2 || conditions.faults(node).is_paused;
+        if is_delayed || link.different_clock.was_active_since(requested_ms) {
+            history.clock.record_possible_vote(at_ms, peer);
+        }
+
+        let is_undisturbed = !link.hindered.was_active_since(requested_ms)
+            && conditions.message_faults.find(node, peer, &MessageFault::DISTURBING, requested_ms).is_none();
+        let connects = is_undisturbed && !self.log.connected_ms.contains_key(&(node, peer));
+        let may_end_alarm = is_undisturbed && self.one_way_links.awaits_reply(node, peer);
         let may_vote = [node, peer].iter().any(|end| conditions.faults(*end).clock_fault.is_some());
-        if !(connects || may_vote || history.gaps.open.is_some()) {
+        if !(connects || may_end_alarm || may_vote || history.clock.awaits_reply(peer) || history.gaps.open.is_some())
+        {
             return;
         }
 
@@ -198,7 +221,6 @@ impl ServingCheck {
             history.replies.arrived_ms.insert(peer, at_ms);
         }
 
-        let gossip = plan.gossip.config();
         let timeout_ms = gossip.round_timeout.as_millis() as u64;
         let is_awaited = history.replies.is_in_open_round(decoder, &reply, returned_ms, timeout_ms)
             && history.gaps.booted.as_ref().is_some_and(|(booted_ms, _)| *booted_ms <= requested_ms);
@@ -207,7 +229,14 @@ impl ServingCheck {
         }
 
         let offset_ms = packet.sent.0 as i64 - wall.0 as i64;
-        let drift_ms = gossip.max_clock_drift.as_millis() as u64;
+        let is_handled = matches!(&body, Body::Message(message) if !message.is_membership_only)
+            && !may_be_superseded
+            && !conditions.faults(node).has_failed_disk
+            && history.commits.handles_replies(at_ms, &gossip);
+        if is_handled && offset_ms.unsigned_abs() + HANDLING_MS < drift_ms {
+            history.clock.record_agreement(peer, requested_ms);
+        }
+
         history.replies.votes.remove(&peer);
         if offset_ms.unsigned_abs() > 2 * drift_ms
             && requested_ms > history.replies.ignores_votes_until_ms
@@ -221,6 +250,10 @@ impl ServingCheck {
             history.record_progress(&reply, message, 2 * plan.gossip.heartbeat_ms());
             if connects {
                 self.log.connected_ms.insert((node, peer), at_ms);
+            }
+            let peer_connected_ms = self.log.connected_ms.get(&(peer, node));
+            if may_end_alarm && peer_connected_ms.is_some_and(|ms| ms + HANDLING_MS < requested_ms) {
+                self.one_way_links.record_round_trip(node, peer, at_ms);
             }
         }
     }

@@ -8,6 +8,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Result, bail, ensure};
+use symbolon_core::config::GossipConfig;
 use symbolon_core::state::{Activity, View, WriteKind};
 use symbolon_core::time::Wall;
 
@@ -15,6 +16,7 @@ use super::missing::{may_lack_data, missing_entry, missing_op};
 use super::{ClusterSample, FRESHNESS, HANDLING_MS, SERVING, ServingCheck, reports};
 use crate::checks::Violation;
 use crate::coverage::NamedCounters;
+use crate::environment::conditions::MessageFault;
 use crate::observation::Observation;
 
 /// Only rare events, such as a reload or a corrected clock, add a write during a stall.
@@ -35,6 +37,8 @@ pub(super) struct CommitHistory {
     ahead_since_ms: BTreeMap<usize, u64>,
     /// Since the disk's last progress, the node has had a reason to doubt its data.
     may_be_behind: bool,
+    /// The longest wait of a write that has completed since the last sample.
+    longest_wait_ms: u64,
 }
 
 impl CommitHistory {
@@ -47,8 +51,32 @@ impl CommitHistory {
             Observation::Published { after, .. } => return self.may_be_behind |= !after.is_caught_up,
             _ => return,
         };
-        *self =
-            CommitHistory { pending, progress_ms: at_ms, was_paused: self.was_paused, ..CommitHistory::default() };
+        *self = CommitHistory {
+            pending,
+            progress_ms: at_ms,
+            was_paused: self.was_paused,
+            longest_wait_ms: self.longest_wait_ms.max(self.waited_ms(at_ms)),
+            ..CommitHistory::default()
+        };
+    }
+
+    fn waited_ms(&self, at_ms: u64) -> u64 {
+        if self.pending > 0 { at_ms.saturating_sub(self.progress_ms) } else { 0 }
+    }
+
+    /// Whether a commit may have been overdue since the last sample.
+    pub(super) fn may_be_overdue(&self, at_ms: u64, view: &View) -> bool {
+        let timeout_ms = view.config.gossip.commit_timeout.as_millis() as u64;
+        self.longest_wait_ms.max(self.waited_ms(at_ms)) + HANDLING_MS >= timeout_ms
+    }
+
+    pub(super) fn end_sample(&mut self) {
+        self.longest_wait_ms = 0;
+    }
+
+    /// A node discards replies while a commit is overdue.
+    pub(super) fn handles_replies(&self, at_ms: u64, gossip: &GossipConfig) -> bool {
+        self.waited_ms(at_ms) + HANDLING_MS < gossip.commit_timeout.as_millis() as u64
     }
 }
 
@@ -72,7 +100,7 @@ impl ClusterSample<'_> {
         }
 
         let timeout_ms = view.config.gossip.commit_timeout.as_millis() as u64;
-        let waited_ms = if commits.pending > 0 { self.at_ms - commits.progress_ms } else { 0 };
+        let waited_ms = commits.waited_ms(self.at_ms);
         if reports(view, "store_stalled") && waited_ms + HANDLING_MS < timeout_ms {
             let problem = format!("reports `store_stalled`, although no write has waited for {timeout_ms} ms");
             return Err(self.violation(&SERVING, node, problem));
@@ -107,15 +135,17 @@ impl ClusterSample<'_> {
             return;
         }
 
+        // A false announcement stands until the peer's next message.
+        let announced_ms = serving.nodes[node].commits.progress_ms.saturating_sub(self.plan.recovery_ms());
         let may_be_ahead = |peer: usize| {
             let theirs = serving.nodes[peer].gaps.stored.as_ref();
-            self.conditions.attacks.may_forge(node, peer, 0)
+            self.conditions.attacks.may_forge(node, peer, announced_ms)
                 || theirs.is_some_and(|theirs| may_lack_data(view, theirs) || has_later_expiry(view, theirs))
         };
         // Manual: a node also doubts its data if a peer announces "more revocations than one message carries".
         let may_have_backlog = self.plan.gossip.thresholds.entry_bytes.is_some();
         // A peer may have lost what it announced.
-        let may_have_lost_data = self.plan.steps().any(|step| step.verb.loses_data());
+        let may_have_lost_data = self.conditions.has_occurred(|faults| faults.data_loss);
 
         let may_be_behind =
             !view.is_caught_up || may_have_backlog || may_have_lost_data || (0..self.views.len()).any(may_be_ahead);
@@ -124,7 +154,7 @@ impl ClusterSample<'_> {
 
     fn check_announcements(&self, serving: &mut ServingCheck, node: usize, view: &View) -> Result<()> {
         let earlier = std::mem::take(&mut serving.nodes[node].commits.ahead_since_ms);
-        if !view.may(Activity::Validate) || self.conditions.is_lossy() || self.plan.faults.twice > 0 {
+        if !view.may(Activity::Validate) {
             return Ok(());
         }
 
@@ -153,7 +183,12 @@ impl ClusterSample<'_> {
     }
 
     fn answers_polls(&self, serving: &ServingCheck, node: usize, peer: usize) -> bool {
+        // The peer rejects a request as `replayed` if its duplicate arrives first.
+        let duplicate =
+            self.conditions.message_faults.find(node, peer, &[MessageFault::Duplicated], serving.sampled_ms);
         self.conditions.can_communicate(peer, peer)
+            && duplicate.is_none()
+            && !serving.nodes[node].links[peer].disturbed.is_active()
             && self.is_connectable(node, peer)
             && self.accepts_rounds(serving, node, peer)
     }
@@ -165,8 +200,8 @@ fn has_later_expiry(ours: &View, theirs: &View) -> bool {
 
 fn check_overdue_node(commits: &mut CommitHistory, view: &View, waited_ms: u64) -> Result<()> {
     ensure!(
-        !view.readiness.is_ready() && !view.may(Activity::Write(WriteKind::Recovery)),
-        "is ready or accepts changes, although a commit has been blocked for {waited_ms} ms"
+        reports(view, "store_stalled") && !view.may(Activity::Write(WriteKind::Recovery)),
+        "accepts changes or does not report `store_stalled`, although a commit has been blocked for {waited_ms} ms"
     );
 
     let added = commits.pending - *commits.pending_when_overdue.get_or_insert(commits.pending);
