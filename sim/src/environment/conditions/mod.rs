@@ -160,20 +160,6 @@ impl FaultConditions {
             || self.has_occurred(|faults| faults.trust_file_lost)
     }
 
-    /// Whether a fault may have kept nodes from exchanging their state at some instant between `from_ms` and now.
-    pub(crate) fn may_have_blocked_gossip(&self, from_ms: u64) -> bool {
-        // The effects of these faults spread by gossip, so they may appear at any later time.
-        let has_lasting_effect = self.may_have_nonmembers()
-            || self.on_any_node(FaultPeriods::had_wrong_clock)
-            || self.has_occurred(|faults| faults.data_loss)
-            || self.has_occurred(|faults| faults.hostile)
-            || self.has_occurred(|faults| faults.link_secret);
-
-        has_lasting_effect
-            || self.unreliable_network.maybe_active_since(from_ms)
-            || self.on_any_node(|faults| faults.may_have_delayed_gossip(from_ms))
-    }
-
     /// The largest difference so far between a wall clock and the calendar, including the plan's offsets and drift.
     pub(crate) fn largest_clock_error_ms(&self) -> u64 {
         self.largest_clock_error_ms

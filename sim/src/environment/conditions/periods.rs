@@ -79,7 +79,7 @@ impl FaultPeriods {
     }
 
     /// Whether the node's gossip rounds may have failed or been late at some instant between `from_ms` and now.
-    pub(super) fn may_have_delayed_gossip(&self, from_ms: u64) -> bool {
+    pub(crate) fn may_have_delayed_gossip(&self, from_ms: u64) -> bool {
         let periods = [self.down, self.paused, self.blocked, self.slow_disk, self.disk_failed];
         periods.iter().any(|period| period.maybe_active_since(from_ms))
     }

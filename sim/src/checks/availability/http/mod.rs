@@ -1,6 +1,7 @@
 //! Compares what nodes report about themselves over HTTP with the injected faults: write receipts, `/readyz`, and
 //! every response with a 5xx status. The rules are those of the manual, and each kind of report has a file of its own.
 
+mod causes;
 mod expected;
 pub(crate) mod readiness;
 mod timeline;
@@ -94,6 +95,7 @@ fn json_body(reply: &Reply) -> Value {
 impl HttpScene<'_> {
     /// Checks the step, in which these requests have ended.
     pub(crate) fn check(&mut self, exchanges: &[HttpExchange]) -> Result<(), Violation> {
+        self.spread_faults();
         for node in 0..self.timelines.len() {
             self.sample_clock(node);
             self.sample_admission(node);

@@ -7,6 +7,7 @@
 use anyhow::{Context, Result, bail, ensure};
 use hyper::StatusCode;
 
+use super::causes::{Cause, Explanation};
 use super::timeline::NodeTimeline;
 use super::{HttpExchange, HttpScene, json_body};
 use crate::checks::availability::serving::DETECTION_DELAY_MS;
@@ -62,10 +63,9 @@ pub(super) fn check_node(scene: &HttpScene<'_>, node: usize) -> Result<()> {
     let faults = scene.conditions.periods(node);
     let timeline = &scene.timelines[node];
     for (reason, _) in timeline.unready_reasons().filter(|(_, period)| period.is_active()) {
-        scene.tally.add_verdicts(INVARIANT.name, 1);
-        let is_explained = is_explained_by_fault(scene, node, reason)
+        let explanation = explain(scene, node, reason)
             .with_context(|| format!("reports not ready with the undocumented reason `{reason}`"))?;
-        ensure!(is_explained, "reports not ready (`{reason}`), which no injected fault explains");
+        ensure!(scene.count(&INVARIANT, explanation), "reports not ready (`{reason}`), which no injected fault explains");
     }
     if faults.disk_failed.maybe_active_since(scene.at_ms) && timeline.failed_process == scene.hosts.process(node) {
         ensure!(!scene.hosts.has_exited(node), "exited after a failed write instead of retrying it");
@@ -77,55 +77,62 @@ pub(super) fn check_node(scene: &HttpScene<'_>, node: usize) -> Result<()> {
     Ok(())
 }
 
-/// Whether an injected fault explains this reason now. `None` if the manual has no such reason.
-fn is_explained_by_fault(scene: &HttpScene<'_>, node: usize, reason: &str) -> Option<bool> {
+/// What explains this reason now. `None` if the manual has no such reason.
+fn explain(scene: &HttpScene<'_>, node: usize, reason: &str) -> Option<Explanation> {
+    use Cause::*;
+    let plan = scene.plan;
     let faults = scene.conditions.periods(node);
-    let HttpScene { plan, conditions, .. } = *scene;
     let timeline = &scene.timelines[node];
-    let had_hostile_member = conditions.has_occurred(|faults| faults.hostile);
-    let had_data_loss = conditions.has_occurred(|faults| faults.data_loss);
-    let had_link_secret_fault = conditions.has_occurred(|faults| faults.link_secret);
+    let spread = |causes: &[Cause]| scene.spread_fault(node, causes);
 
     // Once the faults have ended, a node has as long to become ready as the cluster has to converge.
     let cells = (0..scene.timelines.len()).filter_map(|peer| Some(scene.hosts.view(peer)?.cells.len())).max();
     let recent_ms = scene.at_ms.saturating_sub(plan.settle_ms() + plan.transfer_ms(cells.unwrap_or(0)));
-    let is_recovering = timeline.boot.maybe_active_since(recent_ms) || conditions.may_have_blocked_gossip(recent_ms);
-    let is_starting = timeline.startup.is_active() && is_recovering;
-    let is_misled = conditions.on_any_node(FaultPeriods::had_wrong_clock) || had_hostile_member;
-    let may_lose_keys = is_misled || conditions.may_have_nonmembers() || had_data_loss;
-    // A damaged frame may name an unknown sender.
-    let is_garbled = plan.faults.corrupt > 0;
-    // Members refuse a node until they have pinned it, or have received the statement that admits it. A member
-    // may lose both with its data.
-    let may_be_unknown = plan.start != InitialMembership::Acquainted || plan.is_newcomer(node) || had_data_loss;
-    // A node that a fault kept from learning of a member catches up when that member presents itself.
-    let may_have_missed_member = !plan.newcomers.is_empty() && is_recovering;
-    let may_follow_stall = timeline.not_serving.contains_key("store_stalled") && is_recovering;
+    let recovery =
+        Explanation::direct_if(timeline.boot.maybe_active_since(recent_ms)).or(scene.gossip_fault(node, recent_ms));
+    let startup = recovery.only_if(timeline.startup.is_active());
+
     Some(match reason {
-        "starting" => timeline.unwritten.maybe_active_since(scene.at_ms),
-        "catching_up" => is_starting || may_follow_stall || is_misled || may_have_missed_member,
-        "unconfirmed" => faults.data_loss.has_occurred() || had_hostile_member || faults.had_wrong_clock(),
-        "no_signing_key" => is_starting || conditions.has_occurred(|faults| faults.key_withdrawn) || may_lose_keys,
-        "no_wrapping_key" => {
-            is_starting || conditions.has_occurred(|faults| faults.wrapping_keys_replaced) || may_lose_keys
+        "starting" => Explanation::direct_if(timeline.unwritten.maybe_active_since(scene.at_ms)),
+        "catching_up" => {
+            // A node that a fault kept from learning of a member catches up when that member presents itself.
+            let may_have_gap = !plan.newcomers.is_empty() || timeline.not_serving.contains_key("store_stalled");
+            startup.or(recovery.only_if(may_have_gap)).or(spread(&[WrongClock, HostileMember]))
         }
-        "store" => faults.disk_failed.is_active(),
+        "unconfirmed" => spread(&[DataLoss])
+            .only_if(faults.data_loss.has_occurred())
+            .or(spread(&[WrongClock]).only_if(faults.had_wrong_clock()))
+            .or(spread(&[HostileMember])),
+        "no_signing_key" | "no_wrapping_key" => {
+            startup.or(spread(&[KeyRemoval, WrongClock, HostileMember, DataLoss])).or(scene.membership_fault(node))
+        }
+        "store" => Explanation::direct_if(faults.disk_failed.is_active()),
         // The check `serving` compares these with the duration of the commit.
-        "store_stalled" | "store_behind" => faults.slow_disk.has_occurred(),
-        "cloned" => timeline.superseded.has_occurred() && had_hostile_member,
-        "clock_jumped" => faults.had_wrong_clock(),
-        "clock_outvoted" | "clock_behind" => is_misled,
-        "long_absence" => scene.serving.may_exceed_max_absence(node) || had_hostile_member,
-        "not_a_member" => conditions.may_have_nonmembers() || had_hostile_member,
-        "not_admitted" => {
-            conditions.may_have_nonmembers()
-                || had_hostile_member
-                || had_link_secret_fault
-                || is_garbled
-                || may_be_unknown
+        "store_stalled" | "store_behind" => recovery.only_if(faults.slow_disk.has_occurred()),
+        "cloned" => spread(&[HostileMember]).only_if(timeline.superseded.has_occurred()),
+        "clock_jumped" => spread(&[WrongClock]).only_if(faults.had_wrong_clock()),
+        "clock_outvoted" | "clock_behind" => spread(&[WrongClock, HostileMember]),
+        "long_absence" => {
+            Explanation::direct_if(scene.serving.may_exceed_max_absence(node)).or(spread(&[HostileMember]))
         }
-        "link_secret" => had_link_secret_fault,
-        "not_joined" => is_recovering,
+        "not_a_member" => {
+            // The membership of an invited node depends on its inviter.
+            let is_dependent = plan.is_newcomer(node) || !plan.is_member(node) || faults.trust_file_lost.has_occurred();
+            Explanation::direct_if(faults.removed.has_occurred())
+                .or(scene.membership_fault(node).only_if(is_dependent))
+                .or(spread(&[HostileMember]))
+        }
+        "not_admitted" => {
+            // Members refuse a node until they have pinned it, or have received the statement that admits it. A member
+            // may lose both with its data, and a damaged frame may name an unknown sender.
+            let may_be_unknown = plan.start != InitialMembership::Acquainted || plan.is_newcomer(node);
+            Explanation::exempt_if(may_be_unknown && scene.is_forming(node), "unknown node")
+                .or(scene.membership_fault(node))
+                .or(spread(&[HostileMember, LinkSecret, DataLoss]))
+                .or(scene.message_fault(recent_ms).only_if(plan.faults.corrupt > 0))
+        }
+        "link_secret" => spread(&[LinkSecret]),
+        "not_joined" => recovery,
         _ => return None,
     })
 }

@@ -10,6 +10,7 @@ use symbolon_core::replica::Fact;
 use symbolon_core::state::View;
 
 use super::HttpExchange;
+use super::causes::Exposure;
 use crate::checks::replication::receipts::http::DurableChange;
 use crate::environment::conditions::{ActivePeriod, FaultPeriods};
 use crate::observation::Observation;
@@ -69,6 +70,7 @@ pub(crate) struct NodeTimeline {
     lookups_refilled_ms: u64,
     /// The instants at which the callers may have used up that allowance.
     pub lookup_limit: ActivePeriod,
+    pub(super) exposure: Exposure,
 }
 
 impl NodeTimeline {

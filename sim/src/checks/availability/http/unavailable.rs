@@ -9,12 +9,13 @@ use hyper::header::RETRY_AFTER;
 use symbolon_core::oauth::{ClientRequest, Form, Introspect};
 use symbolon_core::request::{Unavailable, try_from_view};
 
+use super::causes::{Cause, Explanation};
 use super::timeline::NodeTimeline;
 use super::{HttpExchange, HttpScene, json_body};
 use crate::checks::{Evidence, Invariant, OnlyIn};
 use crate::client::api::SYNC_PATH;
 use crate::client::http::Reply;
-use crate::environment::conditions::{FaultPeriods, TOLERANCE_MS};
+use crate::environment::conditions::TOLERANCE_MS;
 
 pub(crate) static INVARIANT: Invariant = Invariant {
     name: "availability",
@@ -49,21 +50,21 @@ pub(super) fn check_server_error(scene: &HttpScene<'_>, exchange: &HttpExchange)
     if exchange.route() == "/readyz" {
         return Ok(());
     }
-    scene.tally.add_verdicts(INVARIANT.name, 1);
     let body = json_body(reply);
     let detail = body["error_description"].as_str().or(body["message"].as_str());
     let detail = detail.map_or_else(String::new, |detail| format!(" ({detail})"));
     let answer = format!("answered {} with {}{detail}", exchange.method_and_path(), reply.status.as_u16());
     ensure!(reply.status == StatusCode::SERVICE_UNAVAILABLE, "{answer}");
     if exchange.route() == SYNC_PATH {
+        scene.tally.add_verdicts(INVARIANT.name, 1);
         ensure!(rejects_frames(scene, exchange.node, exchange.asked_ms), "{answer}, although its disk works");
         return Ok(());
     }
     if exchange.route() == "/introspect" && can_serve_from_stored_state(scene, exchange) {
         bail!("{answer} after its disk failed, although it could have responded from stored data");
     }
-    let is_explained = has_local_cause(scene, exchange) || has_remote_cause(scene, exchange, reply);
-    ensure!(is_explained, "{answer}, which no injected fault explains");
+    let explanation = local_cause(scene, exchange).or(remote_cause(scene, exchange, reply));
+    ensure!(scene.count(&INVARIANT, explanation), "{answer}, which no injected fault explains");
     if body.is_object() {
         let code = body["error"].as_str().unwrap_or_default();
         ensure!(ERROR_CODES.contains(&code), "{answer} and the error code `{code}`");
@@ -128,49 +129,49 @@ fn can_serve_from_stored_state(scene: &HttpScene<'_>, exchange: &HttpExchange) -
     })
 }
 
-/// Whether the state of the node itself explains a 503. The check `readiness` demands a fault for each logged reason.
-fn has_local_cause(scene: &HttpScene<'_>, exchange: &HttpExchange) -> bool {
+/// How the state of the node itself explains a 503. The check `readiness` demands a fault for each logged reason.
+fn local_cause(scene: &HttpScene<'_>, exchange: &HttpExchange) -> Explanation {
     let faults = scene.conditions.periods(exchange.node);
     let (timeline, asked_ms) = (&scene.timelines[exchange.node], exchange.asked_ms);
     let mut reasons = timeline.not_serving.iter().filter(|(_, period)| period.maybe_active_since(asked_ms));
     if faults.disk_failed.maybe_active_since(asked_ms) || faults.down.maybe_active_since(asked_ms) {
-        true
+        Explanation::Direct
     } else if exchange.route() == "/introspect" {
         // A request that needs a lookup also waits for the pending writes, and fails with them.
         let has_timed_out =
             exchange.reply.as_ref().is_some_and(|reply| reply.text().contains("waiting for the disk"));
-        (has_timed_out && was_stalled(timeline, asked_ms))
-            || reasons.any(|(reason, _)| STALE_DATA_REASONS.contains(reason) || *reason == "store")
+        let is_stale = reasons.any(|(reason, _)| STALE_DATA_REASONS.contains(reason) || *reason == "store");
+        Explanation::direct_if(is_stale || has_timed_out && was_stalled(timeline, asked_ms))
     } else {
         // A node refuses to issue and to write as soon as it doubts its clock, even before it logs that.
-        reasons.next().is_some() || scene.conditions.on_any_node(FaultPeriods::had_wrong_clock)
+        Explanation::direct_if(reasons.next().is_some()).or(scene.spread_fault(exchange.node, &[Cause::WrongClock]))
     }
 }
 
-/// Whether the response depends on peers, and a fault explains why they did not answer in time.
-fn has_remote_cause(scene: &HttpScene<'_>, exchange: &HttpExchange, reply: &Reply) -> bool {
+/// If the response depends on peers, the fault that explains why they did not answer in time.
+fn remote_cause(scene: &HttpScene<'_>, exchange: &HttpExchange, reply: &Reply) -> Explanation {
     let (timeline, plan, asked_ms) = (&scene.timelines[exchange.node], scene.plan, exchange.asked_ms);
     // A node cannot tell whether the creator of a new password link has ceased to be an administrator, or has only
     // just become one.
     if exchange.route().starts_with("/ui/link") {
-        return true;
+        return Explanation::Exempt("link creator unknown");
     }
     // Pages and JSON errors both contain the cause. Pages escape its apostrophe.
     let is_lookup = reply.text().replace("&#39;", "'").contains(&Unavailable::Unheard.to_string());
     let form = exchange.request.body.as_ref().and_then(|(_, body)| Form::parse(body).ok());
     let is_redemption = form.is_some_and(|form| form.get("grant_type") == Some("authorization_code"));
     if !is_lookup && !is_redemption {
-        return false;
+        return Explanation::Missing;
     }
     let is_slow = plan.faults.latency.max.ms() + plan.faults.commit.max.ms() > MAX_FAST_LATENCY_MS;
     // A round that failed because a peer was still starting delays the next one.
     let round_ms = plan.gossip.config().round_timeout.as_millis() as u64 + plan.gossip.heartbeat_ms();
     let is_starting = |node: &NodeTimeline| node.startup.maybe_active_since(asked_ms.saturating_sub(round_ms));
-    is_slow
-        || plan.gossip.part_cells.is_some()
-        || plan.gossip.thresholds.entry_bytes.is_some()
-        || scene.conditions.may_have_blocked_gossip(asked_ms.saturating_sub(plan.settle_ms()))
-        || scene.timelines.iter().any(is_starting)
-        || timeline.lacks_wrapping_key.maybe_active_since(asked_ms)
-        || timeline.lookup_limit.maybe_active_since(asked_ms)
+    let is_divided = plan.gossip.part_cells.is_some() || plan.gossip.thresholds.entry_bytes.is_some();
+    let is_limited = [timeline.lacks_wrapping_key, timeline.lookup_limit].iter().any(|it| it.maybe_active_since(asked_ms));
+
+    Explanation::direct_if(is_limited || scene.timelines.iter().any(is_starting))
+        .or(scene.gossip_fault(exchange.node, asked_ms.saturating_sub(plan.settle_ms())))
+        .or(Explanation::exempt_if(is_slow, "slow round trip"))
+        .or(Explanation::exempt_if(is_divided, "transfer in parts"))
 }
