@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use symbolon_core::crypto::Crypto;
 use symbolon_core::login::{self, OpenSession, ReadLink};
-use symbolon_core::oauth::{Authorization, Authorize, IssueToken};
+use symbolon_core::oauth::{Authorization, Authorize, IssueToken, UserInfo};
 use symbolon_core::request::{Context, Outcome, Question, WorkResults, try_from_view};
 use symbolon_core::state::View;
 use symbolon_core::time::{Now, Tick, Wall};
@@ -77,6 +77,12 @@ impl FinalState<'_> {
     pub(crate) fn accepts_session(&self, session: &Session) -> bool {
         let request = OpenSession { cookie: session.value().unwrap_or_default().to_owned().into() };
         try_from_view(&request, self.view, self.now(), self.crypto).is_some_and(|session| session.is_ok())
+    }
+
+    /// Whether this node accepts a user's access token at the userinfo endpoint.
+    pub(crate) fn returns_userinfo(&self, token: &str) -> bool {
+        let request = UserInfo::new(token.to_owned());
+        try_from_view(&request, self.view, self.now(), self.crypto).is_some_and(|result| result.is_ok())
     }
 
     /// Whether this node would set a password for a user who presents this link without a second factor.

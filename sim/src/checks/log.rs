@@ -3,23 +3,34 @@
 
 use std::collections::BTreeMap;
 use std::slice::Iter;
+use std::sync::{Arc, OnceLock};
 
-use symbolon_core::oauth::UserInfo;
-use symbolon_core::request::try_from_view;
+use symbolon_core::state::{EntryId, EntryValue, View};
 
-use super::{FinalState, RunEnd};
+use super::{FinalState, ReplicationLog, RunEnd};
 use crate::client::api::{Client, Session};
 use crate::client::{Call, CallResult, PasswordLink, PasswordLinkCall, refresh_form};
+use crate::model::entries::includes;
 use crate::observation::Moment;
 use crate::plan::action::Authorize;
+
+/// A call that takes longer than this has no record of its node's earlier state.
+const VIEW_RETENTION_MS: u64 = 5_000;
 
 /// The calls that succeeded so far.
 #[derive(Default)]
 pub struct CallLog {
     calls: Vec<LoggedCall>,
-    /// Nodes whose disk was lost or restored, each with the number of calls before the loss. Such a node may have lost
-    /// what it acknowledged before any peer had it.
-    disk_losses: BTreeMap<usize, usize>,
+    /// The latest loss of each node whose disk was lost or restored. Such a node may have lost what it acknowledged
+    /// before any peer had it.
+    disk_losses: BTreeMap<usize, DiskLoss>,
+    views: ReplicationLog,
+}
+
+struct DiskLoss {
+    /// When the node started again.
+    at_ms: u64,
+    earlier_calls: usize,
 }
 
 /// A call that succeeded, and its answer.
@@ -30,6 +41,10 @@ pub struct LoggedCall {
     pub asked_ms: u64,
     /// When the caller got the answer.
     pub at_ms: u64,
+    /// The node's state before the call, and when the caller got the answer.
+    pub(super) before: Option<Arc<View>>,
+    after: Option<Arc<View>>,
+    changed_entries: OnceLock<Vec<(EntryId, EntryValue)>>,
 }
 
 /// An authorization code that an app received for a user.
@@ -38,9 +53,8 @@ pub(super) struct LoggedCode<'a> {
     pub client: &'a Client,
     pub session: &'a Session,
     pub how: &'a Authorize,
-    /// The node that issued the code.
-    pub by: usize,
     pub at_ms: u64,
+    pub logged: &'a LoggedCall,
 }
 
 /// The tokens that an app got for a code.
@@ -63,12 +77,20 @@ impl CallLog {
             node: moment.node,
             asked_ms: requested_ms,
             at_ms: moment.at_ms,
+            before: self.views.view_at(moment.node, requested_ms.saturating_sub(1)).cloned(),
+            after: self.views.view_at(moment.node, moment.at_ms).cloned(),
+            changed_entries: OnceLock::new(),
         });
     }
 
+    pub(super) fn record_view(&mut self, moment: Moment<'_>, view: &Arc<View>) {
+        self.views.record(moment.at_ms, moment.node, Some(Arc::clone(view)));
+        self.views.discard_before(moment.at_ms.saturating_sub(VIEW_RETENTION_MS));
+    }
+
     /// Notes that a node starts on an older disk, or on an empty one.
-    pub(super) fn record_disk_loss(&mut self, node: usize) {
-        self.disk_losses.insert(node, self.calls.len());
+    pub(super) fn record_disk_loss(&mut self, moment: Moment<'_>) {
+        self.disk_losses.insert(moment.node, DiskLoss { at_ms: moment.at_ms, earlier_calls: self.calls.len() });
     }
 
     pub(super) fn calls(&self) -> Iter<'_, LoggedCall> {
@@ -77,13 +99,28 @@ impl CallLog {
 
     /// The calls to a node whose effects are still on its disk.
     pub(super) fn durable_on(&self, node: usize) -> impl DoubleEndedIterator<Item = &LoggedCall> {
-        let lost = self.disk_losses.get(&node).copied().unwrap_or(0);
+        let lost = self.disk_losses.get(&node).map_or(0, |loss| loss.earlier_calls);
         self.calls[lost..].iter().filter(move |logged| logged.node == node)
     }
 
     /// Whether this node's disk was lost or replaced at some time.
     pub(super) fn has_lost_disk(&self, node: usize) -> bool {
         self.disk_losses.contains_key(&node)
+    }
+
+    /// When this node last started on a disk that was lost or replaced.
+    pub(super) fn disk_lost_ms(&self, node: usize) -> Option<u64> {
+        self.disk_losses.get(&node).map(|loss| loss.at_ms)
+    }
+
+    /// Whether this node may have lost what it stored at or after this time.
+    pub(super) fn has_lost_disk_since(&self, node: usize, at_ms: u64) -> bool {
+        self.disk_lost_ms(node).is_some_and(|lost_ms| lost_ms >= at_ms)
+    }
+
+    /// Whether any node may have lost what it stored at or after this time.
+    pub(super) fn is_any_disk_lost_since(&self, at_ms: u64) -> bool {
+        self.disk_losses.values().any(|loss| loss.at_ms >= at_ms)
     }
 
     /// Whether every node still has the disk that it began with.
@@ -97,6 +134,15 @@ impl CallLog {
         end.converged_ms.is_some()
             && !self.disk_losses.contains_key(&node)
             && end.nodes.iter().any(|one| one.node == node)
+    }
+
+    /// Whether all nodes must end up with the effects of a call. Its own node may be gone, if they reached a peer.
+    pub(super) fn has_survived(&self, end: &RunEnd<'_>, logged: &LoggedCall) -> bool {
+        let is_kept = |state: &FinalState<'_>| {
+            let is_origin = state.node == logged.node && !self.has_lost_disk_since(state.node, logged.asked_ms);
+            is_origin || logged.is_stored_in(state.view)
+        };
+        end.converged_ms.is_some() && end.nodes.iter().any(is_kept)
     }
 
     /// The user who opened a session.
@@ -122,7 +168,7 @@ impl CallLog {
     pub(super) fn codes(&self) -> impl DoubleEndedIterator<Item = LoggedCode<'_>> {
         self.calls().filter_map(|logged| match (&logged.call, &logged.heard) {
             (Call::Authorize { client, session, how }, CallResult::Code(value)) => {
-                Some(LoggedCode { value, client, session, how, by: logged.node, at_ms: logged.at_ms })
+                Some(LoggedCode { value, client, session, how, at_ms: logged.at_ms, logged })
             }
             _ => None,
         })
@@ -133,17 +179,34 @@ impl CallLog {
     }
 
     pub(super) fn grants(&self) -> impl Iterator<Item = LoggedGrant<'_>> {
-        self.calls().filter_map(|logged| match (&logged.call, &logged.heard) {
-            (Call::Redeem { client, code }, CallResult::Tokens { access, refresh, id }) => {
-                let (refresh, id) = (refresh.as_deref(), id.as_deref());
-                Some(LoggedGrant { code, client, access, refresh, id, by: logged.node })
-            }
-            _ => None,
-        })
+        self.calls().filter_map(LoggedCall::grant)
     }
 }
 
 impl LoggedCall {
+    /// Whether a node with this durable state has received everything that changed on the call's node during the call.
+    /// False if no expiring entry changed, because nothing then shows that the call had an effect of its own.
+    pub(super) fn is_stored_in(&self, view: &View) -> bool {
+        let (Some(before), Some(after)) = (&self.before, &self.after) else { return false };
+        let changed = self.changed_entries.get_or_init(|| {
+            let changed = after.entries.iter().filter(|(_, id, value)| before.entries.get(id) != Some(value));
+            changed.map(|(_, id, value)| (*id, value.clone())).collect()
+        });
+
+        let is_included = |(id, value): &(EntryId, EntryValue)| {
+            view.entries.get(id).is_some_and(|stored| includes(id.kind, stored, value))
+        };
+        !changed.is_empty() && changed.iter().all(is_included) && view.cells.vector().covers(after.cells.vector())
+    }
+
+    /// The tokens that this call obtained for a code.
+    pub(super) fn grant(&self) -> Option<LoggedGrant<'_>> {
+        let Call::Redeem { client, code } = &self.call else { return None };
+        let CallResult::Tokens { access, refresh, id } = &self.heard else { return None };
+        let (refresh, id) = (refresh.as_deref(), id.as_deref());
+        Some(LoggedGrant { code, client, access, refresh, id, by: self.node })
+    }
+
     pub(super) fn is_logout_of(&self, session: &Session) -> bool {
         matches!(&self.call, Call::Logout(ended) if ended.cookie == session.cookie)
     }
@@ -168,8 +231,7 @@ impl LoggedCall {
 impl LoggedGrant<'_> {
     /// Whether a node answers the app's userinfo request for this grant.
     pub(super) fn userinfo_succeeds(&self, node: &FinalState<'_>) -> bool {
-        let request = UserInfo::new(self.access.to_owned());
-        try_from_view(&request, node.view, node.now(), node.crypto).is_some_and(|result| result.is_ok())
+        node.returns_userinfo(self.access)
     }
 
     /// Whether a node exchanges the refresh token for new tokens.

@@ -152,7 +152,13 @@ impl Checks {
                 self.log.record_call(moment, call, heard, *asked_ms);
                 return self.check_last_call(moment);
             }
-            Observation::Booted { disk: DiskContinuity::Broken, .. } => self.log.record_disk_loss(moment.node),
+            Observation::Booted { view, disk } => {
+                if *disk == DiskContinuity::Broken {
+                    self.log.record_disk_loss(moment);
+                }
+                self.log.record_view(moment, view);
+            }
+            Observation::Published { after, .. } => self.log.record_view(moment, after),
             _ => {}
         }
         for index in &self.checks_by_kind[KindSet::from_observation(observation).index()] {
@@ -214,6 +220,10 @@ impl Checks {
     /// The first delivery that a check still waits for, as the violation that its absence would be.
     pub(crate) fn pending_delivery(&self) -> Option<Violation> {
         self.all.iter().find_map(|(invariant, check)| Some(invariant.violation(check.outstanding()?)))
+    }
+
+    pub(crate) fn log(&self) -> &CallLog {
+        &self.log
     }
 
     pub fn failure(&self) -> Option<&Failure> {

@@ -58,6 +58,7 @@ pub(crate) fn check_serving_if_due(cluster: &mut dyn SimulatedCluster) {
         run.conditions.sampled_ms = at_ms;
         if run.checks_invariants {
             check_serving(cluster);
+            super::probes::probe_revocations(cluster);
         }
     } else if run.checks_invariants && run.serving.has_unchecked_gap() {
         check_serving(cluster);

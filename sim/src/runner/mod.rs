@@ -55,6 +55,7 @@ pub use self::request::{CoreCall, HttpCall, StepRequest};
 pub use self::scheduler::PlanEntryResult;
 use self::snapshot::ViewSnapshot;
 use crate::checks::availability::serving::{DeliveredReply, ServingCheck};
+use crate::checks::credentials::revocation::RevocationProbes;
 use crate::checks::workload::{CREDENTIALS, EDITS, ObjectCheck};
 use crate::checks::{Checks, ReplicaHosts, Scene, Violation};
 use crate::client::Admission;
@@ -75,6 +76,7 @@ pub struct RunState {
     pub checks: Checks,
     pub conditions: FaultConditions,
     pub serving: ServingCheck,
+    revocations: RevocationProbes,
     pub names: NameBindings,
     pub targets: targets::StepTargets,
     pub app_outages: AppOutages,
@@ -222,6 +224,7 @@ impl RunState {
             checks: Checks::new(plan),
             conditions: FaultConditions::new(plan),
             serving: ServingCheck::new(plan),
+            revocations: RevocationProbes::default(),
             names: NameBindings::default(),
             app_outages: AppOutages::default(),
             targets: targets::StepTargets::default(),

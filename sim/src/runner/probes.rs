@@ -1,8 +1,10 @@
-//! Periodically probes the simulated nodes while the mixed workload runs, and checks their responses against its
-//! model.
+//! Periodically probes the simulated nodes: with the credentials that steps have revoked, and with those of the mixed
+//! workload, whose model predicts the responses.
 
 use super::SimulatedCluster;
 use super::nodes::Nodes;
+use crate::checks::FinalState;
+use crate::checks::credentials::revocation::ProbeScene;
 use crate::checks::workload::{self, ProbedNode};
 use crate::plan::Span;
 
@@ -17,6 +19,32 @@ pub(super) fn start(cluster: &mut dyn SimulatedCluster) {
 
     if run.names.workload.mark_started() {
         tick(cluster);
+    }
+}
+
+/// Presents the credentials that steps have revoked to the running nodes. The record of faults must be current.
+pub(super) fn probe_revocations(cluster: &mut dyn SimulatedCluster) {
+    let mut probes = std::mem::take(&mut cluster.run_mut().revocations);
+    let run = cluster.run();
+    let scene = ProbeScene {
+        at_ms: cluster.at_ms(),
+        plan: &run.plan,
+        log: run.checks.log(),
+        conditions: &run.conditions,
+        tally: &run.tally,
+    };
+
+    let nodes = if probes.read_calls(&scene) { run.plan.nodes.len() } else { 0 };
+    let outcome = (0..nodes).filter(|node| cluster.answers(*node)).try_for_each(|node| {
+        let Some(view) = &cluster.shown(node) else { return Ok(()) };
+        let now = cluster.now(node);
+        let crypto = cluster.crypto(node);
+        probes.sample(&scene, &FinalState { node, view, wall: now.wall, tick: now.tick, crypto, latest: view })
+    });
+
+    cluster.run_mut().revocations = probes;
+    if let Err(violation) = outcome {
+        cluster.fail(violation);
     }
 }
 

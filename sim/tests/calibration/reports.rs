@@ -40,12 +40,8 @@ fn steps_without_effect_warn_and_are_not_counted() {
 }
 
 #[test]
-fn footer_counts_only_introspections_of_a_revoked_token() {
-    for (mode, action, count) in [
-        ("core", "introspect", "not exercised"),
-        ("core", "revoke", "3 verdicts"),
-        ("turmoil", "revoke", "3 verdicts"),
-    ] {
+fn footer_counts_revocation_verdicts_only_after_a_revocation() {
+    for (mode, action) in [("core", "introspect"), ("core", "revoke"), ("turmoil", "revoke")] {
         let state = if action == "revoke" { "inactive" } else { "active" };
         let entries = format!(
             "step = [
@@ -58,7 +54,8 @@ fn footer_counts_only_introspections_of_a_revoked_token() {
         );
 
         let report = simulate(&format!("{HEAD}{entries}"), &["replay", "--world", mode]).stdout;
-        assert_eq!(verdicts(&report, "revocation"), Some(count), "{report}");
+        let is_exercised = verdicts(&report, "revocation").map(|count| count != "not exercised");
+        assert_eq!(is_exercised, Some(action == "revoke"), "{report}");
         assert_eq!(verdicts(&report, "expectation"), Some("2 verdicts"), "{report}");
         assert_eq!(verdicts(&report, "convergence"), Some("1 verdict"), "{report}");
         assert_eq!(verdicts(&report, "availability"), (mode == "turmoil").then_some("not exercised"), "{report}");

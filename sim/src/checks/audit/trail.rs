@@ -1,11 +1,14 @@
 //! The `trail` check: every change that a caller makes has an audit log entry, which is durable before the change is
 //! reported.
 
-use anyhow::{Result, bail};
+use std::collections::BTreeMap;
+
+use anyhow::{Result, bail, ensure};
 use symbolon_core::replica::{Fact, Row, Table};
 use symbolon_core::wire::audit::AuditEntry;
 
-use crate::checks::{Check, Evidence, Invariant, KindSet};
+use crate::checks::{CallLog, Check, Evidence, Invariant, KindSet, LoggedCall};
+use crate::client::Call;
 use crate::observation::{Moment, Observation};
 
 pub(crate) static INVARIANT: Invariant = Invariant {
@@ -40,11 +43,22 @@ const ADMIN_COLLECTIONS: &[&str] = &[
 #[derive(Default)]
 struct AuditCheck {
     lines: Vec<(usize, Vec<u8>)>,
+    /// When each node last stored an entry of its own.
+    stored_ms: BTreeMap<usize, u64>,
 }
 
 impl Check for AuditCheck {
     fn observed_kinds(&self) -> KindSet {
         KindSet::DURABLE | KindSet::NOTED
+    }
+
+    /// These calls always change something, so they need an entry even if the node logs no change.
+    fn heard(&mut self, moment: Moment<'_>, last: &LoggedCall, _: &CallLog) -> Result<()> {
+        if matches!(last.call, Call::AddUser { .. } | Call::EndSessions(_) | Call::EndEverything) {
+            let is_stored = self.stored_ms.get(&moment.node).is_some_and(|at_ms| *at_ms >= last.asked_ms);
+            ensure!(is_stored, "{} confirmed a change without storing an audit log entry", moment.name());
+        }
+        Ok(())
     }
 
     fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
@@ -53,7 +67,10 @@ impl Check for AuditCheck {
                 let lines = rows.iter().filter(|row| row.table == Table::Audit).filter_map(|row| row.value.as_ref());
                 // Lines about changes that came from peers begin with the name of a node.
                 let own = lines.filter(|line| !line.starts_with(b"{\"actor\":\"node "));
-                self.lines.extend(own.map(|line| (moment.node, line.clone())));
+                for line in own {
+                    self.lines.push((moment.node, line.clone()));
+                    self.stored_ms.insert(moment.node, moment.at_ms);
+                }
                 if let Some(action) = action_without_user(rows) {
                     bail!("{} wrote an audit log entry that omits an affected user: {action}", moment.name());
                 }

@@ -117,7 +117,10 @@ impl Check for ArbiterCheck {
             }
             (Call::Redeem { code, .. }, CallResult::Tokens { .. }) => {
                 let Some(code) = self.codes.get_mut(code) else { return Ok(()) };
-                let first = code.redeemed_on.replace(moment.node).filter(|_| code.is_local || log.no_disk_lost());
+                let first = code
+                    .redeemed_on
+                    .replace(moment.node)
+                    .filter(|_| code.is_local || !log.is_any_disk_lost_since(code.asked_ms));
                 if let Some(first) = first.map(|first| &plan.nodes[first]) {
                     bail!(
                         "code {} has no PKCE and was redeemed on {first} and again on {}",
@@ -165,7 +168,7 @@ fn preserves_codes(action: &StepAction) -> bool {
     let is_request = matches!(
         action,
         StepAction::CreateClient(_) | StepAction::Login(_) | StepAction::Authorize(_) | StepAction::Redeem(_)
-    );
+    ) || matches!(action, StepAction::Token(_) | StepAction::Introspect(_) | StepAction::Revoke(_));
     let is_network =
         matches!(action, StepAction::Partition(_) | StepAction::Cut(_) | StepAction::Clog(_) | StepAction::Heal(_));
     is_request

@@ -2,7 +2,7 @@
 //! that the code was redeemed twice, that the user signed out (unless the app has `offline_access`), or that the user
 //! revoked consent.
 //!
-//! In strict mode, where a quorum must record each redemption, no code is ever redeemed twice. A second redemption
+//! No node redeems a code twice. In strict mode, where a quorum must record each redemption, no code is ever redeemed twice. A second redemption
 //! revokes the grant even if it is rejected.
 
 use std::collections::BTreeMap;
@@ -43,20 +43,20 @@ impl Check for RedemptionCheck {
 
     fn heard(&mut self, moment: Moment<'_>, last: &LoggedCall, log: &CallLog) -> Result<()> {
         let (Call::Redeem { code, .. }, CallResult::Tokens { .. }) = (&last.call, &last.heard) else { return Ok(()) };
-        let mut grants = log.grants().filter(|grant| grant.code == code);
-        // A node that lost its disk may have been one of those that recorded the first redemption.
-        let is_strict = moment.plan.tokens.codes == CodePolicy::Strict && log.no_disk_lost();
-        match (grants.next(), grants.next()) {
-            (Some(first), Some(_)) if is_strict => {
-                let first = &moment.plan.nodes[first.by];
-                bail!(
-                    "in strict mode, {} was redeemed on {first} and again on {}",
-                    describe_code(log, code),
-                    moment.name()
-                )
-            }
-            _ => Ok(()),
-        }
+        let is_same = |logged: &&LoggedCall| logged.grant().is_some_and(|grant| grant.code == code);
+        let is_strict = moment.plan.tokens.codes == CodePolicy::Strict;
+
+        // A node that lost its disk may have been one of those that recorded the earlier redemption.
+        let forbids_another = |earlier: &&LoggedCall| {
+            let began_ms = earlier.asked_ms.min(last.asked_ms);
+            earlier.node == moment.node && !log.has_lost_disk_since(moment.node, began_ms)
+                || is_strict && !log.is_any_disk_lost_since(began_ms)
+        };
+        let Some(earlier) = log.calls().rev().skip(1).filter(is_same).find(forbids_another) else { return Ok(()) };
+
+        let mode = if is_strict { "in strict mode, " } else { "" };
+        let first = &moment.plan.nodes[earlier.node];
+        bail!("{mode}{} was redeemed on {first} and again on {}", describe_code(log, code), moment.name())
     }
 
     fn end(&mut self, end: &RunEnd<'_>, log: &CallLog) -> Result<()> {

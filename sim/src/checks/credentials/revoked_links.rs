@@ -20,9 +20,12 @@ struct RevokedLinkCheck;
 
 impl Check for RevokedLinkCheck {
     fn heard(&mut self, moment: Moment<'_>, last: &LoggedCall, log: &CallLog) -> Result<()> {
-        let Some(link) = last.used_link().filter(|_| log.no_disk_lost()) else { return Ok(()) };
+        let Some(link) = last.used_link() else { return Ok(()) };
         let mut created = created_links(log).filter(|(_, created, _)| created.value == link.value);
-        let is_known = |block: &LoggedCall| block.node == moment.node && block.at_ms < last.asked_ms;
+        let is_known = |block: &LoggedCall| {
+            let is_kept = !log.has_lost_disk_since(moment.node, block.asked_ms);
+            block.node == moment.node && block.at_ms < last.asked_ms && is_kept
+        };
         match created.next().and_then(|created| revocation_reason(moment.plan, log, created, is_known)) {
             Some(reason) => bail!("link {} set a password, although {reason} earlier on this node", link.name),
             None => Ok(()),

@@ -23,7 +23,9 @@ impl Check for SecondFactorCheck {
         let (name, user) = (&link.name, &link.user);
         match find_enrollment(moment.plan, log, user) {
             Some(enrollment)
-                if enrollment.node == moment.node && enrollment.at_ms < last.asked_ms && log.no_disk_lost() =>
+                if enrollment.node == moment.node
+                    && enrollment.at_ms < last.asked_ms
+                    && !log.has_lost_disk_since(moment.node, enrollment.asked_ms) =>
             {
                 bail!("link {name} set the password of user {user} without their second factor")
             }

@@ -27,7 +27,7 @@ impl Check for SessionCheck {
         let Some((user, _)) = opened_session(last) else { return Ok(()) };
         let block = log.durable_on(moment.node).rfind(|logged| logged.blocked_user() == Some(user));
         match block.map(|block| block.at_ms).filter(|blocked_ms| *blocked_ms < last.asked_ms) {
-            Some(blocked_ms) if !is_added_or_enabled(moment.plan, user) => {
+            Some(blocked_ms) if !is_added_or_enabled(moment, user) => {
                 bail!("user {user} signed in after being disabled or deleted on this node at {blocked_ms} ms")
             }
             _ => Ok(()),
@@ -94,9 +94,10 @@ fn may_be_current_password(plan: &Plan, password: &str) -> bool {
     [PASSWORD, FILE_PASSWORD].contains(&password) || plan.steps().filter(|step| sets(&step.verb)).count() > 1
 }
 
-/// Whether a step of the plan adds this user, or enables them again.
-fn is_added_or_enabled(plan: &Plan, user: &str) -> bool {
-    plan.steps().any(|step| match &step.verb {
+/// Whether a step that has begun adds this user, or enables them again.
+fn is_added_or_enabled(moment: Moment<'_>, user: &str) -> bool {
+    let mut begun = moment.plan.steps().filter(|step| step.at.is_none_or(|at| at.ms() <= moment.at_ms));
+    begun.any(|step| match &step.verb {
         StepAction::EnableUser(enable) => enable.user == user,
         StepAction::AddUser(add) => add.user == user,
         _ => false,

@@ -3,7 +3,9 @@
 //! open session whose user has access.
 //!
 //! A user who loses access also causes a token without a `sid`, even without a visit. A node never sends one for a
-//! user whom it admits. A deleted app receives both kinds. Only the tokens that the app has accepted count.
+//! user whom it admits. A deleted app receives both kinds. Only the tokens that the app has accepted count,
+//! and a new sign-in to the app requires new ones. They are due even if the node that recorded the sign-in or its end
+//! is gone, provided that a remaining node has received both.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,8 +14,9 @@ use anyhow::{Context, Result, bail};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::Value;
-use symbolon_core::state::{Client, CutoffSubject, DenialReason, EntryKind, Profile, View};
+use symbolon_core::state::{Client, CutoffSubject, DenialReason, Profile, View};
 
+use crate::checks::log::LoggedCode;
 use crate::checks::{CallLog, Check, Evidence, Invariant, KindSet, LoggedCall, RunEnd};
 use crate::client::Call;
 use crate::observation::{Moment, Observation};
@@ -32,56 +35,130 @@ const MIN_RETENTION_MS: u64 = 199 * 24 * 3_600_000;
 /// The same for a run in which an app rejects tokens, which are retried for an hour, or is deleted.
 const MIN_RETRY_MS: u64 = 30 * 60_000;
 
+/// What a logout token ends: the sessions in an app that have one `sid`, or all those of one `sub`.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Target {
+    Session { app: String, sid: String },
+    Subject { app: String, sub: String },
+}
+
+/// A token that an app has accepted.
+struct Delivery {
+    at_ms: u64,
+    sender: usize,
+    sender_view: Option<Arc<View>>,
+}
+
+/// A token that an app has to accept.
+struct Obligation {
+    target: Target,
+    /// An earlier token does not count, because the user signed in to the app again at this time.
+    since_ms: u64,
+    /// Describes the absence of the token.
+    problem: String,
+}
+
+/// The latest sign-in of one session to one app.
+struct Visit<'a> {
+    app: &'a str,
+    sid: String,
+    sub: String,
+    user: &'a str,
+    code: LoggedCode<'a>,
+}
+
 #[derive(Default)]
 struct BackchannelLogoutCheck {
-    /// The sessions for which a back-channel logout was sent: for each the client id of the app, and the `sid` in its
-    /// ID tokens, with the nodes that sent it.
-    notified: BTreeMap<(String, String), BTreeSet<usize>>,
-    /// The visits whose logout token is still due, each with a description of how its session ended.
-    pending: BTreeMap<(String, String), String>,
-    /// The client ID and the `sub` of each token without a `sid` that an app has accepted.
-    ended_subjects: BTreeSet<(String, String)>,
-    /// Those that are still due, each with the user's name.
-    pending_subjects: BTreeMap<(String, String), String>,
+    deliveries: BTreeMap<Target, Vec<Delivery>>,
+    obligations: Vec<Obligation>,
     /// The node, the client ID and the user of each denial that ended the user's access on that node.
     denials: BTreeSet<(usize, String, String)>,
     /// The latest view of each node.
     views: BTreeMap<usize, Arc<View>>,
-    /// For each notified visit, the views of the nodes when they sent a token.
-    sender_views: BTreeMap<(String, String), Vec<Arc<View>>>,
     /// The earliest and the latest reading of any clock.
     clock_range_ms: Option<(u64, u64)>,
 }
 
 impl BackchannelLogoutCheck {
-    /// Whether a node that sent this visit's token denied its user the app, or had revoked the app's access.
-    fn was_access_lost(&self, visit: &(String, String), user: &str, log: &CallLog) -> bool {
-        let client = visit.0.as_str();
+    fn record_delivery(&mut self, moment: Moment<'_>, target: Target) {
+        let sender_view = self.views.get(&moment.node).cloned();
+        let delivery = Delivery { at_ms: moment.at_ms, sender: moment.node, sender_view };
+        self.deliveries.entry(target).or_default().push(delivery);
+    }
+
+    /// A token for a session that all nodes accept is wrong, unless its sender denied the user the app, or had revoked
+    /// the app's access.
+    fn check_open_session(&self, end: &RunEnd<'_>, log: &CallLog, visit: &Visit<'_>) -> Result<()> {
+        let Visit { app: client, user, .. } = *visit;
+        let Some(deliveries) = self.deliveries.get(&visit.session()) else { return Ok(()) };
+
         // A token that the app rejected is sent again even if the app has been enabled since.
         let was_disabled = log.calls().any(|logged| {
             matches!(&logged.call, Call::Restrict { client: id, groups: Some(to) } if id == client && to.is_empty())
         });
-        was_disabled
-            || self.sender_views.get(visit).into_iter().flatten().any(|view| {
-                matches!(view.may_use(user, client), Err(DenialReason::Denied { .. } | DenialReason::InNoGroup(_)))
-                    || view.get::<Client>(client).is_none()
-                    || !view.cutoff_names(CutoffSubject::Access { user, client }).0.is_empty()
-            })
+        let was_access_lost = deliveries.iter().flat_map(|it| &it.sender_view).any(|view| {
+            matches!(view.may_use(user, client), Err(DenialReason::Denied { .. } | DenialReason::InNoGroup(_)))
+                || view.get::<Client>(client).is_none()
+                || !view.cutoff_names(CutoffSubject::Access { user, client }).0.is_empty()
+        });
+
+        // The end of the session may have been lost with a node or its disk, although the app was notified.
+        let has_healed = |node: usize| end.nodes.iter().any(|one| one.node == node);
+        let is_end_known = deliveries.iter().any(|it| has_healed(it.sender))
+            && log.find_logout(visit.code.session).is_none_or(|logout| has_healed(logout.node))
+            && log.no_disk_lost();
+
+        let must_have_ended = is_end_known && !was_disabled && !was_access_lost;
+        if let Some(node_name) = end.find_node(|one| must_have_ended && one.accepts_session(visit.code.session)) {
+            bail!("an app received a logout token for a session of user {user}, but {node_name} still accepts it");
+        }
+        Ok(())
+    }
+
+    /// Expects the tokens for a visit that the cluster has recorded. `view` is the state on which the nodes agree.
+    fn expect_logouts(&mut self, end: &RunEnd<'_>, log: &CallLog, view: &View, visit: &Visit<'_>) {
+        let Visit { app, user, .. } = *visit;
+        let signed_in_ms = visit.code.logged.asked_ms;
+
+        if let Some(ending) = find_ending(end, log, visit).filter(|_| view.get::<Client>(app).is_some()) {
+            // A node that has not received a sign-out still issues codes, and the app is not notified again.
+            let since_ms = if ending.asked_ms > visit.code.at_ms { signed_in_ms } else { 0 };
+            let problem = format!(
+                "{} ended a session of user {user} at {} ms, but its app has not received a logout token",
+                end.name(ending.node),
+                ending.asked_ms
+            );
+            self.obligations.push(Obligation { target: visit.session(), since_ms, problem });
+        }
+
+        if self.requires_logout(view, user, app) {
+            let problem =
+                format!("a session of user {user} lost access, but its app has not received a logout token");
+            self.obligations.push(Obligation { target: visit.session(), since_ms: signed_in_ms, problem });
+
+            // Of two concurrent sign-ins, the record keeps the time of one, so only a sign-in that follows a restored
+            // access is certain to require another token for all sessions.
+            let is_return = log.calls().any(|it| it.at_ms <= signed_in_ms && restores_access(&it.call, user, app));
+            self.expect_subject_logout(app, visit.sub.clone(), user, if is_return { signed_in_ms } else { 0 });
+        }
+    }
+
+    fn expect_subject_logout(&mut self, app: &str, sub: String, user: &str, since_ms: u64) {
+        let problem =
+            format!("user {user} lost access, but the app has not received a logout token for all sessions");
+        self.obligations.push(Obligation { target: Target::Subject { app: app.to_owned(), sub }, since_ms, problem });
     }
 
     fn clocks_span_less_than(&self, limit_ms: u64) -> bool {
         self.clock_range_ms.is_some_and(|(first, last)| last - first < limit_ms)
     }
 
-    /// Whether the node that signed the user in to the app, and so has a record of it, now denies them access, or has
-    /// lost the app.
-    fn requires_logout(&self, issuer: &View, user: &str, app: &str) -> bool {
-        let is_recorded = issuer.entry_kinds() & EntryKind::APP_SESSIONS.bit() != 0;
-        let has_ended = match issuer.get::<Client>(app) {
-            Some(_) => is_denied(issuer, user, app) && self.clocks_span_less_than(MIN_RETENTION_MS),
+    /// Whether a node that has the record of a sign-in now denies the user access, or has lost the app.
+    fn requires_logout(&self, view: &View, user: &str, app: &str) -> bool {
+        match view.get::<Client>(app) {
+            Some(_) => is_denied(view, user, app) && self.clocks_span_less_than(MIN_RETENTION_MS),
             None => self.clocks_span_less_than(MIN_RETRY_MS),
-        };
-        is_recorded && has_ended && issuer.readiness.is_ready()
+        }
     }
 
     fn note_denials(&mut self, node: usize, before: &View, after: &View) {
@@ -103,7 +180,7 @@ impl BackchannelLogoutCheck {
                 bail!("{} ends all sessions of user {user} in an app that the user may use", moment.name());
             }
         }
-        self.ended_subjects.insert((app.to_owned(), sub));
+        self.record_delivery(moment, Target::Subject { app: app.to_owned(), sub });
         Ok(())
     }
 
@@ -113,9 +190,10 @@ impl BackchannelLogoutCheck {
             let Call::SetDenial { client, user, denied: true } = &logged.call else { continue };
             let Some(author) = end.nodes.iter().find(|one| one.node == logged.node) else { continue };
             let is_due = self.denials.contains(&(logged.node, client.clone(), user.clone()))
+                && !log.has_lost_disk_since(logged.node, logged.asked_ms)
                 && self.requires_logout(author.latest, user, client);
             if let Some(known) = author.latest.user(user).filter(|_| is_due) {
-                self.pending_subjects.insert((client.clone(), known.sub.to_string()), user.clone());
+                self.expect_subject_logout(client, known.sub.to_string(), user, 0);
             }
         }
     }
@@ -138,82 +216,83 @@ impl Check for BackchannelLogoutCheck {
         }
         if let Observation::LogoutTokenSent { app, token } = observation {
             let Some(sid) = claim(token, "sid") else { return self.note_subject_logout(moment, app, token) };
-            let visit = ((*app).to_owned(), sid);
-            self.sender_views.entry(visit.clone()).or_default().extend(self.views.get(&moment.node).cloned());
-            self.notified.entry(visit).or_default().insert(moment.node);
+            self.record_delivery(moment, Target::Session { app: (*app).to_owned(), sid });
         }
         Ok(())
     }
 
     fn end(&mut self, end: &RunEnd<'_>, log: &CallLog) -> Result<()> {
-        // Without convergence, or after a lost disk, the record of a session's apps or of its end may be missing.
-        if end.converged_ms.is_none() || !log.no_disk_lost() {
+        let Some(agreed) = end.nodes.first().filter(|_| end.converged_ms.is_some()) else { return Ok(()) };
+        let visits = latest_visits(log);
+        visits.iter().try_for_each(|visit| self.check_open_session(end, log, visit))?;
+
+        let has_rejections = end.plan.steps().any(|step| matches!(&step.verb, StepAction::AppDown(it) if it.rejects));
+        if has_rejections && !self.clocks_span_less_than(MIN_RETRY_MS) {
             return Ok(());
         }
-        let has_rejections = end.plan.steps().any(|step| matches!(&step.verb, StepAction::AppDown(it) if it.rejects));
-        let is_retried = !has_rejections || self.clocks_span_less_than(MIN_RETRY_MS);
-        if is_retried {
-            self.expect_logouts_of_denied_users(end, log);
-        }
-
-        // An ID token contains a `sid` only if its app has a back-channel logout URI.
-        let visited = log.grants().filter_map(|grant| {
-            let sid = claim(grant.id?, "sid")?;
-            Some(((grant.client.id.clone(), sid), (log.find_code(grant.code)?, claim(grant.id?, "sub")?)))
-        });
-        let has_healed = |node: usize| end.nodes.iter().any(|one| one.node == node);
-        let has_pending = || end.nodes.iter().any(|one| !one.latest.pending_logouts().is_empty());
-        for (visit, (code, sub)) in visited.collect::<BTreeMap<_, _>>() {
-            let (is_notified, ended) = (self.notified.contains_key(&visit), log.find_logout(code.session));
-            // A session that was ended on a node which did not heal may still be open on all others, though the app was
-            // notified.
-            let is_sender_here = self.notified.get(&visit).into_iter().flatten().any(|sender| has_healed(*sender));
-            let user = log.session_user(code.session).unwrap_or_default();
-            let all_know = is_sender_here && ended.is_none_or(|logout| has_healed(logout.node));
-            let must_have_ended = is_notified && all_know && !self.was_access_lost(&visit, user, log);
-            if let Some(node_name) = end.find_node(|one| must_have_ended && one.accepts_session(code.session)) {
-                bail!(
-                    "an app received a logout token for a session of user {user}, but {node_name} still accepts it"
-                );
-            }
-
-            if !is_retried {
-                continue;
-            }
-            let issuer = self.views.get(&code.by).filter(|_| has_healed(code.by) && !user.is_empty());
-            if issuer.is_some_and(|view| self.requires_logout(view, user, &visit.0)) {
-                self.pending.insert(visit.clone(), format!("a session of user {user} lost access"));
-                self.pending_subjects.insert((visit.0.clone(), sub), user.to_owned());
-            }
-
-            let ends_all = |logged: &&LoggedCall| {
-                let is_of_user =
-                    matches!(&logged.call, Call::EndSessions(user) if log.session_user(code.session) == Some(user));
-                is_of_user && logged.asked_ms > code.at_ms
-            };
-            let ended = ended.or_else(|| log.calls().find(ends_all));
-            let Some(logout) = ended.filter(|logout| has_healed(logout.node) && has_healed(code.by)) else {
-                continue;
-            };
-            let is_known = || end.nodes.iter().any(|one| one.latest.get::<Client>(&visit.0).is_some());
-            if !is_notified && is_known() {
-                let ended =
-                    format!("{} ended a session of user {user} at {} ms", end.name(logout.node), logout.asked_ms);
-                if !has_rejections && !has_pending() {
-                    bail!("{ended}, but no node sends a logout token to the app that used it");
-                }
-                self.pending.insert(visit, ended);
-            }
+        self.expect_logouts_of_denied_users(end, log);
+        for visit in visits.iter().filter(|visit| log.has_survived(end, visit.code.logged)) {
+            self.expect_logouts(end, log, agreed.latest, visit);
         }
         Ok(())
     }
 
+    fn verdicts(&self) -> u64 {
+        self.obligations.len() as u64
+    }
+
     fn outstanding(&self) -> Option<String> {
-        if let Some((_, ended)) = self.pending.iter().find(|(visit, _)| !self.notified.contains_key(*visit)) {
-            return Some(format!("{ended}, but its app has not received a logout token"));
+        let is_met = |obligation: &&Obligation| {
+            self.deliveries.get(&obligation.target).into_iter().flatten().any(|it| it.at_ms >= obligation.since_ms)
+        };
+        self.obligations.iter().find(|obligation| !is_met(obligation)).map(|obligation| obligation.problem.clone())
+    }
+}
+
+impl Visit<'_> {
+    fn session(&self) -> Target {
+        Target::Session { app: self.app.to_owned(), sid: self.sid.clone() }
+    }
+}
+
+fn latest_visits(log: &CallLog) -> Vec<Visit<'_>> {
+    let visits = log.grants().filter_map(|grant| {
+        // An ID token contains a `sid` only if its app has a back-channel logout URI.
+        let sid = claim(grant.id?, "sid")?;
+        let code = log.find_code(grant.code)?;
+        let user = log.session_user(code.session)?;
+        Some(Visit { app: &grant.client.id, sid, sub: claim(grant.id?, "sub")?, user, code })
+    });
+    BTreeMap::from_iter(visits.map(|visit| (visit.session(), visit))).into_values().collect()
+}
+
+/// A call that ended a visit permanently, and whose effects the nodes have.
+fn find_ending<'a>(end: &RunEnd<'_>, log: &'a CallLog, visit: &Visit<'_>) -> Option<&'a LoggedCall> {
+    let Visit { app, user, .. } = *visit;
+    // A node confirms the sign-out of a session that it considers invalid, and stores nothing.
+    let is_session_ended = || end.find_node(|one| one.accepts_session(visit.code.session)).is_none();
+
+    let ends_visit = |logged: &&LoggedCall| {
+        let is_later = logged.asked_ms > visit.code.at_ms;
+        match &logged.call {
+            Call::Logout(_) => logged.is_logout_of(visit.code.session) && is_session_ended(),
+            Call::EndSessions(name) => name == user && is_later,
+            Call::SetDenial { client, user: name, denied: true } => {
+                let had_access = logged.before.as_ref().is_some_and(|view| view.may_use(user, app).is_ok());
+                client == app && name == user && is_later && had_access
+            }
+            _ => logged.blocked_user() == Some(user) && is_later && is_session_ended(),
         }
-        let (_, user) = self.pending_subjects.iter().find(|(subject, _)| !self.ended_subjects.contains(*subject))?;
-        Some(format!("user {user} lost access, but the app has not received a logout token for all sessions"))
+    };
+    log.calls().filter(ends_visit).find(|logged| log.has_survived(end, logged))
+}
+
+fn restores_access(call: &Call, user: &str, app: &str) -> bool {
+    match call {
+        Call::SetDisabled { user: name, disabled: false } => name == user,
+        Call::SetDenial { client, user: name, denied: false } => client == app && name == user,
+        Call::Restrict { client, groups: None } => client == app,
+        _ => false,
     }
 }
 

@@ -15,6 +15,7 @@ use symbolon_core::state::View;
 use symbolon_core::time::Now;
 
 pub(crate) use self::objects::ObjectCheck;
+use crate::checks::credentials::revocation;
 use crate::checks::integrations::{activation, webhooks};
 use crate::checks::{Evidence, Invariant, OnlyIn, ReplicationLog, Violation};
 use crate::environment::conditions::FaultConditions;
@@ -37,8 +38,8 @@ pub(crate) static AUTHORITY: Invariant = Invariant {
 
 pub(crate) static CREDENTIALS: Invariant = Invariant {
     name: "credentials",
-    statement: "A node accepts a valid credential, and rejects one that it knows to be revoked or expired.",
-    evidence: Evidence::Mutant("api-token-outlives-creator"),
+    statement: "A node accepts a valid credential, and rejects one that is used up, suspended or expired.",
+    evidence: Evidence::Calibration,
     observer: None,
     only_in: None,
 };
@@ -80,10 +81,11 @@ const LOOKUP_FLOOD_REQUESTS: usize = 150;
 /// Describes how a response violates an invariant, if it does.
 type Rule = fn(&InvariantInput<'_>) -> Option<String>;
 
-static RULES: [(&Invariant, Rule); 5] = [
+static RULES: [(&Invariant, Rule); 6] = [
     (&AUTHORITY, check_authority),
     (&EDITS, check_durability),
-    (&CREDENTIALS, check_revocation),
+    (&revocation::INVARIANT, check_revocation),
+    (&CREDENTIALS, check_rejection),
     (&CREDENTIALS, check_validity),
     (&REQUESTS, check_availability),
 ];
@@ -127,11 +129,23 @@ fn check_durability(case: &InvariantInput<'_>) -> Option<String> {
     Some(format!("{event} is undone: it must be {} that {fact}", edit.value))
 }
 
-/// A node never accepts a credential after it has received its revocation, or while it is expired or suspended.
+/// A node never accepts a credential after it has received its revocation.
 fn check_revocation(case: &InvariantInput<'_>) -> Option<String> {
-    let must_fail = matches!(case.verdict, Verdict::MustReject(_)) && !case.rules.hides_refusal;
-    case.model.tally.add_verdicts(CREDENTIALS.name, u64::from(must_fail && case.is_decided()));
+    if !case.is_revoked() || case.rules.hides_refusal {
+        return None;
+    }
+    case.model.tally.add_verdicts(revocation::INVARIANT.name, u64::from(case.is_decided()));
+    describe_wrong_acceptance(case)
+}
 
+/// A node never accepts a credential that is used up, expired or suspended.
+fn check_rejection(case: &InvariantInput<'_>) -> Option<String> {
+    let must_fail = matches!(case.verdict, Verdict::MustReject(_)) && !case.is_revoked() && !case.rules.hides_refusal;
+    case.model.tally.add_verdicts(CREDENTIALS.name, u64::from(must_fail && case.is_decided()));
+    describe_wrong_acceptance(case)
+}
+
+fn describe_wrong_acceptance(case: &InvariantInput<'_>) -> Option<String> {
     case.outcome.as_ref().ok().filter(|()| !case.rules.hides_refusal)?;
     let (Verdict::MustReject(reason), Some(credential)) = (case.verdict, &case.rules.credential) else {
         let mut conditions = case.rules.conditions.iter();
@@ -196,6 +210,12 @@ impl InvariantInput<'_> {
     /// Whether the node accepted or rejected the request, instead of being unavailable.
     fn is_decided(&self) -> bool {
         matches!(self.outcome, Ok(()) | Err(OperationError::Refused(_)))
+    }
+
+    /// The model treats the redemption of a code as its revocation, but that is the end of every code.
+    fn is_revoked(&self) -> bool {
+        let is_code = self.rules.credential.as_ref().is_some_and(|credential| credential.of.name == "code");
+        matches!(self.verdict, Verdict::MustReject(RejectionCause::RevokedBy(_))) && !is_code
     }
 
     fn must_succeed(&self) -> bool {

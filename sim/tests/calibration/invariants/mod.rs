@@ -35,6 +35,7 @@ const CASES: &[Case] = &[
     Case { invariant: "connections", run: observations::dead_link_left_open },
     Case { invariant: "connections", run: observations::request_to_former_address },
     Case { invariant: "consents", run: observations::code_without_consent },
+    Case { invariant: "credentials", run: plans::session_ended_outside_the_model },
     Case { invariant: "devices", run: observations::device_tokens_without_approval },
     Case { invariant: "driver", run: runtime::late_timer },
     Case { invariant: "driver", run: runtime::request_that_is_not_sent },

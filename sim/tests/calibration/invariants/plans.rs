@@ -19,6 +19,18 @@ pub(super) fn step_that_is_not_rejected(input: Input) -> Violated {
     run(&plan(&format!("step = [{{ on = 'n1', do = {{ create-client = 'shop' }}, refused = {is_refused} }}]")))
 }
 
+/// The workload's model does not learn of a revocation by a step, so it expects the session to stay valid.
+pub(super) fn session_ended_outside_the_model(input: Input) -> Violated {
+    let user = if input == Input::Wrong { "jan" } else { "jana" };
+    run(&plan(&format!(
+        "step = [
+            {{ on = 'n1', do = {{ perform = 'populate' }} }},
+            {{ on = 'n1', do = {{ perform = 'sign-in', user = 'jan' }} }},
+            {{ on = 'n1', do = {{ end-sessions = '{user}' }} }},
+        ]"
+    )))
+}
+
 pub(super) fn node_that_cannot_start(input: Input) -> Violated {
     let mut plan = plan("");
     if input == Input::Wrong {

@@ -1,5 +1,11 @@
-//! Checks that revocation is permanent: a node that has stored it never reports the token as active again. Once a
-//! client's revocation is acknowledged, all nodes eventually reject the token.
+//! Checks that revocation is permanent: a node that has stored it never accepts the credential again. Once a client's
+//! revocation is acknowledged, all nodes eventually reject the token.
+//!
+//! This file judges the responses to a plan's introspections, and `probes` the credentials that no step presents. The
+//! workload's model judges those of its operations.
+
+mod coverage;
+mod probes;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,6 +13,7 @@ use anyhow::{Result, bail, ensure};
 use symbolon_core::oauth::{SignatureCache, verify};
 use symbolon_core::state::EntryId;
 
+pub(crate) use self::probes::{ProbeScene, RevocationProbes};
 use crate::checks::{CallLog, Check, Evidence, Invariant, KindSet, RunEnd};
 use crate::client::Call;
 use crate::observation::{DiskContinuity, Moment, Observation};
@@ -14,7 +21,7 @@ use crate::plan::{InitialMembership, StepAction};
 
 pub(crate) static INVARIANT: Invariant = Invariant {
     name: "revocation",
-    statement: "A node that has stored a token's revocation never reports the token as active again.",
+    statement: "A node that has stored a credential's revocation never accepts that credential again.",
     evidence: Evidence::Mutant("unknown-key-revoked"),
     observer: Some(|_| Box::new(RevocationCheck::default())),
     only_in: None,
