@@ -15,10 +15,10 @@ use crate::checks::execution::WORLD;
 use crate::checks::{INVARIANTS, Invariant, OnlyIn};
 use crate::coverage::Situation;
 use crate::generators::{
-    branch_plan, generate, generate_admin_race, generate_candidate, generate_code_redemptions, generate_fault_pairs,
+    branch_plan, generate, generate_admin_race, generate_candidate, generate_code_redemptions, generate_deliveries, generate_fault_pairs,
     generate_idle_partition, generate_integrations, generate_key_rotation, generate_mixed, generate_promise,
     generate_race, generate_recoveries, generate_replacements, generate_sequences, generate_with_load,
-    runs_fault_pairs, runs_promise, with_aimed_faults, with_stalled_disk, with_timers_of_seed, with_variations,
+    runs_fault_pairs, runs_promise, with_aimed_faults, with_revocation, with_stalled_disk, with_timers_of_seed, with_variations,
 };
 use crate::guidance::{CoverageProbe, outline};
 use crate::modes::{UnsupportedPlan, core_mode, turmoil_mode};
@@ -169,7 +169,7 @@ impl symbolon_engine::World for Simulation {
         }
 
         let plan = with_aimed_faults(with_variations(plan, self.world == SimulationMode::Turmoil));
-        let plan = crate::generators::with_caller_habits(plan, self.world == SimulationMode::Turmoil);
+        let plan = crate::generators::with_caller_habits(with_revocation(plan), self.world == SimulationMode::Turmoil);
         Plan {
             origin: self.origin(),
             sqlite: self.world == SimulationMode::Turmoil && (plan.has_workload() || seed.count_ones() % 2 == 1),
@@ -260,6 +260,8 @@ impl Simulation {
     /// The description and generator of a seed's plan. The last digits of the seed select them; see
     /// `docs/internals/workloads.md`.
     fn family(&self, seed: u64) -> (&'static str, Generator) {
+        const DELIVERIES: &str = "repeated losses of access while a node fails";
+
         match self.world {
             world if runs_fault_pairs(seed, world == SimulationMode::Turmoil) => {
                 ("pairs of faults on one node", generate_fault_pairs)
@@ -267,7 +269,9 @@ impl Simulation {
             _ if seed % 30 == 19 => ("administrators race to change the same objects", generate_admin_race),
             _ if runs_promise(seed) => ("a promise after a mixed workload", generate_promise),
             _ if seed % 10 == 9 => ("a few operations race across a partition", generate_race),
+            SimulationMode::Turmoil if seed % 20 == 4 => (DELIVERIES, generate_deliveries),
             _ if matches!(seed % 10, 1 | 4) => ("mixed workload under faults", generate_mixed),
+            SimulationMode::Core if seed % 40 == 38 => (DELIVERIES, generate_deliveries),
             _ if seed % 10 == 5 => ("operations on a converged cluster", generate_sequences),
             SimulationMode::Core if seed % 40 == 18 => {
                 ("a long partition of an idle cluster", |seed, _| generate_idle_partition(seed))

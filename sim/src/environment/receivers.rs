@@ -62,6 +62,8 @@ pub(crate) struct ReceiverState {
     pub apps: BTreeMap<String, ScimApp>,
     pub webhooks: BTreeMap<String, WebhookReceiver>,
     pub outages: Vec<Outage>,
+    /// A node that never reaches a receiver again, so that its peers must send for it.
+    pub blocked_sender: Option<usize>,
     /// The hosts that have received a delayed write, which may have reversed a later one.
     pub hosts_with_late_writes: BTreeSet<String>,
     /// The activations that the invariants have not checked yet.
@@ -90,6 +92,7 @@ impl Receivers {
         let host = host_of(&request.url);
         let applies = |it: &&Outage| it.host == host && at_ms < it.until_ms && rng.permille(it.permille);
         let fault = self.state().outages.iter().rfind(applies).map(|outage| outage.fault);
+        let fault = if self.state().blocked_sender == Some(node) { Some(ReceiverFault::Unreachable) } else { fault };
         let delays_ms = match fault {
             Some(ReceiverFault::Slow(max_ms)) => [0, 1].map(|way| rng.at(way).between(LATENCY_MS, max_ms)),
             Some(ReceiverFault::Silent) => [LATENCY_MS, SILENCE_MS],

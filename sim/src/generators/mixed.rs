@@ -23,11 +23,14 @@ use crate::workload::{APPS, CALLERS, EDITED_APPS, EDITED_USERS, Operation, USERS
 
 const RNG_KEY: u64 = 73;
 const SUPPLEMENT_RNG_KEY: u64 = 76;
+const CONTINUED_USE_RNG_KEY: u64 = 1243;
 const SHARED_SITES_RNG_KEY: u64 = 112;
 const REPEATED_FORMS_RNG_KEY: u64 = 173;
 /// The population is created at these times. The second attempt completes what a starting cluster refused.
 const SETUP_MS: [u64; 2] = [700, 2_800];
 const FIRST_OPERATION_MS: u64 = 1_300;
+/// The share of the changes in turmoil mode during which a user keeps using their credentials.
+const CONTINUED_USE_PERMILLE: u64 = 150;
 /// More than the smaller tables and quotas allow.
 const BURST_SIZE: u32 = 110;
 /// The operations whose effects could make a promise's steps fail.
@@ -81,6 +84,7 @@ const INTEGRATION_OPERATIONS: &[(&str, usize)] = &[
     ("deny-app", 2),
     ("restrict-app", 2),
     ("manage-webhook", 2),
+    ("search-all-logs", 2),
     ("manage-scim", 1),
     ("edit-user", 1),
     ("rename-user", 1),
@@ -119,8 +123,16 @@ pub fn generate_mixed(seed: u64, is_turmoil: bool) -> Plan {
                 let (at_ms, other) = (at_ms - rng.at(6).below(1_000), rng.at(7).below(nodes));
                 steps.push(step(at_ms, pick(rng.at(8), &[node, other]), before.into()));
             }
+            if is_turmoil && !operation.is_routine && rng.at(9).permille(CONTINUED_USE_PERMILLE) {
+                let observer = Operation::find_by_name("keep-using").expect("a valid name");
+                let observer = with_objects_of(mix.generate_step(observer, rng.at(10)), &perform);
+                steps.push(step(at_ms - 400, rng.at(11).below(nodes), observer.into()));
+            }
             steps.push(step(at_ms, node, perform.into()));
         }
+    }
+    if is_turmoil {
+        steps.extend(continued_use_steps(seed, nodes, &mix, &windows));
     }
     if matches!(seed % 40, 4 | 21) {
         steps.extend(supplementary_steps(seed, nodes, &windows, &mix.callers));
@@ -128,11 +140,42 @@ pub fn generate_mixed(seed: u64, is_turmoil: bool) -> Plan {
     if matches!(seed % 40, 14 | 31) {
         steps.extend(shared_site_steps(seed, nodes, &windows));
     }
-    if is_turmoil && matches!(seed % 40, 21 | 31) {
+    if is_turmoil && seed % 10 == 1 {
         let rng = KeyedRng::new(seed, REPEATED_FORMS_RNG_KEY);
         steps.extend(extra_steps(Operation::for_repeated_forms(), rng, nodes, &windows, &[]).into_iter().take(12));
     }
     with_steps(plan, steps)
+}
+
+/// In the first period, a user obtains credentials and keeps using them on one node, while another
+/// node ends their access. A disabled user is then enabled again, so that they can take part in the rest.
+fn continued_use_steps(seed: u64, nodes: u64, mix: &WorkloadMix, windows: &[Range<u64>]) -> Vec<Step> {
+    let rng = KeyedRng::new(seed, CONTINUED_USE_RNG_KEY);
+    let user = pick(rng.at(0), EDITED_USERS);
+    let node = rng.at(1).below(nodes);
+    let revoker = (node + 1) % nodes;
+    let toggle = pick(rng.at(2), &["disable-user", "disable-user", "end-sessions"]);
+
+    let start_ms = windows[0].start;
+    let operations = [
+        (0, node, "open-site"),
+        (0, node, "add-api-token"),
+        (100, node, "authorize"),
+        (100, node, "add-app-password"),
+        (300, node, "ldap-bind"),
+        (600, node, "keep-using"),
+        (1_400, revoker, toggle),
+        (2_300, revoker, toggle),
+    ];
+    let generate = |(number, (after_ms, node, name)): (u64, (u64, u64, &str))| {
+        let operation = Operation::find_by_name(name).expect("a valid name");
+        let mut perform = mix.generate_step(operation, rng.at(3).at(number));
+        perform.user = if operation.users.contains(&user) { user.to_owned() } else { perform.user };
+        perform.by.clear();
+        perform.variant *= u64::from(name != toggle);
+        step(start_ms + after_ms, node, perform.into())
+    };
+    (0..).zip(operations).map(generate).collect()
 }
 
 /// Steps of [`Operation::supplementary`]. They have their own random draws, so the plan's other steps stay the same.

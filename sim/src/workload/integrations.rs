@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
-use symbolon_core::replica::Table;
+use symbolon_core::replica::{Row, Table};
 use symbolon_core::state::{Profile, ProvisioningTarget, View, Webhook};
 use symbolon_core::time::Now;
 use symbolon_core::wire::audit::AuditEntry;
@@ -16,7 +16,7 @@ use symbolon_core::wire::audit_copy::AuditKey;
 use super::Workload;
 use super::deleted_apps::DeletedApps;
 use super::deprovisioning::NodeReport;
-use super::model::Model;
+use super::model::{Model, ModeledNode};
 use super::population::{DIRECTORY_USER, STAFF, is_approved, is_locked};
 use crate::environment::receivers::{Receivers, host_of};
 use crate::environment::scim_app::{ScimApp, text};
@@ -43,6 +43,8 @@ pub(crate) struct Integrations {
     pub deleted_by_source: BTreeSet<&'static str>,
     /// For each receiver, the audit entries whose author had its webhook.
     pub events: BTreeMap<String, Vec<(AuditKey, AuditEntry)>>,
+    /// For each node and action, the number of the node's own audit entries on its disk.
+    pub audit_counts: BTreeMap<(usize, String), usize>,
     pub lost_disks: usize,
     /// Whether the operator may have accepted a database, after which activations require an approval.
     pub has_accepted_database: bool,
@@ -67,10 +69,14 @@ pub(crate) struct Leftover {
 impl Model {
     pub(crate) fn observe_integrations(&mut self, node: usize, observation: &Observation<'_>) {
         match observation {
-            Observation::Booted { disk: DiskContinuity::Broken, .. } => self.integrations.lost_disks += 1,
+            Observation::Booted { disk: DiskContinuity::Broken, .. } => {
+                self.integrations.lost_disks += 1;
+                self.integrations.audit_counts.retain(|(owner, _), _| *owner != node);
+            }
             Observation::Recovery(RecoveryStep::Accepting) => self.integrations.has_accepted_database = true,
             Observation::Published { before, after, .. } => self.integrations.deleted_apps.observe(before, after),
             Observation::Durable(rows) => {
+                self.count_audit_entries(node, rows);
                 for webhook in self.nodes[node].view.iter().flat_map(|view| view.webhooks()) {
                     let lines = rows.iter().filter(|it| it.table == Table::Audit).filter_map(|it| it.value.as_ref());
                     let entries = lines.filter_map(|line| {
@@ -82,6 +88,29 @@ impl Model {
             }
             _ => {}
         }
+    }
+
+    fn count_audit_entries(&mut self, node: usize, rows: &[Row]) {
+        let lines = rows.iter().filter(|row| self.has_audit_log && row.table == Table::Audit);
+        let entries = lines.filter_map(|row| serde_json::from_slice::<AuditEntry>(row.value.as_ref()?).ok());
+        for entry in entries.filter(|entry| entry.node.is_none()) {
+            *self.integrations.audit_counts.entry((node, entry.action.into_owned())).or_default() += 1;
+        }
+    }
+
+    /// Whether two nodes have had the time to find each other reachable by `at_ms`, and no fault has followed.
+    pub(crate) fn is_link_undisturbed(&self, node: usize, peer: usize, at_ms: u64) -> bool {
+        let faults = &self.conditions;
+        let is_ready_member = |node: &ModeledNode| {
+            !node.is_leaving && node.view.as_ref().is_some_and(|view| view.readiness.is_ready())
+        };
+        faults.can_communicate(node, peer)
+            && faults.changed_ms() + self.recovery_ms < at_ms
+            && !faults.has_clock_fault_since(at_ms - self.recovery_ms)
+            && !self.has_slow_network
+            && !faults.is_lossy()
+            && is_ready_member(&self.nodes[node])
+            && is_ready_member(&self.nodes[peer])
     }
 
     /// Who should have an account in a target's app. `None` unless the cluster is certain to manage the app.

@@ -166,7 +166,7 @@ pub(crate) struct Model {
     /// Whether a fault may have kept two nodes apart since the calendar first skipped.
     was_separated: bool,
     /// The time that connected nodes may take to synchronize.
-    recovery_ms: u64,
+    pub(super) recovery_ms: u64,
 }
 
 pub(super) fn delivery_status(received: &[DeliveryStatus], event: usize) -> DeliveryStatus {

@@ -29,6 +29,14 @@ pub(super) const OPERATIONS: &[Operation] = &[
         Box::pin(async { fail_receiver(cx) })
     })
     .over_http(),
+    operation("cut-off-receivers", 1, "all receivers of outbound requests refuse them for three seconds", |cx| {
+        Box::pin(async { cut_off_receivers(cx) })
+    })
+    .over_http(),
+    operation("block-sender", 1, "the node that sends first loses its route to the receivers", |cx| {
+        Box::pin(async { block_sender(cx) })
+    })
+    .over_http(),
     operation("connect-source", 1, "CALLER adds a SCIM source", |cx| Box::pin(connect_source(cx))).over_http(),
     operation("source-create", 1, "the SCIM source creates a user", |cx| Box::pin(create_source_user(cx)))
         .over_http(),
@@ -173,10 +181,36 @@ async fn manage_webhook(cx: &Client) -> Outcome {
     call(&admin, format!("POST webhooks/{WEBHOOK}/deliveries/{id}/redeliver"), json!({})).await.map(drop)
 }
 
+fn receiver_urls(cx: &Client) -> Vec<String> {
+    let view = cx.snapshot().view;
+    view.scim_targets().map(|it| it.url).chain(view.webhooks().map(|it| it.url)).collect()
+}
+
+fn cut_off_receivers(cx: &Client) -> Outcome {
+    let until_ms = cx.now().tick.0 + 3_000;
+    for url in receiver_urls(cx) {
+        let fault = cx.choose(&[ReceiverFault::Unreachable, ReceiverFault::Status(503)]);
+        let outage = Outage { host: host_of(&url).to_owned(), fault, permille: 1000, until_ms };
+        cx.workload.receivers().state().outages.push(outage);
+    }
+    Ok(())
+}
+
+/// Blocks the remaining member with the lowest ID, for whose turn the others wait.
+fn block_sender(cx: &Client) -> Outcome {
+    let model = cx.workload.model();
+    let remaining = model.nodes.iter().enumerate().filter(|(_, node)| !node.is_leaving);
+    let by_id =
+        BTreeMap::from_iter(remaining.filter_map(|(index, node)| Some((node.view.as_ref()?.identity.node, index))));
+
+    let first = by_id.values().next().filter(|_| by_id.len() > 1);
+    model.integrations.receivers.state().blocked_sender = Some(*or_skip(first, "peer")?);
+    Ok(())
+}
+
 fn fail_receiver(cx: &Client) -> Outcome {
     use ReceiverFault::*;
-    let view = cx.snapshot().view;
-    let urls = Vec::from_iter(view.scim_targets().map(|it| it.url).chain(view.webhooks().map(|it| it.url)));
+    let urls = receiver_urls(cx);
     let host = host_of(or_skip(urls.get(cx.random_below(urls.len())), "receiver")?).to_owned();
     let status = Status(cx.choose(&[401, 422, 500, 503]));
     let fault =

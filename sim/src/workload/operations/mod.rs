@@ -7,11 +7,13 @@ mod api_tokens;
 mod app_passwords;
 mod app_profiles;
 mod apps;
+mod audit_search;
 mod browser_sessions;
 mod client_auth;
 mod client_secrets;
 mod cluster;
 mod console;
+mod continued_use;
 mod deprovisioning;
 mod directory;
 mod directory_import;
@@ -182,6 +184,8 @@ impl Operation {
             .chain(Operation::supplementary())
             .chain(shared_sites::OPERATIONS)
             .chain(integrations::OPERATIONS)
+            .chain(audit_search::OPERATIONS)
+            .chain(continued_use::OPERATIONS)
             .chain(deprovisioning::OPERATIONS)
             .chain(procedures::INTEGRATIONS)
             .chain(quota::OPERATIONS)
