@@ -10,8 +10,9 @@ use symbolon_core::state::{CellId, EntryId, View};
 use symbolon_core::time::Wall;
 
 use crate::client::{Call, CallResult};
+use crate::environment::conditions::FaultConditions;
 use crate::model::Batch;
-use crate::plan::Plan;
+use crate::plan::{Plan, StepAction};
 
 /// The time and the node of an observation.
 #[derive(Clone, Copy)]
@@ -20,6 +21,7 @@ pub struct Moment<'a> {
     pub at_ms: u64,
     pub node: usize,
     pub plan: &'a Plan,
+    pub conditions: &'a FaultConditions,
 }
 
 impl<'a> Moment<'a> {
@@ -36,6 +38,8 @@ pub enum Observation<'a> {
         disk: DiskContinuity,
     },
     Ended,
+    /// A step begins on this node. It may still be refused, or have no effect.
+    StepBegan(&'a StepAction),
     /// The operator replaces the node's database, or asks the node to accept it.
     Recovery(RecoveryStep),
     /// A node starts to write this batch to its disk.

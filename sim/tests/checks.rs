@@ -12,6 +12,7 @@ use symbolon_sim::environment::crypto::{SeededRandom, fake_crypto};
 use symbolon_sim::model::Batch;
 use symbolon_sim::observation::{Moment, Observation};
 use symbolon_sim::plan::Plan;
+use symbolon_sim::runner::RunState;
 
 /// The number of offsets at which a secret is placed: enough to cover several strides of the search for secrets.
 const SECRET_OFFSETS: usize = 70;
@@ -23,7 +24,8 @@ fn plan() -> Plan {
 /// The name of the check that fails on this observation of a node that has this secret, if any check fails.
 fn failed_check(secret: [u8; 32], observation: &Observation<'_>) -> Option<&'static str> {
     let plan = plan();
-    let moment = Moment { at_ms: 0, node: 0, plan: &plan };
+    let run = RunState::new(&plan);
+    let moment = Moment { at_ms: 0, node: 0, plan: &plan, conditions: &run.conditions };
     let mut checks = Checks::new(&plan);
     checks.observe(moment, &Observation::Secrets(&[[7; 32], secret]));
     checks.observe(moment, observation);

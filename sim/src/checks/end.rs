@@ -11,12 +11,14 @@ use symbolon_core::time::{Now, Tick, Wall};
 
 use crate::client::api::{Client, Session};
 use crate::client::{PasswordLink, authorization_query, client_request, extract_code, jobs};
+use crate::environment::conditions::FaultConditions;
 use crate::observation::MintedToken;
 use crate::plan::Plan;
 
 pub struct RunEnd<'a> {
     pub at_ms: u64,
     pub plan: &'a Plan,
+    pub conditions: &'a FaultConditions,
     /// The nodes that healed.
     pub nodes: &'a [FinalState<'a>],
     /// Every token that was issued.

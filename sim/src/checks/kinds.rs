@@ -12,6 +12,7 @@ impl KindSet {
     pub(crate) const NONE: KindSet = KindSet(0);
     pub(crate) const BOOTED: KindSet = KindSet(1);
     pub(crate) const ENDED: KindSet = KindSet(1 << 1);
+    pub(crate) const STEP_BEGAN: KindSet = KindSet(1 << 30);
     pub(crate) const RECOVERY: KindSet = KindSet(1 << 31);
     pub(crate) const WROTE: KindSet = KindSet(1 << 2);
     // A batch of writes became durable.
@@ -51,6 +52,7 @@ impl KindSet {
         match observation {
             Observation::Booted { .. } => KindSet::BOOTED,
             Observation::Ended => KindSet::ENDED,
+            Observation::StepBegan(_) => KindSet::STEP_BEGAN,
             Observation::Recovery(_) => KindSet::RECOVERY,
             Observation::Wrote(_) => KindSet::WROTE,
             Observation::Durable(_) => KindSet::DURABLE,

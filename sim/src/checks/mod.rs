@@ -19,6 +19,7 @@ mod replicas;
 pub mod replication;
 mod replication_log;
 pub mod runtime;
+mod samples;
 pub(crate) mod storage;
 pub(crate) mod workload;
 
@@ -35,6 +36,7 @@ pub(crate) use registry::statement;
 pub use replicas::{ReplicaHosts, Scene};
 pub(crate) use replication::convergence::{describe_differences, same_entries};
 pub(crate) use replication_log::ReplicationLog;
+pub(crate) use samples::Samples;
 
 use crate::client::Call;
 use crate::coverage::NamedCounters;

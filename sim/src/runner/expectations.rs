@@ -79,8 +79,8 @@ pub(super) fn record_met(cluster: &mut dyn SimulatedCluster, expect: &Expect, no
         };
 
         let at_ms = cluster.at_ms();
-        let RunState { plan, checks, .. } = cluster.run_mut();
-        checks.observe(Moment { at_ms, node, plan }, &observation);
+        let RunState { plan, checks, conditions, .. } = cluster.run_mut();
+        checks.observe(Moment { at_ms, node, plan, conditions }, &observation);
     }
 }
 

@@ -146,8 +146,8 @@ pub(crate) fn handle_result(cluster: &mut dyn SimulatedCluster, number: u64, res
     cluster.with_recorder(|recorder| recorder.resume_step(pending.step));
     let succeeded = result.is_ok();
     if let Err(why) = &result {
-        let (at_ms, RunState { plan, checks, .. }) = (cluster.at_ms(), cluster.run_mut());
-        checks.observe_rejection(Moment { at_ms, node: pending.node, plan }, &pending.call, why);
+        let (at_ms, RunState { plan, checks, conditions, .. }) = (cluster.at_ms(), cluster.run_mut());
+        checks.observe_rejection(Moment { at_ms, node: pending.node, plan, conditions }, &pending.call, why);
     }
     match &result {
         Ok(result) => {

@@ -54,6 +54,8 @@ fn start_on_node(cluster: &mut dyn SimulatedCluster, node: usize, action: &StepA
         return Impact::Refused;
     }
 
+    cluster.observe(node, &Observation::StepBegan(action));
+
     if action.kind() == ActionKind::Request {
         // The response determines the outcome of a request.
         send_call(cluster, node, action);

@@ -164,7 +164,7 @@ impl CoreWorld<'_> {
         self.run.record_coverage(self.at_ms, node, observation, &self.cut);
         self.run.anchors.observe(node, observation);
         self.run.observe_convergence(self.at_ms, node, observation);
-        let moment = Moment { at_ms: self.at_ms, node, plan: &self.run.plan };
+        let moment = Moment { at_ms: self.at_ms, node, plan: &self.run.plan, conditions: &self.run.conditions };
         if self.run.checks_invariants {
             self.run.serving.observe(self.at_ms, node, observation);
             self.run.checks.observe(moment, observation);

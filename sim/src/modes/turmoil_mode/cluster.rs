@@ -377,7 +377,10 @@ impl SimulatedCluster for TurmoilWorld {
     }
 
     fn observe(&mut self, node: usize, observation: &Observation<'_>) {
-        self.run.checks.observe(Moment { at_ms: self.at_ms, node, plan: &self.run.plan }, observation);
+        self.run.checks.observe(
+            Moment { at_ms: self.at_ms, node, plan: &self.run.plan, conditions: &self.run.conditions },
+            observation,
+        );
     }
 
     fn recorder(&mut self) -> Option<&mut Recorder> {

@@ -228,7 +228,8 @@ impl TurmoilWorld {
     }
 
     fn observe_at(&mut self, at_ms: u64, node: usize, observation: &Observation<'_>) {
-        self.run.checks.observe(Moment { at_ms, node, plan: &self.run.plan }, observation);
+        let moment = Moment { at_ms, node, plan: &self.run.plan, conditions: &self.run.conditions };
+        self.run.checks.observe(moment, observation);
     }
 
     /// Checks the step of time that has just ended. The record of faults must include it, unless it was idle.

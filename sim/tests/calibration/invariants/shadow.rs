@@ -11,11 +11,14 @@ use symbolon_sim::environment::crypto::{SeededRandom, fake_crypto};
 use symbolon_sim::modes::core_mode;
 use symbolon_sim::observation::{Moment, Observation};
 use symbolon_sim::plan::Plan;
+use symbolon_sim::runner::RunState;
 
 use super::{Violated, plan};
 
 pub(super) struct Shadow {
     pub plan: Plan,
+    /// Supplies a record without faults, for the events that a case reports.
+    run: RunState,
     checks: Checks,
     at_ms: u64,
     views: [Option<Arc<View>>; 2],
@@ -36,6 +39,7 @@ impl Shadow {
         let plan = plan(&format!("step = [{}]", Vec::from_iter(steps).join(", ")));
         let mut shadow = Shadow {
             plan: plan.clone(),
+            run: RunState::new(&plan),
             checks: Checks::new(&plan),
             at_ms: 0,
             views: [None, None],
@@ -74,7 +78,8 @@ impl Shadow {
     /// Reports a later event of the first node.
     pub(super) fn report(&mut self, observation: &Observation<'_>) {
         self.at_ms += 1;
-        self.checks.observe(Moment { at_ms: self.at_ms, node: 0, plan: &self.plan }, observation);
+        let moment = Moment { at_ms: self.at_ms, node: 0, plan: &self.plan, conditions: &self.run.conditions };
+        self.checks.observe(moment, observation);
     }
 
     /// Reports that the first node has confirmed a later call, which it never received.
@@ -95,6 +100,7 @@ impl Shadow {
         self.checks.check_final_state(&RunEnd {
             at_ms: self.at_ms,
             plan: &self.plan,
+            conditions: &self.run.conditions,
             nodes: &nodes,
             tokens: &[],
             stood_ms: self.at_ms,
