@@ -4,7 +4,7 @@ use std::hash::BuildHasher as _;
 use std::sync::Arc;
 
 use foldhash::quality::FixedState;
-use symbolon_core::crdt::{Dot, Incarnation, NodeId};
+use symbolon_core::crdt::{Dot, Incarnation, NodeId, ReplicaId};
 use symbolon_core::replica::{CallId, Fact, Row};
 use symbolon_core::state::{CellId, EntryId, View};
 use symbolon_core::time::Wall;
@@ -162,6 +162,8 @@ pub enum RecoveryStep {
     Accepting,
     /// Accepts the clock, which revokes all credentials if the node has purged revocations too early.
     AcceptingClock,
+    /// Starts `symbolon node clear-clone`.
+    ClearingClone,
 }
 
 /// A token that was issued.
@@ -231,6 +233,16 @@ pub(crate) fn is_missing_changes(view: &View) -> bool {
             "store" => !view.pinned.is_empty(),
             reason => ["unconfirmed", "long_absence", "clock_outvoted", "not_a_member", "cloned"].contains(&reason),
         })
+}
+
+/// The replica under which the node of this view writes.
+pub(crate) fn own_replica(view: &View) -> ReplicaId {
+    ReplicaId { node: view.identity.node, incarnation: view.identity.incarnation }
+}
+
+/// Whether the first write of the view's process is durable. Earlier views lack everything that a start derives.
+pub(crate) fn has_written(view: &View) -> bool {
+    view.nodes.get(&view.identity.node).is_some_and(|own| own.incarnation == view.identity.incarnation)
 }
 
 /// The hash by which checks identify a frame. It covers all bytes and is fast. It is not collision resistant, which

@@ -107,7 +107,15 @@ fn each_check_declares_the_observation_kinds_it_matches() {
 
     for (path, text) in sources {
         let kinds = identifiers_after(&text, "KindSet::").into_iter().filter(|kind| kind != "none").collect();
-        assert_eq!(identifiers_after(&text, "Observation::"), kinds, "{path:?}");
+
+        // A check with a directory of its own passes observations on to its parts.
+        let mut matched = identifiers_after(&text, "Observation::");
+        if path.ends_with("mod.rs") {
+            for (_, part) in read_sources(path.parent().expect("a file has a directory")) {
+                matched.extend(identifiers_after(&part, "Observation::"));
+            }
+        }
+        assert_eq!(matched, kinds, "{path:?}");
     }
 }
 

@@ -14,6 +14,7 @@ pub(crate) mod keys;
 mod kinds;
 mod log;
 pub(crate) mod membership;
+mod operator;
 mod registry;
 mod replicas;
 pub mod replication;
@@ -84,7 +85,7 @@ pub trait Check {
         Vec::new()
     }
 
-    /// Describes a delivery to an app that was still due at the end of the run and has not been observed since.
+    /// Describes a delivery or key rotation that was still due at the end of the run, and has not been observed since.
     fn outstanding(&self) -> Option<String> {
         None
     }

@@ -1,8 +1,8 @@
 //! Lists the invariants, each of which is declared beside its check.
 
 use super::{
-    Invariant, audit, availability, credentials, execution, gossip, integrations, keys, membership, replication,
-    runtime, storage, workload,
+    Invariant, audit, availability, credentials, execution, gossip, integrations, keys, membership, operator,
+    replication, runtime, storage, workload,
 };
 
 /// All invariants. If several observers fail on the same event, the first in this order is reported.
@@ -33,14 +33,14 @@ pub static INVARIANTS: &[&Invariant] = &[
     &credentials::access::INVARIANT,
     &integrations::backchannel_logout::INVARIANT,
     &membership::members::INVARIANT,
-    &membership::invitees::INVARIANT,
-    &membership::revoked_invitations::INVARIANT,
-    &membership::expelled_nodes::INVARIANT,
+    &membership::invitations::INVARIANT,
     &membership::links::INVARIANT,
     &keys::signing::INVARIANT,
     &keys::stages::INVARIANT,
     &keys::cached_keys::INVARIANT,
     &keys::wrapping::INVARIANT,
+    &operator::INVARIANT,
+    &storage::retention::INVARIANT,
     &membership::uninvited_nodes::INVARIANT,
     &availability::clock_jumps::INVARIANT,
     &gossip::frames::INVARIANT,

@@ -54,6 +54,10 @@ pub enum Call {
     RevokeNodeInvitation(String),
     // An operator expels a node, with statements that the cluster key has signed.
     Expel { node: NodeId, said: Vec<Statement> },
+    RotateKey,
+    // An operator withdraws the signing key with this ID.
+    WithdrawKey(String),
+    SetWrappingKey([u8; 32]),
     // Any call whose details no check needs.
     Other,
 }
@@ -72,6 +76,8 @@ pub enum CallResult {
     Invitation(NodeInvitation),
     // A new node was admitted to the cluster.
     Admitted(Admission),
+    // The node has left the cluster.
+    Left,
     // The codes that a device got.
     Device(DeviceCodes),
     // A link by which a user sets a password.
@@ -103,6 +109,7 @@ impl CallResult {
             CallResult::Code(_) => "a code".into(),
             CallResult::Invitation(_) => "an invitation".into(),
             CallResult::Admitted(_) => "admitted".into(),
+            CallResult::Left => "left".into(),
             CallResult::Device(_) => "a user code".into(),
             CallResult::Tokens { refresh, .. } => if refresh.is_some() { "two tokens" } else { "a token" }.into(),
             CallResult::Token(token) => format!("ES256 JWT, {} bytes", token.len()),

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::SigningKey;
+use symbolon_core::time::Wall;
 
 use super::actions::NameRef;
 use crate::client::api::{Client, Session};
@@ -38,6 +39,8 @@ pub struct NameBindings {
     pub keys: BTreeMap<String, [u8; 32]>,
     /// The signing key that the present step withdraws: the one with which the named node signs now.
     pub signer: Option<String>,
+    /// The time with which the present step signs an expulsion.
+    pub expulsion_time: Wall,
     pub invitations: BTreeMap<String, NodeInvitation>,
     /// The node that asks to join in the present step.
     pub applicant: Option<Applicant>,

@@ -27,7 +27,7 @@ pub(crate) fn response_json(recorder: &Recorder, response: &Result<CallResult, S
             let error: String = recorder.translate(error).chars().take(MAX_TEXT_CHARS).collect();
             return json!({ "ok": false, "error": error });
         }
-        Ok(CallResult::Done | CallResult::Admitted(_)) => return json!({ "ok": true }),
+        Ok(CallResult::Done | CallResult::Admitted(_) | CallResult::Left) => return json!({ "ok": true }),
         Ok(CallResult::Active(active)) => json!({ "active": active }),
         Ok(CallResult::Session(session)) => json!({ "issued": ["session"], "admin": session.admin }),
         Ok(CallResult::Tokens { refresh, id, .. }) => {

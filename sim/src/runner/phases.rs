@@ -233,7 +233,16 @@ fn run_final_checks(
     let nodes: Vec<FinalState<'_>> = nodes.collect();
     let (at_ms, run) = (cluster.at_ms(), cluster.run_mut());
     let quiet = quiet.filter(|_| converged_ms.is_some());
-    let end = RunEnd { at_ms, plan: &run.plan, conditions: &run.conditions, nodes: &nodes, tokens: &run.tokens, stood_ms, converged_ms, quiet };
+    let end = RunEnd {
+        at_ms,
+        plan: &run.plan,
+        conditions: &run.conditions,
+        nodes: &nodes,
+        tokens: &run.tokens,
+        stood_ms,
+        converged_ms,
+        quiet,
+    };
     run.checks.check_final_state(&end);
 }
 

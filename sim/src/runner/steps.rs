@@ -97,6 +97,10 @@ fn send_call(cluster: &mut dyn SimulatedCluster, node: usize, action: &StepActio
         StepAction::Repeat(_) => return cluster.skip("no earlier request"),
         StepAction::Perform(_) | StepAction::RunSequence(_) => probes::start(cluster),
         StepAction::Join(join) => cluster.run_mut().names.applicant = newcomers::build_applicant(cluster, &join.node),
+        // A dated expulsion ends the earlier node invitations, which the workload's model expects to stay valid.
+        StepAction::Expel(_) if !cluster.plan().has_workload() => {
+            cluster.run_mut().names.expulsion_time = cluster.now(node).wall;
+        }
         StepAction::WithdrawKey(withdraw) => {
             let view = cluster.plan().node_index(&withdraw.of).and_then(|of| cluster.view(of));
             let signer = view.and_then(|view| Some(view.signer.as_ref()?.kid.to_string()));

@@ -7,10 +7,10 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use symbolon_core::crdt::{Dot, ReplicaId};
 use symbolon_core::replica::Fact;
-use symbolon_core::state::View;
+use symbolon_core::state::{Activity, View, WriteKind};
 use symbolon_core::time::Wall;
 
-use crate::checks::{Check, Evidence, Invariant, KindSet};
+use crate::checks::{Check, Evidence, Invariant, KindSet, Samples};
 use crate::observation::{Moment, Observation, RecoveryStep};
 
 pub(crate) static INVARIANT: Invariant = Invariant {
@@ -23,13 +23,13 @@ pub(crate) static INVARIANT: Invariant = Invariant {
 
 /// A timestamp may follow one from a peer whose clock is ahead by the allowed drift. This margin is added to that.
 const TIMESTAMP_MARGIN: Duration = Duration::from_secs(60);
-
 #[derive(Default)]
 struct ClockJumpCheck {
     /// Each node's latest publication, if the node trusted its clock then.
     trusted: BTreeMap<usize, Publication>,
     /// The nodes whose operator has accepted the clock since their latest publication.
     accepted: BTreeSet<usize>,
+    samples: Samples,
 }
 
 struct Publication {
@@ -69,6 +69,11 @@ impl Check for ClockJumpCheck {
         let previous = self.trusted.remove(&moment.node);
         let is_accepted = self.accepted.remove(&moment.node);
         if has_unready_reason(after, "clock_jumped") {
+            ensure!(
+                !after.may(Activity::Issue(after.read)) && !after.may(Activity::Write(WriteKind::Restriction)),
+                "{} issues credentials or accepts changes, although it reports a jump of its clock",
+                moment.name()
+            );
             return Ok(());
         }
         if !has_unready_reason(after, "clock_") {
@@ -83,8 +88,9 @@ impl Check for ClockJumpCheck {
         let margin_ms = 2 * after.config.gossip.max_clock_drift.as_millis() as u64;
         let latest = previous_wall.0 + moment.at_ms.saturating_sub(previous_ms) + margin_ms;
         let is_plausible = (previous_wall.0.saturating_sub(margin_ms)..=latest).contains(&wall.0);
+
         ensure!(
-            is_plausible || is_accepted,
+            !self.samples.judges([("clock accepted", is_accepted)]) || is_plausible,
             "the wall clock of {} jumped {} by about {} ms, but the node does not report clock_jumped",
             moment.name(),
             if *wall < previous_wall { "back" } else { "forward" },
@@ -94,5 +100,13 @@ impl Check for ClockJumpCheck {
         let is_future = ahead > after.config.gossip.max_clock_drift * 4 + TIMESTAMP_MARGIN;
         ensure!(!is_future || !is_plausible, "a change has a timestamp that is {} s in the future", ahead.as_secs());
         Ok(())
+    }
+
+    fn verdicts(&self) -> u64 {
+        self.samples.verdicts()
+    }
+
+    fn exemptions(&self) -> Vec<(&'static str, u64)> {
+        self.samples.exemptions()
     }
 }

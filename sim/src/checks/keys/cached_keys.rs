@@ -12,7 +12,7 @@ use symbolon_core::oauth::jwks;
 use symbolon_core::state::View;
 use symbolon_core::time::Wall;
 
-use crate::checks::{Check, Evidence, Invariant, KindSet};
+use crate::checks::{Check, Evidence, Invariant, KindSet, Samples};
 use crate::observation::{Moment, Observation};
 use crate::plan::{Plan, Span, StepAction};
 
@@ -29,10 +29,11 @@ const REFRESH_INTERVAL_MS: u64 = 24 * 3_600_000;
 #[derive(Default)]
 pub(crate) struct CachingAppCheck {
     is_disabled: bool,
-    /// The difference between the wall clocks and the time of the run, which grows when a plan skips time.
-    calendar_offset_ms: u64,
+    /// True once a step has begun after which a node may replace a key ahead of its schedule.
+    may_replace_early: bool,
     first_keys: BTreeMap<usize, Arc<str>>,
     publications: BTreeMap<String, Publication>,
+    samples: Samples,
 }
 
 #[derive(Default)]
@@ -44,18 +45,10 @@ struct Publication {
 }
 
 impl CachingAppCheck {
-    /// The check applies to plans with correct clocks, in which only the schedule replaces keys, at intervals of days.
+    /// The manual promises the lead time only for keys that are replaced at intervals of days.
     fn new(plan: &Plan) -> CachingAppCheck {
-        use StepAction::{CreateClient, Heal, InviteNode, Join, Kill, Partition, Restart, SkipTime, Token, Wait};
-
-        let keeps_schedule = plan.steps().all(|step| {
-            matches!(step.verb, CreateClient(_) | Token(_) | InviteNode(_) | Join(_) | Wait(_))
-                || matches!(step.verb, Kill(_) | Restart(_) | Partition(_) | Heal(_) | SkipTime(_))
-        });
-        let has_long_lifetime = plan.tokens.key_lifetime.is_none_or(|span| span.ms() >= 3 * REFRESH_INTERVAL_MS);
-
-        let applies = keeps_schedule && has_long_lifetime && plan.clocks.is_empty();
-        CachingAppCheck { is_disabled: !applies, ..CachingAppCheck::default() }
+        let is_disabled = plan.tokens.key_lifetime.is_some_and(|span| span.ms() < 3 * REFRESH_INTERVAL_MS);
+        CachingAppCheck { is_disabled, ..CachingAppCheck::default() }
     }
 
     fn record_jwks(&mut self, node: usize, view: &View, wall: Wall) {
@@ -71,24 +64,38 @@ impl CachingAppCheck {
     }
 }
 
+/// Whether this step replaces keys, changes their lifetime, or makes a clock misjudge their age.
+fn may_replace_keys(action: &StepAction) -> bool {
+    use StepAction::{BootClock, FreezeClock, Perform, Reconfigure, RotateKey, RunSequence, StepClock, WithdrawKey};
+
+    action.loses_data()
+        || action.is_hostile()
+        || matches!(action, RotateKey(_) | WithdrawKey(_) | Reconfigure(_) | Perform(_) | RunSequence(_))
+        || matches!(action, StepClock(_) | FreezeClock(_) | BootClock(_))
+}
+
 impl Check for CachingAppCheck {
     fn observed_kinds(&self) -> KindSet {
-        if self.is_disabled { KindSet::NONE } else { KindSet::PUBLISHED | KindSet::ISSUED }
+        if self.is_disabled { KindSet::NONE } else { KindSet::PUBLISHED | KindSet::ISSUED | KindSet::STEP_BEGAN }
     }
 
     fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
+            Observation::StepBegan(action) => self.may_replace_early |= may_replace_keys(action),
             Observation::Published { before, after, wall } => {
-                self.calendar_offset_ms = wall.0.saturating_sub(moment.at_ms);
                 if let Some(signer) = &after.signer {
                     self.first_keys.entry(moment.node).or_insert_with(|| signer.kid.clone());
                 }
-                if !before.nodes.ptr_eq(&after.nodes) {
+                if !self.may_replace_early && !before.nodes.ptr_eq(&after.nodes) {
                     self.record_jwks(moment.node, after, *wall);
                 }
             }
             Observation::Issued(token) if self.first_keys.get(&token.issuer) != Some(&token.kid) => {
-                let now_ms = moment.at_ms + self.calendar_offset_ms;
+                if !self.samples.judges([("key replaced early", self.may_replace_early)]) {
+                    return Ok(());
+                }
+
+                let now_ms = moment.conditions.calendar_ms(moment.at_ms);
                 let age_ms = self.publications.get(&*token.kid).map_or(0, |it| now_ms.saturating_sub(it.missed_at.0));
                 ensure!(
                     age_ms >= REFRESH_INTERVAL_MS,
@@ -101,5 +108,13 @@ impl Check for CachingAppCheck {
             _ => {}
         }
         Ok(())
+    }
+
+    fn verdicts(&self) -> u64 {
+        self.samples.verdicts()
+    }
+
+    fn exemptions(&self) -> Vec<(&'static str, u64)> {
+        self.samples.exemptions()
     }
 }

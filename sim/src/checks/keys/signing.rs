@@ -8,7 +8,7 @@ use anyhow::{Result, bail};
 use symbolon_core::oauth::{PresentedToken, SignatureCache, TokenError};
 use symbolon_core::state::{NodeRecord, View};
 
-use crate::checks::{CallLog, Check, Evidence, FinalState, Invariant, KindSet, RunEnd};
+use crate::checks::{CallLog, Check, Evidence, FinalState, Invariant, KindSet, RunEnd, Samples};
 use crate::observation::{Moment, Observation};
 
 pub(crate) static INVARIANT: Invariant = Invariant {
@@ -27,6 +27,7 @@ struct SigningKeyCheck {
     used: BTreeSet<Arc<str>>,
     /// Keys of issued tokens that were at some point on no disk of a node that heals. They cannot be recovered.
     lost: BTreeSet<Arc<str>>,
+    samples: Samples,
 }
 
 impl SigningKeyCheck {
@@ -87,12 +88,16 @@ impl Check for SigningKeyCheck {
         if end.converged_ms.is_none() {
             return Ok(());
         }
-        for token in end.tokens.iter().filter(|token| !self.lost.contains(&token.kid)) {
+        for token in end.tokens {
+            if !self.samples.judges([("key lost", self.lost.contains(&token.kid))]) {
+                continue;
+            }
             let Ok(presented) = PresentedToken::read(&token.token) else { continue };
             let issuer = end.name(token.issuer);
             let lacks_key = |one: &FinalState<'_>| {
-                // The keys of an expelled node and of its invitees are no longer trusted.
-                let is_invitee = end.plan.is_newcomer(token.issuer) && end.plan.has_expulsion();
+                // The keys of a removed node and of its invitees are no longer trusted. `members` and `commands` verify
+                // that an operator caused each removal and withdrawal.
+                let is_invitee = end.plan.is_newcomer(token.issuer) && end.conditions.has_occurred(|it| it.removed);
                 let is_excluded =
                     |node| one.view.roster.is_removed(node) || (is_invitee && !one.view.roster.is_member(node));
                 let record = one.view.nodes.values().find(|node| *node.name == *issuer);
@@ -108,5 +113,13 @@ impl Check for SigningKeyCheck {
             }
         }
         Ok(())
+    }
+
+    fn verdicts(&self) -> u64 {
+        self.samples.verdicts()
+    }
+
+    fn exemptions(&self) -> Vec<(&'static str, u64)> {
+        self.samples.exemptions()
     }
 }

@@ -39,9 +39,10 @@ struct ForgeryCheck {
     alarmed: BTreeSet<usize>,
     /// The clones, with the times at which they began.
     clones: BTreeMap<usize, u64>,
-    /// True if a process stopped because another one has its identity.
-    has_clone_stopped: bool,
-    /// Nodes that reported changes which peers hold in the node's name, and which the node does not have.
+    /// When a process last stopped because another one has its identity.
+    clone_stopped_ms: Option<u64>,
+    /// Nodes that reported changes which peers hold in the node's name, and which the node does not have. A restore
+    /// causes the same report, so only those after the first forgery count.
     reported_impersonation: BTreeSet<usize>,
     /// Readings of each node's clock, each with its true time: the first one, and one after each jump of the clock.
     clocks: BTreeMap<usize, Vec<(u64, Wall)>>,
@@ -107,7 +108,10 @@ impl ForgeryCheck {
     fn check_clone_stopped(&mut self, moment: Moment<'_>) -> Result<()> {
         let began_ms = self.clones.remove(&moment.node);
         let had_time = began_ms.is_some_and(|began_ms| began_ms + moment.plan.settle_ms() <= moment.at_ms);
-        ensure!(!had_time || self.has_clone_stopped, "a node and its clone ran concurrently, and neither stopped");
+        ensure!(
+            !had_time || self.clone_stopped_ms >= began_ms,
+            "a node and its clone ran concurrently, and neither stopped"
+        );
         Ok(())
     }
 
@@ -178,10 +182,10 @@ impl Check for ForgeryCheck {
             Observation::Noted(Fact::Diverged { .. }) => {
                 self.alarmed.insert(moment.node);
             }
-            Observation::Noted(Fact::Restored { .. } | Fact::Impersonated { .. }) => {
+            Observation::Noted(Fact::Restored { .. } | Fact::Impersonated { .. }) if !self.in_flight.is_empty() => {
                 self.reported_impersonation.insert(moment.node);
             }
-            Observation::Noted(Fact::Superseded { stops: true, .. }) => self.has_clone_stopped = true,
+            Observation::Noted(Fact::Superseded { stops: true, .. }) => self.clone_stopped_ms = Some(moment.at_ms),
             _ => {}
         }
         Ok(())

@@ -3,9 +3,9 @@
 
 use anyhow::{Result, bail};
 
-use crate::checks::{Check, Evidence, Invariant, KindSet, OnlyIn};
+use crate::checks::{Check, Evidence, Invariant, KindSet, OnlyIn, Samples};
 use crate::observation::{LinkSecretState, Moment, Observation, PeerChannel};
-use crate::plan::{Plan, StepAction};
+use crate::plan::Plan;
 
 pub(crate) static INVARIANT: Invariant = Invariant {
     name: "links",
@@ -21,14 +21,12 @@ const IN_FLIGHT_GRACE_MS: u64 = 1_000;
 struct LinkSecretCheck {
     /// The link secrets that each node has, and since when.
     nodes: Vec<(LinkSecretState, u64)>,
-    /// True if the plan clones a node. Then two nodes have one identity, and the check cannot tell them apart.
-    has_clone: bool,
+    samples: Samples,
 }
 
 impl LinkSecretCheck {
     fn new(plan: &Plan) -> LinkSecretCheck {
-        let has_clone = plan.steps().any(|step| matches!(step.verb, StepAction::Clone(_)));
-        LinkSecretCheck { nodes: vec![Default::default(); plan.nodes.len()], has_clone }
+        LinkSecretCheck { nodes: vec![Default::default(); plan.nodes.len()], samples: Samples::default() }
     }
 
     /// The link secrets that a node has. `None` if they changed so shortly before this time that requests may still be
@@ -50,13 +48,19 @@ impl Check for LinkSecretCheck {
                 self.nodes[moment.node] = (*secrets, moment.at_ms);
                 return Ok(());
             }
-            Observation::PeerAdmitted { from, asked_ms, way: channel } if !self.has_clone => {
-                (*from, *asked_ms, *channel)
-            }
+            Observation::PeerAdmitted { from, asked_ms, way: channel } => (*from, *asked_ms, *channel),
             _ => return Ok(()),
         };
         let name = &moment.plan.nodes[from];
         let secrets = self.stable_secrets(moment.node, asked_ms).zip(self.stable_secrets(from, asked_ms));
+
+        // The two processes of a cloned node have one identity, so the sender is unknown.
+        let is_cloned = [from, moment.node].into_iter().any(|node| moment.conditions.attacks.is_cloned(node));
+        let is_changing = secrets.is_none() && channel != PeerChannel::Swapped;
+        if !self.samples.judges([("node cloned", is_cloned), ("secret changed", is_changing)]) {
+            return Ok(());
+        }
+
         match (channel, secrets.filter(|(own, other)| own.requires || other.requires)) {
             (PeerChannel::Swapped, _) => {
                 bail!("a replica link was accepted from a caller that swapped the node IDs and posed as {name}")
@@ -74,6 +78,14 @@ impl Check for LinkSecretCheck {
                 bail!("a replica link was accepted from an attacker with the identity of {name} but no link secret")
             }
         }
+    }
+
+    fn verdicts(&self) -> u64 {
+        self.samples.verdicts()
+    }
+
+    fn exemptions(&self) -> Vec<(&'static str, u64)> {
+        self.samples.exemptions()
     }
 }
 

@@ -1,5 +1,5 @@
-//! The `strangers` check: an uninvited node cannot change the cluster's state. Members store neither its operations
-//! nor its record.
+//! The `strangers` check: a node that is uninvited, or missing from the allowlist, exchanges no data with the members.
+//! They store neither its operations nor its record, and it stores none of their operations.
 
 use std::collections::BTreeSet;
 
@@ -8,10 +8,11 @@ use symbolon_core::crdt::NodeId;
 
 use crate::checks::{Check, Evidence, Invariant, KindSet};
 use crate::observation::{Moment, Observation};
+use crate::plan::Plan;
 
 pub(crate) static INVARIANT: Invariant = Invariant {
     name: "strangers",
-    statement: "An uninvited node cannot change the cluster's state.",
+    statement: "A node that is uninvited or blocked can neither change nor read the cluster's state.",
     evidence: Evidence::Mutant("pin-strangers"),
     observer: Some(|_| Box::new(UninvitedNodeCheck::default())),
     only_in: None,
@@ -20,8 +21,13 @@ pub(crate) static INVARIANT: Invariant = Invariant {
 #[derive(Default)]
 struct UninvitedNodeCheck {
     uninvited: BTreeSet<NodeId>,
+    members: BTreeSet<NodeId>,
     /// Nodes that run with the identity of a member.
     clones: BTreeSet<usize>,
+}
+
+fn is_admitted(plan: &Plan, node: usize) -> bool {
+    plan.is_member(node) && (plan.allowed_nodes.is_empty() || plan.allowed_nodes.contains(&plan.nodes[node]))
 }
 
 impl Check for UninvitedNodeCheck {
@@ -34,14 +40,18 @@ impl Check for UninvitedNodeCheck {
             Observation::Cloned => {
                 self.clones.insert(moment.node);
             }
-            Observation::Booted { view, .. }
-                if !moment.plan.is_member(moment.node) && !self.clones.contains(&moment.node) =>
-            {
+            _ if self.clones.contains(&moment.node) => {}
+            Observation::Booted { view, .. } if is_admitted(moment.plan, moment.node) => {
+                self.members.insert(view.identity.node);
+            }
+            Observation::Booted { view, .. } => {
                 self.uninvited.insert(view.identity.node);
             }
-            Observation::Published { after, .. }
-                if !self.uninvited.is_empty() && moment.plan.is_member(moment.node) =>
-            {
+            Observation::Published { after, .. } if !is_admitted(moment.plan, moment.node) => ensure!(
+                !after.cells.vector().iter().any(|(replica, _)| self.members.contains(&replica.node)),
+                "the node stores a change from a member, although it is not admitted"
+            ),
+            Observation::Published { after, .. } if !self.uninvited.is_empty() => {
                 ensure!(
                     !after.nodes.keys().any(|node| self.uninvited.contains(node)),
                     "the node stores the node record of an uninvited node"

@@ -2,5 +2,6 @@
 
 pub(crate) mod recovery;
 pub(crate) mod reload;
+pub(crate) mod retention;
 pub(crate) mod secrets;
 pub(crate) mod sqlite;

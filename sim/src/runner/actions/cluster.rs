@@ -3,15 +3,18 @@
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hyper::Method;
-use serde_json::json;
-use symbolon_core::admin::{self, RotateSigningKey, SetWrappingKey, SubmitStatements, WithdrawSigningKey};
+use serde_json::{Value, json};
+use symbolon_core::admin::{
+    self, LeaveOutcome, RotateSigningKey, SetWrappingKey, SubmitStatements, WithdrawSigningKey,
+};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::state::{Statement, StatementKind};
 use symbolon_core::time::Wall;
 
 use super::impact::Impact;
 use super::{Action, ActionDefinition};
-use crate::client::Call;
+use crate::client::admin_routes::{AdminRoute, ApiCall};
+use crate::client::{AdminRequest, Call, CallResult};
 use crate::plan::action::{Expel, Leave, RotateKey, SeedAll, SetClusterKey, WithdrawKey};
 use crate::plan::{NodeSelector, Plan};
 use crate::runner::names::NameBindings;
@@ -26,7 +29,8 @@ impl ActionDefinition for SetClusterKey {
         let key = names.keys.get(&self.key)?;
         let body = json!({ "key": URL_SAFE_NO_PAD.encode(key) });
         let question = SetWrappingKey { key: (*key).into() };
-        Some(StepRequest::admin_change(question, Method::PUT, "/api/admin/keys/cluster", body))
+        let request = StepRequest::admin_change(question, Method::PUT, "/api/admin/keys/cluster", body);
+        Some(request.observed_as(Call::SetWrappingKey(*key)))
     }
 }
 
@@ -62,8 +66,10 @@ impl ActionDefinition for Expel {
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
         let (nodes, key) = names.members.as_ref()?;
         let node = *nodes.get(&self.node).or_else(|| names.newcomers.get(&self.node))?;
-        let kind = |other: &NodeId| if *other == node { StatementKind::Remove } else { StatementKind::Admit };
-        let sign = |other: &NodeId| Statement::sign(&**key, &key.public(), (kind(other), *other), None, Wall(0));
+        let sign = |other: &NodeId| match *other == node {
+            true => Statement::sign(&**key, &key.public(), (StatementKind::Remove, node), None, names.expulsion_time),
+            false => Statement::sign(&**key, &key.public(), (StatementKind::Admit, *other), None, Wall(0)),
+        };
         let statements: Vec<Statement> = nodes.values().chain(names.newcomers.get(&self.node)).map(sign).collect();
         let texts: Vec<String> =
             statements.iter().map(|statements| URL_SAFE_NO_PAD.encode(statements.to_bytes())).collect();
@@ -89,7 +95,16 @@ impl ActionDefinition for Leave {
     }
 
     fn ask(&self, _: &NameBindings) -> Option<StepRequest> {
-        Some(StepRequest::admin(admin::Leave))
+        let result = |has_left: bool| Ok(if has_left { CallResult::Left } else { CallResult::Done });
+
+        let ApiCall { method, path, body } = admin::Leave.api_call();
+        let read = Box::new(move |answer: Value| result(answer["state"] == "left"));
+        let order = AdminRequest { method, path, body, read };
+        Some(StepRequest::admin_with_result(
+            admin::Leave,
+            move |outcome| result(outcome == LeaveOutcome::Left),
+            order,
+        ))
     }
 }
 
@@ -99,7 +114,7 @@ impl ActionDefinition for RotateKey {
     }
 
     fn ask(&self, _: &NameBindings) -> Option<StepRequest> {
-        Some(StepRequest::admin(RotateSigningKey))
+        Some(StepRequest::admin(RotateSigningKey).observed_as(Call::RotateKey))
     }
 }
 
@@ -110,6 +125,6 @@ impl ActionDefinition for WithdrawKey {
 
     fn ask(&self, names: &NameBindings) -> Option<StepRequest> {
         let kid = names.signer.clone()?;
-        Some(StepRequest::admin(WithdrawSigningKey { kid }))
+        Some(StepRequest::admin(WithdrawSigningKey { kid: kid.clone() }).observed_as(Call::WithdrawKey(kid)))
     }
 }

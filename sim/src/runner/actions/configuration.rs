@@ -1,6 +1,5 @@
 //! Ordinary changes of one node's configuration.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use symbolon_core::config::Config;
@@ -29,11 +28,19 @@ impl ActionDefinition for ChangeAddress {
 }
 
 impl ReloadableOption {
-    fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             ReloadableOption::AccessTtl => "access-ttl",
             ReloadableOption::KeyLifetime => "key-lifetime",
             ReloadableOption::RemoveHorizon => "remove-horizon",
+        }
+    }
+
+    pub(crate) fn value(self, config: &Config) -> Duration {
+        match self {
+            ReloadableOption::AccessTtl => config.tokens.access_ttl,
+            ReloadableOption::KeyLifetime => config.tokens.key_lifetime,
+            ReloadableOption::RemoveHorizon => config.gossip.remove_horizon,
         }
     }
 
@@ -53,8 +60,7 @@ impl ActionDefinition for Reconfigure {
             .simulated_only(Some(SIMULATED_ONLY_REASON))
             .with_effect(move |nodes, node| {
                 let Some(cluster) = nodes.stage() else { return Impact::NoEffect(SIMULATED_ONLY_REASON) };
-                let mut config = Arc::unwrap_or_clone(cluster.member(node).config);
-                if *option.field(&mut config) == to.0 {
+                if option.value(&cluster.member(node).config) == to.0 {
                     return Impact::NoEffect("the option already has this value");
                 }
 

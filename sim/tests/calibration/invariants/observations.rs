@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use symbolon_core::state::EntryId;
+use symbolon_core::state::{EntryId, View};
 use symbolon_core::time::Wall;
 use symbolon_sim::client::{Call, CallResult, DeviceCall, PasswordLink, PasswordLinkCall};
 use symbolon_sim::observation::{MintedToken, Observation};
-use symbolon_sim::plan::action::Authorize;
+use symbolon_sim::plan::action::{Authorize, RotateKey, TrueFlag};
 
 use super::shadow::Shadow;
 use super::{Input, Violated};
@@ -140,6 +140,36 @@ pub(super) fn token_with_unpublished_key(input: Input) -> Violated {
         Input::Wrong => "unpublished".into(),
     };
     shadow.report(&Observation::Issued(&token(1, kid)));
+    shadow.finish()
+}
+
+pub(super) fn withdrawal_without_effect(input: Input) -> Violated {
+    let shadow = Shadow::of_steps(&[CREATE_APP]);
+    let withdrawal = Call::WithdrawKey(signing_key(&shadow).to_string());
+    claim(shadow, input, withdrawal, CallResult::Done)
+}
+
+pub(super) fn rotation_without_successor(input: Input) -> Violated {
+    let mut shadow = Shadow::of_steps(&[CREATE_APP]);
+    shadow.report(&Observation::StepBegan(&RotateKey { yes: TrueFlag }.into()));
+    if input == Input::Wrong {
+        let asked_ms = shadow.at_ms();
+        shadow.report(&Observation::CallSucceeded { call: &Call::RotateKey, asked_ms, heard: &CallResult::Done });
+    }
+    shadow.finish()
+}
+
+pub(super) fn purge_of_unexpired_entries(input: Input) -> Violated {
+    let mut shadow = Shadow::of_steps(&[CREATE_APP]);
+    let before = shadow.view(0);
+    let wall = before.read.wall;
+
+    let mut after = View::clone(&before);
+    after.entries.purge(match input {
+        Input::Correct => Wall(wall.0 - 1_000),
+        Input::Wrong => Wall(wall.0 + 60_000),
+    });
+    shadow.report(&Observation::Published { before: &before, after: &Arc::new(after), wall });
     shadow.finish()
 }
 

@@ -65,7 +65,10 @@ pub(super) fn check_node(scene: &HttpScene<'_>, node: usize) -> Result<()> {
     for (reason, _) in timeline.unready_reasons().filter(|(_, period)| period.is_active()) {
         let explanation = explain(scene, node, reason)
             .with_context(|| format!("reports not ready with the undocumented reason `{reason}`"))?;
-        ensure!(scene.count(&INVARIANT, explanation), "reports not ready (`{reason}`), which no injected fault explains");
+        ensure!(
+            scene.count(&INVARIANT, explanation),
+            "reports not ready (`{reason}`), which no injected fault explains"
+        );
     }
     if faults.disk_failed.maybe_active_since(scene.at_ms) && timeline.failed_process == scene.hosts.process(node) {
         ensure!(!scene.hosts.has_exited(node), "exited after a failed write instead of retrying it");
@@ -117,7 +120,8 @@ fn explain(scene: &HttpScene<'_>, node: usize, reason: &str) -> Option<Explanati
         }
         "not_a_member" => {
             // The membership of an invited node depends on its inviter.
-            let is_dependent = plan.is_newcomer(node) || !plan.is_member(node) || faults.trust_file_lost.has_occurred();
+            let is_dependent =
+                plan.is_newcomer(node) || !plan.is_member(node) || faults.trust_file_lost.has_occurred();
             Explanation::direct_if(faults.removed.has_occurred())
                 .or(scene.membership_fault(node).only_if(is_dependent))
                 .or(spread(&[HostileMember]))

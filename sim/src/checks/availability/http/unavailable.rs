@@ -168,7 +168,8 @@ fn remote_cause(scene: &HttpScene<'_>, exchange: &HttpExchange, reply: &Reply) -
     let round_ms = plan.gossip.config().round_timeout.as_millis() as u64 + plan.gossip.heartbeat_ms();
     let is_starting = |node: &NodeTimeline| node.startup.maybe_active_since(asked_ms.saturating_sub(round_ms));
     let is_divided = plan.gossip.part_cells.is_some() || plan.gossip.thresholds.entry_bytes.is_some();
-    let is_limited = [timeline.lacks_wrapping_key, timeline.lookup_limit].iter().any(|it| it.maybe_active_since(asked_ms));
+    let is_limited =
+        [timeline.lacks_wrapping_key, timeline.lookup_limit].iter().any(|it| it.maybe_active_since(asked_ms));
 
     Explanation::direct_if(is_limited || scene.timelines.iter().any(is_starting))
         .or(scene.gossip_fault(exchange.node, asked_ms.saturating_sub(plan.settle_ms())))

@@ -6,37 +6,41 @@
 //! * The same applies after a rollback that the position file reveals, even on a single node. No other event is
 //!   reported as a rollback.
 //! * A peer confirms a database only once that database has the peer's revocations.
-//! * Accepting a database revokes all keys that it contained, and keeps other nodes from importing its users again.
+//! * Until then, the node issues nothing and accepts only restrictions.
+//! * Accepting a database keeps other nodes from importing its users again. `commands` checks that it revokes its keys.
+
+mod lockouts;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use anyhow::{Result, bail, ensure};
-use symbolon_core::crdt::{Incarnation, NodeId, ReplicaId, VersionVector};
+use symbolon_core::crdt::{Hlc, Incarnation, NodeId, VersionVector};
 use symbolon_core::replica::Fact;
-use symbolon_core::state::{CellId, Credential, EntryKind, UsersFileMarker, View};
+use symbolon_core::state::{CellId, Credential, UsersFileMarker, View};
 use symbolon_core::time::Wall;
 
-use crate::checks::{Check, Evidence, Invariant, KindSet};
-use crate::observation::{DiskContinuity, Moment, Observation, RecoveryStep};
+use self::lockouts::Lockouts;
+use super::retention::REVOCATIONS;
+use crate::checks::{CallLog, Check, Evidence, Invariant, KindSet, LoggedCall, Samples};
+use crate::client::{Call, CallResult};
+use crate::observation::{DiskContinuity, Moment, Observation, RecoveryStep, own_replica};
 use crate::plan::{Plan, StepAction};
 
 pub(crate) static INVARIANT: Invariant = Invariant {
     name: "recovery",
-    statement: "A node whose database was lost, damaged or restored serves only with all revocations in effect.",
+    statement: "A node needs recovery only after a fault, and then serves only with all revocations in effect.",
     evidence: Evidence::Mutant("users-file-reimported"),
     observer: Some(|_| Box::new(RecoveryCheck::default())),
     only_in: None,
 };
-
-/// The kinds of expiring entries that revoke credentials. They replicate outside the version vector.
-const REVOCATIONS: [EntryKind; 4] = [EntryKind::TOKEN, EntryKind::SESSION, EntryKind::CUTOFF, EntryKind::REDEMPTION];
 
 #[derive(Default)]
 struct RecoveryCheck {
     /// The highest purge mark of any node. Entries that expire before it may be missing.
     purged: Wall,
     nodes: BTreeMap<usize, NodeHistory>,
+    samples: Samples,
 }
 
 #[derive(Default)]
@@ -58,9 +62,12 @@ struct NodeHistory {
     first_after_replacement: Option<Incarnation>,
     /// Set from the loss of the database until the node may serve again.
     loss: Option<DatabaseLoss>,
+    lockouts: Lockouts,
 }
 
 struct DatabaseLoss {
+    /// When the node first started with the replaced database.
+    since_ms: u64,
     /// The version vectors of the nodes that have had an intact database at some time since the loss.
     sources: Vec<VersionVector>,
     is_accepted: bool,
@@ -92,7 +99,8 @@ impl RecoveryCheck {
             };
             // Restoring a lone node implies accepting its database. A rollback does not.
             let is_accepted = is_restoring && view.pinned.is_empty();
-            node.loss = is_detectable.then_some(DatabaseLoss { sources, is_accepted, is_restoring });
+            node.loss =
+                is_detectable.then_some(DatabaseLoss { since_ms: moment.at_ms, sources, is_accepted, is_restoring });
         }
         node.booted = Some(view.clone());
         if node.loss.is_none() {
@@ -130,7 +138,7 @@ impl RecoveryCheck {
         if std::mem::take(&mut node.is_replaced) {
             node.first_after_replacement = Some(record.incarnation);
         }
-        node.check_imports(moment.plan, before, after)?;
+        node.check_imports(moment, before, after)?;
         if let Some(loss) = &mut node.loss {
             // Expulsions survive a restore. The first write applies them, and may leave the node without peers.
             loss.is_accepted |= std::mem::take(&mut loss.is_restoring) && after.pinned.is_empty();
@@ -138,6 +146,7 @@ impl RecoveryCheck {
         let is_serving = after.readiness.is_ready() || after.is_caught_up;
         let Some(loss) = node.loss.take_if(|_| is_serving || record.unconfirmed.is_none()) else { return Ok(()) };
         let is_synchronized = loss.sources.iter().any(|source| after.cells.vector().covers(source));
+        self.samples.add_verdict();
         ensure!(
             is_synchronized || loss.is_accepted,
             "{} trusts its lost or restored database, but has not synchronized with a node whose database is intact",
@@ -149,12 +158,13 @@ impl RecoveryCheck {
 }
 
 impl NodeHistory {
-    fn check_imports(&mut self, plan: &Plan, before: &View, after: &View) -> Result<()> {
-        let own = ReplicaId { node: after.identity.node, incarnation: after.identity.incarnation };
+    fn check_imports(&mut self, moment: Moment<'_>, before: &View, after: &View) -> Result<()> {
+        let own = own_replica(after);
         let has_written = after.cells.vector().get(own) > before.cells.vector().get(own);
         // A new machine has no import record, so only its backup shows which users were imported.
-        let is_moved = || plan.steps().any(|step| matches!(&step.verb, StepAction::Restore(it) if it.new_machine));
-        self.known_users.retain(|name| self.loss.is_none() || before.user(name).is_some() || !is_moved());
+        let has_moved = moment.conditions.periods(moment.node).members_restored.has_occurred();
+        self.known_users.retain(|name| self.loss.is_none() || before.user(name).is_some() || !has_moved);
+
         for user in &after.config.users {
             if !self.known_users.contains(&user.name) {
                 self.known_users.extend(after.user(&user.name).map(|_| user.name.clone()));
@@ -162,9 +172,9 @@ impl NodeHistory {
                 let cell = after.cells.get(&CellId::of::<Credential>(user.name.as_str()));
                 let op = cell.and_then(|cell| cell.op_of(own)).filter(|op| !before.cells.vector().knows(op.dot));
                 let written = op.and_then(|op| op.value.as_ref()?.read::<Credential>());
-                if written
-                    .is_some_and(|new| new.password == user.password_hash && !may_set_password(plan, &new.password))
-                {
+                let is_import =
+                    op.is_some_and(|op| op.hlc == Hlc::LOWEST) || !may_set_password(moment.plan, &user.password_hash);
+                if written.is_some_and(|new| new.password == user.password_hash && is_import) {
                     bail!("user {} is imported again, with the password from the users file", user.name);
                 }
             }
@@ -185,13 +195,9 @@ impl NodeHistory {
     }
 
     fn check_acceptance(&self) -> Result<()> {
-        let Some((booted, published)) = self.booted.as_ref().zip(self.published.as_ref()) else { return Ok(()) };
-        let mut restored = booted.nodes.values().flat_map(|record| &record.token_keys);
-        if let Some(key) = restored.find(|key| published.token_keys.contains_key(&key.kid)) {
-            bail!("the database was accepted, but {} still verifies tokens", key.kid);
-        }
-        let is_kept = booted.wrapping_keys().any(|(id, _)| published.wrapping.get(id).is_some());
-        ensure!(!is_kept, "the database was accepted, but one of its wrapping keys still decrypts sessions");
+        let Some(published) = &self.published else { return Ok(()) };
+        ensure!(published.pending_review().is_some(), "the database was accepted, but no review is requested");
+
         if let Some(user) =
             published.config.users.iter().find(|it| published.get::<UsersFileMarker>(&it.name).is_none())
         {
@@ -199,6 +205,15 @@ impl NodeHistory {
         }
         Ok(())
     }
+}
+
+/// Whether a successful call has issued a credential, or made a change that is certainly not a restriction.
+fn grants_access(logged: &LoggedCall) -> bool {
+    use CallResult::{Admitted, Client, Code, Invitation, Link, Secret, Session, Token, Tokens};
+
+    matches!(logged.call, Call::AddUser { .. } | Call::SetDisabled { disabled: false, .. })
+        || matches!(logged.heard, Admitted(_) | Client(_) | Invitation(_) | Link(_) | Secret(_))
+        || matches!(logged.heard, Code(_) | Session(_) | Token(_) | Tokens { .. })
 }
 
 /// Whether a step of the plan may set this password.
@@ -219,13 +234,15 @@ impl Check for RecoveryCheck {
 
     fn observe(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         let node = self.nodes.entry(moment.node).or_default();
+        node.lockouts.observe(moment, observation, node.latest.as_deref(), &mut self.samples)?;
+
         match observation {
             Observation::Booted { view, disk } => self.on_boot(moment, view, *disk),
             Observation::Published { before, after, .. } => self.on_publish(moment, before, after)?,
             Observation::Recovery(RecoveryStep::Accepting) => {
                 node.loss.iter_mut().for_each(|loss| loss.is_accepted = true)
             }
-            Observation::Recovery(RecoveryStep::AcceptingClock) => {}
+            Observation::Recovery(RecoveryStep::AcceptingClock | RecoveryStep::ClearingClone) => {}
             Observation::Recovery(step) => node.replacement = Some(*step),
             Observation::Noted(Fact::RolledBack { .. }) => {
                 let incarnation = node.published.as_ref().map(|view| view.identity.incarnation);
@@ -243,5 +260,22 @@ impl Check for RecoveryCheck {
             _ => {}
         }
         Ok(())
+    }
+
+    fn heard(&mut self, moment: Moment<'_>, last: &LoggedCall, _: &CallLog) -> Result<()> {
+        let loss = self.nodes.get(&moment.node).and_then(|node| node.loss.as_ref());
+        if loss.is_some_and(|loss| !loss.is_accepted && loss.since_ms < last.asked_ms) {
+            self.samples.add_verdict();
+            ensure!(!grants_access(last), "{} grants access, although its database is unconfirmed", moment.name());
+        }
+        Ok(())
+    }
+
+    fn verdicts(&self) -> u64 {
+        self.samples.verdicts()
+    }
+
+    fn exemptions(&self) -> Vec<(&'static str, u64)> {
+        self.samples.exemptions()
     }
 }
