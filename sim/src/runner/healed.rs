@@ -9,7 +9,7 @@ use symbolon_core::wire::audit_copy::AuditKey;
 use super::phases::converging_members;
 use super::{SimulatedCluster, steps};
 use crate::checks::audit::accountability;
-use crate::checks::integrations::{deliveries, logout_deadline};
+use crate::checks::integrations::{backchannel_logout, deliveries, logout_deadline};
 use crate::checks::{HealedCluster, Violation};
 use crate::coverage::Situation;
 use crate::plan::action::Perform;
@@ -18,8 +18,12 @@ use crate::workload::Workload;
 
 pub(super) fn await_background_work(cluster: &mut dyn SimulatedCluster) {
     let outage_end_ms = cluster.run().app_outages.end_ms();
-    let was_retried = logout_deadline::await_delivery(&mut Healed(cluster), outage_end_ms);
-    cluster.run_mut().coverage.hit_if(Situation::LogoutRetried, was_retried);
+
+    // The same wait lets a requested key rotation complete.
+    let pending = cluster.run().checks.pending_delivery();
+    let awaits_logout = pending.is_some_and(|it| std::ptr::eq(it.invariant, &backchannel_logout::INVARIANT));
+    let has_arrived = logout_deadline::await_delivery(&mut Healed(cluster), outage_end_ms);
+    cluster.run_mut().coverage.hit_if(Situation::LogoutRetried, awaits_logout && has_arrived);
 
     accountability::await_audit_repair(&mut Healed(cluster));
     deliveries::await_deliveries(&mut Healed(cluster));

@@ -4,6 +4,8 @@
 //! If no remaining member can confirm a database, the operator accepts one. The operator also accepts a node's clock
 //! if too few of its peers are running to confirm it, and introduces surviving members of which neither knows the
 //! other.
+//!
+//! A node's request is never enough for a command: an injected fault must explain it, or a needless one stays hidden.
 
 use symbolon_core::crdt::NodeId;
 use symbolon_core::state::View;
@@ -87,8 +89,11 @@ fn are_linked(one: &View, other: &View) -> bool {
 /// Runs one command, if the cluster cannot recover without it.
 pub(super) fn run_needed_command(cluster: &mut dyn SimulatedCluster) {
     // The heal has stopped every clone, so the member is the only copy left.
-    let isolated = phases::converging_members(cluster).find(|node| has_unready_reason(cluster, *node, "cloned"));
+    let isolated = phases::converging_members(cluster).find(|node| {
+        cluster.run().conditions.attacks.is_cloned(*node) && has_unready_reason(cluster, *node, "cloned")
+    });
     if let Some(node) = isolated {
+        cluster.observe(node, &Observation::Recovery(RecoveryStep::ClearingClone));
         return cluster.clear_clone(node);
     }
     if let Some((node, peer)) = find_unacquainted(cluster) {
@@ -114,7 +119,10 @@ pub(super) fn run_needed_command(cluster: &mut dyn SimulatedCluster) {
 
 /// A ready member, and a member that no chain of known addresses connects with it.
 fn find_unacquainted(cluster: &dyn SimulatedCluster) -> Option<(usize, usize)> {
-    if cluster.plan().newcomers.is_empty() {
+    // A newcomer knows its inviter, so only the permanent loss of a node that has run can break the chain.
+    let plan = cluster.plan();
+    let is_lost = |node: usize| !plan.is_in_healed_set(node) && cluster.incarnation(node) > 0;
+    if plan.newcomers.is_empty() || !(0..plan.nodes.len()).any(is_lost) {
         return None;
     }
     let members = phases::converging_members(cluster).map(|node| Some((node, cluster.view(node)?)));
@@ -136,7 +144,7 @@ fn needed_command(cluster: &dyn SimulatedCluster, node: usize) -> Option<StepAct
         return Some(AcceptClock { yes: TrueFlag }.into());
     }
     let Some(source) = intact.first() else {
-        let has_lost_data = cluster.plan().steps().any(|step| step.verb.loses_data());
+        let has_lost_data = cluster.run().conditions.periods(node).data_loss.has_occurred();
         return (has_lost_data && is_unconfirmed(node)).then(|| AcceptDatabase { yes: TrueFlag }.into());
     };
     if !intact.contains(&node) {
