@@ -15,10 +15,11 @@ use crate::checks::execution::WORLD;
 use crate::checks::{INVARIANTS, Invariant, OnlyIn};
 use crate::coverage::Situation;
 use crate::generators::{
-    branch_plan, generate, generate_admin_race, generate_candidate, generate_code_redemptions, generate_deliveries, generate_fault_pairs,
-    generate_idle_partition, generate_integrations, generate_key_rotation, generate_mixed, generate_promise,
-    generate_race, generate_recoveries, generate_replacements, generate_sequences, generate_with_load,
-    runs_fault_pairs, runs_promise, with_aimed_faults, with_revocation, with_stalled_disk, with_timers_of_seed, with_variations,
+    branch_plan, generate, generate_admin_race, generate_candidate, generate_code_redemptions, generate_deliveries,
+    generate_fault_pairs, generate_idle_partition, generate_integrations, generate_key_rotation, generate_mixed,
+    generate_operator_commands, generate_promise, generate_race, generate_recoveries, generate_replacements,
+    generate_sequences, generate_with_load, runs_fault_pairs, runs_promise, with_aimed_faults, with_revocation,
+    with_stalled_disk, with_timers_of_seed, with_variations,
 };
 use crate::guidance::{CoverageProbe, outline};
 use crate::modes::{UnsupportedPlan, core_mode, turmoil_mode};
@@ -169,7 +170,8 @@ impl symbolon_engine::World for Simulation {
         }
 
         let plan = with_aimed_faults(with_variations(plan, self.world == SimulationMode::Turmoil));
-        let plan = crate::generators::with_caller_habits(with_revocation(plan), self.world == SimulationMode::Turmoil);
+        let plan =
+            crate::generators::with_caller_habits(with_revocation(plan), self.world == SimulationMode::Turmoil);
         Plan {
             origin: self.origin(),
             sqlite: self.world == SimulationMode::Turmoil && (plan.has_workload() || seed.count_ones() % 2 == 1),
@@ -256,6 +258,8 @@ impl symbolon_engine::World for Simulation {
 /// Generates a plan from a seed. The flag is true in turmoil mode.
 type Generator = fn(u64, bool) -> Plan;
 
+const OPERATOR_COMMANDS: &str = "an operator's commands, each followed by a fault";
+
 impl Simulation {
     /// The description and generator of a seed's plan. The last digits of the seed select them; see
     /// `docs/internals/workloads.md`.
@@ -284,6 +288,8 @@ impl Simulation {
             _ if matches!(seed % 100, 20 | 40 | 43 | 60 | 80) => {
                 ("replaced machines", |seed, _| generate_replacements(seed))
             }
+            _ if seed % 40 == 23 => (OPERATOR_COMMANDS, generate_operator_commands),
+            SimulationMode::Turmoil if seed % 100 == 3 => (OPERATOR_COMMANDS, generate_operator_commands),
             SimulationMode::Core => ("random requests and faults", |seed, is_turmoil| {
                 with_timers_of_seed(with_stalled_disk(generate(seed)), is_turmoil)
             }),

@@ -23,6 +23,7 @@ pub(crate) static INVARIANT: Invariant = Invariant {
 
 /// A timestamp may follow one from a peer whose clock is ahead by the allowed drift. This margin is added to that.
 const TIMESTAMP_MARGIN: Duration = Duration::from_secs(60);
+
 #[derive(Default)]
 struct ClockJumpCheck {
     /// Each node's latest publication, if the node trusted its clock then.
