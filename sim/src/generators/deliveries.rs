@@ -111,7 +111,7 @@ fn logout_steps(rng: KeyedRng, number: u64, usual: Ending, roles: Roles) -> Vec<
             offline: false,
         };
         steps.push(step(start_ms + 800, node, authorize.into()));
-        steps.push(step(start_ms + 1_200, node, Redeem { code }.into()));
+        steps.push(step(start_ms + 1_200, node, Redeem::new(code).into()));
 
         if round == 1 {
             let lasts = Span::from_ms(rng.at(1).between(1_500, 8_000));
