@@ -46,8 +46,6 @@ pub(crate) fn record_faults(cluster: &mut dyn SimulatedCluster) {
         run.conditions.changed_ms = at_ms;
         ended.extend((!is_lossy).then_some(EndedFault::Network));
     }
-    let duplicates_messages = !run.healed && run.plan.faults.twice > 0;
-    run.conditions.unreliable_network.set_active(is_lossy || duplicates_messages, at_ms);
     run.update_convergence(at_ms, ended);
 }
 

@@ -95,8 +95,6 @@ pub struct FaultConditions {
     largest_clock_error_ms: u64,
     pub(crate) changed_ms: u64,
     pub(crate) is_lossy: bool,
-    /// The network loses, damages, delays or duplicates messages.
-    pub(crate) unreliable_network: ActivePeriod,
     pub(crate) messages: TargetedMessages,
     pub(crate) message_faults: MessageFaultLog,
     pub(crate) attacks: Attacks,

@@ -34,11 +34,11 @@ fn observations(mode: &str) -> BTreeSet<String> {
 /// The runner, which both modes share, reports all other observations.
 #[test]
 fn both_modes_report_the_same_observations() {
-    let core = observations("core_mode");
-    let turmoil = observations("turmoil_mode");
+    let in_core = observations("core_mode");
+    let in_turmoil = observations("turmoil_mode");
 
-    assert_eq!(Vec::from_iter(core.difference(&turmoil)), [""; 0]);
-    assert_eq!(Vec::from_iter(turmoil.difference(&core)), TURMOIL_OBSERVATIONS);
+    assert_eq!(Vec::from_iter(in_core.difference(&in_turmoil)), [""; 0]);
+    assert_eq!(Vec::from_iter(in_turmoil.difference(&in_core)), TURMOIL_OBSERVATIONS);
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use super::HttpScene;
 use crate::checks::Invariant;
-use crate::environment::conditions::{ActivePeriod, FaultPeriods};
+use crate::environment::conditions::{ActivePeriod, FaultPeriods, MessageFault};
 
 /// Readings of one clock on different hosts differ by less than this.
 const HARMLESS_LEAD_MS: u64 = 100;
@@ -131,14 +131,17 @@ impl HttpScene<'_> {
         let was_interrupted = self.conditions.on_any_node(|faults| faults.may_have_delayed_gossip(from_ms));
 
         Explanation::exempt_if(was_interrupted, "node or link down")
-            .or(self.message_fault(from_ms))
+            .or(self.message_fault(&MessageFault::DISTURBING, from_ms))
+            .or(self.message_fault(&[MessageFault::Duplicated], from_ms))
             .or(self.spread_fault(node, &[WrongClock, DataLoss, HostileMember, LinkSecret]))
             .or(self.membership_fault(node))
     }
 
-    /// Whether the network may have lost, damaged, delayed or duplicated a message since `from_ms`.
-    pub(super) fn message_fault(&self, from_ms: u64) -> Explanation {
-        Explanation::exempt_if(self.conditions.unreliable_network.maybe_active_since(from_ms), "unreliable network")
+    /// One of these faults, if it has affected a link since `from_ms`. Other nodes' links count, because they relay.
+    pub(super) fn message_fault(&self, faults: &[MessageFault], from_ms: u64) -> Explanation {
+        let mut links = (0..self.timelines.len()).flat_map(|a| (0..a).map(move |b| (a, b)));
+        let fault = links.find_map(|(a, b)| self.conditions.message_faults.find(a, b, faults, from_ms));
+        fault.map_or(Explanation::Missing, |fault| Explanation::Exempt(fault.exemption()))
     }
 
     /// Why some node may not be a member for this one, or the reverse.
@@ -200,7 +203,7 @@ impl HttpScene<'_> {
             let is_connected = |peer| {
                 conditions.can_communicate(node, peer)
                     && !conditions.attacks.affects(node, peer, at_ms)
-                    && !conditions.is_lossy()
+                    && conditions.message_faults.find(node, peer, &MessageFault::FAILING, at_ms).is_none()
             };
             is_ready && members.clone().all(is_connected)
         });

@@ -13,7 +13,7 @@ use super::{HttpExchange, HttpScene, json_body};
 use crate::checks::availability::serving::DETECTION_DELAY_MS;
 use crate::checks::{Evidence, Invariant, OnlyIn};
 use crate::client::http::Reply;
-use crate::environment::conditions::FaultPeriods;
+use crate::environment::conditions::{FaultPeriods, MessageFault};
 use crate::plan::InitialMembership;
 
 pub(crate) static INVARIANT: Invariant = Invariant {
@@ -133,7 +133,7 @@ fn explain(scene: &HttpScene<'_>, node: usize, reason: &str) -> Option<Explanati
             Explanation::exempt_if(may_be_unknown && scene.is_forming(node), "unknown node")
                 .or(scene.membership_fault(node))
                 .or(spread(&[HostileMember, LinkSecret, DataLoss]))
-                .or(scene.message_fault(recent_ms).only_if(plan.faults.corrupt > 0))
+                .or(scene.message_fault(&[MessageFault::Corrupted], recent_ms))
         }
         "link_secret" => spread(&[LinkSecret]),
         "not_joined" => recovery,

@@ -147,7 +147,7 @@ impl ClusterSample<'_> {
         let is_unknown = |peer: usize| {
             serving.nodes[peer].gaps.stored.as_ref().is_some_and(|theirs| {
                 let id = theirs.identity.node;
-                theirs.roster.key().is_some()
+                theirs.roster.is_member(id)
                     && id != view.identity.node
                     && !view.pinned.contains_key(&id)
                     && !view.roster.is_removed(id)
