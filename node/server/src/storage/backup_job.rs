@@ -17,7 +17,7 @@ use symbolon_core::crypto::Crypto;
 use symbolon_core::replica::{IdentityKeys, StoreVerifier};
 use symbolon_core::time::Wall;
 
-use crate::storage::store;
+use crate::storage::store::{self, FaultPoints};
 
 /// The name of the unencrypted snapshot. It stays in the data directory, so that a crash leaves no password hashes
 /// where backups are kept. The next backup replaces a leftover.
@@ -111,8 +111,13 @@ impl<'a> BackupJob<'a> {
     /// Copies the database, while the node may be writing to it.
     pub fn take_snapshot(&self, created_at: Wall) -> Result<Snapshot, String> {
         let verifier = StoreVerifier::new(self.crypto.clone(), self.keys.clone());
-        let peers = store::copy_database(&self.settings.database_file(), &self.snapshot_path, &verifier)
-            .map_err(explain_error)?;
+        let peers = store::copy_database(
+            &self.settings.database_file(),
+            &self.snapshot_path,
+            &verifier,
+            &FaultPoints::default(),
+        )
+        .map_err(explain_error)?;
         let is_unconfirmed = store::is_unconfirmed(&self.snapshot_path, self.keys.node()).map_err(explain_error)?;
         Ok(Snapshot { is_unconfirmed, created_at, peers })
     }

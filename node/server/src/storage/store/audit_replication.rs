@@ -12,6 +12,7 @@ use symbolon_core::state::Identity;
 use symbolon_core::wire::audit::AuditEntry;
 use symbolon_core::wire::audit_copy::AuditKey;
 
+use super::fault_points::{DurableStep, FaultPoints};
 use super::sqlite::classify_error;
 
 /// The maximum number of rows in one transaction, during which the replica's commits wait.
@@ -38,6 +39,7 @@ fn store_time(database: &Connection, name: &str, at_ms: i64) -> rusqlite::Result
 pub(super) struct SqliteAuditLog {
     pub connection: Connection,
     pub path: PathBuf,
+    pub points: FaultPoints,
 }
 
 impl SqliteAuditLog {
@@ -85,7 +87,8 @@ impl AuditLog for SqliteAuditLog {
                 let sql = "UPDATE OR IGNORE audit SET line = ?2, entry_id = ?3 WHERE id = ?1";
                 transaction.prepare_cached(sql)?.execute((row, entry.to_bytes(), id))?;
             }
-            transaction.commit().map(|()| rows.last().map(|(row, ..)| *row))
+            self.points.run(DurableStep::HandOverAudit, || transaction.commit())?;
+            Ok(rows.last().map(|(row, ..)| *row))
         })
     }
 
@@ -99,7 +102,9 @@ impl AuditLog for SqliteAuditLog {
     }
 
     fn set_expiry_clock(&self, at_ms: i64) -> Result<(), StoreError> {
-        self.run(|database| store_time(database, EXPIRY_CLOCK_KEY, at_ms))
+        self.run(|database| {
+            self.points.run(DurableStep::SetExpiryClock, || store_time(database, EXPIRY_CLOCK_KEY, at_ms))
+        })
     }
 
     fn delete_before(&self, at_ms: i64) -> Result<usize, StoreError> {
@@ -112,7 +117,7 @@ impl AuditLog for SqliteAuditLog {
             if deleted > 0 && stored_time(&transaction, EXPIRED_UNTIL_KEY)? < Some(at_ms) {
                 store_time(&transaction, EXPIRED_UNTIL_KEY, at_ms)?;
             }
-            transaction.commit().map(|()| deleted)
+            self.points.run(DurableStep::ExpireAudit, || transaction.commit()).map(|()| deleted)
         })
     }
 }

@@ -7,6 +7,7 @@ use symbolon_core::wire::audit_copy::AuditKey;
 
 use super::audit_index;
 use super::audit_replication::{EXPIRED_UNTIL_KEY, stored_time};
+use super::fault_points::{DurableStep, FaultPoints};
 
 /// Creates the audit log table if it does not exist.
 pub(super) const CREATE_TABLE: &str =
@@ -18,7 +19,7 @@ pub(super) const MAX_ROWS: i64 = 500_000;
 const MAINTENANCE_INTERVAL_ROWS: i64 = 512;
 
 /// Adds the columns and indexes for replicated entries and block summaries. Older builds ignore them.
-pub(super) fn upgrade_schema(connection: &Connection) -> rusqlite::Result<()> {
+pub(super) fn upgrade_schema(connection: &Connection, points: &FaultPoints) -> rusqlite::Result<()> {
     // One transaction requires only one sync.
     let transaction = connection.unchecked_transaction()?;
     for column in ["entry_id", "block_header", "block_filter"] {
@@ -30,7 +31,7 @@ pub(super) fn upgrade_schema(connection: &Connection) -> rusqlite::Result<()> {
         "CREATE UNIQUE INDEX IF NOT EXISTS audit_replicated ON audit (at_ms, entry_id) WHERE entry_id IS NOT NULL;
          CREATE INDEX IF NOT EXISTS audit_blocks ON audit (id, block_header) WHERE block_header IS NOT NULL",
     )?;
-    transaction.commit()
+    points.run(DurableStep::UpgradeAuditTable, || transaction.commit())
 }
 
 pub(super) fn insert_entry(connection: &Connection, key: &[u8], line: &[u8]) -> rusqlite::Result<()> {

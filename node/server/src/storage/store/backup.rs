@@ -6,7 +6,6 @@ use std::os::unix::fs::{MetadataExt, fchown};
 use std::path::{Path, PathBuf};
 
 use rusqlite::{Connection, OpenFlags, OptionalExtension};
-use symbolon_base::files::sync_parent_dir;
 use symbolon_base::ports::StoreError;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::replica::{BootError, Row, StoreVerifier, Table};
@@ -15,6 +14,7 @@ use symbolon_core::time::Wall;
 use symbolon_core::wire::position::WritePosition;
 use symbolon_core::wire::row;
 
+use super::fault_points::{DurableStep, FaultPoints};
 use super::lock::{DatabaseLock, lock_database};
 use super::migration::{EarlierVersion, link_with_suffix, remove_database_files, remove_wal};
 use super::position::PositionFile;
@@ -29,7 +29,12 @@ const REPLACED_SUFFIX: &str = "before-restore";
 ///
 /// # Errors
 /// One of the two files cannot be read or written, or no node could boot from the copy.
-pub fn copy_database(database: &Path, to: &Path, verifier: &StoreVerifier) -> Result<usize, StoreError> {
+pub fn copy_database(
+    database: &Path,
+    to: &Path,
+    verifier: &StoreVerifier,
+    points: &FaultPoints,
+) -> Result<usize, StoreError> {
     let sqlite = |source| classify_error(database, source);
     let connection = connect(database)?;
     // The copy keeps its store version, so that the release which wrote the database can restore it.
@@ -44,7 +49,9 @@ pub fn copy_database(database: &Path, to: &Path, verifier: &StoreVerifier) -> Re
     // The file is created first, so that the copy never has SQLite's default permissions.
     create_private_file(to)?;
     // An error here is about the new file, unless the database cannot be read.
-    connection.execute("VACUUM INTO ?1", [name]).map_err(|source| classify_error(to, source))?;
+    points
+        .run(DurableStep::Snapshot, || connection.execute("VACUUM INTO ?1", [name]))
+        .map_err(|source| classify_error(to, source))?;
     verify_copy(to, verifier)
 }
 
@@ -88,7 +95,7 @@ pub fn is_unconfirmed(path: &Path, node: NodeId) -> Result<bool, StoreError> {
 }
 
 /// The position of the last write in a copy of a database; `None` if it has none, or cannot be read.
-pub(crate) fn copy_position(path: &Path) -> Option<WritePosition> {
+pub fn copy_position(path: &Path) -> Option<WritePosition> {
     read_position(&Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY).ok()?)
 }
 
@@ -108,6 +115,7 @@ fn invalid_database(path: &Path, problem: &str) -> StoreError {
 /// The path of a database that no node has open. Its lock keeps nodes from opening it until this value is dropped.
 pub struct LockedDatabase {
     path: PathBuf,
+    points: FaultPoints,
     _lock: DatabaseLock,
 }
 
@@ -117,7 +125,12 @@ impl LockedDatabase {
     /// # Errors
     /// A node has the database open.
     pub fn acquire(path: &Path) -> Result<LockedDatabase, StoreError> {
-        Ok(LockedDatabase { path: path.to_owned(), _lock: lock_database(path)? })
+        Ok(LockedDatabase { path: path.to_owned(), points: FaultPoints::default(), _lock: lock_database(path)? })
+    }
+
+    /// Lets a simulation observe and interrupt the durable steps of the commands.
+    pub fn with_fault_points(self, points: FaultPoints) -> LockedDatabase {
+        LockedDatabase { points, ..self }
     }
 
     /// The node that last wrote to the database; `None` if the database is missing or unreadable.
@@ -139,15 +152,17 @@ impl LockedDatabase {
         let mut evidence = PositionFile::beside(peers);
         let next = WritePosition { sequence: position.sequence.saturating_add(1), ..position };
         let ahead = evidence.read().map_or(next, |stored| stored.max(next));
-        let written = evidence.write(ahead).and_then(|file| {
+        let path = evidence.path().to_owned();
+        let written = self.points.run(DurableStep::MarkRolledBack, || {
+            let file = evidence.write(ahead)?;
             // The command may run as root, and the node must be able to read the file.
             let owner = fs::metadata(&self.path)?.uid();
             if file.metadata()?.uid() != owner {
                 fchown(file, Some(owner), None)?;
             }
-            file.sync_all()
+            self.points.sync_file(file, &path)
         });
-        written.map_err(|source| StoreError::Io { path: evidence.path().to_owned(), source })
+        written.map_err(|source| StoreError::Io { path, source })
     }
 
     /// Makes the node verify its list of members after `copy` is restored, unless that list is current. A list from
@@ -162,7 +177,7 @@ impl LockedDatabase {
         {
             return Ok(false);
         }
-        edit_meta(copy, Row::with_restored_members).map(|()| true)
+        edit_meta(copy, &self.points, Row::with_restored_members).map(|()| true)
     }
 
     /// Replaces the database by a copy that was made at this time. The swap is atomic, so the path never holds a
@@ -171,7 +186,7 @@ impl LockedDatabase {
     /// # Errors
     /// A file system error occurred, or the copy is not a node's database.
     pub fn restore(&self, copy: &Path, created_at: Wall) -> Result<Option<PathBuf>, StoreError> {
-        edit_meta(copy, |meta| meta.mark_restored(created_at))?;
+        edit_meta(copy, &self.points, |meta| meta.mark_restored(created_at))?;
         let io = |source| StoreError::Io { path: self.path.clone(), source };
         let preserved = match fs::canonicalize(&self.path) {
             Ok(path) => Some(self.preserve_old_database(&path).map_err(io)?),
@@ -183,15 +198,15 @@ impl LockedDatabase {
             // SQLite would mistake a leftover write-ahead log for that of the new database.
             remove_database_files(&path).map_err(io)?;
         }
-        fs::rename(copy, &path).map_err(io)?;
-        sync_parent_dir(&path).map_err(io)?;
+        self.points.run(DurableStep::InstallBackup, || fs::rename(copy, &path)).map_err(io)?;
+        self.points.run(DurableStep::SyncBackup, || self.points.sync_parent_dir(&path)).map_err(io)?;
         Ok(preserved)
     }
 
     /// Keeps the former database under a second name, including the content of its write-ahead log.
     fn preserve_old_database(&self, path: &Path) -> io::Result<PathBuf> {
         let is_checkpointed = connect(path).is_ok_and(|connection| remove_wal(&connection).is_ok());
-        let preserved = link_with_suffix(path, REPLACED_SUFFIX)?;
+        let preserved = self.points.run(DurableStep::KeepReplaced, || link_with_suffix(path, REPLACED_SUFFIX))?;
         for suffix in ["-wal", "-shm"].into_iter().filter(|_| !is_checkpointed) {
             let with_suffix = |path: &Path| {
                 PathBuf::from([path.as_os_str(), suffix.as_ref()].into_iter().collect::<std::ffi::OsString>())
@@ -207,7 +222,11 @@ impl LockedDatabase {
 
 /// Changes the meta row of a database copy, from which the next boot learns how it was restored. This drops the
 /// checksums, which the first commit stores again.
-fn edit_meta(copy: &Path, edit: impl FnOnce(Row) -> Result<Row, BootError>) -> Result<(), StoreError> {
+fn edit_meta(
+    copy: &Path,
+    points: &FaultPoints,
+    edit: impl FnOnce(Row) -> Result<Row, BootError>,
+) -> Result<(), StoreError> {
     let sqlite = |source| classify_error(copy, source);
     let connection = Connection::open_with_flags(copy, OpenFlags::SQLITE_OPEN_READ_WRITE).map_err(sqlite)?;
     let table = Table::Meta;
@@ -217,9 +236,11 @@ fn edit_meta(copy: &Path, edit: impl FnOnce(Row) -> Result<Row, BootError>) -> R
     if value.is_some() {
         let marked = edit(Row { table, key: row::META_KEY.to_vec(), value });
         let Row { key, value, .. } = marked.map_err(|problem| invalid_database(copy, &problem.to_string()))?;
-        connection.execute(upsert_sql(table), (key, value)).map_err(sqlite)?;
+        points
+            .run(DurableStep::MarkBackup, || connection.execute(upsert_sql(table), (key, value)))
+            .map_err(sqlite)?;
     }
     drop(connection);
-    let synced = File::open(copy).and_then(|file| file.sync_all());
+    let synced = File::open(copy).and_then(|file| points.sync_file(&file, copy));
     synced.map_err(|source| StoreError::Io { path: copy.to_owned(), source })
 }

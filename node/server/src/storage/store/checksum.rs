@@ -63,6 +63,10 @@ impl Checksums {
         Ok(())
     }
 
+    pub(super) fn is_stored(&self) -> bool {
+        self.stored.is_some()
+    }
+
     pub(super) fn pins_checksum_matches(&self) -> bool {
         self.stored.is_none_or(|stored| stored.pinned == self.actual.pinned)
     }

@@ -6,11 +6,19 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use symbolon_base::config::IMPORTS_EXTENSION;
-use symbolon_base::crypto::identity::write_atomically;
 use symbolon_base::ports::StoreError;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::replica::{Row, Table};
 use symbolon_core::wire::imports::{self, ImportRecord};
+
+use super::atomic_file::AtomicFile;
+use super::fault_points::{DurableStep, FaultPoints};
+
+const RECORD_FILE: AtomicFile = AtomicFile {
+    write: DurableStep::WriteImports,
+    rename: DurableStep::RenameImports,
+    sync: DurableStep::SyncImports,
+};
 
 /// The path of the import record of the node with this peers file.
 pub(super) fn path_for(peers: &Path) -> PathBuf {
@@ -35,14 +43,14 @@ pub(super) fn read(path: &Path) -> Result<Option<Row>, StoreError> {
 }
 
 /// The node that the record belongs to. Unlike the identity, it can be read without a passphrase.
-pub(crate) fn recorded_node(path: &Path) -> Option<NodeId> {
+pub fn recorded_node(path: &Path) -> Option<NodeId> {
     Some(ImportRecord::from_bytes(&read(path).ok()??.value?).ok()?.node)
 }
 
 /// Replaces the record atomically. A failure does not stop the node, whose identity may be on a read-only volume; the
 /// next start tries again.
-pub(super) fn write(path: &Path, record: &[u8]) {
-    if let Err(problem) = write_atomically(path, record, 0o600) {
+pub(super) fn write(path: &Path, record: &[u8], points: &FaultPoints) {
+    if let Err(problem) = RECORD_FILE.replace(path, record, points) {
         tracing::warn!(
             %problem,
             path = %path.display(),

@@ -18,10 +18,10 @@ use std::path::{Path, PathBuf};
 
 use rusqlite::{Connection, ErrorCode, OpenFlags, OptionalExtension};
 use symbolon_base::crypto::identity::write_atomically;
-use symbolon_base::files::sync_parent_dir;
 use symbolon_base::ports::StoreError;
 use symbolon_core::replica::{Row, StoreCheck, Table};
 
+use super::fault_points::{DurableStep, FaultPoints, StepError};
 use super::sqlite::{STORE_VERSION, for_each_row, read_user_version};
 use super::writer::upsert_sql;
 
@@ -72,8 +72,14 @@ fn first_row(connection: &Connection, table: Table) -> rusqlite::Result<Option<R
 }
 
 /// Converts the open database at `path`. `peers` is the file with the pinned peers.
-pub(super) fn migrate(path: &Path, peers: &Path, former: Connection, from: EarlierVersion) -> Result<(), StoreError> {
-    let kept = replace_database(path, peers, former, from)
+pub(super) fn migrate(
+    path: &Path,
+    peers: &Path,
+    former: Connection,
+    from: EarlierVersion,
+    points: &FaultPoints,
+) -> Result<(), StoreError> {
+    let kept = replace_database(path, peers, former, from, points)
         .map_err(|problem| StoreError::Former { path: path.to_owned(), problem: problem.to_string() })?;
     tracing::info!(
         former = %kept.display(),
@@ -107,6 +113,12 @@ impl From<io::Error> for MigrationError {
     }
 }
 
+impl StepError for MigrationError {
+    fn from_injected(error: io::Error) -> MigrationError {
+        error.into()
+    }
+}
+
 impl From<rusqlite::Error> for MigrationError {
     fn from(problem: rusqlite::Error) -> MigrationError {
         match problem.sqlite_error_code() {
@@ -126,6 +138,7 @@ fn replace_database(
     peers: &Path,
     previous: Connection,
     from: EarlierVersion,
+    points: &FaultPoints,
 ) -> Result<PathBuf, MigrationError> {
     // If the database path is a symlink, the old and the new file belong at its target.
     let path = fs::canonicalize(path)?;
@@ -133,7 +146,9 @@ fn replace_database(
 
     // An interrupted conversion may have left a partial file.
     remove_database_files(&new)?;
-    if let Err(problem) = write_converted_copy(&previous, &path, &new, from) {
+    if let Err(problem) =
+        points.run(DurableStep::Convert, || write_converted_copy(&previous, &path, &new, from, points))
+    {
         remove_database_files(&new)?;
         return Err(problem);
     }
@@ -149,9 +164,9 @@ fn replace_database(
     }
 
     // A hard link keeps the old file without leaving the path empty at any moment.
-    let preserved = link_with_suffix(&path, &from.suffix())?;
-    fs::rename(&new, &path)?;
-    sync_parent_dir(&path)?;
+    let preserved = points.run(DurableStep::KeepOriginal, || link_with_suffix(&path, &from.suffix()))?;
+    points.run(DurableStep::InstallConverted, || fs::rename(&new, &path))?;
+    points.run(DurableStep::SyncConverted, || points.sync_parent_dir(&path))?;
     Ok(preserved)
 }
 
@@ -162,6 +177,7 @@ fn write_converted_copy(
     path: &Path,
     to: &Path,
     from: EarlierVersion,
+    points: &FaultPoints,
 ) -> Result<(), MigrationError> {
     remove_wal(previous)?;
     fs::copy(path, to)?;
@@ -175,7 +191,7 @@ fn write_converted_copy(
     new.pragma_update(None, "user_version", STORE_VERSION)?;
     drop(new);
 
-    Ok(File::open(to)?.sync_all()?)
+    Ok(points.sync_file(&File::open(to)?, to)?)
 }
 
 /// Replaces the rows of version 1 in `new` with their current form, and reads them back.

@@ -1,39 +1,65 @@
 //! Keeps a copy of the trusted (pinned) peers' keys in a file next to the identity file. A node that has lost its
 //! database needs them to authenticate the peers from which it recovers its data. The rows are opaque bytes here.
 
-use std::fs::{self, OpenOptions};
-use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::fs;
+use std::io;
 use std::path::Path;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use rusqlite::Connection;
-use symbolon_base::files::sync_parent_dir;
 use symbolon_core::config::MAX_PEERS;
 use symbolon_core::replica::{Row, Table};
 use symbolon_core::wire::row;
 
+use super::atomic_file::AtomicFile;
 use super::checksum::Checksums;
+use super::fault_points::{DurableStep, FaultPoints};
 use super::sqlite::{corruption_error, for_each_table_row};
 
+const PEERS_FILE: AtomicFile =
+    AtomicFile { write: DurableStep::WritePeers, rename: DurableStep::RenamePeers, sync: DurableStep::SyncPeers };
 const HEADER: &str = "symbolon-peers-v1";
 const CHECKSUM_ERROR: &str = "the pinned peers do not match their stored checksum";
 /// The longest file that is read, in bytes. A line holds a peer, or a signed statement about a member.
 const MAX_FILE_BYTES: u64 = MAX_PEERS as u64 * 16_384;
 
-/// Adds the peers in the file that are missing in the database. If the database was lost, these are all of them. If the file was lost, it is
-/// written again, so that both are never missing at one time.
-pub(super) fn restore_pins(path: &Path, connection: &Connection) -> io::Result<()> {
+/// Adds the peers in the file that are missing in the database. If the database was lost, these are all of them. If
+/// the file was lost, or a crash left it behind the database, it is written again.
+pub(super) fn restore_pins(path: &Path, connection: &Connection, points: &FaultPoints) -> io::Result<()> {
     let copies = read(path)?;
-    merge_pins_from_file(connection, copies.as_deref()).map_err(io::Error::other)?;
-    if copies.is_none() { recreate_file(path, connection) } else { Ok(()) }
+    merge_pins_from_file(connection, copies.as_deref(), points).map_err(io::Error::other)?;
+
+    // Without checksums, the difference could be damage, which must not replace an intact file.
+    let may_replace = copies.is_none() || Checksums::read_for_pins(connection).map_err(io::Error::other)?.is_stored();
+    if !may_replace || stored_pins(connection).map_err(io::Error::other)? == copies.unwrap_or_default() {
+        return Ok(());
+    }
+
+    // An error does not keep the node from starting, since the database has the peers.
+    match rewrite_peers_file(path, connection, points) {
+        Ok(()) => {
+            tracing::info!(path = %path.display(), "the pinned peers file was missing or outdated and has been recreated")
+        }
+        Err(problem) => tracing::warn!(%problem, path = %path.display(), "cannot write the pinned peers file"),
+    }
+    Ok(())
+}
+
+/// The pinned peers in the database, ordered by key.
+fn stored_pins(connection: &Connection) -> rusqlite::Result<Vec<Row>> {
+    let mut rows = Vec::new();
+    for_each_table_row(connection, &[Table::Pinned], |row| rows.push(row))?;
+    Ok(rows)
 }
 
 /// Verifies the pinned peers in the database, and adds those of the file.
-fn merge_pins_from_file(connection: &Connection, copies: Option<&[Row]>) -> rusqlite::Result<()> {
-    let mut rows = Vec::new();
-    for_each_table_row(connection, &[Table::Pinned], |row| rows.push(row))?;
+fn merge_pins_from_file(
+    connection: &Connection,
+    copies: Option<&[Row]>,
+    points: &FaultPoints,
+) -> rusqlite::Result<()> {
+    let rows = stored_pins(connection)?;
     // An older build adds the file's peers without updating the checksum, and may end before its first batch.
     if copies != Some(&rows[..]) && !Checksums::read_for_pins(connection)?.pins_checksum_matches() {
         return Err(corruption_error(CHECKSUM_ERROR));
@@ -43,11 +69,14 @@ fn merge_pins_from_file(connection: &Connection, copies: Option<&[Row]>) -> rusq
         transaction.execute("INSERT OR IGNORE INTO pinned (key, value) VALUES (?1, ?2)", (key, value))?;
     }
     Checksums::read_for_pins(&transaction)?.update_pins_checksum(&transaction)?;
-    transaction.commit()
+    points.run(DurableStep::MergePins, || transaction.commit())
 }
 
 /// The rows of the peers file, ordered by key; `None` if the file is missing.
-fn read(path: &Path) -> io::Result<Option<Vec<Row>>> {
+///
+/// # Errors
+/// The file is unreadable or damaged.
+pub fn read(path: &Path) -> io::Result<Option<Vec<Row>>> {
     let text = match fs::metadata(path) {
         Ok(metadata) if metadata.len() > MAX_FILE_BYTES => return Err(damaged_file_error()),
         Ok(_) => fs::read_to_string(path)?,
@@ -76,33 +105,15 @@ pub fn has_peers(path: &Path) -> bool {
     keys.any(|key| !row::is_statement_key(&key))
 }
 
-/// Rewrites the missing peers file. A write error does not keep the node from starting, since the database has the
-/// peers.
-fn recreate_file(path: &Path, connection: &Connection) -> io::Result<()> {
-    let has_any = connection.query_row("SELECT EXISTS (SELECT 1 FROM pinned)", [], |row| row.get(0));
-    if has_any.map_err(io::Error::other)? {
-        match rewrite_peers_file(path, connection) {
-            Ok(()) => {
-                tracing::info!(path = %path.display(), "the pinned peers file was missing and has been recreated")
-            }
-            Err(problem) => {
-                tracing::warn!(%problem, path = %path.display(), "cannot write the pinned peers file")
-            }
-        }
-    }
-    Ok(())
-}
-
 /// Rewrites the peers file atomically from the database.
-pub(super) fn rewrite_peers_file(path: &Path, connection: &Connection) -> io::Result<()> {
+pub(super) fn rewrite_peers_file(path: &Path, connection: &Connection, points: &FaultPoints) -> io::Result<()> {
     // Damage must not spread to the copy from which the node recovers.
     if !Checksums::read_for_pins(connection).map_err(io::Error::other)?.pins_checksum_matches() {
         return Err(io::Error::other(CHECKSUM_ERROR));
     }
-    let mut statement = connection.prepare_cached("SELECT key, value FROM pinned").map_err(io::Error::other)?;
-    let rows = statement.query_map([], |row| Ok((row.get(0)?, row.get(1)?))).map_err(io::Error::other)?;
-    let rows: Vec<(Vec<u8>, Vec<u8>)> = rows.collect::<Result<_, _>>().map_err(io::Error::other)?;
-    write(path, rows)
+    let rows = stored_pins(connection).map_err(io::Error::other)?;
+    let text = encode(rows.into_iter().map(|row| (row.key, row.value.unwrap_or_default())));
+    PEERS_FILE.replace(path, text.as_bytes(), points)
 }
 
 /// Writes a file with these rows, each a key and a value.
@@ -110,16 +121,15 @@ pub(super) fn rewrite_peers_file(path: &Path, connection: &Connection) -> io::Re
 /// # Errors
 /// An error of the file system.
 pub fn write(path: &Path, rows: impl IntoIterator<Item = (Vec<u8>, Vec<u8>)>) -> io::Result<()> {
+    PEERS_FILE.replace(path, encode(rows).as_bytes(), &FaultPoints::default())
+}
+
+fn encode(rows: impl IntoIterator<Item = (Vec<u8>, Vec<u8>)>) -> String {
     let mut text = format!("{HEADER}\n");
     for (key, value) in rows {
         text += &format!("{} {}\n", STANDARD_NO_PAD.encode(key), STANDARD_NO_PAD.encode(value));
     }
-    let temporary = path.with_extension("peers-new");
-    let mut file = OpenOptions::new().create(true).truncate(true).write(true).mode(0o600).open(&temporary)?;
-    file.write_all(text.as_bytes())?;
-    file.sync_all()?;
-    fs::rename(&temporary, path)?;
-    sync_parent_dir(path)
+    text
 }
 
 fn damaged_file_error() -> io::Error {

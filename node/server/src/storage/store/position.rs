@@ -12,6 +12,8 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{Mode, OFlags};
 use symbolon_core::wire::position::WritePosition;
 
+use super::fault_points::{DurableStep, FaultPoints};
+
 const EXTENSION: &str = "position";
 /// The most that is read of the file, in bytes.
 const MAX_BYTES: u64 = 256;
@@ -49,9 +51,9 @@ impl PositionFile {
 
     /// Stores the position of the latest commit. A failure does not stop the node, whose identity may be on a
     /// read-only volume.
-    pub(super) fn flush(&mut self) {
+    pub(super) fn flush(&mut self, points: &FaultPoints) {
         let Some(position) = self.pending.take() else { return };
-        if let Err(problem) = self.write(position).map(drop)
+        if let Err(problem) = points.run(DurableStep::WritePosition, || self.write(position).map(drop))
             && !std::mem::replace(&mut self.has_warned, true)
         {
             tracing::warn!(

@@ -20,10 +20,11 @@ use tokio::sync::mpsc;
 
 use super::audit_replication::SqliteAuditLog;
 use super::checksum::Checksums;
+use super::fault_points::{DurableStep, FaultPoints};
 use super::lock::lock_database;
 use super::migration::EarlierVersion;
 use super::position::PositionFile;
-use super::writer::{Database, StoreWriter};
+use super::writer::{Database, OpenStore};
 use super::{audit_search, audit_table, imports, migration, pins};
 
 /// The store version, kept in SQLite's `user_version`. A database with a lower one is [converted](migration).
@@ -45,18 +46,31 @@ pub struct SqliteStorage {
     backup_position: Option<WritePosition>,
     uncompared_position: OnceLock<Option<WritePosition>>,
     clock: Arc<dyn Clock>,
+    points: FaultPoints,
 }
 
 impl SqliteStorage {
     /// A database at `path`, created when it is first opened. The file `peers` keeps a copy of the pinned peers, in
     /// case the database is lost. The import record is stored beside that file.
     pub fn new(path: PathBuf, peers: PathBuf, clock: Arc<dyn Clock>) -> SqliteStorage {
-        SqliteStorage { path, peers_file: peers, backup_position: None, uncompared_position: OnceLock::new(), clock }
+        SqliteStorage {
+            path,
+            peers_file: peers,
+            backup_position: None,
+            uncompared_position: OnceLock::new(),
+            clock,
+            points: FaultPoints::default(),
+        }
     }
 
     /// Adds the position of the node's latest backup to the evidence of a rollback.
-    pub(crate) fn with_backup_position(self, backup_position: Option<WritePosition>) -> SqliteStorage {
+    pub fn with_backup_position(self, backup_position: Option<WritePosition>) -> SqliteStorage {
         SqliteStorage { backup_position, ..self }
+    }
+
+    /// Lets a simulation observe and interrupt the durable steps of this database.
+    pub fn with_fault_points(self, points: FaultPoints) -> SqliteStorage {
+        SqliteStorage { points, ..self }
     }
 
     /// Returns true if a damaged database was moved aside in this directory.
@@ -83,11 +97,11 @@ impl SqliteStorage {
         // This comes before any row is read, because the tables of a newer schema could look damaged.
         check_schema_version(&self.path, &connection)?;
         if let Some(from) = EarlierVersion::of(&connection).map_err(|source| classify_error(&self.path, source))? {
-            migration::migrate(&self.path, &self.peers_file, connection, from)?;
+            migration::migrate(&self.path, &self.peers_file, connection, from, &self.points)?;
             connection = connect(&self.path)?;
         }
-        prepare_database(&self.path, &connection)?;
-        pins::restore_pins(&self.peers_file, &connection).map_err(|source| {
+        prepare_database(&self.path, &connection, &self.points)?;
+        pins::restore_pins(&self.peers_file, &connection, &self.points).map_err(|source| {
             match source.downcast::<rusqlite::Error>() {
                 Ok(source) => classify_error(&self.path, source),
                 Err(source) => StoreError::Io { path: self.peers_file.clone(), source },
@@ -111,8 +125,16 @@ impl SqliteStorage {
                 .filter(|opened| is_uncompared && position.read() <= Some(*opened))
         });
         connection.set_prepared_statement_cache_capacity(CACHED_STATEMENTS);
-        let (path, peers) = (self.path.clone(), self.peers_file.clone());
-        Ok((Database { connection, checksums, path, peers_path: peers, position, _lock: lock }, recovered))
+        let database = Database {
+            connection,
+            checksums,
+            path: self.path.clone(),
+            peers_path: self.peers_file.clone(),
+            position,
+            points: self.points.clone(),
+            _lock: lock,
+        };
+        Ok((database, recovered))
     }
 }
 
@@ -129,13 +151,17 @@ impl Storage for SqliteStorage {
             Some(space) => error.with_free_space(space.free_bytes),
             None => error,
         })?;
-        let writer = StoreWriter::start(database, reports)
+        let store = OpenStore::on_threads(database, reports)
             .map_err(|source| StoreError::Io { path: self.path.clone(), source })?;
-        Ok((Box::new(writer), recovered))
+        Ok((Box::new(store), recovered))
     }
 
     fn audit_log(&self) -> Result<Option<Box<dyn AuditLog>>, StoreError> {
-        Ok(Some(Box::new(SqliteAuditLog { connection: connect(&self.path)?, path: self.path.clone() })))
+        Ok(Some(Box::new(SqliteAuditLog {
+            connection: connect(&self.path)?,
+            path: self.path.clone(),
+            points: self.points.clone(),
+        })))
     }
 
     fn set_aside(&self) -> Result<String, StoreError> {
@@ -150,7 +176,7 @@ impl Storage for SqliteStorage {
             let mut from = self.path.clone().into_os_string();
             from.push(suffix);
             let from = PathBuf::from(from);
-            match fs::rename(&from, new_path(suffix)) {
+            match self.points.run(DurableStep::SetAside, || fs::rename(&from, new_path(suffix))) {
                 Ok(()) => {}
                 Err(e) if e.kind() == ErrorKind::NotFound => {}
                 Err(source) => return Err(StoreError::Io { path: from, source }),
@@ -234,7 +260,7 @@ pub(super) fn check_schema_version(path: &Path, connection: &Connection) -> Resu
     Ok(found)
 }
 
-fn prepare_database(path: &Path, connection: &Connection) -> Result<(), StoreError> {
+fn prepare_database(path: &Path, connection: &Connection, points: &FaultPoints) -> Result<(), StoreError> {
     let sqlite = |source| classify_error(path, source);
     if check_schema_version(path, connection)? == 0 {
         if connection.table_exists(None, Table::Cells.name()).map_err(sqlite)? {
@@ -247,12 +273,12 @@ fn prepare_database(path: &Path, connection: &Connection) -> Result<(), StoreErr
                 &format!("CREATE TABLE {name} (key BLOB PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID, STRICT;");
         }
         script += &format!("PRAGMA user_version = {STORE_VERSION}; COMMIT;");
-        connection.execute_batch(&script).map_err(sqlite)?;
+        points.run(DurableStep::CreateTables, || connection.execute_batch(&script)).map_err(sqlite)?;
     }
     connection.execute_batch(audit_table::CREATE_TABLE).map_err(sqlite)?;
     // Booting does not read this table, but with a damaged column name every write would fail.
     connection.prepare("SELECT id, at_ms, line FROM audit").map_err(sqlite)?;
-    audit_table::upgrade_schema(connection).map_err(sqlite)
+    audit_table::upgrade_schema(connection, points).map_err(sqlite)
 }
 
 /// Rows in each batch that the reading thread hands over.

@@ -1,15 +1,25 @@
-//! The store's write loop, as a step function that both the writing thread and the simulator run. All waiting writes
-//! share one transaction, and so one sync. After an error, nothing more is written.
+//! The store's write loop, which a node runs on a thread, and the simulator step by step. All waiting writes share one
+//! transaction, and so one sync. After an error, nothing more is written.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::mpsc::{Receiver, TryRecvError};
 
 use symbolon_base::ports::StoreReport;
 use symbolon_core::replica::{Row, RowStream, WriteId};
 use tokio::sync::{mpsc, oneshot};
 
+use super::audit_table;
+use super::sqlite::classify_error;
+use super::writer::Database;
+
+/// A transaction reports progress each time it has written this many rows.
+const PROGRESS_ROWS: u64 = 1024;
 /// A transaction with this many rows accepts no further batches.
 const MAX_TRANSACTION_ROWS: usize = 4096;
 
 /// A request to the write loop.
-pub enum WriterCommand {
+pub(super) enum WriterCommand {
     /// Writes a batch, followed by its stream, and acknowledges it.
     Commit(WriteId, Vec<Row>, Option<RowStream>),
     /// Writes an audit entry that may be lost.
@@ -20,31 +30,32 @@ pub enum WriterCommand {
     Close(oneshot::Sender<()>),
 }
 
-/// The disk behind a write loop.
-pub trait WriteTarget {
-    /// Makes the batches and then the audit entries durable, in one transaction.
-    ///
-    /// # Errors
-    /// The transaction failed.
-    fn write(&mut self, batches: Vec<RowStream>, audit_rows: Vec<Row>) -> Result<(), WriteError>;
-
-    /// Does the work that follows a transaction, and for which no response should wait.
-    fn after_report(&mut self) {}
+/// The state that the write loop shares with its queue.
+#[derive(Default)]
+pub(super) struct WriterCounters {
+    pub(super) queued: AtomicUsize,
+    /// The audit entries that were dropped, and not yet reported in the log.
+    pub(super) dropped: AtomicU64,
+    /// See [`Store::progress`](symbolon_base::ports::Store::progress).
+    pub(super) progress: AtomicU64,
 }
 
-/// Why a transaction failed.
-#[derive(Debug)]
-pub struct WriteError {
-    /// The description for the log and for `/readyz`.
-    pub reason: String,
-    /// True if the database is damaged, so that reopening it would not help.
-    pub is_corrupt: bool,
-}
-
-/// The state that the loop keeps between transactions.
+/// Owns an open database, and carries out the commands of its queue.
 pub struct WriteLoop {
+    database: Database,
+    queue: Receiver<WriterCommand>,
+    counters: Arc<WriterCounters>,
     reports: mpsc::UnboundedSender<StoreReport>,
-    has_failed: bool,
+    state: LoopState,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum LoopState {
+    /// While the queue is empty, the loop indexes the audit entries that an older build has written.
+    Indexing,
+    Writing,
+    /// A batch has failed. A later one may depend on it, so nothing more is written.
+    Failed,
 }
 
 /// The commands that share one transaction.
@@ -82,53 +93,106 @@ impl CommandGroup {
 }
 
 impl WriteLoop {
-    /// A loop for a database that has just been opened.
-    pub fn new(reports: mpsc::UnboundedSender<StoreReport>) -> WriteLoop {
-        WriteLoop { reports, has_failed: false }
+    pub(super) fn new(
+        database: Database,
+        queue: Receiver<WriterCommand>,
+        counters: Arc<WriterCounters>,
+        reports: mpsc::UnboundedSender<StoreReport>,
+    ) -> WriteLoop {
+        WriteLoop { database, queue, counters, reports, state: LoopState::Indexing }
     }
 
-    pub(super) fn has_failed(&self) -> bool {
-        self.has_failed
+    pub fn database(&self) -> &Database {
+        &self.database
     }
 
-    /// Takes as many commands as fit into one transaction, writes them and reports the result. `queued` must not block.
-    /// After [`WriterCommand::Close`], returns its channel, which the caller signals once the files are closed.
-    pub fn step(
-        &mut self,
-        queued: impl Iterator<Item = WriterCommand>,
-        target: &mut impl WriteTarget,
-    ) -> Option<oneshot::Sender<()>> {
+    /// Works until the store is closed or the queue has no sender left.
+    pub(super) fn run(self) {
+        let mut open = Some(self);
+        while let Some(idle) = open.and_then(WriteLoop::run_until_idle) {
+            open = idle.queue.recv().ok().and_then(|first| idle.write_group(first));
+        }
+    }
+
+    /// Works until it would have to wait for a command. Returns `None` if the store was closed.
+    pub fn run_until_idle(mut self) -> Option<WriteLoop> {
+        loop {
+            match self.queue.try_recv() {
+                Ok(first) => self = self.write_group(first)?,
+                Err(TryRecvError::Empty) if self.state == LoopState::Indexing => {
+                    // After an error, later commits continue the work and report any damage.
+                    if !self.database.maintain_audit_log(audit_table::MAX_ROWS).unwrap_or(false) {
+                        self.state = LoopState::Writing;
+                    }
+                }
+                Err(_) => return Some(self),
+            }
+        }
+    }
+
+    /// Writes as many commands as fit into one transaction, and reports the result. Returns `None` if one of them
+    /// closed the store.
+    fn write_group(mut self, first: WriterCommand) -> Option<WriteLoop> {
+        // Only commands that are already queued join the transaction, so batching adds no delay.
+        let queued = std::iter::once(first).chain(self.queue.try_iter()).inspect(|_| {
+            self.counters.queued.fetch_sub(1, Ordering::Relaxed);
+        });
         let CommandGroup { batches, last_id, audit_rows, flushes, close } = CommandGroup::take_from(queued);
 
-        // A later batch may depend on the one that failed, so nothing is written after a failure.
-        if !self.has_failed && (last_id.is_some() || !audit_rows.is_empty()) {
-            self.report(target.write(batches, audit_rows), last_id);
-            target.after_report();
+        if self.state != LoopState::Failed && (last_id.is_some() || !audit_rows.is_empty()) {
+            let result = self.commit(batches, audit_rows);
+            self.report(result, last_id);
+            self.after_report();
         }
-
         for written in flushes {
             written.send(()).ok();
         }
-        close
+
+        let Some(closed) = close else { return Some(self) };
+        // The caller may reopen the database at once, so its lock must be released first.
+        drop(self);
+        closed.send(()).ok();
+        None
     }
 
-    fn report(&mut self, result: Result<(), WriteError>, last_id: Option<WriteId>) {
+    /// Makes the batches and then the audit entries durable, in one transaction.
+    fn commit(&mut self, batches: Vec<RowStream>, audit_rows: Vec<Row>) -> rusqlite::Result<()> {
+        let mut written = 0_u64;
+        let rows = batches.into_iter().flatten().chain(audit_rows).inspect(|_| {
+            written += 1;
+            if written.is_multiple_of(PROGRESS_ROWS) {
+                self.counters.progress.fetch_add(1, Ordering::Relaxed);
+            }
+        });
+        self.database.commit_rows(rows)
+    }
+
+    fn report(&mut self, result: rusqlite::Result<()>, last_id: Option<WriteId>) {
         match (result, last_id) {
             // Batches are written in order, so the last ID acknowledges all of them.
             (Ok(()), Some(id)) => self.reports.send(StoreReport::Written(id)).unwrap_or_default(),
             (Ok(()), None) => {}
-            (Err(WriteError { reason, is_corrupt }), Some(_)) => {
-                self.has_failed = true;
+            (Err(problem), Some(_)) => {
+                self.state = LoopState::Failed;
+                let reason = problem.to_string();
                 // Reopening would not find damage in pages that only commits use.
-                if is_corrupt {
+                if classify_error(&self.database.path, problem).is_corrupt() {
                     self.reports.send(StoreReport::Scrubbed { sound: false }).ok();
                 }
                 self.reports.send(StoreReport::Failed(reason)).ok();
             }
             // Only best-effort rows were lost, so the node keeps running.
-            (Err(error), None) => {
-                tracing::warn!(problem = %error.reason, "cannot write to the audit log; entries were lost");
-            }
+            (Err(problem), None) => tracing::warn!(%problem, "cannot write to the audit log; entries were lost"),
+        }
+    }
+
+    /// Does the work that follows a transaction, and for which no response should wait.
+    fn after_report(&mut self) {
+        self.database.position.flush(&self.database.points);
+
+        let dropped = self.counters.dropped.swap(0, Ordering::Relaxed);
+        if dropped > 0 {
+            tracing::warn!(dropped, "audit entries were lost because too many were waiting for the disk");
         }
     }
 }

@@ -1,10 +1,10 @@
-//! The thread that runs the write loop, and the transactions in which it writes to SQLite.
+//! The queue of the write loop, the integrity check, and the transactions in which the loop writes to SQLite.
 
 use std::borrow::Borrow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
+use std::sync::atomic::Ordering;
+use std::sync::mpsc::{Sender, channel};
 use std::thread;
 
 use rusqlite::{Connection, Transaction, TransactionBehavior};
@@ -15,54 +15,58 @@ use symbolon_core::wire::row::META_KEY;
 use tokio::sync::{mpsc, oneshot};
 
 use super::checksum::Checksums;
+use super::fault_points::{DurableStep, FaultPoints};
 use super::lock::DatabaseLock;
 use super::position::PositionFile;
 use super::sqlite::{classify_error, connect, for_each_row};
-use super::write_loop::{WriteError, WriteLoop, WriteTarget, WriterCommand};
+use super::write_loop::{WriteLoop, WriterCommand, WriterCounters};
 use super::{audit_index, audit_table, imports, pins};
 
-/// A transaction reports progress each time it has written this many rows.
-const PROGRESS_ROWS: u64 = 1024;
 /// While this many commands wait for the disk, further audit entries outside a batch are dropped.
 const MAX_QUEUED_COMMANDS: usize = 32_768;
 /// Stack size of the threads that write and check the database, in bytes.
 const STACK_BYTES: usize = 512 << 10;
 
-/// The queue of the writing thread. The driver limits the number of batches in it.
-pub(super) struct StoreWriter {
+/// Starts a job, whose name is the first argument.
+type Spawner = fn(&str, Box<dyn FnOnce() + Send>) -> std::io::Result<()>;
+
+/// The queue of the write loop. The driver limits the number of batches in it.
+pub struct OpenStore {
     commands: Sender<WriterCommand>,
     counters: Arc<WriterCounters>,
     path: PathBuf,
     reports: mpsc::UnboundedSender<StoreReport>,
+    spawn: Spawner,
 }
 
-/// The state that the writing thread shares with its queue.
-#[derive(Default)]
-struct WriterCounters {
-    queued: AtomicUsize,
-    /// The audit entries that were dropped, and not yet reported in the log.
-    dropped: AtomicU64,
-    /// See [`Store::progress`].
-    progress: AtomicU64,
-}
-
-impl StoreWriter {
-    pub(super) fn start(
+impl OpenStore {
+    /// A store without threads, for simulations. The caller runs its loop, and an integrity check blocks.
+    pub fn without_threads(
         database: Database,
         reports: mpsc::UnboundedSender<StoreReport>,
-    ) -> std::io::Result<StoreWriter> {
+    ) -> (OpenStore, WriteLoop) {
         let (commands, queue) = channel();
-        let path = database.path.clone();
         let counters = Arc::<WriterCounters>::default();
-        let target = SqliteTarget { database, counters: counters.clone() };
-        let write_loop = WriteLoop::new(reports.clone());
+        let path = database.path.clone();
+        let write_loop = WriteLoop::new(database, queue, counters.clone(), reports.clone());
 
-        thread::Builder::new().name("store".into()).stack_size(STACK_BYTES).spawn(move || {
-            if let Some(closed) = run_write_loop(write_loop, target, &queue) {
-                closed.send(()).ok();
-            }
-        })?;
-        Ok(StoreWriter { commands, counters, path, reports })
+        let spawn: Spawner = |_, job| {
+            job();
+            Ok(())
+        };
+        (OpenStore { commands, counters, path, reports, spawn }, write_loop)
+    }
+
+    pub(super) fn on_threads(
+        database: Database,
+        reports: mpsc::UnboundedSender<StoreReport>,
+    ) -> std::io::Result<OpenStore> {
+        let (store, write_loop) = OpenStore::without_threads(database, reports);
+        let spawn: Spawner =
+            |name, job| thread::Builder::new().name(name.into()).stack_size(STACK_BYTES).spawn(job).map(drop);
+
+        spawn("store", Box::new(move || write_loop.run()))?;
+        Ok(OpenStore { spawn, ..store })
     }
 
     fn send(&self, command: WriterCommand) {
@@ -76,7 +80,7 @@ impl StoreWriter {
     }
 }
 
-impl Store for StoreWriter {
+impl Store for OpenStore {
     fn commit(&self, id: WriteId, batch: Vec<Row>) {
         self.send(WriterCommand::Commit(id, batch, None));
     }
@@ -111,7 +115,7 @@ impl Store for StoreWriter {
             Ok(sound) => reports.send(StoreReport::Scrubbed { sound }).unwrap_or_default(),
             Err(problem) => tracing::warn!(%problem, "cannot check the database's integrity"),
         };
-        if let Err(problem) = thread::Builder::new().name("scrub".into()).stack_size(STACK_BYTES).spawn(check) {
+        if let Err(problem) = (self.spawn)("scrub", Box::new(check)) {
             tracing::warn!(%problem, "cannot check the database's integrity");
         }
     }
@@ -147,84 +151,14 @@ fn verify_contents(path: &Path, verifier: &StoreVerifier) -> Result<bool, StoreE
     Ok(is_readable && audit.is_consistent() && checksums.verify().is_ok())
 }
 
-/// Waits for the next command. Meanwhile, it indexes the audit entries that an older build has written.
-fn next_command(
-    database: &Database,
-    queue: &Receiver<WriterCommand>,
-    is_indexing: &mut bool,
-) -> Option<WriterCommand> {
-    while *is_indexing {
-        match queue.try_recv() {
-            // After an error, later commits continue the work and report any damage.
-            Err(TryRecvError::Empty) => {
-                *is_indexing = database.maintain_audit_log(audit_table::MAX_ROWS).unwrap_or(false)
-            }
-            command => return command.ok(),
-        }
-    }
-    queue.recv().ok()
-}
-
-/// Writes groups of batches until the store is closed or the queue has no sender left.
-fn run_write_loop(
-    mut write_loop: WriteLoop,
-    mut target: SqliteTarget,
-    queue: &Receiver<WriterCommand>,
-) -> Option<oneshot::Sender<()>> {
-    let counters = target.counters.clone();
-    let mut is_indexing = true;
-    while let Some(first) = next_command(&target.database, queue, &mut is_indexing) {
-        // Only commands that are already queued join the transaction, so batching adds no delay.
-        let queued = std::iter::once(first).chain(queue.try_iter()).inspect(|_| {
-            counters.queued.fetch_sub(1, Ordering::Relaxed);
-        });
-        if let Some(closed) = write_loop.step(queued, &mut target) {
-            return Some(closed);
-        }
-        is_indexing &= !write_loop.has_failed();
-    }
-    None
-}
-
-/// The database, as the write loop uses it.
-struct SqliteTarget {
-    database: Database,
-    counters: Arc<WriterCounters>,
-}
-
-impl WriteTarget for SqliteTarget {
-    fn write(&mut self, batches: Vec<RowStream>, audit_rows: Vec<Row>) -> Result<(), WriteError> {
-        let mut written = 0_u64;
-        let rows = batches.into_iter().flatten().chain(audit_rows).inspect(|_| {
-            written += 1;
-            if written.is_multiple_of(PROGRESS_ROWS) {
-                self.counters.progress.fetch_add(1, Ordering::Relaxed);
-            }
-        });
-
-        self.database.commit_rows(rows).map_err(|problem| WriteError {
-            reason: problem.to_string(),
-            is_corrupt: classify_error(&self.database.path, problem).is_corrupt(),
-        })
-    }
-
-    fn after_report(&mut self) {
-        self.database.position.flush();
-
-        let dropped = self.counters.dropped.swap(0, Ordering::Relaxed);
-        if dropped > 0 {
-            tracing::warn!(dropped, "audit entries were lost because too many were waiting for the disk");
-        }
-    }
-}
-
-/// An open, locked database. Its methods block: a node calls them on the writing thread, and the simulator directly.
+/// An open, locked database. Its methods block.
 pub struct Database {
     pub(super) connection: Connection,
     pub(super) checksums: Checksums,
     pub(super) path: PathBuf,
     pub(super) peers_path: PathBuf,
     pub(super) position: PositionFile,
+    pub(super) points: FaultPoints,
     /// Declared last, so that it is released after the connection is closed.
     pub(super) _lock: DatabaseLock,
 }
@@ -243,15 +177,7 @@ impl Database {
     pub fn maintain_audit_log(&self, max_rows: i64) -> rusqlite::Result<bool> {
         let transaction = self.connection.unchecked_transaction()?;
         let has_more = audit_index::maintain_index(&transaction, max_rows)?;
-        transaction.commit().map(|()| has_more)
-    }
-
-    /// Runs the integrity check of [`Store::scrub`].
-    ///
-    /// # Errors
-    /// The database cannot be read, for a reason other than damage.
-    pub fn is_intact(&self, verifier: &StoreVerifier) -> Result<bool, StoreError> {
-        verify_database(&self.path, verifier)
+        self.points.run(DurableStep::IndexAudit, || transaction.commit()).map(|()| has_more)
     }
 
     /// Writes the rows in one transaction.
@@ -259,11 +185,11 @@ impl Database {
     /// # Errors
     /// The transaction failed. Unless it had only audit entries, the database must be reopened before the next commit.
     pub fn commit<'a>(&mut self, rows: impl IntoIterator<Item = &'a Row>) -> rusqlite::Result<()> {
-        self.commit_rows(rows).map(|()| self.position.flush())
+        self.commit_rows(rows).map(|()| self.position.flush(&self.points))
     }
 
-    fn commit_rows(&mut self, rows: impl IntoIterator<Item = impl Borrow<Row>>) -> rusqlite::Result<()> {
-        let Database { connection, checksums, peers_path: peers, position, .. } = self;
+    pub(super) fn commit_rows(&mut self, rows: impl IntoIterator<Item = impl Borrow<Row>>) -> rusqlite::Result<()> {
+        let Database { connection, checksums, peers_path: peers, position, points, .. } = self;
         // A deferred transaction that reads first would fail instead of waiting for another program's write lock.
         let transaction = Transaction::new(connection, TransactionBehavior::Immediate)?;
         let (mut import_record, mut meta, mut changed, mut pinned) = (None, None, false, false);
@@ -287,15 +213,15 @@ impl Database {
         if changed || meta.is_some() {
             checksums.store(&transaction, meta.as_deref())?;
         }
-        transaction.commit()?;
+        points.run(DurableStep::Commit, || transaction.commit())?;
         if let Some(meta) = meta {
             position.record_commit(&meta);
         }
         // The record follows the transaction: after a crash between the two, the next start derives it from the database.
         if let Some(record) = import_record {
-            imports::write(&imports::path_for(peers), &record);
+            imports::write(&imports::path_for(peers), &record, points);
         }
-        if pinned && let Err(problem) = pins::rewrite_peers_file(peers, connection) {
+        if pinned && let Err(problem) = pins::rewrite_peers_file(peers, connection, points) {
             tracing::warn!(%problem, path = %peers.display(), "cannot write the pinned peers file");
         }
         Ok(())
