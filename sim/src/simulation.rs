@@ -170,6 +170,7 @@ impl symbolon_engine::World for Simulation {
         }
 
         let plan = with_aimed_faults(with_variations(plan, self.world == SimulationMode::Turmoil));
+        let plan = crate::generators::with_store_faults(plan, self.world == SimulationMode::Turmoil);
         let plan =
             crate::generators::with_caller_habits(with_revocation(plan), self.world == SimulationMode::Turmoil);
         Plan {

@@ -4,12 +4,13 @@
 mod sample;
 mod timeline_snapshot;
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use symbolon_engine::{RunMode, World as _};
 use symbolon_sim::checks::Failure;
 use symbolon_sim::modes::{core_mode, turmoil_mode};
-use symbolon_sim::plan::action::ActionKind;
+use symbolon_sim::plan::action::{ActionKind, FaultPoint, plannable_points};
 use symbolon_sim::plan::{LinkSetting, Plan, PlanItem, SimulationMode, Span, StepAction};
 use symbolon_sim::runner::Verdict;
 
@@ -88,6 +89,28 @@ fn every_replica_link_scenario_passes() {
     assert!(scenarios.len() >= 3 && scenarios.iter().all(|(_, plan)| core_mode::find_unsupported(plan).is_some()));
     let failures = failures(&scenarios, |plan| turmoil_mode::run(plan).verdict.failure);
     assert!(failures.is_empty(), "{}", failures.join("\n"));
+}
+
+/// A new fault point needs a step in `scenarios/store/`, or a trial at the end of a run.
+#[test]
+fn store_scenarios_pass_and_reach_every_fault_point() {
+    let mut unchecked = BTreeSet::from_iter(FaultPoint::all().map(|point| point.to_string()));
+    let mut uninjected = BTreeSet::from_iter(plannable_points().map(|point| point.to_string()));
+
+    for file in files("scenarios/store", "toml") {
+        let text = std::fs::read_to_string(&file).expect("it can be read");
+        let plan = Plan::parse(&file.display().to_string(), &text).unwrap_or_else(|error| panic!("{error}"));
+        let verdict = turmoil_mode::run(&plan).verdict;
+        assert_eq!(verdict.failure, None, "symbolon-sim replay scenarios/store/{}.toml", stem(&file));
+
+        let checked = verdict.tally.group("store crashes checked");
+        unchecked.retain(|point| !checked.contains_key(point));
+        let injected = verdict.tally.group("store faults injected");
+        uninjected.retain(|point| !injected.contains_key(point));
+    }
+
+    assert!(unchecked.is_empty(), "no crash is checked at {unchecked:?}");
+    assert!(uninjected.is_empty(), "no fault is injected at {uninjected:?}");
 }
 
 #[test]

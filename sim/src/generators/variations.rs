@@ -76,7 +76,7 @@ pub(crate) fn with_variations(mut plan: Plan, is_turmoil: bool) -> Plan {
 }
 
 /// Whether no step of the plan relies on the absence of further faults.
-fn has_random_requests(plan: &Plan) -> bool {
+pub(super) fn has_random_requests(plan: &Plan) -> bool {
     plan.promise.is_none() && !plan.has_sequences() && (plan.patterns || plan.has_workload())
 }
 
@@ -96,7 +96,7 @@ fn repeat_on_one_node(plan: &Plan, rng: KeyedRng, count: u64, action: impl Fn(Ke
     (0..count).map(generate).collect()
 }
 
-fn founding_members(plan: &Plan) -> Vec<usize> {
+pub(super) fn founding_members(plan: &Plan) -> Vec<usize> {
     (0..plan.nodes.len()).filter(|node| plan.starts_first(*node) && plan.is_member(*node)).collect()
 }
 

@@ -64,6 +64,7 @@ use crate::environment::conditions::{FaultConditions, FaultyMessage, NodeFaults}
 use crate::history::{FrameDecoder, Recorder};
 use crate::model::IntrospectionResult;
 use crate::observation::{MintedToken, Observation};
+use crate::plan::action::StoreFault;
 use crate::plan::{KeyedRng, Plan};
 use crate::workload::Workload;
 
@@ -138,6 +139,14 @@ pub trait SimulatedCluster: Nodes {
     fn advance_calendar(&mut self, _span_ms: u64) {}
     /// Reloads a node whose write has failed, in a mode without the production code that does so.
     fn retry_disk(&mut self, _node: usize) {}
+    /// Makes a fault wait for its point in the node's store. Returns false in a mode without fault points.
+    fn arm_store_fault(&mut self, _node: usize, _fault: StoreFault) -> bool {
+        false
+    }
+    /// Damages a row in the database of a running node. Returns false if that is not possible.
+    fn damage_open_database(&mut self, _node: usize) -> bool {
+        false
+    }
     /// Replaces a stopped node's data and its list of members by those of a backup.
     fn restore_members(&mut self, _node: usize, _backup: &str) {}
     /// Changes a node's configuration for the rest of the run. A running node reloads it.

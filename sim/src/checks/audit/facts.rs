@@ -78,11 +78,17 @@ impl Check for LogEventCheck {
         ensure!(is_new, "the node logs an event although nothing has changed: {fact:?}");
         let planned = |wanted: fn(&StepAction) -> bool| moment.plan.steps().any(|step| wanted(&step.verb));
         let is_expected = match fact {
-            Fact::DigestMismatch => false,
+            Fact::DigestMismatch => planned(|action| matches!(action, StepAction::DamageDatabase(_))),
             Fact::Diverged { .. } => planned(|action| matches!(action, StepAction::Equivocate(_))),
-            Fact::StoreFailed { .. } => {
-                planned(|action| matches!(action, StepAction::FailDisk(_) | StepAction::FillDisk(_)))
-            }
+            Fact::StoreFailed { .. } => planned(|action| {
+                matches!(
+                    action,
+                    StepAction::FailDisk(_)
+                        | StepAction::FillDisk(_)
+                        | StepAction::FailAt(_)
+                        | StepAction::DamageDatabase(_)
+                )
+            }),
             Fact::Superseded { stops, .. } => !stops || planned(|action| matches!(action, StepAction::Clone(_))),
             Fact::Restored { .. } => planned(|action| action.loses_data() || action.is_hostile()),
             Fact::Impersonated { .. } => planned(StepAction::is_hostile),

@@ -48,9 +48,7 @@ pub(super) fn has_no_disruptions(plan: &Plan) -> bool {
         | StepAction::StepClock(_)
         | StepAction::FreezeClock(_)
         | StepAction::BootClock(_) => true,
-        StepAction::LoseDisk(_) | StepAction::RestoreBackup(_) | StepAction::Restore(_) | StepAction::TearDisk(_) => {
-            true
-        }
+        loss if loss.loses_data() => true,
         hostile => hostile.is_hostile(),
     };
     // A node that never heals may be the only one with the keys or the data that the access depends on.

@@ -1,5 +1,5 @@
-//! The invariant `storage`. Turmoil mode applies each operation both to the production SQLite store and to a simulated
-//! disk, and reports every error and difference that no injected damage explains.
+//! The invariant `storage`. Turmoil mode runs the production store on real files, interrupts it at its fault points,
+//! and reports every error and every difference from its model that no injected fault explains.
 
 use anyhow::{Result, bail};
 
@@ -8,7 +8,7 @@ use crate::observation::{Moment, Observation};
 
 pub(crate) static INVARIANT: Invariant = Invariant {
     name: "storage",
-    statement: "The SQLite store carries out every operation, and returns what the node committed to it.",
+    statement: "After any operation or crash, the store returns every acknowledged write, and no part of another.",
     evidence: Evidence::Mutant("sqlite-keeps-first-entry"),
     observer: Some(|_| Box::new(StoreCheck)),
     only_in: Some(OnlyIn::Turmoil("only whole nodes run SQLite")),

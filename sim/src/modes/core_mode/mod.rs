@@ -38,7 +38,10 @@ pub fn find_unsupported(plan: &Plan) -> Option<UnsupportedPlan> {
         _ => false,
     };
     super::first_unsupported(plan, "core", |action| {
-        !matches!(action, StepAction::Traffic(_)) && !needs_http(action) && !action.needs_replica_link()
+        !matches!(action, StepAction::Traffic(_))
+            && !needs_http(action)
+            && !action.needs_replica_link()
+            && !action.needs_real_store()
     })
     .or_else(|| plan.acts.iter().find_map(unsupported_expectation))
 }

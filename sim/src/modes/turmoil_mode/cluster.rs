@@ -18,6 +18,7 @@ use super::client_host::CLIENT_HOST;
 use super::clock::CALENDAR_START_MS;
 use super::event_loop::TurmoilWorld;
 use super::record::TraceEvent;
+use super::sqlite::SqliteDisk;
 use super::write_concerns::with_write_concern;
 use super::{disk, sessions, socket};
 use crate::active_mutant::ActiveMutant;
@@ -25,12 +26,14 @@ use crate::client::{Admission, CallResult};
 use crate::environment::conditions::NodeFaults;
 use crate::history::Recorder;
 use crate::observation::{Moment, Observation};
-use crate::plan::action::{LostSecret, TrustFile};
+use crate::plan::action::{LostSecret, StoreFault, TrustFile};
 use crate::plan::{KeyedRng, Plan, Span};
 use crate::runner::byzantine::{ForgedFrame, MemberSecrets};
 use crate::runner::{
     ConfigEdit, CoreCall, FaultEnd, HttpCall, Nodes, ReplySlot, RunState, SimulatedCluster, scheduler,
 };
+
+const DAMAGE_STREAM: u64 = 203;
 
 impl TurmoilWorld {
     /// Whether the process runs, and was not asked to end.
@@ -174,7 +177,10 @@ impl Nodes for TurmoilWorld {
     }
 
     fn back_up(&mut self, node: usize, name: &str) {
-        self.hosts[node].disk().stored.back_up(name);
+        let verifier = self.hosts[node].store_verifier();
+        let mut disk = self.hosts[node].disk();
+        disk.stored.back_up(name);
+        disk.with_files(|files| files.back_up(name, &verifier));
     }
 
     fn exchange_disk(&mut self, node: usize, copy: Option<&str>) -> bool {
@@ -184,17 +190,19 @@ impl Nodes for TurmoilWorld {
         self.kill(node);
         let mut disk = self.hosts[node].disk();
         disk.stored.rows = disk.stored.replacement_rows(copy).unwrap_or_default();
+        disk.change_files(|files| files.replace_database(copy));
         drop(disk);
         self.mark_disk_replaced(node);
         true
     }
 
     fn keep_write_position(&mut self, node: usize) -> bool {
-        self.hosts[node].disk().stored.keep_write_position()
+        self.hosts[node].disk().with_files(SqliteDisk::keep_position_file) == Some(true)
     }
 
     fn mark_restored(&mut self, node: usize) {
-        self.hosts[node].disk().stored.mark_restored();
+        let verifier = self.hosts[node].store_verifier();
+        self.hosts[node].disk().change_files(|files| files.restore_replacement(&verifier));
     }
 
     fn accept_database(&mut self, node: usize) {
@@ -214,14 +222,15 @@ impl Nodes for TurmoilWorld {
                 let is_named = self.hosts[node].disk().stored.names_cluster_key();
                 self.hosts[node].incarnation().lacks_cluster_key = is_lost && is_named;
             }
-            TrustFile::Peers => {} // The database holds the same data, and the file is rebuilt from it.
+            TrustFile::Peers if is_lost => self.hosts[node].disk().sqlite.lose_peers_file(),
+            TrustFile::Peers => {}
         }
     }
 
     fn tear_disk(&mut self, node: usize) {
         self.kill(node);
         let rng = self.hosts[node].rng.at_ms(self.at_ms).at(self.incarnation(node));
-        let torn = self.hosts[node].disk().tear_row(rng.at(disk::TEAR_STREAM));
+        let torn = self.hosts[node].disk().with_files(|files| files.tear_row(rng.at(DAMAGE_STREAM))).flatten();
         torn.into_iter().for_each(|row| self.record.add(self.at_ms, node, TraceEvent::Torn(row)));
     }
 
@@ -449,8 +458,19 @@ impl SimulatedCluster for TurmoilWorld {
         self.hosts.iter().for_each(|host| host.clock().skip_forward(span_ms));
     }
 
+    fn arm_store_fault(&mut self, node: usize, fault: StoreFault) -> bool {
+        self.hosts[node].disk().sqlite.arm(Some(fault));
+        true
+    }
+
+    fn damage_open_database(&mut self, node: usize) -> bool {
+        let rng = self.hosts[node].rng.at_ms(self.at_ms).at(self.at_ms).at(DAMAGE_STREAM);
+        self.hosts[node].disk().with_files(|files| files.damage_open_database(rng)).flatten().is_some()
+    }
+
     fn restore_members(&mut self, node: usize, backup: &str) {
         self.hosts[node].disk().stored.restore_members(backup);
+        self.hosts[node].disk().sqlite.move_to_new_machine();
         let is_named = self.hosts[node].disk().stored.names_cluster_key();
         self.hosts[node].incarnation().lacks_cluster_key |= self.run.plan.late_cluster_key && !is_named;
     }
@@ -521,7 +541,7 @@ impl SimulatedCluster for TurmoilWorld {
         let mut config = host.current_config();
         Arc::make_mut(&mut config).cluster_key = Some(admission.cluster_file);
         host.incarnation().changed_config = Some(config);
-        host.disk().stored.rows.extend(admission.pins);
+        host.disk().change_files(|files| files.add_pins(admission.pins));
     }
 
     fn view(&self, node: usize) -> Option<Arc<View>> {
@@ -551,16 +571,18 @@ impl SimulatedCluster for TurmoilWorld {
     }
 
     fn audit_keys(&self, node: usize, since_ms: i64) -> Option<Vec<AuditKey>> {
-        let log = super::disk::MemoryStorage(self.hosts[node].clone()).audit_log().ok()??;
+        let log = self.hosts[node].disk().sqlite.storage().audit_log().ok()??;
         log.keys(AuditKey(since_ms, [0; 16]), AuditKey::MAX, 1 << 30).ok()
     }
 
     fn check_stored_state(&mut self) {
         self.check_reload();
+        self.run_store_trial();
     }
 
     fn clear_up(&mut self) {
         self.network.state().is_healed = true;
+        self.hosts.iter().for_each(|host| host.disk().sqlite.arm(None));
     }
 
     fn bring(&mut self, sealed: ForgedFrame) {
@@ -575,7 +597,10 @@ impl SimulatedCluster for TurmoilWorld {
         let keys = self.hosts[of].keys();
         let id = keys.node();
         self.hosts[node].set_identity(keys);
+        let verifier = self.hosts[of].store_verifier();
+        let copy = self.hosts[of].disk().with_files(|files| files.snapshot(&verifier)).unwrap_or_default();
         self.hosts[node].disk().stored.rows = rows;
+        self.hosts[node].disk().change_files(|files| files.install_backup(copy));
         self.mark_disk_replaced(node);
         self.start(node);
         self.with_recorder(|recorder| recorder.record_impersonation(node, id));

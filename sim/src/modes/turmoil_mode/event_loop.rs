@@ -50,7 +50,7 @@ const MAX_RUN: Duration = Duration::from_secs(24 * 3600);
 /// The plan begins at this time at the latest, even if some node is not up yet.
 const PLAN_START_DEADLINE_MS: u64 = 1000;
 /// A process that gave up is restarted after this time.
-const RESPAWN_MS: u64 = 500;
+pub(super) const RESPAWN_MS: u64 = 500;
 /// After the last change of a fault, the faults are still sampled in every step for this long.
 const IDLE_AFTER_MS: u64 = 1_000;
 /// While all nodes are stopped, a wait of at least this length is skipped instead of simulated step by step.
@@ -116,11 +116,10 @@ impl TurmoilWorld {
             (Arc::new(TraceLog::new(recording)), Arc::new(SessionRegistry::new(plan.nodes.clone())));
         let network = Arc::new(NetworkFaults::new(plan, mutant, reseed));
         let (mut sim, mut run) = (build_simulation(plan), RunState::new(plan));
-        let host = |index| HostState::new(plan, index, record.clone(), register.clone(), mutant, reseed);
+        let host = |index| HostState::new(&run, index, record.clone(), register.clone(), mutant, reseed);
         let mut hosts: Vec<HostState> = (0..plan.nodes.len()).map(host).collect();
         hosts.iter_mut().for_each(|host| host.app_outages = run.app_outages.clone());
         hosts.iter_mut().for_each(|host| host.receivers = run.names.workload.receivers());
-        hosts.iter_mut().for_each(|host| host.tally = run.tally.clone());
         hosts.iter_mut().for_each(|host| host.anchors = run.anchors.clone());
         hosts[0].incarnation().lacks_cluster_key = plan.late_cluster_key;
         let crypto = hosts[0].crypto.clone();
@@ -218,9 +217,11 @@ impl TurmoilWorld {
             conditions::record_faults(self);
             self.check_http();
             self.report_dead_links();
+            self.check_scrubs();
         }
         self.check_replicas(is_idle);
         self.poll_readiness();
+        self.end_crashed_processes();
         self.respawn_failed_nodes();
         if !is_idle {
             conditions::check_serving_if_due(self);
@@ -338,7 +339,7 @@ impl TurmoilWorld {
                     let host = &self.hosts[node];
                     Observation::Wrote(Batch::new(rows, &host.keys(), &host.crypto))
                 }
-                TraceEvent::Persisted(rows) => Observation::Durable(rows),
+                TraceEvent::Persisted(rows) | TraceEvent::PersistedUnacknowledged(rows) => Observation::Durable(rows),
                 TraceEvent::Published { before, after, wall } => {
                     let waiting = self.run.open.values_mut().filter(|open| open.node == node);
                     waiting.for_each(|open| open.later.push(after.clone()));
@@ -367,7 +368,10 @@ impl TurmoilWorld {
                 TraceEvent::LogoutSent { app, token } => Observation::LogoutTokenSent { app, token },
             };
             self.run.counts.events += 1;
-            self.monitor.observe(at_ms, node, &observation, self.run.conditions.periods_mut(node));
+            // Only an acknowledged write ends a node's start or the failure of its disk.
+            if !matches!(what, TraceEvent::PersistedUnacknowledged(_)) {
+                self.monitor.observe(at_ms, node, &observation, self.run.conditions.periods_mut(node));
+            }
             self.run.record_coverage(at_ms, node, &observation, &self.cut);
             self.run.anchors.observe(node, &observation);
             self.run.observe_convergence(at_ms, node, &observation);
@@ -453,7 +457,7 @@ fn register_host(
         InitialMembership::Strangers => Arc::default(),
     };
     if plan.start == InitialMembership::Acquainted {
-        host.disk().stored.rows = disk_with_pins(peers.iter().cloned());
+        host.disk().change_files(|files| files.add_pins(disk_with_pins(peers.iter().cloned())));
     }
     if plan.starts_first(host.index) {
         let mut incarnation = host.incarnation();

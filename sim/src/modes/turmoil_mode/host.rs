@@ -19,7 +19,7 @@ use symbolon_server::runtime::ports::{
 use symbolon_server::setup::branding::Branding;
 
 use super::clock::{SkewedClock, true_ms};
-use super::disk::MemoryStorage;
+use super::disk::{SCRUB_INTERVAL, SimulatedStorage};
 use super::host_state::HostState;
 use super::network::{FaultyNet, SimListener, http_client};
 use super::network_faults::NetworkFaults;
@@ -53,6 +53,11 @@ pub(super) async fn run_incarnation(
     }
     faults.state().abandoned.record_start(host.index);
     let outcome = run(&host, faults, &peers).await;
+    if host.disk().sqlite.fatal_fault.is_some() {
+        // The main loop kills this process at the end of the step.
+        return std::future::pending().await;
+    }
+    host.disk().end_session(true_ms());
     host.record.add(true_ms(), host.index, TraceEvent::Ended);
     let mut incarnation = host.incarnation();
     (incarnation.runs, incarnation.handle) = (false, None);
@@ -76,7 +81,7 @@ async fn run(host: &Arc<HostState>, faults: Arc<NetworkFaults>, peers: &[PeerInf
         link,
         max_connections: MAX_CONNECTIONS,
         callers: TrustedProxies::default(),
-        scrub_interval: host.disk().scrub_interval(),
+        scrub_interval: SCRUB_INTERVAL,
         branding: Branding::default(),
         office: None,
         issuer_place: IssuerLocation::default(),
@@ -118,7 +123,7 @@ fn simulated_ports(host: Arc<HostState>, faults: Arc<NetworkFaults>, net: Arc<dy
     let faulty = Arc::new(FaultyNet { host: host.clone(), faults, inner: transport });
     Ports {
         net: Arc::new(DriverTap { host: host.clone(), inner: faulty }),
-        storage: Arc::new(MemoryStorage(host.clone())),
+        storage: Arc::new(SimulatedStorage(host.clone())),
         clock: Arc::new(SkewedClock(host.clone())),
         entropy: Arc::new(SeededEntropy(host.clone())),
         blocking_pool: Arc::new(InlinePool(host.clone())),

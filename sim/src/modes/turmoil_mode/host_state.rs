@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use symbolon_core::config::Config;
 use symbolon_core::crypto::Crypto;
-use symbolon_core::replica::IdentityKeys;
+use symbolon_core::replica::{IdentityKeys, StoreVerifier};
 use symbolon_core::state::View;
 use symbolon_core::time::Wall;
 use symbolon_engine::Reseed;
@@ -28,9 +28,11 @@ use crate::environment::crypto::SeededRandom;
 use crate::environment::receivers::Receivers;
 use crate::environment::{self, ExternalServices, config_file};
 use crate::modes::simulated::{self, Clock};
-use crate::plan::{AnchorEvent, KeyedRng, Plan};
-use crate::runner::AppOutages;
+use crate::plan::{AnchorEvent, KeyedRng};
 use crate::runner::anchors::Anchors;
+use crate::runner::{AppOutages, RunState};
+
+const STORE_STREAM: u64 = 214;
 
 pub(super) struct HostState {
     pub index: usize,
@@ -86,13 +88,15 @@ pub(super) struct RunningNode {
 
 impl HostState {
     pub(super) fn new(
-        plan: &Plan,
+        run: &RunState,
         index: usize,
         record: Arc<TraceLog>,
         register: Arc<SessionRegistry>,
         mutant: Option<ActiveMutant>,
         reseed: Option<Reseed>,
     ) -> HostState {
+        let plan = &*run.plan;
+        let tally = run.tally.clone();
         let rng = KeyedRng::new(plan.seed, 500).at(index as u64);
         let source = Arc::new(SeededRandom::new(rng.at(100).to_u64()));
         let crypto = match plan.real_cryptography {
@@ -108,7 +112,8 @@ impl HostState {
         if let Some(settings) = &settings {
             config = config_file::merge_with_planned(settings, config);
         }
-        let sqlite = plan.sqlite.then(|| SqliteDisk::new(index, record.clone()));
+        let sqlite = SqliteDisk::new(rng.at(STORE_STREAM), tally.clone());
+        let disk = TurmoilDisk::new(index, record.clone(), plan.faults.commit, mutant, sqlite);
         HostState {
             index,
             config: Arc::new(config),
@@ -120,7 +125,7 @@ impl HostState {
             record,
             register,
             keyring,
-            tally: NamedCounters::default(),
+            tally,
             anchors: Anchors::default(),
             intercepts_reports: plan.awaits_event(AnchorEvent::Durable),
             app_outages: AppOutages::default(),
@@ -128,7 +133,7 @@ impl HostState {
             outside: Arc::new(ExternalServices::new(plan)),
             has_services: plan.has_workload(),
             suspension: Suspension::default(),
-            disk: Mutex::new(TurmoilDisk::new(plan.faults.commit, mutant, sqlite)),
+            disk: Mutex::new(disk),
             clock: Mutex::new(Clock::new(plan, index)),
             incarnation: Mutex::default(),
         }
@@ -151,6 +156,10 @@ impl HostState {
 
     pub(super) fn keys(&self) -> IdentityKeys {
         self.keys.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(super) fn store_verifier(&self) -> StoreVerifier {
+        StoreVerifier::new(self.crypto.clone(), self.keys())
     }
 
     /// Gives the node another identity, from its next incarnation on.

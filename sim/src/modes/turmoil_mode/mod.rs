@@ -33,6 +33,7 @@ mod sessions;
 mod signing;
 mod socket;
 mod sqlite;
+mod store_faults;
 mod suspension;
 mod taps;
 mod write_concerns;

@@ -21,6 +21,8 @@ pub(super) enum TraceEvent {
     Ended,
     Wrote(Vec<Row>),
     Persisted(Vec<Row>),
+    // A batch is durable, but the store failed or crashed before it could acknowledge that.
+    PersistedUnacknowledged(Vec<Row>),
     // The oldest pending write has ended. Only the recorder reads this event and the next two.
     WriteEnded(WriteOutcome),
     WritesFailed,
@@ -87,6 +89,7 @@ impl TraceLog {
             TraceEvent::Booted { .. }
             | TraceEvent::Wrote(_)
             | TraceEvent::Persisted(_)
+            | TraceEvent::PersistedUnacknowledged(_)
             | TraceEvent::Published { .. } => {}
             TraceEvent::Secrets(_)
             | TraceEvent::LinkAttack(_)

@@ -30,6 +30,7 @@ mod recovery;
 mod repeat;
 mod sequence;
 mod session;
+mod store;
 mod token;
 mod traffic;
 mod user;
@@ -64,6 +65,7 @@ pub use recovery::*;
 pub use repeat::*;
 pub use sequence::*;
 pub use session::*;
+pub use store::*;
 pub use token::*;
 pub use traffic::*;
 pub use user::*;
@@ -220,6 +222,9 @@ macro_rules! with_actions {
             "stall-disk" StallDisk Fault,
             "fail-disk" FailDisk Fault,
             "tear-disk" TearDisk Fault,
+            "crash-at" CrashAt Fault,
+            "fail-at" FailAt Fault,
+            "damage-database" DamageDatabase Fault,
             "step-clock" StepClock Fault,
             "freeze-clock" FreezeClock Fault,
             "boot-clock" BootClock Fault,

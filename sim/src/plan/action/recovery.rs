@@ -41,7 +41,11 @@ impl StepAction {
     pub(crate) fn loses_data(&self) -> bool {
         matches!(
             self,
-            StepAction::LoseDisk(_) | StepAction::TearDisk(_) | StepAction::RestoreBackup(_) | StepAction::Restore(_)
+            StepAction::LoseDisk(_)
+                | StepAction::TearDisk(_)
+                | StepAction::DamageDatabase(_)
+                | StepAction::RestoreBackup(_)
+                | StepAction::Restore(_)
         )
     }
 }

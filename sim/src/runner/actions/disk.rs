@@ -1,6 +1,6 @@
 //! Faults of a disk: it is lost, restored from an older copy, slow, stalled, failing or torn.
 
-use super::impact::{Impact, NODE_IS_DOWN, on_process};
+use super::impact::{Impact, NODE_IS_DOWN, has_sockets, on_process};
 use super::{Action, ActionDefinition, duration_suffix};
 use crate::observation::RecoveryStep;
 use crate::plan::Span;
@@ -19,7 +19,8 @@ impl LoseFile {
         let reason = match self.file {
             TrustFile::Cluster if nodes.plan().has_cluster_key() => return on_database(nodes, node),
             TrustFile::Cluster => "there is no cluster key file to lose",
-            TrustFile::Peers => "simulated nodes have no peers file to lose",
+            TrustFile::Peers if has_sockets(nodes) => return on_database(nodes, node),
+            TrustFile::Peers => "core mode has no peers file to lose",
         };
 
         match on_process(nodes, node) {

@@ -26,6 +26,7 @@ mod recovery;
 pub(super) mod repeat;
 mod sequence;
 mod session;
+mod store;
 mod token;
 mod traffic;
 mod user;
