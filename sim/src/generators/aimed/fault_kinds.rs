@@ -76,6 +76,8 @@ const KILL: FaultKind =
     on_process("kill", Target::ProcessOrDisk, |site| Kill { yes: TrueFlag, lasts: site.lasts }.into());
 const PAUSE: FaultKind =
     on_process("pause", Target::ProcessOrDisk, |site| Pause { yes: TrueFlag, lasts: site.lasts }.into());
+const FAIL_DISK: FaultKind =
+    on_process("fail-disk", Target::ProcessOrDisk, |site| FailDisk { yes: TrueFlag, lasts: site.lasts }.into());
 const PARTITION: FaultKind = on_host("partition", Target::Other, |site| {
     Partition { groups: vec![vec![site.victim.clone()], site.others.clone()], lasts: site.lasts }.into()
 });
@@ -83,6 +85,8 @@ const CUT: FaultKind = on_host("cut", Target::Other, |site| Cut { to: site.peer(
 
 /// The kinds that any plan may get during a node's return, because they lose no data and leave the clocks alone.
 pub(super) const SECOND_FAULTS: &[FaultKind] = &[KILL, KILL, PAUSE, PARTITION, CUT];
+/// Likewise, those that may interrupt any request. The first requires no peer.
+pub(super) const INTERRUPTIONS: &[FaultKind] = &[KILL, KILL, KILL, FAIL_DISK, PARTITION, PAUSE];
 
 /// The kinds after which invariants allow more come last, so that the pairs of the others occur without them.
 pub(super) const FAULT_KINDS: &[FaultKind] = &[
@@ -95,7 +99,7 @@ pub(super) const FAULT_KINDS: &[FaultKind] = &[
         SlowDisk { by: site.span(&[20, 400]), lasts: site.lasts }.into()
     }),
     on_host("stall-disk", Target::ProcessOrDisk, |site| StallDisk { yes: TrueFlag, lasts: site.lasts }.into()),
-    on_process("fail-disk", Target::ProcessOrDisk, |site| FailDisk { yes: TrueFlag, lasts: site.lasts }.into()),
+    FAIL_DISK,
     on_host("fill-disk", Target::ProcessOrDisk, |site| FillDisk { yes: TrueFlag, lasts: site.lasts }.into()),
     on_host("clog", Target::Other, |site| Clog { to: site.peer(), lasts: site.lasts }.into()),
     on_host("block-inbound", Target::Other, |site| BlockInbound { yes: TrueFlag, lasts: site.lasts }.into()),

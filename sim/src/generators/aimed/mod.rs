@@ -5,6 +5,7 @@
 
 mod episode;
 mod fault_kinds;
+mod interruptions;
 mod pairs;
 mod requests;
 
@@ -13,6 +14,7 @@ pub(crate) use self::pairs::{generate_fault_pairs, runs_fault_pairs};
 
 use self::episode::{Episode, ONSET_TIMEOUT_MS, Outage};
 use self::fault_kinds::{FaultSite, SECOND_FAULTS};
+use self::interruptions::interruptions;
 use self::requests::RequestStyle;
 use super::sequences::pick;
 use crate::plan::action::ActionKind;
@@ -23,13 +25,14 @@ const RNG_KEY: u64 = 318;
 const SHARE_PERMILLE: u64 = 600;
 const MAX_AIMED_FAULTS: usize = 3;
 const SECOND_FAULT_PERMILLE: u64 = 400;
-const MAX_SECOND_FAULT_MS: u64 = 300;
+const MAX_BRIEF_FAULT_MS: u64 = 300;
 /// The cluster has usually formed by this time, so that a revocation can be prepared.
 const FIRST_FAULT_MS: u64 = 1_500;
 /// The steps that follow a node's return are over after this time.
 const RETURN_MS: u64 = 1_000;
 
-/// Anchors some of a generated plan's faults, and surrounds them with revocations, probes and second faults.
+/// Anchors some of a generated plan's faults, and surrounds them with revocations, probes and second faults. Also
+/// interrupts some of its requests.
 pub(crate) fn with_aimed_faults(mut plan: Plan) -> Plan {
     let rng = KeyedRng::new(plan.seed, RNG_KEY);
     // Sequences predict the outcome of each step, and further requests would exempt days of key rotation from
@@ -43,7 +46,8 @@ pub(crate) fn with_aimed_faults(mut plan: Plan) -> Plan {
     faults.sort_by_key(|index| rng.at(0).at(*index as u64).to_u64());
     faults.truncate(MAX_AIMED_FAULTS);
 
-    let mut added = Vec::new();
+    // Without such a fault, the plan's point is that nothing else happens.
+    let mut added = if faults.is_empty() { Vec::new() } else { interruptions(&plan, rng.at(2)) };
     for (number, index) in (0..).zip(faults) {
         let Some(mut fault) = timed_step(&plan.acts[index]).cloned() else { continue };
         added.extend(aim_fault(&plan, &mut fault, number, rng.at(1).at(number)));
@@ -126,7 +130,7 @@ fn aim_fault(plan: &Plan, fault: &mut Step, number: u64, rng: KeyedRng) -> Vec<S
 
     // The end of a second fault would restart a node that must stay down.
     if plan.nodes.len() > 1 && plan.is_in_healed_set(victim) && rng.at(2).permille(SECOND_FAULT_PERMILLE) {
-        let site = FaultSite::new(plan, victim, number, rng.at(3).below(MAX_SECOND_FAULT_MS), rng.at(4));
+        let site = FaultSite::new(plan, victim, number, rng.at(3).below(MAX_BRIEF_FAULT_MS), rng.at(4));
         let action = (pick(rng.at(5), SECOND_FAULTS).action)(&site);
         let step = episode.step_at_return(&outage, action, rng.at(6));
         episode.add(step);

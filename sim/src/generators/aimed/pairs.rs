@@ -35,6 +35,8 @@ const NODES: usize = 3;
 const DURATIONS_MS: [u64; 5] = [200, 200, 400, 1_300, 2_400];
 /// The share of episodes with two faults, in thousandths.
 const OVERLAP_PERMILLE: u64 = 750;
+/// The share of plans whose requests the model checks, which triples their cost.
+const WORKLOAD_PERMILLE: u64 = 125;
 /// A node in turmoil mode accepts steps this long after its start.
 const STARTUP_MS: u64 = 20;
 /// An upper bound for the cells that the requests of a plan create.
@@ -107,7 +109,7 @@ pub(crate) fn generate_fault_pairs(seed: u64, is_turmoil: bool) -> Plan {
     let clock_ms = if has_clock_faults { CLOCK_SETTLING_MS } else { 0 };
     let mut walk = Walk {
         plan: &plan,
-        style: if rng.at(1).permille(250) { RequestStyle::Operations } else { RequestStyle::Steps },
+        style: if rng.at(1).permille(WORKLOAD_PERMILLE) { RequestStyle::Operations } else { RequestStyle::Steps },
         victim: rng.at(2).below(NODES as u64) as usize,
         startup_ms: if is_turmoil { STARTUP_MS } else { 0 },
         recovery_ms: plan.settle_ms() + plan.transfer_ms(MAX_CELLS) + clock_ms,
