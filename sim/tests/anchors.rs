@@ -4,8 +4,9 @@ use symbolon_sim::modes::{core_mode, turmoil_mode};
 use symbolon_sim::plan::Plan;
 use symbolon_sim::runner::{PlanEntryResult, Verdict};
 
-/// After this step, the nodes are idle until a step changes something.
-const SETTLE: &str = "{ do = { wait = '12s' } }";
+/// The first request in turmoil mode signs the administrator in, which is a write of its own. After these steps, the
+/// nodes are idle until a step changes something.
+const SETTLE: &str = "{ on = 'n1', do = { define-scope = 'first' } }, { do = { wait = '12s' } }";
 
 fn parse(steps: &str) -> Result<Plan, String> {
     let settings = "story = 's'\nnodes = 2\nstart = 'converged'\ngossip = { heartbeat = '8s', part-cells = 1 }";
@@ -22,9 +23,9 @@ fn run(steps: &str, expectations: &str) -> [Verdict; 2] {
     verdicts
 }
 
-/// The result of the step at this position, counted from 1.
+/// The result of the step at this position after [`SETTLE`], whose wait has position 0.
 fn result(verdict: &Verdict, position: usize) -> &PlanEntryResult {
-    verdict.acts.iter().find(|result| result.act == position).expect("the step has a result")
+    verdict.acts.iter().find(|result| result.act == position + 1).expect("the step has a result")
 }
 
 /// Anchors a step, and then defines a scope on n1 without awaiting the response.
