@@ -13,7 +13,7 @@ use super::{HttpExchange, HttpScene, json_body};
 use crate::checks::availability::serving::DETECTION_DELAY_MS;
 use crate::checks::{Evidence, Invariant, OnlyIn};
 use crate::client::http::Reply;
-use crate::environment::conditions::{FaultPeriods, MessageFault};
+use crate::environment::conditions::{ActivePeriod, FaultPeriods, MessageFault};
 use crate::plan::InitialMembership;
 
 pub(crate) static INVARIANT: Invariant = Invariant {
@@ -95,8 +95,13 @@ fn explain(scene: &HttpScene<'_>, node: usize, reason: &str) -> Option<Explanati
         Explanation::direct_if(timeline.boot.maybe_active_since(recent_ms)).or(scene.gossip_fault(node, recent_ms));
     let startup = recovery.only_if(timeline.startup.is_active());
 
+    // A commit ends these conditions only once the replica has learned of it, which a pause postpones.
+    let is_paused = faults.paused.maybe_active_since(scene.at_ms);
+    let may_persist =
+        |period: ActivePeriod| period.maybe_active_since(scene.at_ms) || (is_paused && period.has_occurred());
+
     Some(match reason {
-        "starting" => Explanation::direct_if(timeline.unwritten.maybe_active_since(scene.at_ms)),
+        "starting" => Explanation::direct_if(may_persist(timeline.unwritten)),
         "catching_up" => {
             // A node that a fault kept from learning of a member catches up when that member presents itself.
             let may_have_gap = !plan.newcomers.is_empty() || timeline.not_serving.contains_key("store_stalled");
@@ -109,7 +114,7 @@ fn explain(scene: &HttpScene<'_>, node: usize, reason: &str) -> Option<Explanati
         "no_signing_key" | "no_wrapping_key" => {
             startup.or(spread(&[KeyRemoval, WrongClock, HostileMember, DataLoss])).or(scene.membership_fault(node))
         }
-        "store" => Explanation::direct_if(faults.disk_failed.is_active()),
+        "store" => Explanation::direct_if(may_persist(faults.disk_failed)),
         // The check `serving` compares these with the duration of the commit.
         "store_stalled" | "store_behind" => recovery.only_if(faults.slow_disk.has_occurred()),
         "cloned" => spread(&[HostileMember]).only_if(timeline.superseded.has_occurred()),
