@@ -52,6 +52,8 @@ const RETURN_EVENTS: [AnchorEvent; 6] = [FaultEnd, FaultEnd, FaultEnd, CatchUp, 
 
 /// When a fault begins and ends.
 pub(super) struct Outage {
+    /// The name of the fault's kind.
+    pub kind: &'static str,
     pub earliest_ms: u64,
     /// How much later the fault may begin, because it waits for an event.
     pub slack_ms: u64,
@@ -63,7 +65,8 @@ impl Outage {
     /// The outage of a fault that begins at its time, or at an event within [`ONSET_TIMEOUT_MS`].
     pub(super) fn new(fault: &Step, lasts_ms: u64) -> Outage {
         let earliest_ms = fault.at.unwrap_or_default().ms();
-        Outage { earliest_ms, slack_ms: ONSET_TIMEOUT_MS, lasts_ms, ends_process: fault.verb.ends_process() }
+        let kind = fault.verb.fault_kind();
+        Outage { kind, earliest_ms, slack_ms: ONSET_TIMEOUT_MS, lasts_ms, ends_process: fault.verb.ends_process() }
     }
 
     pub(super) fn latest_end_ms(&self) -> u64 {

@@ -76,7 +76,7 @@ const KILL: FaultKind =
     on_process("kill", Target::ProcessOrDisk, |site| Kill { yes: TrueFlag, lasts: site.lasts }.into());
 const PAUSE: FaultKind =
     on_process("pause", Target::ProcessOrDisk, |site| Pause { yes: TrueFlag, lasts: site.lasts }.into());
-const FAIL_DISK: FaultKind =
+pub(super) const FAIL_DISK: FaultKind =
     on_process("fail-disk", Target::ProcessOrDisk, |site| FailDisk { yes: TrueFlag, lasts: site.lasts }.into());
 const PARTITION: FaultKind = on_host("partition", Target::Other, |site| {
     Partition { groups: vec![vec![site.victim.clone()], site.others.clone()], lasts: site.lasts }.into()

@@ -7,7 +7,7 @@
 //! convergence is required, because the next restart would otherwise hide an incomplete recovery.
 
 use super::episode::{Episode, Outage};
-use super::fault_kinds::{BACKUP, FAULT_KINDS, FaultKind, FaultSite, Target};
+use super::fault_kinds::{BACKUP, FAIL_DISK, FAULT_KINDS, FaultKind, FaultSite, Target};
 use super::requests::RequestStyle;
 use crate::checks::availability::serving::CLOCK_SETTLING_MS;
 use crate::generators::generate::{one_of, step};
@@ -221,7 +221,7 @@ impl Walk<'_> {
 
         if let Some(second) = second {
             let action = self.action(second, position + 1, rng.at(2));
-            let step = self.overlapping_step(&episode, &fault.verb, &outage, second, action, rng.at(3));
+            let step = self.overlapping_step(&episode, &outage, second, action, rng.at(3));
             let later = outage_of_anchored(&step, &outage);
             episode.add(step);
             outage = if later.latest_end_ms() > outage.latest_end_ms() { later } else { outage };
@@ -237,14 +237,13 @@ impl Walk<'_> {
     fn overlapping_step(
         &self,
         episode: &Episode<'_>,
-        first: &StepAction,
         outage: &Outage,
         second: &FaultKind,
         action: StepAction,
         rng: KeyedRng,
     ) -> Step {
         // The end of a failed disk restarts the node, and repeating a fault that lasts would change nothing.
-        let awaits_end = first.fault_kind() == second.name || matches!(first, StepAction::FailDisk(_));
+        let awaits_end = [second.name, FAIL_DISK.name].contains(&outage.kind);
         let awaits_return = awaits_end || (outage.ends_process && second.needs_process);
 
         let mut step = if outage.lasts_ms > 0 && (awaits_return || rng.at(0).permille(500)) {
